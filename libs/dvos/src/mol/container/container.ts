@@ -61,7 +61,7 @@ export class MolContainer implements DvosContainer {
     await this.#parts.programs.open();
     const isClaimant = isPrimary
       ? !this.#parts.coldStart.mayOpenAlone()
-      : this.#parts.replicas.isOn && this.#parts.switchover.isUndecided;
+      : this.#parts.replicas.isOn && this.#parts.switchover.target.undecided !== null;
     if (isClaimant) this.#parts.ipc.setHome(NOBODY);
     else if (isPrimary) {
       this.#parts.seat = this.#parts.suspension.open(this.#parts.record.primaryFolder);
@@ -140,7 +140,7 @@ export class MolContainer implements DvosContainer {
       fileBytes: this.#parts.seat?.storage.vfs.usage().usedBytes ?? 0,
       usableBytes: this.#parts.overflow.usableBytes(spec),
       processesOn: (index) => this.#parts.seat?.primary.processesOn(index) ?? 0,
-      isGoingTo: (index) => this.#parts.switchover.isGoingTo(index),
+      isGoingTo: (index) => this.#parts.switchover.source.isGoingTo(index),
     });
     this.#parts.overflow.requireVacated(spec);
   }
@@ -161,7 +161,7 @@ export class MolContainer implements DvosContainer {
     return {
       ...commonStatus(this.#parts.options, this.#parts.spec, this.#parts.state, {
         blocking: [
-          this.#parts.switchover.trouble,
+          this.#parts.switchover.target.trouble,
           this.#parts.coldStart.trouble,
           this.#parts.suspension.trouble,
           ...this.#parts.inet.troubles,
@@ -188,7 +188,7 @@ export class MolContainer implements DvosContainer {
       diskHeldMs: this.#parts.diskGate.heldMs,
       ipc: this.#parts.ipc.usage,
       home: this.#parts.switchover.place,
-      followers: this.#parts.replicas.followers ?? undefined,
+      followers: this.#parts.replicas.followers,
     };
   }
 
@@ -212,7 +212,7 @@ export class MolContainer implements DvosContainer {
     this.#parts.coldStart.close();
     const lingering = this.#parts.replicas.stopping(graceMs);
     await this.#parts.suspension.close();
-    await this.#parts.switchover.passGate();
+    await this.#parts.switchover.freeze.passGate();
     if (this.#parts.suspension.result === null) await this.#endPrograms(graceMs);
     await Promise.all([lingering, this.#parts.overflow.close(graceMs), this.#parts.versions.close()]);
     this.#parts.scrubber.close();

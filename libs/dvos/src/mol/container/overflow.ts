@@ -118,7 +118,7 @@ export class Overflow {
   #tick(): void {
     const active = this.#active;
     if (active === null) {
-      if (!this.parts.switchover.isReceiving) this.#detach();
+      if (!this.parts.switchover.target.isReceiving) this.#detach();
       return;
     }
     const { storage, placer } = active;
@@ -147,7 +147,7 @@ export class Overflow {
       // A freeze first waits for requests in progress, and those may be waiting for extents.
       isFrozen: () =>
         parts.seat?.storage !== storage ||
-        parts.switchover.isPacking ||
+        parts.switchover.freeze.isPacking ||
         parts.suspension.result !== null ||
         (parts.switchover.isFrozen && parts.seat.primary.isQuiet),
       change: (change) => {
@@ -195,8 +195,8 @@ export class Overflow {
   /** The primary is moving to a slice that cannot hold all files, although the slices together can. */
   #needsSmallerHeir({ extents }: Storage): boolean {
     const { spec, switchover } = this.parts;
-    const heir = switchover.isLeaving
-      ? spec.peers.find(({ index }) => switchover.isGoingTo(index))
+    const heir = switchover.source.isLeaving
+      ? spec.peers.find(({ index }) => switchover.source.isGoingTo(index))
       : undefined;
     const diskBytes = heir === undefined ? 0 : this.#diskOf(spec, heir.index);
     const { usedBytes } = extents.tree;
@@ -210,8 +210,8 @@ export class Overflow {
     const followers = (isEven && replicas.followers?.indexes) || [];
     return spec.peers.map(({ index, isRetiring = false }) => {
       const isSelf = index === spec.index;
-      const isHeir = !isSelf && switchover.isGoingTo(index) && (isEven || switchover.isLeaving);
-      const has = isSelf ? !switchover.isLeaving : followers.includes(index);
+      const isHeir = !isSelf && switchover.source.isGoingTo(index) && (isEven || switchover.source.isLeaving);
+      const has = isSelf ? !switchover.source.isLeaving : followers.includes(index);
       const store = has ? 'has' : isHeir ? 'gets' : null;
       return {
         index,

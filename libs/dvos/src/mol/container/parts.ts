@@ -24,6 +24,7 @@ import { DEVICE_PATIENCE_MS, DeviceTask, DRIVER_FAILURES_MOST } from '../devices
 import { InetTask } from '../inet/inet-task.js';
 import { Nodes } from '../nodes/nodes.js';
 import { EndReports, remoteSystask, Systask } from '../nodes/systask.js';
+import type { PrimarySeat } from '../primary/seat.js';
 import { withInputLog } from '../process-replication/logged-calls.js';
 import { realSleep } from '../process-replication/protocol.js';
 import { ReplicationTask } from '../process-replication/replication-task.js';
@@ -35,7 +36,8 @@ import { type SupervisorHost, TaskSupervisor } from '../servers/rs/task-supervis
 import { LocalForks } from '../slots/local-forks.js';
 import type { FreeBytes } from '../suspend/image-folder.js';
 import { Suspension } from '../suspend/suspension.js';
-import { type PrimarySeat, Switchover, type SwitchoverStep } from '../switchover/switchover.js';
+import type { SwitchoverStep } from '../switchover/host.js';
+import { Switchover } from '../switchover/switchover.js';
 import { DiskGate } from './disk-gate.js';
 import { ExitReports } from './exit-reports.js';
 import { LimitWarnings } from './limit-warnings.js';
@@ -153,7 +155,7 @@ export class ContainerParts {
       isHome: () => this.seat !== null,
       locate: (endpoint) => this.ipc.locate(endpoint),
       control: (peer) => transport.control(peer),
-      recalled: () => this.replicas.recalled(),
+      recalled: () => this.replicas.shipper.recalled(),
     });
     const earlyWrites = new EarlyWrites({
       isContained: (caller) => isContained(caller as GuestProcess),
@@ -181,7 +183,7 @@ export class ContainerParts {
       processor,
       modules: new Modules(),
       streams: this.inet.guests,
-      answerHere: (process, server, data) => this.replicas.read(process, server, data),
+      answerHere: (process, server, data) => this.replicas.local.read(process, server, data),
       memoryLimitBytes: guestMemoryBytes(spec),
       onEnded: (identity, ending, cpuMs) =>
         earlyWrites.ended(identity.endpoint, () =>
@@ -219,7 +221,7 @@ export class ContainerParts {
         ...(this.seat === null ? [] : [this.schedSupervisor.record]),
         this.inet.supervisor.record,
       ],
-      reads: () => this.replicas.reads,
+      reads: () => this.replicas.local.current?.follower.reads ?? { vfs: 0, pm: 0 },
       control: (peer) => transport.control(peer),
     });
     this.nodes = new Nodes(
@@ -244,7 +246,7 @@ export class ContainerParts {
       renew: () => this.servers.restart(),
       isStill: () => this.switchover.isFrozen || this.seat === null,
       isRoot: (endpoint) => this.seat?.primary.table.byEndpoint(endpoint)?.credentials.euid === ROOT_UID,
-      setInstances: (count) => this.replicas.setInstances(count),
+      setInstances: (count) => this.replicas.membership.setInstances(count),
     });
     this.reports = new EndReports(() => transport.control(this.switchover.place.index));
     this.devices = new DeviceTask({
@@ -258,7 +260,7 @@ export class ContainerParts {
     });
     this.programs = new Programs(options.dataFolder, options.instrument, this.kernel.memory);
     const storageHost = this.#storageHost();
-    this.versions = new Versions(storageHost, (stamp) => this.replicas.replicate(stamp));
+    this.versions = new Versions(storageHost, (stamp) => this.replicas.shipper.replicate(stamp));
     this.scrubber = new Scrubber(storageHost, options.scrubRestMs);
     this.overflow = new Overflow(this);
     this.coldStart = new ColdStart(storageHost, this.versions);
@@ -278,9 +280,9 @@ export class ContainerParts {
         leave: () => this.role.leave(),
         primaryChanged: () => this.peers.primaryChanged(),
         primaryRestarted: () => this.peers.primaryRestarted(),
-        hand: (to) => this.replicas.hand(to),
-        follow: (...copy) => this.replicas.follow(...copy),
-        unfollow: () => this.replicas.unfollow(),
+        handOver: (to) => this.replicas.handOver(to),
+        follow: (...copy) => this.replicas.local.follow(...copy),
+        unfollow: () => this.replicas.local.unfollow(),
         scrub: () => this.scrubber.scrub(),
         thawed: () => {
           this.exits.releaseHeld();
@@ -294,12 +296,13 @@ export class ContainerParts {
     this.replicas = new Replicas(
       {
         index: spec.index,
-        life: options.incarnation,
+        incarnation: options.incarnation,
         dataFolder: options.dataFolder,
         ipc: this.ipc,
         nodes: this.nodes,
         programs: this.programs,
-        moves: this.switchover,
+        record: this.record,
+        switchover: this.switchover,
         earlyWrites,
         caching: this.caching,
         peers: () => this.spec.peers,
@@ -310,7 +313,7 @@ export class ContainerParts {
         seat: () => this.seat,
         openStorage: (...parts) => this.servers.openStorage(...parts),
         portOf: (endpoint) => this.servers.portOf(endpoint),
-        succeed: (epoch, storage, tables) => this.role.takeOver(epoch, storage, tables),
+        takeOver: (epoch, storage, tables) => this.role.takeOver(epoch, storage, tables),
         versions: this.versions,
         suspendedAtStop: () => this.suspension.atStop,
         isSuspended: (folder) => this.suspension.covers(folder),
@@ -335,8 +338,8 @@ export class ContainerParts {
       replica: () => this.replicas.storage,
       willStamp: (version) => this.suspension.willStamp(version),
       isSuspended: (folder) => this.suspension.covers(folder),
-      isPacking: () => this.switchover.isPacking,
-      isReceiving: () => this.switchover.isReceiving,
+      isPacking: () => this.switchover.freeze.isPacking,
+      isReceiving: () => this.switchover.target.isReceiving,
       askGroup: (command) => this.replicas.askGroup(command),
       endProcesses: () => this.abandonGuests(PRIMARY_RESTARTED),
       resume: () => this.role.resume(),

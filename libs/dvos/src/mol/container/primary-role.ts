@@ -1,8 +1,8 @@
 import { redirectTo } from '../../driver/forwarded-call.js';
 import type { Storage } from '../../storage/storage.js';
 import type { PrimaryTables } from '../primary/primary-state.js';
+import { abandonSeat, type PrimarySeat } from '../primary/seat.js';
 import { ProcessJournal } from '../processes/process-journal.js';
-import { abandonSeat, type PrimarySeat } from '../switchover/switchover.js';
 import type { ContainerParts } from './parts.js';
 
 /** This container becomes the primary, by cold start, failover or switchover, and ceases to be it. */
@@ -11,17 +11,12 @@ export class PrimaryRole {
 
   /** This container was elected at a cold start: its record names it, and its copy. */
   resume(): void {
-    const { index, epoch } = this.parts.record.place;
+    const { epoch } = this.parts.record.place;
     this.parts.peers.isPrimaryLost = true;
     const seat = this.parts.suspension.open(this.parts.record.primaryFolder);
     this.parts.ipc.pauseServers();
     this.parts.record.dropFormer();
-    this.parts.switchover.succeed(
-      epoch,
-      seat,
-      [],
-      new Map(this.parts.peers.incarnations).set(index, this.parts.options.incarnation),
-    );
+    this.parts.switchover.promote(epoch, { seat, places: [], incarnations: this.#incarnations() });
     this.started();
   }
 
@@ -30,13 +25,12 @@ export class PrimaryRole {
     const journal = new ProcessJournal(this.parts.record.folderOf(epoch));
     const seat = this.parts.servers.bindAll(journal, storage, tables);
     this.parts.ipc.pauseServers();
-    this.parts.switchover.succeed(
-      epoch,
-      seat,
-      tables.places,
-      new Map(this.parts.peers.incarnations).set(this.parts.spec.index, this.parts.options.incarnation),
-    );
+    this.parts.switchover.promote(epoch, { seat, places: tables.places, incarnations: this.#incarnations() });
     void seat.primary.recover(tables);
+  }
+
+  #incarnations(): Map<number, string> {
+    return new Map(this.parts.peers.incarnations).set(this.parts.spec.index, this.parts.options.incarnation);
   }
 
   take(seat: PrimarySeat, incarnations: ReadonlyMap<number, string | null>): void {

@@ -95,7 +95,7 @@ export class Requests {
     // It joins a suspension that has closed the gate.
     if (method === 'system.suspend') return;
     do {
-      await switchover.passGate();
+      await switchover.freeze.passGate();
       if (suspension.isGuarding) await suspension.admit(method);
     } while (switchover.isFrozen);
   }
@@ -108,12 +108,12 @@ export class Requests {
       const { overflow, scrubber, switchover } = this.parts;
       const attempt = () => {
         if (this.parts.seat === null) throw this.parts.redirect();
-        return invoke('mol', molMethods(this.parts.seat, switchover), method, params, context);
+        return invoke('mol', molMethods(this.parts.seat, switchover.source), method, params, context);
       };
       const serve = () => overflow.serving(method, context, () => scrubber.retrying(attempt));
       const answer = await (method === 'archive.read' ? this.#afterLastRead(serve) : serve());
       await this.parts.versions.fence();
-      await this.parts.replicas.settled();
+      await this.parts.replicas.shipper.settled();
       return answer;
     };
     return WAITING_METHODS.has(method) ? work() : primary.whileUnderWay(work);
@@ -158,11 +158,11 @@ export class Requests {
 
   /** Answers when what `work` has done survives the loss of this container. @throws DrvsError when the primary is elsewhere */
   async #onPrimary<T>(work: (primary: Primary) => T, passesFreeze = false): Promise<T> {
-    if (!passesFreeze) await this.parts.switchover.passGate();
+    if (!passesFreeze) await this.parts.switchover.freeze.passGate();
     // After a suspension the image has the exits that were not recorded.
     if (this.parts.seat === null || this.parts.suspension.result !== null) throw this.parts.redirect();
     const answer = work(this.parts.seat.primary);
-    await this.parts.replicas.settled();
+    await this.parts.replicas.shipper.settled();
     return answer;
   }
 
@@ -185,7 +185,7 @@ export class Requests {
   }
 
   async #findMemory(request: MemoryRequest): Promise<boolean> {
-    await this.parts.switchover.passGate();
+    await this.parts.switchover.freeze.passGate();
     if (this.parts.seat === null) throw this.parts.redirect();
     return this.parts.seat.primary.memoryRelief.find(request);
   }

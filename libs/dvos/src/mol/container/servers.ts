@@ -5,11 +5,11 @@ import { openStorage, type Storage, type StorageHandover } from '../../storage/s
 import type { FormerLife } from '../primary/exit-reasons.js';
 import { Primary } from '../primary/primary.js';
 import type { PrimaryState, PrimaryTables } from '../primary/primary-state.js';
+import type { PrimarySeat } from '../primary/seat.js';
 import { realSleep } from '../process-replication/protocol.js';
 import { ProcessJournal } from '../processes/process-journal.js';
 import { Pm } from '../servers/pm/pm.js';
 import { salvage } from '../servers/rs/salvage.js';
-import type { PrimarySeat } from '../switchover/switchover.js';
 import { installAccounts } from '../userland/accounts.js';
 import { installSystemPrograms } from '../userland/system-programs.js';
 import type { ContainerParts } from './parts.js';
@@ -113,10 +113,10 @@ export class Servers {
       },
       services: () => this.parts.rs.rows(),
       repairing: (read) => this.parts.overflow.retrying(() => this.parts.scrubber.retrying(read)),
-      settled: () => this.parts.replicas.settled(),
+      settled: () => this.parts.replicas.shipper.settled(),
       copies: () => {
         const { followers, lags } = this.parts.replicas;
-        return followers && { ...followers, lags };
+        return followers ? { ...followers, lags } : null;
       },
       former,
       formerLife,
@@ -177,7 +177,7 @@ export class Servers {
         }
       }
     };
-    await this.parts.switchover.renew(handBack, (isQuiet) => {
+    await this.parts.switchover.source.restartServers(handBack, (isQuiet) => {
       const former = this.parts.seat!;
       this.parts.rs.recall();
       const { state } = salvage(former);

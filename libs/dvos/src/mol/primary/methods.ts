@@ -1,12 +1,13 @@
 import type { DrvmMethods, OptionalMethods, ProcessMethods } from '../../driver/methods.js';
 import { fileMethods } from '../../storage/files/file-methods.js';
-import type { PrimarySeat, Switchover } from '../switchover/switchover.js';
+import type { SwitchoverSource } from '../switchover/source.js';
 import type { Primary } from './primary.js';
+import type { PrimarySeat } from './seat.js';
 
 /** `mol` has every capability but port forwarding and pooled files. */
 export const molMethods = (
   { primary, storage }: PrimarySeat,
-  moves: Switchover,
+  switchover: SwitchoverSource,
 ): Required<Omit<DrvmMethods, `port.${string}` | 'pool.usage' | 'system.suspend'>> => ({
   ...processMethods(primary),
   ...consoleMethods(primary),
@@ -18,7 +19,7 @@ export const molMethods = (
   'process.migrate': (params) => primary.migrateTo(params),
   'memory.answer': ({ id, state }) => ({ isAwaited: primary.memoryRelief.answer(id, state) }),
   'device.move': ({ from, to }) => storage.vfs.moveDevice(from, to),
-  'home.move': ({ to, requestKey }) => moves.move(to, requestKey),
+  'home.move': ({ to, requestKey }) => switchover.move(to, requestKey),
 });
 
 const processMethods = (primary: Primary): ProcessMethods => ({

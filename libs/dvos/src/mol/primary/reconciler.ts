@@ -1,9 +1,12 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SIGKILL } from '../../abi/signals.js';
 import type { ProcessEntry, ProcessTable } from '../servers/pm/table.js';
 import { DAMAGED, JUST_STARTING, MISSING } from './exit-reasons.js';
 import type { PrimaryOptions } from './primary.js';
 import type { ProcessExits } from './process-exits.js';
 import { countersOn } from './process-rows.js';
+
+export const RECONCILE_AFTER_MS = 3_000;
 
 interface ReconcilerOptions extends Pick<PrimaryOptions, 'nodes' | 'vfs' | 'ds'> {
   readonly table: ProcessTable;
@@ -14,32 +17,37 @@ interface ReconcilerOptions extends Pick<PrimaryOptions, 'nodes' | 'vfs' | 'ds'>
 export class Reconciler {
   constructor(private readonly o: ReconcilerOptions) {}
 
-  /** @returns processes that are on the node and that nobody knows. */
-  async strangersOn(index: number): Promise<number[]> {
+  /**
+   * A container that lost contact with the former primary has ended its processes without reporting it, and a lost primary may
+   * have started processes that no table lists. Ends those that are missing or unknown in two checks.
+   */
+  async reconcile(index: number): Promise<void> {
+    const missing = new Set(await this.#missingOn(index));
+    const unknown = new Set(await this.#unknownOn(index));
+    if (missing.size + unknown.size === 0) return;
+    await sleep(RECONCILE_AFTER_MS);
+    for (const entry of await this.#missingOn(index))
+      if (missing.has(entry) && entry.ending === null) this.o.exits.end(entry, MISSING);
+    for (const endpoint of await this.#unknownOn(index))
+      if (unknown.has(endpoint) && this.#isUnknown(endpoint)) await this.kill(index, endpoint);
+  }
+
+  async #unknownOn(index: number): Promise<number[]> {
     const processes = await countersOn(this.o.nodes, index);
-    return processes
-      .map(({ endpoint }) => endpoint)
-      .filter((endpoint) => this.o.table.byEndpoint(endpoint as ProcessEntry['endpoint']) === undefined);
+    return processes.map(({ endpoint }) => endpoint).filter((endpoint) => this.#isUnknown(endpoint));
   }
 
-  async endStranger(index: number, endpoint: number): Promise<void> {
-    if (this.o.table.byEndpoint(endpoint as ProcessEntry['endpoint']) === undefined)
-      await this.kill(index, endpoint);
+  #isUnknown(endpoint: number): boolean {
+    return this.o.table.byEndpoint(endpoint as ProcessEntry['endpoint']) === undefined;
   }
 
-  /** @returns the processes that should be on the node and are not among those that it counts. */
-  async missingOn(index: number): Promise<ProcessEntry[]> {
+  async #missingOn(index: number): Promise<ProcessEntry[]> {
     const before = this.o.table.aliveOn(index).filter(({ state }) => state === 'alive');
     const processes = await countersOn(this.o.nodes, index);
     const present = new Set(processes.map(({ endpoint }) => endpoint));
     return before.filter(
       ({ endpoint, state, index: now }) => state === 'alive' && now === index && !present.has(endpoint),
     );
-  }
-
-  /** Of one whose end was never told. */
-  endMissing(entry: ProcessEntry): void {
-    if (entry.ending === null) this.o.exits.end(entry, MISSING);
   }
 
   /** Processes of which PM's row or VFS's is lost cannot go on. */

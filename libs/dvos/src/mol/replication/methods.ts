@@ -3,7 +3,7 @@ import { CharterCommand } from '@drvs/drvmm-core';
 import { z } from 'zod';
 
 /** What the containers of a replicated DRVM say to each other, over the control lane, besides SwitchoverMethods. */
-export const ReplicaMethods = {
+const ReplicaMethods = {
   /** Body: a frame of the consensus group. May be lost. */
   'replica.frame': z.object({}),
   /** To whoever may lead the group; it answers with the charter after the command, or with who leads (null: nobody). */
@@ -24,7 +24,8 @@ export const ReplicaMethods = {
   /** From home: you follow no more, and answer no reads. */
   'replica.dismissed': z.object({}),
 } as const;
-export type ReplicaMethod = keyof typeof ReplicaMethods;
+type ReplicaMethod = keyof typeof ReplicaMethods;
+type ReplicaParams<M extends ReplicaMethod> = z.output<(typeof ReplicaMethods)[M]>;
 
 /** One call. @throws DrvsError ContainerUnreachable when there is no link, and what the other one answers */
 export async function callReplica<M extends ReplicaMethod>(
@@ -36,3 +37,10 @@ export async function callReplica<M extends ReplicaMethod>(
   if (rpc === undefined) throw new DrvsError('ContainerUnreachable', `no handler for ${method}`);
   return (await rpc.call(method, params, options)).result;
 }
+
+export const handleReplica =
+  (rpc: RpcPeer) =>
+  <M extends ReplicaMethod>(method: M, work: (params: ReplicaParams<M>, body: Uint8Array) => unknown) =>
+    rpc.handle(method, (params, { body }) =>
+      work(ReplicaMethods[method].parse(params) as ReplicaParams<M>, body),
+    );

@@ -17,7 +17,7 @@ export const Granted = z.object({
   /** This is the one follower that there is, so that whatever it has taken, all have. */
   isOnly: z.boolean(),
 });
-type Granted = z.infer<typeof Granted>;
+export type Granted = z.infer<typeof Granted>;
 
 /** A follower's leave to answer reads. Clocks are its own. */
 export class ReadLease {

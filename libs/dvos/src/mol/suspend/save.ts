@@ -25,7 +25,7 @@ import { unlessAborted } from '../../driver/suspension.js';
 import { LOADER_VERSION } from '../../loader/meta.js';
 import type { ContainerParts } from '../container/parts.js';
 import type { PrimaryState } from '../primary/primary-state.js';
-import type { Standstill } from '../switchover/switchover.js';
+import type { FreezeLock } from '../switchover/source.js';
 import type { ImageFolder } from './image-folder.js';
 import { type ImageState, SavedNode } from './image-format.js';
 import { allFinished, type ImageNode } from './node-methods.js';
@@ -38,7 +38,7 @@ export interface SaveJob {
   readonly parts: ContainerParts;
   readonly nodes: readonly ImageNode[];
   readonly folder: ImageFolder;
-  readonly standstill: Standstill;
+  readonly lock: FreezeLock;
   readonly signal: AbortSignal;
   readonly beganMs: number;
   /** The next version of the files is to mark the replicas as suspended. */
@@ -47,13 +47,13 @@ export interface SaveJob {
 
 /** Everything up to `finish`. @throws DrvsError, and then the caller lets all continue */
 export async function stageImage(job: SaveJob): Promise<SuspendResult> {
-  const { parts, nodes, folder, standstill, signal } = job;
+  const { parts, nodes, folder, lock, signal } = job;
   const { primary } = parts.seat!;
   await allFinished(nodes.map((node) => node.call('image.prepare', {})));
-  await standstill.freeze(signal);
+  await lock.freeze(signal);
   refuseHostDevices(primary.pack());
   await allFinished(nodes.map((node) => node.call('image.freeze', {})));
-  await unlessAborted(parts.replicas.settled(), signal);
+  await unlessAborted(parts.replicas.shipper.settled(), signal);
   await captureWhenQuiet(nodes);
   const state = primary.pack();
   await folder.begin();
@@ -68,7 +68,7 @@ export async function stageImage(job: SaveJob): Promise<SuspendResult> {
     { drvmId, stops, versions: [version] },
   );
   signal.throwIfAborted();
-  if (standstill.disturbed !== null) throw new DrvsError('StateConflict', standstill.disturbed);
+  if (lock.disturbed !== null) throw new DrvsError('StateConflict', lock.disturbed);
   return { processes, bytes, totalMs: performance.now() - job.beganMs };
 }
 

@@ -35,7 +35,8 @@ import {
 } from '../../driver/suspension.js';
 import type { ContainerParts } from '../container/parts.js';
 import { type FormerLife, NODE_LOST } from '../primary/exit-reasons.js';
-import type { PrimarySeat, Standstill } from '../switchover/switchover.js';
+import type { PrimarySeat } from '../primary/seat.js';
+import type { FreezeLock } from '../switchover/source.js';
 import { installSystemPrograms } from '../userland/system-programs.js';
 import { ImageFolder } from './image-folder.js';
 import { IMAGE_FORMAT, type ImageState } from './image-format.js';
@@ -162,7 +163,7 @@ export class Suspension {
           return this.#finishAll({ processes, bytes, totalMs: 0 });
         }
         if (unlessIdle && parts.seat?.primary.table.live === 0) return { processes: 0, bytes: 0, totalMs: 0 };
-        return this.#save(await parts.switchover.reserve(signal), signal, beganMs);
+        return this.#save(await parts.switchover.source.reserve(signal), signal, beganMs);
       },
     ).finally(() => {
       this.#suspending = null;
@@ -170,7 +171,7 @@ export class Suspension {
     return this.#suspending;
   }
 
-  async #save(standstill: Standstill, signal: AbortSignal, beganMs: number): Promise<SuspendResult> {
+  async #save(lock: FreezeLock, signal: AbortSignal, beganMs: number): Promise<SuspendResult> {
     const { parts } = this;
     const folder = new ImageFolder(parts.record.primaryFolder, parts.options.freeBytes);
     const nodes = this.#nodes(signal);
@@ -180,10 +181,10 @@ export class Suspension {
       const markReplicas = (): void => {
         this.atStop = parts.spec.stops ?? 0;
       };
-      result = await stageImage({ parts, nodes, folder, standstill, signal, beganMs, markReplicas });
+      result = await stageImage({ parts, nodes, folder, lock, signal, beganMs, markReplicas });
     } catch (error) {
       this.#abortAll();
-      standstill.release();
+      lock.release();
       this.#unmarkReplicas();
       await folder.remove();
       throw error;
@@ -193,7 +194,7 @@ export class Suspension {
       folder.commit();
       this.#image = folder;
     } finally {
-      standstill.end();
+      lock.end();
     }
     const text = `${parts.spec.drvmName} is suspended with ${result.processes} processes`;
     this.#say('system.suspended', text, { processes: result.processes, bytes: result.bytes });
@@ -204,7 +205,7 @@ export class Suspension {
     const stamp = this.parts.seat?.storage.files.stamp;
     if (this.atStop === null) return;
     this.atStop = null;
-    if (stamp) void this.parts.replicas.replicate(stamp);
+    if (stamp) void this.parts.replicas.shipper.replicate(stamp);
   }
 
   /** A node that does not confirm ends its processes when it finds the primary gone. */
@@ -328,8 +329,8 @@ export class Suspension {
     if (this.result !== null) throw suspendedError(this.parts.spec.drvmName);
     if (this.#image === null) return;
     if (!discardsImage(method, this.parts.spec.drvmName, this.#isStorageOnly, this.refusal)) return;
-    await this.#exclusively(async (standstill) => {
-      await standstill.freeze(this.#closed.signal);
+    await this.#exclusively(async (lock) => {
+      await lock.freeze(this.#closed.signal);
       await this.#discard(RESTORED);
     });
   }
@@ -346,7 +347,7 @@ export class Suspension {
     if (this.#image === null || this.#isStorageOnly || this.#busy !== null) return;
     if (this.parts.state !== 'running' || this.parts.seat === null) return;
     clearTimeout(this.#timer);
-    this.#exclusively((standstill) => this.#resume(this.#image!, standstill)).catch((error: unknown) => {
+    this.#exclusively((lock) => this.#resume(this.#image!, lock)).catch((error: unknown) => {
       if (this.#closed.signal.aborted || this.result !== null) return;
       if (this.#image === null)
         return this.parts.restart(`the resume failed: ${DrvsError.from(error).message}`);
@@ -355,10 +356,10 @@ export class Suspension {
     });
   }
 
-  #exclusively(work: (standstill: Standstill) => Promise<void>): Promise<void> {
-    const done = this.parts.switchover
+  #exclusively(work: (lock: FreezeLock) => Promise<void>): Promise<void> {
+    const done = this.parts.switchover.source
       .reserve(this.#closed.signal)
-      .then((standstill) => work(standstill).finally(() => standstill.release()))
+      .then((lock) => work(lock).finally(() => lock.release()))
       .finally(() => {
         this.#busy = null;
       });
@@ -366,14 +367,14 @@ export class Suspension {
     return done;
   }
 
-  async #resume(folder: ImageFolder, standstill: Standstill): Promise<void> {
+  async #resume(folder: ImageFolder, lock: FreezeLock): Promise<void> {
     const { parts } = this;
     const { signal } = this.#closed;
     const until = performance.now() + (this.refusal === null ? AWAIT_NODES_MS : 0);
     while (parts.nodes.up().length < parts.nodes.count && performance.now() < until)
       await sleep(POLL_MS, null, { signal });
     const beganMs = performance.now();
-    await standstill.freeze(signal);
+    await lock.freeze(signal);
     if (this.#isGivenUp(this.atStop!)) return this.#discard(DISCARDED);
     let image: ImageState;
     let load: ImageLoad;
@@ -382,7 +383,7 @@ export class Suspension {
       load = new ImageLoad(parts, this.#nodes(signal), folder, image);
       await load.load();
       await this.#fence();
-      if (standstill.disturbed !== null) throw new DrvsError('StateConflict', standstill.disturbed);
+      if (lock.disturbed !== null) throw new DrvsError('StateConflict', lock.disturbed);
     } catch (error) {
       this.#abortAll();
       if (DrvsError.from(error).code !== 'StorageDamaged') throw error;

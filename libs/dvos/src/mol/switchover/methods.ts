@@ -26,7 +26,7 @@ const Offset = z.number().int().min(0);
  *       (commit: its own record, durable)
  *       activate ───────────────────────────────▶ its own record, durable; goes on; tells all
  */
-export const SwitchoverMethods = {
+const SwitchoverMethods = {
   /** Each to each when a session begins, and from the new home to all: who is home. The answer says the same. */
   'home.known': { params: Known, result: Known },
   'home.receive': {
@@ -84,3 +84,10 @@ export async function callSwitchover<M extends SwitchoverMethod>(
   const { result } = await rpc.call(method, params, options);
   return SwitchoverMethods[method].result.parse(result) as Result<M>;
 }
+
+export const handleSwitchover =
+  (rpc: RpcPeer) =>
+  <M extends SwitchoverMethod>(method: M, work: (params: SwitchoverParams<M>, body: Uint8Array) => unknown) =>
+    rpc.handle(method, (params, { body }) =>
+      work(SwitchoverMethods[method].params.parse(params) as SwitchoverParams<M>, body),
+    );

@@ -4,8 +4,8 @@ import { type DsControl, DsHandover } from '../../../storage/ds/ds.js';
 import { VfsHandover } from '../../../storage/vfs/handover.js';
 import { MendedSockets } from '../../../storage/vfs/socket-handover.js';
 import { PrimaryState } from '../../primary/primary-state.js';
+import type { PrimarySeat } from '../../primary/seat.js';
 import { LedgerSnapshot, type LedgerStart, SlotLedger } from '../../slots/ledger.js';
-import type { PrimarySeat } from '../../switchover/switchover.js';
 import { TableSnapshot } from '../pm/table.js';
 
 /** Rows that are as they should be, by themselves. */
