@@ -1,6 +1,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { syncPathAsync } from '../storage/durable-file.js';
 import { type LogFile, type RecoveredLog, recoverLog, type StorageOperation } from './durable-log.js';
 import { type ReplicaId } from './log-entry.js';
 import { numberOfLogFile } from './log-record.js';
@@ -83,15 +84,8 @@ export class FileStorage {
         this.#synced.delete(operation.file);
         await (await this.#handle(operation.file)).truncate(operation.length);
         return;
-      case 'syncFolder': {
-        const folder = await open(this.#folder, constants.O_RDONLY);
-        try {
-          await folder.sync();
-        } finally {
-          await folder.close();
-        }
-        return;
-      }
+      case 'syncFolder':
+        return syncPathAsync(this.#folder);
       case 'remove': {
         this.#synced.delete(operation.file);
         await this.#open.get(operation.file)?.close();

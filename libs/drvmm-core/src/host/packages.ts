@@ -1,9 +1,11 @@
 /** Installs programs that the machine lacks into a folder of ours, without root and without changing the system. */
+
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { basename, delimiter, dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { awaitFileLock, type Lock, takeLock } from './lock.js';
 
@@ -45,7 +47,7 @@ export async function installOnce(target: string, install: () => Promise<void>):
   while (!existsSync(stamp)) {
     const lock = await takeLock('install', target);
     if (lock === null) {
-      await new Promise((resolve) => setTimeout(resolve, OTHER_INSTALL_POLL_MS));
+      await sleep(OTHER_INSTALL_POLL_MS);
       continue;
     }
     let fileLock: Lock | undefined;

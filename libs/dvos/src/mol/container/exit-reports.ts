@@ -1,4 +1,5 @@
 import { type Endpoint, PM } from '@drvs/drvmm-core';
+import { poll } from '@drvs/drvmm-core/async';
 import { type Ending, endingOfSignal } from '../../abi/ending.js';
 import { SIGKILL, SIGTERM } from '../../abi/signals.js';
 import type { ProcessIdentity } from '../../wasm/kernel/process.js';
@@ -64,17 +65,13 @@ export class ExitReports {
   /** The guests of this node alone: the DRVM goes on without it. */
   async endGuests(graceMs: number): Promise<void> {
     const reason = `the DRVM was stopped on ${this.parts.nodes.nameOf(this.parts.spec.index)}`;
-    const deadline = performance.now() + graceMs;
     // Replicated processes get their signal from the primary if that stops too, and go on elsewhere if not.
     for (const { endpoint, log } of this.parts.kernel.all())
       if (log === null) this.parts.kernel.signal(endpoint, SIGTERM, reason);
-    while (this.parts.kernel.size > 0 && performance.now() < deadline) await pause(POLL_MS);
+    await poll(() => this.parts.kernel.size === 0, { timeoutMs: graceMs, intervalMs: POLL_MS });
     for (const { endpoint, log } of this.parts.kernel.all())
       if (log !== null) this.parts.kernel.end(endpoint, endingOfSignal(SIGKILL, `${NODE_LOST}: ${reason}`));
     this.parts.kernel.endAll(endingOfSignal(SIGKILL, reason));
-    const until = performance.now() + REPORTS_GRACE_MS;
-    while (this.parts.reports.size > 0 && performance.now() < until) await pause(POLL_MS);
+    await poll(() => this.parts.reports.size === 0, { timeoutMs: REPORTS_GRACE_MS, intervalMs: POLL_MS });
   }
 }
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

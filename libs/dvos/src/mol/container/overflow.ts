@@ -12,6 +12,7 @@ import {
   UNVERSIONED,
 } from '@drvs/contracts';
 import { type Message, OK, VFS } from '@drvs/drvmm-core';
+import { within } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 import { BLOCK_BYTES } from '../../abi/file-limits.js';
 import { requireDiskFor } from '../../driver/container-use.js';
@@ -348,7 +349,7 @@ export class Overflow {
     });
     rpc.handle('extents.disk', (params) => this.#heardDisk(peer, Disk.parse(params)));
     rpc.handle('extents.stopping', async () => {
-      await Promise.race([this.#closed.promise, sleep(LINGER_MS, null, { ref: false })]);
+      await within(LINGER_MS, this.#closed.promise);
       if (this.parts.state === 'stopping') await this.#closed.promise;
       return {};
     });

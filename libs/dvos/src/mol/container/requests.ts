@@ -1,5 +1,7 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, type RpcContext, type RpcPeer } from '@drvs/contracts';
 import type { Endpoint } from '@drvs/drvmm-core';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import {
   elsewhere,
   ForwardedCall,
@@ -32,7 +34,8 @@ const MEMORY_RETRY_MS = 1_000;
 
 /** Routes requests about the whole DRVM to the primary, and serves those of other containers. */
 export class Requests {
-  #lastRead = Promise.resolve();
+  /** A backup requests several batches at once. None may pass one that waits for an extent or a repair. */
+  readonly #archiveReads = new SerialQueue();
 
   constructor(private readonly parts: ContainerParts) {}
 
@@ -68,7 +71,7 @@ export class Requests {
         // A failover is to come.
         const isAwaited = this.parts.replicas.isOn && (isGone || error instanceof PrimaryUnreachable);
         if (attempt > MAX_ATTEMPTS || (place === null && !isAwaited && !(isGone && hasMoved))) throw error;
-        if (!hasMoved) await pause(RETRY_MS);
+        if (!hasMoved) await sleep(RETRY_MS);
       }
     }
   }
@@ -111,22 +114,12 @@ export class Requests {
         return invoke('mol', molMethods(this.parts.seat, switchover.source), method, params, context);
       };
       const serve = () => overflow.serving(method, context, () => scrubber.retrying(attempt));
-      const answer = await (method === 'archive.read' ? this.#afterLastRead(serve) : serve());
+      const answer = await (method === 'archive.read' ? this.#archiveReads.run(serve) : serve());
       await this.parts.versions.fence();
       await this.parts.replicas.shipper.settled();
       return answer;
     };
     return WAITING_METHODS.has(method) ? work() : primary.whileUnderWay(work);
-  }
-
-  /** A backup requests several batches at once. None may pass one that waits for an extent or a repair. */
-  #afterLastRead<T>(read: () => Promise<T>): Promise<T> {
-    const reading = this.#lastRead.then(read);
-    this.#lastRead = reading.then(
-      () => undefined,
-      () => undefined,
-    );
-    return reading;
   }
 
   serve(peer: number, rpc: RpcPeer): void {
@@ -179,7 +172,7 @@ export class Requests {
     } catch (error) {
       if (DrvsError.from(error).code === 'Timeout') return false;
       // The primary has moved, or is being replaced.
-      await pause(MEMORY_RETRY_MS);
+      await sleep(MEMORY_RETRY_MS);
       return true;
     }
   }
@@ -198,5 +191,3 @@ export class Requests {
     return SlotAnswer.parse((await rpc.call(PM_SLOTS, request)).result);
   }
 }
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

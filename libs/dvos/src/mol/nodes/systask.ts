@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { DrvsError, MigrationMode, type RpcHandler, type RpcPeer } from '@drvs/contracts';
 import { CompressionChoice, type Endpoint } from '@drvs/drvmm-core';
@@ -455,7 +456,7 @@ export class Systask {
         if (!(error instanceof DrvsError) || error.code !== 'StateConflict' || attempt === FREEZE_TRIES)
           throw error;
       }
-      await new Promise((resolve) => setTimeout(resolve, FREEZE_RETRY_MS));
+      await sleep(FREEZE_RETRY_MS);
     }
   }
 

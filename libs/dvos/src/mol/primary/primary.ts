@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type ContainerEvent,
   DrvsError,
@@ -8,6 +9,7 @@ import {
   StartProcess,
 } from '@drvs/contracts';
 import { EAGAIN, EBUSY, EIO, type IpcKernel, OK } from '@drvs/drvmm-core';
+import { Deadline, poll } from '@drvs/drvmm-core/async';
 import type { Credentials } from '../../abi/credentials.js';
 import { endingOfSignal } from '../../abi/ending.js';
 import { mostOf, type ProcessTerms } from '../../abi/process-terms.js';
@@ -249,10 +251,10 @@ export class Primary implements PmActions {
   /** Begins a process of the former primary again, once the nodes have had time to return. */
   async #outlive(entry: ProcessEntry, reason: string): Promise<void> {
     const { nodes } = this.#o;
-    const until = performance.now() + NODES_RETURN_MS;
     await this.whileUnderWay(async () => {
-      do await new Promise((resolve) => setTimeout(resolve, STOP_POLL_MS));
-      while (nodes.up().length < nodes.count && performance.now() < until && !this.origins.isClosed);
+      await sleep(STOP_POLL_MS);
+      const isReady = () => nodes.up().length >= nodes.count || this.origins.isClosed;
+      await poll(isReady, { timeoutMs: NODES_RETURN_MS, intervalMs: STOP_POLL_MS });
       if (!this.origins.isClosed && !this.#leaving.signal.aborted) await this.#beginAgain(entry, reason);
     });
   }
@@ -542,13 +544,11 @@ export class Primary implements PmActions {
   /** SIGTERM to all, and after `graceMs` SIGKILL to those who still live. */
   async stopAll(graceMs: number): Promise<void> {
     this.origins.isClosed = true;
-    const deadline = performance.now() + graceMs;
+    const grace = new Deadline(graceMs);
     for (const signal of [SIGTERM, SIGKILL]) {
       await this.#signals.toGroup([...this.table.alive()], signal);
-      const until = signal === SIGTERM ? deadline : performance.now() + COUNTERS_TIMEOUT_MS;
-      while (this.table.live > 0 && performance.now() < until) {
-        await new Promise((resolve) => setTimeout(resolve, STOP_POLL_MS));
-      }
+      const timeoutMs = signal === SIGTERM ? grace.remainingMs : COUNTERS_TIMEOUT_MS;
+      await poll(() => this.table.live === 0, { timeoutMs, intervalMs: STOP_POLL_MS });
     }
     for (const entry of [...this.table.alive()])
       this.exits.end(entry, endingOfSignal(SIGKILL, 'the DRVM was stopped'));

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, type Replication, type RpcPeer } from '@drvs/contracts';
 import {
   type Charter,
@@ -156,7 +157,7 @@ export class CharterGroup {
       } catch {
         leader = null;
       }
-      if (leader === null || leader === at) await new Promise((resolve) => setTimeout(resolve, ASK_AGAIN_MS));
+      if (leader === null || leader === at) await sleep(ASK_AGAIN_MS);
     }
     throw new DrvsError('Cancelled', 'the container is stopping');
   }

@@ -21,7 +21,7 @@ import {
   UNVERSIONED,
 } from '@drvs/contracts';
 import { OK } from '@drvs/drvmm-core';
-import { unlessAborted } from '../../driver/suspension.js';
+import { unlessAborted } from '@drvs/drvmm-core/async';
 import { LOADER_VERSION } from '../../loader/meta.js';
 import type { ContainerParts } from '../container/parts.js';
 import type { PrimaryState } from '../primary/primary-state.js';

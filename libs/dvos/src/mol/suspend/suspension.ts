@@ -10,7 +10,7 @@
  *   and no disk that was rolled back, counts as current again.
  * - The replicas of those versions are marked, and wait for the primary until a user gives the image up (suspension-mark.ts).
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import {
   compareVersions,
   DrvsError,
@@ -19,6 +19,7 @@ import {
   type StorageVersion,
   type SuspendResult,
 } from '@drvs/contracts';
+import { poll, unlessAborted } from '@drvs/drvmm-core/async';
 import { endingOfSignal } from '../../abi/ending.js';
 import { SIGKILL } from '../../abi/signals.js';
 import type { DrvmMethod, Params } from '../../driver/methods.js';
@@ -31,7 +32,6 @@ import {
   refusalOf,
   suspendedError,
   suspendWithin,
-  unlessAborted,
 } from '../../driver/suspension.js';
 import type { ContainerParts } from '../container/parts.js';
 import { type FormerLife, NODE_LOST } from '../primary/exit-reasons.js';
@@ -370,9 +370,12 @@ export class Suspension {
   async #resume(folder: ImageFolder, lock: FreezeLock): Promise<void> {
     const { parts } = this;
     const { signal } = this.#closed;
-    const until = performance.now() + (this.refusal === null ? AWAIT_NODES_MS : 0);
-    while (parts.nodes.up().length < parts.nodes.count && performance.now() < until)
-      await sleep(POLL_MS, null, { signal });
+    const timeoutMs = this.refusal === null ? AWAIT_NODES_MS : 0;
+    await poll(() => parts.nodes.up().length >= parts.nodes.count, {
+      timeoutMs,
+      intervalMs: POLL_MS,
+      signal,
+    });
     const beganMs = performance.now();
     await lock.freeze(signal);
     if (this.#isGivenUp(this.atStop!)) return this.#discard(DISCARDED);

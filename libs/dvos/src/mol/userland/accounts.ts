@@ -2,6 +2,7 @@ import { randomBytes, type ScryptOptions, scrypt, timingSafeEqual } from 'node:c
 import { promisify } from 'node:util';
 import { DrvsError } from '@drvs/contracts';
 import { EACCES, ENOENT, EPERM, OK } from '@drvs/drvmm-core';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import { type Credentials, GROUPS_MOST, ROOT_UID } from '../../abi/credentials.js';
 import type { ProcessTerms } from '../../abi/process-terms.js';
 import { readSettings } from '../../storage/files/settings-file.js';
@@ -44,8 +45,8 @@ interface Account {
  */
 export class Accounts {
   readonly #vfs: VfsControl;
-  /** The latest work with a password. One at a time: guessing in many processes is no faster. */
-  #latest: Promise<unknown> = Promise.resolve();
+  /** Password checks run one at a time: guessing in many processes is no faster. */
+  readonly #queue = new SerialQueue();
 
   constructor(vfs: VfsControl) {
     this.#vfs = vfs;
@@ -83,7 +84,7 @@ export class Accounts {
     if (euid !== ROOT_UID && uid !== account.uid) return EPERM;
     if (euid !== ROOT_UID && !(await this.#isRight(name, former))) return EACCES;
     const salt = randomBytes(SALT_BYTES);
-    const hash = await this.#inTurn(() => hashOf(password, salt, STRENGTH, HASH_BYTES));
+    const hash = await this.#queue.run(() => hashOf(password, salt, STRENGTH, HASH_BYTES));
     const { ln, r, p } = STRENGTH;
     const text = `$scrypt$ln=${ln},r=${r},p=${p}$${base64(salt)}$${base64(hash)}`;
     const others = this.#lines(SHADOW).filter(([each]) => each !== name);
@@ -98,16 +99,10 @@ export class Accounts {
     if (hash === '') return false;
     const strength = { ln: Number(ln), r: Number(r), p: Number(p) };
     const expected = Buffer.from(hash, 'base64');
-    const found = await this.#inTurn(() =>
+    const found = await this.#queue.run(() =>
       hashOf(password, Buffer.from(salt, 'base64'), strength, expected.length),
     );
     return timingSafeEqual(found, expected);
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#latest.then(work);
-    this.#latest = done.catch(() => undefined);
-    return done;
   }
 
   #find(name: string): Account | null {

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, type RpcPeer, withBody } from '@drvs/contracts';
 import { OK } from '@drvs/drvmm-core';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { Storage } from '../storage.js';
 import { hostFiles } from '../vfs/host-files.js';
 import { dataPath, type HostFileStore } from '../vfs/host-store.js';
@@ -36,7 +37,7 @@ interface DamagedFile {
  */
 export class Scrubber {
   readonly #damage = new WeakMap<HostFileStore, Map<number, DamagedFile>>();
-  #repairs: Promise<void> = Promise.resolve();
+  readonly #repairs = new SerialQueue();
   #timer: NodeJS.Timeout | null = null;
   #isClosed = false;
   /** Counts reads that have met damage which may yet be repaired. */
@@ -93,7 +94,7 @@ export class Scrubber {
   takeRepair(): Promise<void> | null {
     const wasHit = this.#wasHit;
     this.#wasHit = false;
-    return wasHit ? this.#repairs : null;
+    return wasHit ? this.#repairs.settled() : null;
   }
 
   /** Does the work again after damage that it has met was repaired, or found beyond repair. */
@@ -105,7 +106,7 @@ export class Scrubber {
       } catch (error) {
         if (DrvsError.from(error).code !== 'StorageDamaged' || hits === this.#hits || this.#isClosed)
           throw error;
-        await this.#repairs;
+        await this.#repairs.settled();
       }
     }
   }
@@ -137,7 +138,7 @@ export class Scrubber {
         if (this.#storage?.files !== files) return;
       }
     }
-    await this.#repairs;
+    await this.#repairs.settled();
     if (this.#storage?.files === files && this.trouble === null) this.host.record.discardFormer();
   }
 
@@ -162,7 +163,7 @@ export class Scrubber {
     damage.set(content, file);
     if (file.pages.get(index) === null) return;
     file.pages.set(index, null);
-    this.#repairs = this.#repairs.then(async () => {
+    void this.#repairs.run(async () => {
       const isRepaired = await this.#repair(storage.files, content, index).catch((error: unknown) => {
         console.error(`${dataPath(content)} cannot be repaired:`, error);
         return false;

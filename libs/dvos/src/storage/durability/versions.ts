@@ -8,6 +8,7 @@ import {
   UNVERSIONED,
 } from '@drvs/contracts';
 import { OK } from '@drvs/drvmm-core';
+import { within } from '@drvs/drvmm-core/async';
 import { readJson, writeDurably } from '@drvs/drvmm-core/storage';
 import { type HostFileStore, NO_FILE } from '../vfs/host-store.js';
 import type { Stamp } from '../vfs/metadata-record.js';
@@ -169,8 +170,7 @@ export class Versions {
   async close(): Promise<void> {
     clearInterval(this.#timer);
     if (this.host.primary() === null) return;
-    if (this.#hasChanged || this.#underWay > 0)
-      await Promise.race([this.checkpoint(), sleep(CLOSE_WITHIN_MS, null, { ref: false })]);
+    if (this.#hasChanged || this.#underWay > 0) await within(CLOSE_WITHIN_MS, this.checkpoint());
     if (this.#committed !== null)
       say(this.host, {
         kind: 'storage.closed',

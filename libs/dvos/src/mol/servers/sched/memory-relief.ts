@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { DrvsError, type MemoryShiftState } from '@drvs/contracts';
+import { Deadline, SerialQueue } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 import type { Nodes } from '../../nodes/nodes.js';
 import type { NodeCounters } from '../../nodes/systask.js';
@@ -47,7 +48,7 @@ const freeOf = ({ memoryLimitBytes, memoryBytes }: NodeCounters): number => memo
  * that is asked to shift memory from the others. If it cannot, or is down, the process moves to a slice that has room.
  */
 export class MemoryRelief {
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
   #waiting = 0;
   #shift: { readonly id: string; state: MemoryShiftState | 'asked' } | null = null;
   #absentUntilMs = 0;
@@ -60,9 +61,7 @@ export class MemoryRelief {
   async find(request: MemoryRequest): Promise<boolean> {
     if (this.#waiting >= MAX_WAITING) return false;
     this.#waiting++;
-    const found = this.#last.then(() => this.#find(request));
-    this.#last = found.catch(() => undefined).finally(() => this.#waiting--);
-    return found;
+    return this.#queue.run(() => this.#find(request)).finally(() => this.#waiting--);
   }
 
   /** @returns whether anybody still waits for that shift */
@@ -139,9 +138,9 @@ export class MemoryRelief {
   }
 
   async #until(isTrue: () => boolean | Promise<boolean>, withinMs: number): Promise<boolean> {
-    const deadline = performance.now() + withinMs;
+    const deadline = new Deadline(withinMs);
     while (!(await isTrue())) {
-      if (performance.now() >= deadline) return false;
+      if (deadline.hasPassed) return false;
       await pause(POLL_MS, undefined, { ref: false });
       this.o.leaving.throwIfAborted();
     }
