@@ -8,7 +8,7 @@ const provider = webcrypto as unknown as typeof globalThis.crypto;
 export interface TestAuthority {
   /** PEM. */
   readonly certificate: string;
-  /** A key and a certificate for `name`, PEM; `addresses`: of the host, for peers that look at them. */
+  /** A key and a certificate for `name`, PEM; `addresses`: of the host, for peers that check them. */
   issue(name: string, addresses?: readonly string[]): Promise<{ key: string; certificate: string }>;
 }
 

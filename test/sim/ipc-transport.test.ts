@@ -266,7 +266,7 @@ describe('the transport between containers', () => {
     expect((await Promise.all(answers)).map(({ result }) => result)).toEqual(sums);
   });
 
-  it('says lost after the outage limit, ends calls under way, and up again when the link is back', async () => {
+  it('says lost after the outage limit, ends calls in progress, and up again when the link is back', async () => {
     const { low, high, link } = await pair();
     low.transport.control(1)!.handle('wait', () => new Promise(() => {}));
     const call = high.transport.control(0)!.call('wait', {}, { timeoutMs: 20_000 });
@@ -284,7 +284,7 @@ describe('the transport between containers', () => {
     expect(low.log).toEqual(['up 1 run-1', 'lost 1', 'up 1 run-1', '1:again']);
   });
 
-  it('sees a container that was started anew, on another port too', async () => {
+  it('sees a container that was restarted, on another port too', async () => {
     const { low, high } = await pair();
     await high.transport.close();
     await until(() => low.log.includes('lost 1'), 'lost');

@@ -35,7 +35,7 @@ describe('the protocols in virtual time', () => {
       judged += report.counters.historiesJudged ?? 0;
       undecided += report.counters.historiesUndecided ?? 0;
     }
-    // Many operations without an answer may take the checker more steps than it has.
+    // Many operations without a response may take the checker more steps than it has.
     expect(undecided).toBeLessThan(judged / 20);
   });
 

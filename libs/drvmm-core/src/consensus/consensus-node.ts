@@ -19,7 +19,7 @@ export interface ConsensusNodeOptions {
   readonly machine: StateMachine;
   readonly timing: RaftTiming;
   readonly index: number;
-  /** Indexes of the members that began the group: the same for all, and for ever. */
+  /** Indexes of the founding members: the same on all members, and never changed. */
   readonly founders: readonly number[];
   readonly folder: string;
   readonly send: (to: number, frame: Buffer) => void;
@@ -56,7 +56,7 @@ export class ConsensusNode {
     let isFresh = true;
     const host = await ReplicaHost.open({
       group: options.group,
-      // Who joins later begins with nobody, and is told by the leader.
+      // A member that joins later starts with none, and learns them from the leader.
       founders: founders.includes(index) ? founders.map(replicaOf) : [],
       folder,
       failed,
@@ -103,7 +103,7 @@ export class ConsensusNode {
     return this.#replica.damagedFrames;
   }
 
-  /** Proposes the command as JSON. @returns what the machine answers. @throws NotLeader */
+  /** Proposes the command as JSON. @returns the machine's result. @throws NotLeader */
   ask(command: object): Promise<Uint8Array> {
     const bytes = Buffer.from(JSON.stringify(command));
     return this.#waitFor((id) => this.#host.step({ kind: 'propose', id, command: bytes }));
@@ -130,7 +130,7 @@ export class ConsensusNode {
     const { kind, index } = change;
     if (kind === 'promote' && !mayPromote(index)) return;
     const wanted = { kind, id: replicaOf(index) } as ConfigurationChange;
-    // Refused while another change is under way, or a learner is still behind: it is asked for again.
+    // Refused while another change is in progress, or a learner is still behind: it is asked for again.
     await this.#waitFor((id) => this.#host.step({ kind: 'configure', id, change: wanted })).catch(
       () => undefined,
     );
@@ -171,7 +171,7 @@ export function nextChange(
   const most = Math.min(VOTERS_MOST, present.length - ((present.length + 1) % 2));
   const gone = [...learners, ...voters].find((index) => !present.includes(index) && index !== self);
   const kept = voters.filter((index) => present.includes(index));
-  // A vote is given before one is taken, so that there are never fewer that can answer.
+  // A vote is given before one is taken, so that there are never fewer voters available.
   if (kept.length < most) {
     const ready = learners.find((index) => up.has(index) && present.includes(index));
     if (ready !== undefined) return { kind: 'promote', index: ready };

@@ -32,7 +32,7 @@ export interface LogFile {
  *   persist(batch)… ─▶ next() gives operations ─▶ the caller does them ─▶ completed() gives the durable sequence
  *                                                        └─▶ noRoom() … room(): next() gives the same again
  *
- * One group of operations is under way at a time; what comes meanwhile waits and goes with the next. Any other
+ * One group of operations is in progress at a time; what comes meanwhile waits and goes with the next. Any other
  * failure than a full disk ends the replica: after a failed sync nobody knows what is on disk.
  *
  * A batch with a snapshot begins a new file; the old one is removed once the new one is durable.

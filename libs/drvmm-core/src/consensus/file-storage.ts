@@ -8,7 +8,7 @@ import { numberOfLogFile } from './log-record.js';
 
 /**
  * A replica's log in a folder of the host: does what DurableLog asks for. Group commit is DurableLog's: what comes
- * while a sync is under way goes with the next.
+ * while a sync is in progress goes with the next.
  *
  * Files are opened with O_DSYNC, so that a write and its sync are one trip to the thread pool.
  */

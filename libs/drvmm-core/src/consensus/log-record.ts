@@ -21,7 +21,7 @@ import type { PersistBatch } from './raft.js';
  *
  * and in this order: Header, Snapshot, its Parts, HardState, Entries, Ready; then what came since, as it came.
  *
- * - The chain of checksums keeps a stale record behind a torn one, of an earlier life of the file, from being taken
+ * - The chain of checksums keeps a stale record behind a torn one, of an earlier incarnation of the file, from being taken
  *   for its successor.
  * - `durable`: how much of the file was known to be on disk when the record was written. A damaged record is a torn
  *   or lost write, and the end of the log, unless a later record says that it had been durable: then the disk has

@@ -28,7 +28,7 @@ import { MAX_ENTRIES_PER_APPEND, MAX_SNAPSHOT_BYTES, type RaftMessage } from './
  * - `now` of a clock that never goes back and counts suspension; two replicas' clocks differ in rate by no more than
  *   timing.clockDriftMax each way. Nothing else is assumed of clocks, and only leases depend on it.
  * - a `tick` at `nextDeadlineMs`; late ticks cost liveness, never safety.
- * - effects carried out in their order. `persist`: written in order, and answered by `persisted` once it is durable;
+ * - effects carried out in their order. `persist`: written in order, and acknowledged by `persisted` once it is durable;
  *   what must not be said before that is kept back here, so `send` may always go out at once, and lost, doubled,
  *   late and reordered messages are all right, damaged ones are not (their frames have a checksum).
  * - `apply` in order, each once; `restore` replaces the state machine's state.
@@ -36,7 +36,7 @@ import { MAX_ENTRIES_PER_APPEND, MAX_SNAPSHOT_BYTES, type RaftMessage } from './
  *   never come back under its old id.
  *
  * What it promises: at most one leader in a term; entries that are committed stay; replicas apply the same entries
- * in the same order; a `readReady` index covers every command answered before the read began.
+ * in the same order; a `readReady` index covers every command completed before the read began.
  *
  * Replication is thrifty (Moraru, Andersen, Kaminsky 2013): entries and rounds for reads go at once to the followers that
  * complete a quorum, the most advanced first, and to the others in one batch within CATCH_UP_MS. A follower that stalls
@@ -171,7 +171,7 @@ interface Progress {
   match: number;
   /** The leader's round when `match` last grew. */
   matchRound: number;
-  /** Newest heartbeat round that it answered. */
+  /** Newest heartbeat round that it acknowledged. */
   round: number;
   /** Newest round that it was sent. */
   sentRound: number;
@@ -228,7 +228,7 @@ export class Raft {
   #owesAck = false;
   /** Not null: what is committed waits for the next tick, which is due then. */
   #applyDeadlineMs: number | null = null;
-  /** The newest that the leader was answered in. */
+  /** The newest round that was acknowledged to the leader. */
   #answeredRound = 0;
   #assembly: SnapshotAssembly | null = null;
 
@@ -238,7 +238,7 @@ export class Raft {
   #round = 0;
   #rounds: { round: number; sentMs: number }[] = [];
   #quorumRound = 0;
-  /** When the newest round that a majority answered was begun. */
+  /** When the newest round that a majority acknowledged began. */
   #quorumSentMs = 0;
   /** The first entry of this leader's term. */
   #termStart = 0;
@@ -428,7 +428,7 @@ export class Raft {
   }
 
   /**
-   * Who has no room for entries answers once in a round: the leader sends again at each answer, which would come back at
+   * A follower without room for entries responds once a round: the leader sends again at each response, which would come back at
    * once, and with it all that follows.
    */
   protected isAnswered(round: number, answeredRound: number): boolean {
@@ -440,13 +440,13 @@ export class Raft {
     return this.#commit >= this.#termStart;
   }
 
-  /** Section 6.4: a read is current when a majority has answered a heartbeat begun after it. */
+  /** Section 6.4: a read is current when a majority has acknowledged a heartbeat begun after it. */
   protected isRoundAnswered(round: number, quorumRound: number): boolean {
     return round !== 0 && quorumRound >= round;
   }
 
   /**
-   * For how long after the begin of an answered round no other can be elected, by this clock: the followers wait
+   * For how long after the start of an acknowledged round no other can be elected, by this clock: the followers wait
    * electionTimeoutMinMs by clocks that may be fast while ours is slow.
    */
   protected leaseMs(): number {
@@ -477,7 +477,7 @@ export class Raft {
 
   #beat(): void {
     if (this.#nowMs - this.#quorumSentMs > this.#timing.electionTimeoutMaxMs && !this.#isAlone) {
-      // No majority answers: whoever still believes in this leader should look for another.
+      // Without responses from a majority, clients of this leader should look for another.
       this.#becomeFollower(this.#term, NO_REPLICA);
       return;
     }
@@ -691,7 +691,7 @@ export class Raft {
     }
   }
 
-  /** A message of a leader: false when it is one of the past, which is told so. */
+  /** Handles a leader's message. False if it is from a past term, which the sender is informed of. */
   #hear(from: ReplicaId, term: number, round: number): boolean {
     if (term < this.#term) {
       const none = { round: 0, previousIndex: 0, hintIndex: 0, hintTerm: 0 };
@@ -760,7 +760,7 @@ export class Raft {
     for (const save of this.#pendingSaves) save.last = Math.min(save.last, from - 1);
   }
 
-  /** Answers the leader: how far its log is durable here. */
+  /** Reports to the leader how far its log is durable here. */
   #acknowledge(): void {
     this.#owesAck = false;
     this.#answeredRound = this.#lastRound;
@@ -1167,7 +1167,7 @@ export class Raft {
     this.#effects.push({ kind: 'readRefused', id, reason, leader: this.#leader });
   }
 
-  /** A new round of heartbeats; it answers for all reads that came before it. */
+  /** A new round of heartbeats; it confirms all reads that came before it. */
   #startRound(): void {
     this.#round++;
     this.#rounds.push({ round: this.#round, sentMs: this.#nowMs });

@@ -17,7 +17,7 @@ export interface HostedReplica<Event, Effect> {
 
 export interface ReplicaHostOptions<Event, Effect> {
   readonly group: number;
-  /** The voters that the group begins with; looked at only while `folder` has no log. */
+  /** The voters that the group begins with; read only while `folder` has no log. */
   readonly founders: readonly ReplicaId[];
   /**
    * The log's own. Null: in memory only; then a replica that ends may never come back under its id, and what most of

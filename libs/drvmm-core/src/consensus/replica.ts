@@ -30,7 +30,7 @@ export interface StateMachine {
  * `noRoom`, then `room` once there may be some); `send`: a frame to another replica, at most once or not at all is
  * enough; a `tick` at nextDeadlineMs.
  *
- * A command is answered when it is applied here, or with why it was not taken; `unknown` means that this replica
+ * A command completes when it is applied here, or with the reason why it was not taken; `unknown` means that this replica
  * is leader no longer, and that the command may still come to be applied.
  */
 export type ReplicaEvent =

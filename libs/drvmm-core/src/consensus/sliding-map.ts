@@ -2,7 +2,7 @@
 const RECENT = 256;
 
 /**
- * A map of numbers that only grow, most of which are taken out soon after they were put in: what is under way, say.
+ * A map of numbers that only grow, most of which are taken out soon after they were put in: what is in progress, say.
  *
  * A Map makes itself a new table for every few of them. An old table refers to the next, and once one has outlived the young
  * garbage, all that was ever in those after it stays until the whole heap is collected. This one uses its places again; what

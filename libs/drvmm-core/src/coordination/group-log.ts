@@ -63,7 +63,7 @@ export type PackedGroup = z.infer<typeof PackedGroup>;
  * Total order and virtual synchrony both follow from there being one log. What all have read is forgotten.
  *
  * State transfer: a request follows the joiner's view in the log, so every older member meets it with the same state, and the
- * first answer counts. A joiner that has become the oldest member has nobody left to ask, and goes on without a state.
+ * first reply counts. A joiner that has become the oldest member has nobody left to ask, and goes on without a state.
  */
 export class GroupLog {
   /** By endpoint, oldest first. */

@@ -4,7 +4,7 @@ import { EAGAIN, EEXIST, EINTR, EMSGSIZE, ENOSPC, ENOTCONN, OK, SUSPENDED } from
 import { GroupLog, type MemberEvent, PackedGroup } from './group-log.js';
 import { CoordinationService } from './service.js';
 
-/** Each call looks at all members of its group. */
+/** Each call visits all members of its group. */
 export const MAX_MEMBERS_PER_GROUP = 256;
 export const MAX_GROUPS_PER_PROCESS = 64;
 /** A member may always leave, which takes a view: this bounds what such views add to MAX_GROUP_EVENT_BYTES. */

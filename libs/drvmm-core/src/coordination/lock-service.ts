@@ -68,7 +68,7 @@ interface Client {
   call: z.infer<typeof Call> | null;
 }
 
-/** What a guest is told; a refusal that is not named here is EINVAL. */
+/** The status that a guest gets; a refusal that is not named here is EINVAL. */
 const STATUSES: Partial<Record<SyncStatus, number>> = {
   [SyncStatus.Granted]: OK,
   [SyncStatus.Busy]: EAGAIN,
@@ -223,7 +223,7 @@ export class LockService extends CoordinationService<LockCall, LocksHandover> {
     client.call = { ...call, outcome: { status: answer, token: isGranted ? token : 0 } };
   }
 
-  /** Answers the client's call if it has its outcome and has been asked of this instance. */
+  /** Replies to the client's call once it has an outcome and has been made to this instance. */
   #conclude(client: Client): void {
     const { endpoint, call } = client;
     if (!call?.outcome || !this.waiting.delete(endpoint)) return;
@@ -239,7 +239,7 @@ export class LockService extends CoordinationService<LockCall, LocksHandover> {
     else this.#host.answer(to, ENOENT, 0);
   }
 
-  /** Answers those whose turn has come. */
+  /** Replies to the waiters whose turn has come. */
   #wake(): void {
     for (const { session, result } of this.machine.takeNotices()) {
       const client = this.clients.get(session)!;
@@ -248,7 +248,7 @@ export class LockService extends CoordinationService<LockCall, LocksHandover> {
     }
   }
 
-  /** Undoes a call whose answer the client will never see. */
+  /** Undoes a call whose reply the client will never see. */
   #abandon(client: Client): void {
     const { call } = client;
     if (call === null) return;

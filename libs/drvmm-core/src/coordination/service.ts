@@ -3,7 +3,7 @@ import type { Endpoint } from '../ipc/endpoint.js';
 /**
  * A service of the DRVMM through which the processes of a DRVM coordinate: a deterministic state machine, without timers or I/O.
  *
- *   process ──call──▶ DVOS (decodes, checks permissions) ──serve──▶ service ──answer, now or later──▶ DVOS ──▶ process
+ *   process ──call──▶ DVOS (decodes, checks permissions) ──serve──▶ service ──reply, now or later──▶ DVOS ──▶ process
  *
  * Processes are known by their endpoints, so their migration does not concern the service.
  *
@@ -13,7 +13,7 @@ import type { Endpoint } from '../ipc/endpoint.js';
  * in any order.
  */
 export abstract class CoordinationService<Call, Handover> {
-  /** Calls that this instance has taken and not answered. */
+  /** Calls that this instance has taken and not replied to. */
   protected readonly waiting = new Map<Endpoint, Call>();
 
   /** The call and its bytes belong to the service from now on. */
@@ -31,12 +31,12 @@ export abstract class CoordinationService<Call, Handover> {
     return this.waiting.has(endpoint);
   }
 
-  /** The process will never receive the answer to its call. */
+  /** The process will never receive the reply to its call. */
   cancel(endpoint: Endpoint): void {
     this.waiting.delete(endpoint);
   }
 
-  /** No waiting call is answered until it is served again. */
+  /** No waiting call gets a reply until it is served again. */
   forgetWaiting(): void {
     this.waiting.clear();
   }

@@ -1,6 +1,6 @@
 /**
  * A disk: so many bytes, read and written at any place, each whole 512 bytes at once. What was written is on the medium
- * when a later `flush` has ended; until then it may be lost, in any order. Of calls under way at the same place any
+ * when a later `flush` has ended; until then it may be lost, in any order. Of calls in progress at the same place any
  * order may come about.
  */
 export interface BlockDevice {

@@ -18,14 +18,14 @@ const RETRY_FIRST_MS = 1;
 const RETRY_MOST_MS = 25;
 
 /**
- * What the back end has done for it. Each of open, read and write is answered by one call of the method of the same
- * name in the past tense; per device at most one of them is under way.
+ * What the back end has done for it. Each of open, read and write is completed by one call of the method of the same
+ * name in the past tense; per device at most one of them is in progress.
  */
 export interface DeviceHost {
   open(device: number, path: string): void;
   /** At most `length` bytes; EAGAIN when there is nothing now. */
   read(device: number, length: number): void;
-  /** `bytes` stay as they are until it is answered. EAGAIN when there is no room now. */
+  /** `bytes` stay as they are until it completes. EAGAIN when there is no room now. */
   write(device: number, bytes: Uint8Array): void;
   close(device: number): void;
   /** Calls `due(device)` once, later. */
@@ -124,7 +124,7 @@ export class DeviceBackEnd {
     return [...this.#devices.values()].filter(({ isOpen }) => isOpen).length;
   }
 
-  /** A request of home. `data` is copied. */
+  /** A request of the primary. `data` is copied. */
   request(asked: DeviceRequest, data: Uint8Array): void {
     const device = this.#devices.get(asked.device);
     const held = { request: asked.request, flags: asked.flags, length: asked.length, bytes: NOTHING };
@@ -157,7 +157,7 @@ export class DeviceBackEnd {
   // ── requests
 
   #opened(device: Device, held: Held): void {
-    // Who asks has taken over: what another asked is answered to nobody.
+    // The caller has taken over: replies to its predecessor's requests are dropped.
     device.reading = null;
     device.writing = null;
     device.opening = held;
@@ -309,9 +309,9 @@ export class DeviceBackEnd {
     device.retryMs = Math.min(device.retryMs * 2, RETRY_MOST_MS);
   }
 
-  // ── answers
+  // ── replies
 
-  /** Answers the request of this kind that is held, if one is. */
+  /** Replies to the held request of this kind, if any. */
   #end(device: Device, kind: number, status: number, data: Uint8Array = NOTHING): void {
     const held = kind === DEV_OPEN ? device.opening : kind === DEV_READ ? device.reading : device.writing;
     if (held === null) return;

@@ -1,10 +1,10 @@
 import type { Message } from '../ipc/message.js';
 
 /**
- * What the users' end of a device (DeviceRegistry, at home) and its back end (DeviceBackEnd, on the node where the device
+ * What the users' end of a device (DeviceRegistry, on the primary) and its back end (DeviceBackEnd, on the node where the device
  * is) say to each other: MINIX's driver protocol (0x400 + n, replies 0x500 + n), carried by posts, so that neither
  * waits for the other. A request names bytes by their place in the device's stream. So the same request twice is the
- * same bytes, and an answer that was lost is asked for again. The place is on the disk, where it is one.
+ * same bytes, and a reply that was lost is asked for again. The place is on the disk, where it is one.
  */
 export const DEV_CANCEL = 0x400;
 export const DEV_READ = 0x403;
@@ -18,7 +18,7 @@ export const DEV_REPLY = 0x500;
 /** From a back end's container: the devices that it has now. What is not among them is unplugged. */
 export const DEV_ANNOUNCE = 0x5f0;
 
-/** Answer at once, also when nothing was taken. */
+/** Reply at once, also when nothing was taken. */
 export const DEVICE_AT_ONCE = 1;
 /** Of OPEN: nobody knows what was read before; begin where the device is. */
 export const DEVICE_AFRESH = 2;
@@ -32,7 +32,7 @@ export interface DeviceRequest {
   readonly kind: number;
   /** Of the back end; it gives no number twice. */
   readonly device: number;
-  /** Echoed by the answer. */
+  /** Echoed by the reply. */
   readonly request: number;
   readonly flags: number;
   /** Of the first byte wanted or sent, counted since the back end knows the device. */

@@ -66,14 +66,14 @@ const AttachedDevice = z.object({
   isExclusive: z.boolean(),
   /** null: nobody has read it. */
   readAt: z.number().nullable(),
-  /** Fetched and read by nobody yet, base64: who was told of it must find it. */
+  /** Fetched but not yet read, in Base64: a reader that was notified of it must find it. */
   buffered: z.string().default(''),
   hasEnded: z.boolean().default(false),
   writeAt: z.number(),
   writing: z.object({ caller: z.int(), length: z.int(), outcome: z.int().nullable() }).nullable(),
 });
 
-/** What goes from one home to the next. Who has what open is counted anew there. */
+/** What goes from one primary to the next. Open counts are rebuilt there. */
 export const DevicesHandover = z.object({
   nextNumber: z.int(),
   nextRequest: z.int(),
@@ -115,7 +115,7 @@ interface DiskMove {
 interface Switch {
   readonly from: Front;
   readonly to: Front;
-  /** Calls wait while the old back end tells how far it wrote, and gives up what it has read ahead. */
+  /** Calls wait while the old back end reports how far it wrote, and gives up what it has read ahead. */
   isSettling: boolean;
 }
 
@@ -133,7 +133,7 @@ const NOTHING = new Uint8Array(0);
 class Front {
   users = 0;
   isExclusive = false;
-  /** awaited: home has moved here, and the back end's container has not been heard since. */
+  /** awaited: the primary has moved here, and the back end's container has not been heard since. */
   contact: 'heard' | 'awaited' | 'lost' = 'heard';
   link: 'closed' | 'opening' | 'open' = 'closed';
   /** Read from the back end, and by nobody yet. */
@@ -143,10 +143,10 @@ class Front {
   hasEnded = false;
   writeAt = 0;
   writing: Writing | null = null;
-  /** Requests under way; 0: none. */
+  /** Requests in progress; 0: none. */
   opening = 0;
   fetching = 0;
-  /** Why the last opening or fetch failed, while those who wait for it are told. */
+  /** Why the last opening or fetch failed, while those who wait for it get the error. */
   failure: { kind: number; status: number } | null = null;
   /** null: it is no disk. */
   readonly transfers: DiskTransfers | null;
@@ -166,21 +166,21 @@ class Front {
 }
 
 /**
- * The devices of a DRVM as its processes see them, kept at home: which there are, who uses them, and how far each has
+ * The devices of a DRVM as its processes see them, kept on the primary: which there are, who uses them, and how far each has
  * been read and written. The bytes come from the back ends (DeviceBackEnd) on the nodes where the devices are.
  *
- *   announced ──▶ plugged ◀──────────────┐ announced again by the same life
+ *   announced ──▶ plugged ◀──────────────┐ announced again by the same incarnation
  *                   │  └─ node lost ──▶ EIO
  *                   ▼
  *               unplugged: its number is never given again, so who still has it open gets ENODEV
  *
- * Every call answers at once: bytes, a count, a status, or SUSPENDED: then it is to be made again when `changed` says so.
+ * Every call returns at once: bytes, a count, a status, or SUSPENDED: then it is to be made again when `changed` says so.
  * A call has no effect until it succeeds, besides that what it needs is asked of the back end; so one that waits may be
- * forgotten at any time, and made again at another home.
+ * forgotten at any time, and made again at another primary.
  *
- * Invariants: a device's bytes go to its readers in order and once, also over a move of home and a lost link; a writer is
- * told n exactly when the device has taken n bytes, and EIO when that cannot be known; per device at most one opening,
- * one fetch and one write are under way, so what is kept is bounded.
+ * Invariants: a device's bytes go to its readers in order and once, also over a move of the primary and a lost link; a writer is
+ * given n exactly when the device has taken n bytes, and EIO when that cannot be known; per device at most one opening,
+ * one fetch and one write are in progress, so what is kept is bounded.
  */
 export class DeviceRegistry {
   readonly #fronts = new Map<number, Front>();
@@ -209,7 +209,7 @@ export class DeviceRegistry {
     }
   }
 
-  /** For another home. Who has what open is told there by `reopened`. */
+  /** For another primary. There, `reopened` restores the open counts. */
   handover(): DevicesHandover {
     return {
       nextNumber: this.#nextNumber,
@@ -240,7 +240,7 @@ export class DeviceRegistry {
   }
 
   /**
-   * Forgets all requests and moves that are under way, and opens the devices again, as a new primary does. A registry and a copy
+   * Forgets all requests and moves that are in progress, and opens the devices again, as a new primary does. A registry and a copy
    * made from its `handover` are in the same state afterwards. No call may be waiting.
    */
   reconnect({ nextRequest, heard, lost }: DeviceContacts): void {
@@ -262,7 +262,7 @@ export class DeviceRegistry {
 
   // ── which there are
 
-  /** What container `index` says that it has. It says so again whenever it has heard of another home. */
+  /** The devices that container `index` announces. It repeats that whenever the primary changes. */
   announce(index: number, { life, devices }: DeviceAnnouncement): void {
     const fresh = new Map(devices.map((device) => [device.id, device]));
     for (const front of [...this.#fronts.values()]) {
@@ -277,13 +277,13 @@ export class DeviceRegistry {
     for (const { id, name, diskBytes } of fresh.values()) {
       const front = new Front(this.#nextNumber++, name, diskBytes, { index, life, id, name, diskBytes });
       this.#fronts.set(front.number, front);
-      // Whoever used it under another home is no more.
+      // Its users under a former primary are gone.
       this.#ask(front, DEV_CLOSE);
       this.host.plugged(front.number, name, diskBytes);
     }
   }
 
-  /** The container does not answer; it may be back. */
+  /** The container does not respond; it may return. */
   nodeLost(index: number): void {
     for (const front of [...this.#fronts.values()]) {
       if (front.back.index !== index || front.contact === 'lost') continue;
@@ -342,7 +342,7 @@ export class DeviceRegistry {
     front.isExclusive = isExclusive;
   }
 
-  /** One who had it open at the former home. */
+  /** One who had it open at the former primary. */
   reopened(number: number): void {
     const front = this.#fronts.get(number);
     if (front !== undefined) front.users++;
@@ -492,7 +492,7 @@ export class DeviceRegistry {
 
   /**
    * Exchanges the back ends of device `number` and of `to`, which nobody uses: who has the first one open goes on, on the
-   * other's back end. A disk is copied first. To be called again until it is done; what fails or moves home begins anew.
+   * other's back end. A disk is copied first. To be called again until it is done; what fails or moves the primary restarts.
    * @returns EINVAL: they are of different kinds, or `to` is smaller; EBUSY: `to` is in use; ENODEV; EIO
    */
   moveDevice(number: number, to: number): DeviceMoveProgress | number {
@@ -576,7 +576,7 @@ export class DeviceRegistry {
     return this.#moves.find(({ from, to }) => from === front || to === front);
   }
 
-  /** When the call that is being answered has been. */
+  /** When the reply to the current call has been sent. */
   #copyLater(move: DiskMove): void {
     this.#dueCopies.add(move);
     queueMicrotask(() => this.continueCopies());
@@ -651,7 +651,7 @@ export class DeviceRegistry {
 
   #endMove(move: DiskMove): void {
     this.#moves.splice(this.#moves.indexOf(move), 1);
-    // Else the next move would take the answer to a write of this one for that to a later write of the same place.
+    // Else the next move would take the reply to a write of this one for that to a later write of the same place.
     move.to.transfers?.clear();
     for (const { number, transfers } of [move.from, move.to]) {
       transfers?.gone(COPIER);
@@ -660,7 +660,7 @@ export class DeviceRegistry {
     }
   }
 
-  // ── the back end's answers
+  // ── the back end's replies
 
   /** Of container `index`, which the caller vouches for. */
   reply(index: number, reply: DeviceReply, data: Uint8Array): void {
@@ -696,7 +696,7 @@ export class DeviceRegistry {
     front.fetchAt = Math.max(front.fetchAt ?? 0, readAt);
     const { writing } = front;
     if (writing !== null && writing.outcome === null) {
-      // Asked under another home, its answer was lost; what it has taken shows here.
+      // Asked under another primary, its reply was lost; what it has taken shows here.
       const taken = Math.min(writeAt - front.writeAt, writing.length);
       if (taken > 0 && writing.caller !== NOBODY) writing.outcome = taken;
       else front.writing = null;
@@ -754,7 +754,7 @@ export class DeviceRegistry {
     front.opening = this.#ask(front, DEV_OPEN, { flags: front.fetchAt === null ? DEVICE_AFRESH : 0 });
   }
 
-  /** As a home that takes over does: the back end drops the requests that it holds, and says how far it came. */
+  /** As a primary that takes over does: the back end drops the requests that it holds, and says how far it came. */
   #reopen(front: Front): void {
     front.link = 'closed';
     front.fetching = 0;

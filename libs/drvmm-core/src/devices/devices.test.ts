@@ -49,7 +49,7 @@ describe('an attached device', () => {
     expect(world.line.opens).toBe(0);
   });
 
-  it('tells why the host cannot open it, and can be tried again', () => {
+  it('reports why the host cannot open it, and can be tried again', () => {
     const world = new World();
     world.line.failure = ENXIO;
     expect(world.open()).toBe(ENXIO);
@@ -76,7 +76,7 @@ describe('an attached device', () => {
     expect(world.settle(() => world.registry.readable(16))).toBe(3);
   });
 
-  it('has what it said there was also when home moves in between', () => {
+  it('has what it said there was also when the primary moves in between', () => {
     const world = new World();
     world.open();
     world.line.says.push(...bytesOf('abc'));
@@ -90,7 +90,7 @@ describe('an attached device', () => {
     expect(text(world.settle(() => world.registry.read(16, 9)))).toBe('de');
   });
 
-  it('that takes no more keeps its writer waiting, and tells one who does not wait', () => {
+  it('that takes no more keeps its writer waiting, and reports that to a non-blocking one', () => {
     const world = new World();
     world.open();
     world.line.room = 2;
@@ -140,7 +140,7 @@ describe('an attached device', () => {
     expect(text(world.settle(() => world.registry.read(16, 9)))).toBe('etwo');
   });
 
-  it('of a container that has started anew is another device', () => {
+  it('of a container that has restarted is another device', () => {
     const world = new World();
     world.open();
     world.unlink();
@@ -184,8 +184,8 @@ describe('an attached device', () => {
   });
 });
 
-describe('over moves of home and broken links', () => {
-  it('each byte is read once and in order, and what a writer is told was taken is what the device has', () => {
+describe('over moves of the primary and broken links', () => {
+  it('each byte is read once and in order, and the device has every byte that a write reported as taken', () => {
     for (let seed = 1; seed <= 30; seed++) {
       expect(deviceEpisode(seed, ['change', 'disk']).homeMoves).toBeGreaterThan(0);
       expect(deviceEpisode(seed, FAULT_KINDS).bytesRead).toBeGreaterThan(0);

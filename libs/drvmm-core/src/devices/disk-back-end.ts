@@ -16,9 +16,9 @@ export interface DiskHost {
   /** @returns a negative status when the host cannot open it. */
   open(path: string, sizeBytes: number): Promise<BlockDevice | number>;
   reply(reply: DeviceReply, data: Uint8Array): void;
-  /** Something was thrown that a disk should have answered. Who asked for it gets EIO. */
+  /** A disk threw instead of returning a status. The caller gets EIO. */
   failed(error: unknown): void;
-  /** It failed, and has done nothing right since: what is known of it may be damaged. It is to be plugged anew. */
+  /** It failed, and nothing has succeeded since: its state here may be damaged, so it must be plugged in again. */
   renew(device: number): void;
 }
 
@@ -38,8 +38,8 @@ const NOTHING = new Uint8Array(0);
 
 /**
  * The back end of the disks of one container. A request names its bytes by their place on the disk, so it can be made
- * again by another home. Transfers run side by side; an opening ends after all that were under way, so that none of a
- * former home, whose callers have asked again, writes over what came later.
+ * again by another primary. Transfers run side by side; an opening ends after all that were in progress, so that none of a
+ * former primary, whose callers have asked again, writes over what came later.
  */
 export class DiskBackEnd {
   readonly #disks = new Map<number, Disk>();
@@ -76,7 +76,7 @@ export class DiskBackEnd {
     }
   }
 
-  /** A request of home. `data` is copied. */
+  /** A request of the primary. `data` is copied. */
   request(asked: DeviceRequest, data: Uint8Array): void {
     const disk = this.#disks.get(asked.device);
     if (disk === undefined) {

@@ -27,7 +27,7 @@ export class DiskCopy {
 
   constructor(readonly sizeBytes: number) {}
 
-  /** @returns whether this write may be under way now. */
+  /** @returns whether this write may be in progress now. */
   begin(caller: number, wanted: DiskRequest): boolean {
     if (this.#writes.has(caller)) return true;
     if (this.isSettling) return false;

@@ -14,18 +14,18 @@ export interface DiskRequest {
 
 interface Transfer extends DiskRequest {
   readonly request: number;
-  /** null: under way. */
+  /** null: in progress. */
   outcome: Uint8Array | number | null;
 }
 
 /**
  * What has been asked of one disk, at most one transfer for each caller. All can be asked again with the same effect, so
- * that nothing of this has to go on at another home.
+ * that nothing of this has to go on at another primary.
  */
 export class DiskTransfers {
   readonly #byCaller = new Map<number, Transfer>();
 
-  /** @returns what came of the caller's transfer, which is told once; SUSPENDED while it is under way; null: it has none. */
+  /** @returns the result of the caller's transfer, once; SUSPENDED while it is in progress; null: it has none. */
   take(caller: number, wanted: DiskRequest): Uint8Array | number | null {
     const transfer = this.#byCaller.get(caller);
     if (transfer === undefined) return null;
@@ -58,7 +58,7 @@ export class DiskTransfers {
     return this.#byCaller.has(caller);
   }
 
-  /** Nothing is under way. */
+  /** Nothing is in progress. */
   get isIdle(): boolean {
     return [...this.#byCaller.values()].every(({ outcome }) => outcome !== null);
   }

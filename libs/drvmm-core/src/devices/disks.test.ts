@@ -48,7 +48,7 @@ describe('a disk', () => {
     expect(world.disk.flushes).toBe(2);
   });
 
-  it('tells failures of its host, of its link and of its removal', async () => {
+  it('reports failures of its host, of its link and of its removal', async () => {
     const world = new World();
     world.disk.failure = EIO;
     expect(await world.settle(100, FLUSH)).toBe(EIO);
@@ -71,11 +71,11 @@ describe('a disk', () => {
     expect(world.registry.moveDevice(DISK, DISK + 1)).toBe(EBUSY);
   });
 
-  it('takes no answer from a move that was given up for one of the next', async () => {
+  it('takes no reply from a move that was given up for one of the next', async () => {
     await expect(diskEpisode(132, FAULT_KINDS)).resolves.toBeDefined();
   });
 
-  it('has what its writers were told was written, over moves of home and to another disk, whatever overtakes what', async () => {
+  it('has every acknowledged write, over moves of the primary and to another disk, whatever overtakes what', async () => {
     for (let seed = 1; seed <= 25; seed++)
       expect((await diskEpisode(seed, FAULT_KINDS)).writes).toBeGreaterThan(0);
   });

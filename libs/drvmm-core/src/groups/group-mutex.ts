@@ -17,7 +17,7 @@ import type { GroupView } from './process-group.js';
  * What the caller owes: a group with states and with an electorate; `send` effects multicast as Safe; `delivered` and
  * `entered` in the order of the group's effects; `capture` and `restore` when the group asks for them.
  *
- * Tokens grow as long as the group's state lives: an electorate most of which crashed begins anew. What must survive
+ * Tokens grow as long as the group's state lives: an electorate most of which crashed restarts. What must survive
  * that is for SyncMachine (docs/internals/coordination.md compares them).
  */
 export type MutexEffect =
@@ -110,7 +110,7 @@ export class GroupMutex {
     for (let at = this.#queue.length - 1; at >= 0; at--) {
       const { member, request } = this.#queue[at]!;
       if (!members.includes(member)) this.#remove(at);
-      // Given up while it could not be told, or by an earlier state.
+      // Given up while it could not be notified, or by an earlier state.
       else if (member === this.#self && request !== this.#wanted) this.#send(MutexMessage.Release, request);
     }
     const isKnown = this.#queue.some(

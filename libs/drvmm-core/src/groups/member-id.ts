@@ -1,5 +1,5 @@
 /**
- * Who: a place (what the caller maps to an address) and a life there. A process that starts anew is another member,
+ * Who: a place (what the caller maps to an address) and an incarnation there. A process that restarts is another member,
  * as it remembers nothing.
  */
 export type GroupMemberId = number;

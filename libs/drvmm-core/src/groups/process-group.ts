@@ -36,7 +36,7 @@ import { type Delivery, ViewTraffic, type ViewTrafficOptions } from './view-traf
  *   who installs it has been given exactly the cut.
  *
  * What the caller owes: frames to places, at most once is enough (damage is found); a `tick` at nextDeadlineMs; a
- * clock that goes forward; for each start at a place a larger life; places of others in `contacts`. Effects are
+ * clock that goes forward; for each start at a place a larger `life`; places of others in `contacts`. Effects are
  * carried out in order. On `capture` it takes its state, as all effects before made it, and gives it with `captured`.
  *
  * What it promises is in docs/internals/coordination.md; assumed is nothing but that frames get through now and then.
@@ -52,7 +52,7 @@ export interface GroupTiming {
   readonly settleMs: number;
   /** Others wait so much longer, each for those before it. */
   readonly patienceMs: number;
-  /** For answers to a proposal. */
+  /** For responses to a proposal. */
   readonly proposalMs: number;
 }
 
@@ -183,7 +183,7 @@ export class ProcessGroup {
   #contacts: readonly number[] = [];
 
   #view: InstalledView;
-  /** The caller has been told of the view; else its state is on its way. */
+  /** The caller has been notified of the view; else its state is on its way. */
   #isInView: boolean;
   #standing: Standing;
   /** Who came along into the view, and whether it is primary: for when the state has come. */
@@ -217,7 +217,7 @@ export class ProcessGroup {
   #announcedCount = 0;
   #receivedCount = 0;
   #isUrgent = false;
-  /** Whose multicast waits for word of this member: it goes there first. */
+  /** The member whose multicast waits for this member's acknowledgement, which goes there first. */
   #awaitedBy: GroupMemberId | null = null;
   #isSilent = true;
   #hadAtBeat: number[] = [];
@@ -329,7 +329,7 @@ export class ProcessGroup {
     return change === null;
   }
 
-  /** A view is installed only from the newest proposal that one has answered. */
+  /** A view is installed only from the newest proposal that the member has accepted. */
   protected isPromised(promised: ViewId, committed: ViewId): boolean {
     return compareViews(promised, committed) === 0;
   }
@@ -539,7 +539,7 @@ export class ProcessGroup {
     if (this.#leaveSinceMs === null) this.#propose(wanted);
   }
 
-  /** For a while, longer or shorter, so that two who disagree do not do so in step. */
+  /** For a while, longer or shorter, so that two who disagree do not do so in sync. */
   #ban(id: GroupMemberId): void {
     if (id === this.id) return;
     this.#banned.set(id, this.#nowMs + this.#timing.silenceMs * (0.5 + this.#random()));
@@ -808,7 +808,7 @@ export class ProcessGroup {
 
   #install(id: ViewId, commit: Commit, cut: Component | undefined): void {
     const { traffic } = this.#view;
-    // Even if all have answered: some may answer another proposal before this one's commit reaches them.
+    // Even if all have responded: some may accept another proposal before this one's commit reaches them.
     if (cut !== undefined) this.#deliver(this.leftOver(traffic, cut), true);
     if (!commit.members.includes(this.id)) {
       this.#leave();

@@ -16,7 +16,7 @@ export const AMF_VALID = 1;
 export const AMF_DONE = 2;
 /** Notify the sender (as ASYNCM) when it is over. */
 export const AMF_NOTIFY = 4;
-/** Not the answer to a sendrec, also where the destination waits for one. */
+/** Not the reply to a sendrec, also where the destination waits for one. */
 export const AMF_NOREPLY = 8;
 /** Notify the sender when it failed. */
 export const AMF_NOTIFY_ERR = 16;
@@ -34,7 +34,7 @@ export interface AsynchronousMessage {
 /** Entries of one table. */
 export const MAX_ASYNCHRONOUS = 4_096;
 
-/** Answers a destination that waits in a sendrec for the sender; undefined: it does not. */
+/** Replies to a destination that waits in a sendrec for the sender; undefined: it does not. */
 type Answer = (from: Endpoint, entry: AsynchronousMessage) => number | undefined;
 
 interface Sending {
@@ -46,7 +46,7 @@ interface Sending {
 
 /**
  * Tables of messages that tasks and servers send without waiting (MINIX senda). Of the entries for one destination one is
- * under way at a time, so they arrive in order, and a slow receiver keeps one message of each sender, as with senders that
+ * in progress at a time, so they arrive in order, and a slow receiver keeps one message of each sender, as with senders that
  * wait. Each try has a sequence of its own: what a former place says of a former try means nothing.
  */
 export class AsynchronousSends {
@@ -63,7 +63,7 @@ export class AsynchronousSends {
     this.#answer = answer;
   }
 
-  /** The table of `sender` from now on. What is under way of the former one, and not in this one, is taken back. */
+  /** The table of `sender` from now on. What is in progress of the former one, and not in this one, is taken back. */
   senda(sender: LocalProcess, table: readonly AsynchronousMessage[]): number {
     if (table.length > MAX_ASYNCHRONOUS) return EDOM;
     for (const { flags } of table) {
@@ -94,7 +94,7 @@ export class AsynchronousSends {
     this.#advance(sender);
   }
 
-  /** Begins the first open entry of each destination that has none under way. */
+  /** Begins the first open entry of each destination that has none in progress. */
   #advance(sender: LocalProcess): void {
     const busy = new Set<Endpoint>();
     const begun = new Set<AsynchronousMessage>();
@@ -222,7 +222,7 @@ export class AsynchronousSends {
     this.#advance(sending.sender);
   }
 
-  /** Home has said where the destination is. */
+  /** The primary has said where the destination is. */
   located(sequence: number, isReachable: boolean): void {
     const sending = this.#underWay.get(sequence);
     if (sending === undefined) return;

@@ -5,7 +5,7 @@ import { type LocalProcess, NO_BYTES } from './local-process.js';
 import type { Parts } from './parts.js';
 import { NOTHING } from './rendezvous.js';
 
-/** Callers that may wait here for others to be bound; more are told EAGAIN. */
+/** Callers that may wait here for others to be bound; more get EAGAIN. */
 const MAX_BIND_WAITS = 16_384;
 
 interface BindWait {
@@ -16,10 +16,10 @@ interface BindWait {
 /**
  * Who waits until an endpoint is bound (M3-IPC wait4bind).
  *
- *   caller's kernel ──AwaitBind──▶ home: waits until the endpoint has a place ──EMIGRATE, the place──▶ caller's kernel
+ *   caller's kernel ──AwaitBind──▶ the primary: waits until the endpoint has a place ──EMIGRATE, the place──▶ caller's kernel
  *                   ──AwaitBind──▶ that container: waits until the endpoint is bound there ──OK──▶
  *
- * Home knows a place before the process is bound there, so its word alone would let a message come too early.
+ * The primary knows a place before the process is bound there, so its response alone would let a message come too early.
  */
 export class BindWaits {
   readonly #parts: Parts;
@@ -30,7 +30,7 @@ export class BindWaits {
     this.#parts = parts;
   }
 
-  /** Brings the wait of `caller` to where it can be answered. OK: the endpoint is bound. */
+  /** Brings the wait of `caller` to where it can be served. OK: the endpoint is bound. */
   route(caller: LocalProcess): number {
     const { table, places, index, home } = this.#parts;
     const { endpoint, sequence, callTarget, epoch } = caller;
@@ -70,7 +70,7 @@ export class BindWaits {
     if (this.#waits.get(caller)?.sequence === sequence) this.#waits.delete(caller);
   }
 
-  /** The endpoint is bound here, or (home) has a place elsewhere. */
+  /** The endpoint is bound here, or (the primary) has a place elsewhere. */
   placed(endpoint: number): void {
     if (this.#waits.size === 0) return;
     const { table, places, index, rendezvous } = this.#parts;
@@ -85,7 +85,7 @@ export class BindWaits {
     }
   }
 
-  /** Home is elsewhere now: callers ask there. */
+  /** The primary is elsewhere now: callers ask there. */
   clear(): void {
     this.#waits.clear();
   }

@@ -1,6 +1,6 @@
 import type { LocalProcess } from './local-process.js';
 
-/** Reading the clock twice costs a tenth of a call under load. A prime, so that the loops of programs do not fall in step. */
+/** Reading the clock twice costs a tenth of a call under load. A prime, so that the loops of programs do not fall in sync. */
 const TIME_EVERY = 13;
 /** Of the newest sample. */
 const WEIGHT = 1 / 8;

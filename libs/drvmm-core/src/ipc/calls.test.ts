@@ -125,7 +125,7 @@ describe('the timed forms', () => {
 });
 
 describe('a request that is handed on', () => {
-  /** PM hands on to VFS, which answers with what rode along, now or when told. */
+  /** PM relays to VFS, which replies with the inline payload, now or on demand. */
   function servers(home: IpcKernel, isLate = false): { answer(caller: Endpoint): void } {
     home.bind(
       PM,
@@ -156,7 +156,7 @@ describe('a request that is handed on', () => {
     return { answer };
   }
 
-  it('is answered by the other server, within the call where all are here', () => {
+  it('is served by the other server, within the call where all are here', () => {
     const cluster = new Cluster(1);
     const [kernel] = cluster.kernels as [IpcKernel];
     servers(kernel);
@@ -167,7 +167,7 @@ describe('a request that is handed on', () => {
     expect(Buffer.from(kernel.lastReplyData(a.endpoint)).toString()).toBe('ride');
   });
 
-  it('is answered later, and over containers, wherever the caller has moved meanwhile', () => {
+  it('gets its reply later, and over containers, wherever the caller has moved meanwhile', () => {
     const cluster = new Cluster(3);
     const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
     const { answer } = servers(home, true);
@@ -277,7 +277,7 @@ describe('waiting for others to come and go', () => {
     expect(home.wait4bind(a.endpoint, ANY)).toBe(EBADSRCDST);
   });
 
-  it('wait4bind goes on when its caller moves, ends with its time, and with home', () => {
+  it('wait4bind goes on when its caller moves, ends with its time, and with the primary', () => {
     const cluster = new Cluster(3);
     const [home, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
     const [a, b] = [cluster.guest(1, 40), cluster.guest(1, 41)];

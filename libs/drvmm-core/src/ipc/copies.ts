@@ -37,9 +37,9 @@ export type CopyDone = (status: number) => void;
 export const MAX_COPY_BYTES = 16 * 1024 * 1024;
 /** Bytes of a copy per frame. */
 const COPY_CHUNK_BYTES = 65_536;
-/** Chunks of one copy under way at a time. */
+/** Chunks of one copy in progress at a time. */
 const COPY_WINDOW = 8;
-/** Copies that one process may have under way. */
+/** Copies that one process may have in progress. */
 const MAX_COPIES_PER_PROCESS = 64;
 /** A grant handed on by this many in a row leads nowhere (MINIX MAX_INDIRECT_DEPTH). */
 const MAX_INDIRECTIONS = 5;
@@ -77,7 +77,7 @@ export interface CopyElement {
 }
 
 /**
- * Copies through grants: at once where the granter is here, else in chunks of which a window is under way.
+ * Copies through grants: at once where the granter is here, else in chunks of which a window is in progress.
  * A granter that is being moved makes its copies wait, and they follow it. A grant that was handed on is used by the
  * kernel of the one who handed it on, in that one's name: so its granter need not believe anybody else.
  */
@@ -90,7 +90,7 @@ export class Copies {
     this.#parts = parts;
   }
 
-  /** Several copies as one. The first that fails is told, when all that were begun have ended. */
+  /** Several copies as one. The first that fails is reported, when all that were begun have ended. */
   copyVector(by: Endpoint, vector: readonly CopyElement[], done: CopyDone): number {
     if (vector.length > MAX_COPY_VECTOR) return E2BIG;
     if (vector.reduce((sum, { bytes }) => sum + bytes.length, 0) > MAX_COPY_BYTES) return E2BIG;
@@ -257,7 +257,7 @@ export class Copies {
     const by = sourceOf(frame) as Endpoint;
     const isWrite = kindOf(frame) === FrameKind.CopyTo;
     const flags = frame[1]!;
-    // (Only home speaks for servers.)
+    // (Only the primary may send on behalf of servers.)
     if ((flags & COPY_MAGIC) !== 0 && !isServerEndpoint(by)) {
       this.answer(peer, frame, EPERM, NO_BYTES);
       return;

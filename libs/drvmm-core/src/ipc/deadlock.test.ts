@@ -17,7 +17,7 @@ function circle(places: number[]) {
 }
 
 describe('senders on several containers', () => {
-  it('wait in a chain, and when it closes exactly one of them is told', () => {
+  it('wait in a chain, and when it closes exactly one of them gets the error', () => {
     const { cluster, send, chase } = circle([0, 1, 1, 2]);
     for (const i of [3, 0, 2]) send(i);
     cluster.settle();

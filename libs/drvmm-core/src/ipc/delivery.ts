@@ -41,7 +41,7 @@ export class Delivery {
     this.#parts = parts;
   }
 
-  /** @returns whether the bytes of the frame may be used again; else they may still be looked at */
+  /** @returns whether the bytes of the frame may be used again; else they may still be read */
   deliver(peer: number, frame: Uint8Array): boolean {
     this.#take(peer, frame);
     const isSpent = this.#spent === frame;
@@ -128,7 +128,7 @@ export class Delivery {
   }
 
   /**
-   * A container may answer what was sent to it, also for a process that has died since. And a reply to one who is
+   * A container may reply to what was sent to it, also for a process that has died since. And a reply to one who is
    * not here is given back to where it came from, which needs no belief.
    */
   #mayReply(peer: number, frame: Uint8Array): boolean {
@@ -173,7 +173,7 @@ export class Delivery {
     }
   }
 
-  /** undefined: only home knows. */
+  /** undefined: only the primary knows. */
   speaksFor(peer: number, source: number, frame: Uint8Array): boolean | undefined {
     const place = this.#parts.places.directory.get(source);
     const epoch = epochOf(frame);
@@ -188,7 +188,7 @@ export class Delivery {
     return place.previous === peer && epoch < place.epoch && (!isCall || epoch >= place.heardEpoch);
   }
 
-  /** A frame that is not believed. Callers are told, so that an honest one that home does not know cannot hang. */
+  /** A rejected frame. Callers are notified, so that an honest one that the primary does not know cannot hang. */
   refuse(peer: number, frame: Uint8Array): void {
     this.#parts.counters.framesDropped++;
     const kind = kindOf(frame);
@@ -197,12 +197,12 @@ export class Delivery {
     } else if (kind === FrameKind.CopyFrom || kind === FrameKind.CopyTo) {
       this.#parts.copies.answer(peer, frame, EBADSRCDST, NO_BYTES);
     } else if (kind === FrameKind.Reply && this.#parts.places.directory.get(sourceOf(frame)) === undefined) {
-      // Home says that whoever was asked is dead.
+      // The primary says that whoever was asked is dead.
       this.#parts.rendezvous.settle(sourceOf(frame), targetOf(frame), sequenceOf(frame), EDEADSRCDST);
     }
   }
 
-  /** An answer to the kernel that sent `frame`, about the call that it names. */
+  /** A reply to the kernel that sent `frame`, about the call that it names. */
   #answer(kind: FrameKind, peer: number, frame: Uint8Array, a: number, hintIndex = -1, hintEpoch = 0): void {
     if (!this.#parts.places.up.has(peer)) return;
     this.#parts.places.emit(
@@ -322,7 +322,7 @@ export class Delivery {
     }
     const earlier = target.queue.get(source);
     if (earlier !== undefined) {
-      // A source has one call under way. The same again is a replay that crossed; another one is a lie.
+      // A source has one call in progress. The same again is a replay that crossed; another one is a lie.
       this.#parts.counters.framesDropped++;
       if (earlier.sequence !== sequence) this.#answer(FrameKind.Status, peer, frame, EBADCALL);
       return;
@@ -332,7 +332,7 @@ export class Delivery {
     target.queue.set(source, { source, sequence, expectsReply, isPost: false, message, data });
   }
 
-  /** The owner of `target` has had the message: by its contract (Owner) it looks at these bytes no more. */
+  /** The owner of `target` has had the message: by its contract (Owner) it no longer reads these bytes. */
   #spend(target: LocalProcess, frame: Uint8Array, data: Uint8Array): void {
     if (target.lastData === data) target.lastData = NO_BYTES;
     this.#spent = frame;
@@ -342,7 +342,7 @@ export class Delivery {
   redirect(peer: number, frame: Uint8Array): void {
     const target = targetOf(frame);
     if (isServerEndpoint(target) && this.#parts.index !== this.#parts.home) {
-      // Servers were here, or will be. Whoever sent this hears of the home from home itself, and sends it there again.
+      // Servers were here, or will be. Whoever sent this learns of the new primary from it, and sends it there again.
       this.#parts.counters.framesDropped++;
       return;
     }
@@ -421,7 +421,7 @@ export class Delivery {
     const sourceEpoch =
       this.#parts.table.find(source)?.epoch ?? this.#parts.migration.moved.get(source)?.epoch;
     if (sourceEpoch === undefined) {
-      // It has died since it answered; its caller must not wait for ever.
+      // It has died since it replied; its caller must not wait forever.
       if (isReply) this.#parts.rendezvous.settle(source, target, sequenceOf(frame), EDEADSRCDST);
       return;
     }
@@ -528,7 +528,7 @@ export class Delivery {
     this.#parts.counters.framesDropped++;
   }
 
-  /** An answer for a process that moved on from here: hands it on to where it lives now. */
+  /** A reply for a process that moved on from here: hands it on to where it lives now. */
   #relay(frame: Uint8Array): void {
     const target = targetOf(frame);
     const place = this.#parts.places.directory.get(target);

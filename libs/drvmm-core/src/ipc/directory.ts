@@ -11,12 +11,12 @@ export interface Place {
   heardEpoch: number;
 }
 
-/** Places cached beyond this push out the oldest (not at home, where the directory is the authority). */
+/** Places cached beyond this push out the oldest (not on the primary, where the directory is the authority). */
 const MAX_CACHED_PLACES = 2 * MAX_SLOTS;
 
 /**
- * Endpoint -> container. Home's is the authority and complete; others' are caches, refreshed by asking home.
- * Tasks have fixed places, servers are at home: they are not entered.
+ * Endpoint -> container. The primary's is the authority and complete; others' are caches, refreshed by asking the primary.
+ * Tasks have fixed places, servers are on the primary: they are not entered.
  */
 export class Directory {
   readonly #places = new Map<number, Place>();

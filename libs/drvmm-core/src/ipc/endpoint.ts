@@ -70,7 +70,7 @@ export function isEndpoint(value: number): value is Endpoint {
   return slotOf(value) < MAX_SLOTS && generationOf(value) <= MAX_GENERATION;
 }
 
-/** A task or a server: it does not migrate. A task's place is fixed; servers live at home, and move with it. */
+/** A task or a server: it does not migrate. A task's place is fixed; servers live on the primary, and move with it. */
 export function isSystemEndpoint(endpoint: number): boolean {
   return slotOf(endpoint) < FIRST_USER_SLOT;
 }
@@ -82,7 +82,7 @@ export function fixedIndexOf(endpoint: number, home: number): number | undefined
   return slot <= -2 && slot >= -2 - MAX_INDEX ? -2 - slot : home;
 }
 
-/** A server: it lives at home. */
+/** A server: it lives on the primary. */
 export function isServerEndpoint(endpoint: number): boolean {
   const slot = slotOf(endpoint);
   return slot >= 0 && slot < FIRST_USER_SLOT;

@@ -68,7 +68,7 @@ export const EDQUOT = -122;
 
 /** Waiting would be a deadlock among waiting processes. */
 export const ELOCKED = -101;
-/** Not a call, or not possible while another is under way. */
+/** Not a call, or not possible while another is in progress. */
 export const EBADCALL = -102;
 /** The number is no endpoint, or the caller may not name it (itself, ANY). */
 export const EBADSRCDST = -103;

@@ -12,7 +12,7 @@ export const FRAME_BUFFER_BYTES = 65_648;
 
 export const takeFrameBuffer = (): Buffer => spare.pop() ?? Buffer.allocUnsafeSlow(FRAME_BUFFER_BYTES);
 
-/** Nobody looks at these bytes any more; whatever lies in another buffer is left to V8. */
+/** These bytes are no longer read; whatever lies in another buffer is left to V8. */
 export function giveFrameBufferBack({ buffer }: Uint8Array): void {
   if (buffer.byteLength === FRAME_BUFFER_BYTES && spare.length < MOST_SPARE)
     spare.push(Buffer.from(buffer as ArrayBuffer));

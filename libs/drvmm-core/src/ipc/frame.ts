@@ -24,14 +24,14 @@ export const FIRST_ASYNCHRONOUS = 0x8000_0000;
 export enum FrameKind {
   /** A message; with EXPECTS_REPLY a request, with POST one that nobody waits for. */
   Send = 1,
-  /** The answer to a request; ends the caller's sendrec `sequence`. */
+  /** The reply to a request; ends the caller's sendrec `sequence`. */
   Reply = 2,
   Notify = 3,
   /** The call `sequence` of target ended with status a, or (EMIGRATE, ENOTBIND) must be sent again to c-1, epoch b. */
   Status = 4,
   /** The call `sequence` of source no longer waits. */
   Cancel = 5,
-  /** Does the call `sequence` of source wait at target? With FINAL, the answer "no" ends it. */
+  /** Does the call `sequence` of source wait at target? With FINAL, the reply "no" ends it. */
   Probe = 6,
   /** a = 1: yes. */
   Probed = 7,
@@ -45,16 +45,16 @@ export enum FrameKind {
   CopyTo = 11,
   /** a = status, b = offset, c-1 and epoch = where to try again; the bytes for CopyFrom. */
   CopyAnswer = 12,
-  /** To home: where is target? */
+  /** To the primary: where is target? */
   Locate = 13,
-  /** From home: target is at c-1 (c = 0: nowhere), epoch b. */
+  /** From the primary: target is at c-1 (c = 0: nowhere), epoch b. */
   Location = 14,
   /** A Reply or Notify (a) that found its target gone; it is at c-1, epoch b (c = 0: unknown here). */
   Returned = 15,
-  /** a = number: answer when all that came before this has been taken. */
+  /** a = number: reply when all that came before this has been taken. */
   Barrier = 16,
   BarrierAnswer = 17,
-  /** As Reply, and no answer: the request goes on to the system endpoint in the message's source word. */
+  /** As Reply, and no reply: the request goes on to the system endpoint in the message's source word. */
   Relay = 18,
   /** The call `sequence` of source waits until target is bound: say so (Status). */
   AwaitBind = 19,
@@ -70,7 +70,7 @@ export const FINAL = 1;
 /** Of CopyFrom and CopyTo, besides how often the grant was handed on: b is an address in the target's memory. */
 export const COPY_MAGIC = 8;
 
-/** Bytes of the largest legal frame: a copied chunk, or a message with all that may ride. */
+/** Bytes of the largest legal frame: a copied chunk, or a message with the largest inline payload. */
 export const MAX_IPC_FRAME_BYTES = MESSAGE_END + 65_536;
 
 /** Left free in the buffer before a large frame, so that the transport puts its own header there and copies nothing. */
@@ -85,7 +85,7 @@ function allocateFrame(bytes: number): Buffer {
 }
 
 /**
- * What rides with the message of the frame. No allocation when it is nothing. (Never a Buffer, whose slice would be no copy:
+ * The inline payload of the frame's message. No allocation when it is nothing. (Never a Buffer, whose slice would be no copy:
  * the bytes of the frame are used again.)
  */
 export const ridingIn = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array =>
@@ -121,7 +121,7 @@ export function makeFrame(
   return frame;
 }
 
-/** A frame that carries a message and what rides with it; source is set by the kernel here. */
+/** A frame that carries a message and its inline payload; source is set by the kernel here. */
 export function makeMessageFrame(
   kind: FrameKind,
   flags: number,

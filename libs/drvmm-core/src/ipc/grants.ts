@@ -63,7 +63,7 @@ export class Grants {
     return this.#enter(owner, { to, access, subject, offset, length });
   }
 
-  /** Whoever got it indirectly has it no more either: each copy asks anew. */
+  /** Indirect grantees lose it too: each copy is checked again. */
   revoke(owner: Endpoint, id: number): number {
     const granter = this.table.find(owner);
     if (granter === undefined) return EBADSRCDST;

@@ -16,7 +16,7 @@ import {
 const CONTAINERS = 3;
 const user = (slot: number): Endpoint => makeEndpoint(slot, 1);
 
-/** What moves with home in these tests: who has asked, and how often. */
+/** What moves with the primary in these tests: who has asked, and how often. */
 interface ServerState {
   count: number;
   /** Every third call of an asker waits for something that does not come. */
@@ -24,7 +24,7 @@ interface ServerState {
   readonly seen: string[];
 }
 
-/** Answers each request with how many there were before it, but those that wait. */
+/** Replies to each request with how many there were before it, but those that wait. */
 class Counting implements Owner {
   #waiting: Message[] = [];
 
@@ -91,7 +91,7 @@ class Asking implements Owner {
   }
 }
 
-/** Three kernels with queues between them that deliver one frame at a time, when told. */
+/** Three kernels with queues between them that deliver one frame at a time, on demand. */
 class World {
   readonly kernels: IpcKernel[] = [];
   readonly askers: Asking[] = [];
@@ -169,8 +169,8 @@ const noise = fc.array(
 
 const moves = fc.array(fc.tuple(noise, noise, noise, noise, noise), { maxLength: 3 });
 
-describe('home changes', () => {
-  it('every call is served once, in order for each caller, whatever frames are under way, also one that waits and is given back', () => {
+describe('the primary changes', () => {
+  it('every call is served once, in order for each caller, whatever frames are in progress, also one that waits and is given back', () => {
     fc.assert(
       fc.property(moves, fc.boolean(), (each, isWaiting) => {
         const world = new World(isWaiting);
@@ -226,7 +226,7 @@ describe('home changes', () => {
     );
   });
 
-  it('a move that is called off leaves every call at the home there is', () => {
+  it('a move that is called off leaves every call at the primary there is', () => {
     fc.assert(
       fc.property(noise, noise, (frozen, bound) => {
         const world = new World();

@@ -18,16 +18,16 @@ interface Postponed {
 /**
  * The servers of a DRVM move to another container, with the authority over places.
  *
- *   former home                      next home                     every other container
+ *   former primary                   next primary                  every other container
  *   pauseServers: calls wait
  *   barrier: every reply is taken ◀───────────────────────────────▶
  *   (their state is packed)  ──────▶ bind + pauseServers: calls that come wait
  *   dropServers(next) ─────────────▶ becomeHome, resumeServers ───▶ setHome: calls sent to the former go again
  *
- * Why no call is lost and none is done twice: a server answers within the call, so a paused one has answered all that it
- * took (owedByServers is 0). After the barrier those answers have arrived. So a call that is still outstanding then, and
- * was sent to the former home, was not taken: it waits there and goes down with its queue, and its own kernel sends
- * it anew, once, when it hears of the next home; to one that is bound already.
+ * Why no call is lost and none is done twice: a server replies within the call, so a paused one has replied to all that it
+ * took (owedByServers is 0). After the barrier those replies have arrived. So a call that is still outstanding then, and
+ * was sent to the former primary, was not taken: it waits there and goes down with its queue, and its own kernel sends
+ * it again, once, when it learns of the next primary; to one that is bound already.
  */
 export class HomeChange {
   readonly #parts: Parts;
@@ -59,7 +59,7 @@ export class HomeChange {
     return this.#postponed.delete(caller);
   }
 
-  /** No server owes `caller` an answer any more, and none is told. @returns whether one of them holds its call */
+  /** No server owes `caller` a reply any more, and none is notified. @returns whether one of them holds its call */
   takeCall(caller: Endpoint): boolean {
     let isOwed = false;
     for (const server of this.#servers()) {
@@ -87,7 +87,7 @@ export class HomeChange {
     this.#putBackPostponed();
     for (const server of this.#servers()) {
       server.isPaused = true;
-      // After the barrier its tables say what nobody has taken. They go along with it, and are sent from the next home.
+      // After the barrier its tables say what nobody has taken. They go along with it, and are sent from the next primary.
       this.#parts.asynchronous.withdraw(server);
     }
   }
@@ -113,7 +113,7 @@ export class HomeChange {
     return true;
   }
 
-  /** What a server has taken and will not answer any more waits for it again, or is sent again by its caller's kernel. */
+  /** What a server has taken and will not reply to any more waits for it again, or is sent again by its caller's kernel. */
   recall(endpoint: Endpoint): void {
     const { table, rendezvous, index } = this.#parts;
     const server = table.find(endpoint);
@@ -192,7 +192,7 @@ export class HomeChange {
     );
   }
 
-  /** Questions that the former home has not answered go to the present one, or are answered here. */
+  /** Location queries that the former primary has left open go to the present one, or are resolved here. */
   #askAgain(): void {
     const { places, home, index } = this.#parts;
     for (const endpoint of [...places.asked]) {
@@ -203,7 +203,7 @@ export class HomeChange {
     }
   }
 
-  /** Calls to servers that were sent to `former` and are not answered. */
+  /** Calls to servers that were sent to `former` and have no reply. */
   #sendAgain(former: number): void {
     this.#parts.asynchronous.sendAgain(former);
     for (const caller of [...this.#parts.table.processes]) {
@@ -215,7 +215,7 @@ export class HomeChange {
         caller.needsRouting = true;
         continue;
       }
-      // Bound here already: it waits at the server that will answer it.
+      // Bound here already: it waits at the server that will serve it.
       if (this.#waitsHere(caller)) continue;
       caller.refutedIndex = -1;
       caller.isVerifying = false;

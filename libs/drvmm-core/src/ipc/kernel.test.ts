@@ -59,7 +59,7 @@ function echoServer(kernel: IpcKernel, endpoint: Endpoint): Owner {
 }
 
 describe('rendezvous within one container', () => {
-  it('answers a sendrec to a local server inside the call, with what rides along', () => {
+  it('completes a sendrec to a local server inside the call, with its inline payload', () => {
     const kernel = new IpcKernel({ index: 0, network: { send() {} } });
     echoServer(kernel, PM);
     kernel.bind(user(40), 'process', new Caller(), USER_PRIVILEGES);
@@ -185,7 +185,7 @@ describe('rendezvous within one container', () => {
     expect(log).toEqual([`${user(40)}:1`, `1:${NOTIFY_MESSAGE}`, '1:2', '1:3']);
   });
 
-  it('tells the server when a caller stops waiting', () => {
+  it('notifies the server when a caller stops waiting', () => {
     const kernel = new IpcKernel({ index: 0, network: { send() {} } });
     const cancelled: number[] = [];
     const owner = new Caller();
@@ -209,7 +209,7 @@ function region(memory: Uint8Array, offset: number, length: number) {
 }
 
 describe('between containers', () => {
-  it('carries sendrec, send, notify and riding bytes both ways', () => {
+  it('carries sendrec, send, notify and inline payloads both ways', () => {
     const cluster = new Cluster(3);
     const { kernels } = cluster;
     echoServer(kernels[0]!, PM);
@@ -221,7 +221,7 @@ describe('between containers', () => {
     expect(kernels[1]!.sendrec(user(40), PM, message(5), bytes('far'))).toBe(SUSPENDED);
     cluster.settle();
     expect(a.ends.pop()).toEqual({ status: OK, type: -5, source: PM, data: 'far' });
-    // 1 does not know where 41 is, and 2 has never heard of 40: both ask home.
+    // 1 does not know where 41 is, and 2 has never heard of 40: both ask the primary.
     expect(kernels[1]!.sendrec(user(40), user(41), message(6))).toBe(SUSPENDED);
     cluster.settle();
     const got = message(0);

@@ -73,14 +73,14 @@ export const TIMEOUT_FOREVER = -1;
  * the others are), Delivery (frames of other kernels), Losses (containers come and go), Migration, HomeChange.
  *
  * Invariants:
- * - A process has at most one call under way, so a queue holds at most one entry per source.
+ * - A process has at most one call in progress, so a queue holds at most one entry per source.
  * - A call is named by (caller, sequence). Both move with the caller; a late end of an earlier call matches nothing.
- * - Every call under way ends: by its partner, by the partner's death, by the loss of the partner's container.
+ * - Every call in progress ends: by its partner, by the partner's death, by the loss of the partner's container.
  * - A message is in one place: with its sender until it is taken (it is sent again where the target moved), with
  *   the receiver then. Replies and notifications are not kept by the sender: a container that finds their target
  *   moved returns them whole.
  * - A frame of peer p speaks only for endpoints that live at p, or lived there until their last migration.
- *   A place that this container has not heard of is asked of home before the frame is believed.
+ *   A place that this container has not heard of is asked of the primary before the frame is believed.
  */
 export class IpcKernel {
   readonly index: number;
@@ -117,8 +117,8 @@ export class IpcKernel {
   // ── binding ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Registers a process. On a container other than home, home must know its place (setLocation there) before the
-   * process makes its first call: home rejects callers that it does not know.
+   * Registers a process. On a container other than the primary, the primary must know its place (setLocation there) before the
+   * process makes its first call: the primary rejects callers that it does not know.
    * @throws Error ESLOTUSED when the slot is bound.
    */
   bind(
@@ -173,7 +173,7 @@ export class IpcKernel {
   // ── calls ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Sends a request and waits for the answer. OK: the reply is in `message`, what rode with it in lastReplyData.
+   * Sends a request and waits for the reply. OK: the reply is in `message`, what rode with it in lastReplyData.
    * SUSPENDED: it comes by onComplete. To a local server: no copy, no allocation.
    */
   sendrec(from: Endpoint, to: Endpoint, message: Message, data: Uint8Array = NO_BYTES): number {
@@ -195,7 +195,7 @@ export class IpcKernel {
         return this.#parts.rendezvous.suspendCall(caller, message, riding);
       this.#serveWithin(caller, server, message, riding);
       if (caller.isDead) return EDEADSRCDST;
-      // (Read anew: the handler has changed it.)
+      // (Read again: the handler has changed it.)
       const phase = caller.phase as Phase;
       if (phase === Phase.Answered) {
         caller.phase = Phase.Idle;
@@ -213,7 +213,7 @@ export class IpcKernel {
     caller.isVerifying = false;
     caller.sentTo = this.index;
     if (caller.trail.length !== 1 || caller.trail[0] !== this.index) caller.trail = [this.index];
-    // It may be given back (putBack), and then has to be sent anew from wherever the caller is by then.
+    // It may be given back (putBack), and then has to be sent again from wherever the caller is by then.
     caller.callMessage.copyFrom(message);
     caller.callData = riding.length > 0 ? new Uint8Array(riding) : NO_BYTES;
     server.owed.set(from, caller.sequence);
@@ -283,7 +283,7 @@ export class IpcKernel {
 
   /**
    * Sends to a task or server and waits for nothing (after MINIX senda): it is taken as soon as the server runs, in
-   * order with whatever else `from` sends there. Nobody is told when the server's container is lost, besides by
+   * order with whatever else `from` sends there. Nobody is notified when the server's container is lost, besides by
    * peerLost. EAGAIN: too many wait.
    */
   post(from: Endpoint, to: Endpoint, message: Message, data: Uint8Array = NO_BYTES): number {
@@ -424,7 +424,7 @@ export class IpcKernel {
     return this.#within(from, timeoutMs, this.receive(from, source, message));
   }
 
-  /** sendrec within a time, for sending and reply together. With TIMEOUT_NOWAIT only a server here can answer at once. */
+  /** sendrec within a time, for sending and reply together. With TIMEOUT_NOWAIT only a server here can reply at once. */
   sendrecWithin(
     timeoutMs: number,
     from: Endpoint,
@@ -462,12 +462,12 @@ export class IpcKernel {
     }
   }
 
-  /** Looks for circles of senders across containers, and ends one call of each with ELOCKED. Call it every second or so. */
+  /** Detects cycles of senders across containers, and ends one call of each with ELOCKED. Call it every second or so. */
   chaseDeadlocks(): void {
     chaseDeadlocks(this.#parts);
   }
 
-  // ── notifications and answers ───────────────────────────────────────────────────────────────────────────────────
+  // ── notifications and replies
 
   /**
    * Sets a bit at `to` that it receives as a message of type NOTIFY_MESSAGE. Never waits; notifications of one
@@ -492,8 +492,8 @@ export class IpcKernel {
   }
 
   /**
-   * Answers a sendrec; never waits. ENOTREADY: the caller does not wait for `from`. EDEADSRCDST: it is gone.
-   * `message` may be the request itself, answered in place.
+   * Replies to a sendrec; never waits. ENOTREADY: the caller does not wait for `from`. EDEADSRCDST: it is gone.
+   * `message` may be the request itself, overwritten in place.
    */
   reply(from: Endpoint, to: Endpoint, message: Message, data: Uint8Array = NO_BYTES): number {
     const server = this.#table.find(from);
@@ -530,9 +530,9 @@ export class IpcKernel {
   }
 
   /**
-   * Hands the request of `caller`, which waits for `from`, on to another server or task: the answer goes straight from
+   * Hands the request of `caller`, which waits for `from`, on to another server or task: the reply goes straight from
    * there to the caller, and `from` owes it nothing any more. Never waits. Servers alone may. ELOCKED: handed on too often.
-   * ENOSYS: the caller's container is of a release that cannot; answer the request yourself.
+   * ENOSYS: the caller's container is of a release that cannot; serve the request yourself.
    */
   relay(
     from: Endpoint,
@@ -593,7 +593,7 @@ export class IpcKernel {
 
   /**
    * A signal has come for `from`. A receive that has nothing yet ends with EINTR. A server that is asked something decides
-   * itself, and is told (INTERRUPT_MESSAGE): what it has done already must not be lost. All else goes on to its end.
+   * itself, and is notified (INTERRUPT_MESSAGE): what it has done already must not be lost. All else goes on to its end.
    */
   interrupt(from: Endpoint): void {
     const caller = this.#table.find(from);
@@ -681,7 +681,7 @@ export class IpcKernel {
   // ── places ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Says where an endpoint lives. At home this is the truth, set before the process is bound on its container (so
+   * Says where an endpoint lives. On the primary this is authoritative, set before the process is bound on its container (so
    * that its first call is accepted) and by the commit of a migration. Elsewhere a hint that saves a question.
    * @returns false when a place as new or newer is known; it stays.
    */
@@ -691,7 +691,7 @@ export class IpcKernel {
     return isNew;
   }
 
-  /** (home) The endpoint is dead; questions for it are answered so. */
+  /** (primary) The endpoint is dead, and location queries report that. */
   forgetLocation(endpoint: Endpoint): void {
     this.#parts.places.forgetLocation(endpoint);
   }
@@ -709,7 +709,7 @@ export class IpcKernel {
 
   /**
    * Takes a frame that arrived from `peer`. Garbage and lies are dropped and counted, and never throw.
-   * @returns whether the bytes of the frame may be used again; else they may still be looked at
+   * @returns whether the bytes of the frame may be used again; else they may still be read
    */
   deliver(peer: number, frame: Uint8Array): boolean {
     return this.#parts.delivery.deliver(peer, frame);
@@ -770,7 +770,7 @@ export class IpcKernel {
   // ── recovery ────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * (home) The process goes on at `index`, from a backup. Unlike after a migration, nothing from its former place is believed
+   * (the primary) The process goes on at `index`, from a backup. Unlike after a migration, nothing from its former place is believed
    * any more, and its call is taken out of the servers' queues. @returns whether a server has taken that call and still holds it
    */
   fence(endpoint: Endpoint, index: number, epoch: number): boolean {
@@ -790,25 +790,25 @@ export class IpcKernel {
     return this.#parts.homeChange.dropPostponed(caller);
   }
 
-  // ── home ────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── primary
 
   get home(): number {
     return this.#parts.home;
   }
 
-  /** When home is lost another one will come: calls to servers wait for it, and do not end with the loss. */
+  /** When the primary is lost another one will come: calls to servers wait for it, and do not end with the loss. */
   set awaitsHome(isSo: boolean) {
     this.#parts.awaitsHome = isSo;
   }
 
-  /** Names, with its caller, the call that `server` has taken and not answered; 0: there is none. */
+  /** Names, with its caller, the call that `server` has taken and not replied to; 0: there is none. */
   sequenceOf(server: Endpoint, caller: Endpoint): number {
     const waiting = this.#table.find(caller);
     if (waiting?.phase === Phase.Serving && waiting.callTarget === server) return waiting.sequence;
     return this.#table.find(server)?.owed.get(caller) ?? 0;
   }
 
-  /** Another container is home now: calls to servers that were sent to the former one go to it. */
+  /** Another container is the primary now: calls to servers that were sent to the former one go to it. */
   setHome(index: number): void {
     this.#parts.homeChange.setHome(index);
   }
@@ -824,9 +824,9 @@ export class IpcKernel {
   }
 
   /**
-   * A server gives a call back that it has taken and not answered, without having done anything of it: it waits in the
+   * A server gives a call back that it has taken and not replied to, without having done anything of it: it waits in the
    * queue as if it had never been taken, and goes where the server goes. Only while servers are paused.
-   * @returns false when nobody waits for an answer any more.
+   * @returns false when nobody waits for a reply any more.
    */
   putBack(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array): boolean {
     return this.#parts.homeChange.putBack(server, caller, message, data);
@@ -846,12 +846,12 @@ export class IpcKernel {
     this.#parts.homeChange.resumePostponed();
   }
 
-  /** A server will not answer what it has taken: all that is asked again, of the next instance. Only while servers are paused. */
+  /** A server will not reply to the calls it has taken: they are resent to its next instance. Only while servers are paused. */
   recall(server: Endpoint): void {
     this.#parts.homeChange.recall(server);
   }
 
-  /** How many callers wait for answers of servers that have taken their requests. */
+  /** How many callers wait for replies of servers that have taken their requests. */
   owedByServers(): number {
     return this.#parts.homeChange.owedByServers();
   }
@@ -862,14 +862,14 @@ export class IpcKernel {
   }
 
   /**
-   * The servers bound here leave, unanswered callers and all. With `to`, that container is home from now on. Callers
-   * here are sent to where home is.
+   * The servers bound here leave, with their waiting callers. With `to`, that container is the primary from now on. Callers
+   * here are sent to where the primary is.
    */
   dropServers(to?: number): void {
     this.#parts.homeChange.dropServers(to);
   }
 
-  /** This container is home from now on: its directory is the truth, and holds these places and no others. */
+  /** This container is the primary from now on: its directory is authoritative, and holds these places and no others. */
   becomeHome(places: readonly (readonly [endpoint: number, index: number, epoch: number])[]): void {
     this.#parts.homeChange.becomeHome(places);
   }

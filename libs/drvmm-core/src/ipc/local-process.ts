@@ -11,10 +11,10 @@ export enum Phase {
   Serving = 1,
   /** As Serving, and the end of the call is known. */
   Answered = 2,
-  /** A send waits to be taken, or a sendrec to be taken and answered; here or elsewhere. */
+  /** A send waits to be taken, or a sendrec to be taken and replied to; here or elsewhere. */
   Outstanding = 3,
   Receiving = 4,
-  /** The call ended while the process was frozen; it is told when it thaws. */
+  /** The call ended while the process was frozen; it is notified when it thaws. */
   Ended = 5,
   /** As Serving, and the server has handed the request on. */
   Relayed = 6,
@@ -89,7 +89,7 @@ export class LocalProcess {
   trail: number[] = [];
   /** While this process is frozen its call cannot be sent; it is when it thaws. */
   needsRouting = false;
-  /** The partner's container was lost: home is asked whether the partner had moved away before. */
+  /** The partner's container was lost: the primary is asked whether the partner had moved away before. */
   isVerifying = false;
   /** A container that had to do with its call was lost, and whether the call lives on is not known yet. */
   mustVerify = false;
@@ -99,7 +99,7 @@ export class LocalProcess {
   refutedIndex = -1;
   refutedEpoch = 0;
 
-  /** The caller's message during Serving; holds the reply in Answered. */
+  /** The caller's message during Serving; holds the reply in Replied. */
   syncMessage: Message;
   syncStatus = 0;
   lastData: Uint8Array = NO_BYTES;

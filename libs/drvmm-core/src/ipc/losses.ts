@@ -8,7 +8,7 @@ import type { Parts } from './parts.js';
 /** Where a held frame came from: a container that is lost since. */
 export const LOST = -1;
 
-/** Containers come and go: whoever waits for an endpoint at one that is lost is told, once it is sure. */
+/** Containers come and go: whoever waits for an endpoint at one that is lost is notified, once it is sure. */
 export class Losses {
   readonly #parts: Parts;
 
@@ -69,7 +69,7 @@ export class Losses {
       for (const endpoint of [...this.#parts.places.asked]) this.#parts.places.takeLocation(endpoint, -1, 0);
   }
 
-  /** The loss of a container may have ended the call of a process that is packed already: it is told where it wakes. */
+  /** The loss of a container may have ended the call of a process that is packed already: it is notified where it resumes. */
   #holdLoss(caller: LocalProcess): void {
     const { callTarget, endpoint, sequence } = caller;
     if (caller.held.some((h) => isServed(kindOf(h.frame)))) return;
@@ -119,7 +119,7 @@ export class Losses {
     }
     const target = caller.callTarget;
     if (isSystemEndpoint(target)) {
-      // It is sent again when the next home is known (HomeChange).
+      // It is sent again when the next primary is known (HomeChange).
       if (!this.#parts.awaitsHome || !isServerEndpoint(target)) this.#parts.rendezvous.fail(caller);
     } else if (this.#parts.table.find(target) !== undefined) {
       this.verified(caller, this.#parts.index);
@@ -162,7 +162,7 @@ export class Losses {
       if (waits) caller.trail = [this.#parts.index];
       else if (isFinal) this.#parts.rendezvous.fail(caller);
     } else if (sentTo !== LOCATING && this.#parts.places.up.has(sentTo)) {
-      // Should the caller move before the answer comes, it asks again from there.
+      // Should the caller move before the reply comes, it asks again from there.
       if (isFinal) caller.mustVerify = true;
       this.#parts.places.emit(
         sentTo,

@@ -1,9 +1,9 @@
 import { endianness } from 'node:os';
 import type { Endpoint } from './endpoint.js';
 
-/** Every message has this size; what is larger rides along or is copied through a grant. */
+/** Every message has this size; what is larger goes as an inline payload or is copied through a grant. */
 export const MESSAGE_BYTES = 64;
-/** Bytes that may ride with one message. */
+/** The largest inline payload of one message. */
 export const MAX_RIDING_BYTES = 65_536;
 /** The type of a notification (MINIX NOTIFY_MESSAGE). */
 export const NOTIFY_MESSAGE = 0x1000;

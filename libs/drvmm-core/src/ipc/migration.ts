@@ -250,7 +250,7 @@ export class Migration {
   #resumeReceive(process: LocalProcess): void {
     const source = process.callTarget;
     const receives = process.callKind === CallKind.Receive;
-    // Taking a message tells its sender, whose next one must not find this process still receiving.
+    // Taking a message notifies its sender, whose next one must not find this process still receiving.
     process.phase = Phase.Idle;
     if (receives && this.#parts.rendezvous.takeWaiting(process, source, process.inbox)) {
       this.#parts.rendezvous.complete(process, OK, process.inbox.words[0]!, process.inbox, process.lastData);
@@ -283,7 +283,7 @@ export class Migration {
         } else if (peer !== LOST) {
           this.#parts.delivery.returnFrame(peer, frame, to, epoch);
         } else if (isServed(kindOf(frame))) {
-          // The answer's container is lost since; its caller must hear of that.
+          // The reply's container is lost since; its caller must hear of that.
           if (this.#parts.places.up.has(to)) {
             this.#parts.losses.tellLost(to, process.endpoint, {
               epoch,

@@ -3,7 +3,7 @@ import { NONE } from './endpoint.js';
 /**
  * Who waits for a reply of a process, and the sequence of each one's call.
  *
- * The latest is kept beside the others: most are answered before the next one waits, and a Map that becomes empty makes itself a
+ * The latest is kept beside the others: most get their reply before the next one waits, and a Map that becomes empty makes itself a
  * new table each time.
  */
 export class OwedReplies implements Iterable<[caller: number, sequence: number]> {

@@ -24,7 +24,7 @@ export interface Parts {
   readonly index: number;
   /** The container that has the servers and the authoritative directory, as far as is known here. */
   home: number;
-  /** When home is lost another one will come: calls to servers wait for it. */
+  /** When the primary is lost another one will come: calls to servers wait for it. */
   awaitsHome: boolean;
   readonly asynchronous: AsynchronousSends;
   readonly bindWaits: BindWaits;

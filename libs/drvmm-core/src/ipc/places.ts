@@ -11,7 +11,7 @@ export interface IpcNetwork {
   send(peer: number, frame: Uint8Array): void;
 }
 
-/** Frames of one source that wait until home has said where it is; legal sources have a handful at most. */
+/** Frames of one source that wait until the primary has said where it is; legal sources have a handful at most. */
 export const MAX_PARKED_PER_SOURCE = 256;
 /** Sources that are being asked for at a time. */
 export const MAX_PARKED_SOURCES = 16_384;
@@ -20,7 +20,7 @@ export const UNREACHABLE = -2;
 
 interface ParkedOut {
   frame: Uint8Array;
-  /** Said not to know the target under this epoch: the same answer again means that it is dead. */
+  /** Said not to know the target under this epoch: the same reply again means that it is dead. */
   refutedIndex: number;
   refutedEpoch: number;
 }
@@ -31,7 +31,7 @@ interface ParkedIn {
 }
 
 /**
- * Where everybody is: the directory, the containers that are up, and what waits until home has said where an
+ * Where everybody is: the directory, the containers that are up, and what waits until the primary has said where an
  * endpoint lives.
  */
 export class Places {
@@ -84,7 +84,7 @@ export class Places {
 
   /**
    * Sends a frame towards `target`, which is not here.
-   * @returns the container it went to, LOCATING when home is asked first, UNREACHABLE.
+   * @returns the container it went to, LOCATING when the primary is asked first, UNREACHABLE.
    */
   transmit(target: number, frame: Uint8Array, refutedIndex = -1, refutedEpoch = 0): number {
     const place = refutedIndex === -1 ? this.directory.indexOf(target) : undefined;
@@ -120,7 +120,7 @@ export class Places {
     this.#network.send(peer, frame);
   }
 
-  /** A hint of the container where the endpoint was. Home knows better. */
+  /** A hint of the container where the endpoint was. The primary knows better. */
   learn(endpoint: number, index: number, epoch: number, peer: number): void {
     if (this.#parts.index === this.#parts.home || index < 0 || index > 1023) return;
     const place = this.directory.get(endpoint);
@@ -128,7 +128,7 @@ export class Places {
   }
 
   /**
-   * `peer` says that `target` is not there, but perhaps at `hintIndex`. null: it is dead. Else what transmit is to be told
+   * `peer` says that `target` is not there, but perhaps at `hintIndex`. null: it is dead. Else what transmit is to be given
    * of this refusal.
    */
   refute(
@@ -154,7 +154,7 @@ export class Places {
     this.emit(peer, makeFrame(FrameKind.Location, 0, 0, endpoint, 0, 0, 0, epoch, index + 1));
   }
 
-  /** Home has said where an endpoint is (index -1: nowhere): lets go what waited for it. */
+  /** The primary has said where an endpoint is (index -1: nowhere): lets go what waited for it. */
   takeLocation(endpoint: number, index: number, epoch: number): void {
     this.asked.delete(endpoint);
     if (index > 1023) index = -1;

@@ -19,7 +19,7 @@ import {
 } from '../index.js';
 import { bytes, Caller, Cluster, message, user } from './testing/kernel-cluster.js';
 
-/** A server at home that keeps what it is asked until it is told to answer. */
+/** A server on the primary that keeps its requests, and replies on demand. */
 function slowServer(
   home: IpcKernel,
   endpoint: Endpoint,
@@ -233,7 +233,7 @@ describe('what M3-IPC bounded too tightly, or not at all', () => {
     expect(owner.ends.every(([status]) => status === OK)).toBe(true);
   });
 
-  it('a message and its data go together, up to a bound, and a dead partner is told, never a hang', () => {
+  it('a message and its data go together, up to a bound, and a dead partner is reported, never a hang', () => {
     const cluster = new Cluster(2);
     const [home, one] = cluster.kernels as [IpcKernel, IpcKernel];
     const sizes: number[] = [];

@@ -143,14 +143,14 @@ export class Rendezvous {
     return SUSPENDED;
   }
 
-  /** As #route, for a call that had returned SUSPENDED already: what ends now is told. */
+  /** As #route, for a call that had returned SUSPENDED already: what ends now is reported. */
   reroute(caller: LocalProcess): void {
     if (caller.isFrozen) {
       caller.needsRouting = true;
       caller.sentTo = LOCATING;
       return;
     }
-    // It is sent anew from here: what former places may still say of it is over.
+    // It is resent from here: statuses from its former locations are obsolete.
     caller.trail = [this.#parts.index];
     const status = caller.phase === Phase.Receiving ? this.watch(caller) : this.#route(caller);
     if (status !== SUSPENDED) this.complete(caller, status, caller.callTarget, NOTHING, NO_BYTES);
@@ -339,7 +339,7 @@ export class Rendezvous {
     process.owner.onComplete?.(process.endpoint, status, process.inbox, data);
   }
 
-  /** Tells the caller of (caller, sequence), wherever it is, how its call to `target` ended. */
+  /** Reports to the caller of (caller, sequence), wherever it is, how its call to `target` ended. */
   settle(
     target: number,
     caller: number,
@@ -378,7 +378,7 @@ export class Rendezvous {
     process.held.push({ peer, frame });
   }
 
-  /** Takes a call back from wherever it waits; its caller is not told. */
+  /** Takes a call back from wherever it waits; its caller is not notified. */
   abandonCall(caller: LocalProcess): void {
     if (caller.phase !== Phase.Outstanding && caller.phase !== Phase.Receiving) return;
     const { endpoint, callTarget, sequence } = caller;
@@ -441,7 +441,7 @@ export class Rendezvous {
       return;
     }
     if (isServerEndpoint(target) && hintIndex === peer) {
-      // It is where it was, and begins anew: it has forgotten what it was asked.
+      // It is where it was, and restarts: it has forgotten what it was asked.
       caller.refutedIndex = -1;
       caller.isVerifying = false;
       this.reroute(caller);

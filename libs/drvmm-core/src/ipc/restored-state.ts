@@ -9,7 +9,7 @@ export interface SavedCalls {
   readonly epoch: number;
   /** The request for whose reply it waits. */
   readonly request: { readonly target: number; readonly sequence: number } | null;
-  /** By caller, the sequence of each request that it has taken and not answered. */
+  /** By caller, the sequence of each request that it has taken and not replied to. */
   readonly owed: ReadonlyMap<number, number>;
 }
 

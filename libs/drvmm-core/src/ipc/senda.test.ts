@@ -33,7 +33,7 @@ const entry = (destination: Endpoint, type: number, flags = AMF_VALID): Asynchro
   message: message(type),
 });
 
-/** Binds a server that remembers what it is told, and answers nothing. */
+/** Binds a server that records what it receives, and never replies. */
 function listener(kernel: IpcKernel, self: Endpoint): [type: number, source: Endpoint][] {
   const heard: [number, Endpoint][] = [];
   const onMessage = (_self: Endpoint, { type, source }: { type: number; source: Endpoint }) =>
@@ -106,7 +106,7 @@ describe('a table of senda', () => {
     expect(table.every(({ flags, result }) => flags === (AMF_VALID | AMF_DONE) && result === OK)).toBe(true);
   });
 
-  it('answers one who waits in a sendrec, but not with AMF_NOREPLY', () => {
+  it('replies to a process that waits in a sendrec, but not with AMF_NOREPLY', () => {
     const cluster = new Cluster(1);
     const [kernel] = cluster.kernels as [IpcKernel];
     listener(kernel, PM);
@@ -139,7 +139,7 @@ describe('a table of senda', () => {
     expect(away.receive(b.endpoint, ANY, message(0))).toBe(SUSPENDED);
   });
 
-  it('tells the death of a destination, and the loss of its container', () => {
+  it('reports the death of a destination, and the loss of its container', () => {
     const cluster = new Cluster(3);
     const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
     listener(home, PM);
@@ -154,7 +154,7 @@ describe('a table of senda', () => {
     expect(table.map(({ result }) => result)).toEqual([EDEADSRCDST, EDEADSRCDST, EDEADSRCDST]);
   });
 
-  it('goes along with the servers to another home: nothing is lost, nothing comes twice', () => {
+  it('goes along with the servers to another primary: nothing is lost, nothing comes twice', () => {
     const cluster = new Cluster(2);
     const [home, next] = cluster.kernels as [IpcKernel, IpcKernel];
     listener(home, PM);

@@ -1,11 +1,11 @@
 import { type MemberUpdate, updateBytes } from './membership-frame.js';
 
 /**
- * News to be passed on, each a bounded number of times, those told least first; newer news of a member replaces
+ * News to be passed on, each a bounded number of times, those sent least first; newer news of a member replaces
  * older. Taking costs what is taken, however much waits.
  */
 export class GossipQueue {
-  /** By how often it was told. */
+  /** By how often it was sent. */
   readonly #levels: Map<string, MemberUpdate>[] = [];
   readonly #levelOf = new Map<string, number>();
 
@@ -18,7 +18,7 @@ export class GossipQueue {
     this.#put(0, update);
   }
 
-  /** Updates that fit into `bytes` together; each counts as told once more, and is dropped at `timesMax`. */
+  /** Updates that fit into `bytes` together; each counts as sent once more, and is dropped at `timesMax`. */
   take(bytes: number, timesMax: number): MemberUpdate[] {
     const taken: MemberUpdate[] = [];
     const told: [number, MemberUpdate][] = [];

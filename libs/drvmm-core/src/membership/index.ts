@@ -1,4 +1,4 @@
-/** Who belongs, who is there, and how loaded. A door of its own, so that an agent loads nothing else of the protocols. */
+/** Membership, liveness and load. A separate entry point, so that an agent loads none of the other protocols. */
 export { ConsensusNode, VOTERS_MOST } from '../consensus/consensus-node.js';
 export { groupOfRaftFrame } from '../consensus/raft-message.js';
 export { DecayingAverage } from '../sensing/decaying-average.js';

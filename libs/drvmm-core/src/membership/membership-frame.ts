@@ -13,7 +13,7 @@ export const MAX_ADDRESS_BYTES = 128;
 export const MAX_METADATA_BYTES = 256;
 /** What passes an Ethernet as one datagram, with room for tunnels. */
 export const MEMBERSHIP_FRAME_BYTES = 1_200;
-/** Of what else goes along with probes and their answers, at most. */
+/** Of what else goes along with probes and their responses, at most. */
 export const RIDER_BYTES = 600;
 const MAX_UPDATES_PER_FRAME = 64;
 
@@ -37,14 +37,14 @@ export interface MemberUpdate {
 }
 
 export type MembershipMessage =
-  /** To `target`: another one at this address does not answer. */
+  /** To `target`: another one at this address does not respond. */
   | { kind: 'ping'; sequence: number; target: string }
   | { kind: 'pingRequest'; sequence: number; target: string; address: string }
   | { kind: 'ack'; sequence: number }
-  /** Asked for an indirect probe; no answer so far, but I am here. */
+  /** The indirect probe has no response so far, but its helper is alive. */
   | { kind: 'nack'; sequence: number }
   | { kind: 'join' }
-  /** Updates only; who gets a request answers with some of its own. */
+  /** Updates only; the receiver of a request responds with some of its own. */
   | { kind: 'state'; isRequest: boolean };
 
 const KINDS = [

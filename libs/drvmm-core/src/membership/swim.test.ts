@@ -64,7 +64,7 @@ describe('membership', () => {
     expect(framesPerMemberSecond(80)).toBeLessThan(framesPerMemberSecond(10) * 1.3);
   });
 
-  it('fills the gaps of a newcomer whose answer to its join was cut short', () => {
+  it('fills the gaps of a newcomer whose response to its join was cut short', () => {
     const { world, membership } = cluster(100);
     run(world, 20_000);
     const host = membership.hosts[50]!;

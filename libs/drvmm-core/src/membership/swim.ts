@@ -30,13 +30,13 @@ import {
  * - What is news travels on all messages and on a few of its own, each piece O(log n) times from each member.
  * - Only a member itself raises its incarnation, to contradict what is said of it.
  * - A suspicion lasts from max down to min with every further member that shares it (so one with a bad link of its
- *   own convinces nobody quickly); a suspect is told so with every ping (the buddy system); who misses acks and
+ *   own convinces nobody quickly); a suspect is notified with every ping (the buddy system); who misses acks and
  *   nacks probes more slowly, as the fault is likely its own (local health).
  * - Some of what is known is exchanged with someone now and then, and one of the dead is pinged: after a partition
  *   the parts find together.
  *
  * What the caller owes: frames sent to addresses, at most once is enough; a `tick` at nextDeadlineMs; a clock that
- * goes forward. A member that starts anew may begin with incarnation 0: it is told of its former life and goes on.
+ * goes forward. A member that restarts may begin with incarnation 0: it is notified of its former incarnation and goes on.
  *
  * What it promises: a member that stays dead is found Dead by all in a time that `SwimTiming` sets and n hardly
  * matters to; messages per member and period do not grow with n, and none is larger than MEMBERSHIP_FRAME_BYTES.
@@ -57,7 +57,7 @@ export interface SwimTiming {
   /** Members besides the first that make a suspicion as short as it gets. */
   readonly confirmations: number;
   readonly gossipFanout: number;
-  /** News is told this times log10(n + 1) times by each. */
+  /** Each member sends an update this times log10(n + 1) times. */
   readonly retransmitFactor: number;
   /** How many times slower than normal the probing of a member in poor health gets, at most. */
   readonly healthMax: number;
@@ -92,9 +92,9 @@ export interface Member {
   state: MemberState;
   metadata: Uint8Array;
   changedMs: number;
-  /** When it answered this member's own probe last; null: never yet. */
+  /** When it last acknowledged this member's own probe; null if never. */
   heardMs: number | null;
-  /** Of the last probe that it answered without the help of others. */
+  /** Of the last probe that it acknowledged without the help of others. */
   roundTripMs: number | null;
 }
 
@@ -122,7 +122,7 @@ export interface SwimOptions {
   readonly rider?: MembershipRider;
 }
 
-/** Goes along with probes and their answers, in what room these leave: one round trip in each period with somebody else. */
+/** Goes along with probes and their responses, in what room these leave: one round trip in each period with somebody else. */
 export interface MembershipRider {
   /** At most so many bytes. */
   take(bytesMax: number, nowMs: number): Uint8Array;
@@ -151,7 +151,7 @@ interface Probe {
 }
 
 /**
- * Frames of the answer to a join may be lost, and slices would take minutes to fill the gaps in a large cluster. So a newcomer asks
+ * Frames of the response to a join may be lost, and slices would take minutes to fill the gaps in a large cluster. So a newcomer asks
  * for all members at each exchange, until so many in a row have shown it nobody new.
  */
 const QUIET_PULLS = 2;
@@ -411,7 +411,7 @@ export class Swim {
     if (candidate !== undefined && !this.#isLeaving) this.#ping(candidate, this.#nextSequence());
   }
 
-  /** After all have started anew, those who met first are islands until each has met the seeds. */
+  /** After all have restarted, those who met first are islands until each has met the seeds. */
   #findSeed(): void {
     const seed = this.#seeds[Math.floor(this.#random() * this.#seeds.length)];
     if (seed === undefined || this.#isLeaving) return;

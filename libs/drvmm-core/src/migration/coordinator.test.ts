@@ -22,7 +22,7 @@ const request = (requestKey: string, from = 1, to = 2, epoch = 1) => ({
 });
 const kinds = (effects: MigrationEffect[]) => effects.map((e) => e.kind);
 
-describe('a migration as home decides it', () => {
+describe('a migration as the primary decides it', () => {
   it('starts, commits once when the target is prepared, and reports', () => {
     const home = new MigrationCoordinator();
     const begun = home.begin(request('k'), 0);
@@ -51,7 +51,7 @@ describe('a migration as home decides it', () => {
     expect(kinds(home.step({ kind: 'tick' }, deadline))).toContain('rollback');
   });
 
-  it('gives the same answer to the same key, and refuses another migration meanwhile', () => {
+  it('gives the same response to the same key, and refuses another migration meanwhile', () => {
     const home = new MigrationCoordinator();
     const { id } = home.begin(request('k'), 0);
     expect(home.begin(request('k'), 1)).toEqual({ id, outcome: null, effects: [] });

@@ -2,8 +2,8 @@ import { DrvsError, type ErrorBody } from '@drvs/contracts';
 import { type Endpoint, formatEndpoint } from '../ipc/endpoint.js';
 
 /**
- * The migration of processes as home decides it. Sans-I/O: events and time in, effects out; the driver carries the
- * effects to the containers and brings their answers back as events.
+ * The migration of processes as the primary decides it. Sans-I/O: events and time in, effects out; the driver carries the
+ * effects to the containers and brings their responses back as events.
  *
  *   begin ─▶ Moving ──prepared──▶ Committed ──activated──▶ Done(moved)
  *              │ │                    └─target lost─▶ Done(process lost)
@@ -16,12 +16,12 @@ import { type Endpoint, formatEndpoint } from '../ipc/endpoint.js';
  *
  * What the containers owe:
  * - source: on `start`, freezes, packs and sends the image to the target; on `release`, gives its copy up; on
- *   `rollback`, stops sending, then lets the process run on, and answers rolledBack (also when it knows nothing of
- *   the migration). It never lets a frozen process run on of itself; when it loses home it ends it, as all its
+ *   `rollback`, stops sending, then lets the process run on, and responds rolledBack (also when it knows nothing of
+ *   the migration). It never lets a frozen process run on of itself; when it loses the primary it ends it, as all its
  *   processes are then declared dead.
- * - target: keeps an arriving image frozen, by migration id, and tells home prepared; refuses ids that it was told
+ * - target: keeps an arriving image frozen, by migration id, and reports prepared; refuses ids that it was notified
  *   to discard; on `inquire`, says prepared again or refused; on `activate`, lets it run; on `discard`, drops it.
- * All are idempotent: an effect is given again when its answer stays out.
+ * All are idempotent: an effect is repeated when its response is missing.
  *
  * Invariants: never two running copies; never none, unless the container that holds the only one is lost; one
  * migration per process at a time; one per request key, ever, while it is remembered.
@@ -85,11 +85,11 @@ export const MOVE_TIMEOUT_MS = 60_000;
 export const MOVE_MS_PER_GIB = 25_000;
 /** A lost source's image is complete at the target by then, or never will be. */
 export const ORPHAN_TIMEOUT_MS = 10_000;
-/** An effect whose answer stays out is given again after this. */
+/** An effect without a response is repeated after this. */
 export const REPEAT_AFTER_MS = 5_000;
 /** Finished migrations that are remembered by their request key. */
 export const MAX_REMEMBERED = 1_024;
-/** Under way at a time in one DRVM. */
+/** In progress at a time in one DRVM. */
 export const MAX_UNDER_WAY = 256;
 
 interface Migration {
@@ -122,7 +122,7 @@ export class MigrationCoordinator {
   readonly #lostContainers = new Set<number>();
   #nextId: number;
 
-  /** `firstId`: not used by an earlier incarnation of home, so that late answers of its migrations match nothing. */
+  /** `firstId`: not used by an earlier incarnation of the primary, so that late responses to its migrations match nothing. */
   constructor(firstId = 1) {
     this.#nextId = firstId;
   }
@@ -142,7 +142,7 @@ export class MigrationCoordinator {
     return this.#nextId;
   }
 
-  /** A container that was lost is back; until told, migrations to or from it are refused. */
+  /** A container that was lost is back; until this call, migrations to or from it are refused. */
   containerUp(index: number): void {
     this.#lostContainers.delete(index);
   }

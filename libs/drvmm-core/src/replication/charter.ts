@@ -1,15 +1,15 @@
 import { z } from 'zod';
 import type { StateMachine } from '../consensus/replica.js';
 
-/** A container in one of its lives: what it held in another is gone. */
+/** A container in one of its incarnations: what it held in another is gone. */
 const Member = z.object({ index: z.int().min(0), life: z.string().min(1).max(64) });
 export type Member = z.infer<typeof Member>;
 
-/** What the containers of a DRVM have agreed on about its home. */
+/** The replica-set configuration, which the containers of a DRVM agree on. Its keys are sent and stored: `home` is the primary. */
 export const Charter = z.object({
   epoch: z.int().min(0),
   home: Member,
-  /** Each holds all that home has answered, and may become home. */
+  /** Each holds all that the primary has acknowledged, and may become the primary. */
   followers: z.array(Member).readonly(),
 });
 export type Charter = z.infer<typeof Charter>;
@@ -17,19 +17,19 @@ export type Charter = z.infer<typeof Charter>;
 const Epoch = z.int().min(0);
 
 export const CharterCommand = z.discriminatedUnion('kind', [
-  /** Changes nothing: the answer is what holds now. */
+  /** Changes nothing, and returns the current configuration. */
   z.object({ kind: z.literal('look') }),
-  /** The first entry, by the home that there is. */
+  /** The first entry, by the current primary. */
   z.object({ kind: z.literal('found'), home: Member, epoch: Epoch }),
-  /** Home says who is in step. Whoever is not named can no longer become home. */
+  /** The primary lists the in-sync replicas. No other can become the primary. */
   z.object({ kind: z.literal('follow'), home: Member, followers: z.array(Member).max(16).readonly() }),
-  /** A follower becomes home in the place of one that is lost. */
+  /** A failover: a replica replaces the lost primary. */
   z.object({ kind: z.literal('takeOver'), by: Member, epoch: Epoch }),
-  /** The container that was home begins a new life with the files that it has, and no follower took over. */
+  /** The container that was the primary has restarted with the files that it has, and no follower took over. */
   z.object({ kind: z.literal('resume'), home: Member, epoch: Epoch }),
   /**
    * No container serves, and this one has the newest copy on its disk. `seen` is the epoch that it read before it
-   * compared the copies. If home has not answered (`isHomeSilent`), only an in-sync replica may replace it.
+   * compared the copies. If the primary has not responded (`isHomeSilent`), only an in-sync replica may replace it.
    */
   z.object({
     kind: z.literal('recover'),
@@ -38,7 +38,7 @@ export const CharterCommand = z.discriminatedUnion('kind', [
     epoch: Epoch,
     isHomeSilent: z.boolean(),
   }),
-  /** Home goes to another container, which has it all. */
+  /** A switchover to a container that has a complete copy. */
   z.object({ kind: z.literal('hand'), home: Member, to: Member }),
 ]);
 export type CharterCommand = z.infer<typeof CharterCommand>;
@@ -46,7 +46,7 @@ export type CharterCommand = z.infer<typeof CharterCommand>;
 export const isSameMember = (a: Member, b: Member): boolean => a.index === b.index && a.life === b.life;
 
 /**
- * The rules by which a charter changes. Each command names what its speaker believes; when that is no longer so, it
+ * The rules by which a configuration changes. Each command names what its speaker believes; when that is no longer so, it
  * changes nothing. So a command may come late, and twice.
  */
 export function amend(charter: Charter | null, command: CharterCommand): Charter | null {
@@ -88,7 +88,7 @@ function mayRecover({ epoch, followers }: Charter, command: CharterCommand & { k
   return !command.isHomeSilent || followers.some(({ index }) => index === command.home.index);
 }
 
-/** The charter as consensus keeps it. Commands and answers are JSON; an answer is the charter after the command. */
+/** The configuration as consensus keeps it. Commands and results are JSON; a result is the configuration after the command. */
 export class CharterMachine implements StateMachine {
   #charter: Charter | null = null;
 

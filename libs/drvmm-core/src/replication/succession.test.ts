@@ -10,12 +10,12 @@ const END_MS = 3_500;
 /** Between noticing and doing, and from container to container. */
 const DELAY_MOST_MS = 8;
 const LOSS_NOTICED_MOST_MS = 40;
-/** A former home leaves its followers this long to take over. */
+/** A former primary leaves its followers this long to take over. */
 const RESUME_AFTER_MS = 80;
 
 /**
- * One container: home appends entries to its list and answers for them when it may; followers take them over. The list
- * stands for all that a home knows.
+ * One container: the primary appends entries to its list and acknowledges them when it may; followers take them over. The list
+ * stands for all that a primary knows.
  */
 class Container {
   life = 0;
@@ -24,7 +24,7 @@ class Container {
   /** Survives a crash: it is on the disk. */
   entries: string[] = [];
   waiting = new Map<number, string>();
-  /** It gets a copy; meanwhile home stands still. */
+  /** It gets a copy; meanwhile the primary is frozen. */
   recruit: Member | null = null;
   following: Member | null = null;
 
@@ -76,7 +76,7 @@ class World {
     this.#events.push({ atMs, order: this.#order++, run });
   }
 
-  /** Later, if the container still lives the life that it lives now. */
+  /** Later, unless the container has restarted by then. */
   #later(container: Container, ms: number, run: () => void): void {
     const { life } = container;
     this.#at(this.#nowMs + ms, () => {
@@ -147,7 +147,7 @@ class World {
     this.#at(this.#nowMs + this.random.between(LOSS_NOTICED_MOST_MS, 300), () => this.#begin(container));
   }
 
-  /** A new life: if the charter names it, nobody took over, and it has had the time to. */
+  /** A new incarnation: if the configuration names it, nobody took over, and it has had the time to. */
   #begin(container: Container): void {
     container.life++;
     container.isAlive = true;
@@ -173,7 +173,7 @@ class World {
     this.#check(container);
   }
 
-  /** What was answered is there. */
+  /** What was acknowledged is there. */
   #check(home: Container): void {
     this.homes++;
     const entries = new Set(home.entries);
@@ -210,13 +210,13 @@ class World {
         container.following = null;
         this.#check(container);
       } else if (effect.kind === 'release') this.#release(container, effect.upTo);
-      // What a former home has not answered it never may.
+      // A former primary must never acknowledge anything more.
       else if (container.following === null) this.#crash(container);
       else container.following = null;
     }
   }
 
-  // ── what homes and followers do
+  // ── what primaries and followers do
 
   #work(container: Container): void {
     this.#later(container, this.random.between(1, 10), () => {
@@ -257,7 +257,7 @@ class World {
     }
   }
 
-  /** The whole of it, at a standstill. */
+  /** The whole of it, during a freeze. */
   #recruit(home: Container): void {
     const { succession, member } = home;
     const entries = [...home.entries];
@@ -282,8 +282,8 @@ class World {
   }
 }
 
-describe('the succession of homes', () => {
-  it('loses nothing that was answered, whatever crashes or is cut off, and comes back to a home with followers', () => {
+describe('failover', () => {
+  it('loses nothing that was acknowledged, whatever crashes or is cut off, and comes back to a primary with followers', () => {
     let homes = 0;
     for (let seed = 1; seed <= SEEDS; seed++) {
       const world = new World(seed);
@@ -298,11 +298,11 @@ describe('the succession of homes', () => {
       }
       homes += world.homes;
     }
-    // Most of the crashes that hit a home led to another.
+    // Most of the crashes that hit a primary led to another.
     expect(homes).toBeGreaterThan(SEEDS);
   });
 
-  it('answers nothing while a follower that may take over has not taken what led to it', () => {
+  it('acknowledges nothing while a follower that may take over has not taken what led to it', () => {
     const [home, follower] = [
       { index: 0, life: 'a' },
       { index: 1, life: 'b' },

@@ -1,31 +1,31 @@
 import { type Charter, type CharterCommand, isSameMember, type Member } from './charter.js';
 
 /**
- * Which container of a DRVM is home when one of them is lost, and when home may answer. Sans-I/O: what happens comes in
+ * Which container of a DRVM is the primary when one of them is lost, and when the primary may respond. Sans-I/O: what happens comes in
  * by the methods, each of which returns what is to be done.
  *
- *                 recruited, in the charter            home lost ▶ takeOver ▶ charter
- *   bystander ─────────────────────────────▶ follower ─────────────────────────────────▶ home
+ *                 added to the configuration           primary lost ▶ takeOver ▶ configuration
+ *   bystander ─────────────────────────────▶ follower ─────────────────────────────────▶ primary
  *       ▲                                       │                                          │
- *       └───── the charter names another ───────┴──────────────────────────────────────────┘
+ *       └── the configuration names another ────┴──────────────────────────────────────────┘
  *
- * Home sends all that it does to its followers, in numbered batches, and gives no answer before all of them have taken
- * what led to it. Who is no longer heard must be struck off the charter first, by a majority of the containers. So:
+ * The primary sends all that it does to its followers, in numbered batches, and acknowledges nothing before all of them have taken
+ * what led to it. Who is no longer heard must be removed the configuration first, by a majority of the containers. So:
  *
- * - Whatever home has answered, each follower in the charter has.
- * - The charter names one home, and only one of its followers can take its place.
- * - A home that a majority does not hear answers nothing: it cannot strike off the follower that takes over.
+ * - Each follower in the configuration has all that the primary has acknowledged.
+ * - The configuration names one primary, and only one of its followers can take its place.
+ * - A primary that is cut off from the majority acknowledges nothing: it cannot remove the follower that takes over.
  *
  * After PacificA (Lin, Yang, Zhang, Zhou 2008): a chain of primaries, configured by consensus beside the data.
  */
 export type SuccessionEffect =
-  /** To the group; `answered` when there is an answer. One is asked at a time. */
+  /** To the group; `answered` when there is a response. One is asked at a time. */
   | { kind: 'ask'; command: CharterCommand }
-  /** Answers that rest on batches up to this one may leave. */
+  /** Replies that depend on batches up to this one may leave. */
   | { kind: 'release'; upTo: number }
-  /** This container is home, under this epoch, with all that it has taken. */
+  /** This container is the primary, under this epoch, with all that it has taken. */
   | { kind: 'become'; epoch: number }
-  /** It is home or follower no more. */
+  /** It is no longer the primary or a follower. */
   | { kind: 'leave'; charter: Charter };
 
 interface Follower {
@@ -40,7 +40,7 @@ export class Succession {
   #epoch = 0;
   #charter: Charter | null = null;
   #asked: CharterCommand | null = null;
-  /** By their lives: those whose word is waited for. */
+  /** By incarnation: the followers whose acknowledgements are awaited. */
   readonly #followers = new Map<string, Follower>();
   #sent = 0;
   #released = 0;
@@ -55,7 +55,7 @@ export class Succession {
     return this.#role;
   }
 
-  /** Containers that hold all that home has answered, by the word of the group. */
+  /** The replicas that, by the configuration, hold all that the primary has acknowledged. */
   get inStep(): readonly Member[] {
     return this.#role === 'home' ? (this.#charter?.followers ?? []) : [];
   }
@@ -70,7 +70,7 @@ export class Succession {
     return [...this.#followers.values()].filter(({ isLost }) => !isLost).map(({ member }) => member);
   }
 
-  /** Under which this container is home, or follows it. */
+  /** Under which this container is the primary, or follows it. */
   get epoch(): number {
     return this.#epoch;
   }
@@ -95,9 +95,9 @@ export class Succession {
     return this.#sent - (this.#followers.get(life)?.acked ?? this.#sent);
   }
 
-  // ── home
+  // ── primary
 
-  /** This container is home; `charter` says so too, or there is none yet. */
+  /** This container is the primary; `config` says so too, or there is none yet. */
   serve(epoch: number, charter: Charter | null): void {
     this.#role = 'home';
     this.#epoch = epoch;
@@ -106,7 +106,7 @@ export class Succession {
     this.#followers.clear();
   }
 
-  /** `member` holds all that home has done so far, and gets every batch from now on. */
+  /** `member` holds all that the primary has done so far, and gets every batch from now on. */
   recruited(member: Member): SuccessionEffect[] {
     this.#followers.set(member.life, { member, acked: this.#sent, isLost: false });
     return this.#goOn();
@@ -124,7 +124,7 @@ export class Succession {
     return this.#goOn();
   }
 
-  /** It takes nothing more: its session is over, or it has lost step. */
+  /** It takes nothing more: its session is over, or it has fallen out of sync. */
   lost(member: Member): SuccessionEffect[] {
     const follower = this.#followers.get(member.life);
     if (follower !== undefined) follower.isLost = true;
@@ -134,8 +134,8 @@ export class Succession {
   // ── followers
 
   /**
-   * This container holds all that the home of this epoch has done up to a batch, and takes every one from then on. (What it
-   * may have asked before is still to be answered.)
+   * This container holds all that the primary of this epoch has done up to a batch, and takes every one from then on. (What it
+   * may have asked before still gets its response.)
    */
   follow(epoch: number, upTo: number): void {
     this.#role = 'follower';
@@ -144,14 +144,14 @@ export class Succession {
     this.#isHomeLost = false;
   }
 
-  /** @returns false when the batch is not the next one: then this container has lost step, and must not take it. */
+  /** @returns false when the batch is not the next one: then this container has fallen out of sync, and must not take it. */
   takes(number: number): boolean {
     if (this.#role !== 'follower' || number !== this.#taken + 1) return false;
     this.#taken = number;
     return true;
   }
 
-  /** Nobody hears home. */
+  /** No container reaches the primary. */
   homeLost(): SuccessionEffect[] {
     this.#isHomeLost = true;
     return this.#goOn();

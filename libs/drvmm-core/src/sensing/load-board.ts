@@ -6,7 +6,7 @@ import { DecayingAverage } from './decaying-average.js';
 /**
  * What a node knows of the loads of the others: a recent figure of a random part of them, and an old one of none.
  * After MOSIX (Barak, La'adan 1998) and its analysis (Amar, Barak, Drezner, Okun 2009): with every probe of the membership
- * a node tells whom it probes, and is told, its own load and the freshest others that it knows. So the cost of a node
+ * a node and the one it probes each send their own load and the freshest others that it knows. So the cost of a node
  * does not depend on how many there are, and nobody is asked by all.
  *
  * A record says how old it is, not when it was taken: no clocks are compared. Each who holds it adds the time that it

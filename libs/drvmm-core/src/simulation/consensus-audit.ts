@@ -69,7 +69,7 @@ export class ConsensusAudit {
     else if (message.kind === 'appended') this.#vouch(voter, message.match, false);
   }
 
-  /** With two under way at once there could be two majorities that have nobody in common. */
+  /** With two in progress at once there could be two majorities that have nobody in common. */
   #changed(raft: Raft, { index, term }: LogEntry): void {
     const before = this.#changes.get(raft.id) ?? 0;
     this.#changes.set(raft.id, index);

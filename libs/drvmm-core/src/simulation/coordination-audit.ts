@@ -11,7 +11,7 @@ interface Grant {
   readonly arrival: number | null;
 }
 
-/** Checks the guarantees of locks from the calls and their answers alone. Each method throws on a violation. */
+/** Checks the guarantees of locks from the calls and their replies alone. Each method throws on a violation. */
 export class LockAudit {
   readonly #holders = new Map<string, Map<number, Grant>>();
   readonly #grants = new Map<string, Grant[]>();

@@ -27,7 +27,7 @@ type Work = () => void;
 
 /**
  * One back end and one registry with everything between them in queues: each thing happens when `step` chooses it, and
- * whatever is on its way is lost when home moves or the link breaks.
+ * whatever is on its way is lost when the primary moves or the link breaks.
  */
 export class DeviceWorld {
   readonly line = new Line();
@@ -135,7 +135,7 @@ export class DeviceWorld {
     if (this.isLinked) this.registry.announce(INDEX, { life: this.life, devices });
   }
 
-  /** Home moves: what is on its way is lost. */
+  /** The primary moves: what is on its way is lost. */
   moveHome(users: number): void {
     this.toBack = [];
     this.toFront = [];
@@ -174,7 +174,7 @@ export class DeviceWorld {
     return status;
   }
 
-  /** Makes the call again at each `changed`, the only time when failures are told, until it ends. */
+  /** Makes the call again at each `changed`, the only time when failures are reported, until it ends. */
   settleTold(call: () => number): number {
     let result = call();
     this.onChange = () => {
@@ -186,7 +186,7 @@ export class DeviceWorld {
   }
 }
 
-/** A reader and two writers, who check each answer against what the device itself has said and heard. */
+/** A reader and two writers, who check each response against what the device itself has said and heard. */
 class Users {
   bytesRead = 0;
   bytesWritten = 0;
@@ -232,7 +232,7 @@ class Users {
   }
 }
 
-/** No byte of a character device is lost or doubled while home and the back end move, the link breaks and the device fills up. */
+/** No byte of a character device is lost or doubled while the primary and the back end move, the link breaks and the device fills up. */
 export const deviceEpisode: Episode = (seed, faults, cores) => {
   const random = new SeededRandom(seed);
   const world = new DeviceWorld(cores);

@@ -110,7 +110,7 @@ export class DiskWorld {
     this.toFront = [];
     this.registry = this.#newRegistry(JSON.parse(JSON.stringify(this.registry.handover())));
     this.registry.reopened(DISK);
-    // Calls that wait are made again at the next home.
+    // Calls that wait are made again at the next primary.
     this.changed.add(DISK);
     this.announce();
   }
@@ -151,7 +151,7 @@ export const writing = (offset: number, length: number, flags = 0): DiskRequest 
   flags,
 });
 
-/** A disk has what its writers were told was written, over moves of home and to another disk, whatever overtakes what. */
+/** A disk has every acknowledged write, over moves of the primary and to another disk, whatever overtakes what. */
 export const diskEpisode: AsyncEpisode = async (seed, faults, cores) => {
   const random = new SeededRandom(seed);
   const world = new DiskWorld(cores);
@@ -164,7 +164,7 @@ export const diskEpisode: AsyncEpisode = async (seed, faults, cores) => {
     isReading: false,
     isBusy: false,
   }));
-  // Whatever happens first, the move comes to its end when home stays where it is.
+  // Whatever happens first, the move comes to its end when the primary stays where it is.
   for (let i = 0, left = STEPS_AFTER_MOVE; i < FAULTY_STEPS || left > 0; i++) {
     if (isMoved) left--;
     if (i === STEPS_MOST) throw new Error('the move of the disk never ends');

@@ -49,7 +49,7 @@ export const SIMULATED_RAFT_TIMING: RaftTiming = {
  */
 const ELECTION_TIMEOUTS_MAX_MS = [202, SIMULATED_RAFT_TIMING.electionTimeoutMaxMs, 1_000];
 const CLIENT_LEASE_MS = 1_500;
-/** Quick to look elsewhere: they find a new leader while the one before it still believes in itself. */
+/** They retry elsewhere soon, and so find a new leader before the old one steps down. */
 const CLIENT_RETRY_MS = 30;
 /** Small, so that snapshots are made and installed often. */
 const COMPACT_AFTER_BYTES = 8_000;

@@ -32,7 +32,7 @@ function runAll(faults: {
   return total;
 }
 
-/** `SEED=n ./drvs test -- ipc-world` repeats one run and tells its story; SEEDS=n runs that many. */
+/** `SEED=n ./drvs test -- ipc-world` repeats one run and prints its trace; SEEDS=n runs that many. */
 describe('kernels of one DRVM, with slow links and processes that move', () => {
   it('keep order, deliver exactly once, lose no wake-up, and end every call', () => {
     const total = runAll({ deaths: false, cuts: false, crashes: false });

@@ -67,7 +67,7 @@ interface Migration {
 
 /**
  * Kernels of one DRVM joined by links that keep their own order and nothing else, with guests that send, call,
- * receive, answer, move, are rolled back and die as a seed says. Every delivery and every end of a call is checked.
+ * receive, reply, move, are rolled back and die as a seed says. Every delivery and every end of a call is checked.
  */
 export class IpcWorld {
   readonly random: () => number;
@@ -77,7 +77,7 @@ export class IpcWorld {
   readonly migrations: Migration[] = [];
   readonly sent = new Map<string, number>();
   readonly received = new Map<string, number>();
-  /** Requests that a home server keeps for later. */
+  /** Requests that a primary server keeps for later. */
   readonly deferred: { server: Endpoint; caller: Endpoint; number: number }[] = [];
   readonly notifiedAt = new Map<string, number>();
   readonly noticedAt = new Map<string, number>();
@@ -148,7 +148,7 @@ export class IpcWorld {
         if (message.words[5] !== HAND_ON || server === PM) this.arrived(source, server, number);
         else this.handedOn(source, number);
         this.checkData(message, data);
-        // PM hands some on: VFS answers them.
+        // PM relays some, and VFS replies to them.
         if (server === PM && message.words[5] === HAND_ON) {
           if (this.kernels[0]!.relay(PM, source, VFS, message, data) !== OK)
             this.fail('a request is not handed on');
@@ -418,7 +418,7 @@ export class IpcWorld {
     const source = this.random() < 0.5 ? PM : VFS;
     if (this.kernels[0]!.notify(source, guest.endpoint) === OK && guest.isAlive) {
       const key = `${source}>${guest.endpoint}`;
-      // Told within the call when the guest lives at home and was waiting.
+      // Called within the call when the guest lives on the primary and was waiting.
       if (this.noticedAt.get(key) !== this.time) this.notifiedAt.set(key, this.time);
     }
   }
@@ -440,7 +440,7 @@ export class IpcWorld {
     const message = new Message();
     message.words[1] = REQUEST;
     message.words[2] = this.nextNumber(PM, endpoint);
-    // Not the answer to a request of the guest, which PM may still owe.
+    // Not the reply to a request of the guest, which PM may still owe.
     const flags = AMF_VALID | AMF_NOREPLY;
     this.table.push({ flags, destination: endpoint, result: 0, message });
     if (this.kernels[0]!.senda(PM, [...this.table]) !== OK) this.fail('a table is refused');
@@ -618,7 +618,7 @@ export class IpcWorld {
   }
 
   isCrashing = false;
-  /** A container dies with all that is in it, and is started anew. */
+  /** A container dies with all that is in it, and is restarted. */
   crash(): void {
     this.isCrashing = true;
     this.crashOne();

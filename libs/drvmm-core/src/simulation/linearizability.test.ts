@@ -39,7 +39,7 @@ describe('the linearizability checker', () => {
     expect(checkLinearizable(registerModel, [write('a', 0, 1), read('', 2, 3)])).toBe('violated');
   });
 
-  it('lets a write without an answer happen late, or never', () => {
+  it('lets a write without a response happen late, or never', () => {
     const lost = write('b', 0);
     expect(checkLinearizable(registerModel, [lost, write('a', 1, 2), read('a', 3, 4), read('b', 5, 6)])).toBe(
       'linearizable',
@@ -50,7 +50,7 @@ describe('the linearizability checker', () => {
     );
   });
 
-  it('judges many operations without an answer in few steps', () => {
+  it('judges many operations without a response in few steps', () => {
     const unanswered = Array.from(
       { length: 40 },
       (_, calledAt): Observed => ({

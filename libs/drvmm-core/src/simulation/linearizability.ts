@@ -124,7 +124,7 @@ class OperationSet {
 }
 
 /**
- * Of operations without an answer that are the same, one that was called later need not be tried before one that was
+ * Of operations without a response that are the same, one that was called later need not be tried before one that was
  * called earlier: for each, the one before it, or -1.
  */
 function twinsOf(history: readonly ObservedOperation<unknown, unknown>[]): number[] {
@@ -213,8 +213,8 @@ export const registerModel: SequentialModel<string, RegisterInput, RegisterOutpu
 };
 
 /**
- * Without the writes that have no answer and whose value nobody saw: whether they happened makes no difference, as
- * nothing with an answer can stand between them and the next write.
+ * Without the writes that have no response and whose value nobody saw: whether they happened makes no difference, as
+ * nothing with a response can stand between them and the next write.
  */
 export function withoutUnseen(
   history: readonly ObservedOperation<RegisterInput, RegisterOutput>[],

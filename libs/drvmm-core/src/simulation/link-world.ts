@@ -13,7 +13,7 @@ const DRAIN_STEPS = 100_000;
 const LONGEST_FRAME_BYTES = SLICE_BYTES + 64;
 export const LOST_AFTER_MS = 6_000;
 
-/** One end: what it was told, by session; frames are numbered within each session of theirs. */
+/** One end: what it received, by session; frames are numbered within each session of theirs. */
 class End {
   session: LinkSession;
   peer!: End;
@@ -98,7 +98,7 @@ class End {
         },
         room: () => {
           if (this.#bytesPerMs > 0) return this.gate.room(this.session);
-          // Any answer that a gate shared with other links gives: none for now, little, all.
+          // Any allowance that a gate shared with other links gives: none for now, little, all.
           const dice = this.world.random();
           if (dice < 0.8) return dice < 0.4 ? Number.POSITIVE_INFINITY : 1 + Math.floor(dice * 3_000);
           this.isFlushDue = true;

@@ -78,7 +78,7 @@ export class MembershipSimulation {
 
 export class SwimHost {
   swim: Swim | null = null;
-  /** The incarnation last seen of each in this life. */
+  /** The incarnation last seen of each in this incarnation. */
   readonly seen = new Map<string, number>();
   #alarm: Alarm | null = null;
 

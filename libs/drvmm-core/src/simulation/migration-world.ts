@@ -13,7 +13,7 @@ const PROCESS = makeEndpoint(40, 1);
 
 type Copy = 'running' | 'frozen';
 
-/** Home's coordinator, and models of two containers that do what it says they owe, and may die. Links are ordered and slow. */
+/** The primary's coordinator, and models of two containers that do what it says they owe, and may die. Links are ordered and slow. */
 class MigrationWorld {
   readonly home: MigrationCoordinator;
   readonly random: () => number;
@@ -111,7 +111,7 @@ class MigrationWorld {
     this.dead.add(index);
     this.copies.delete(index);
     this.images.delete(index);
-    // What it had sent may still arrive, or be cut off; what home hears last is that it is gone.
+    // What it had sent may still arrive, or be cut off; what the primary hears last is that it is gone.
     for (const [key, queue] of this.links) {
       if (key.startsWith(`${index}>`)) queue.length = Math.floor(this.random() * (queue.length + 1));
       if (key.endsWith(`>${index}`)) queue.length = 0;
@@ -138,7 +138,7 @@ class MigrationWorld {
   }
 }
 
-/** At every step the owner has a copy unless it died, and no other copy runs; every migration ends, and is answered once. */
+/** At every step the owner has a copy unless it died, and no other copy runs; every migration ends, and reports one outcome. */
 export const migrationEpisode: Episode = (seed, faults, cores = EPISODE_CORES) => {
   const world = new MigrationWorld(seed, cores);
   const { random } = world;
@@ -177,7 +177,7 @@ export const migrationEpisode: Episode = (seed, faults, cores = EPISODE_CORES) =
   return { moved, failed: asked - moved, crashes: world.dead.size };
 };
 
-/** Lets all that is under way end, and checks what is left. */
+/** Lets all that is in progress end, and checks what is left. */
 function settle(world: MigrationWorld, asked: number): void {
   for (let round = 0; round < 50; round++) {
     while (world.deliverOne());

@@ -113,7 +113,7 @@ export class MulticastHost {
     const process = create({
       group,
       id: groupMemberId(this.node.index, ++this.#life),
-      // When all are gone somebody founds it anew; in the beginning all do.
+      // When all are gone somebody founds it again; in the beginning all do.
       isFounder: !hasAnyState || this.#life === 1,
       hasState: true,
       electorate: nodes.map(({ index }) => index),

@@ -39,7 +39,7 @@ export interface ProtocolSimulationOptions {
   readonly withProcessGroups?: boolean;
   readonly createKernel?: CreateKernel;
   readonly cores?: Partial<EpisodeCores>;
-  /** Is told of the progress now and then, 0 to 1. */
+  /** Called with the progress now and then, from 0 to 1. */
   readonly onProgress?: (share: number) => void;
 }
 

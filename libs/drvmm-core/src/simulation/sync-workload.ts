@@ -14,7 +14,7 @@ import { Alarm, type SimulatedNode, type World } from './world.js';
 /** Operations on one register before the next one is used: what a history is judged by must stay small. */
 const OPERATIONS_PER_REGISTER = 60;
 const LOCKS = 2;
-/** Operations of one client under way at a time. */
+/** Operations of one client in progress at a time. */
 const OUTSTANDING = 4;
 const REGISTERS = 2;
 /** Of a read-write lock and a semaphore beside the plain locks. */
@@ -26,7 +26,7 @@ interface Asked {
     | { kind: 'register'; name: string; input: RegisterInput }
     | { kind: 'gate'; name: string; mode: GateMode; tokenBefore: number }
     | { kind: 'other' };
-  /** When it was told to wait. */
+  /** When it was queued. */
   waitingSince: number;
 }
 
@@ -39,7 +39,7 @@ interface Held {
 type Observed = ObservedOperation<RegisterInput, RegisterOutput>;
 
 /**
- * Clients that lock, release, read, write, compare and add as the seed says, and what must hold of their answers:
+ * Clients that lock, release, read, write, compare and add as the seed says, and what must hold of their responses:
  * mutual exclusion (by the clients' own belief, as far as their leases allow it), growing fencing tokens, first come
  * first served, and linearizable registers.
  */
@@ -131,7 +131,7 @@ export class SyncWorkload {
     history.push(operation);
   }
 
-  /** Judges the registers; what is still without an answer will get none. */
+  /** Judges the registers; what is still without a response will get none. */
   judge(): void {
     for (const client of this.#clients) client.abandon();
     for (const [name, history] of this.#histories) {
@@ -201,7 +201,7 @@ export class WorkloadClient {
     this.#act();
   }
 
-  /** What has no answer never gets one. */
+  /** What has no response never gets one. */
   abandon(): void {
     for (const [id, asked] of this.#asked) this.#forget(id, asked);
     this.#asked.clear();

@@ -18,7 +18,7 @@ export const CALM: NetworkFaults = { loss: 0, duplication: 0, corruption: 0, del
 export interface SimulatedNode {
   readonly index: number;
   isUp: boolean;
-  /** One more with each crash: what belonged to a former life does nothing. */
+  /** One more with each crash: what belonged to a former incarnation does nothing. */
   life: number;
   /** Its clock: offset + rate times the true time. */
   readonly rate: number;
@@ -108,7 +108,7 @@ export class World {
     heap[at] = entry;
   }
 
-  /** As after, but for this life of the node, and not while it is paused. */
+  /** As after, but for this incarnation of the node, and not while it is paused. */
   afterOn(node: SimulatedNode, delayMs: number, run: () => void): void {
     const { life } = node;
     const fire = (): void => {

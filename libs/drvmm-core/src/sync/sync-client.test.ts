@@ -9,7 +9,7 @@ const LEADER = 1;
 const REPLICAS = [LEADER, 2, 3];
 const LEASE_MS = 60_000;
 
-/** A leader that answers after delayMs (never, if infinite), two others that say nothing, and clients, in virtual time. */
+/** A leader that responds after delayMs (never, if infinite), two others that never do, and clients, in virtual time. */
 class Bench {
   nowMs = 0;
   delayMs = 1;
@@ -134,7 +134,7 @@ describe('a client of synchronization', () => {
     bench.sentTo.length = 0;
     const first = Array.from({ length: 60 }, (_, i) => client.write(`a${i}`));
     bench.runFor(3_000);
-    // It has learnt how long answers take: no more repetitions.
+    // It has learnt how long responses take: no more repetitions.
     const asked = bench.sentTo.length;
     const second = Array.from({ length: 60 }, (_, i) => client.write(`b${i}`));
     bench.runFor(3_000);
@@ -143,7 +143,7 @@ describe('a client of synchronization', () => {
     expect(asked).toBeLessThan(60 * 5);
   });
 
-  it('looks for another when one says nothing, and comes back to the one that leads', () => {
+  it('tries another when one does not respond, and comes back to the one that leads', () => {
     const bench = new Bench();
     const client = new BenchClient(bench);
     bench.delayMs = Number.POSITIVE_INFINITY;

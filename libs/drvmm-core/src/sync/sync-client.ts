@@ -16,11 +16,11 @@ import {
 } from './sync-operation.js';
 
 /**
- * One session's side of synchronization. Sans-I/O: opens the session, keeps it alive, repeats what is not answered
+ * One session's side of synchronization. Sans-I/O: opens the session, keeps it alive, repeats what has no response
  * until it is, at whichever replica leads.
  *
- * How long it waits before it asks again follows from how long answers take (RFC 6298, sections 2 and 5; each request
- * has a number of its own, so an answer always says how long it took), and doubles each time. It looks for another
+ * How long it waits before it retries follows from how long responses take (RFC 6298, sections 2 and 5; each request
+ * has a number of its own, so a response always says how long it took), and doubles each time. It tries another
  * replica only when the one that it asks has said nothing at all meanwhile: a slow leader is not given more to do.
  *
  * What the caller owes: effects carried out, a `tick` at nextDeadlineMs, and that it acts as holder of a lock only
@@ -36,7 +36,7 @@ export type SyncClientEvent =
 export type SyncClientEffect =
   | { kind: 'send'; to: ReplicaId; frame: Buffer }
   | { kind: 'opened'; session: SessionId }
-  /** Waiting is told once, if it comes to that; then what it has come to. */
+  /** Waiting is reported once, if it happens; then the outcome. */
   | { kind: 'result'; id: number; result: SyncResult }
   /** The session is over; what became of operations without a result is not known. A new one is being opened. */
   | { kind: 'lost'; session: SessionId; unknown: number[] };
@@ -46,7 +46,7 @@ export interface SyncClientOptions {
   readonly replicas: readonly ReplicaId[];
   readonly leaseMs: number;
   readonly clockDriftMax: number;
-  /** It asks again when an answer takes this much longer than they do. Default 250. */
+  /** It asks again when a response takes this much longer than they do. Default 250. */
   readonly retryMs?: number;
   readonly nowMs: number;
   /** In [0, 1). */
@@ -54,14 +54,14 @@ export interface SyncClientOptions {
 }
 
 const RETRY_MS = 250;
-/** However slow answers are, it asks again after this, or a quarter of the lease. */
+/** However slow responses are, it retries after this, or a quarter of the lease. */
 const PATIENCE_MAX_MS = 2_000;
-/** A grant is told; should that get lost, it is asked for. */
+/** A grant is pushed; should that get lost, it is asked for. */
 const POLL_MS = 1_000;
 const PAUSE_MS = 30;
-/** Operations and questions under way at a time. */
+/** Operations and questions in progress at a time. */
 export const MAX_CLIENT_CALLS = 64;
-/** Operations told to wait, for a lock, say: beyond it none that may have to wait is taken, but what frees others is. */
+/** Operations that are waiting, for a lock, say: beyond it none that may have to wait is taken, but what frees others is. */
 export const MAX_CLIENT_WAITS = 192;
 /** Operations this far behind the newest are named one by one where results are acknowledged: they hold up nothing. */
 const WINDOW = 128;
@@ -70,15 +70,15 @@ const FIRST_REQUEST_MAX = 2 ** 50;
 
 type CallEvent = SyncClientEvent & { kind: 'operate' | 'ask' };
 
-/** Something that is asked until there is an answer. */
+/** Something that is asked until there is a response. */
 interface Call {
   /** Null: to open the session, or to renew it. */
   readonly event: CallEvent | null;
   /** Of an operation; else 0. */
   readonly sequence: number;
-  /** Each time that it is sent it has a new number; an answer to any is an answer. */
+  /** Each time that it is sent it has a new number; a response to any is a response. */
   readonly requests: number[];
-  /** Without an answer, since it was last sent elsewhere. */
+  /** Without a response, since it was last sent elsewhere. */
   tries: number;
   dueMs: number;
   isWaiting: boolean;
@@ -101,9 +101,9 @@ export class SyncClient {
   #target = 0;
   /** Counts the changes of the target. */
   #choice = 0;
-  /** When the target last answered since it was chosen. */
+  /** When the target last responded since it was chosen. */
   #heardMs = Number.NEGATIVE_INFINITY;
-  /** What answers take, smoothed, and by how much that varies; 0: not known. */
+  /** Smoothed response time and its variation; 0 if unknown. */
   #delayMs = 0;
   #variationMs = 0;
   #lastRequest: number;
@@ -126,7 +126,7 @@ export class SyncClient {
     this.#retryMs = options.retryMs ?? RETRY_MS;
     this.#patienceMs = Math.max(this.#retryMs, Math.min(PATIENCE_MAX_MS, options.leaseMs / 4));
     this.#nowMs = options.nowMs;
-    // Late answers to a former life of this client must not be taken for answers to this one.
+    // Late responses to a former incarnation of this client must not be taken for responses to this one.
     this.#lastRequest = Math.floor(options.random() * FIRST_REQUEST_MAX);
   }
 
@@ -256,7 +256,7 @@ export class SyncClient {
     return { acknowledged, awaited };
   }
 
-  // ── answers ───────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── responses
 
   #receive(bytes: Uint8Array): void {
     let frame: SyncFrame;

@@ -5,7 +5,7 @@ import { readResult, type SessionId, type SyncResult, writeResult } from './sync
 
 const VERSION = 1;
 
-/** Between a client and a replica. `request`: the client's own number, returned with the answer. */
+/** Between a client and a replica. `request`: the client's own number, returned with the response. */
 export type SyncFrame =
   /** The command's time is set by the leader. */
   | { kind: 'command'; client: number; request: number; command: Uint8Array }
@@ -46,7 +46,7 @@ export function encodeSyncFrame(frame: SyncFrame): Buffer {
   return sealFrame(FrameProtocol.Synchronization, VERSION, KINDS.indexOf(frame.kind), writer);
 }
 
-/** An answer frame of a result that is encoded already. */
+/** A response frame of a result that is encoded already. */
 export const encodeAnswer = (request: number, result: Uint8Array): Buffer =>
   sealFrame(
     FrameProtocol.Synchronization,

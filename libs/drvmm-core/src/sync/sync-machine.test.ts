@@ -173,7 +173,7 @@ describe('an operation', () => {
     expect(bench.do(a, add, 2).token).toBe(10);
   });
 
-  it('that waits answers what it has come to when it is asked again', () => {
+  it('that waits returns its outcome when it is repeated', () => {
     const bench = new Bench();
     const [a, b] = [bench.open(), bench.open()];
     const { token } = bench.acquire(a, 'lock');
@@ -234,7 +234,7 @@ describe('the others', () => {
     for (let round = 0; round < 2; round++) {
       expect(bench.do(a, { kind: 'enter', name: 'barrier', parties: 2 }).status).toBe(Waiting);
       expect(bench.do(b, { kind: 'enter', name: 'barrier', parties: 2 }).status).toBe(Done);
-      // The last one has its answer already.
+      // The last one has its response already.
       expect(bench.machine.takeNotices().map(({ session }) => session)).toEqual([a]);
     }
   });
@@ -322,7 +322,7 @@ describe('the machine', () => {
     );
   });
 
-  it('answers garbage, and is not changed by it', () => {
+  it('responds to garbage, and is not changed by it', () => {
     const machine = new SyncMachine();
     const before = Buffer.from(machine.snapshot());
     fc.assert(

@@ -30,7 +30,7 @@ import {
  * (permits); who waits is let in strictly in the order of asking, so a writer is not starved by readers. Each grant
  * has a **fencing token** larger than every one before it in the whole group: who guards a resource refuses tokens
  * smaller than the largest seen (Burrows 2006, "sequencers"). A **condition** is waited for by the holder of a lock,
- * which is given up meanwhile (Mesa semantics: look again after waking). A **barrier** lets `parties` go on together.
+ * which is given up meanwhile (Mesa semantics: check again after waking). A **barrier** lets `parties` go on together.
  * A leader is who holds a lock; its `value` says to all who that is. A **register** holds a value or a number.
  *
  * Time is the commands' own (the leader's clock since it took office, added to what had passed before): leases stand
@@ -111,7 +111,7 @@ export class SyncMachine implements StateMachine {
     return this.#timeMs;
   }
 
-  /** Whether a session ends when the group's time is `timeMs`. Looks through them all at most once in a lease. */
+  /** Whether a session ends when the group's time is `timeMs`. Scans them all at most once in a lease. */
   isExpiryDue(timeMs: number): boolean {
     if (timeMs < this.#firstExpiryMs) return false;
     let next = Number.POSITIVE_INFINITY;
@@ -269,7 +269,7 @@ export class SyncMachine implements StateMachine {
       return syncResult(SyncStatus.Forgotten);
     if (session.results.size >= MAX_OUTSTANDING) return syncResult(SyncStatus.LimitReached);
     const result = this.#operate(session, sequence, operation);
-    // What a grant in the same step has said already stays, and is the answer: nobody is to be told apart.
+    // A result that a grant has set in the same step stays, and is the response: no separate notification is sent.
     const told = session.results.get(sequence);
     if (told === undefined) {
       session.results.set(sequence, result);

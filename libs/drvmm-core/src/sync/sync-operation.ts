@@ -37,7 +37,7 @@ export type SyncOperation =
   /** `fence`: only while `lock` is held by this token (0: unfenced). */
   | { kind: 'write'; name: string; value: Uint8Array; lock: string; fence: number }
   | { kind: 'compareAndSet'; name: string; expected: Uint8Array; value: Uint8Array }
-  /** Adds to a number, and answers the sum. */
+  /** Adds to a number, and returns the sum. */
   | { kind: 'add'; name: string; amount: number };
 
 /** All operations of a session up to `acknowledged` have their results but those `awaited`, in ascending order. */

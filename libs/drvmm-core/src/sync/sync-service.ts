@@ -30,9 +30,9 @@ interface PendingRequest {
   readonly opens: boolean;
 }
 
-/** Requests whose answer is awaited; further ones are told to try elsewhere. */
+/** Requests whose response is awaited; further ones are redirected. */
 const MAX_PENDING = 65_536;
-/** Clients remembered, to be told of grants; the others ask. */
+/** Clients remembered, to be notified of grants; the others ask. */
 const MAX_CLIENTS = 100_000;
 const TICK_PROPOSAL = 0;
 

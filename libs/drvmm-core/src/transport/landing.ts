@@ -14,7 +14,7 @@ export class Landing {
     return this.#room;
   }
 
-  /** The first bytes of the room are looked at for longer. */
+  /** The first bytes of the buffer are still in use. */
   keep(bytes: number): void {
     const left = this.#room.length - bytes;
     this.#room = left < LEAST_BYTES ? Buffer.allocUnsafeSlow(SLAB_BYTES) : this.#room.subarray(bytes);

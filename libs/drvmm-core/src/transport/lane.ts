@@ -13,7 +13,7 @@ interface Segment {
   readonly bytes: Buffer;
   start: number;
   end: number;
-  /** May be filled anew when all of it is acknowledged: nothing else can refer to it then. */
+  /** May be filled again when all of it is acknowledged: nothing else can refer to it then. */
   isReusable: boolean;
 }
 

@@ -27,7 +27,7 @@ export enum LinkKind {
   Pong = 7,
   /** The sender ends; body: why, UTF-8. */
   Goodbye = 8,
-  /** The sender has a new certificate: dial it anew. From version 2 of the protocol on. */
+  /** The sender has a new certificate: dial it again. From version 2 of the protocol on. */
   Renew = 9,
 }
 
@@ -79,7 +79,7 @@ export function writeAck(into: Buffer, at: number, ack: number): void {
   writeWord(into, at + 12, ack);
 }
 
-/** @returns whether the body may be used again; else it may still be looked at */
+/** @returns whether the body may be used again; else it may still be read */
 export type LinkFrameTaker = (
   kind: LinkKind,
   flags: number,
@@ -105,7 +105,7 @@ export class LinkParser {
   }
 
   /**
-   * @returns whether the bytes of the piece may be used again; else what was taken of them may still be looked at
+   * @returns whether the bytes of the piece may be used again; else what was taken of them may still be read
    * @throws LinkGarbage
    */
   push(chunk: Buffer): boolean {

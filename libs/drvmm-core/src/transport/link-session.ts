@@ -11,7 +11,7 @@ import {
   writeLinkHeader,
 } from './link-frame.js';
 
-/** Unacknowledged bytes of lane ipc from which sendIpc answers false, and until which it does. */
+/** Unacknowledged bytes of lane ipc from which sendIpc returns false, and until which it does. */
 const IPC_HIGH_WATER_BYTES = 8 * 1024 * 1024;
 const IPC_LOW_WATER_BYTES = 2 * 1024 * 1024;
 /** Beyond this the peer is as good as gone: the session is given up rather than memory filled. */
@@ -40,7 +40,7 @@ const RENEWAL_SINCE = 2;
 export interface LinkPort {
   /** Writes to the present connection. False: it is full; call session.writable() when it has room. */
   write(bytes: Buffer): boolean;
-  /** Ends the present connection; answer with session.disconnected(). */
+  /** Ends the present connection; then call session.disconnected(). */
   disconnect(reason: string): void;
   /** What came over the present connection is none of ours: it is about to be ended. */
   garbage(): void;
@@ -110,7 +110,7 @@ enum Connection {
  *   connected ─▶ Hello ⇄ Hello ─▶ Welcome ⇄ Welcome ─▶ frames
  *
  * Both remember (own session, peer's session). If the Hellos agree on both, the session goes on: each writes again
- * what the other has not received. If not (another incarnation, or one side gave the other up), both begin anew at
+ * what the other has not received. If not (another incarnation, or one side gave the other up), both restart at
  * sequence 1, and a side that was up says lost first.
  *
  * Invariants: between up and lost, every frame sent is delivered once and in order by lane, or the peer says lost;
@@ -460,7 +460,7 @@ export class LinkSession {
     return made;
   }
 
-  /** A frame of the control lane has been looked at: the next one of its size may be put together in the same place. */
+  /** A frame of the control lane has been handled: the next one of its size may be put together in the same place. */
   giveBack({ buffer }: Uint8Array): void {
     const { byteLength } = buffer;
     if (!this.#ownRooms.has(buffer) || byteLength > SPARE_ROOM_BYTES) return;
@@ -519,14 +519,14 @@ export class LinkSession {
     if (isConnected) this.#port.disconnect(reason);
   }
 
-  /** Asks the peer to dial anew. False: it cannot be asked now, or is too old to understand. */
+  /** Asks the peer to dial again. False: it cannot be asked now, or is too old to understand. */
   askRenewal(): boolean {
     if (this.#connection !== Connection.Open || this.#version < RENEWAL_SINCE) return false;
     this.#writeAlone(LinkKind.Renew, EMPTY);
     return true;
   }
 
-  /** As lose, telling the peer. */
+  /** As lose, and notifies the peer. */
   goodbye(reason: string): void {
     if (this.#connection === Connection.Open) {
       this.flush();

@@ -3,7 +3,7 @@ import { performance } from 'node:perf_hooks';
 /** The longest that a Node timer waits. */
 const LONGEST_MS = 2_147_483_647;
 
-/** Ticks a core without I/O at its deadline: to be told after each of its steps, which costs a comparison. */
+/** Ticks a core without I/O at its deadline: to be called after each of its steps, which costs a comparison. */
 export class Pulse {
   readonly #deadlineMs: () => number;
   readonly #tick: () => void;
@@ -18,7 +18,7 @@ export class Pulse {
     this.#tick = tick;
   }
 
-  /** The deadline may have changed. One that moved away is looked at again when the timer fires. */
+  /** The deadline may have changed. One that moved away is checked again when the timer fires. */
   set(): void {
     const dueMs = this.#deadlineMs();
     if (this.#isStopped || this.#gathering !== null || dueMs >= this.#timerMs) return;

@@ -1,6 +1,6 @@
 import { TokenBucket } from './token-bucket.js';
 
-/** Who sends through the gate: told to write what waits. It may ask for room again while it does. */
+/** A user of the gate, called to write what waits. It may ask for room again while it does. */
 export interface GateUser {
   flush(): void;
 }
@@ -61,7 +61,7 @@ export class SendGate<User extends GateUser> {
     return 0;
   }
 
-  /** These have been written. What may not wait (acknowledgements, signs of life) is written without asking, and counts. */
+  /** These have been written. What may not wait (acknowledgements, heartbeats) is written without asking, and counts. */
   sent(bytes: number): void {
     this.#sentBytes += bytes;
     this.#bucket.spend(bytes);

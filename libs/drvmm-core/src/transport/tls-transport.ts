@@ -26,7 +26,7 @@ const DEFAULT_SLOW_LOST_AFTER_MS = 60_000;
 /** Between attempts to reach a peer: this, doubled each time up to the second. */
 const FIRST_RETRY_MS = 50;
 const LAST_RETRY_MS = 1_000;
-/** A peer that dials, and whose connection is gone, is looked for at its port after this, doubled up to LAST_RETRY_MS. */
+/** A peer that dials, and whose connection is gone, is probed at its port after this, doubled up to LAST_RETRY_MS. */
 const KNOCK_MS = 50;
 /** An attempt that has not reached the peer's host by then is given up. */
 const CONNECT_MS = 5_000;
@@ -116,7 +116,7 @@ class TlsTransport implements Transport {
   #rotatedMs = Number.NEGATIVE_INFINITY;
   readonly #peers = new Map<number, Peer>();
   readonly #unproved = new Set<TLSSocket>();
-  /** The DRVM's containers as last told. One that is not (or no longer) among them is not let in. */
+  /** The DRVM's containers as last set. One that is not (or no longer) among them is not let in. */
   #wanted: ReadonlySet<number> = new Set();
   readonly gate = new SendGate<GateUser>({
     nowMs: () => performance.now(),

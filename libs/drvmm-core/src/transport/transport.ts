@@ -31,16 +31,16 @@ export interface TransportOptions extends TransportIdentity {
 
 export interface TransportEvents {
   /**
-   * In order, exactly once. The frame is the receiver's to keep, unless it answers true: then its bytes may be used again.
+   * In order, exactly once. The frame is the receiver's to keep, unless it returns true: then its bytes may be used again.
    */
   ipc(peer: number, frame: Uint8Array): boolean;
   /** `version`: of the protocol, the greatest that both sides speak. */
   peerUp(peer: number, incarnation: string, version: number): void;
-  /** The session with the peer is over; what was under way is lost. Followed by peerUp when it comes (back). */
+  /** The session with the peer is over; what was in progress is lost. Followed by peerUp when it comes (back). */
   peerLost(peer: number, reason: string): void;
   /** The control lane of a new session; comes right after peerUp. Register handlers at once. */
   control(peer: number, rpc: RpcPeer): void;
-  /** The peer takes frames again, after sendIpc answered false. */
+  /** The peer takes frames again, after sendIpc returned false. */
   drained?(peer: number): void;
 }
 
@@ -74,7 +74,7 @@ export interface Transport {
   isAlive?(peer: number): Promise<boolean>;
   /**
    * Another key and certificate for this container, another authority, or both; at once for new connections. Those that are
-   * open are replaced one by one, in the sessions that there are: nothing is lost and nobody is told. What still goes on
+   * open are replaced one by one, in the sessions that there are: nothing is lost and nobody is notified. What still goes on
    * under the former ones after ROTATION_GRACE_MS is closed. While an authority is being changed, `authority` holds both.
    */
   rotate(identity: TransportIdentity): void;
@@ -82,7 +82,7 @@ export interface Transport {
   setSendLimit(bytesPerSecond: number): void;
   /** Since the transport was made. */
   readonly sent: SendCounters;
-  /** Come from peers since the transport was made: headers and bodies of frames, after TLS; and what `countReceived` was told. */
+  /** Come from peers since the transport was made: headers and bodies of frames, after TLS; and what `countReceived` was given. */
   readonly receivedBytes: number;
   readonly refused: RefusedCounters;
   /** Whoever sends to hosts outside asks here, too: the limit and the counters are those of all that leaves the container. */

@@ -25,7 +25,7 @@ export class Caller implements Owner {
   }
 }
 
-/** Kernels joined by queues that deliver when told, on one clock. Guests are bound at their containers and known at home. */
+/** Kernels joined by queues that deliver on demand, on one clock. Guests are bound at their containers and known on the primary. */
 export class Cluster {
   nowMs = 0;
   readonly kernels: IpcKernel[];
@@ -50,7 +50,7 @@ export class Cluster {
     return { endpoint: user(slot), owner };
   }
 
-  /** How many frames are under way. */
+  /** How many frames are in progress. */
   get underWay(): number {
     return this.#wires.length;
   }

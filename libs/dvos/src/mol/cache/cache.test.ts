@@ -19,11 +19,11 @@ const PATTERN = Uint8Array.from({ length: 2 * FILE_BYTES }, (_, i) => (i * 7) % 
 const [PATH, OUT, VECTOR, BUFFER] = [0, 16, 32, 64];
 const PLAIN = { ...wasiCalls, ...fileCalls } as Record<string, SystemCall>;
 
-/** Home with the file /f, two other nodes, a process that moves between those, and one at home to compare it with. */
+/** The primary with the file /f, two other nodes, a process that moves between those, and one on the primary to compare it with. */
 class World {
   now = 0;
   node = 0;
-  /** Recalls do not arrive: home waits for leases to end. */
+  /** Recalls do not arrive: the primary waits for leases to end. */
   isCutOff = false;
   /** The process migrates in the middle of its calls, when it has waited so many more times. */
   movesIn = -1;
@@ -109,7 +109,7 @@ class World {
 }
 
 describe('a client cache', () => {
-  it('answers a second reading of a file without home, and renews a lease that is over with one request', () => {
+  it('serves a second read of a file without the primary, and renews a lease that is over with one request', () => {
     const world = new World(64);
     const requestsToScan = () => {
       const before = world.away.suspensions;
@@ -123,7 +123,7 @@ describe('a client cache', () => {
     expect(requestsToScan()).toBe(1);
   });
 
-  it('cannot be told from home, whatever is written, shared, moved, evicted or cut off', () => {
+  it('is indistinguishable from the primary, whatever is written, shared, moved, evicted or cut off', () => {
     type Given = { fd: number; other: number; at: number; length: number };
     const read = (world: World, { fd, length }: Given) => world.read(fd, length >> (length % 8));
     const steps: ((world: World, given: Given) => unknown)[] = [
@@ -172,7 +172,7 @@ describe('a client cache', () => {
   });
 });
 
-it('home forgets no lease that still holds, however many files are read', () => {
+it('the primary forgets no lease that still holds, however many files are read', () => {
   let now = 0;
   const leases = new FileLeases({ nowMs: () => now, recall() {}, recalled() {} }, 1);
   for (let inode = 0; inode < LEASED_FILES_MOST; inode++) leases.grant(1, inode);

@@ -1,5 +1,5 @@
 /**
- * System calls away from home, with reads answered from the node's ClientCache.
+ * System calls away from the primary, with reads served from the node's ClientCache.
  *
  * VFS adds a lease to its replies to open and read (`storage/vfs/lease.ts`). From then on the process knows the descriptor's
  * file, and fetches the pages that the node lacks. A position that nobody shares is moved in the process itself. Only the
@@ -30,7 +30,7 @@ import { isInside, scatter, setSize, toSize, vectorLength } from '../../wasm/was
 import { begin, result } from '../../wasm/wasi/vfs-request.js';
 import { type ClientCache, type FileCopy, pageOf } from './client-cache.js';
 
-/** These copy descriptors, give their numbers or rights another meaning, or look at positions. */
+/** These copy descriptors, give their numbers or rights another meaning, or read positions. */
 const NEED_ALL_POSITIONS: ReadonlySet<string> = new Set([
   'fork',
   'fork_on',

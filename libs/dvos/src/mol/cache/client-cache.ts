@@ -2,7 +2,7 @@ import { CachedFile, PAGE_BYTES, PageCache } from '../../storage/vfs/page-cache.
 import { LEASE_MS } from '../replication/read-lease.js';
 import { LEASED_FILES_MOST } from './file-leases.js';
 
-/** 16 MiB, as home's own cache. */
+/** 16 MiB, as the primary's own cache. */
 const CACHE_PAGES = 1024;
 
 /** One version of a file, as far as its pages are here. */
@@ -19,7 +19,7 @@ export class FileCopy extends CachedFile {
   }
 }
 
-/** The pages of files that the processes of one node have read from home, and the leases under which they may be read again. */
+/** The pages of files that the processes of one node have read from the primary, and the leases under which they may be read again. */
 export class ClientCache {
   readonly #pages: PageCache;
   /** By inode number, the one that was leased longest ago first. */
@@ -41,7 +41,7 @@ export class ClientCache {
   }
 
   /**
-   * Home has granted a lease, which counts from the moment at which it was asked.
+   * The primary has granted a lease, which counts from the moment at which it was asked.
    * @returns null: it is over already, or a recall may have overtaken it
    */
   leased(inode: number, version: number, size: number, askedAt: number): FileCopy | null {

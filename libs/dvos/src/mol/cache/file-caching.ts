@@ -8,10 +8,10 @@ import { CachedCalls } from './cached-calls.js';
 import { ClientCache } from './client-cache.js';
 import { FileLeases } from './file-leases.js';
 
-/** From home, over the control lane. The answer says that the node reads its copy of the file no more. */
+/** From the primary, over the control lane. The reply says that the node reads its copy of the file no more. */
 const RECALL = 'cache.recall';
 const Recall = z.object({ inode: z.int() });
-/** Home waits so much beyond the end of a lease: timers may fire early, and clocks differ in rate. */
+/** The primary waits so much beyond the end of a lease: timers may fire early, and clocks differ in rate. */
 const MARGIN_MS = 10;
 
 export interface FileCachingHost {
@@ -23,7 +23,7 @@ export interface FileCachingHost {
   recalled(): void;
 }
 
-/** The shell around both sides of the client caches: this node's cache, and the leases that it grants while it is home. */
+/** The shell around both sides of the client caches: this node's cache, and the leases that it grants while it is the primary. */
 export class FileCaching implements Lessor {
   readonly calls: CachedCalls;
   readonly #host: FileCachingHost;

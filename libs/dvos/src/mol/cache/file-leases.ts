@@ -1,6 +1,6 @@
 import { LEASE_MS } from '../replication/read-lease.js';
 
-/** Files whose versions home remembers. */
+/** Files whose versions the primary remembers. */
 export const LEASED_FILES_MOST = 4096;
 /** A file that had to be recalled is being written, and gets no lease for so long. */
 const UNLEASED_MS = 1_000;
@@ -19,16 +19,16 @@ export interface FileLeasesHost {
   nowMs(): number;
   /** Has the node drop the file. `done` is to be called once, later: when it has said so, or its lease is over after `withinMs`. */
   recall(node: number, inode: number, withinMs: number, done: () => void): void;
-  /** The last recall that was under way has ended. */
+  /** The last recall that was in progress has ended. */
   recalled(): void;
 }
 
 /**
- * Home's side of the client caches: read leases on the contents of files (Gray and Cheriton 1989). A change recalls all leases
- * on its file, and home must tell nobody anything while `isRecalling`: so no node reads the old bytes once anyone knows of the new.
+ * The primary's side of the client caches: read leases on the contents of files (Gray and Cheriton 1989). A change recalls all leases
+ * on its file, and the primary must send no reply while `isRecalling`: so no node reads the old bytes once anyone knows of the new.
  *
  * None of this is state of VFS. A follower that takes over waits LEASE_MS from its last batch, and every grant left behind a
- * batch; a home that moves recalls all.
+ * batch; a primary that moves recalls all.
  */
 export class FileLeases {
   readonly #host: FileLeasesHost;
@@ -37,7 +37,7 @@ export class FileLeases {
   #lastVersion: number;
   #recalls = 0;
 
-  /** @param firstVersion far from the versions of any other home */
+  /** @param firstVersion far from the versions of any other primary */
   constructor(host: FileLeasesHost, firstVersion: number) {
     this.#host = host;
     this.#lastVersion = firstVersion;

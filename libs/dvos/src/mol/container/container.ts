@@ -13,7 +13,7 @@ import { giveMemoryBack } from '../../wasm/kernel/give-memory-back.js';
 import { SUPERVISION } from '../servers/rs/rs.js';
 import { BYTES_PER_SECOND_OF_MBPS, ContainerParts, type MolContainerOptions, placeIn } from './parts.js';
 
-/** So often calls are looked for that would wait for ever. */
+/** The interval of deadlock detection. */
 const CHASE_EVERY_MS = 1_000;
 /** The index of no container: the primary is not known yet. */
 const NOBODY = -1;

@@ -29,7 +29,7 @@ export class ExitReports {
   }
 
   /**
-   * Whether a start that is under way waits for this exit: that of a replicated process, which has ended before it had a backup.
+   * Whether a start that is in progress waits for this exit: that of a replicated process, which has ended before it had a backup.
    * A freeze waits for that start, so it must let the report pass.
    */
   endsStart(endpoint: number): boolean {

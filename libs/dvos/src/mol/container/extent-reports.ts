@@ -16,7 +16,7 @@ interface Survey {
   readonly soleFiles: ReadonlyMap<number, string[]>;
 }
 
-/** Tells users and the API where a primary's remote extents are, and names the files that a lost node takes. */
+/** Reports to users and the API where a primary's remote extents are, and names the files that a lost node takes. */
 export class ExtentReports {
   #survey: { readonly of: string; readonly until: number; readonly result: Survey } | null = null;
   readonly #told = new Set<string>();

@@ -3,7 +3,7 @@ const EVERY_MS = 60_000;
 /** A thousand programs that do so fill no log either. */
 const MAX_KNOWN = 1_000;
 
-/** Tells which processes run into limits, each once a minute for each limit. */
+/** Reports which processes run into limits, each once a minute for each limit. */
 export class LimitWarnings {
   readonly #at = new Map<string, number>();
 

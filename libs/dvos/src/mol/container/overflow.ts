@@ -51,7 +51,7 @@ export class Overflow {
   readonly #disks = new Map<number, number>();
   /** Peers of a release that knows no extents, and could not be a replica or a primary of a DRVM that has some. */
   readonly #outdated = new Set<number>();
-  /** What the files took when the restore that is under way began. They are about to go. */
+  /** What the files took when the restore that is in progress began. They are about to go. */
   #replacedBytes = 0;
   #woken: PromiseWithResolvers<void> | null = null;
   /** The disk of this slice, as all peers know it. */
@@ -421,7 +421,7 @@ export class Overflow {
     this.#toldGiB = spec.limits.diskGiB;
     for (const { index } of spec.peers) {
       const rpc = index === spec.index ? undefined : options.transport.control(index);
-      // One that does not hear it is told at its next session.
+      // A peer that misses it gets it in its next session.
       if (rpc !== undefined) this.#tellDisk(rpc, spec, false).catch(() => undefined);
     }
   }

@@ -62,7 +62,7 @@ export interface MolContainerOptions extends ContainerOptions {
   readonly scrubRestMs?: number;
   /** What a GiB of a slice's disk stands for: tests, which fill slices. */
   readonly diskUnitBytes?: number;
-  /** How RS looks after the servers, and for how long a device may not answer. */
+  /** How RS supervises the servers, and for how long a device may not respond. */
   readonly supervision?: Supervision & { readonly patienceMs?: number };
 }
 
@@ -235,7 +235,7 @@ export class ContainerParts {
       ipc: this.ipc,
       ...supervision,
       serve: (server, message, data) => {
-        // A freeze waits for the work that is under way, and programs could begin more for ever.
+        // A freeze waits for the work that is in progress, and programs could begin more forever.
         const mustWait = this.switchover.isFrozen && beginsWork(server.endpoint, message.type);
         if (mustWait && this.ipc.postpone(server.endpoint, message, data)) return;
         if (this.diskGate.admits(server.endpoint, message, data))

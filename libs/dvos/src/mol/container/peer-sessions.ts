@@ -34,7 +34,7 @@ export class PeerSessions {
     if (peer !== this.parts.primaryIndex) return;
     const isSame = this.primaryIncarnation === null || this.primaryIncarnation === incarnation;
     if (this.parts.replicas.isOn) {
-      // In a new life it says whether it is still the primary. In the same one, it has given the processes here up.
+      // In a new incarnation it says whether it is still the primary. In the same one, it has given the processes here up.
       if (!isSame) return;
       if (this.isPrimaryLost) this.parts.abandonGuests('node lost: the primary lost contact with this node');
       this.parts.replicas.hasPrimary();
@@ -51,7 +51,7 @@ export class PeerSessions {
     if (this.parts.state === 'stopping') return;
     this.parts.switchover.peerLost(peer);
     this.parts.replicas.peerLost(peer);
-    // Taken out of the DRVM, it or this one: it had nothing that could be lost, and there is nothing to tell.
+    // Taken out of the DRVM, it or this one: it had nothing that could be lost, and there is nothing to report.
     if (!this.parts.nodes.has(peer) || reason.endsWith(LEFT_DRVM)) {
       this.parts.seat?.primary.nodeLost(peer);
       this.parts.seat?.storage.vfs.nodeLeft(peer);
@@ -85,7 +85,7 @@ export class PeerSessions {
     );
   }
 
-  /** The same container is the primary in a new life: it knows nothing of processes. */
+  /** The same container is the primary in a new incarnation: it knows nothing of processes. */
   primaryRestarted(): void {
     this.primaryChanged();
     this.parts.abandonGuests(PRIMARY_RESTARTED);

@@ -78,7 +78,7 @@ export class PrimaryRole {
     this.parts.peers.primaryChanged();
   }
 
-  /** The container serves; if it is the primary, it has opened the files of a former life. */
+  /** The container serves; if it is the primary, it has opened the files of a former incarnation. */
   started(): void {
     const { seat, suspension } = this.parts;
     suspension.resume();

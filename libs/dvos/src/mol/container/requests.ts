@@ -149,7 +149,7 @@ export class Requests {
     for (const part of [this.parts.versions, this.parts.scrubber, this.parts.coldStart]) part.serve(rpc);
   }
 
-  /** Answers when what `work` has done survives the loss of this container. @throws DrvsError when the primary is elsewhere */
+  /** Resolves when what `work` has done survives the loss of this container. @throws DrvsError when the primary is elsewhere */
   async #onPrimary<T>(work: (primary: Primary) => T, passesFreeze = false): Promise<T> {
     if (!passesFreeze) await this.parts.switchover.freeze.passGate();
     // After a suspension the image has the exits that were not recorded.

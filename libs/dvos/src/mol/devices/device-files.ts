@@ -54,7 +54,7 @@ export class DeviceFiles {
     };
   }
 
-  /** For the host's answer about a device. */
+  /** For the host's reply about a device. */
   #awaited<A extends unknown[]>(device: number, work: (...args: A) => void): (...args: A) => void {
     this.#busy.add(device);
     return this.#guarded((...args: A) => {

@@ -33,14 +33,14 @@ import { DeviceFiles } from './device-files.js';
 import { openHostDisk } from './host-disk.js';
 import { folderStatus, HostFolder } from './host-folder.js';
 
-/** It answers VFS; to its like it speaks of connections alone. */
+/** It serves VFS; with its peers it exchanges only connection traffic. */
 const PRIVILEGES: Privileges = {
   sendTo: new Set([VFS]),
   maySend: true,
   kernelCalls: new Set([...BETWEEN_TASKS, ...BATCH_MESSAGES]),
 };
 
-/** Devices that hang are looked for so often while one does not answer. */
+/** Checks for hung devices in each timeout. */
 const LOOKS = 8;
 export const DEVICE_PATIENCE_MS = 60_000;
 const FAILURES_WITHIN_MS = 60_000;
@@ -52,7 +52,7 @@ export interface DriverHost {
   readonly life: string;
   /** Drivers that fail more often within a minute are left out: their devices are gone until the DRVM gets others. */
   readonly failuresMost: number;
-  /** A device that has not answered for so long hangs. */
+  /** A device that has not responded for so long hangs. */
   readonly patienceMs: number;
   /** Takes what is not about devices. */
   others(message: Message, data: Uint8Array): boolean;
@@ -61,10 +61,10 @@ export interface DriverHost {
 }
 
 /**
- * The drivers of a container: its system task, which serves VFS, wherever home is, with the devices that this node has
- * given to the DRVM, and tells it which they are.
+ * The drivers of a container: its system task, which serves VFS, wherever the primary is, with the devices that this node has
+ * given to the DRVM, and announces them.
  *
- * Drivers that crash, at a request or when the host calls back, or that answer nonsense, begin anew together, under another life: to home
+ * Drivers that crash, at a request or when the host calls back, or that send invalid replies, restart together, under another incarnation: to the primary
  * their devices are gone and come again, so that who has one open gets ENODEV and may open it again. A disk's transfers know
  * nothing of each other: of one that crashes, the caller alone hears, by EIO.
  *
@@ -77,7 +77,7 @@ export class DeviceTask {
   #files!: DeviceFiles;
   #disks!: DiskBackEnd;
   readonly #failures: FailureRate;
-  /** How often all drivers have begun anew: their former devices are others. */
+  /** How often all drivers have restarted. A restart invalidates their devices. */
   #renewals = 0;
   /** Devices given up alone count too. */
   #restarts = 0;
@@ -93,7 +93,7 @@ export class DeviceTask {
   #nextId = 1;
   /** What the host is doing for a device, and since when. */
   readonly #calls = new Map<number, { call: number; sinceMs: number }>();
-  /** By their paths: whether the host still has not answered for them. */
+  /** By path: whether a call to the host is still outstanding. */
   readonly #hanging = new Map<string, () => boolean>();
   readonly #watch: NodeJS.Timeout;
   readonly #message = new Message();
@@ -138,7 +138,7 @@ export class DeviceTask {
     if (status !== OK && !(status < OK && statusName(status) !== String(status)))
       throw new Error(`it returned an invalid reply: ${status}`);
     putReply(this.#message, answer);
-    // To a home that is lost nothing is said: it asks again when it is back.
+    // Nothing is sent to a lost primary: it asks again when it is back.
     this.#ipc.post(SYSTASK(this.#ipc.index), VFS, this.#message, data);
   };
 
@@ -164,7 +164,7 @@ export class DeviceTask {
     this.#ipc.post(SYSTASK(this.#ipc.index), VFS, this.#message, answer);
   }
 
-  /** A driver whose state is damaged must not open another file of the host, nor fail at it for ever: it crashes instead. */
+  /** A driver whose state is damaged must not open another file of the host, nor fail at it forever: it crashes instead. */
   readonly #vet = (path: string, diskBytes?: number): string => {
     if (this.#given.devices.some((device) => device.path === path && device.diskBytes === diskBytes))
       return path;
@@ -268,7 +268,7 @@ export class DeviceTask {
     this.announce();
   }
 
-  /** Tells home what there is; to be called whenever another home, or home again, is heard. */
+  /** Announces the devices to the primary. Call it whenever the primary changes or reconnects. */
   announce(): void {
     const announcement: DeviceAnnouncement = {
       life: this.#renewals === 0 ? this.#host.life : `${this.#host.life}:${this.#renewals}`,

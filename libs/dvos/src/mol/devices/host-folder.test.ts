@@ -30,7 +30,7 @@ async function readAnything(path: string[], inode: number): Promise<string> {
 }
 
 describe('a folder of a host', () => {
-  it('tells files, directories and links, and nothing of other kinds', async () => {
+  it('lists files, directories and links, and nothing of other kinds', async () => {
     symlinkSync('/etc/passwd', join(inside, 'link'));
     execFileSync('mkfifo', [join(inside, 'pipe')]);
     const { entries, isLast } = await folder.list({ path: [] });

@@ -38,7 +38,7 @@ class Refused extends Error {
   }
 }
 
-/** What programs are told of a failure. */
+/** The status that programs get for a failure. */
 export function folderStatus(error: unknown): number {
   if (error instanceof Refused) return error.status;
   return STATUSES[(error as NodeJS.ErrnoException).code ?? ''] ?? EIO;
@@ -46,7 +46,7 @@ export function folderStatus(error: unknown): number {
 
 /**
  * A folder of this host, to be read. Nothing outside of it can be reached, whatever is asked, and whatever changes in it
- * meanwhile: a path is walked name by name from one open directory to the next, and links are told and never followed.
+ * meanwhile: a path is walked name by name from one open directory to the next, and links are listed and never followed.
  */
 export class HostFolder {
   constructor(private readonly path: string) {}

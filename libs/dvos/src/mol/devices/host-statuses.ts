@@ -15,5 +15,5 @@ const STATUSES: Readonly<Record<string, number>> = {
   EPERM,
 };
 
-/** What programs are told of a failure of the host. */
+/** The status that programs get for a failure of the host. */
 export const statusOf = ({ code = '' }: NodeJS.ErrnoException): number => STATUSES[code] ?? EIO;

@@ -102,7 +102,7 @@ describe('the way out of a DRVM', () => {
     expect(end.failure).toBe(OK);
   });
 
-  it('is reset for the host, too, when INET begins anew', async () => {
+  it('is reset for the host, too, when INET restarts', async () => {
     gateway.setGrants({ outbound: ['127.0.0.1/32'], publish: [] });
     const accepted = once(server, 'connection');
     const end = await dial();
@@ -112,7 +112,7 @@ describe('the way out of a DRVM', () => {
     expect(await once(socket, 'error')).toMatchObject([{ code: 'ECONNRESET' }]);
   });
 
-  it('tells that nobody listens there', async () => {
+  it('reports that nobody listens there', async () => {
     gateway.setGrants({ outbound: ['127.0.0.1/32'], publish: [] });
     server.close();
     const end = await dial();

@@ -74,7 +74,7 @@ export class Gateway {
     this.#published = new PublishedPorts(host.listenOn, (socket, to) =>
       this.#host.guard(() => this.#called(socket, to)),
     );
-    // Numbers of its own: by container, then by the second of its start, so that another life gives others.
+    // Numbers of its own: by container, then by the second of its start, so that another incarnation gives others.
     this.#nextConnection = (host.index + 1) * 2 ** 41 + (Math.floor(Date.now() / 1000) % 2 ** 23) * 2 ** 18;
   }
 
@@ -83,7 +83,7 @@ export class Gateway {
     return this.#published.troubles;
   }
 
-  /** INET has begun anew: connections with hosts are reset, and ports stay published. */
+  /** INET has restarted: connections with hosts are reset, and ports stay published. */
   renew(streams: Streams, guard: Guard): void {
     this.#host = { ...this.#host, streams, guard };
     for (const socket of this.#sockets) if (!socket.destroyed) socket.resetAndDestroy();

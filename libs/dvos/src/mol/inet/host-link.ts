@@ -15,7 +15,7 @@ export class HostLink implements EndUser, GateUser {
   /** What came and the end has no room for yet. */
   #left: Buffer | null = null;
   #hasEnded = false;
-  /** The end has been told that. */
+  /** The end has been informed. */
   #isFinished = false;
   #isFull = false;
   #isFlushing = false;

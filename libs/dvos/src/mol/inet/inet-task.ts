@@ -64,11 +64,11 @@ export interface InetHost {
 /**
  * INET: the part of the DRVM's network that is in this container.
  *
- *   VFS (home): names, who listens, who may ──open, close──▶ InetTask: ends of connections ◀──segments──▶ those of other containers
+ *   VFS (primary): names, who listens, who may ──open, close──▶ InetTask: ends of connections ◀──segments──▶ those of other containers
  *                                                              ▲ read, write              ▲
  *                                                          processes here             Gateway: hosts outside
  *
- * When it fails, it begins anew without any ends: VFS and the other containers are told, and both sides of each connection get
+ * When it fails, it restarts without any ends: VFS and the other containers are notified, and both sides of each connection get
  * ECONNRESET. Listeners and datagrams are VFS's, and stay.
  */
 export class InetTask {
@@ -79,7 +79,7 @@ export class InetTask {
   #hasAnswered = false;
   readonly #gateway: Gateway;
   readonly #behind = new Set<number>();
-  /** Who has connected from outside, until somebody has accepted: said again to the next home. */
+  /** Who has connected from outside, until somebody has accepted: said again to the next primary. */
   readonly #calling = new Map<StreamEnd, { from: string; port: number; to: number }>();
   readonly #message = new Message();
 
@@ -246,7 +246,7 @@ export class InetTask {
     this.#tellHome(INET_CALLED, end);
   }
 
-  /** Tells home what there is; whenever another home, or home again, is heard. */
+  /** Announces the state here to the primary, whenever that changes or reconnects. */
   announce(): void {
     this.supervisor.guard(() => this.#announce());
   }

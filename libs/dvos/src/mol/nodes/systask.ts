@@ -24,12 +24,12 @@ import { TaskRecord } from '../servers/rs/task-supervisor.js';
 import type { LocalForks } from '../slots/local-forks.js';
 
 /**
- * The system task of a container: what PM at home has its kernel do, and how kernels hand processes to each other.
+ * The system task of a container: what PM on the primary has its kernel do, and how kernels hand processes to each other.
  *
- *     home ──start, signal, counters, depart, rollback, departed, activate, callOff──▶ any container
- *     source ──expect, part…, record, part…, install────▶ target  (straight, while home waits for `depart`)
+ *     primary ──start, signal, counters, depart, rollback, departed, activate, callOff──▶ any container
+ *     source ──expect, part…, record, part…, install────▶ target  (directly, while the primary waits for `depart`)
  *            ──postCopy, part…, record, part…, install──▶         (the same by post-copy)
- *     any container ──ended──▶ home                      (again and again until home has it)
+ *     any container ──ended──▶ primary                   (repeated until the primary has it)
  *
  * The calls go over the control lane of the transport. Each may be made twice without harm: endpoints are never used
  * again, so what a call says of one can be checked.
@@ -76,7 +76,7 @@ const NodeCounters = z.object({
   /** A container of an earlier release does not say. */
   drivers: DriverRecord.default({ restarts: 0, lastFailure: '' }),
   tasks: z.array(TaskRecord).default([]),
-  /** Calls that the copies of servers there have answered in the place of home. */
+  /** Calls that the copies of servers there have served instead of the primary. */
   reads: Reads.default({ vfs: 0, pm: 0 }),
 });
 export type NodeCounters = z.infer<typeof NodeCounters>;
@@ -103,7 +103,7 @@ const Outline = Identity.extend({ id: z.int(), memoryPages: z.int() });
 const Expected = z.object({ takesPacked: z.boolean().default(false) });
 
 export const SystaskMethods = {
-  /** Body: the instrumented module. Answers when it is compiled. */
+  /** Body: the instrumented module. Returns when it is compiled. */
   'systask.program': { params: z.object({ hash: Hash }), result: z.object({}) },
   'systask.hasProgram': { params: z.object({ hash: Hash }), result: z.object({ has: z.boolean() }) },
   /** `started` false: the program is not here (any more); send it and ask again. */
@@ -124,7 +124,7 @@ export const SystaskMethods = {
     params: z.object({ endpoint: EndpointNumber, signal: z.int(), reason: z.string().nullable() }),
     result: z.object({ found: z.boolean(), change: SignalChange.nullable().default(null) }),
   },
-  /** To all of them at one instant, and to the children that they have forked and home may not know yet. */
+  /** To all of them at one instant, and to the children that they have forked and the primary may not know yet. */
   'systask.signalGroup': {
     params: z.object({ endpoints: z.array(EndpointNumber), signal: z.int() }),
     result: z.object({ changes: z.array(z.object({ endpoint: EndpointNumber, change: SignalChange })) }),
@@ -156,14 +156,14 @@ export const SystaskMethods = {
     result: z.object({}),
   },
   'systask.callOff': { params: z.object({ id: z.int() }), result: z.object({}) },
-  /** Whether the image is all there: what home asks when the source was lost before it could say so. */
+  /** Whether the image is all there: what the primary asks when the source was lost before it could say so. */
   'systask.arrived': {
     params: z.object({ id: z.int() }),
     result: z.object({ isInstalled: z.boolean() }),
   },
   /** From the source: this process will come, and its memory before its record. */
   'systask.expect': { params: Outline, result: Expected },
-  /** The same, with its record first. Answers when the target is ready to let it run. */
+  /** The same, with its record first. Returns when the target is ready to let it run. */
   'systask.postCopy': { params: Outline, result: Expected },
   /** From the source: the process has grown during pre-copy. */
   'systask.grown': {
@@ -199,18 +199,18 @@ type Method = keyof typeof SystaskMethods;
 type Params<M extends Method> = z.infer<(typeof SystaskMethods)[M]['params']>;
 type Result<M extends Method> = z.infer<(typeof SystaskMethods)[M]['result']>;
 
-/** Home's hand on a container's system task, its own or a far one. */
+/** The primary's client of a container's system task, its own or a far one. */
 export type SystaskPort = <M extends Method>(
   method: M,
   params: Params<M>,
   options?: { body?: Uint8Array; timeoutMs?: number },
 ) => Promise<Result<M>>;
 
-/** Parts under way at most. */
+/** Parts in progress at most. */
 const PARTS_UNDER_WAY = 32;
 /** Their bytes: they fill the window of the control lane. What came beyond it would be copied once more, to wait. */
 const BYTES_UNDER_WAY = 7 * PART_BYTES;
-/** All that are under way, over a link that is held to 1 Mbit/s. That the other node is gone its link says sooner. */
+/** All that are in progress, over a link that is held to 1 Mbit/s. That the other node is gone its link says sooner. */
 const PART_TIMEOUT_MS = 100_000;
 /** The guests of a node let a small image pass before them; a large one shares the thread with them. */
 const HOLD_MS = 20;
@@ -220,7 +220,7 @@ const SHADOW_BYTES_MOST = 512 * 1024 * 1024;
 const REST_BYTES = 1024 * 1024;
 /** Rounds of copying while it goes on; each must be at most half of the one before, or it never comes to an end. */
 const ROUNDS_MOST = 8;
-/** A frozen process may have to end a copy first; looked at so often, so far apart. */
+/** A frozen process may have to end a copy first; the number of checks, and their interval. */
 const FREEZE_TRIES = 100;
 const FREEZE_RETRY_MS = 2;
 
@@ -242,7 +242,7 @@ interface Departure {
   /** A rollback stops the sending. */
   readonly abort: AbortController;
   reservedBytes: number;
-  /** What tells the changes since pre-copy: one of the two, or none without pre-copy. */
+  /** What tracks the changes since pre-copy: one of the two, or none without pre-copy. */
   shadow: Uint8Array | null;
   tracked: TrackedCopy | null;
 }
@@ -250,7 +250,7 @@ interface Departure {
 export class Systask {
   readonly #kernel: Kernel;
   readonly #options: SystaskOptions;
-  /** Those under way, by endpoint. */
+  /** Those in progress, by endpoint. */
   readonly #departures = new Map<number, Departure>();
   readonly #shadows = new Shadows();
   /** What is known of the ways that images have taken. */
@@ -261,11 +261,11 @@ export class Systask {
     this.#kernel = options.kernel;
   }
 
-  /** The port for home itself, whose system task is in the same process. */
+  /** The port for the primary itself, whose system task is in the same process. */
   readonly local: SystaskPort = async (method, params, options = {}) =>
     (await this.#perform(method, params, options.body ?? NO_BYTES)) as never;
 
-  /** Answers the peer at the other end of a control lane. */
+  /** Serves the peer at the other end of a control lane. */
   serve(rpc: RpcPeer): void {
     for (const method of Object.keys(SystaskMethods) as Method[]) {
       const perform: RpcHandler = (params, { body }) =>
@@ -437,7 +437,7 @@ export class Systask {
 
   #rollBack(id: number, endpoint: Endpoint): void {
     const departure = this.#departures.get(endpoint);
-    // A later migration of it is under way: this is the echo of an earlier one.
+    // A later migration of it is in progress: this is the echo of an earlier one.
     if (departure !== undefined && departure.id !== id) return;
     departure?.abort.abort(new DrvsError('Cancelled', 'the migration was cancelled'));
     this.#departures.delete(endpoint);
@@ -655,14 +655,14 @@ class Sending {
 
   #call(method: string, params: object, body?: Uint8Array): ReturnType<RpcPeer['call']> {
     const call = this.target.call(method, params, { timeoutMs: PART_TIMEOUT_MS, signal: this.signal, body });
-    // Awaited in turn; one that fails before its turn must not count as a failure that nobody looks at.
+    // Awaited in order: an early failure must not be an unhandled rejection.
     call.catch(() => undefined);
     this.#underWay.push(call);
     return call;
   }
 }
 
-/** Home's port to a far system task. */
+/** The primary's port to a remote system task. */
 export function remoteSystask(control: () => RpcPeer | undefined, nodeName: string): SystaskPort {
   return async (method, params, options = {}) => {
     const rpc = control();
@@ -676,13 +676,13 @@ export function remoteSystask(control: () => RpcPeer | undefined, nodeName: stri
   };
 }
 
-/** Home's ear for ends; its params are an EndedReport. */
+/** The primary's method for exit reports; its params are an EndedReport. */
 export const PM_ENDED = 'pm.ended';
 
 /** A report not yet taken is offered again so often while the link is up. */
 const REPORT_AGAIN_MS = 1_000;
 
-/** Ends that home must hear of; kept until it has. */
+/** Exit reports, kept until the primary has acknowledged them. */
 export class EndReports {
   readonly #unreported = new Map<number, EndedReport>();
   #timer: NodeJS.Timeout | null = null;
@@ -695,7 +695,7 @@ export class EndReports {
     void this.#send(endpoint);
   }
 
-  /** Reports that home has not taken yet. */
+  /** Reports that the primary has not taken yet. */
   get size(): number {
     return this.#unreported.size;
   }
@@ -704,14 +704,14 @@ export class EndReports {
     return this.#unreported.values();
   }
 
-  /** This container has become home: what was to be reported is its own to note. */
+  /** This container has become the primary: what was to be reported is its own to note. */
   takeAll(): EndedReport[] {
     const reports = [...this.#unreported.values()];
     this.#unreported.clear();
     return reports;
   }
 
-  /** Home is a new one, or has given this container's processes up: it wants no word of them. */
+  /** The primary is a new one, or has given this container's processes up: it needs no reports of them. */
   clear(): void {
     this.#unreported.clear();
   }

@@ -16,7 +16,7 @@ export const PrimaryState = z.object({
   guestMigrations: z.int(),
   births: z.array(z.tuple([z.int(), StartProcess])).default([]),
   terminals: TerminalsSnapshot,
-  /** The latest answers to replicated processes. */
+  /** The latest responses to replicated processes. */
   calls: LedgerState.optional(),
   /** Endpoint, container, epoch of every process that lives. */
   places: z.array(z.tuple([z.int(), z.int(), z.int()])),

@@ -44,9 +44,9 @@ import { ProcessMover } from './process-mover.js';
 import { COUNTERS_TIMEOUT_MS, listEnded, listProcesses } from './process-rows.js';
 import { Reconciler } from './reconciler.js';
 
-/** Answers to starts kept by their callers' keys. */
+/** Results of starts, kept by request key. */
 const MAX_REQUEST_KEYS = 10_000;
-/** While guests are asked to end, looked at so often. */
+/** The poll interval while guests are asked to end. */
 const STOP_POLL_MS = 20;
 /** After a restart of the primary, processes that begin again wait so long for nodes that are absent. */
 const NODES_RETURN_MS = 5_000;
@@ -67,7 +67,7 @@ export interface PrimaryOptions {
   readonly schedSupervisor: TaskSupervisor;
   readonly replication: ReplicationLink;
   services(): readonly ServiceRow[];
-  /** What the former primary knew: this one goes on where that stopped. Without it, a new life begins. */
+  /** What the former primary knew: this one goes on where that stopped. Without it, a new incarnation begins. */
   readonly former?: PrimaryTables;
   readonly formerLife?: FormerLife;
   /** What is done is where it survives the loss of this container. */
@@ -78,7 +78,7 @@ export interface PrimaryOptions {
 
 /**
  * What the primary does for the whole DRVM: the process table and everything that users ask of processes.
- * PM (servers/pm) answers the guests' own calls from the same table.
+ * PM (servers/pm) serves the guests' own calls from the same table.
  */
 export class Primary implements PmActions {
   readonly table: ProcessTable;
@@ -97,7 +97,7 @@ export class Primary implements PmActions {
   readonly #migrations: Migrations;
   readonly #starts = new Map<string, Promise<{ pid: number; node: string }>>();
   readonly #signals: SignalDelivery;
-  /** Answers to starts, by their callers' keys. */
+  /** Results of starts, by request key. */
   readonly #started = new Map<string, { pid: number; node: string }>();
   /** The same list until they change, so that replicas need not compare it. */
   #startedList: PrimaryTables['starts'] | null = null;
@@ -106,7 +106,7 @@ export class Primary implements PmActions {
   /** Lost with their nodes, and being started on others by this primary. */
   readonly #beginningAgain = new Set<ProcessEntry>();
   #guestMigrations = 0;
-  /** Calls of users that are being carried out, and signals under way. */
+  /** Calls of users that are being carried out, and signals in progress. */
   #underWay = 0;
 
   constructor(options: PrimaryOptions) {
@@ -309,7 +309,7 @@ export class Primary implements PmActions {
   }
 
   /**
-   * The former primary was lost in the middle of things. What it had not answered is asked again: so what was only
+   * The former primary was lost in the middle of things. Calls without a reply are resent: so what was only
    * just starting is undone, and migrations are brought to one of their ends.
    */
   async recover({ migrations }: PrimaryTables): Promise<void> {
@@ -338,7 +338,7 @@ export class Primary implements PmActions {
     return { pid, signal: signal.name };
   }
 
-  /** Another container is the primary: who waits here is told so by `moved`, and asks there. */
+  /** Another container is the primary: callers that wait here get `moved`, and retry there. */
   leave(moved: DrvsError): void {
     this.#migrations.close();
     this.#leaving.abort(moved);

@@ -4,14 +4,14 @@ import type { DrvmNode, Nodes } from '../nodes/nodes.js';
 import type { NodeCounters } from '../nodes/systask.js';
 import type { ProcessTable } from '../servers/pm/table.js';
 
-/** A node that does not tell its counters within this is shown without them. */
+/** A node that does not report its counters within this is shown without them. */
 const COUNTERS_TIMEOUT_MS = 1_000;
 
-/** Containers that keep step with home. */
+/** The in-sync replicas. */
 export interface Copies {
   readonly wanted: number;
   readonly indexes: readonly number[];
-  /** What each has still to be told. */
+  /** How many batches each has still to take. */
   readonly lags: readonly number[];
   readonly copied: { readonly sentBytes: number; readonly usedBytes: number } | null;
 }

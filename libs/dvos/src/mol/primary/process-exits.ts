@@ -159,7 +159,7 @@ export class ProcessExits {
     journal.ended(entry.pid, ending, now);
     this.o.signals.release(entry);
     if (entry.replication !== undefined) this.o.landed(entry);
-    // Of what users have started: a shell's commands are told to the shell, thousands in a second.
+    // Of what users have started: a shell's commands are reported to the shell, thousands in a second.
     if (entry.origin === entry.pid || isLost(ending)) {
       const data = endData(entry.command, ending);
       this.o.say('process.exited', entry.pid, entry.index, endText(entry.command, ending), data);

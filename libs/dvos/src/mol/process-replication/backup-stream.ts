@@ -27,7 +27,7 @@ const COMPARED_BYTES_PER_MS = 4_000_000;
 const SENT_BYTES_PER_MS = 400_000;
 /** They fill the window of the control lane. */
 const PIECES_UNDER_WAY = 6;
-/** All that is under way, over a link that is held to 1 Mbit/s. */
+/** All that is in progress, over a link that is held to 1 Mbit/s. */
 const STEP_TIMEOUT_MS = 100_000;
 
 const noRoomForShadow = (): DrvsError =>
@@ -35,7 +35,7 @@ const noRoomForShadow = (): DrvsError =>
 
 export interface StreamHost {
   readonly call: ReplicationPort;
-  /** Null: all that the process was told has reached the primary's replicas. Else resolves when it has. */
+  /** Null: everything acknowledged to the process has reached the primary's replicas. Else resolves when it has. */
   unsettled(process: GuestProcess): Promise<void> | null;
   /** If the primary is here, its replicas get this before any later call takes effect. @returns whether it is so */
   deposit(process: GuestProcess, make: () => Deposit): boolean;
@@ -58,7 +58,7 @@ export class BackupStream {
   #replies = 0;
   #shadow = new MemoryCopy();
   #shadowBytes = 0;
-  /** The size of the process for which the backup has been told to reserve room. */
+  /** The size of the process for which the backup has been asked to reserve room. */
   #toldBytes = 0;
   /** After `exec` the shadow is of another memory. */
   #isReplaced = false;
@@ -203,7 +203,7 @@ export class BackupStream {
     this.window.gap();
   }
 
-  /** Takes a checkpoint of the process, which is at rest, if one is needed or due and none is under way. */
+  /** Takes a checkpoint of the process, which is at rest, if one is needed or due and none is in progress. */
   checkpoint(isNeeded: boolean): void {
     if (this.#isSending || this.#isClosed) return;
     if (!isNeeded && this.#logBytes < CHECKPOINT_LOG_BYTES && !this.#isWorthItsCost()) return;

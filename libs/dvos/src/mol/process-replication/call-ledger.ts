@@ -1,7 +1,7 @@
 import type { Endpoint } from '@drvs/drvmm-core';
 import { z } from 'zod';
 
-/** The servers keep so many of the latest answers to each replicated process, and so many bytes of their data. */
+/** The servers keep so many of the latest replies to each replicated process, and so many bytes of their data. */
 export const KEPT_ANSWERS = 32;
 export const KEPT_BYTES = 256 * 1024;
 
@@ -24,7 +24,7 @@ export const Progress = z.object({
 });
 export type Progress = z.infer<typeof Progress>;
 
-/** The calls of a process that the servers have seen, and those whose answers they no longer have. */
+/** The calls of a process that the servers have seen, and those whose replies they no longer have. */
 export const CallRange = z.object({ latest: z.int(), forgotten: z.int().nullable() });
 export type CallRange = z.infer<typeof CallRange>;
 
@@ -35,7 +35,7 @@ export interface Deposit {
   readonly entries: Uint8Array;
 }
 
-/** Answers are server, sequence, message and data; bytes in Base64. */
+/** Each reply is server, sequence, message and data; bytes in Base64. */
 export const LedgerState = z.array(
   CallRange.extend({
     endpoint: z.int(),
@@ -49,13 +49,13 @@ interface Account extends CallRange {
   answers: KeptAnswer[];
   bytes: number;
   deposit?: Deposit;
-  /** The call that a server has taken and not answered. `isOrphaned`: the copy of the process that made it is lost. */
+  /** The call that a server has taken and not replied to. `isOrphaned`: the copy of the process that made it is lost. */
   pending: { readonly server: Endpoint; readonly sequence: number; isOrphaned: boolean } | null;
 }
 
 /**
  * Makes the calls of replicated processes take effect once. A recovered process repeats the calls that its backup had no
- * replies to, under the same sequence numbers: it gets the answers that were given, or waits for the one that is under way.
+ * replies to, under the same sequence numbers: it gets the replies that were given, or waits for the one that is in progress.
  * The primary and its replicas have the same ledger.
  */
 export class CallLedger {
@@ -85,7 +85,7 @@ export class CallLedger {
     return account === undefined ? null : { latest: account.latest, forgotten: account.forgotten };
   }
 
-  /** @returns the answer that the call has had; `pending`: the server is working on it; null: the server is to have it */
+  /** @returns the reply that the call has had; `pending`: the server is working on it; null: the server is to have it */
   asked(caller: Endpoint, server: Endpoint, sequence: number): KeptAnswer | 'pending' | null {
     const account = this.#accounts.get(caller);
     if (account === undefined) return null;
@@ -102,14 +102,14 @@ export class CallLedger {
     return null;
   }
 
-  /** Keeps a copy of what a server answers. @returns null when that is not the answer to a call of a replicated process */
+  /** Keeps a copy of a server's reply. @returns null when that is not the reply to a call of a replicated process */
   answered(caller: Endpoint, server: Endpoint, message: Uint8Array, data: Uint8Array): KeptAnswer | null {
     const account = this.#accounts.get(caller);
     if (account?.pending?.server !== server) return null;
     return this.keep(caller, { server, sequence: account.pending.sequence, message, data });
   }
 
-  /** The same for an answer that the primary has given. */
+  /** The same for a reply that the primary has given. */
   keep(caller: Endpoint, { server, sequence, message, data }: KeptAnswer): KeptAnswer | null {
     const account = this.#accounts.get(caller);
     if (account === undefined) return null;

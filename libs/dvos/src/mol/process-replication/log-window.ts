@@ -79,7 +79,7 @@ export class LogWindow {
     return this.#chunk++;
   }
 
-  /** A checkpoint is being taken. Unless there is a gap, all that was recorded has been sealed. */
+  /** A checkpoint is being taken. Unless there is a gap, all that was recorded has gone into a chunk. */
   capture(): LogPosition {
     // The missing number keeps the backup from replaying across the gap.
     if (!this.isRecording) this.#chunk++;
@@ -98,7 +98,7 @@ export class LogWindow {
     this.acknowledged(next - 1);
   }
 
-  /** For a call that is made now. Its own answer must not push one out of the ledger that the backup lacks. */
+  /** For a call that is made now. Its own reply must not push one out of the ledger that the backup lacks. */
   ticket(): Ticket {
     let chunk = this.#needed;
     let bytes = this.#replyBytes + MAX_RIDING_BYTES;

@@ -15,7 +15,7 @@ const DIRECT_CALLS: ReadonlySet<string> = new Set([
   'safecopyfrom',
   'safecopyto',
 ]);
-/** They are answered by the node. Those with arguments write to (address, length). */
+/** The node serves them. Those with arguments write to (address, length). */
 const NODE_CALLS: ReadonlySet<string> = new Set(['random_get', 'node_index', 'node_count', 'node_name']);
 
 type LoggedCall = (process: GuestProcess, log: ReplicatedProcess, args: never[]) => number;

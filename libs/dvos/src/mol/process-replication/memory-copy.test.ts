@@ -3,7 +3,7 @@ import { MemoryCopy } from './memory-copy.js';
 
 const MIB = 1_048_576;
 
-test('a sample of blocks tells about how much of a memory has changed', () => {
+test('a sample of blocks estimates how much of a memory has changed', () => {
   const memory = new Uint8Array(64 * MIB);
   const copy = new MemoryCopy();
   expect(copy.estimateChanges(memory)).toBe(0);

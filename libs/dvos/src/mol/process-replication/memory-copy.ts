@@ -48,7 +48,7 @@ export class MemoryCopy {
   /** Bytes that `update` would find changed, by a sample of blocks. */
   estimateChanges(memory: Uint8Array): number {
     const whole = Buffer.from(memory.buffer, memory.byteOffset, memory.length);
-    // Odd, so that it does not keep in step with arrays whose rows are a power of two apart.
+    // Odd, so that it does not keep in sync with arrays whose rows are a power of two apart.
     const strideBytes = (Math.floor(whole.length / BLOCK_BYTES / SAMPLED_BLOCKS) | 1) * BLOCK_BYTES;
     let bytes = 0;
     for (let at = 0; at < whole.length; at += strideBytes) {

@@ -12,14 +12,14 @@ import {
   UNKNOWN_PRIMARY,
 } from './protocol.js';
 
-/** After a node has not answered. */
+/** After a node has not responded. */
 const RETRY_MS = 100;
 /** After no node had room for a backup; doubled each time. */
 const FIRST_BACKOFF_MS = 1_000;
 const MAX_BACKOFF_MS = 30_000;
 /** Of a fork, spawn or exec that the loss of a node has interrupted. */
 const MAX_REPEATS = 50;
-/** Errors that say nothing but that a node did not answer. */
+/** Errors that say nothing but that a node did not respond. */
 const NO_ANSWER: ReadonlySet<ErrorCode> = new Set([
   'Timeout',
   'NodeUnreachable',
@@ -60,18 +60,18 @@ export interface ProtectionOptions extends ReplicationLink {
 }
 
 interface Tracked {
-  /** Of the work under way, which the next work ends. */
+  /** Of the work in progress, which the next work ends. */
   work: AbortController | null;
   /** Nodes that may hold a backup of the process. */
   readonly holders: Set<number>;
-  /** Why it has no backup, once its user has been told. */
+  /** Why it has no backup, once its user has been notified. */
   trouble: string | null;
   backoffMs: number;
-  /** The nodes have changed since the work under way chose among them. */
+  /** The nodes have changed since the work in progress chose among them. */
   isReviewDue: boolean;
   /** Why it is being recovered. */
   loss: string | null;
-  /** Told when it is lost. */
+  /** Called when it is lost. */
   readonly onLoss: Set<() => void>;
 }
 
@@ -215,7 +215,7 @@ export class Protection {
     });
   }
 
-  /** `exec` makes the process another program. Its call is answered only when a recovery would find it so. */
+  /** `exec` makes the process another program. Its call returns only when a recovery would find it so. */
   replaceProgram(entry: ProcessEntry, exec: () => Promise<void>): Promise<unknown> {
     if (entry.replication === undefined) return exec();
     const { endpoint, index } = entry;
@@ -225,7 +225,7 @@ export class Protection {
   }
 
   /**
-   * For the `kill` by which a process signals itself. That is answered only after the delivery, so a failover can come between.
+   * For the `kill` by which a process signals itself. That returns only after the delivery, so a failover can come between.
    * @returns whether its signals have been sent before
    */
   repeatsKill(entry: ProcessEntry): boolean {
@@ -241,7 +241,7 @@ export class Protection {
     const { signals } = entry.replication!;
     const serial = (signals.at(-1)?.[0] ?? 0) + 1;
     this.#change(entry, { signals: [...signals.filter(([, each]) => each !== signal), [serial, signal]] });
-    // If its node does not answer, the process gets the signal where it goes on.
+    // If its node does not respond, the process gets the signal where it goes on.
     await this.unlessLost(entry, this.#deliver(entry)).catch(() => this.refresh(entry));
   }
 
@@ -278,7 +278,7 @@ export class Protection {
     }
   }
 
-  /** The node answers no probes. Replicated processes need not wait until it is certain that it is lost. */
+  /** The node ignores probes. Replicated processes need not wait until it is certain that it is lost. */
   nodeSilent(index: number): void {
     const { nodes } = this.#o;
     for (const [entry, { holders }] of this.#tracked) {
@@ -334,7 +334,7 @@ export class Protection {
 
   // ── the work
 
-  /** Brings the process to where it should be: running, with its signals, and with a backup. Ends work that is under way. */
+  /** Brings the process to where it should be: running, with its signals, and with a backup. Ends work that is in progress. */
   refresh(entry: ProcessEntry): void {
     const tracked = this.#tracked.get(entry);
     tracked?.work?.abort();
@@ -358,7 +358,7 @@ export class Protection {
         pauseMs = tracked.backoffMs;
         tracked.backoffMs = Math.min(MAX_BACKOFF_MS, 2 * pauseMs);
       } catch (error) {
-        // A node did not answer, or the process has just moved or ended.
+        // A node did not respond, or the process has just moved or ended.
         if (!signal.aborted && !(error instanceof DrvsError)) console.error(`process ${entry.pid}:`, error);
       }
       await this.#o.sleep(pauseMs);
@@ -384,7 +384,7 @@ export class Protection {
         this.#o.lost(entry, `${loss}, and the process could not be recovered: ${message}`);
       throw error;
     } finally {
-      // It may have run to its end before the answer came.
+      // It may have run to its end before the reply came.
       if (entry.ending !== null && entry.ending.reason === null) tell();
     }
     signal.throwIfAborted();
@@ -492,7 +492,7 @@ export class Protection {
     }
   }
 
-  /** A node that does not answer drops all its backups when it is back. */
+  /** A node that does not respond drops all its backups when it is back. */
   #drop(index: number, endpoint: number): void {
     this.#o.call(index, 'replication.drop', { endpoint }).catch(() => undefined);
   }

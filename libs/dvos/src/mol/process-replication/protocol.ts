@@ -35,11 +35,11 @@ const Size = z.object({ programHash: z.string(), memoryBytes: z.int().min(0) });
 const Nothing = z.object({});
 
 export const ReplicationMethods = {
-  /** Answers when node `to` has a full copy; calls wait from then until `commit`. `isNew`: also if it had one before. */
+  /** Returns when node `to` has a full copy; calls wait from then until `commit`. `isNew`: also if it had one before. */
   'replication.copy': { params: Process.extend({ to: z.int(), isNew: z.boolean() }), result: Nothing },
   /** The primary's replicas know that this is the backup: calls go on. */
   'replication.commit': { params: Process.extend({ backup: z.int().nullable() }), result: Nothing },
-  /** Answers when the backup has the process as it is now, or it has no backup. */
+  /** Returns when the backup has the process as it is now, or it has no backup. */
   'replication.sync': { params: Process, result: Nothing },
   'replication.signals': {
     params: Process.extend({ signals: SentSignals }),
@@ -47,7 +47,7 @@ export const ReplicationMethods = {
   },
   /** The process lives elsewhere under `epoch`: an older copy here ends. */
   'replication.discard': { params: Process.extend({ epoch: z.int() }), result: Nothing },
-  /** Answers when the process runs here, and has made all the calls that the servers have seen of it. Body: the deposit's entries. */
+  /** Returns when the process runs here, and has made all the calls that the servers have seen of it. Body: the deposit's entries. */
   'replication.recover': {
     params: Process.extend({
       epoch: z.int(),
@@ -89,7 +89,7 @@ export const ReplicationMethods = {
     params: Stream.extend({ ...Progress.shape, ...Size.shape, next: z.int(), isFull: z.boolean() }),
     result: Nothing,
   },
-  /** Its calls wait: it has no backup yet, or that does not answer or has no room. */
+  /** Its calls wait: it has no backup yet, or that does not respond or has no room. */
   'replication.failed': { params: Process, result: Nothing },
 } as const;
 export type ReplicationMethod = keyof typeof ReplicationMethods;

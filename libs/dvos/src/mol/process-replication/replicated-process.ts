@@ -198,7 +198,7 @@ export class ReplicatedProcess implements InputLog {
   #ended(to: Endpoint): void {
     const { outcome, message } = this.process;
     this.#sequence = this.#latestSent;
-    // RS answers for itself, and with EIO for a server that has failed: neither passes the ledger.
+    // RS replies for itself, and with EIO for a server that has failed: neither passes the ledger.
     this.#record(outcome === OK && to !== RS && message.type !== EIO);
   }
 
@@ -237,7 +237,7 @@ export class ReplicatedProcess implements InputLog {
     if (wait === Wait.ipc && signals.due !== 0) host.ipc.interrupt(endpoint);
   }
 
-  /** Does what has become possible or necessary: checkpoints, the call that waits, and answers to the primary. */
+  /** Does what has become possible or necessary: checkpoints, the call that waits, and responses to the primary. */
   atRest(): void {
     const { process } = this;
     if (this.#isClosed || process.ending !== null || process.isFrozen || process.thread !== null) return;
@@ -350,7 +350,7 @@ export class ReplicatedProcess implements InputLog {
     return this.#replay !== null;
   }
 
-  /** Behind the log come the calls that only the servers have answers to. */
+  /** Behind the log come the calls that only the servers have replies to. */
   get hasLogLeft(): boolean {
     return this.#replay !== null && !this.#replay.log.isAtEnd;
   }

@@ -14,7 +14,7 @@ import { type PlacementCandidate, placeChild, placeProcess } from '../servers/sc
 
 /** What a kernel charges for an ordinary process beyond its linear memory, at most (wasm/kernel/footprint.ts). */
 const OVERHEAD_BYTES = 256 * 1024;
-/** A node that does not tell its counters within this gets no new process. */
+/** A node that does not report its counters within this gets no new process. */
 const COUNTERS_TIMEOUT_MS = 2_000;
 /** The same for a node that was named, or is the only one that accepts programs. */
 const NEEDED_TIMEOUT_MS = 15_000;
@@ -39,11 +39,11 @@ export type NodesSeen = readonly { readonly node: DrvmNode; readonly counters: N
 export interface ProgramNeeds {
   /** Of its first memory. */
   readonly bytes: number;
-  /** Whether it imports a call that finds a directory or looks into one, or one of `dvos`, by which it may pass one on. */
+  /** Whether it imports a call that finds a directory or reads one, or one of `dvos`, by which it may pass one on. */
   readonly usesDirectories: boolean;
 }
 
-/** Brings processes to life: has programs instrumented, chooses nodes, and has their system tasks begin. */
+/** Starts processes: has programs instrumented, chooses nodes, and has their system tasks run them. */
 export class Launcher {
   readonly #o: LauncherOptions;
   /** By the program's hash. */
@@ -96,7 +96,7 @@ export class Launcher {
     return this.#ask(wanted, wanted.length === 1);
   }
 
-  /** @throws DrvsError when one that must answer does not */
+  /** @throws DrvsError when one that must respond does not */
   async #ask(wanted: readonly DrvmNode[], isNeeded: boolean): Promise<NodesSeen> {
     const timeoutMs = isNeeded ? NEEDED_TIMEOUT_MS : COUNTERS_TIMEOUT_MS;
     const seen = await Promise.all(
@@ -121,7 +121,7 @@ export class Launcher {
       ({ counters }) => counters.memoryBytes + bytes + OVERHEAD_BYTES > counters.memoryLimitBytes,
     );
     if (isFull || performance.now() - this.#seenAt > COUNTERS_FRESH_MS) {
-      // One look for all who spawn at the same time.
+      // Concurrent spawns share one survey.
       this.#looking ??= this.#ask(this.#o.nodes.responsive(), false).then((seen) => {
         this.#seen = seen;
         this.#seenAt = performance.now();
@@ -154,7 +154,7 @@ export class Launcher {
       parent === null
         ? placeProcess(candidates, bytes, what)
         : placeChild(candidates, bytes, what, parent.index);
-    // Who looks at the same counters again is not to give the same room away.
+    // Another user of the same counters must not allocate this memory again.
     seen.find(({ node }) => node.index === index)!.counters.memoryBytes += bytes;
     return index;
   }
@@ -183,13 +183,13 @@ export class Launcher {
     );
   }
 
-  /** Makes the process's place known while `begin` has it come to life there. Where that fails, nothing of it lives on. */
+  /** Makes the process's place known while `begin` starts it there. Where that fails, nothing of it remains. */
   async placed({ endpoint, index }: ProcessEntry, begin: () => Promise<unknown>): Promise<void> {
     this.#o.ipc.setLocation(endpoint, index, 1);
     try {
       await begin();
     } catch (error) {
-      // The node may have got it all the same, only its answer was lost.
+      // The node may have got it all the same, only its response was lost.
       this.abandon({ endpoint, index });
       throw DrvsError.from(error);
     }

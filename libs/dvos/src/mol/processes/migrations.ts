@@ -13,7 +13,7 @@ import type { ProcessEntry } from '../servers/pm/table.js';
 
 /**
  * Carries the effects of the migration coordinator (drvmm-core/migration, which decides everything) to the system
- * tasks and their answers back.
+ * tasks and their responses back.
  *
  *     start ──▶ systask.depart at the source, which sends the image to the target ──▶ prepared
  *     relocate ──▶ the directory and the process table, at once: the atomic point
@@ -22,22 +22,22 @@ import type { ProcessEntry } from '../servers/pm/table.js';
 export interface MigrationsOptions {
   readonly ipc: IpcKernel;
   readonly nodes: Nodes;
-  /** What another home knew of migrations before this one. */
+  /** What another primary knew of migrations before this one. */
   readonly former?: MigrationsState;
   entryOf(endpoint: ProcessEntry['endpoint']): ProcessEntry | undefined;
   /** Sends the program to a node that may not have it. */
   provide(index: number, programHash: string): Promise<void>;
-  /** What is done is where it survives the loss of home. */
+  /** What is done is where it survives the loss of the primary. */
   settled(): Promise<void>;
-  /** Told once, before whoever asked gets the answer. */
+  /** Called once, before the requester gets the response. */
   onFinished(entry: ProcessEntry, outcome: MigrationOutcome): void;
 }
 
-/** What the next home must know: ids are not given again, and requests that are repeated get the same answer. */
+/** What the next primary must know: ids are not given again, and requests that are repeated get the same response. */
 export const MigrationsState = z.object({
   nextId: z.int(),
   results: z.array(z.tuple([z.string(), MigrationResult])),
-  /** Those that had not come to their end when home was lost. */
+  /** Those that had not come to their end when the primary was lost. */
   underWay: z.array(z.object({ id: z.int(), endpoint: z.int(), from: z.int(), to: z.int() })).default([]),
 });
 export type MigrationsState = z.infer<typeof MigrationsState>;
@@ -59,11 +59,11 @@ const SIZE_AFTER_MS = 20_000;
 /** The coordinator repeats an effect that stays unanswered. */
 const STEP_TIMEOUT_MS = 4_500;
 const TICK_MS = 500;
-/** Ids of a former life of home are at most this far behind: its seconds since 1970 times this. */
+/** Ids of a former incarnation of the primary are at most this far behind: its seconds since 1970 times this. */
 const IDS_PER_SECOND = 1_000;
-/** As many as the coordinator remembers, with those under way. */
+/** As many as the coordinator remembers, with those in progress. */
 const RESULTS_MOST = 2 * MAX_REMEMBERED;
-/** Errors that do not tell whether the step was taken: the coordinator asks again. */
+/** Errors that leave open whether the step was taken: the coordinator asks again. */
 const NO_ANSWER: ReadonlySet<ErrorCode> = new Set(['Timeout', 'NodeUnreachable', 'ContainerUnreachable']);
 
 export class Migrations {
@@ -73,7 +73,7 @@ export class Migrations {
   readonly #modes = new Map<number, MigrationMode>();
   /** When the image of a migration was complete at its target, and how long it had been frozen by then. */
   readonly #frozen = new Map<number, { frozenMs: number; rounds: number; at: number }>();
-  /** To be given when the source has let go too, so that who has the answer can migrate the process again at once. */
+  /** To be given when the source has let go too, so that who has the response can migrate the process again at once. */
   readonly #answers = new Set<{ endpoint: ProcessEntry['endpoint']; give(): void }>();
   /** Of migrations that the coordinator remembers, by their request keys. */
   readonly #results = new Map<string, MigrationResult>();
@@ -100,14 +100,14 @@ export class Migrations {
     };
   }
 
-  /** What a home that was lost had begun: a process whose place is the target goes on there, any other where it was. */
+  /** What a primary that was lost had begun: a process whose place is the target goes on there, any other where it was. */
   async settle(underWay: MigrationsState['underWay']): Promise<void> {
     for (const { id, endpoint: number, from, to } of underWay) {
       const endpoint = number as ProcessEntry['endpoint'];
       const entry = this.#o.entryOf(endpoint);
       const epoch = this.#o.ipc.epochOf(endpoint) ?? 1;
       const at = async (index: number): Promise<SystaskPort> => this.#o.nodes.at(index).systask;
-      // One that does not answer is lost, and its processes are ended for that.
+      // One that does not respond is lost, and its processes are ended for that.
       await Promise.allSettled(
         entry?.index === to
           ? [
@@ -123,7 +123,7 @@ export class Migrations {
     }
   }
 
-  /** The answer given to this request before. */
+  /** The response given to this request before. */
   resultOf(requestKey: string): MigrationResult | undefined {
     return this.#results.get(requestKey);
   }
@@ -134,7 +134,7 @@ export class Migrations {
   }
 
   /**
-   * Moves a process; asked again with the same key, the same answer.
+   * Moves a process; asked again with the same key, the same response.
    * @throws DrvsError MigrationUnderWay, MigrationFailed (it stays where it was, or was lost with its node), ...
    */
   async move(
@@ -213,11 +213,11 @@ export class Migrations {
     this.#o.ipc.setLocation(endpoint, index, epoch);
   }
 
-  /** One step at a system task. What it answers, or that it refuses, is an event; no answer is none. */
+  /** One step at a system task. Its response or refusal is an event; a timeout is not. */
   async #send(effect: Exclude<MigrationEffect, { kind: 'relocate' | 'finished' }>): Promise<void> {
     const { id, at, endpoint } = effect;
     const options = { timeoutMs: STEP_TIMEOUT_MS };
-    // The commit must be known to whoever may be home after this one before either side acts on it.
+    // The commit must be known to whoever may be the primary after this one before either side acts on it.
     if (effect.kind === 'activate' || effect.kind === 'release') await this.#o.settled();
     try {
       const { systask } = this.#o.nodes.at(at);
@@ -273,7 +273,7 @@ export class Migrations {
     }
   }
 
-  /** Without an answer the move keeps its usual time. */
+  /** Without a response the move keeps its usual time. */
   async #allowForSize(id: number, endpoint: number, systask: SystaskPort): Promise<void> {
     const counters = await systask('systask.counters', {}).catch(() => null);
     const bytes = counters?.processes.find((each) => each.endpoint === endpoint)?.memoryBytes;

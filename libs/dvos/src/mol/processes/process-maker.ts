@@ -377,7 +377,7 @@ export class ProcessMaker implements ProcessOrigins {
 const isShortage = (error: unknown): error is DrvsError =>
   error instanceof DrvsError && error.code === 'InsufficientResources';
 
-/** What the call of a guest answers, thrown where there is no other way out. */
+/** The status of a guest's call, thrown where there is no other way out. */
 class Refusal extends Error {
   constructor(readonly status: number) {
     super(`refused with status ${status}`);

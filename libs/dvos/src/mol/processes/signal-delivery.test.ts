@@ -8,7 +8,7 @@ import { SignalDelivery } from './signal-delivery.js';
 const ROW = { command: '', programHash: '', startedAt: 0, index: 0 };
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-/** A process that is starting, and the link to its node, on which the test answers. */
+/** A process that is starting, and the link to its node, on which the test responds. */
 function build() {
   const table = new ProcessTable({ lastPid: 0, lastGeneration: 0 });
   const calls: { params: unknown; answer(result: unknown): void }[] = [];
@@ -52,7 +52,7 @@ describe('a signal to a group', () => {
     expect(calls).toMatchObject([{ params: { endpoints: [child.endpoint], signal: SIGTERM } }]);
   });
 
-  test('is news for the parent of a child that it has reached before home knew it', async () => {
+  test('is news for the parent of a child that it has reached before the primary knew it', async () => {
     const { table, calls, parent, signals } = build();
     parent.state = 'alive';
     table.slots.donate(0, 1);

@@ -6,7 +6,7 @@ import type { Nodes } from '../nodes/nodes.js';
 import type { ProcessEntry, ProcessTable } from '../servers/pm/table.js';
 
 /**
- * Takes signals from home to the kernels that have the processes.
+ * Takes signals from the primary to the kernels that have the processes.
  *
  * No child escapes a signal to its parent's group, however fast the group forks. One that has a row is among the targets,
  * and gets it when it has begun. One that a node has forked in its own slots gets it from that node, with its parent. And PM
@@ -20,7 +20,7 @@ export class SignalDelivery {
   >();
   /** The latest signal to a group that is on its way to each process. */
   readonly #underWay = new Map<ProcessEntry, Promise<void>>();
-  /** What `wait` is to tell of children that were stopped or continued before home knew them. */
+  /** What `wait` is to report of children that were stopped or continued before the primary knew them. */
   readonly #earlyNews = new Map<Endpoint, number>();
 
   constructor(
@@ -32,7 +32,7 @@ export class SignalDelivery {
 
   /**
    * Settles when the signal has had its effect, or is kept for the end of a migration.
-   * @throws DrvsError when the node does not answer
+   * @throws DrvsError when the node does not respond
    */
   async toProcess(entry: ProcessEntry, signal: number): Promise<void> {
     if (entry.replication !== undefined) return this.toReplicated(entry, signal);
@@ -44,7 +44,7 @@ export class SignalDelivery {
     this.report(index, endpoint, signal, change);
   }
 
-  /** The same by one call to each node. A node that does not answer is lost, and its processes end for that. */
+  /** The same by one call to each node. A node that does not respond is lost, and its processes end for that. */
   async toGroup(group: readonly ProcessEntry[], signal: number): Promise<void> {
     const entries = group.filter(({ replication }) => replication === undefined);
     const replicated = group
@@ -81,7 +81,7 @@ export class SignalDelivery {
     }
   }
 
-  /** Tells its parent what a signal has done to a process. */
+  /** Reports to its parent what a signal has done to a process. */
   report(index: number, endpoint: Endpoint, signal: number, change: SignalEffect['change']): void {
     if (change === null) return;
     const status = change === 'stopped' ? STATUS_STOPPED | (signal << 8) : STATUS_CONTINUED;

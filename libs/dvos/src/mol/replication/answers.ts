@@ -2,7 +2,7 @@ import type { Endpoint } from '@drvs/drvmm-core';
 
 export const NO_BYTES = new Uint8Array(0);
 
-/** Who has not had its answer by then has been told that its home is lost, and has asked again. */
+/** A caller that has no reply by then has learnt that its primary is lost, and has resent the call. */
 const KEPT_MS = 30_000;
 
 interface Answer {
@@ -14,8 +14,8 @@ interface Answer {
 }
 
 /**
- * The latest answer to each process. Its call comes again when home was lost before the answer had arrived: then it is
- * answered with the same, and not done twice.
+ * The latest reply to each process. Its call comes again when the primary was lost before the reply had arrived: then it is
+ * given the same reply, and not executed twice.
  */
 export class Answers {
   readonly #byCaller = new Map<Endpoint, Answer>();

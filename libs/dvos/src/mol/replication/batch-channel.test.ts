@@ -15,7 +15,7 @@ const request = (length: number): LogEntry => ({
   data: new Uint8Array(randomBytes(length)),
 });
 
-it('brings batches of any size to a follower as they were, and its answers back', () => {
+it('brings batches of any size to a follower as they were, and its acknowledgements back', () => {
   const batches: LogEntry[][] = [
     [],
     [request(0), { kind: 'home', rows: [['entry 1', null]] }, request(9)],

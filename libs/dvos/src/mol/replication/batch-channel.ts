@@ -22,7 +22,7 @@ export interface BatchChannelHost {
 }
 
 /**
- * Batches from home to its followers, and their answers. Every system call waits for these, so they are IPC messages: they pass
+ * Batches from the primary to its followers, and their acknowledgements. Every system call waits for these, so they are IPC messages: they pass
  * bulk transfers on the link, and need no JSON, promise or timer.
  */
 export class BatchChannel {

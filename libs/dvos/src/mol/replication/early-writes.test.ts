@@ -31,7 +31,7 @@ beforeEach(() => {
   call = (caller, name, fd) => (dvos[name] ?? wasi[name]!)(caller, fd as never);
 });
 
-it('lets a writer go on with its file, and tell nobody until followers have the write', () => {
+it('lets a writer go on with its file, and send nothing until followers have the write', () => {
   expect([call(writer, 'fd_write', FILE), call(writer, 'fd_sync', FILE)]).toEqual([EARLY, DONE]);
   expect(call(other, 'send', FILE)).toBe(DONE);
   early.release(BATCH - 1);
@@ -41,7 +41,7 @@ it('lets a writer go on with its file, and tell nobody until followers have the 
   expect(call(writer, 'send', FILE)).toBe(DONE);
 });
 
-it('tells when followers have what a writer was told so far', async () => {
+it('reports when followers have a writer’s acknowledged writes', async () => {
   expect(early.unreleased(writer.endpoint)).toBeNull();
   call(writer, 'fd_write', FILE);
   const unreleased = early.unreleased(writer.endpoint)!.then(() => 'released');
@@ -62,7 +62,7 @@ it('keeps the end of a writer secret for as long', () => {
   expect(reported).toEqual(['other', 'writer']);
 });
 
-it('answers late who is elsewhere, not contained, or too far ahead', () => {
+it('replies late to a writer that is elsewhere, not contained, or too far ahead', () => {
   expect(early.admit(writer.endpoint, FILE, BATCH)).toBe(false);
   expect(call(other, 'fd_write', FILE)).toBe(LATE);
   const answers = Array.from({ length: EARLY_WRITES_MOST + 1 }, () => call(writer, 'fd_write', FILE));

@@ -6,7 +6,7 @@ import type { GuestProcess } from '../../wasm/kernel/process.js';
 
 /** Writes of all processes that followers may lag behind: 4 MiB at most. */
 export const EARLY_WRITES_MOST = 64;
-/** On the descriptor that was written, these tell nobody anything but through VFS. */
+/** On the descriptor that was written, these reveal nothing except through VFS. */
 const CONTINUATIONS: ReadonlySet<string> = new Set(['fd_write', 'fd_pwrite', 'fd_sync', 'fd_datasync']);
 
 interface EarlyWriter {
@@ -37,8 +37,8 @@ export function isContained({ handler, module: { module } }: GuestProcess): bool
 }
 
 /**
- * External synchrony (Nightingale, Veeraraghavan, Chen and Flinn 2006) for processes on the home node. Such a process is lost
- * when home is, so its write to a file can return before followers have it, as long as it tells nobody. Until they have, it may
+ * External synchrony (Nightingale, Veeraraghavan, Chen and Flinn 2006) for processes on the primary node. Such a process is lost
+ * when the primary is, so its write to a file can return before followers have it, as long as it reveals that to nobody. Until they have, it may
  * compute, write more to the same descriptor and sync it; any other blocking call, and the report of its end, wait.
  * A write and its `fsync` then share one round trip.
  */
@@ -54,7 +54,7 @@ export class EarlyWrites {
     this.#host = host;
   }
 
-  /** The system calls of a container that may answer writes early. */
+  /** The system calls of a container that may acknowledge writes early. */
   guard(tables: CallTables): CallTables {
     return mapCalls(tables, (call, name, module) => {
       if (knownImport(module, name)?.kind !== 'blocking') return call;
@@ -71,7 +71,7 @@ export class EarlyWrites {
     });
   }
 
-  /** VFS has written to a file, as `batch` will tell followers. @returns whether the writer may be answered now */
+  /** VFS has written to a file, as `batch` will report to followers. @returns whether the writer may get its reply now */
   admit(endpoint: Endpoint, fd: number, batch: number): boolean {
     const caller = this.#current;
     if (caller?.endpoint !== endpoint || this.#writes >= EARLY_WRITES_MOST) return false;
@@ -84,13 +84,13 @@ export class EarlyWrites {
     return true;
   }
 
-  /** Resolves when followers have all that the process has been told is written so far; null: they have. */
+  /** Resolves when followers have all of the process's acknowledged writes; null: they have. */
   unreleased(endpoint: Endpoint): Promise<void> | null {
     const batch = this.#writers.get(endpoint)?.batch;
     return batch === undefined ? null : new Promise((resolve) => this.#waiting.push({ batch, resolve }));
   }
 
-  /** Calls `report` as soon as followers have all that the process, which has ended, was told is written. */
+  /** Calls `report` as soon as followers have all acknowledged writes of the process, which has ended. */
   ended(endpoint: Endpoint, report: () => void): void {
     const writer = this.#writers.get(endpoint);
     if (writer === undefined) report();

@@ -11,20 +11,20 @@ import type { AskedEntry, ControlEntry, LogEntry, StampEntry } from './log.js';
 import { type Change, PrimaryRows } from './primary-rows.js';
 import { ReplicaJournal } from './replica-journal.js';
 
-/** Calls of PM that its rows answer. */
+/** Calls of PM that can be served from its rows. */
 const READS_OF_PM: ReadonlySet<number> = new Set([PM_GETPID, PM_GETPGID]);
 
-/** Whether a follower can answer the call, as far as its kind says. */
+/** Whether a follower can serve the call, as far as its kind says. */
 export const mayBeRead = (server: Endpoint, type: number): boolean =>
   server === VFS ? READS.has(type) : server === PM && READS_OF_PM.has(type);
 
 /**
- * The servers of a home that is elsewhere, kept in the same state: they are asked what those are asked, and what they
- * answer is kept for the day on which this container becomes home.
+ * The servers of a primary that is elsewhere, kept in the same state: they are asked what those are asked, and what they
+ * reply is kept in case this container becomes the primary.
  */
 export class Follower {
   readonly answers = new Answers();
-  /** Calls of programs that were answered here, in the place of home. */
+  /** Calls of programs that were served here instead of on the primary. */
   readonly reads = { vfs: 0, pm: 0 };
   readonly #rows = new PrimaryRows();
   readonly #request = new Message();
@@ -35,7 +35,7 @@ export class Follower {
   readonly #calls = new Map<Endpoint, { server: Endpoint; sequence: number }>();
   #live: ((endpoint: Endpoint) => ServerPort) | null = null;
   #at = Date.now();
-  /** Whose call is being replayed, and what it has been answered. */
+  /** Whose call is being replayed, and its reply. */
   #caller = NONE;
   #result = SUSPENDED;
   /** Syncs of the batches taken so far that have not ended. */
@@ -60,7 +60,7 @@ export class Follower {
     this.#storage.deferSyncs();
   }
 
-  /** @throws Error when the servers here answer otherwise than those at home: they are not in the same state. */
+  /** @throws Error when the servers here reply differently from those on the primary: they are not in the same state. */
   take(entries: readonly LogEntry[]): void {
     for (const entry of entries) {
       if (entry.kind === 'home') this.#takeRows(entry.rows);
@@ -138,8 +138,8 @@ export class Follower {
   }
 
   /**
-   * Answers a call that `mayBeRead`, as home would.
-   * @returns what rides with the answer, which is in `message`; null: only home can
+   * Serves a call that `mayBeRead`, as the primary would.
+   * @returns the inline payload of the reply in `message`; null: only the primary can
    */
   read(server: Endpoint, pid: number, message: Message, data: Uint8Array): Uint8Array | null {
     const answer =
@@ -200,7 +200,7 @@ export class Follower {
 
   /**
    * From now on the servers speak through these ports. Calls that wait in them are forgotten: they come again.
-   * @returns what home knew.
+   * @returns what the primary knew.
    */
   succeed(portOf: (endpoint: Endpoint) => ServerPort): { storage: Storage; tables: PrimaryTables } {
     const { vfs, ds } = this.#storage;

@@ -25,7 +25,7 @@ export interface GroupHost {
   restart(reason: string): void;
 }
 
-/** Nothing waits for these elections but a change of the charter; so they are easy on hosts that are idle or overloaded. */
+/** Nothing waits for these elections but a change of the configuration; so they are easy on hosts that are idle or overloaded. */
 const TIMING = {
   heartbeatMs: 100,
   electionTimeoutMinMs: 500,
@@ -33,7 +33,7 @@ const TIMING = {
   clockDriftMax: 0.05,
 };
 
-/** The consensus group that keeps the charter, as one container sees it: its own part in it, and the way to whoever leads. */
+/** The consensus group that keeps the configuration, as one container sees it: its own part in it, and the way to whoever leads. */
 export class CharterGroup {
   readonly #host: GroupHost;
   readonly #node: ConsensusNode;
@@ -126,7 +126,7 @@ export class CharterGroup {
     this.#isAskingPeers = false;
   }
 
-  /** For another container: the charter after the command, or who leads. */
+  /** For another container: the configuration after the command, or who leads. */
   async answer(command: CharterCommand): Promise<{ charter: Charter | null } | { leader: number | null }> {
     try {
       return { charter: readCharter(await this.#node.ask(command)) };
@@ -136,14 +136,14 @@ export class CharterGroup {
     }
   }
 
-  /** Until there is an answer: a majority of the group must be up for that. */
+  /** Until there is a response: a majority of the group must be up for that. */
   async ask(command: CharterCommand): Promise<Charter | null> {
     const { index, nodes } = this.#host;
     const control = (at: number) => (nodes.isResponsive(at) ? this.#host.control(at) : undefined);
     let { leader } = this.#node;
     for (let attempt = 0; !this.#isClosed; attempt++) {
       const all = nodes.all();
-      // A container that has lost its vote is not told of later leaders.
+      // A container that has lost its vote is not notified of later leaders.
       const known = attempt % 2 === 0 ? this.#node.leader : null;
       const at = leader ?? known ?? all[(attempt >> 1) % all.length]?.index ?? index;
       try {

@@ -6,10 +6,10 @@ import { DepositedChunk, type KeptAnswer } from '../process-replication/call-led
 
 const Bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 const Address = z.int().transform((endpoint) => endpoint as Endpoint);
-/** Milliseconds since 1970, by the clock of home. */
+/** Milliseconds since 1970, by the clock of the primary. */
 const At = z.number();
 
-/** A message has come to VFS or TTY. `result`: the type of its answer, or SUSPENDED when that came later. */
+/** A message has come to VFS or TTY. `result`: the type of its reply, or SUSPENDED when that came later. */
 export interface AskedEntry {
   readonly kind: 'asked';
   readonly server: Endpoint;
@@ -19,14 +19,14 @@ export interface AskedEntry {
   readonly message: Buffer;
   readonly data: Uint8Array;
 }
-/** A server has answered a replicated process (process-replication/call-ledger.ts). */
+/** A server has replied to a replicated process (process-replication/call-ledger.ts). */
 export interface KeptEntry extends KeptAnswer {
   readonly kind: 'kept';
   readonly caller: Endpoint;
 }
 /** A caller waits no longer. */
 const Cancelled = z.object({ kind: z.literal('cancelled'), server: Address, at: At, caller: Address });
-/** Home itself has used a server. */
+/** The primary itself has used a server. */
 const Control = z.object({
   kind: z.literal('control'),
   server: z.enum(['vfs', 'tty', 'ds']),
@@ -35,7 +35,7 @@ const Control = z.object({
   args: z.array(z.unknown()),
   isDone: z.boolean(),
 });
-/** PM has answered, or another server what followers were not asked. */
+/** PM has replied, or another server has, to a call that followers did not get. */
 const Answered = z.object({
   kind: z.literal('answered'),
   server: Address,
@@ -52,7 +52,7 @@ const Deposited = z.object({
   chunk: DepositedChunk,
   entries: Bytes,
 });
-/** Rows of home's own state that are new (JSON) or gone (null). */
+/** Rows of the primary's own state that are new (JSON) or gone (null). */
 const Rows = z.object({
   kind: z.literal('home'),
   rows: z.array(z.tuple([z.string(), z.string().nullable()])),
@@ -69,7 +69,7 @@ const Stamped = z.object({
 const OtherEntry = z.discriminatedUnion('kind', [Cancelled, Control, Answered, Deposited, Rows, Stamped]);
 
 /**
- * What home tells its followers, in the order in which it happened. VFS and TTY are state machines: a follower has the
+ * What the primary sends its followers, in the order in which it happened. VFS and TTY are state machines: a follower has the
  * same servers, asks them the same, and so has the same files, descriptors and output. The process table, whose
  * changes come from everywhere, is sent as it is.
  */
@@ -79,7 +79,7 @@ export type ControlEntry = z.output<typeof Control>;
 
 /**
  * An entry is `u8 kind | u32 bytes of its body | [fields] | body`, little-endian. Requests, which most are, have the fields
- * `i32 server | u32 sequence | f64 result | f64 at | message`, and their data as body. So have kept answers, with the caller
+ * `i32 server | u32 sequence | f64 result | f64 at | message`, and their data as body. So have kept replies, with the caller
  * for the result. The body of all others is V8's serialization.
  */
 const ASKED = 1;

@@ -6,28 +6,28 @@ import { z } from 'zod';
 const ReplicaMethods = {
   /** Body: a frame of the consensus group. May be lost. */
   'replica.frame': z.object({}),
-  /** To whoever may lead the group; it answers with the charter after the command, or with who leads (null: nobody). */
+  /** To whoever may lead the group; it responds with the configuration after the command, or with who leads (null: nobody). */
   'replica.charter': z.object({ command: CharterCommand }),
-  /** From home to its followers. Body: an instrumented program of a living process. */
+  /** From the primary to its followers. Body: an instrumented program of a living process. */
   'replica.program': z.object({ hash: z.string().regex(/^[0-9a-f]{64}$/) }),
-  /** Whether this container hears that one in that life. */
+  /** Whether this container reaches that one in that incarnation. */
   'replica.hears': z.object({ index: z.int(), life: z.string() }),
-  /** From a follower: nobody hears that container in that life, so the session with it is to end now. */
+  /** From a follower: nobody reaches that container in that incarnation, so the session with it is to end now. */
   'replica.unheard': z.object({ index: z.int(), life: z.string() }),
-  /** Answer: the indexes of the group's voters, or null if this container knows no leader. */
+  /** Response: the indexes of the group's voters, or null if this container knows no leader. */
   'replica.voters': z.object({}),
-  /** From home: it stops. A replica that stops too waits for its last writes. */
+  /** From the primary: it stops. A replica that stops too waits for its last writes. */
   'replica.closing': z.object({}),
   'replica.ping': z.object({}),
-  /** From a follower: it wants to answer reads. Answer: `Granted`. */
+  /** From a follower: it wants to serve reads. Response: `Granted`. */
   'replica.lease': z.object({}),
-  /** From home: you follow no more, and answer no reads. */
+  /** From the primary: the receiver is no longer a replica, and serves no reads. */
   'replica.dismissed': z.object({}),
 } as const;
 type ReplicaMethod = keyof typeof ReplicaMethods;
 type ReplicaParams<M extends ReplicaMethod> = z.output<(typeof ReplicaMethods)[M]>;
 
-/** One call. @throws DrvsError ContainerUnreachable when there is no link, and what the other one answers */
+/** One call. @throws DrvsError ContainerUnreachable when there is no link, and the peer's error */
 export async function callReplica<M extends ReplicaMethod>(
   rpc: RpcPeer | undefined,
   method: M,

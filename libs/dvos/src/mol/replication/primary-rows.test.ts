@@ -5,7 +5,7 @@ import type { PrimaryTables } from '../primary/primary-state.js';
 import { ENDED_KEPT, ENDED_MOST, type ProcessEntry, ProcessTable } from '../servers/pm/table.js';
 import { PrimaryRows } from './primary-rows.js';
 
-test('a follower has every row of the table, though the primary looks only at those that have changed', () => {
+test('a follower has every row of the table, though the primary scans only those that have changed', () => {
   const { random } = new World(1, 0, 0);
   const table = new ProcessTable({ lastPid: 0, lastGeneration: 0 }, true);
   const fields = { command: 'sh', programHash: '', startedAt: 0, index: 0 };

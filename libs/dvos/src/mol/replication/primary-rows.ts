@@ -33,7 +33,7 @@ function isUnchanged<Item extends object>(item: Item, before: Item): boolean {
   return true;
 }
 
-/** The state of home as rows, so that only those that have changed need to be sent. */
+/** The state of the primary as rows, so that only those that have changed need to be sent. */
 export class PrimaryRows {
   readonly #rows = new Map<string, string>();
   /** The items as they were last seen, and in which round: comparing one is much quicker than writing it down. */

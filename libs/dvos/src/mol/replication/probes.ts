@@ -27,16 +27,16 @@ export interface ProbesHost {
   readonly self: Address;
   /** The containers to probe now. */
   watched(): readonly Address[];
-  /** Resolves when the container has answered over its link. */
+  /** Resolves when the container has responded over its link. */
   ping(index: number): Promise<unknown>;
-  /** Whether a container that answers no probes is only slow, and worth waiting for. */
+  /** Whether a container that ignores probes is only slow, and worth waiting for. */
   isSlow?(index: number): Promise<boolean>;
   fellSilent(index: number): void;
 }
 
 /**
- * Tells a node without power or network from a container that is only slow, within a second. Probes are UDP datagrams to the
- * port number of a container's link, where a thread that does nothing else echoes them: it answers while the main thread waits
+ * Distinguishes a node without power or network from a container that is only slow, within a second. Probes are UDP datagrams to the
+ * port number of a container's link, where a thread that does nothing else echoes them: it responds while the main thread waits
  * for the disk, collects garbage or queues behind guests. A forged echo can only leave the verdict to the link's own timeout.
  */
 export class Probes {

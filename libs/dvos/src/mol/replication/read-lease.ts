@@ -1,10 +1,10 @@
 import { z } from 'zod';
 
 /**
- * For so long a follower may answer reads by itself, from the moment on at which it asked home for that.
+ * For so long a follower may serve reads by itself, from the moment on at which it asked the primary for that.
  *
- * Home grants it only after all followers have taken one more batch, so that none of them had taken its place by then. Who might act
- * without this follower waits for as long: home, before it answers anything that a follower which was struck off has not taken; and a
+ * The primary grants it only after all followers have taken one more batch, so that none of them had taken its place by then. Who might act
+ * without this follower waits for as long: the primary, before it acknowledges anything that a follower which was removed has not taken; and a
  * follower that takes over, counted from the last batch that it took.
  */
 export const LEASE_MS = 500;
@@ -12,14 +12,14 @@ export const LEASE_MS = 500;
 const REFUSED_FOR_MS = 100;
 
 export const Granted = z.object({
-  /** All followers have taken the batches up to this one: what they led to will not be undone by the loss of home. */
+  /** All followers have taken the batches up to this one: what they led to will not be undone by the loss of the primary. */
   upTo: z.int(),
   /** This is the one follower that there is, so that whatever it has taken, all have. */
   isOnly: z.boolean(),
 });
 export type Granted = z.infer<typeof Granted>;
 
-/** A follower's leave to answer reads. Clocks are its own. */
+/** A follower's permission to serve reads, by its own clock. */
 export class ReadLease {
   #until = Number.NEGATIVE_INFINITY;
   #granted: Granted = { upTo: 0, isOnly: false };

@@ -5,7 +5,7 @@ import { CallLedger } from '../process-replication/call-ledger.js';
 import { Answers } from './answers.js';
 import { Recorder } from './recorder.js';
 
-it('lets home do a thing at the very time at which followers are to do it, however long it takes', () => {
+it('lets the primary do a thing at the very time at which followers are to do it, however long it takes', () => {
   const recorder = new Recorder({
     ipc: {} as IpcKernel,
     calls: new CallLedger(),
@@ -31,7 +31,7 @@ it('lets home do a thing at the very time at which followers are to do it, howev
   expect(times[1]).toBe(times[0]);
 });
 
-it('holds an answer back until followers have what led to it, and no longer', () => {
+it('holds a reply back until followers have what led to it, and no longer', () => {
   const answered: number[] = [];
   const ipc = {
     sequenceOf: () => 1,
@@ -68,7 +68,7 @@ it('holds an answer back until followers have what led to it, and no longer', ()
   recorder.reply(VFS, caller, answer);
   expect(answered).toEqual([1, 2]);
 
-  // Of a call that followers were spared they hear the answer, and not the interrupt that led to it.
+  // Of a call that followers were spared they get the reply, and not the interrupt that led to it.
   recorder.serve({ endpoint: VFS, onMessage: () => recorder.spare() }, request, new Uint8Array(0));
   request.type = INTERRUPT_MESSAGE;
   recorder.serve(server, request, new Uint8Array(0));

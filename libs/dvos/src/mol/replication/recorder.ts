@@ -36,7 +36,7 @@ const READS: ReadonlySet<string> = new Set([
   'read',
   'extent',
   'onOutput',
-  // Terminals are home's own, and so is what asks for a view of /proc.
+  // Terminals are the primary's own, and so is what asks for a view of /proc.
   'ready',
   'whenAsked',
 ]);
@@ -56,12 +56,12 @@ interface HeldAnswer {
 export interface RecorderHost {
   readonly ipc: IpcKernel;
   readonly calls: CallLedger;
-  /** Of calls that the home before this one has answered. */
+  /** Of calls that the previous primary has replied to. */
   answers(): Answers;
   /** The numbers of the latest batch, and of the latest that all followers have. */
   sent(): number;
   released(): number;
-  /** Some node may still read from its cache what has been overwritten: no answer may leave. */
+  /** Some node may still read from its cache what has been overwritten: no reply may leave. */
   isRecalling(): boolean;
   /** As `EarlyWrites.admit`. */
   answersEarly(caller: Endpoint, fd: number, batch: number): boolean;
@@ -72,8 +72,8 @@ export interface RecorderHost {
 }
 
 /**
- * What passes between home's servers and the world: while there are followers, everything that comes in is written down for
- * them, and no answer goes out before they have what led to it. Nor does any while client caches are being recalled.
+ * What passes between the primary's servers and the world: while there are followers, everything that comes in is written down for
+ * them, and no reply goes out before they have what led to it. Nor does any while client caches are being recalled.
  */
 export class Recorder {
   readonly #host: RecorderHost;
@@ -85,7 +85,7 @@ export class Recorder {
   #asked: AskedEntry | null = null;
   /** What happens now happens at this time, here and with followers. */
   #instant: number | null = null;
-  /** Those whose present call followers were spared: they get its answer instead. */
+  /** Those whose present call followers were spared: they get its reply instead. */
   readonly #spared = new Set<Endpoint>();
   #isOn = false;
 
@@ -118,7 +118,7 @@ export class Recorder {
     return entries;
   }
 
-  /** Gives `server` a message, unless it was answered already, by a home that was lost before the answer had arrived. */
+  /** Gives `server` a message, unless it was already served by a primary that was lost before the reply had arrived. */
   serve(server: Server, message: Message, data: Uint8Array): void {
     const { ipc, calls } = this.#host;
     const answers = this.#host.answers();
@@ -135,15 +135,15 @@ export class Recorder {
         return;
       }
     }
-    // What PM does shows in the rows of home.
+    // What PM does shows in the rows of the primary.
     if (endpoint === PM) this.#host.homeTouched();
-    // Followers know nothing of the call that is interrupted, and could not answer it alike.
+    // Followers know nothing of the call that is interrupted, and could not reply to it alike.
     const isSpared = message.type === INTERRUPT_MESSAGE && this.#spared.has(source);
     if (!this.#isOn || endpoint === PM || isSpared) server.onMessage(message, data);
     else this.#record(server, message, data);
   }
 
-  /** Whether a recovered process repeats a call that its lost copy has made. It then gets the same answer. */
+  /** Whether a recovered process repeats a call that its lost copy has made. It then gets the same reply. */
   #isRepeated(server: Endpoint, { source, type }: Message): boolean {
     const sequence = type === INTERRUPT_MESSAGE ? 0 : this.#host.ipc.sequenceOf(server, source);
     const known = sequence === 0 ? null : this.#host.calls.asked(source, server, sequence);
@@ -153,7 +153,7 @@ export class Recorder {
     return true;
   }
 
-  /** Enters the answer to a replicated process in the ledger, here and with followers. */
+  /** Enters the reply to a replicated process in the ledger, here and with followers. */
   #keep(server: Endpoint, caller: Endpoint, message: Uint8Array, data: Uint8Array): KeptAnswer | null {
     const kept = this.#host.calls.answered(caller, server, message, data);
     if (kept !== null && this.#isOn) this.#note({ ...kept, kind: 'kept', caller });
@@ -186,7 +186,7 @@ export class Recorder {
     }
   }
 
-  /** What is being served is not for followers, which get no more than its answer. */
+  /** What is being served is not for followers, which get no more than its reply. */
   spare(): void {
     const asked = this.#asked;
     if (asked === null) return;
@@ -210,7 +210,7 @@ export class Recorder {
     this.#during(at, () => server.onCancelled?.(caller));
   }
 
-  /** What a server answers. */
+  /** A server's reply. */
   reply(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array = NO_BYTES): void {
     const { ipc, calls } = this.#host;
     // A recovered process may still be repeating earlier calls than this one.
@@ -259,7 +259,7 @@ export class Recorder {
   }
 
   #holdBack({ server, caller, sequence, message, data }: Omit<HeldAnswer, 'batch'>): void {
-    // What led to an answer that comes late (the disk has synced) may be with all followers by now.
+    // What led to a reply that comes late (the disk has synced) may be with all followers by now.
     const sent = this.#host.sent();
     const released = this.#host.released();
     const batch = this.#entries.length === 0 ? sent : sent + 1;
@@ -273,7 +273,7 @@ export class Recorder {
     const count = this.#held.findIndex(({ batch }) => batch > upTo);
     for (const answer of this.#held.splice(0, count < 0 ? this.#held.length : count)) {
       const { server, caller, sequence, message, data } = answer;
-      // Who was interrupted meanwhile may wait for the answer to another call.
+      // Who was interrupted meanwhile may wait for the reply to another call.
       if (this.#host.ipc.sequenceOf(server, caller) === sequence) this.#send(server, caller, message, data);
     }
   }
@@ -293,7 +293,7 @@ export class Recorder {
     return this.#arena.subarray(from, this.#arenaUsed);
   }
 
-  /** The servers as home uses them: what changes them is written down. */
+  /** The servers as the primary uses them: what changes them is written down. */
   watch(storage: Storage): Storage {
     return {
       ...storage,

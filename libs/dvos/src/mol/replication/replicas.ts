@@ -33,7 +33,7 @@ const LINGER_POLL_MS = 10;
 const FAILOVER_TIMEOUT_MS = 30_000;
 
 /**
- * Keeps replicas of the primary on other containers, and promotes one when it is lost. Succession decides; this class
+ * Keeps replicas of the primary on other containers, and promotes one when it is lost. Failover decides; this class
  * applies its effects, and CharterGroup keeps the configuration by consensus.
  *
  *   guests ──▶ Recorder ──▶ PM, VFS, TTY                   primary

@@ -4,13 +4,13 @@ import { DOUBTED_AFTER, SILENT_AFTER, Silence, SLOW_SILENT_AFTER } from './silen
 const rounds = (silence: Silence, count: number, watched = [1, 2]) =>
   Array.from({ length: count }, () => silence.round(watched));
 
-it('doubts a node that stops answering, calls it silent once, and takes that back when it is heard', () => {
+it('doubts a node that stops responding, calls it silent once, and takes that back when it is heard', () => {
   const silence = new Silence();
   silence.heard(1);
   const verdicts = rounds(silence, 3 * SILENT_AFTER);
   expect(verdicts[DOUBTED_AFTER - 1]).toEqual({ doubted: [1], silent: [] });
   expect(verdicts[SILENT_AFTER - 1]).toEqual({ doubted: [], silent: [1] });
-  // Node 2 has never answered: datagrams may not reach it at all.
+  // Node 2 has never responded: datagrams may not reach it at all.
   expect(verdicts.flatMap(({ silent }) => silent)).toEqual([1]);
   expect(silence.has(1)).toBe(true);
   silence.heard(1);

@@ -15,7 +15,7 @@ const PID_MOST = 4_194_303;
 
 const generationAfter = (generation: number): number => (generation >= MAX_GENERATION ? 1 : generation + 1);
 
-/** Where the ledger goes on after a restart, so that no pid or endpoint of a former life is given again soon. */
+/** Where the ledger goes on after a restart, so that no pid or endpoint of a former incarnation is given again soon. */
 export interface LedgerStart {
   readonly lastPid: number;
   readonly lastGeneration: number;
@@ -33,9 +33,9 @@ export const LedgerSnapshot = Counters.extend({
 });
 export type LedgerSnapshot = z.infer<typeof LedgerSnapshot>;
 
-/** Who has each slot of a DRVM: a process, a node to which it was donated, or else home. */
+/** Who has each slot of a DRVM: a process, a node to which it was donated, or else the primary. */
 export class SlotLedger {
-  /** Numbers of the slots that are not home's to give. */
+  /** Numbers of the slots that are not the primary's to give. */
   private readonly takenSlots = new Set<number>();
   private readonly byNode = new Map<number, Slot[]>();
   private readonly donatedPids = new Set<number>();
@@ -79,7 +79,7 @@ export class SlotLedger {
     if (!hasTables || !Counters.safeParse(this).success) throw new Error('the ledger of slots is damaged');
   }
 
-  /** What the next life of home is to start from. */
+  /** What the next incarnation of the primary is to start from. */
   get mark(): LedgerStart {
     return { lastPid: this.lastPid, lastGeneration: this.generation };
   }
@@ -98,13 +98,13 @@ export class SlotLedger {
     return this.byNode.get(index) ?? [];
   }
 
-  /** One of home's own. The caller keeps `taken` well below MAX_SLOTS. */
+  /** One of the primary's own. The caller keeps `taken` well below MAX_SLOTS. */
   take(): Slot {
     this.check();
     return { pid: this.#nextPid(), endpoint: this.#nextEndpoint() };
   }
 
-  /** The slot is home's again. */
+  /** The slot is the primary's again. */
   release(endpoint: Endpoint): void {
     this.takenSlots.delete(slotOf(endpoint));
   }
@@ -126,7 +126,7 @@ export class SlotLedger {
     return slot;
   }
 
-  /** Home inherits the free slots of a node that is lost or has left. */
+  /** The primary inherits the free slots of a node that is lost or has left. */
   reclaim(index: number): void {
     for (const { endpoint, pid } of this.ownedBy(index)) {
       this.release(endpoint);

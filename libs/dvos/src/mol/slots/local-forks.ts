@@ -9,21 +9,21 @@ import { type GuestProcess, Wait } from '../../wasm/kernel/process.js';
 import type { Slot, SlotAnswer, SlotRequest } from './protocol.js';
 import { SlotStock } from './stock.js';
 
-/** Births that home has not answered are sent again after this. */
+/** Births that the primary has not acknowledged are sent again after this. */
 const RETRY_MS = 100;
 const REFUSED = 'the primary had already dropped its parent when the fork was reported';
 
 export interface LocalForksHost {
   kernel(): Kernel;
-  /** At home, asking PM is a function call. */
+  /** At the primary, asking PM is a function call. */
   isHome(): boolean;
-  /** Rejects when home does not answer, or is elsewhere. */
+  /** Rejects when the primary does not respond, or is elsewhere. */
   askPrimary(request: SlotRequest): Promise<SlotAnswer>;
 }
 
 /**
- * fork in the slots of this node: the shell around SlotStock. It returns in parent and child before home knows of it.
- * Until home has confirmed the birth both may compute, fork and exit, but their other system calls, the reports of their
+ * fork in the slots of this node: the shell around SlotStock. It returns in parent and child before the primary knows of it.
+ * Until the primary has confirmed the birth both may compute, fork and exit, but their other system calls, the reports of their
  * ends and their migrations wait. So VFS copies the descriptors as they were at the fork, and no server hears of a
  * process that it does not know.
  */
@@ -75,7 +75,7 @@ export class LocalForks {
     if (this.isPaused || this.#host.isHome() || terms.limits.processes.soft !== null) return null;
     if (terms.isReplicated) return null;
     if (!kernel.memory.hasRoom(terms, chargedBytes)) return null;
-    // A migration waits for it, and would for ever if it went on forking.
+    // A migration waits for it, and would forever if it went on forking.
     if (this.#deferred.has(endpoint)) return null;
     this.#sendSoon();
     return this.#stock.next();
@@ -103,25 +103,25 @@ export class LocalForks {
     return this.#stock.hasBirths;
   }
 
-  /** Calls `then` as soon as home knows the process and all its children, which may be at once. */
+  /** Calls `then` as soon as the primary knows the process and all its children, which may be at once. */
   whenRegistered(endpoint: Endpoint, then: () => void): void {
     if (this.#stock.isPending(endpoint))
       this.#deferred.set(endpoint, [...(this.#deferred.get(endpoint) ?? []), then]);
     else then();
   }
 
-  /** These processes, and those of their descendants that home may not know. */
+  /** These processes, and those of their descendants that the primary may not know. */
   withOffspring(endpoints: readonly Endpoint[]): Endpoint[] {
     return this.#stock.withOffspring(endpoints);
   }
 
-  /** Home is another, or is heard again. */
+  /** The primary has changed or reconnected. */
   primaryChanged(): void {
     this.#stock.primaryChanged();
     this.#sendSoon();
   }
 
-  /** All processes here have ended, and home wants no word of them. */
+  /** All processes here have ended, and the primary needs no reports of them. */
   clear(): void {
     this.#stock.clear();
     this.#release();

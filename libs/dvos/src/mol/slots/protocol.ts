@@ -2,20 +2,20 @@
  * Process slots, after SLOTS of Pessolani et al.: every free slot has one owner, a node forks in the slots that it owns
  * without asking anybody, and it is donated more before they run out.
  *
- *     node (SlotStock)                               home (registrar, SlotLedger)
+ *     node (SlotStock)                               primary (registrar, SlotLedger)
  *     fork, fork, … ── births, wantsSlots ─────────▶ PM and VFS enter the children; tops the node's slots up
- *                   ◀─ refused, all slots it owns ── once the followers of home have it, too
+ *                   ◀─ refused, all slots it owns ── once the followers of the primary have it, too
  *
- * A node has one request under way, and sends its births until they are answered. Any request may be served twice, also
- * by two homes: an answer says what is so, not what has changed.
+ * A node has one request in progress, and sends its births until they are acknowledged. Any request may be served twice, also
+ * by two primaries: a response says what is so, not what has changed.
  */
 import type { Endpoint } from '@drvs/drvmm-core';
 import { z } from 'zod';
 
-/** Home's method for a SlotRequest. */
+/** The primary's method for a SlotRequest. */
 export const PM_SLOTS = 'pm.slots';
 
-/** Free slots that a node owns at most, and so the forks by which it can be ahead of home. */
+/** Free slots that a node owns at most, and so the forks by which it can be ahead of the primary. */
 export const SLOTS_PER_NODE = 64;
 
 const EndpointNumber = z.int().transform((number) => number as Endpoint);
@@ -35,7 +35,7 @@ export const SlotRequest = z.object({
 export type SlotRequest = z.infer<typeof SlotRequest>;
 
 export const SlotAnswer = z.object({
-  /** Children that must end: home has given up their node, or their parents. */
+  /** Children that must end: the primary has given up their node, or their parents. */
   refused: z.array(EndpointNumber),
   /** All that the node owns now; null: it did not ask. */
   slots: z.array(Slot).nullable(),

@@ -14,7 +14,7 @@ export interface Registry {
   onBorn(child: ProcessEntry, parent: ProcessEntry): void;
 }
 
-/** Home's side of the protocol (protocol.ts): enters the children that node `index` has forked, and donates slots to it. */
+/** The primary's side of the protocol (protocol.ts): enters the children that node `index` has forked, and donates slots to it. */
 export function register(
   { table, nodes, now, onBorn }: Registry,
   index: number,

@@ -17,11 +17,11 @@ interface Member {
   stock: SlotStock;
   /** Pids of its processes. */
   readonly processes: Map<Endpoint, number>;
-  /** False before it joins, and while home has given it up; it goes on forking all the same. */
+  /** False before it joins, and while the primary has given it up; it goes on forking all the same. */
   isKnown: boolean;
 }
 
-/** Nodes that fork and a home, which is the last node of the world, with the real stock, registrar, ledger and table. */
+/** Nodes that fork and a primary, which is the last node of the world, with the real stock, registrar, ledger and table. */
 class Simulation {
   readonly world: World;
   readonly #members: Member[];
@@ -115,7 +115,7 @@ class Simulation {
     });
   }
 
-  /** For the first time, after a crash, or after a partition in which home has given it up. */
+  /** For the first time, after a crash, or after a partition in which the primary has given it up. */
   #join(member: Member): void {
     if (member.isKnown) return;
     this.world.count(member.processes.size > 0 ? 'merges' : 'joins');
@@ -167,7 +167,7 @@ class Simulation {
 const seeds = Array.from({ length: SEEDS }, (_, at) => at + 1);
 
 describe('process slots', () => {
-  test('have one owner each and none is lost, through joins, crashes, partitions, merges and changes of home', () => {
+  test('have one owner each and none is lost, through joins, crashes, partitions, merges and changes of the primary', () => {
     const seen = new Set<string>();
     for (const seed of seeds) {
       const { violations, counters } = new Simulation(seed).run();

@@ -4,7 +4,7 @@ import { type Birth, SLOTS_PER_NODE, type Slot, type SlotAnswer, type SlotReques
 /** With fewer free slots a node asks for more; the rest lasts while it waits for them. */
 const FREE_LOW = SLOTS_PER_NODE / 2;
 
-/** A node's side of the protocol (protocol.ts): the free slots that it owns, and the births that home has yet to confirm. */
+/** A node's side of the protocol (protocol.ts): the free slots that it owns, and the births that the primary has yet to confirm. */
 export class SlotStock {
   #free: Slot[] = [];
   #births: Birth[] = [];
@@ -26,7 +26,7 @@ export class SlotStock {
     return this.#births.length > 0;
   }
 
-  /** Whether the process is parent or child in a birth that home may not know. Asked at each system call: no allocation. */
+  /** Whether the process is parent or child in a birth that the primary may not know. Asked at each system call: no allocation. */
   isPending(endpoint: Endpoint): boolean {
     for (let at = 0; at < this.#births.length; at++) {
       const { parent, child } = this.#births[at]!;
@@ -35,14 +35,14 @@ export class SlotStock {
     return false;
   }
 
-  /** These processes, and those of their descendants that home may not know. */
+  /** These processes, and those of their descendants that the primary may not know. */
   withOffspring(endpoints: readonly Endpoint[]): Endpoint[] {
     const family = new Set(endpoints);
     for (const { parent, child } of this.#births) if (family.has(parent)) family.add(child);
     return [...family];
   }
 
-  /** What is to be sent to home now, if anything. The caller owes `answered` or `failed`. */
+  /** What is to be sent to the primary now, if anything. The caller owes `answered` or `failed`. */
   request(): SlotRequest | null {
     if (this.#underWay !== null || (this.#births.length === 0 && !this.#wantsSlots)) return null;
     this.#underWay = { births: [...this.#births], wantsSlots: this.#wantsSlots };
@@ -60,19 +60,19 @@ export class SlotStock {
     return refused;
   }
 
-  /** No answer has come: its births are in the next request. */
+  /** No response has come: its births are in the next request. */
   failed(request: SlotRequest): void {
     if (request === this.#underWay) this.#underWay = null;
   }
 
-  /** Home is another, or is heard again, and may have inherited the free slots: only its next answer counts. */
+  /** The primary is another, or has reconnected, and may have inherited the free slots: only its next response counts. */
   primaryChanged(): void {
     this.#wantsSlots ||= this.#free.length > 0;
     this.#free = [];
     this.#underWay = null;
   }
 
-  /** Home has given up the processes of this node. */
+  /** The primary has given up the processes of this node. */
   clear(): void {
     this.primaryChanged();
     this.#births = [];

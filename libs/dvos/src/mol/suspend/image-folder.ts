@@ -23,7 +23,7 @@ import {
 const HOST_MARGIN_BYTES = 64 * 2 ** 20;
 /** The free space is measured again, and written pages begin to leave the container's memory, after so much. */
 const STRETCH_BYTES = 16 * 2 ** 20;
-/** A checkpoint that is under way may or may not reach the journal. */
+/** A checkpoint that is in progress may or may not reach the journal. */
 const MAX_VERSIONS = 8;
 
 export type FreeBytes = (folder: string) => Promise<number>;

@@ -34,7 +34,7 @@ export const NodeMethods = {
     params: z.object({ peer: z.int().nullable(), isReset: z.boolean() }),
     result: Nothing,
   },
-  /** The servers are new: tell them of the devices here. */
+  /** The servers are new: announce the devices here to them. */
   'image.announce': { params: Nothing, result: Nothing },
   'image.activate': {
     params: z.object({ processes: z.array(z.tuple([z.int(), z.int(), z.int()])) }),
@@ -56,7 +56,7 @@ export interface ImageNode {
   ): Promise<{ result: NodeResult<M>; body: Uint8Array }>;
 }
 
-/** As Promise.all, but nothing is still under way when it rejects. */
+/** As Promise.all, but nothing is still in progress when it rejects. */
 export async function allFinished<T>(work: readonly Promise<T>[]): Promise<T[]> {
   await Promise.allSettled(work);
   return Promise.all(work);

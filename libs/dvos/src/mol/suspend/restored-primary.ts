@@ -7,7 +7,7 @@ import { PrimaryState } from '../primary/primary-state.js';
 export const usesHostDevice = ({ device, imported }: VfsHandover['files'][number]): boolean =>
   imported !== undefined || isAttached(device);
 
-/** Devices and folders of hosts are announced anew. */
+/** Devices and folders of hosts are announced again. */
 const WITHOUT_HOSTS = { attached: undefined, folders: undefined } as const;
 
 /**

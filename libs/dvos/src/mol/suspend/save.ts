@@ -106,7 +106,7 @@ async function captureWhenQuiet(nodes: readonly ImageNode[]): Promise<void> {
     await allFinished(nodes.map((node) => node.call('image.barrier', {})));
     const counts = await allFinished(nodes.map((node) => node.call('image.capture', {})));
     const sent = counts.reduce((sum, { result }) => sum + result.framesSent, 0);
-    // A question and an answer for each link and direction.
+    // A question and a response for each link and direction.
     const ofBarrier = counts.reduce((sum, { result }) => sum + 2 * result.peers, 0);
     if (before !== null && sent - before === ofBarrier) return;
     before = sent;

@@ -110,7 +110,7 @@ export class Suspension {
     this.#node.serve(peer, rpc);
   }
 
-  /** The container stops. A suspension that is under way fails; an image that waits stays. */
+  /** The container stops. A suspension that is in progress fails; an image that waits stays. */
   async close(): Promise<void> {
     clearTimeout(this.#timer);
     this.#closed.abort(new DrvsError('Cancelled', 'the container was stopped'));
@@ -232,7 +232,7 @@ export class Suspension {
 
   // ── waiting
 
-  /** Opens the files of a primary that has no predecessor in this life: dormant, if an image fits them. */
+  /** Opens the files of a primary that has no predecessor in this incarnation: dormant, if an image fits them. */
   open(primaryFolder: string): PrimarySeat {
     const { servers } = this.parts;
     const folder = new ImageFolder(primaryFolder);

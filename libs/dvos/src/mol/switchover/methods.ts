@@ -2,7 +2,7 @@ import { HomeMoveResult, HomePlace, type RpcPeer } from '@drvs/contracts';
 import { z } from 'zod';
 import { IMAGE_PATH } from '../../storage/transfer/folder-copy.js';
 
-/** Names one attempt to move home. */
+/** Names one attempt to move the primary. */
 const Move = z.object({ move: z.string().min(1).max(64) });
 const KeptPath = z
   .string()
@@ -10,33 +10,33 @@ const KeptPath = z
     /^(vfs\/metadata|vfs\/data\/[0-9a-f]{2}\/[0-9a-f]{2,14}|vfs\/sums\/[0-9a-f]{1,14}|tty\/\d{1,10}\.\d{1,16}|processes\.jsonl)$/,
   )
   .or(z.string().regex(IMAGE_PATH));
-/** `isServing`: the speaker has the files open as home. An earlier release does not say. */
+/** `isServing`: the speaker has the files open as the primary. An earlier release does not say. */
 const Known = HomePlace.extend({ isServing: z.boolean().default(true) });
 const Offset = z.number().int().min(0);
 
 /**
- * What the containers of a DRVM say to each other about its home, over the control lane. Only the present home may say
+ * What the containers of a DRVM say to each other about its primary, over the control lane. Only the present primary may say
  * what begins with `home.` and has a `move`.
  *
- *     present home                                next home
- *       receive ────────────────────────────────▶ a folder: empty, or with files of an earlier home
+ *     present primary                             next primary
+ *       receive ────────────────────────────────▶ a folder: empty, or with files of an earlier primary
  *       offer ──────────────────────────────────▶ which of their blocks are right; the rest is sent
  *       part · cut · removed · program … sync ──▶ round after round, while everything runs here
  *       (freeze) part … install ────────────────▶ the state; all of it durable, loaded, servers bound and paused
  *       (commit: its own record, durable)
- *       activate ───────────────────────────────▶ its own record, durable; goes on; tells all
+ *       activate ───────────────────────────────▶ its own record, durable; goes on; notifies all
  */
 const SwitchoverMethods = {
-  /** Each to each when a session begins, and from the new home to all: who is home. The answer says the same. */
+  /** Each to each when a session begins, and from the new primary to all: who is the primary. The response says the same. */
   'home.known': { params: Known, result: Known },
   'home.receive': {
     params: Move.extend({ epoch: z.int().min(1), usedBytes: z.number(), linked: z.array(z.int()) }),
-    /** `hasFiles`: some are there from an earlier home; `home.offer` says which parts of them are right. */
+    /** `hasFiles`: some are there from an earlier primary; `home.offer` says which parts of them are right. */
     result: z.object({ hasFiles: z.boolean().default(false) }),
   },
   /**
    * The file is that long now. Body: SHA-256 digests of its next blocks (of BLOCK_BYTES, the last one may be shorter) from
-   * `offset` on. The answer: the numbers of those, from 0 on, that are otherwise there.
+   * `offset` on. The response: the numbers of those, from 0 on, that are otherwise there.
    */
   'home.offer': {
     params: Move.extend({ path: KeptPath, size: Offset, offset: Offset }),
@@ -52,8 +52,8 @@ const SwitchoverMethods = {
   /** What has come so far is on the disk. */
   'home.sync': { params: Move, result: z.object({}) },
   /**
-   * Body: PrimaryState as JSON. Answers when it could be home at once. With `batches` it is a copy: home stays where it is,
-   * and tells what it does from the batch after that on (replication).
+   * Body: PrimaryState as JSON. Returns when it could be the primary at once. With `batches` it is a copy: the primary stays where it is,
+   * and sends what it does from the batch after that on (replication).
    */
   'home.install': { params: Move.extend({ batches: z.int().optional() }), result: z.object({}) },
   'home.activate': {
@@ -74,7 +74,7 @@ export type SwitchoverMethod = keyof typeof SwitchoverMethods;
 export type SwitchoverParams<M extends SwitchoverMethod> = z.output<(typeof SwitchoverMethods)[M]['params']>;
 type Result<M extends SwitchoverMethod> = z.output<(typeof SwitchoverMethods)[M]['result']>;
 
-/** One call; the answer is checked. */
+/** One call; the response is checked. */
 export async function callSwitchover<M extends SwitchoverMethod>(
   rpc: RpcPeer,
   method: M,

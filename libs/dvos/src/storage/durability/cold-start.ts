@@ -127,7 +127,7 @@ export class ColdStart {
     this.#since ??= performance.now();
     const { index, replication, peers } = host.spec();
     this.#isClaimant ||= host.record.place.index === index;
-    // First as if all had been in sync: that no copy is left can be told without a quorum.
+    // First as if all had been in sync: that no copy is left can be determined without a quorum.
     let survey = await this.#survey(null, replication ? peers.map((peer) => peer.index) : []);
     let charter: Charter | null = null;
     if (survey !== null && replication !== undefined && elect(survey).kind === 'promote') {

@@ -12,14 +12,14 @@ export const Report = z.object({
   /** The containers that it has a link to. */
   links: z.array(z.int()),
   committed: StorageVersion.nullable(),
-  /** Its best one; told only while it is idle. */
+  /** Its best one; reported only while it is idle. */
   copy: Copy.nullable(),
 });
 export type Report = z.infer<typeof Report>;
 
 export interface Survey {
   readonly reports: readonly Report[];
-  /** Containers that have not answered. */
+  /** Containers that have not responded. */
   readonly absent: readonly number[];
   /** The last primary, and the replicas that were in sync with it. */
   readonly primary: number;
@@ -30,7 +30,7 @@ export interface Survey {
 
 export type Verdict =
   | { kind: 'promote'; index: number; from: 'current' | StorageReset['from'] }
-  /** `heir`: it would be promoted, if the absent primary had no image. */
+  /** `successor`: it would be promoted, if the absent primary had no image. */
   | { kind: 'wait' | 'lost'; reason: string; heir?: number };
 
 export const isCurrent = (copy: Copy | null, committed: StorageVersion | null): boolean =>

@@ -13,7 +13,7 @@ export interface StorageHost {
   /** The storage that is open here as the primary, or as a live replica. */
   primary(): Storage | null;
   replica(): Storage | null;
-  /** The last round of a copy is under way: the files must not change. */
+  /** The last round of a copy is in progress: the files must not change. */
   isPacking(): boolean;
   /** The primary's files are about to get this version. @throws when they must not */
   willStamp?(version: StorageVersion): void;

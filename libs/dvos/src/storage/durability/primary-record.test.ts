@@ -14,7 +14,7 @@ afterEach(() => {
 
 const open = (index = 0, epoch = 0) => new PrimaryRecord(folder, { index, epoch });
 
-describe('the record of a home', () => {
+describe('the record of a primary', () => {
   it('says what the spec says until something later is learnt, and that outlives the process', () => {
     const record = open(2);
     expect(record.place).toEqual({ index: 2, epoch: 0 });
@@ -52,7 +52,7 @@ describe('the record of a home', () => {
     expect([1, 2].map((epoch) => existsSync(record.folderOf(epoch)))).toEqual([false, true]);
   });
 
-  it('drops what former homes kept, the first one too, and nothing of the present one', () => {
+  it('drops what former primaries kept, the first one too, and nothing of the present one', () => {
     const record = open();
     mkdirSync(join(folder, 'vfs'));
     writeFileSync(join(folder, 'processes.jsonl'), '');

@@ -16,9 +16,9 @@ const INCOMPLETE = 'incomplete';
 /** Ends the name of what is being removed. */
 const DOOMED = '.removed';
 const FOLDER = /^home-(\d+)$/;
-/** What a home keeps: of the first one right in the data folder, of later ones in a folder with the home's epoch. */
+/** What a primary keeps: of the first one right in the data folder, of later ones in a folder with the primary's epoch. */
 const PARTS = ['vfs', 'tty', 'processes.jsonl', 'image'];
-/** What the last home here kept that counts no more. */
+/** The files that this container last had as the primary, now obsolete. */
 const FORMER = 'former';
 
 /** `folder`: the epoch by which its folder is named. It stays when a higher epoch names the same container again. */
@@ -29,13 +29,13 @@ const folderAfter = (before: Known, after: HomePlace): number =>
   after.index === before.index ? before.folder : after.epoch;
 
 /**
- * Which container is home, as this one knows it, kept in `home.json` of its data folder. The highest epoch wins: over what
+ * Which container is the primary, as this one knows it, kept in `home.json` of its data folder. The highest epoch wins: over what
  * a spec says, and over what any other container says.
  *
  *     data/home.json            {index, epoch, folder}; none: what the spec says
- *     data/vfs, tty, …          what the first home of the DRVM keeps
- *     data/home-<epoch>/        what a later home keeps
- *     data/home-<epoch>/prepared.json   it is whole, and the former home is to say whether it counts
+ *     data/vfs, tty, …          what the first primary of the DRVM keeps
+ *     data/home-<epoch>/        what a later primary keeps
+ *     data/home-<epoch>/prepared.json   it is whole, and the former primary is to say whether it counts
  *     data/former/              the last complete copy here; it stays until a newer one is complete and verified
  */
 export class PrimaryRecord {
@@ -49,7 +49,7 @@ export class PrimaryRecord {
     readonly keepsFormer = false,
   ) {
     const kept = read(join(dataFolder, RECORD));
-    // Before its first move a home has no record, but files.
+    // Before its first move a primary has no record, but files.
     const before =
       kept ?? (existsSync(join(dataFolder, 'vfs')) ? { ...fromSpec, epoch: 0, folder: 0 } : null);
     if (before === null) this.#place = { ...fromSpec, folder: fromSpec.epoch };
@@ -62,12 +62,12 @@ export class PrimaryRecord {
     return { index, epoch };
   }
 
-  /** Where this container keeps what it keeps while it is home. */
+  /** Where this container keeps its files while it is the primary. */
   get primaryFolder(): string {
     return this.folderOf(this.#place.folder);
   }
 
-  /** Keeps a later home, durably when this returns. @returns false when it is no news. */
+  /** Records a later primary, durably when this returns. @returns false when it is no news. */
   learn(place: HomePlace): boolean {
     if (place.epoch <= this.#place.epoch) return false;
     mkdirSync(this.dataFolder, { recursive: true, mode: 0o700 });
@@ -78,12 +78,12 @@ export class PrimaryRecord {
     return true;
   }
 
-  /** Where the home of this epoch keeps what it keeps. */
+  /** Where the primary of this epoch keeps its files. */
   folderOf(epoch: number): string {
     return epoch === 0 ? this.dataFolder : join(this.dataFolder, `home-${epoch}`);
   }
 
-  /** Says durably that all that the home of this epoch needs is in its folder. */
+  /** Says durably that all that the primary of this epoch needs is in its folder. */
   setPrepared(epoch: number, from: number): void {
     const prepared = { index: from, epoch, folder: epoch };
     writeDurably(join(this.folderOf(epoch), PREPARED), JSON.stringify(prepared));
@@ -91,7 +91,7 @@ export class PrimaryRecord {
 
   /**
    * Removes what was begun and not finished.
-   * @returns what is whole and undecided: the epoch under which this container would be home, and whose word counts.
+   * @returns what is whole and undecided: the epoch under which this container would be the primary, and the container that decides it.
    */
   sweep(): { epoch: number; from: number } | null {
     let undecided: { epoch: number; from: number } | null = null;
@@ -126,7 +126,7 @@ export class PrimaryRecord {
     return existsSync(former) ? former : null;
   }
 
-  /** This container is home, with one of `copies`, or with no files. */
+  /** This container is the primary, with one of `copies`, or with no files. */
   promote(place: HomePlace, source: string | null): void {
     let { folder } = this.#place;
     if (source === null || source === this.dataFolder) folder = 0;
@@ -152,7 +152,7 @@ export class PrimaryRecord {
     );
   }
 
-  /** What the home of this epoch kept here is in use no more. Of it and `former`, the better copy stays. */
+  /** What the primary of this epoch kept here is in use no more. Of it and `former`, the better copy stays. */
   drop(epoch: number): void {
     const folder = this.folderOf(epoch);
     if (isComplete(folder) && !this.#isWorseThanFormer(folder)) this.#setAside(epoch);
@@ -223,7 +223,7 @@ export class PrimaryRecord {
     });
   }
 
-  /** Home serves: drops what earlier ones kept here. */
+  /** The primary serves: drops what earlier ones kept here. */
   dropFormer(): void {
     for (const epoch of this.#epochs())
       if (epoch < this.#place.epoch && epoch !== this.#place.folder) this.drop(epoch);

@@ -26,7 +26,7 @@ export type Replicate = (stamp: Stamp) => Promise<boolean>;
 /**
  * Gives the primary's files their versions, and remembers on every node the latest one that was committed.
  *
- *   stamp in the journal ──▶ durable on the primary and all in-sync replicas ──▶ committed: told to all nodes and the API
+ *   stamp in the journal ──▶ durable on the primary and all in-sync replicas ──▶ committed: sent to all nodes and the API
  *
  * So every in-sync copy has at least the committed version. A copy that has left the replica set stays current until
  * the files change; before such a change is acknowledged, a checkpoint fences that copy off.

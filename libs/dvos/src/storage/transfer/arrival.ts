@@ -14,7 +14,7 @@ const OPEN_FILES_MOST = 64;
 const SYNCS_AT_ONCE = 3;
 const HOLE = Buffer.alloc(BLOCK_BYTES);
 
-/** The folder of a home that is on its way here. Writes are synchronous, so that they keep the order of their calls. */
+/** The folder of a primary that is on its way here. Writes are synchronous, so that they keep the order of their calls. */
 export class ArrivingFolder {
   /** Least recently used first. */
   readonly #open = new Map<string, number>();

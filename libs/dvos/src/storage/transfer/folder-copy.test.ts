@@ -29,7 +29,7 @@ function filesIn(folder: string): Map<string, string> {
   return files;
 }
 
-/** A home's files in one folder, and the folder that they arrive in. */
+/** A primary's files in one folder, and the folder that they arrive in. */
 function home(name: string, former?: string) {
   const folder = join(base, name);
   mkdirSync(folder, { recursive: true });
@@ -84,7 +84,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ do: fc.constant('round' as const) }),
 );
 
-describe('the copy of a home in use', () => {
+describe('the copy of a primary in use', () => {
   it('is the same as what is copied after the last round, whatever was done between the rounds', async () => {
     let run = 0;
     await fc.assert(
@@ -114,7 +114,7 @@ describe('the copy of a home in use', () => {
     );
   });
 
-  it('sends a target that was home or followed it only what differs, whatever it has', async () => {
+  it('sends a former primary or replica only what differs, whatever it has', async () => {
     const { folder, vfs, store, output, round } = home('first');
     const large = (at: number) => new Uint8Array(100_000).fill(1 + (at % 7));
     for (let at = 0; at < 4_000_000; at += 100_000)

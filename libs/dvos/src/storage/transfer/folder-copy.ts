@@ -18,7 +18,7 @@ const OFFERS_UNDER_WAY = 8;
 /** The files of a suspended DRVM's image. */
 export const IMAGE_PATH = /^image\/(manifest\.json|state|memory\.\d{1,4}|program\.[0-9a-f]{64})$/;
 
-/** Where the copy goes. Calls keep their order; each waits only while too much is under way. */
+/** Where the copy goes. Calls keep their order; each waits only while too much is in progress. */
 export interface CopyTarget {
   /** Asks which blocks of a file it has not got, by their digests (SwitchoverMethods). */
   offer(path: string, size: number, offset: number, digests: Uint8Array): Promise<readonly number[]>;
@@ -37,7 +37,7 @@ interface Copied {
 }
 
 /**
- * Copies what a home keeps in its folder, in rounds, while it is in use: first all, then what has changed since the
+ * Copies what a primary keeps in its folder, in rounds, while it is in use: first all, then what has changed since the
  * round before. Files of data change anywhere (the store says where); all others only grow, or are replaced by a new one
  * of the same name. What changes while it is read is noted again, so the last round, for which everything stands
  * still, leaves the target with the same bytes.
@@ -49,7 +49,7 @@ interface Copied {
  */
 export class FolderCopy implements FileChanges {
   readonly #copied = new Map<string, Copied>();
-  /** Files of data to be looked at in the next round. */
+  /** Files of data to be checked in the next round. */
   #touched = new Set<string>();
   #gone = new Set<string>();
   #isFirst = true;
@@ -175,7 +175,7 @@ export class FolderCopy implements FileChanges {
   async #offer(path: string, file: FileHandle): Promise<void> {
     const found = await file.stat();
     const { size } = found;
-    // Noted before it is read: what changes from here on is noted anew.
+    // Noted before it is read: what changes from here on is noted again.
     this.#copied.set(path, { identity: identityOf(found), size, blocks: new Set(), isCut: false });
     let at = 0;
     do {
@@ -202,7 +202,7 @@ export class FolderCopy implements FileChanges {
     const from = isSame ? known.size : 0;
     const changed = isSame ? [...known.blocks].filter((block) => block * BLOCK_BYTES < from) : [];
     if (!isSame || known.isCut) await this.target.cut(path, from);
-    // Noted before it is read: what changes from here on is noted anew.
+    // Noted before it is read: what changes from here on is noted again.
     this.#copied.set(path, { identity, size, blocks: new Set(), isCut: false });
     for (const block of changed.sort((a, b) => a - b)) {
       await this.#send(path, file, block * BLOCK_BYTES, Math.min(from, (block + 1) * BLOCK_BYTES), false);

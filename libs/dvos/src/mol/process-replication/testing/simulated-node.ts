@@ -1,4 +1,4 @@
-/** One life of a container in virtual time: the real kernel, IPC and replication task, on links that a seed controls. */
+/** One incarnation of a container in virtual time: the real kernel, IPC and replication task, on links that a seed controls. */
 import { type FramePipe, RpcPeer } from '@drvs/contracts';
 import { IpcKernel, type World } from '@drvs/drvmm-core';
 import { type Ending, endingOfSignal } from '../../../abi/ending.js';
@@ -117,7 +117,7 @@ export class SimulatedNode {
 
   /** To be called after every event. */
   schedule(): void {
-    // The scheduler's timers are off. A checkpoint says 0 for a process that is to look again at once.
+    // The scheduler's timers are off. A checkpoint says 0 for a process that is to check again at once.
     for (const process of this.kernel.all())
       if (process.wait === Wait.clock && process.wakeAt === 0) this.kernel.wake(process);
     if (this.#isTurnDue || !this.kernel.all().some(({ canRun }) => canRun)) return;

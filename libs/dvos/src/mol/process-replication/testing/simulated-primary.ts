@@ -27,7 +27,7 @@ export class SimulatedPrimary {
   readonly calls = new CallLedger();
   readonly witness: Witness;
   readonly toReplica: Lane;
-  /** Nodes that answer no probes. */
+  /** Nodes that ignore probes. */
   readonly silent = new Set<number>();
   readonly recorder: Recorder;
   readonly #leaving = new AbortController();

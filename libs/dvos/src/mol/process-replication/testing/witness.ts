@@ -1,7 +1,7 @@
 /**
  * The simulation's program, and the server that checks its calls. The program hashes all its inputs, and sends that hash with each
  * call. Both sides fold the hashes that took effect into a chain, so a lost or repeated call, or an input that a recovery has
- * answered differently, shows at the next call.
+ * given another reply, shows at the next call.
  */
 import { type Endpoint, MAX_RIDING_BYTES, Message, SUSPENDED, VFS, type World } from '@drvs/drvmm-core';
 import type { Server } from '../../../abi/server.js';

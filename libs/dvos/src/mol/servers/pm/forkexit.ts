@@ -119,7 +119,7 @@ export function childChanged(pm: PmState, parent: ProcessEntry): void {
   if (request !== undefined && answerWait(pm, parent, request)) pm.waiting.delete(parent.endpoint);
 }
 
-/** @returns whether there was something to tell. */
+/** @returns whether there was something to report. */
 function answerWait(pm: PmState, parent: ProcessEntry, { words }: Message): boolean {
   let hasChild = false;
   for (const child of pm.table.childrenOf(parent)) {

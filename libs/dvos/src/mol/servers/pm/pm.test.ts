@@ -108,7 +108,7 @@ function build() {
 }
 
 describe('PM', () => {
-  test('tells a process its pid and its parent', () => {
+  test('returns a process’s pid and parent', () => {
     const { child, call } = build();
     expect(call(child.endpoint, PM_GETPID)).toEqual({ to: child.endpoint, type: 2, word: 1 });
   });
@@ -189,7 +189,7 @@ describe('PM', () => {
     expect(replies[0]?.type).toBe(OK);
   });
 
-  test('answers a wish to move when the move is over', () => {
+  test('replies to a migration request when the move is over', () => {
     const { parent, call, replies, migrations } = build();
     const { endpoint } = parent;
     expect(call(endpoint, PM_MIGRATE, 0, 1)).toBeUndefined();
@@ -229,7 +229,7 @@ describe('PM', () => {
 });
 
 describe('wait', () => {
-  test('a parent that waits is told when a child ends, and once only', () => {
+  test('a parent that waits is notified when a child ends, and once only', () => {
     const { table, parent, child, call, replies } = build();
     call(parent.endpoint, PM_WAITPID, -1);
     expect(replies).toEqual([]);
@@ -247,7 +247,7 @@ describe('wait', () => {
     expect([...table.present()]).toEqual([parent]);
   });
 
-  test('WNOHANG answers at once; a stop and going on are told to who asks for them', () => {
+  test('WNOHANG returns at once; a stop and a continuation are reported on request', () => {
     const { table, parent, child, call } = build();
     const { endpoint } = parent;
     expect(call(endpoint, PM_WAITPID, -1, WAIT_NOHANG)?.type).toBe(0);
@@ -311,7 +311,7 @@ describe('wait', () => {
     expect(call(parent.endpoint, PM_WAITPID, -1)?.type).toBe(child.pid);
   });
 
-  test('who waits is given back when home moves, and is forgotten when it waits no longer', () => {
+  test('who waits is given back when the primary moves, and is forgotten when it waits no longer', () => {
     const { table, parent, child, pm, call, putBack, replies } = build();
     call(parent.endpoint, PM_WAITPID, -1);
     pm.putBackWaiting();

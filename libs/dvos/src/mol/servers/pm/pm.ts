@@ -61,7 +61,7 @@ import { type PmActions, type PmCall, PmState } from './state.js';
 import type { ProcessTable } from './table.js';
 import { getaffinity, getpriority, getrlimit, setaffinity, setpriority, setrlimit } from './terms.js';
 
-/** Answered when it is over: the request is still open then, wherever its caller lives by then. */
+/** The reply follows its end: the request is still open then, wherever its caller lives by then. */
 const migrate: PmCall = (pm, caller, { words }) => {
   const target = words[2] === 0 ? caller : pm.table.byPid(words[2]!);
   const { endpoint } = caller;
@@ -146,7 +146,7 @@ export class Pm implements Server {
     this.state.waiting.delete(caller);
   }
 
-  /** Those who wait for a child are given back, so that PM owes nobody an answer; only while servers are paused. */
+  /** Those who wait for a child are given back, so that PM owes nobody a reply; only while servers are paused. */
   putBackWaiting(): void {
     const { waiting, port } = this.state;
     for (const [caller, request] of waiting) port.putBack(caller, request, NO_BYTES);

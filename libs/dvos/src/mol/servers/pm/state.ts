@@ -37,17 +37,17 @@ export interface PmActions {
   hasNode(index: number): boolean;
   /** Indexes of all nodes. */
   nodes(): number[];
-  /** Has the process go on under these terms. @returns OK, or why it could not be told */
+  /** Has the process go on under these terms. @returns OK, or why it could not be updated */
   setTerms(entry: ProcessEntry, terms: ProcessTerms): Promise<number>;
   /** The process, and the files that it has open from now on, are of another user or other groups. */
   setCredentials(entry: ProcessEntry, credentials: Credentials): void;
-  /** For as long as `work` takes, home does not move. */
+  /** For as long as `work` takes, the primary does not move. */
   whileUnderWay<T>(work: () => T | Promise<T>): Promise<T>;
   readonly origins: ProcessOrigins;
   readonly accounts: Accounts;
 }
 
-/** How programs make processes. Each answers with a negative status when it cannot. */
+/** How programs make processes. Each returns a negative status when it cannot. */
 export interface ProcessOrigins {
   /** Starts a program as a child. @returns its pid */
   spawn(parent: ProcessEntry, request: SpawnRequest): Promise<number>;

@@ -14,19 +14,19 @@ const add = (table: ProcessTable, index = 0): ProcessEntry =>
   table.add({ command: 'program', programHash: '', startedAt: 0, index })!;
 
 describe('process table', () => {
-  test('pids grow, and go on after those of a former life', () => {
+  test('pids grow, and go on after those of a former incarnation', () => {
     const table = new ProcessTable({ lastPid: 41, lastGeneration: 3 });
     expect([add(table).pid, add(table).pid]).toEqual([42, 43]);
   });
 
-  test('after the last pid it begins anew and leaves out those in use', () => {
+  test('after the last pid it restarts and leaves out those in use', () => {
     const table = new ProcessTable({ lastPid: 4_194_302, lastGeneration: 0 });
     const first = add(table);
     expect(first.pid).toBe(4_194_303);
     expect(add(table).pid).toBe(1);
   });
 
-  test('no endpoint of a former life is given again', () => {
+  test('no endpoint of a former incarnation is given again', () => {
     const before = add(new ProcessTable({ lastPid: 0, lastGeneration: 0 }));
     const table = new ProcessTable({ lastPid: 1, lastGeneration: generationOf(before.endpoint) });
     const after = add(table);
@@ -57,7 +57,7 @@ describe('process table', () => {
     expect([...table.alive()]).toEqual([]);
   });
 
-  test('the end is told once: a second one changes nothing', () => {
+  test('the end is reported once: a second one changes nothing', () => {
     const table = new ProcessTable({ lastPid: 0, lastGeneration: 0 });
     const entry = add(table);
     table.end(entry, endingOfExit(1), 10);

@@ -34,7 +34,7 @@ export interface ProcessEntry {
   memoryBytes: number;
   ending: Ending | null;
   endedAt: number;
-  /** A status that its parent has not been told by `wait` yet. While an ended process has one, it is a zombie. */
+  /** A status that `wait` has not yet reported to its parent. While an ended process has one, it is a zombie. */
   news: number | null;
   /** What it does about the signal that a child has changed: PM_SIGACTION's numbers. */
   onChild: number;
@@ -61,7 +61,7 @@ export const ENDED_KEPT_MS = 10 * 60_000;
 /** ...but never more than this. */
 export const ENDED_MOST = 20_000;
 
-/** The whole table, as it goes from one home to the next. */
+/** The whole table, as it goes from one primary to the next. */
 export const TableSnapshot = LedgerSnapshot.extend({
   entries: z.array(
     z.object({
@@ -96,16 +96,16 @@ export type TableSnapshot = z.infer<typeof TableSnapshot>;
 export class ProcessTable {
   readonly #byPid = new Map<number, ProcessEntry>();
   readonly #byEndpoint = new Map<Endpoint, ProcessEntry>();
-  /** Pids of ended processes of which nobody need be told, in the order of their ends. */
+  /** Pids of ended processes of which nobody need be notified, in the order of their ends. */
   readonly #ended = new Set<number>();
   /** By their parents' pids: those who live, and zombies. */
   readonly #children = new Map<number, Set<ProcessEntry>>();
   readonly #descendants = new Map<number, number>();
   readonly #slots: SlotLedger;
 
-  /** Told when `wait` of a process may have another answer than before. */
+  /** Called when the result of a process's `wait` may have changed. */
   onNews: (parent: ProcessEntry) => void = () => {};
-  /** Of a table that is observed: told when a row is made, written to or removed. */
+  /** Of a table that is observed: called when a row is made, written to or removed. */
   onChange: (entry: ProcessEntry) => void = () => {};
   /** Rows are written from everywhere, so each one reports its own changes. */
   readonly #observer: ProxyHandler<ProcessEntry> = {
@@ -259,7 +259,7 @@ export class ProcessTable {
     return entry;
   }
 
-  /** A row of a former life, for those who ask how it ended. */
+  /** A row of a former incarnation, for those who ask how it ended. */
   addEnded(entry: ProcessEntry): void {
     this.#byPid.set(entry.pid, entry);
     this.#ended.add(entry.pid);
@@ -305,7 +305,7 @@ export class ProcessTable {
   }
 
   /**
-   * Marks the end. A child of another process is a zombie then, until its parent has been told of it (`taken`).
+   * Marks the end. A child of another process is a zombie then, until its parent has been notified of it (`taken`).
    * @returns the rows that are forgotten for it.
    */
   end(entry: ProcessEntry, ending: Ending, now: number): ProcessEntry[] {
@@ -335,7 +335,7 @@ export class ProcessTable {
     this.onNews(parent);
   }
 
-  /** Its parent has been told. */
+  /** Its parent has been notified. */
   taken(entry: ProcessEntry): void {
     if (entry.ending === null) entry.news = null;
     else this.#retire(entry);
@@ -352,7 +352,7 @@ export class ProcessTable {
     this.#enter(entry);
   }
 
-  /** Ended, and nobody need be told any more: what is left of it is for users who ask. */
+  /** Ended, and already reported: what is left of it is for users who ask. */
   #retire(entry: ProcessEntry): void {
     this.#leave(entry);
     entry.news = null;

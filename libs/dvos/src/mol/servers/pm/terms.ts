@@ -15,7 +15,7 @@ function targetOf(pm: PmState, caller: ProcessEntry, pid: number): ProcessEntry 
   return target === undefined || target.ending !== null ? null : target;
 }
 
-/** Its new terms are in force when this answers, and it is on a node where it may be. */
+/** Its new terms are in force when this resolves, and it is on a node where it may be. */
 function change(pm: PmState, caller: ProcessEntry, target: ProcessEntry, terms: Partial<ProcessTerms>): void {
   const work = () => pm.actions.setTerms(target, { ...target.terms, ...terms });
   void pm.actions.whileUnderWay(work).then((status) => {

@@ -20,17 +20,17 @@ import { ENOTCAPABLE } from '../../../abi/statuses.js';
 import { IS_STREAM } from '../../../abi/vfs-calls.js';
 import type { ServiceRow } from '../../../storage/vfs/procfs.js';
 
-/** [2] endpoint of a server that is to begin anew (MINIX's RS_RESTART, with its number). Reply: OK, ESRCH or EPERM. */
+/** [2] endpoint of a server that is to restart (MINIX's RS_RESTART, with its number). Reply: OK, ESRCH or EPERM. */
 const RS_RESTART = 0x702;
-/** [2] how many instances home's servers are to have. Reply: OK, EINVAL, or ENOSYS where home is not kept twice. */
+/** [2] how many instances the primary's servers are to have. Reply: OK, EINVAL, or ENOSYS without replication. */
 const RS_INSTANCES = 0x720;
 
 const FAILURES_WITHIN_MS = 10_000;
 
 export interface Supervision {
-  /** A server that has not answered a notification when the next one is due hangs. */
+  /** A server that has not replied to a notification when the next one is due hangs. */
   readonly beatMs: number;
-  /** Servers that fail more often within 10 s cannot be helped by this: the container begins anew. */
+  /** Servers that fail more often within 10 s cannot be helped by this: the container restarts. */
   readonly failuresMost: number;
 }
 export const SUPERVISION: Supervision = { beatMs: 1_000, failuresMost: 50 };
@@ -67,20 +67,20 @@ export interface RsHost extends Supervision {
   /** Gives a server a message; what it throws is its failure. */
   serve(server: Server, message: Message, data: Uint8Array): void;
   cancelled(server: Server, caller: Endpoint): void;
-  /** What servers have answered, and was held back for followers, has left. */
+  /** The replies that were held back for followers have been sent. */
   released(): Promise<void>;
   /**
-   * Has all servers begin anew, from their logs and from what is sound of their tables, and `runs` each. Servers are paused.
+   * Has all servers restart, from their logs and from what is sound of their tables, and `runs` each. Servers are paused.
    * @throws when that is not possible
    */
   renew(): Promise<void>;
-  /** Home is moving: servers do not answer, and need not. */
+  /** The primary is moving: servers do not reply, and need not. */
   isStill(): boolean;
   /** What has happened, for the DRVM's users. */
   say(text: string): void;
   /** Whether the process may do everything. */
   isRoot(endpoint: Endpoint): boolean;
-  /** This process must end and start anew. */
+  /** This process must restart. */
   giveUp(reason: string): void;
   setInstances(count: number): number;
 }
@@ -91,7 +91,7 @@ interface Service {
   /** What it is being asked: a server may write to the message itself. */
   readonly request: Message;
   data: Uint8Array;
-  /** It has answered the latest notification. */
+  /** It has replied to the latest notification. */
   isAlive: boolean;
   /** The call at which it failed last: the same one is not asked a third time. */
   culprit: { readonly caller: Endpoint; readonly sequence: number } | null;
@@ -101,7 +101,7 @@ interface Service {
   asked: number;
 }
 
-/** A request that a server had when it failed, to be answered by its next instance. */
+/** A request that a server had when it failed, to be served by its next instance. */
 interface Unanswered {
   readonly server: Endpoint;
   readonly caller: Endpoint;
@@ -110,14 +110,14 @@ interface Unanswered {
 }
 
 /**
- * RS, the reincarnation server: the servers of this home run behind it, and begin anew when one of them
+ * RS, the reincarnation server: the servers of this primary run behind it, and restart when one of them
  *
  * - crashes: throws in the middle of a message;
- * - hangs: does not answer a notification until the next one (one that never gives the thread back is ended with the whole
+ * - hangs: does not reply to a notification until the next one (one that never gives the thread back is ended with the whole
  *   container by the agent, which hears nothing of it either);
- * - answers nonsense: a status that does not exist.
+ * - replies with a status that does not exist.
  *
- * What they had not answered is asked again, once; who makes a server fail twice gets EIO. Messages wait meanwhile, and programs
+ * Calls without a reply are resent once; a caller that makes a server fail twice gets EIO. Messages wait meanwhile, and programs
  * notice nothing else.
  */
 export class ReincarnationServer implements Server {
@@ -207,7 +207,7 @@ export class ReincarnationServer implements Server {
     this.#failed(this.#services.get(server)!, `it crashed at ${work}: ${reasonOf(error)}`, caller);
   }
 
-  /** Whether a server may answer this. If not, its caller will be answered by the next instance. */
+  /** Whether a server may send this reply. If not, its next instance serves the caller. */
   accepts(endpoint: Endpoint, caller: Endpoint, { type }: Message, data: unknown): boolean {
     const isStatus =
       type >= OK || OF_VFS.has(type) || (type > STATUS_LEAST && statusName(type) !== String(type));
@@ -222,7 +222,7 @@ export class ReincarnationServer implements Server {
     return false;
   }
 
-  /** From servers: that they are alive. From programs: that a server is to begin anew. */
+  /** From servers: that they are alive. From programs: that a server is to restart. */
   onMessage(message: Message): void {
     const { source, type, words } = message;
     if (type === NOTIFY_MESSAGE) {
@@ -312,7 +312,7 @@ export class ReincarnationServer implements Server {
     }
   }
 
-  /** All that was taken and will not be answered is asked again. */
+  /** Calls that were taken and will get no reply are resent. */
   recall(): void {
     for (const endpoint of this.#services.keys()) this.#host.ipc.recall(endpoint);
   }

@@ -18,11 +18,11 @@ const sound = <T>(shape: z.ZodType<T>, rows: unknown): T[] =>
       return parsed.success ? [parsed.data] : [];
     });
 
-/** As it would arrive at another home: nothing is shared, and what is no number any more is null. */
+/** As it would arrive at another primary: nothing is shared, and what is no number any more is null. */
 const carried = (value: unknown): Record<string, unknown> =>
   z.record(z.string(), z.unknown()).parse(JSON.parse(JSON.stringify(value)));
 
-/** A process goes on without what can be told anew; its kernel keeps it to its terms all the same. */
+/** A process goes on without what can be set again; its kernel keeps it to its terms all the same. */
 const Row = TableSnapshot.shape.entries.element;
 const MendedRow = Row.extend({
   pgid: Row.shape.pgid.catch(0),
@@ -40,7 +40,7 @@ const MendedRow = Row.extend({
   state: row.ending === null ? row.state : ('ended' as const),
 }));
 
-/** Counters go on from the journal's. Slots of nodes that are forgotten are home's again: children born in them are ended. */
+/** Counters go on from the journal's. Slots of nodes that are forgotten are the primary's again: children born in them are ended. */
 function mendedLedger(table: unknown, journal: LedgerStart): LedgerSnapshot {
   const { shape } = LedgerSnapshot;
   const fresh = new SlotLedger(journal, () => false).snapshot();
@@ -71,7 +71,7 @@ function soundStore(ds: DsControl): { store: DsHandover; mayGoOn(endpoint: numbe
 }
 
 /**
- * What the servers of a home know that no file says, as their next instances can take it on. One of them has failed, so
+ * What the servers of a primary know that no file says, as their next instances can take it on. One of them has failed, so
  * nothing is believed: rows of processes that are damaged are left out. `isWhole`: none was.
  * @throws Error when there is too little left to go on with
  */
@@ -82,7 +82,7 @@ export function salvage({ primary, storage, journal }: PrimarySeat): {
   try {
     return { state: PrimaryState.parse(carried(primary.pack())), isWhole: true };
   } catch {
-    // One row is enough: the others are looked at one by one.
+    // One row is enough: the others are checked one by one.
   }
   const tables = carried(primary.tables(true));
   const entries = sound(MendedRow, carried(tables.table).entries);
@@ -96,7 +96,7 @@ export function salvage({ primary, storage, journal }: PrimarySeat): {
     ({ endpoint, descriptors }) =>
       mayGoOn(endpoint) && descriptors.every(([, place]) => isFile[place] === true),
   );
-  // Places of files are told by their numbers: one that is damaged stands for an empty device, and nobody has it.
+  // Places of files are identified by their numbers: one that is damaged stands for an empty device, and nobody has it.
   vfs.files = files.map((file, place) =>
     isFile[place] ? file : { inode: 0, device: 0, flags: 0, minor: 0, position: 0 },
   );

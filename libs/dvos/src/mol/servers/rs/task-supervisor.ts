@@ -6,7 +6,7 @@ export type TaskRecord = z.infer<typeof TaskRecord>;
 
 export type SupervisorHost = Pick<RsHost, 'failuresMost' | 'say' | 'giveUp'>;
 
-/** RS for a part of the system that shares no state with home's servers, and so begins anew alone: SCHED, and each node's INET. */
+/** RS for a part of the system that shares no state with the primary's servers, and so restarts alone: SCHED, and each node's INET. */
 export class TaskSupervisor {
   readonly record: TaskRecord;
   /** It has failed, and its next instance is yet to be made. */

@@ -17,7 +17,7 @@ const PAYBACK = 2;
 const MOVE_MS = 10;
 /** Until an image has been timed: 50 MB/s. */
 const FIRST_BYTES_PER_MS = 50_000;
-/** A smaller image tells nothing of the link. */
+/** A smaller image says nothing about the link. */
 const TIMED_BYTES_LEAST = 1024 * 1024;
 /** What a message may cost more after a move: a round trip on a LAN. */
 const CALL_MS = 0.2;

@@ -147,7 +147,7 @@ export class MemoryRelief {
     return true;
   }
 
-  /** Of the nodes that answer. */
+  /** Of the nodes that respond. */
   async #freeOnEach(): Promise<Map<number, number>> {
     const free = new Map<number, number>();
     await Promise.all(

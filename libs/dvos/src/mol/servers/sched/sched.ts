@@ -6,7 +6,7 @@ import type { ProcessEntry, ProcessTable } from '../pm/table.js';
 import type { TaskSupervisor } from '../rs/task-supervisor.js';
 import { Balancer, type Move, type NodeSample } from './balancer.js';
 
-/** A node that takes longer to answer neither gives nor takes a process. */
+/** A node that takes longer to respond neither gives nor takes a process. */
 const SAMPLE_MS = 1_000;
 /** One line: `off`, or `on` and the patience in seconds. */
 const SETTINGS = '/etc/sched.conf';
@@ -33,21 +33,21 @@ interface Round {
 
 /**
  * SCHED, the shell around the balancer: samples the nodes, and has processes moved. What must last is in its file and in
- * PM's table; a new home watches the processes anew, and so does SCHED after a failure.
+ * PM's table; a new primary starts its measurements afresh, and so does SCHED after a failure.
  */
 export class Sched {
   readonly #o: SchedOptions;
   #balancer = new Balancer();
   #history: string[] = [];
   #standsBackUntil = 0;
-  /** The sample and the moves that are under way. */
+  /** The sample and the moves that are in progress. */
   #round: Round | null = null;
 
   constructor(options: SchedOptions) {
     this.#o = options;
   }
 
-  /** To be called each second. @param isInCharge whether this home is still the DRVM's, and is not moving */
+  /** To be called each second. @param isInCharge whether this primary is still the DRVM's, and is not moving */
   tick(isInCharge: () => boolean): void {
     const { nodes, supervisor } = this.#o;
     if (this.#round !== null) {
@@ -100,7 +100,7 @@ export class Sched {
     this.#standsBackUntil = performance.now() + STAND_BACK_MS;
   }
 
-  /** Of any migration: it tells what the next one will cost. */
+  /** Of any migration: it predicts what the next one will cost. */
   migrated({ bytes, totalMs }: MigrationResult): void {
     this.#o.supervisor.guard(() => this.#balancer.timed(bytes, totalMs));
   }
