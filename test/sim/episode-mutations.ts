@@ -55,7 +55,7 @@ export const EPISODE_MUTATIONS: readonly ProtocolMutation[] = [
       }
     },
   }),
-  mutation('the next home is not told of a write that is under way', {
+  mutation('the next primary does not learn of a write in progress', {
     DeviceRegistry: class extends DeviceRegistry {
       override handover(): DevicesHandover {
         const handover = super.handover();
@@ -82,8 +82,8 @@ export const EPISODE_MUTATIONS: readonly ProtocolMutation[] = [
   }),
   mutation('loads are passed on as if they were new', {
     LoadBoard: class extends LoadBoard {
-      override take(bytesMax: number): Uint8Array {
-        return super.take(bytesMax, 0);
+      override take(maxBytes: number): Uint8Array {
+        return super.take(maxBytes, 0);
       }
     },
   }),

@@ -345,7 +345,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
     seed: 1,
     createSwim: (options) =>
       new (class extends Swim {
-        protected override incarnationAfter(own: number, _said: number): number {
+        protected override incarnationAfter(own: number, _reported: number): number {
           return own;
         }
       })(options),

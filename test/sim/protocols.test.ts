@@ -6,7 +6,7 @@ import { PROTOCOL_MUTATIONS, type ProtocolMutation } from './protocol-mutations.
 jest.setTimeout(300_000);
 
 /** A mutation that this many seeds do not show counts as one that the simulator cannot find. */
-const SEEDS_MAX = 60;
+const MAX_SEEDS = 60;
 
 function withMutation(mutation: ProtocolMutation, seed: number): Promise<ProtocolSimulationReport> {
   return simulateProtocols({
@@ -65,10 +65,10 @@ describe('the simulator finds that', () => {
   for (const mutation of PROTOCOL_MUTATIONS) {
     it(mutation.name, async () => {
       // The seed that showed it last comes first: a change of the protocols may move it, not hide it.
-      for (const seed of [mutation.seed, ...Array.from({ length: SEEDS_MAX }, (_, at) => at + 1)]) {
+      for (const seed of [mutation.seed, ...Array.from({ length: MAX_SEEDS }, (_, at) => at + 1)]) {
         if ((await withMutation(mutation, seed)).violations.length > 0) return;
       }
-      throw new Error(`none of ${SEEDS_MAX} seeds shows it`);
+      throw new Error(`none of ${MAX_SEEDS} seeds shows it`);
     });
   }
 

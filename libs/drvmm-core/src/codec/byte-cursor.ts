@@ -29,8 +29,8 @@ class Slab {
   readonly view: DataView;
   used = 0;
 
-  constructor(leastBytes: number) {
-    this.bytes = Buffer.allocUnsafeSlow(Math.max(leastBytes, SLAB_BYTES));
+  constructor(minBytes: number) {
+    this.bytes = Buffer.allocUnsafeSlow(Math.max(minBytes, SLAB_BYTES));
     this.memory = this.bytes.buffer as ArrayBuffer;
     this.view = new DataView(this.memory);
   }
@@ -207,31 +207,31 @@ export class ByteReader {
     return this.#buffer.subarray(at, at + length);
   }
 
-  bytes(lengthMax: number): Uint8Array {
+  bytes(maxLength: number): Uint8Array {
     const length = this.u32();
-    if (length > lengthMax) throw new CodecGarbage(`${length} bytes where ${lengthMax} are the limit`);
+    if (length > maxLength) throw new CodecGarbage(`${length} bytes where ${maxLength} are the limit`);
     return length === 0 ? NO_BYTES : this.raw(length);
   }
 
   /** As bytes, but a copy, for what outlives the frame. */
-  ownBytes(lengthMax: number): Uint8Array {
-    const view = this.bytes(lengthMax);
+  ownBytes(maxLength: number): Uint8Array {
+    const view = this.bytes(maxLength);
     return view.length === 0 ? view : new Uint8Array(view);
   }
 
-  text(bytesMax: number): string {
+  text(maxBytes: number): string {
     const length = this.u16();
-    if (length > bytesMax)
-      throw new CodecGarbage(`a text of ${length} bytes where ${bytesMax} are the limit`);
+    if (length > maxBytes)
+      throw new CodecGarbage(`a text of ${length} bytes where ${maxBytes} are the limit`);
     const at = this.#take(length);
     if (length <= SHORT_TEXT_BYTES) return shortText(this.#buffer, at, length);
     return this.#buffer.toString('utf8', at, at + length);
   }
 
   /** A count of items of which each takes itemBytesMin at least, so that a forged one cannot make us allocate. */
-  count(countMax: number, itemBytesMin = 1): number {
+  count(maxCount: number, minItemBytes = 1): number {
     const count = this.u32();
-    if (count > countMax || count * itemBytesMin > this.left) throw new CodecGarbage(`a count of ${count}`);
+    if (count > maxCount || count * minItemBytes > this.left) throw new CodecGarbage(`a count of ${count}`);
     return count;
   }
 

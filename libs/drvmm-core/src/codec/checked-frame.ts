@@ -17,11 +17,16 @@ export enum FrameProtocol {
   Group = 4,
 }
 
-/** For the body of a frame, which sealFrame makes whole where it is: one allocation, no copy. */
+/** For the body of a frame, which checksumFrame makes whole where it is: one allocation, no copy. */
 export const bodyWriter = (capacity?: number): ByteWriter => new ByteWriter(capacity, CHECKED_HEADER_BYTES);
 
 /** `body`: a bodyWriter. */
-export function sealFrame(protocol: FrameProtocol, version: number, kind: number, body: ByteWriter): Buffer {
+export function checksumFrame(
+  protocol: FrameProtocol,
+  version: number,
+  kind: number,
+  body: ByteWriter,
+): Buffer {
   const frame = body.finish();
   frame[4] = protocol;
   frame[5] = version;

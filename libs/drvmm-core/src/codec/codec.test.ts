@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { ByteReader, ByteWriter, CodecGarbage } from './byte-cursor.js';
-import { bodyWriter, FrameProtocol, openFrame, sealFrame } from './checked-frame.js';
+import { bodyWriter, checksumFrame, FrameProtocol, openFrame } from './checked-frame.js';
 import { crc32c } from './crc32c.js';
 
 describe('crc32c', () => {
@@ -51,7 +51,7 @@ describe('fields', () => {
 
 describe('a checked frame', () => {
   it('is refused when any one bit of it is wrong', () => {
-    const frame = sealFrame(FrameProtocol.Consensus, 1, 3, bodyWriter().raw(Buffer.from('a body')));
+    const frame = checksumFrame(FrameProtocol.Consensus, 1, 3, bodyWriter().raw(Buffer.from('a body')));
     expect(openFrame(FrameProtocol.Consensus, 1, frame)).toMatchObject({ kind: 3 });
     for (let bit = 0; bit < frame.length * 8; bit++) {
       const damaged = Buffer.from(frame);
@@ -61,7 +61,7 @@ describe('a checked frame', () => {
   });
 
   it('is refused by another protocol and another version', () => {
-    const frame = sealFrame(FrameProtocol.Consensus, 1, 3, bodyWriter());
+    const frame = checksumFrame(FrameProtocol.Consensus, 1, 3, bodyWriter());
     expect(() => openFrame(FrameProtocol.Membership, 1, frame)).toThrow('protocol 2');
     expect(() => openFrame(FrameProtocol.Consensus, 2, frame)).toThrow('version 1');
   });

@@ -143,11 +143,11 @@ export class ConsensusNode {
 
   async #waitFor(begin: (id: number) => void): Promise<Uint8Array> {
     const id = ++this.#lastId;
-    const answer = Promise.withResolvers<Uint8Array>();
-    this.#asked.set(id, answer);
+    const response = Promise.withResolvers<Uint8Array>();
+    this.#asked.set(id, response);
     try {
       begin(id);
-      return await answer.promise;
+      return await response.promise;
     } finally {
       this.#asked.delete(id);
     }
@@ -155,7 +155,7 @@ export class ConsensusNode {
 }
 
 /** More voters make decisions slower and survive more losses than a DRVM has copies for. */
-export const VOTERS_MOST = 5;
+export const MAX_VOTERS = 5;
 
 /**
  * The next step towards an odd number of voters, all of them present. One that is only silent keeps its
@@ -168,11 +168,11 @@ export function nextChange(
   self: number,
 ): { kind: 'addLearner' | 'promote' | 'remove'; index: number } | null {
   const { voters, learners } = group;
-  const most = Math.min(VOTERS_MOST, present.length - ((present.length + 1) % 2));
+  const max = Math.min(MAX_VOTERS, present.length - ((present.length + 1) % 2));
   const gone = [...learners, ...voters].find((index) => !present.includes(index) && index !== self);
   const kept = voters.filter((index) => present.includes(index));
   // A vote is given before one is taken, so that there are never fewer voters available.
-  if (kept.length < most) {
+  if (kept.length < max) {
     const ready = learners.find((index) => up.has(index) && present.includes(index));
     if (ready !== undefined) return { kind: 'promote', index: ready };
     const next = present.find((index) => up.has(index) && !voters.includes(index));

@@ -42,7 +42,7 @@ export class DurableLog {
   #number: number;
   #writer: RecordWriter;
   #waiting: PersistBatch[] = [];
-  #underWay: { operations: StorageOperation[]; sequence: number; length: number } | null = null;
+  #inFlight: { operations: StorageOperation[]; sequence: number; length: number } | null = null;
   #isBusy = false;
   #isOutOfRoom = false;
   readonly #isVolatile: boolean;
@@ -67,16 +67,16 @@ export class DurableLog {
   /** What to do now; null: nothing, or something is being done. */
   next(): readonly StorageOperation[] | null {
     if (this.#isBusy) return null;
-    if (this.#underWay === null) this.#underWay = this.#nextGroup();
-    if (this.#underWay === null) return null;
+    if (this.#inFlight === null) this.#inFlight = this.#nextGroup();
+    if (this.#inFlight === null) return null;
     this.#isBusy = true;
-    return this.#underWay.operations;
+    return this.#inFlight.operations;
   }
 
   /** The operations given by next() are done: the sequence up to which all is durable. */
   completed(): number {
-    const done = this.#underWay!;
-    this.#underWay = null;
+    const done = this.#inFlight!;
+    this.#inFlight = null;
     this.#isBusy = false;
     this.#writer.markDurable(done.length);
     return done.sequence;

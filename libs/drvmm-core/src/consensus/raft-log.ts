@@ -78,13 +78,13 @@ export class RaftLog {
   }
 
   /** Entries from `from` to `to`, inclusive, as many as fit into bytesMax, but one at least. */
-  slice(from: number, to: number, bytesMax: number): LogEntry[] {
+  slice(from: number, to: number, maxBytes: number): LogEntry[] {
     const taken: LogEntry[] = [];
     let bytes = 0;
     for (let index = from; index <= to; index++) {
       const entry = this.#entries[index - this.#baseIndex - 1]!;
       bytes += sizeOf(entry);
-      if (bytes > bytesMax && taken.length > 0) break;
+      if (bytes > maxBytes && taken.length > 0) break;
       taken.push(entry);
     }
     return taken;

@@ -1,5 +1,5 @@
 import { type ByteReader, CodecGarbage } from '../codec/byte-cursor.js';
-import { bodyWriter, FrameProtocol, openFrame, sealFrame } from '../codec/checked-frame.js';
+import { bodyWriter, checksumFrame, FrameProtocol, openFrame } from '../codec/checked-frame.js';
 import {
   ENTRY_HEADER_BYTES,
   type LogEntry,
@@ -120,7 +120,7 @@ export function encodeRaftFrame(group: number, from: ReplicaId, to: ReplicaId, m
     case 'timeoutNow':
       break;
   }
-  return sealFrame(FrameProtocol.Consensus, VERSION, NUMBERS[message.kind], writer);
+  return checksumFrame(FrameProtocol.Consensus, VERSION, NUMBERS[message.kind], writer);
 }
 
 /** @throws CodecGarbage */

@@ -487,9 +487,9 @@ export class Raft {
     this.#startRound();
   }
 
-  #resetElectionDeadline(spreadMaxMs = Number.POSITIVE_INFINITY): void {
+  #resetElectionDeadline(maxSpreadMs = Number.POSITIVE_INFINITY): void {
     const { electionTimeoutMinMs: min, electionTimeoutMaxMs: max } = this.#timing;
-    this.#electionDeadlineMs = this.#nowMs + min + this.#random() * Math.min(max - min, spreadMaxMs);
+    this.#electionDeadlineMs = this.#nowMs + min + this.#random() * Math.min(max - min, maxSpreadMs);
   }
 
   get #isAlone(): boolean {

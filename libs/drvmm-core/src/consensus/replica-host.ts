@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import { Pulse } from '../transport/pulse.js';
+import { DeadlineTimer } from '../transport/deadline-timer.js';
 import { type RecoveredLog, recoverLog, type StorageOperation } from './durable-log.js';
 import { FileStorage } from './file-storage.js';
 import type { ReplicaId } from './log-entry.js';
@@ -41,7 +41,7 @@ export class ReplicaHost<Event = ReplicaEvent, Effect = ReplicaEffect> {
   readonly #options: ReplicaHostOptions<Event, Effect>;
   readonly #storage: FileStorage | null;
   readonly #replica: HostedReplica<Event, Effect>;
-  readonly #pulse: Pulse;
+  readonly #timer: DeadlineTimer;
   #isClosed = false;
   #writing: Promise<void> = Promise.resolve();
 
@@ -53,7 +53,7 @@ export class ReplicaHost<Event = ReplicaEvent, Effect = ReplicaEffect> {
     this.#options = options;
     this.#storage = storage;
     this.#replica = replica;
-    this.#pulse = new Pulse(
+    this.#timer = new DeadlineTimer(
       () => replica.nextDeadlineMs,
       () => this.step({ kind: 'tick' }),
     );
@@ -74,7 +74,7 @@ export class ReplicaHost<Event = ReplicaEvent, Effect = ReplicaEffect> {
   /** To be called once, when effects can be carried out. */
   start(): void {
     this.#carryOut(this.#replica.start());
-    this.#pulse.set();
+    this.#timer.set();
   }
 
   step(event: Event | ReplicaEvent): void {
@@ -85,12 +85,12 @@ export class ReplicaHost<Event = ReplicaEvent, Effect = ReplicaEffect> {
       this.#end(error);
       return;
     }
-    this.#pulse.set();
+    this.#timer.set();
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#pulse.stop();
+    this.#timer.stop();
     await this.#writing;
     await this.#storage?.close();
   }
@@ -121,7 +121,7 @@ export class ReplicaHost<Event = ReplicaEvent, Effect = ReplicaEffect> {
   #end(error: unknown): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#pulse.stop();
+    this.#timer.stop();
     this.#options.failed(error);
   }
 }

@@ -179,9 +179,9 @@ export class GroupLog {
   }
 
   #trim(): void {
-    let least = this.start + this.log.length;
-    for (const { cursor } of this.#members.values()) least = Math.min(least, cursor);
-    for (; this.start < least; this.start++) this.#bytes -= costOf(this.log.shift()!);
+    let min = this.start + this.log.length;
+    for (const { cursor } of this.#members.values()) min = Math.min(min, cursor);
+    for (; this.start < min; this.start++) this.#bytes -= costOf(this.log.shift()!);
   }
 }
 

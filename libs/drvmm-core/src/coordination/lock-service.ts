@@ -137,7 +137,7 @@ export class LockService extends CoordinationService<LockCall, LocksHandover> {
 
   serve(caller: Endpoint, request: LockCall): void {
     if (request.kind === 'leader') {
-      this.#tellLeader(caller, request.name);
+      this.#replyWithLeader(caller, request.name);
       return;
     }
     const client = this.clients.get(caller) ?? this.#open(caller);
@@ -219,8 +219,8 @@ export class LockService extends CoordinationService<LockCall, LocksHandover> {
       client.held.set(call.gate, token);
       this.holds++;
     }
-    const answer = status === SyncStatus.Done ? whenDone : (STATUSES[status] ?? EINVAL);
-    client.call = { ...call, outcome: { status: answer, token: isGranted ? token : 0 } };
+    const response = status === SyncStatus.Done ? whenDone : (STATUSES[status] ?? EINVAL);
+    client.call = { ...call, outcome: { status: response, token: isGranted ? token : 0 } };
   }
 
   /** Replies to the client's call once it has an outcome and has been made to this instance. */
@@ -232,7 +232,7 @@ export class LockService extends CoordinationService<LockCall, LocksHandover> {
     this.#host.answer(endpoint, call.outcome.status, call.outcome.token);
   }
 
-  #tellLeader(to: Endpoint, name: string): void {
+  #replyWithLeader(to: Endpoint, name: string): void {
     const [holder] = this.machine.holdersOf(name);
     if (holder?.mode === GateMode.Exclusive)
       this.#host.answer(to, holder.value.length, holder.token, holder.value);

@@ -15,7 +15,7 @@ import {
 
 /** A device that has nothing to read, or no room, is tried again so soon, then less and less often. */
 const RETRY_FIRST_MS = 1;
-const RETRY_MOST_MS = 25;
+const MAX_RETRY_MS = 25;
 
 /**
  * What the back end has done for it. Each of open, read and write is completed by one call of the method of the same
@@ -116,8 +116,8 @@ export class DeviceBackEnd {
   underWay(id: number): number {
     const device = this.#devices.get(id);
     if (device === undefined) return 0;
-    const { underWay, opening, reading, writing, call } = device;
-    return (underWay ?? opening ?? reading ?? writing) ? call : 0;
+    const { underWay: inFlight, opening, reading, writing, call } = device;
+    return (inFlight ?? opening ?? reading ?? writing) ? call : 0;
   }
 
   get open(): number {
@@ -306,7 +306,7 @@ export class DeviceBackEnd {
   #retry(device: Device): void {
     device.isWaking = true;
     this.host.wakeLater(device.id, device.retryMs);
-    device.retryMs = Math.min(device.retryMs * 2, RETRY_MOST_MS);
+    device.retryMs = Math.min(device.retryMs * 2, MAX_RETRY_MS);
   }
 
   // ── replies

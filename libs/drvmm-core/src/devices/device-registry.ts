@@ -672,7 +672,7 @@ export class DeviceRegistry {
     if (reply.kind === DEV_OPEN && reply.request === front.opening) this.#hasOpened(front, reply);
     else if (front.transfers !== null) {
       if (!front.transfers.ended(reply, data)) front.link = 'closed';
-      this.#tell(front, null);
+      this.#report(front, null);
     } else if (reply.kind === DEV_READ && reply.request === front.fetching)
       this.#hasFetched(front, reply, data);
     else if (reply.kind === DEV_WRITE && reply.request === front.writing?.request) {
@@ -689,7 +689,7 @@ export class DeviceRegistry {
     front.opening = 0;
     if (status !== OK) {
       front.link = 'closed';
-      this.#tell(front, { kind: DEV_OPEN, status: status < OK ? status : EIO });
+      this.#report(front, { kind: DEV_OPEN, status: status < OK ? status : EIO });
       return;
     }
     front.link = 'open';
@@ -706,7 +706,7 @@ export class DeviceRegistry {
       front.link = 'opening';
       front.fetching = this.#ask(front, DEV_READ, { flags: DEVICE_KEPT, offset: front.fetchAt });
     }
-    this.#tell(front, null);
+    this.#report(front, null);
     // Whoever asked for it is gone.
     if (front.users === 0) this.#release(front);
   }
@@ -724,7 +724,7 @@ export class DeviceRegistry {
       front.fetchAt = (front.fetchAt ?? 0) + data.length;
     } else if (status === OK) front.hasEnded = true;
     else if (status === EINVAL) front.link = 'closed';
-    this.#tell(front, status === OK ? null : { kind: DEV_READ, status });
+    this.#report(front, status === OK ? null : { kind: DEV_READ, status });
   }
 
   #hasWritten(front: Front, writing: Writing, { status, writeAt }: DeviceReply): void {
@@ -737,10 +737,10 @@ export class DeviceRegistry {
       writing.outcome = status < OK ? status : EIO;
     }
     if (writing.caller === NOBODY) front.writing = null;
-    this.#tell(front, null);
+    this.#report(front, null);
   }
 
-  #tell(front: Front, failure: Front['failure']): void {
+  #report(front: Front, failure: Front['failure']): void {
     front.failure = failure;
     this.host.changed(front.number);
     front.failure = null;

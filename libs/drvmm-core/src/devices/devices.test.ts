@@ -81,9 +81,9 @@ describe('an attached device', () => {
     world.open();
     world.line.says.push(...bytesOf('abc'));
     expect(world.settle(() => world.registry.readable(16))).toBe(3);
-    world.moveHome(1);
+    world.movePrimary(1);
     expect(text(world.registry.read(16, 2))).toBe('ab');
-    world.moveHome(1);
+    world.movePrimary(1);
     world.announce();
     world.line.says.push(...bytesOf('de'));
     expect(text(world.registry.read(16, 9))).toBe('c');

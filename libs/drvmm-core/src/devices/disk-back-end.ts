@@ -117,10 +117,10 @@ export class DiskBackEnd {
     return after;
   }
 
-  #track({ underWay }: Disk, work: Promise<void>): void {
+  #track({ underWay: inFlight }: Disk, work: Promise<void>): void {
     const call = ++this.#calls;
-    underWay.set(call, work);
-    void work.finally(() => underWay.delete(call));
+    inFlight.set(call, work);
+    void work.finally(() => inFlight.delete(call));
   }
 
   async #open(disk: Disk): Promise<number> {
@@ -154,11 +154,11 @@ export class DiskBackEnd {
     if (!Number.isSafeInteger(offset) || !Number.isInteger(length) || !isWithin)
       throw new Error(`a transfer of ${length} bytes at ${offset} of ${sizeBytes}`);
     let status: number;
-    let answer = NOTHING;
+    let payload = NOTHING;
     switch (kind) {
       case DEV_READ:
-        answer = new Uint8Array(length);
-        status = await opened.read(offset, answer);
+        payload = new Uint8Array(length);
+        status = await opened.read(offset, payload);
         break;
       case DEV_WRITE:
         status = await opened.write(offset, bytes);
@@ -170,7 +170,7 @@ export class DiskBackEnd {
       default:
         status = EBADCALL;
     }
-    this.#reply(asked, status, answer);
+    this.#reply(asked, status, payload);
     if (status === OK) disk.isSuspect = false;
   }
 

@@ -1,6 +1,6 @@
 import { type ByteReader, type ByteWriter, CodecGarbage } from '../codec/byte-cursor.js';
-import { bodyWriter, FrameProtocol, openFrame, sealFrame } from '../codec/checked-frame.js';
-import { type GroupMemberId, MEMBER_ID_MAX, type ViewId } from './member-id.js';
+import { bodyWriter, checksumFrame, FrameProtocol, openFrame } from '../codec/checked-frame.js';
+import { type GroupMemberId, MAX_MEMBER_ID, type ViewId } from './member-id.js';
 
 const VERSION = 1;
 /** Everyone hears from everyone, so a view is not for hundreds. */
@@ -171,7 +171,7 @@ export function encodeGroupFrame({ group, from, view, body }: GroupFrame): Buffe
       writer.u32(body.offset);
       break;
   }
-  return sealFrame(FrameProtocol.Group, VERSION, KINDS.indexOf(body.kind), writer);
+  return checksumFrame(FrameProtocol.Group, VERSION, KINDS.indexOf(body.kind), writer);
 }
 
 /** @throws CodecGarbage. Data of messages are views of the frame. */
@@ -304,7 +304,7 @@ function readIds(reader: ByteReader): GroupMemberId[] {
 
 function readId(reader: ByteReader): GroupMemberId {
   const id = reader.u64();
-  if (id > MEMBER_ID_MAX) throw new CodecGarbage(`a member ${id}`);
+  if (id > MAX_MEMBER_ID) throw new CodecGarbage(`a member ${id}`);
   return id;
 }
 
@@ -313,9 +313,9 @@ function writeNumbers(writer: ByteWriter, numbers: readonly number[]): void {
   for (const one of numbers) writer.u32(one);
 }
 
-function readNumbers(reader: ByteReader, most = MAX_GROUP_MEMBERS): number[] {
+function readNumbers(reader: ByteReader, max = MAX_GROUP_MEMBERS): number[] {
   const numbers: number[] = [];
-  for (let left = reader.count(most, 4); left > 0; left--) numbers.push(reader.u32());
+  for (let left = reader.count(max, 4); left > 0; left--) numbers.push(reader.u32());
   return numbers;
 }
 

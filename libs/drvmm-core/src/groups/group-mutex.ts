@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter, CodecGarbage } from '../codec/byte-cursor.js';
 import { MAX_GROUP_MEMBERS } from './group-frame.js';
-import { type GroupMemberId, MEMBER_ID_MAX } from './member-id.js';
+import { type GroupMemberId, MAX_MEMBER_ID } from './member-id.js';
 import type { GroupView } from './process-group.js';
 
 /**
@@ -136,7 +136,7 @@ export class GroupMutex {
     this.#queue = [];
     for (let left = reader.count(MAX_GROUP_MEMBERS, 16); left > 0; left--) {
       const member = reader.u64();
-      if (member > MEMBER_ID_MAX) throw new CodecGarbage(`a member ${member}`);
+      if (member > MAX_MEMBER_ID) throw new CodecGarbage(`a member ${member}`);
       this.#queue.push({ member, request: reader.u64() });
     }
     reader.end();

@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import { Pulse } from '../transport/pulse.js';
+import { DeadlineTimer } from '../transport/deadline-timer.js';
 import type { GroupOrder } from './group-frame.js';
 import type { GroupMemberId } from './member-id.js';
 import { type GroupView, ProcessGroup, type ProcessGroupOptions } from './process-group.js';
@@ -27,18 +27,18 @@ export interface GroupNodeOptions extends Omit<ProcessGroupOptions, 'random' | '
 export class GroupNode {
   readonly #options: GroupNodeOptions;
   readonly #process: ProcessGroup;
-  readonly #pulse: Pulse;
+  readonly #timer: DeadlineTimer;
   #lastId = 0;
 
   constructor(options: GroupNodeOptions) {
     this.#options = options;
     this.#process = new ProcessGroup({ ...options, random: Math.random, nowMs: performance.now() });
-    this.#pulse = new Pulse(
+    this.#timer = new DeadlineTimer(
       () => this.#process.nextDeadlineMs,
       () => this.#step({ kind: 'tick' }),
     );
     this.#carryOut(this.#process.start());
-    this.#pulse.set();
+    this.#timer.set();
   }
 
   get process(): ProcessGroup {
@@ -69,12 +69,12 @@ export class GroupNode {
   }
 
   close(): void {
-    this.#pulse.stop();
+    this.#timer.stop();
   }
 
   #step(event: Parameters<ProcessGroup['step']>[0]): void {
     this.#carryOut(this.#process.step(event, performance.now()));
-    this.#pulse.set();
+    this.#timer.set();
   }
 
   #carryOut(effects: ReturnType<ProcessGroup['step']>): void {
@@ -99,7 +99,7 @@ export class GroupNode {
           restore?.(effect.state);
           break;
         case 'left':
-          this.#pulse.stop();
+          this.#timer.stop();
           left?.();
           break;
         case 'refused':

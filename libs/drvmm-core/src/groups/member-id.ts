@@ -4,20 +4,21 @@
  */
 export type GroupMemberId = number;
 
-const LIVES_MAX = 2 ** 20;
-const PLACES_MAX = 2 ** 32;
+const MAX_INCARNATIONS = 2 ** 20;
+const MAX_PLACES = 2 ** 32;
 /** A group id is at most this. */
-export const MEMBER_ID_MAX = PLACES_MAX * LIVES_MAX - 1;
+export const MAX_MEMBER_ID = MAX_PLACES * MAX_INCARNATIONS - 1;
 
 /** `life`: larger with each start of the process at this place. */
 export function groupMemberId(place: number, life: number): GroupMemberId {
-  if (!Number.isInteger(place) || place < 0 || place >= PLACES_MAX)
+  if (!Number.isInteger(place) || place < 0 || place >= MAX_PLACES)
     throw new RangeError(`the place ${place}`);
-  if (!Number.isInteger(life) || life < 0 || life >= LIVES_MAX) throw new RangeError(`the life ${life}`);
-  return place * LIVES_MAX + life;
+  if (!Number.isInteger(life) || life < 0 || life >= MAX_INCARNATIONS)
+    throw new RangeError(`the life ${life}`);
+  return place * MAX_INCARNATIONS + life;
 }
 
-export const placeOf = (id: GroupMemberId): number => Math.floor(id / LIVES_MAX);
+export const placeOf = (id: GroupMemberId): number => Math.floor(id / MAX_INCARNATIONS);
 
 /** Views are counted by whoever proposes them; no two have the same name. */
 export interface ViewId {

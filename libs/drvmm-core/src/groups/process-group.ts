@@ -222,7 +222,7 @@ export class ProcessGroup {
   #isSilent = true;
   #hadAtBeat: number[] = [];
   #resentMs: number[] = [];
-  #lackSaidMs = 0;
+  #lackReportedMs = 0;
   #nextBeatMs: number;
   #beats = 0;
 
@@ -636,8 +636,8 @@ export class ProcessGroup {
     traffic.report(sender, body.sent, body.clock, body.received, body.delivered);
     if (this.#receivedCount - this.#announcedCount >= WINDOW_MESSAGES / 4) this.#isUrgent = true;
     const patienceMs = this.#timing.beatMs / 4;
-    if (traffic.isLacking(sender) && this.#nowMs - this.#lackSaidMs >= patienceMs) {
-      this.#lackSaidMs = this.#nowMs;
+    if (traffic.isLacking(sender) && this.#nowMs - this.#lackReportedMs >= patienceMs) {
+      this.#lackReportedMs = this.#nowMs;
       this.#isUrgent = true;
     }
     const isFresh = this.#nowMs - (this.#resentMs[sender] ?? 0) < patienceMs;

@@ -124,13 +124,13 @@ export class ViewTraffic {
   }
 
   /** Own messages from `from` on that fit, at least one if there is any. */
-  own(from: number, bytesMax: number): GroupMessage[] {
+  own(from: number, maxBytes: number): GroupMessage[] {
     const messages: GroupMessage[] = [];
     let bytes = 0;
     for (let sequence = from; sequence <= this.#sent && messages.length < WINDOW_MESSAGES; sequence++) {
       const message = this.#stored[this.#self]!.get(sequence)!;
       bytes += groupMessageBytes(message);
-      if (messages.length > 0 && bytes > bytesMax) break;
+      if (messages.length > 0 && bytes > maxBytes) break;
       messages.push(message);
     }
     return messages;

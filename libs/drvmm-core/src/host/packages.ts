@@ -84,13 +84,13 @@ export async function fromCondaForge(
   target: string,
   name: string,
   title: string,
-  say: (text: string) => void,
+  log: (text: string) => void,
 ): Promise<string | null> {
   // Its programs know their folder: it cannot be made elsewhere and moved.
   const installer = commandOf('micromamba', 'mamba', 'conda');
   if (installer === undefined) return null;
   await installOnce(target, async () => {
-    say(`installing ${title} from conda-forge (${basename(installer)})`);
+    log(`installing ${title} from conda-forge (${basename(installer)})`);
     const packages = ['--override-channels', '-c', 'conda-forge', name];
     await run(installer, ['create', '--yes', '--quiet', '-p', target, ...packages]);
   });
@@ -106,12 +106,12 @@ export async function fromDebian(
   target: string,
   name: string,
   title: string,
-  say: (text: string) => void,
+  log: (text: string) => void,
   suite?: string,
 ): Promise<string | null> {
   if (commandOf('apt-get') === undefined) return null;
   await installOnce(target, async () => {
-    say(`fetching ${title} from the packages of this system`);
+    log(`fetching ${title} from the packages of this system`);
     const part = `${target}.part`;
     const archive = join(part, 'archive');
     await rm(part, { recursive: true, force: true });

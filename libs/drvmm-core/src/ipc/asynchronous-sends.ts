@@ -35,7 +35,7 @@ export interface AsynchronousMessage {
 export const MAX_ASYNCHRONOUS = 4_096;
 
 /** Replies to a destination that waits in a sendrec for the sender; undefined: it does not. */
-type Answer = (from: Endpoint, entry: AsynchronousMessage) => number | undefined;
+type Reply = (from: Endpoint, entry: AsynchronousMessage) => number | undefined;
 
 interface Sending {
   readonly sender: LocalProcess;
@@ -52,15 +52,15 @@ interface Sending {
 export class AsynchronousSends {
   readonly #parts: Parts;
   readonly #tables = new Map<LocalProcess, readonly AsynchronousMessage[]>();
-  readonly #underWay = new Map<number, Sending>();
+  readonly #inFlight = new Map<number, Sending>();
   /** Who is to hear that something is over, once this call has done its work. */
   readonly #notices = new Set<LocalProcess>();
-  readonly #answer: Answer;
+  readonly #reply: Reply;
   #tries = 0;
 
-  constructor(parts: Parts, answer: Answer) {
+  constructor(parts: Parts, reply: Reply) {
     this.#parts = parts;
-    this.#answer = answer;
+    this.#reply = reply;
   }
 
   /** The table of `sender` from now on. What is in progress of the former one, and not in this one, is taken back. */
@@ -70,7 +70,7 @@ export class AsynchronousSends {
       if (flags !== AMF_EMPTY && ((flags & ~KNOWN_FLAGS) !== 0 || (flags & AMF_VALID) === 0)) return EINVAL;
     }
     const entries = new Set(table);
-    for (const sending of [...this.#underWay.values()]) {
+    for (const sending of [...this.#inFlight.values()]) {
       if (sending.sender === sender && !entries.has(sending.entry)) this.#takeBack(sending);
     }
     if (table.length === 0) this.#tables.delete(sender);
@@ -86,7 +86,7 @@ export class AsynchronousSends {
 
   /** Takes all of it back that nobody has taken. `resume` sends it again. */
   withdraw(sender: LocalProcess): void {
-    for (const sending of [...this.#underWay.values()])
+    for (const sending of [...this.#inFlight.values()])
       if (sending.sender === sender) this.#takeBack(sending);
   }
 
@@ -98,7 +98,7 @@ export class AsynchronousSends {
   #advance(sender: LocalProcess): void {
     const busy = new Set<Endpoint>();
     const begun = new Set<AsynchronousMessage>();
-    for (const { sender: one, entry } of this.#underWay.values()) {
+    for (const { sender: one, entry } of this.#inFlight.values()) {
       if (one !== sender) continue;
       busy.add(entry.destination);
       begun.add(entry);
@@ -119,9 +119,9 @@ export class AsynchronousSends {
       this.#end(sending, status === OK ? E2BIG : status);
       return;
     }
-    const answered = (entry.flags & AMF_NOREPLY) === 0 ? this.#answer(sender.endpoint, entry) : undefined;
-    if (answered === undefined) this.#send(sending);
-    else this.#end(sending, answered);
+    const replied = (entry.flags & AMF_NOREPLY) === 0 ? this.#reply(sender.endpoint, entry) : undefined;
+    if (replied === undefined) this.#send(sending);
+    else this.#end(sending, replied);
   }
 
   #send(sending: Sending, refutedIndex = -1, refutedEpoch = 0): void {
@@ -131,7 +131,7 @@ export class AsynchronousSends {
     this.#tries = (this.#tries + 1) % FIRST_ASYNCHRONOUS;
     const sequence = FIRST_ASYNCHRONOUS + this.#tries;
     sending.sequence = sequence;
-    this.#underWay.set(sequence, sending);
+    this.#inFlight.set(sequence, sending);
     const target = table.find(destination);
     if (target === undefined) {
       const { endpoint, epoch } = sender;
@@ -162,7 +162,7 @@ export class AsynchronousSends {
 
   #end(sending: Sending, status: number): void {
     const { sender, entry } = sending;
-    this.#underWay.delete(sending.sequence);
+    this.#inFlight.delete(sending.sequence);
     entry.result = status;
     entry.flags |= AMF_DONE;
     const wanted = status === OK ? AMF_NOTIFY : AMF_NOTIFY | AMF_NOTIFY_ERR;
@@ -177,7 +177,7 @@ export class AsynchronousSends {
   }
 
   #takeBack({ sender, entry, sequence, sentTo }: Sending): void {
-    this.#underWay.delete(sequence);
+    this.#inFlight.delete(sequence);
     const { table, places, index } = this.#parts;
     const { destination } = entry;
     const target = table.find(destination);
@@ -205,7 +205,7 @@ export class AsynchronousSends {
     hintEpoch: number,
     peer: number,
   ): void {
-    const sending = this.#underWay.get(sequence);
+    const sending = this.#inFlight.get(sequence);
     const isOf = sending?.sender.endpoint === source && sending.entry.destination === target;
     if (sending === undefined || !isOf || sending.sentTo !== peer) {
       this.#parts.counters.framesDropped++;
@@ -214,7 +214,7 @@ export class AsynchronousSends {
     if (status !== EMIGRATE && status !== ENOTBIND) {
       this.#end(sending, status > 0 ? EDEADSRCDST : status);
     } else {
-      this.#underWay.delete(sequence);
+      this.#inFlight.delete(sequence);
       const refuted = this.#parts.places.refute(target, hintIndex, hintEpoch, peer);
       if (refuted === null) this.#end(sending, EDEADSRCDST);
       else this.#send(sending, refuted.index, refuted.epoch);
@@ -224,9 +224,9 @@ export class AsynchronousSends {
 
   /** The primary has said where the destination is. */
   located(sequence: number, isReachable: boolean): void {
-    const sending = this.#underWay.get(sequence);
+    const sending = this.#inFlight.get(sequence);
     if (sending === undefined) return;
-    this.#underWay.delete(sequence);
+    this.#inFlight.delete(sequence);
     if (isReachable) this.#send(sending);
     else this.#end(sending, EDEADSRCDST);
     this.#advance(sending.sender);
@@ -241,14 +241,14 @@ export class AsynchronousSends {
   sendAgain(former: number): void {
     this.#endAll(former, (sending) => {
       if (!isServerEndpoint(sending.entry.destination)) return;
-      this.#underWay.delete(sending.sequence);
+      this.#inFlight.delete(sending.sequence);
       this.#send(sending);
     });
   }
 
   #endAll(place: number, end: (sending: Sending) => void): void {
     const senders = new Set<LocalProcess>();
-    for (const sending of [...this.#underWay.values()]) {
+    for (const sending of [...this.#inFlight.values()]) {
       if (sending.sentTo !== place) continue;
       end(sending);
       senders.add(sending.sender);

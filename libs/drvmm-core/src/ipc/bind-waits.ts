@@ -32,10 +32,10 @@ export class BindWaits {
 
   /** Brings the wait of `caller` to where it can be served. OK: the endpoint is bound. */
   route(caller: LocalProcess): number {
-    const { table, places, index, home } = this.#parts;
+    const { table, places, index, primary } = this.#parts;
     const { endpoint, sequence, callTarget, epoch } = caller;
     if (table.find(callTarget) !== undefined) return OK;
-    const place = places.directory.indexOf(callTarget) ?? home;
+    const place = places.directory.indexOf(callTarget) ?? primary;
     caller.sentTo = place;
     if (place === index) return this.#keep(endpoint, callTarget, sequence);
     if (!places.up.has(place)) return EDEADSRCDST;

@@ -60,8 +60,8 @@ describe('the non-blocking forms', () => {
 describe('the timed forms', () => {
   it('end by their time with ETIMEDOUT, and never before', () => {
     const cluster = new Cluster(2);
-    const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
-    home.bind(VFS, 'server', { onMessage() {} }, SERVER_PRIVILEGES);
+    const [primary, away] = cluster.kernels as [IpcKernel, IpcKernel];
+    primary.bind(VFS, 'server', { onMessage() {} }, SERVER_PRIVILEGES);
     const [a, b, c] = [cluster.guest(1, 40), cluster.guest(1, 41), cluster.guest(1, 42)];
     expect(away.receiveWithin(300, a.endpoint, ANY, message(0))).toBe(SUSPENDED);
     expect(away.sendrecWithin(100, b.endpoint, VFS, message(1))).toBe(SUSPENDED);
@@ -81,7 +81,7 @@ describe('the timed forms', () => {
     expect(away.nextDeadlineMs).toBe(Number.POSITIVE_INFINITY);
     // A reply that comes now finds nobody.
     cluster.settle();
-    expect(home.reply(VFS, b.endpoint, message(9))).toBe(ENOTREADY);
+    expect(primary.reply(VFS, b.endpoint, message(9))).toBe(ENOTREADY);
   });
 
   it('forget the time of a call that ended by its partner', () => {
@@ -112,48 +112,48 @@ describe('the timed forms', () => {
 
   it('keep their time when the caller moves', () => {
     const cluster = new Cluster(2);
-    const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
+    const [primary, away] = cluster.kernels as [IpcKernel, IpcKernel];
     const a = cluster.guest(1, 40);
     away.receiveWithin(300, a.endpoint, ANY, message(0));
     cluster.nowMs = 100;
     cluster.move(a.endpoint, 1, 0, a.owner, 2);
-    expect([away.nextDeadlineMs, home.nextDeadlineMs]).toEqual([Number.POSITIVE_INFINITY, 300]);
+    expect([away.nextDeadlineMs, primary.nextDeadlineMs]).toEqual([Number.POSITIVE_INFINITY, 300]);
     cluster.nowMs = 300;
-    home.expire();
+    primary.expire();
     expect(a.owner.ends.map(([status]) => status)).toEqual([ETIMEDOUT]);
   });
 });
 
 describe('a request that is handed on', () => {
   /** PM relays to VFS, which replies with the inline payload, now or on demand. */
-  function servers(home: IpcKernel, isLate = false): { answer(caller: Endpoint): void } {
-    home.bind(
+  function servers(primary: IpcKernel, isLate = false): { reply(caller: Endpoint): void } {
+    primary.bind(
       PM,
       'server',
       {
         onMessage(self, request, data) {
           request.type += 1;
-          expect(home.relay(self, request.source, VFS, request, data)).toBe(OK);
-          expect(home.reply(self, request.source, request)).toBe(ENOTREADY);
+          expect(primary.relay(self, request.source, VFS, request, data)).toBe(OK);
+          expect(primary.reply(self, request.source, request)).toBe(ENOTREADY);
         },
       },
       SERVER_PRIVILEGES,
     );
-    const answer = (caller: Endpoint, data: Uint8Array = bytes('later')) => {
-      expect(home.reply(VFS, caller, message(77), data)).toBe(OK);
+    const reply = (caller: Endpoint, data: Uint8Array = bytes('later')) => {
+      expect(primary.reply(VFS, caller, message(77), data)).toBe(OK);
     };
-    home.bind(
+    primary.bind(
       VFS,
       'server',
       {
         onMessage(_self, request, data) {
           expect(request.type).toBe(21);
-          if (!isLate) answer(request.source, data);
+          if (!isLate) reply(request.source, data);
         },
       },
       SERVER_PRIVILEGES,
     );
-    return { answer };
+    return { reply };
   }
 
   it('is served by the other server, within the call where all are here', () => {
@@ -169,16 +169,16 @@ describe('a request that is handed on', () => {
 
   it('gets its reply later, and over containers, wherever the caller has moved meanwhile', () => {
     const cluster = new Cluster(3);
-    const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
-    const { answer } = servers(home, true);
+    const [primary, away] = cluster.kernels as [IpcKernel, IpcKernel];
+    const { reply } = servers(primary, true);
     const [a, b] = [cluster.guest(0, 40), cluster.guest(1, 41)];
-    expect(home.sendrec(a.endpoint, PM, message(20))).toBe(SUSPENDED);
+    expect(primary.sendrec(a.endpoint, PM, message(20))).toBe(SUSPENDED);
     expect(away.sendrec(b.endpoint, PM, message(20), bytes('x'))).toBe(SUSPENDED);
     cluster.settle();
     cluster.move(b.endpoint, 1, 2, b.owner, 2);
     cluster.settle();
-    answer(a.endpoint);
-    answer(b.endpoint);
+    reply(a.endpoint);
+    reply(b.endpoint);
     cluster.settle();
     expect([...a.owner.ends, ...b.owner.ends]).toEqual([
       [OK, 77, VFS, 'later'],
@@ -188,8 +188,8 @@ describe('a request that is handed on', () => {
 
   it('finds a caller that moves while it is on its way', () => {
     const cluster = new Cluster(3);
-    const [home, away, third] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
-    servers(home);
+    const [primary, away, third] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
+    servers(primary);
     const b = cluster.guest(1, 41);
     expect(away.sendrec(b.endpoint, PM, message(20), bytes('x'))).toBe(SUSPENDED);
     // Packed before the request is even taken; the relay comes to a copy that is no longer the process.
@@ -197,7 +197,7 @@ describe('a request that is handed on', () => {
     const state = away.extract(b.endpoint);
     cluster.settle();
     third.install(b.endpoint, b.owner, PEER_PRIVILEGES, state);
-    home.setLocation(b.endpoint, 2, 2);
+    primary.setLocation(b.endpoint, 2, 2);
     third.activate(b.endpoint, 2);
     away.commitAway(b.endpoint, 2, 2);
     cluster.settle();
@@ -206,21 +206,21 @@ describe('a request that is handed on', () => {
 
   it('goes no further than a number of servers, and comes from servers alone', () => {
     const cluster = new Cluster(2);
-    const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
+    const [primary, away] = cluster.kernels as [IpcKernel, IpcKernel];
     const refused: number[] = [];
     for (const [self, other] of [
       [PM, VFS],
       [VFS, PM],
     ] as const) {
-      home.bind(
+      primary.bind(
         self,
         'server',
         {
           onMessage(_self, request) {
-            const status = home.relay(self, request.source, other, request);
+            const status = primary.relay(self, request.source, other, request);
             if (status === OK) return;
             refused.push(status);
-            home.reply(self, request.source, message(status));
+            primary.reply(self, request.source, message(status));
           },
         },
         SERVER_PRIVILEGES,
@@ -228,27 +228,27 @@ describe('a request that is handed on', () => {
     }
     const [a, b] = [cluster.guest(0, 40), cluster.guest(1, 41)];
     const request = message(1);
-    expect(home.sendrec(a.endpoint, PM, request)).toBe(OK);
+    expect(primary.sendrec(a.endpoint, PM, request)).toBe(OK);
     expect([request.type, refused]).toEqual([ELOCKED, [ELOCKED]]);
     expect(away.sendrec(b.endpoint, PM, message(1))).toBe(SUSPENDED);
     cluster.settle();
     expect(b.owner.ends.map(([status]) => status)).toEqual([ELOCKED]);
-    expect(home.relay(a.endpoint, b.endpoint, PM, message(1))).toBe(ETRAPDENIED);
-    expect(home.relay(PM, b.endpoint, a.endpoint, message(1))).toBe(EBADSRCDST);
-    expect(home.relay(PM, b.endpoint, VFS, message(1))).toBe(ENOTREADY);
+    expect(primary.relay(a.endpoint, b.endpoint, PM, message(1))).toBe(ETRAPDENIED);
+    expect(primary.relay(PM, b.endpoint, a.endpoint, message(1))).toBe(EBADSRCDST);
+    expect(primary.relay(PM, b.endpoint, VFS, message(1))).toBe(ENOTREADY);
   });
 
   it('ends with the server that has it', () => {
     const cluster = new Cluster(2);
-    const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
-    servers(home, true);
+    const [primary, away] = cluster.kernels as [IpcKernel, IpcKernel];
+    servers(primary, true);
     const b = cluster.guest(1, 41);
     away.sendrec(b.endpoint, PM, message(20));
     cluster.settle();
-    home.unbind(PM);
+    primary.unbind(PM);
     cluster.settle();
     expect(b.owner.ends).toEqual([]);
-    home.unbind(VFS);
+    primary.unbind(VFS);
     cluster.settle();
     expect(b.owner.ends.map(([status]) => status)).toEqual([EDEADSRCDST]);
   });
@@ -257,14 +257,14 @@ describe('a request that is handed on', () => {
 describe('waiting for others to come and go', () => {
   it('wait4bind ends when the endpoint is bound, here or elsewhere, and a message then arrives', () => {
     const cluster = new Cluster(3);
-    const [home, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
+    const [primary, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
     const [a, b, c] = [cluster.guest(0, 40), cluster.guest(1, 41), cluster.guest(2, 42)];
     expect(one.wait4bind(b.endpoint, user(50))).toBe(SUSPENDED);
-    expect(home.wait4bind(a.endpoint, user(50))).toBe(SUSPENDED);
+    expect(primary.wait4bind(a.endpoint, user(50))).toBe(SUSPENDED);
     expect(two.wait4bind(c.endpoint, user(50))).toBe(SUSPENDED);
     cluster.settle();
     // Its place is known before it is there.
-    home.setLocation(user(50), 2, 1);
+    primary.setLocation(user(50), 2, 1);
     cluster.settle();
     expect([a, b, c].map(({ owner }) => owner.ends.length)).toEqual([0, 0, 0]);
     two.bind(user(50), 'process', new Caller(), PEER_PRIVILEGES);
@@ -273,13 +273,13 @@ describe('waiting for others to come and go', () => {
     expect(one.wait4bind(b.endpoint, user(50))).toBe(SUSPENDED);
     cluster.settle();
     expect(b.owner.ends.map(([status]) => status)).toEqual([OK, OK]);
-    expect(home.wait4bind(a.endpoint, a.endpoint)).toBe(OK);
-    expect(home.wait4bind(a.endpoint, ANY)).toBe(EBADSRCDST);
+    expect(primary.wait4bind(a.endpoint, a.endpoint)).toBe(OK);
+    expect(primary.wait4bind(a.endpoint, ANY)).toBe(EBADSRCDST);
   });
 
   it('wait4bind goes on when its caller moves, ends with its time, and with the primary', () => {
     const cluster = new Cluster(3);
-    const [home, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
+    const [primary, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
     const [a, b] = [cluster.guest(1, 40), cluster.guest(1, 41)];
     one.wait4bind(a.endpoint, user(50));
     one.wait4bind(b.endpoint, user(51));
@@ -290,8 +290,8 @@ describe('waiting for others to come and go', () => {
     cluster.nowMs = 10;
     one.expire();
     cluster.settle();
-    home.setLocation(user(50), 0, 1);
-    home.bind(user(50), 'process', new Caller(), PEER_PRIVILEGES);
+    primary.setLocation(user(50), 0, 1);
+    primary.bind(user(50), 'process', new Caller(), PEER_PRIVILEGES);
     cluster.settle();
     expect([...a.owner.ends, ...b.owner.ends].map(([status]) => status)).toEqual([OK, ETIMEDOUT]);
     two.wait4bind(a.endpoint, user(52));
@@ -302,7 +302,7 @@ describe('waiting for others to come and go', () => {
 
   it('wait4unbind ends when the endpoint dies, wherever it has moved, and takes no message of it', () => {
     const cluster = new Cluster(3);
-    const [home, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
+    const [primary, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
     const [a, b] = [cluster.guest(1, 40), cluster.guest(1, 41)];
     expect(one.wait4unbind(a.endpoint, b.endpoint)).toBe(SUSPENDED);
     expect(one.trySend(b.endpoint, a.endpoint, message(1))).toBe(ENOTREADY);
@@ -310,7 +310,7 @@ describe('waiting for others to come and go', () => {
     cluster.settle();
     expect(a.owner.ends).toEqual([]);
     two.unbind(b.endpoint);
-    home.forgetLocation(b.endpoint);
+    primary.forgetLocation(b.endpoint);
     cluster.settle();
     expect(a.owner.ends.map(([status]) => status)).toEqual([OK]);
     expect(one.wait4unbind(a.endpoint, user(60))).toBe(SUSPENDED);
@@ -338,17 +338,17 @@ describe('privileges', () => {
 describe('a container of an earlier release', () => {
   it('is asked for nothing that it would not understand', () => {
     const cluster = new Cluster(2);
-    const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
-    home.peerUp(1, 1);
+    const [primary, away] = cluster.kernels as [IpcKernel, IpcKernel];
+    primary.peerUp(1, 1);
     away.peerUp(0, 1);
     const refused: number[] = [];
-    home.bind(
+    primary.bind(
       PM,
       'server',
       {
         onMessage(self, request) {
-          refused.push(home.relay(self, request.source, VFS, request));
-          home.reply(self, request.source, request);
+          refused.push(primary.relay(self, request.source, VFS, request));
+          primary.reply(self, request.source, request);
         },
       },
       SERVER_PRIVILEGES,
@@ -358,7 +358,7 @@ describe('a container of an earlier release', () => {
     cluster.settle();
     expect([a.owner.ends, refused]).toEqual([[[OK, 5, PM, '']], [ENOSYS]]);
     expect(away.wait4bind(a.endpoint, user(50))).toBe(ENOSYS);
-    expect(home.trySend(b.endpoint, a.endpoint, message(1))).toBe(ENOSYS);
-    expect(home.send(b.endpoint, a.endpoint, message(1))).toBe(SUSPENDED);
+    expect(primary.trySend(b.endpoint, a.endpoint, message(1))).toBe(ENOSYS);
+    expect(primary.send(b.endpoint, a.endpoint, message(1))).toBe(SUSPENDED);
   });
 });

@@ -59,7 +59,7 @@ interface Copy {
   isWrite: boolean;
   done: CopyDone;
   next: number;
-  underWay: Set<number>;
+  inFlight: Set<number>;
   sentTo: number;
   replays: number;
   /** Of its frames: how often the grant was handed on, and COPY_MAGIC. */
@@ -83,7 +83,7 @@ export interface CopyElement {
  */
 export class Copies {
   readonly #parts: Parts;
-  readonly underWay = new Map<number, Copy>();
+  readonly inFlight = new Map<number, Copy>();
   #nextCopy = 1;
 
   constructor(parts: Parts) {
@@ -95,22 +95,22 @@ export class Copies {
     if (vector.length > MAX_COPY_VECTOR) return E2BIG;
     if (vector.reduce((sum, { bytes }) => sum + bytes.length, 0) > MAX_COPY_BYTES) return E2BIG;
     let result = OK;
-    let underWay = 0;
+    let inFlight = 0;
     let isBegun = false;
     const ended = (status: number) => {
-      underWay--;
+      inFlight--;
       if (result === OK) result = status;
-      if (isBegun && underWay === 0) done(result);
+      if (isBegun && inFlight === 0) done(result);
     };
     for (const { granter, grant, offset, bytes, isWrite } of vector) {
-      underWay++;
+      inFlight++;
       const status = this.copy(by, granter, grant, offset, bytes, isWrite, ended);
       if (status === SUSPENDED) continue;
       ended(status);
       if (status !== OK) break;
     }
     isBegun = true;
-    return underWay > 0 ? SUSPENDED : result;
+    return inFlight > 0 ? SUSPENDED : result;
   }
 
   copy(
@@ -135,7 +135,7 @@ export class Copies {
     if (copier.copies >= MAX_COPIES_PER_PROCESS) return EAGAIN;
     const id = this.#nextCopy;
     this.#nextCopy = id >= 0xffff_ffff ? 1 : id + 1;
-    if (this.underWay.has(id)) return EAGAIN;
+    if (this.inFlight.has(id)) return EAGAIN;
     const copy: Copy = {
       id,
       by: copier,
@@ -146,18 +146,18 @@ export class Copies {
       isWrite,
       done,
       next: 0,
-      underWay: new Set(),
+      inFlight: new Set(),
       sentTo: local === undefined ? LOCATING : this.#parts.index,
       replays: 0,
       flags,
     };
     if (local === undefined) {
       const place = this.#parts.places.directory.indexOf(granter);
-      if (place === undefined && !this.#parts.places.mayAskHome()) return EDEADSRCDST;
+      if (place === undefined && !this.#parts.places.mayAskPrimary()) return EDEADSRCDST;
       const isHere = place === this.#parts.index && this.#parts.table.arriving.has(granter);
       if (place !== undefined && !isHere && !this.#parts.places.up.has(place)) return EDEADSRCDST;
     }
-    this.underWay.set(id, copy);
+    this.inFlight.set(id, copy);
     copier.copies++;
     if (local === undefined) this.#pump(copy);
     return SUSPENDED;
@@ -189,10 +189,10 @@ export class Copies {
   }
 
   #pump(copy: Copy): void {
-    while (copy.next < copy.bytes.length && copy.underWay.size < COPY_WINDOW && this.underWay.has(copy.id)) {
+    while (copy.next < copy.bytes.length && copy.inFlight.size < COPY_WINDOW && this.inFlight.has(copy.id)) {
       const at = copy.next;
       copy.next += Math.min(COPY_CHUNK_BYTES, copy.bytes.length - at);
-      copy.underWay.add(at);
+      copy.inFlight.add(at);
       this.#sendChunk(copy, at);
     }
   }
@@ -225,7 +225,7 @@ export class Copies {
   }
 
   end(copy: Copy, status: number): void {
-    if (!this.underWay.delete(copy.id)) return;
+    if (!this.inFlight.delete(copy.id)) return;
     copy.by.copies--;
     copy.done(status);
   }
@@ -233,11 +233,11 @@ export class Copies {
   /** The granter of copies that waited here has thawed, or moved. */
   resume(granter: Endpoint): void {
     const local = this.#parts.table.find(granter);
-    for (const copy of [...this.underWay.values()]) {
+    for (const copy of [...this.inFlight.values()]) {
       if (copy.granter !== granter || copy.sentTo !== this.#parts.index) continue;
       if (local === undefined) {
         copy.next = 0;
-        copy.underWay.clear();
+        copy.inFlight.clear();
         this.#pump(copy);
       } else if (!local.isFrozen) {
         const { by, grant, offset, bytes, isWrite, flags } = copy;
@@ -259,27 +259,27 @@ export class Copies {
     const flags = frame[1]!;
     // (Only the primary may send on behalf of servers.)
     if ((flags & COPY_MAGIC) !== 0 && !isServerEndpoint(by)) {
-      this.answer(peer, frame, EPERM, NO_BYTES);
+      this.reply(peer, frame, EPERM, NO_BYTES);
       return;
     }
     if (!isWrite && length > COPY_CHUNK_BYTES) {
-      this.answer(peer, frame, EINVAL, NO_BYTES);
+      this.reply(peer, frame, EINVAL, NO_BYTES);
       return;
     }
     const region = isWrite ? undefined : readableRegion(granter, by, grant, offset, length, flags);
     if (region !== undefined) {
-      if (typeof region === 'number') this.answer(peer, frame, region, NO_BYTES);
-      else this.answer(peer, frame, OK, region);
+      if (typeof region === 'number') this.reply(peer, frame, region, NO_BYTES);
+      else this.reply(peer, frame, OK, region);
       return;
     }
     const bytes = isWrite ? frame.subarray(HEADER_BYTES) : new Uint8Array(length);
-    const answer = (status: number) =>
-      this.answer(peer, frame, status, isWrite || status !== OK ? NO_BYTES : bytes);
-    const status = this.#copyHere(granter, by, grant, offset, bytes, isWrite, answer, flags);
-    if (status !== SUSPENDED) answer(status);
+    const reply = (status: number) =>
+      this.reply(peer, frame, status, isWrite || status !== OK ? NO_BYTES : bytes);
+    const status = this.#copyHere(granter, by, grant, offset, bytes, isWrite, reply, flags);
+    if (status !== SUSPENDED) reply(status);
   }
 
-  answer(
+  reply(
     peer: number,
     frame: Uint8Array,
     status: number,
@@ -288,8 +288,8 @@ export class Copies {
     hintEpoch = 0,
   ): void {
     if (!this.#parts.places.up.has(peer)) return;
-    const answer = makeFrame(
-      FrameKind.CopyAnswer,
+    const reply = makeFrame(
+      FrameKind.CopyReply,
       0,
       targetOf(frame),
       sourceOf(frame),
@@ -300,18 +300,18 @@ export class Copies {
       hintIndex + 1,
       bytes.length,
     );
-    answer.set(bytes, HEADER_BYTES);
-    this.#parts.places.emit(peer, answer);
+    reply.set(bytes, HEADER_BYTES);
+    this.#parts.places.emit(peer, reply);
   }
 
-  takeAnswer(peer: number, frame: Uint8Array): void {
-    const copy = this.underWay.get(sequenceOf(frame));
+  takeReply(peer: number, frame: Uint8Array): void {
+    const copy = this.inFlight.get(sequenceOf(frame));
     const at = copy === undefined ? 0 : readUnsigned(frame, 24) - copy.offset;
     if (
       copy === undefined ||
       copy.by.endpoint !== targetOf(frame) ||
       copy.granter !== sourceOf(frame) ||
-      !copy.underWay.has(at)
+      !copy.inFlight.has(at)
     ) {
       this.#parts.counters.framesDropped++;
       return;
@@ -338,8 +338,8 @@ export class Copies {
       }
       copy.bytes.set(bytes, at);
     }
-    copy.underWay.delete(at);
-    if (copy.next >= copy.bytes.length && copy.underWay.size === 0) this.end(copy, OK);
+    copy.inFlight.delete(at);
+    if (copy.next >= copy.bytes.length && copy.inFlight.size === 0) this.end(copy, OK);
     else this.#pump(copy);
   }
 
@@ -364,7 +364,7 @@ export class Copies {
       this.resume(copy.granter);
     } else if (place !== undefined && (place !== peer || isStale)) {
       this.#sendChunk(copy, at);
-    } else if (isSystemEndpoint(copy.granter) || !this.#parts.places.mayAskHome()) {
+    } else if (isSystemEndpoint(copy.granter) || !this.#parts.places.mayAskPrimary()) {
       this.end(copy, EDEADSRCDST);
     } else {
       copy.sentTo = LOCATING;

@@ -8,6 +8,7 @@ import {
   FIRST_ASYNCHRONOUS,
   FrameKind,
   HEADER_BYTES,
+  inlinePayloadOf,
   isServed,
   kindOf,
   MESSAGE_END,
@@ -17,7 +18,6 @@ import {
   readInt,
   readMessage,
   readUnsigned,
-  ridingIn,
   sequenceOf,
   sourceOf,
   targetOf,
@@ -94,17 +94,17 @@ export class Delivery {
       case FrameKind.Status:
       case FrameKind.Moved:
       case FrameKind.Probed:
-        this.takeAnswer(peer, frame);
+        this.takeReply(peer, frame);
         return;
-      case FrameKind.CopyAnswer:
-        this.#parts.copies.takeAnswer(peer, frame);
+      case FrameKind.CopyReply:
+        this.#parts.copies.takeReply(peer, frame);
         return;
       case FrameKind.Locate:
-        if (this.#parts.index !== this.#parts.home || !isEndpoint(targetOf(frame))) break;
-        this.#parts.places.answerLocate(peer, targetOf(frame));
+        if (this.#parts.index !== this.#parts.primary || !isEndpoint(targetOf(frame))) break;
+        this.#parts.places.replyToLocate(peer, targetOf(frame));
         return;
       case FrameKind.Location:
-        if (peer !== this.#parts.home || !this.#parts.places.asked.has(targetOf(frame))) break;
+        if (peer !== this.#parts.primary || !this.#parts.places.asked.has(targetOf(frame))) break;
         this.#parts.places.takeLocation(
           targetOf(frame),
           readUnsigned(frame, 28) - 1,
@@ -112,10 +112,10 @@ export class Delivery {
         );
         return;
       case FrameKind.Barrier:
-        this.#parts.homeChange.answerBarrier(peer, frame);
+        this.#parts.primaryChange.replyToBarrier(peer, frame);
         return;
-      case FrameKind.BarrierAnswer:
-        this.#parts.homeChange.takeBarrierAnswer(peer, frame);
+      case FrameKind.BarrierReply:
+        this.#parts.primaryChange.takeBarrierReply(peer, frame);
         return;
       case FrameKind.Returned:
         if (frame.length < MESSAGE_END) break;
@@ -146,7 +146,7 @@ export class Delivery {
       this.#parts.counters.framesDropped++;
       return;
     }
-    const fixed = fixedIndexOf(source, this.#parts.home);
+    const fixed = fixedIndexOf(source, this.#parts.primary);
     if (fixed !== undefined) {
       if (fixed === peer) this.dispatch(peer, frame);
       else this.refuse(peer, frame);
@@ -163,7 +163,7 @@ export class Delivery {
       this.dispatch(peer, frame);
     } else if (
       verdict === false ||
-      !this.#parts.places.mayAskHome() ||
+      !this.#parts.places.mayAskPrimary() ||
       this.#parts.places.parkedIn.size >= MAX_PARKED_SOURCES
     ) {
       this.refuse(peer, frame);
@@ -177,14 +177,14 @@ export class Delivery {
   speaksFor(peer: number, source: number, frame: Uint8Array): boolean | undefined {
     const place = this.#parts.places.directory.get(source);
     const epoch = epochOf(frame);
-    if (place === undefined) return this.#parts.index === this.#parts.home ? false : undefined;
+    if (place === undefined) return this.#parts.index === this.#parts.primary ? false : undefined;
     const kind = kindOf(frame);
     const isCall = kind === FrameKind.Send || kind === FrameKind.Cancel;
     if (place.index === peer) {
       if (isCall && epoch > place.heardEpoch) place.heardEpoch = Math.min(epoch, place.epoch);
       return true;
     }
-    if (epoch > place.epoch) return this.#parts.index === this.#parts.home ? false : undefined;
+    if (epoch > place.epoch) return this.#parts.index === this.#parts.primary ? false : undefined;
     return place.previous === peer && epoch < place.epoch && (!isCall || epoch >= place.heardEpoch);
   }
 
@@ -193,9 +193,9 @@ export class Delivery {
     this.#parts.counters.framesDropped++;
     const kind = kindOf(frame);
     if (kind === FrameKind.Send && (frame[1]! & POST) === 0) {
-      this.#answer(FrameKind.Status, peer, frame, EBADSRCDST);
+      this.#reply(FrameKind.Status, peer, frame, EBADSRCDST);
     } else if (kind === FrameKind.CopyFrom || kind === FrameKind.CopyTo) {
-      this.#parts.copies.answer(peer, frame, EBADSRCDST, NO_BYTES);
+      this.#parts.copies.reply(peer, frame, EBADSRCDST, NO_BYTES);
     } else if (kind === FrameKind.Reply && this.#parts.places.directory.get(sourceOf(frame)) === undefined) {
       // The primary says that whoever was asked is dead.
       this.#parts.rendezvous.settle(sourceOf(frame), targetOf(frame), sequenceOf(frame), EDEADSRCDST);
@@ -203,7 +203,7 @@ export class Delivery {
   }
 
   /** A reply to the kernel that sent `frame`, about the call that it names. */
-  #answer(kind: FrameKind, peer: number, frame: Uint8Array, a: number, hintIndex = -1, hintEpoch = 0): void {
+  #reply(kind: FrameKind, peer: number, frame: Uint8Array, a: number, hintIndex = -1, hintEpoch = 0): void {
     if (!this.#parts.places.up.has(peer)) return;
     this.#parts.places.emit(
       peer,
@@ -252,9 +252,9 @@ export class Delivery {
           const message = new Message();
           readMessage(frame, message);
           const to = message.words[0] as Endpoint;
-          this.#parts.rendezvous.relay(target, to, message, ridingIn(frame));
+          this.#parts.rendezvous.relay(target, to, message, inlinePayloadOf(frame));
         } else {
-          const data = ridingIn(frame);
+          const data = inlinePayloadOf(frame);
           readMessage(frame, target.inbox);
           this.#parts.rendezvous.complete(target, OK, source, target.inbox, data);
           this.#spend(target, frame, data);
@@ -272,7 +272,7 @@ export class Delivery {
       }
       case FrameKind.Probe: {
         const waits = target.queue.get(source)?.sequence === sequence || target.owed.get(source) === sequence;
-        this.#answer(FrameKind.Probed, peer, frame, waits ? 1 : 0);
+        this.#reply(FrameKind.Probed, peer, frame, waits ? 1 : 0);
         return;
       }
       case FrameKind.Chase:
@@ -294,7 +294,7 @@ export class Delivery {
   #takeSend(peer: number, frame: Uint8Array, target: LocalProcess, source: Endpoint, sequence: number): void {
     const flags = frame[1]!;
     const expectsReply = (flags & EXPECTS_REPLY) !== 0;
-    const data = ridingIn(frame);
+    const data = inlinePayloadOf(frame);
     if ((flags & POST) !== 0) {
       const message = target.isServer && takesNow(target, source) ? target.inbox : new Message();
       readMessage(frame, message);
@@ -324,7 +324,7 @@ export class Delivery {
     if (earlier !== undefined) {
       // A source has one call in progress. The same again is a replay that crossed; another one is a lie.
       this.#parts.counters.framesDropped++;
-      if (earlier.sequence !== sequence) this.#answer(FrameKind.Status, peer, frame, EBADCALL);
+      if (earlier.sequence !== sequence) this.#reply(FrameKind.Status, peer, frame, EBADCALL);
       return;
     }
     const message = new Message();
@@ -341,7 +341,7 @@ export class Delivery {
   /** The target is not here: says to the sending kernel where it is, as far as is known. */
   redirect(peer: number, frame: Uint8Array): void {
     const target = targetOf(frame);
-    if (isServerEndpoint(target) && this.#parts.index !== this.#parts.home) {
+    if (isServerEndpoint(target) && this.#parts.index !== this.#parts.primary) {
       // Servers were here, or will be. Whoever sent this learns of the new primary from it, and sends it there again.
       this.#parts.counters.framesDropped++;
       return;
@@ -353,17 +353,17 @@ export class Delivery {
     switch (kindOf(frame)) {
       case FrameKind.Send:
         if ((frame[1]! & POST) !== 0) break;
-        this.#answer(FrameKind.Status, peer, frame, isElsewhere ? EMIGRATE : ENOTBIND, hintIndex, hintEpoch);
+        this.#reply(FrameKind.Status, peer, frame, isElsewhere ? EMIGRATE : ENOTBIND, hintIndex, hintEpoch);
         return;
       case FrameKind.Watch:
-        this.#answer(FrameKind.Status, peer, frame, isElsewhere ? EMIGRATE : ENOTBIND, hintIndex, hintEpoch);
+        this.#reply(FrameKind.Status, peer, frame, isElsewhere ? EMIGRATE : ENOTBIND, hintIndex, hintEpoch);
         return;
       case FrameKind.Probe:
-        this.#answer(FrameKind.Probed, peer, frame, 0);
+        this.#reply(FrameKind.Probed, peer, frame, 0);
         return;
       case FrameKind.CopyFrom:
       case FrameKind.CopyTo:
-        this.#parts.copies.answer(
+        this.#parts.copies.reply(
           peer,
           frame,
           isElsewhere ? EMIGRATE : ENOTBIND,
@@ -430,7 +430,7 @@ export class Delivery {
     const hintIndex = readUnsigned(frame, 28) - 1;
     const hintEpoch = readUnsigned(frame, 24);
     if (place === undefined || place.index === peer) {
-      if (this.#parts.index === this.#parts.home) {
+      if (this.#parts.index === this.#parts.primary) {
         this.#parts.counters.framesDropped++;
         return;
       }
@@ -458,7 +458,7 @@ export class Delivery {
   }
 
   /** Status, Moved or Probed: what another kernel says about a call of a process that is, or was, here. */
-  takeAnswer(peer: number, frame: Uint8Array): void {
+  takeReply(peer: number, frame: Uint8Array): void {
     const caller = this.#parts.table.find(targetOf(frame));
     if (caller === undefined) {
       const arriving = this.#parts.table.arriving.get(targetOf(frame));
@@ -481,13 +481,13 @@ export class Delivery {
     }
     const isCall = caller.phase === Phase.Outstanding || caller.phase === Phase.Receiving;
     const isOf = isCall && caller.sequence === sequenceOf(frame) && caller.callTarget === sourceOf(frame);
-    const mayTell =
+    const mayReport =
       peer === this.#parts.index ||
       peer === caller.sentTo ||
       caller.trail.includes(peer) ||
       // Its partner moved there after it was packed.
       caller.held.some((h) => kindOf(h.frame) === FrameKind.Moved && readUnsigned(h.frame, 28) - 1 === peer);
-    if (!isOf || !mayTell) {
+    if (!isOf || !mayReport) {
       this.#parts.counters.framesDropped++;
       return;
     }

@@ -22,12 +22,12 @@ export class Directory {
   readonly #places = new Map<number, Place>();
 
   constructor(
-    private readonly home: () => number,
+    private readonly primary: () => number,
     private readonly own: number,
   ) {}
 
   get isAuthority(): boolean {
-    return this.home() === this.own;
+    return this.primary() === this.own;
   }
 
   get(endpoint: number): Place | undefined {
@@ -35,7 +35,7 @@ export class Directory {
   }
 
   indexOf(endpoint: number): number | undefined {
-    return fixedIndexOf(endpoint, this.home()) ?? this.#places.get(endpoint)?.index;
+    return fixedIndexOf(endpoint, this.primary()) ?? this.#places.get(endpoint)?.index;
   }
 
   /** @returns false when a newer or equally new place is known already, which stays. */

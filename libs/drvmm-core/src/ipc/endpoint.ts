@@ -75,11 +75,11 @@ export function isSystemEndpoint(endpoint: number): boolean {
   return slotOf(endpoint) < FIRST_USER_SLOT;
 }
 
-/** Where a task or server lives: SYSTASK(i) on i, all servers at `home`; undefined for users. */
-export function fixedIndexOf(endpoint: number, home: number): number | undefined {
+/** Where a task or server lives: SYSTASK(i) on i, all servers at `primary`; undefined for users. */
+export function fixedIndexOf(endpoint: number, primary: number): number | undefined {
   const slot = slotOf(endpoint);
   if (slot >= FIRST_USER_SLOT) return undefined;
-  return slot <= -2 && slot >= -2 - MAX_INDEX ? -2 - slot : home;
+  return slot <= -2 && slot >= -2 - MAX_INDEX ? -2 - slot : primary;
 }
 
 /** A server: it lives on the primary. */

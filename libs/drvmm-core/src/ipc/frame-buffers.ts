@@ -4,7 +4,7 @@
  */
 
 /** So many wait at most: 2 MiB. */
-const MOST_SPARE = 32;
+const MAX_SPARE = 32;
 const spare: Buffer[] = [];
 
 /** What FRAME_ROOM_BYTES and MAX_IPC_FRAME_BYTES make (frame.ts). */
@@ -14,6 +14,6 @@ export const takeFrameBuffer = (): Buffer => spare.pop() ?? Buffer.allocUnsafeSl
 
 /** These bytes are no longer read; whatever lies in another buffer is left to V8. */
 export function giveFrameBufferBack({ buffer }: Uint8Array): void {
-  if (buffer.byteLength === FRAME_BUFFER_BYTES && spare.length < MOST_SPARE)
+  if (buffer.byteLength === FRAME_BUFFER_BYTES && spare.length < MAX_SPARE)
     spare.push(Buffer.from(buffer as ArrayBuffer));
 }

@@ -44,7 +44,7 @@ export enum FrameKind {
   /** As CopyFrom, with the bytes. */
   CopyTo = 11,
   /** a = status, b = offset, c-1 and epoch = where to try again; the bytes for CopyFrom. */
-  CopyAnswer = 12,
+  CopyReply = 12,
   /** To the primary: where is target? */
   Locate = 13,
   /** From the primary: target is at c-1 (c = 0: nowhere), epoch b. */
@@ -53,7 +53,7 @@ export enum FrameKind {
   Returned = 15,
   /** a = number: reply when all that came before this has been taken. */
   Barrier = 16,
-  BarrierAnswer = 17,
+  BarrierReply = 17,
   /** As Reply, and no reply: the request goes on to the system endpoint in the message's source word. */
   Relay = 18,
   /** The call `sequence` of source waits until target is bound: say so (Status). */
@@ -88,7 +88,7 @@ function allocateFrame(bytes: number): Buffer {
  * The inline payload of the frame's message. No allocation when it is nothing. (Never a Buffer, whose slice would be no copy:
  * the bytes of the frame are used again.)
  */
-export const ridingIn = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array =>
+export const inlinePayloadOf = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array =>
   length === MESSAGE_END ? NO_BYTES : new Uint8Array(buffer, byteOffset + MESSAGE_END, length - MESSAGE_END);
 
 const NO_BYTES = new Uint8Array(0);

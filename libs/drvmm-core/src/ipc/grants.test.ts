@@ -116,12 +116,12 @@ describe.each([1, 2, 3])('grants over %d containers', (containers) => {
   it('open the memory of another process for the server that may, and for nobody else', () => {
     const world = cluster(containers, ['zero', 'the subject', 'driver']);
     const [, subject, driver] = world.guests as [Guest, Guest, Guest];
-    const home = world.kernels[0]!;
+    const primary = world.kernels[0]!;
     const { length } = subject.memory;
-    home.bind(VFS, 'server', { onMessage() {} }, { ...SERVER_PRIVILEGES, mayGrantOthers: true });
-    home.bind(PM, 'server', { onMessage() {} }, SERVER_PRIVILEGES);
+    primary.bind(VFS, 'server', { onMessage() {} }, { ...SERVER_PRIVILEGES, mayGrantOthers: true });
+    primary.bind(PM, 'server', { onMessage() {} }, SERVER_PRIVILEGES);
     const magic = (owner: Endpoint, at: number, size: number) =>
-      home.grantMagic(owner, driver.endpoint, subject.endpoint, at, size, GRANT_READ | GRANT_WRITE);
+      primary.grantMagic(owner, driver.endpoint, subject.endpoint, at, size, GRANT_READ | GRANT_WRITE);
     expect(magic(PM, 0, 1)).toBe(EPERM);
     expect(magic(world.guests[0]!.endpoint, 0, 1)).toBe(EPERM);
     const grant = magic(VFS, 4, 7);
@@ -141,7 +141,7 @@ describe.each([1, 2, 3])('grants over %d containers', (containers) => {
     // Beyond the end of the memory that there is.
     expect(copy(into, 0, false, magic(VFS, length - 3, 7))).toBe(EINVAL);
     world.kernels[1 % containers]!.unbind(subject.endpoint);
-    home.forgetLocation(subject.endpoint);
+    primary.forgetLocation(subject.endpoint);
     expect(copy(into, 0, false)).toBe(EDEADSRCDST);
   });
 

@@ -283,21 +283,21 @@ describe('between containers', () => {
 
   it('says when the bytes of a frame may be used again, and keeps those of what waits', () => {
     const cluster = new Cluster(2);
-    const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
+    const [primary, away] = cluster.kernels as [IpcKernel, IpcKernel];
     const [a, b] = [cluster.guest(0, 40), cluster.guest(1, 41)];
     const sent: Uint8Array[] = [];
     const twin = new IpcKernel({ index: 1, network: { send: (_p, frame) => void sent.push(frame) } });
     twin.peerUp(0);
     twin.bind(b.endpoint, 'process', new Caller(), PEER_PRIVILEGES);
     twin.setLocation(a.endpoint, 0, 1);
-    expect(home.receive(a.endpoint, ANY, message(0))).toBe(SUSPENDED);
+    expect(primary.receive(a.endpoint, ANY, message(0))).toBe(SUSPENDED);
     expect(twin.send(b.endpoint, a.endpoint, message(5), bytes('taken'))).toBe(SUSPENDED);
-    expect(home.deliver(1, sent.pop()!)).toBe(true);
+    expect(primary.deliver(1, sent.pop()!)).toBe(true);
     expect(a.owner.ends).toEqual([[OK, 5, b.endpoint, 'taken']]);
     expect(away.send(b.endpoint, a.endpoint, message(6), bytes('waits'))).toBe(SUSPENDED);
     cluster.settle();
-    expect(home.receive(a.endpoint, ANY, message(0))).toBe(OK);
-    expect(Buffer.from(home.lastReplyData(a.endpoint)).toString()).toBe('waits');
+    expect(primary.receive(a.endpoint, ANY, message(0))).toBe(OK);
+    expect(Buffer.from(primary.lastReplyData(a.endpoint)).toString()).toBe('waits');
   });
 
   it('drops forged and malformed frames, and counts them', () => {

@@ -33,7 +33,6 @@ import {
   writeWord,
 } from './frame.js';
 import { Grants } from './grants.js';
-import { HomeChange } from './home-change.js';
 import { CallKind, LocalProcess, NO_BYTES, Phase } from './local-process.js';
 import { Losses } from './losses.js';
 import { INTERRUPT_MESSAGE, MAX_RIDING_BYTES, Message, NOTIFY_MESSAGE } from './message.js';
@@ -41,6 +40,7 @@ import { Migration } from './migration.js';
 import type { GrantMemory, Owner } from './owner.js';
 import type { IpcCounters, Parts } from './parts.js';
 import { type IpcNetwork, Places, UNREACHABLE } from './places.js';
+import { PrimaryChange } from './primary-change.js';
 import { mayAddress, type Privileges } from './privileges.js';
 import { ProcessTable } from './process-table.js';
 import { awaitsReply, hasWaiting, MAX_RELAYS, NOTHING, Rendezvous, takesNow } from './rendezvous.js';
@@ -70,7 +70,7 @@ export const TIMEOUT_FOREVER = -1;
  *      └─ elsewhere ──▶ SUSPENDED, a Send frame; the end comes as Reply or Status
  *
  * The parts, each in its file: ProcessTable (who is here), Rendezvous (how they meet), Copies (grants), Places (where
- * the others are), Delivery (frames of other kernels), Losses (containers come and go), Migration, HomeChange.
+ * the others are), Delivery (frames of other kernels), Losses (containers come and go), Migration, PrimaryChange.
  *
  * Invariants:
  * - A process has at most one call in progress, so a queue holds at most one entry per source.
@@ -92,8 +92,8 @@ export class IpcKernel {
   constructor(options: IpcKernelOptions) {
     this.index = options.index;
     const { index, counters } = this;
-    const { home = 0, nowMs = () => 0 } = options;
-    const parts = { index, home, awaitsHome: false, counters, table: this.#table, nowMs } as {
+    const { home: primary = 0, nowMs = () => 0 } = options;
+    const parts = { index, primary, awaitsPrimary: false, counters, table: this.#table, nowMs } as {
       -readonly [part in keyof Parts]: Parts[part];
     };
     parts.callTimer = new CallTimer(nowMs);
@@ -110,7 +110,7 @@ export class IpcKernel {
     parts.delivery = new Delivery(parts);
     parts.losses = new Losses(parts);
     parts.migration = new Migration(parts);
-    parts.homeChange = new HomeChange(parts);
+    parts.primaryChange = new PrimaryChange(parts);
     this.#parts = parts;
   }
 
@@ -158,7 +158,7 @@ export class IpcKernel {
       this.#parts.rendezvous.settle(endpoint, caller, sequence, status);
     for (const [watcher, sequence] of process.watchers)
       this.#parts.rendezvous.settle(endpoint, watcher, sequence, status);
-    for (const copy of [...this.#parts.copies.underWay.values()]) {
+    for (const copy of [...this.#parts.copies.inFlight.values()]) {
       if (copy.by === process || (copy.granter === endpoint && copy.sentTo === this.index)) {
         this.#parts.copies.end(copy, EDEADSRCDST);
       }
@@ -173,7 +173,7 @@ export class IpcKernel {
   // ── calls ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Sends a request and waits for the reply. OK: the reply is in `message`, what rode with it in lastReplyData.
+   * Sends a request and waits for the reply. OK: the reply is in `message`, its inline payload in lastReplyData.
    * SUSPENDED: it comes by onComplete. To a local server: no copy, no allocation.
    */
   sendrec(from: Endpoint, to: Endpoint, message: Message, data: Uint8Array = NO_BYTES): number {
@@ -189,11 +189,11 @@ export class IpcKernel {
     caller.callKind = CallKind.Sendrec;
     caller.relays = 0;
     caller.nextSequence();
-    let riding = data;
-    for (; ; riding = caller.lastData) {
+    let payload = data;
+    for (; ; payload = caller.lastData) {
       if (server === undefined || !takesNow(server, from))
-        return this.#parts.rendezvous.suspendCall(caller, message, riding);
-      this.#serveWithin(caller, server, message, riding);
+        return this.#parts.rendezvous.suspendCall(caller, message, payload);
+      this.#serveWithin(caller, server, message, payload);
       if (caller.isDead) return EDEADSRCDST;
       // (Read again: the handler has changed it.)
       const phase = caller.phase as Phase;
@@ -215,7 +215,7 @@ export class IpcKernel {
     if (caller.trail.length !== 1 || caller.trail[0] !== this.index) caller.trail = [this.index];
     // It may be given back (putBack), and then has to be sent again from wherever the caller is by then.
     caller.callMessage.copyFrom(message);
-    caller.callData = riding.length > 0 ? new Uint8Array(riding) : NO_BYTES;
+    caller.callData = payload.length > 0 ? new Uint8Array(payload) : NO_BYTES;
     server.owed.set(from, caller.sequence);
     return SUSPENDED;
   }
@@ -241,7 +241,7 @@ export class IpcKernel {
     }
   }
 
-  /** What rode with the message or reply that the last call of `endpoint` gave; valid until its next call. */
+  /** The inline payload of the message or reply that the last call of `endpoint` gave; valid until its next call. */
   lastReplyData(endpoint: Endpoint): Uint8Array {
     return this.#table.find(endpoint)?.lastData ?? NO_BYTES;
   }
@@ -776,7 +776,7 @@ export class IpcKernel {
   fence(endpoint: Endpoint, index: number, epoch: number): boolean {
     this.#parts.places.directory.forget(endpoint);
     this.setLocation(endpoint, index, epoch);
-    return this.#parts.homeChange.takeCall(endpoint);
+    return this.#parts.primaryChange.takeCall(endpoint);
   }
 
   /** The next call of a recovered process is the one after `sequence`. */
@@ -787,18 +787,19 @@ export class IpcKernel {
 
   /** @returns whether a request of `caller` was postponed; it does not come again */
   dropPostponed(caller: Endpoint): boolean {
-    return this.#parts.homeChange.dropPostponed(caller);
+    return this.#parts.primaryChange.dropPostponed(caller);
   }
 
   // ── primary
 
+  /** The primary's index. */
   get home(): number {
-    return this.#parts.home;
+    return this.#parts.primary;
   }
 
   /** When the primary is lost another one will come: calls to servers wait for it, and do not end with the loss. */
-  set awaitsHome(isSo: boolean) {
-    this.#parts.awaitsHome = isSo;
+  set awaitsPrimary(isSo: boolean) {
+    this.#parts.awaitsPrimary = isSo;
   }
 
   /** Names, with its caller, the call that `server` has taken and not replied to; 0: there is none. */
@@ -809,18 +810,18 @@ export class IpcKernel {
   }
 
   /** Another container is the primary now: calls to servers that were sent to the former one go to it. */
-  setHome(index: number): void {
-    this.#parts.homeChange.setHome(index);
+  setPrimary(index: number): void {
+    this.#parts.primaryChange.setPrimary(index);
   }
 
   /** The servers bound here take nothing more until resumeServers; what comes waits. */
   pauseServers(): void {
-    this.#parts.homeChange.pauseServers();
+    this.#parts.primaryChange.pauseServers();
   }
 
   /** They take what has come meanwhile, in order. */
   resumeServers(): void {
-    this.#parts.homeChange.resumeServers();
+    this.#parts.primaryChange.resumeServers();
   }
 
   /**
@@ -829,7 +830,7 @@ export class IpcKernel {
    * @returns false when nobody waits for a reply any more.
    */
   putBack(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array): boolean {
-    return this.#parts.homeChange.putBack(server, caller, message, data);
+    return this.#parts.primaryChange.putBack(server, caller, message, data);
   }
 
   /**
@@ -838,27 +839,27 @@ export class IpcKernel {
    */
   postpone(server: Endpoint, message: Message, data: Uint8Array): boolean {
     const sequence = this.sequenceOf(server, message.source);
-    if (sequence !== 0) this.#parts.homeChange.postpone(server, sequence, message, data);
+    if (sequence !== 0) this.#parts.primaryChange.postpone(server, sequence, message, data);
     return sequence !== 0;
   }
 
   resumePostponed(): void {
-    this.#parts.homeChange.resumePostponed();
+    this.#parts.primaryChange.resumePostponed();
   }
 
   /** A server will not reply to the calls it has taken: they are resent to its next instance. Only while servers are paused. */
   recall(server: Endpoint): void {
-    this.#parts.homeChange.recall(server);
+    this.#parts.primaryChange.recall(server);
   }
 
   /** How many callers wait for replies of servers that have taken their requests. */
   owedByServers(): number {
-    return this.#parts.homeChange.owedByServers();
+    return this.#parts.primaryChange.owedByServers();
   }
 
   /** `done` is called when every container that is up has taken all frames sent to it so far, or was lost. */
   barrier(done: () => void): void {
-    this.#parts.homeChange.barrier(done);
+    this.#parts.primaryChange.barrier(done);
   }
 
   /**
@@ -866,12 +867,27 @@ export class IpcKernel {
    * here are sent to where the primary is.
    */
   dropServers(to?: number): void {
-    this.#parts.homeChange.dropServers(to);
+    this.#parts.primaryChange.dropServers(to);
   }
 
   /** This container is the primary from now on: its directory is authoritative, and holds these places and no others. */
-  becomeHome(places: readonly (readonly [endpoint: number, index: number, epoch: number])[]): void {
-    this.#parts.homeChange.becomeHome(places);
+  becomePrimary(places: readonly (readonly [endpoint: number, index: number, epoch: number])[]): void {
+    this.#parts.primaryChange.becomePrimary(places);
+  }
+
+  /** @deprecated Use `awaitsPrimary`. */
+  set awaitsHome(isSo: boolean) {
+    this.awaitsPrimary = isSo;
+  }
+
+  /** @deprecated Use `setPrimary`. */
+  setHome(index: number): void {
+    this.setPrimary(index);
+  }
+
+  /** @deprecated Use `becomePrimary`. */
+  becomeHome(places: Parameters<IpcKernel['becomePrimary']>[0]): void {
+    this.becomePrimary(places);
   }
 
   /** Messages passed here or sent away since the start, and the latency of late (CallTimer). */

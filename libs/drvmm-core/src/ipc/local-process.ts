@@ -99,7 +99,7 @@ export class LocalProcess {
   refutedIndex = -1;
   refutedEpoch = 0;
 
-  /** The caller's message during Serving; holds the reply in Replied. */
+  /** The caller's message during Serving; holds the reply in Answered. */
   syncMessage: Message;
   syncStatus = 0;
   lastData: Uint8Array = NO_BYTES;

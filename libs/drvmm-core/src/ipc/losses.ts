@@ -29,7 +29,7 @@ export class Losses {
   peerLost(peer: number): void {
     if (!this.#parts.places.up.delete(peer)) return;
     this.#parts.places.versions.delete(peer);
-    this.#parts.homeChange.peerLost(peer);
+    this.#parts.primaryChange.peerLost(peer);
     for (const [source, parked] of this.#parts.places.parkedIn) {
       const rest = parked.filter((p) => p.peer !== peer);
       if (rest.length > 0) this.#parts.places.parkedIn.set(source, rest);
@@ -44,14 +44,14 @@ export class Losses {
       this.#forgetCallersAt(process, peer);
     }
     this.#parts.asynchronous.peerLost(peer);
-    for (const copy of [...this.#parts.copies.underWay.values()])
+    for (const copy of [...this.#parts.copies.inFlight.values()])
       if (copy.sentTo === peer) this.#parts.copies.end(copy, EDEADSRCDST);
     for (const [endpoint, moved] of [...this.#parts.migration.moved]) {
       if (moved.sentTo !== peer) continue;
       const place = this.#parts.places.directory.get(endpoint);
       this.#parts.migration.moved.set(endpoint, { ...moved, sentTo: LOCATING });
       if (place !== undefined && this.#parts.places.up.has(place.index))
-        this.tellLost(place.index, endpoint, moved);
+        this.reportLost(place.index, endpoint, moved);
     }
     for (const caller of [...this.#parts.table.processes]) {
       if (caller.phase !== Phase.Outstanding && caller.phase !== Phase.Receiving) continue;
@@ -64,8 +64,8 @@ export class Losses {
       if (caller.sentTo === peer) this.verify(caller);
       else if (caller.trail.includes(peer)) this.probe(caller, true);
     }
-    if (this.#parts.index !== this.#parts.home) this.#parts.places.directory.forgetContainer(peer);
-    if (peer === this.#parts.home && !this.#parts.awaitsHome)
+    if (this.#parts.index !== this.#parts.primary) this.#parts.places.directory.forgetContainer(peer);
+    if (peer === this.#parts.primary && !this.#parts.awaitsPrimary)
       for (const endpoint of [...this.#parts.places.asked]) this.#parts.places.takeLocation(endpoint, -1, 0);
   }
 
@@ -97,7 +97,7 @@ export class Losses {
   }
 
   /** A call that a moved-away process had sent from here to the lost container: its kernel must ask for it. */
-  tellLost(index: number, endpoint: number, moved: Moved): void {
+  reportLost(index: number, endpoint: number, moved: Moved): void {
     this.#parts.places.emit(
       index,
       makeFrame(FrameKind.Status, 0, moved.callTarget, endpoint, moved.sequence, 0, EDEADSRCDST, 0, 0),
@@ -119,13 +119,13 @@ export class Losses {
     }
     const target = caller.callTarget;
     if (isSystemEndpoint(target)) {
-      // It is sent again when the next primary is known (HomeChange).
-      if (!this.#parts.awaitsHome || !isServerEndpoint(target)) this.#parts.rendezvous.fail(caller);
+      // It is sent again when the next primary is known (PrimaryChange).
+      if (!this.#parts.awaitsPrimary || !isServerEndpoint(target)) this.#parts.rendezvous.fail(caller);
     } else if (this.#parts.table.find(target) !== undefined) {
       this.verified(caller, this.#parts.index);
-    } else if (this.#parts.index === this.#parts.home) {
+    } else if (this.#parts.index === this.#parts.primary) {
       this.verified(caller, this.#parts.places.directory.get(target)?.index ?? -1);
-    } else if (this.#parts.places.mayAskHome()) {
+    } else if (this.#parts.places.mayAskPrimary()) {
       caller.isVerifying = true;
       this.#parts.places.ask(target);
     } else {

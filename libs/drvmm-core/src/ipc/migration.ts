@@ -197,7 +197,7 @@ export class Migration {
     for (const [watcher, sequence] of process.watchers) {
       this.#parts.rendezvous.settle(endpoint, watcher, sequence, EMIGRATE, to, epoch);
     }
-    for (const [caller, sequence] of process.owed) this.#tellMoved(endpoint, caller, sequence, to, epoch);
+    for (const [caller, sequence] of process.owed) this.#reportMoved(endpoint, caller, sequence, to, epoch);
     this.#parts.copies.resume(endpoint);
   }
 
@@ -265,10 +265,10 @@ export class Migration {
 
   #redeliver(peer: number, frame: Uint8Array): void {
     const kind = kindOf(frame);
-    const isAnswer = kind === FrameKind.Status || kind === FrameKind.Moved || kind === FrameKind.Probed;
+    const isReply = kind === FrameKind.Status || kind === FrameKind.Moved || kind === FrameKind.Probed;
     // Copies from here are taken up again as a whole, by #resumeCopies.
     if (peer === this.#parts.index && (kind === FrameKind.CopyFrom || kind === FrameKind.CopyTo)) return;
-    if (isAnswer) this.#parts.delivery.takeAnswer(peer, frame);
+    if (isReply) this.#parts.delivery.takeReply(peer, frame);
     else this.#parts.delivery.dispatch(peer, frame);
   }
 
@@ -285,7 +285,7 @@ export class Migration {
         } else if (isServed(kindOf(frame))) {
           // The reply's container is lost since; its caller must hear of that.
           if (this.#parts.places.up.has(to)) {
-            this.#parts.losses.tellLost(to, process.endpoint, {
+            this.#parts.losses.reportLost(to, process.endpoint, {
               epoch,
               sequence: process.sequence,
               callTarget: process.callTarget,
@@ -296,7 +296,7 @@ export class Migration {
         return;
       case FrameKind.CopyFrom:
       case FrameKind.CopyTo:
-        this.#parts.copies.answer(peer, frame, EMIGRATE, NO_BYTES, to, epoch);
+        this.#parts.copies.reply(peer, frame, EMIGRATE, NO_BYTES, to, epoch);
         return;
       default:
         if (this.#parts.places.up.has(to)) this.#parts.places.emit(to, frame);
@@ -307,10 +307,10 @@ export class Migration {
   refuseHeld(peer: number, frame: Uint8Array): void {
     const kind = kindOf(frame);
     if (kind === FrameKind.CopyFrom || kind === FrameKind.CopyTo)
-      this.#parts.copies.answer(peer, frame, EDEADSRCDST, NO_BYTES);
+      this.#parts.copies.reply(peer, frame, EDEADSRCDST, NO_BYTES);
   }
 
-  #tellMoved(endpoint: Endpoint, caller: number, sequence: number, to: number, epoch: number): void {
+  #reportMoved(endpoint: Endpoint, caller: number, sequence: number, to: number, epoch: number): void {
     const frame = makeFrame(FrameKind.Moved, 0, endpoint, caller, sequence, 0, 0, epoch, to + 1);
     const local = this.#parts.table.find(caller);
     if (local === undefined) {

@@ -4,10 +4,10 @@ import type { CallTimer } from './call-timer.js';
 import type { Copies } from './copies.js';
 import type { Deadlines } from './deadlines.js';
 import type { Delivery } from './delivery.js';
-import type { HomeChange } from './home-change.js';
 import type { Losses } from './losses.js';
 import type { Migration } from './migration.js';
 import type { Places } from './places.js';
+import type { PrimaryChange } from './primary-change.js';
 import type { ProcessTable } from './process-table.js';
 import type { Rendezvous } from './rendezvous.js';
 
@@ -23,16 +23,16 @@ export interface IpcCounters {
 export interface Parts {
   readonly index: number;
   /** The container that has the servers and the authoritative directory, as far as is known here. */
-  home: number;
+  primary: number;
   /** When the primary is lost another one will come: calls to servers wait for it. */
-  awaitsHome: boolean;
+  awaitsPrimary: boolean;
   readonly asynchronous: AsynchronousSends;
   readonly bindWaits: BindWaits;
   readonly callTimer: CallTimer;
   readonly deadlines: Deadlines;
   /** A clock that never goes back; only differences of it are used. */
   readonly nowMs: () => number;
-  readonly homeChange: HomeChange;
+  readonly primaryChange: PrimaryChange;
   readonly counters: IpcCounters;
   readonly table: ProcessTable;
   readonly places: Places;

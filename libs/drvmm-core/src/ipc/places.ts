@@ -48,7 +48,7 @@ export class Places {
   constructor(parts: Parts, network: IpcNetwork) {
     this.#parts = parts;
     this.#network = network;
-    this.directory = new Directory(() => parts.home, parts.index);
+    this.directory = new Directory(() => parts.primary, parts.index);
   }
 
   setLocation(endpoint: Endpoint, index: number, epoch: number): boolean {
@@ -78,8 +78,8 @@ export class Places {
     return peer === this.#parts.index || (this.versions.get(peer) ?? 0) >= version;
   }
 
-  mayAskHome(): boolean {
-    return this.#parts.index !== this.#parts.home && this.up.has(this.#parts.home);
+  mayAskPrimary(): boolean {
+    return this.#parts.index !== this.#parts.primary && this.up.has(this.#parts.primary);
   }
 
   /**
@@ -98,7 +98,7 @@ export class Places {
       this.#parts.rendezvous.hold(arriving, this.#parts.index, frame);
       return this.#parts.index;
     }
-    if (isSystemEndpoint(target) || !this.mayAskHome()) return UNREACHABLE;
+    if (isSystemEndpoint(target) || !this.mayAskPrimary()) return UNREACHABLE;
     let parked = this.parkedOut.get(target);
     if (parked === undefined) {
       parked = [];
@@ -112,7 +112,7 @@ export class Places {
   ask(endpoint: number): void {
     if (this.asked.has(endpoint)) return;
     this.asked.add(endpoint);
-    this.emit(this.#parts.home, makeFrame(FrameKind.Locate, 0, 0, endpoint, 0, 0, 0, 0, 0));
+    this.emit(this.#parts.primary, makeFrame(FrameKind.Locate, 0, 0, endpoint, 0, 0, 0, 0, 0));
   }
 
   emit(peer: number, frame: Uint8Array): void {
@@ -122,7 +122,7 @@ export class Places {
 
   /** A hint of the container where the endpoint was. The primary knows better. */
   learn(endpoint: number, index: number, epoch: number, peer: number): void {
-    if (this.#parts.index === this.#parts.home || index < 0 || index > 1023) return;
+    if (this.#parts.index === this.#parts.primary || index < 0 || index > 1023) return;
     const place = this.directory.get(endpoint);
     if (place === undefined || place.index === peer) this.directory.set(endpoint, index, epoch);
   }
@@ -141,13 +141,13 @@ export class Places {
     if (hintIndex >= 0) this.learn(target, hintIndex, hintEpoch, peer);
     const now = this.directory.get(target);
     const isHere = this.#parts.table.find(target) !== undefined;
-    const isHome = this.#parts.index === this.#parts.home;
-    if (isSystemEndpoint(target) || (isHome && !isHere && (!now || now.index === peer))) return null;
+    const isPrimary = this.#parts.index === this.#parts.primary;
+    if (isSystemEndpoint(target) || (isPrimary && !isHere && (!now || now.index === peer))) return null;
     const isNews = isHere || (now !== undefined && now.index !== peer);
     return isNews ? { index: -1, epoch: 0 } : { index: peer, epoch: before?.epoch ?? 0 };
   }
 
-  answerLocate(peer: number, endpoint: number): void {
+  replyToLocate(peer: number, endpoint: number): void {
     const place = this.directory.get(endpoint);
     const index = place?.index ?? -1;
     const epoch = place?.epoch ?? 0;
@@ -190,7 +190,7 @@ export class Places {
     const source = this.#parts.table.find(sourceOf(frame));
     const kind = kindOf(frame);
     if (kind === FrameKind.CopyFrom || kind === FrameKind.CopyTo) {
-      const copy = this.#parts.copies.underWay.get(sequenceOf(frame));
+      const copy = this.#parts.copies.inFlight.get(sequenceOf(frame));
       if (copy === undefined || copy.by !== source) return;
       if (isReachable && this.#parts.table.find(target) === undefined) {
         copy.sentTo = place.index;

@@ -21,34 +21,34 @@ import { bytes, Caller, Cluster, message, user } from './testing/kernel-cluster.
 
 /** A server on the primary that keeps its requests, and replies on demand. */
 function slowServer(
-  home: IpcKernel,
+  primary: IpcKernel,
   endpoint: Endpoint,
-): { asked: Endpoint[]; answer(to: Endpoint): number } {
+): { asked: Endpoint[]; reply(to: Endpoint): number } {
   const asked: Endpoint[] = [];
-  home.bind(
+  primary.bind(
     endpoint,
     'server',
     { onMessage: (_self, request) => void asked.push(request.source) },
     SERVER_PRIVILEGES,
   );
-  return { asked, answer: (to) => home.reply(endpoint, to, message(77)) };
+  return { asked, reply: (to) => primary.reply(endpoint, to, message(77)) };
 }
 
 /** Weaknesses that the authors of M3-IPC wrote down of their own system, each as what must hold here. */
 describe('what the migration of M3-IPC left open', () => {
   it('notifications that are pending, or come while it moves, are carried to the new node', () => {
     const cluster = new Cluster(3);
-    const [home, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
-    for (const server of [PM, VFS]) slowServer(home, server);
+    const [primary, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
+    for (const server of [PM, VFS]) slowServer(primary, server);
     const a = cluster.guest(1, 40);
-    home.notify(PM, a.endpoint);
+    primary.notify(PM, a.endpoint);
     cluster.settle();
     expect(one.freeze(a.endpoint)).toBe(OK);
     const state = one.extract(a.endpoint);
-    home.notify(VFS, a.endpoint);
+    primary.notify(VFS, a.endpoint);
     cluster.settle();
     two.install(a.endpoint, a.owner, PEER_PRIVILEGES, state);
-    home.setLocation(a.endpoint, 2, 2);
+    primary.setLocation(a.endpoint, 2, 2);
     two.activate(a.endpoint, 2);
     one.commitAway(a.endpoint, 2, 2);
     cluster.settle();
@@ -65,8 +65,8 @@ describe('what the migration of M3-IPC left open', () => {
 
   it('what a process had sent before it moved is taken though it comes from its former node', () => {
     const cluster = new Cluster(3);
-    const [home, one] = cluster.kernels as [IpcKernel, IpcKernel];
-    const { asked, answer } = slowServer(home, PM);
+    const [primary, one] = cluster.kernels as [IpcKernel, IpcKernel];
+    const { asked, reply } = slowServer(primary, PM);
     const [a, b] = [cluster.guest(1, 40), cluster.guest(2, 41)];
     expect(one.sendrec(a.endpoint, PM, message(1))).toBe(SUSPENDED);
     expect(one.notify(a.endpoint, b.endpoint)).toBe(OK);
@@ -74,7 +74,7 @@ describe('what the migration of M3-IPC left open', () => {
     cluster.move(a.endpoint, 1, 2, a.owner, 2);
     cluster.settle();
     expect(asked).toEqual([a.endpoint]);
-    expect(answer(a.endpoint)).toBe(OK);
+    expect(reply(a.endpoint)).toBe(OK);
     cluster.settle();
     expect(a.owner.ends).toEqual([[OK, 77, PM, '']]);
     const into = message(0);
@@ -83,24 +83,24 @@ describe('what the migration of M3-IPC left open', () => {
 
   it('a process that runs inside a call is not frozen in it, and is after it', () => {
     const cluster = new Cluster(1);
-    const [home] = cluster.kernels as [IpcKernel];
+    const [primary] = cluster.kernels as [IpcKernel];
     const tried: number[] = [];
-    home.bind(
+    primary.bind(
       PM,
       'server',
       {
         onMessage(self, request) {
-          tried.push(home.freeze(request.source));
-          home.reply(self, request.source, request);
+          tried.push(primary.freeze(request.source));
+          primary.reply(self, request.source, request);
         },
       },
       SERVER_PRIVILEGES,
     );
     const a = cluster.guest(0, 40);
-    expect(home.sendrec(a.endpoint, PM, message(1))).toBe(OK);
-    expect([...tried, home.freeze(a.endpoint), home.freeze(a.endpoint)]).toEqual([EBUSY, OK, EMIGRATE]);
+    expect(primary.sendrec(a.endpoint, PM, message(1))).toBe(OK);
+    expect([...tried, primary.freeze(a.endpoint), primary.freeze(a.endpoint)]).toEqual([EBUSY, OK, EMIGRATE]);
     // Frozen, it makes no calls.
-    expect(home.send(a.endpoint, PM, message(1))).toBe(EMIGRATE);
+    expect(primary.send(a.endpoint, PM, message(1))).toBe(EMIGRATE);
   });
 
   it('a client that is moved in the sending half of a sendrec is served once, and hears of it', () => {
@@ -142,29 +142,29 @@ describe('what the migration of M3-IPC left open', () => {
 
   it('the copy that is left behind makes no calls, and its end is not the end of the process', () => {
     const cluster = new Cluster(2);
-    const [home, one] = cluster.kernels as [IpcKernel, IpcKernel];
-    slowServer(home, PM);
+    const [primary, one] = cluster.kernels as [IpcKernel, IpcKernel];
+    slowServer(primary, PM);
     const [a, b] = [cluster.guest(1, 40), cluster.guest(1, 41)];
     cluster.move(a.endpoint, 1, 0, a.owner, 2);
     expect(one.isBound(a.endpoint)).toBe(false);
     expect(one.sendrec(a.endpoint, PM, message(1))).toBe(EBADSRCDST);
     one.unbind(a.endpoint);
-    home.receive(a.endpoint, ANY, message(0));
+    primary.receive(a.endpoint, ANY, message(0));
     expect(one.send(b.endpoint, a.endpoint, message(3))).toBe(SUSPENDED);
     cluster.settle();
     expect(a.owner.ends).toEqual([[OK, 3, b.endpoint, '']]);
-    expect(home.locate(a.endpoint)).toBe(0);
+    expect(primary.locate(a.endpoint)).toBe(0);
   });
 
   it('a commit that comes late or twice changes nothing', () => {
     const cluster = new Cluster(3);
-    const [home, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
+    const [primary, one, two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
     const a = cluster.guest(1, 40);
     cluster.move(a.endpoint, 1, 2, a.owner, 2);
     cluster.move(a.endpoint, 2, 1, a.owner, 3);
-    expect(home.setLocation(a.endpoint, 2, 2)).toBe(false);
-    expect(home.setLocation(a.endpoint, 0, 3)).toBe(false);
-    expect([home.locate(a.endpoint), home.epochOf(a.endpoint)]).toEqual([1, 3]);
+    expect(primary.setLocation(a.endpoint, 2, 2)).toBe(false);
+    expect(primary.setLocation(a.endpoint, 0, 3)).toBe(false);
+    expect([primary.locate(a.endpoint), primary.epochOf(a.endpoint)]).toEqual([1, 3]);
     expect(() => two.activate(a.endpoint, 2)).toThrow('EMIGRATE');
     expect(() => two.commitAway(a.endpoint, 1, 3)).toThrow('ENOTBIND');
     expect(() => one.commitAway(a.endpoint, 2, 4)).toThrow('EMIGRATE');
@@ -192,11 +192,11 @@ describe('what the migration of M3-IPC left open', () => {
 describe('what M3-IPC bounded too tightly, or not at all', () => {
   it('a DRVM spans more than 32 nodes', () => {
     const cluster = new Cluster(100);
-    const [home] = cluster.kernels as [IpcKernel];
-    home.bind(
+    const [primary] = cluster.kernels as [IpcKernel];
+    primary.bind(
       PM,
       'server',
-      { onMessage: (self, request) => void home.reply(self, request.source, request) },
+      { onMessage: (self, request) => void primary.reply(self, request.source, request) },
       SERVER_PRIVILEGES,
     );
     const guests = cluster.kernels.map((kernel, index) => ({ kernel, ...cluster.guest(index, 100 + index) }));
@@ -207,7 +207,7 @@ describe('what M3-IPC bounded too tightly, or not at all', () => {
 
   it('10,000 senders to one receiver wait in the order of their container, one message each, and none is lost', () => {
     const cluster = new Cluster(3);
-    const [home, one] = cluster.kernels as [IpcKernel, IpcKernel];
+    const [primary, one] = cluster.kernels as [IpcKernel, IpcKernel];
     const receiver = cluster.guest(0, 40);
     const owner = new Caller();
     const senders = Array.from({ length: 10_000 }, (_, i) => cluster.guest(1 + (i % 2), 100 + i, owner));
@@ -218,10 +218,10 @@ describe('what M3-IPC bounded too tightly, or not at all', () => {
         expect(one.send(senders[0]!.endpoint, receiver.endpoint, message(i))).toBeLessThan(0);
     }
     cluster.settle();
-    expect(home.list()[0]!.queued).toBe(10_000);
+    expect(primary.list()[0]!.queued).toBe(10_000);
     const taken = senders.map(() => {
       const into = message(0);
-      expect(home.receive(receiver.endpoint, ANY, into)).toBe(OK);
+      expect(primary.receive(receiver.endpoint, ANY, into)).toBe(OK);
       return into.type;
     });
     cluster.settle();
@@ -235,15 +235,15 @@ describe('what M3-IPC bounded too tightly, or not at all', () => {
 
   it('a message and its data go together, up to a bound, and a dead partner is reported, never a hang', () => {
     const cluster = new Cluster(2);
-    const [home, one] = cluster.kernels as [IpcKernel, IpcKernel];
+    const [primary, one] = cluster.kernels as [IpcKernel, IpcKernel];
     const sizes: number[] = [];
-    home.bind(
+    primary.bind(
       PM,
       'server',
       {
         onMessage(self, request, data) {
           sizes.push(data.length);
-          home.reply(self, request.source, request, data);
+          primary.reply(self, request.source, request, data);
         },
       },
       SERVER_PRIVILEGES,

@@ -113,9 +113,9 @@ export class Rendezvous {
       );
       keepCallData(caller, frame);
       const place = this.#parts.places.transmit(to, frame, caller.refutedIndex, caller.refutedEpoch);
-      const isAwaited = this.#parts.awaitsHome && isServerEndpoint(to);
+      const isAwaited = this.#parts.awaitsPrimary && isServerEndpoint(to);
       if (place === UNREACHABLE && !isAwaited) return EDEADSRCDST;
-      caller.sentTo = place === UNREACHABLE ? this.#parts.home : place;
+      caller.sentTo = place === UNREACHABLE ? this.#parts.primary : place;
       return SUSPENDED;
     }
     caller.sentTo = this.#parts.index;

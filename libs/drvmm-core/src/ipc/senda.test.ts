@@ -52,8 +52,8 @@ function take(kernel: IpcKernel, { endpoint, owner }: ReturnType<Cluster['guest'
 describe('a table of senda', () => {
   it('is sent without waiting, here and elsewhere, and says of each entry what became of it', () => {
     const cluster = new Cluster(2);
-    const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
-    const told = listener(home, PM);
+    const [primary, away] = cluster.kernels as [IpcKernel, IpcKernel];
+    const received = listener(primary, PM);
     const heard = listener(away, SYSTASK(1));
     const [a, b] = [cluster.guest(0, 40), cluster.guest(1, 41)];
     const table = [
@@ -64,15 +64,15 @@ describe('a table of senda', () => {
       entry(PM, 5),
       entry(a.endpoint, 6, AMF_EMPTY),
     ];
-    expect(home.senda(PM, table)).toBe(OK);
+    expect(primary.senda(PM, table)).toBe(OK);
     expect(table.map(({ flags }) => flags & AMF_DONE)).toEqual([0, 0, 0, AMF_DONE, AMF_DONE, 0]);
     expect([table[3]!.result, table[4]!.result]).toEqual([EDEADSRCDST, EBADSRCDST]);
-    expect(told).toEqual([[NOTIFY_MESSAGE, ASYNCM]]);
+    expect(received).toEqual([[NOTIFY_MESSAGE, ASYNCM]]);
     cluster.settle();
     expect(heard).toEqual([[3, PM]]);
     expect(away.receive(b.endpoint, ANY, message(0))).toBe(OK);
     expect(Buffer.from(away.lastReplyData(b.endpoint)).toString()).toBe('rides');
-    expect(home.receive(a.endpoint, PM, message(0))).toBe(OK);
+    expect(primary.receive(a.endpoint, PM, message(0))).toBe(OK);
     cluster.settle();
     expect(table.map(({ flags, result }) => (flags & AMF_DONE ? result : null))).toEqual([
       OK,
@@ -82,20 +82,20 @@ describe('a table of senda', () => {
       EBADSRCDST,
       null,
     ]);
-    expect(told.length).toBe(2);
+    expect(received.length).toBe(2);
   });
 
   it('keeps the order of the entries for one destination, also while it moves', () => {
     const cluster = new Cluster(3);
-    const [home, , two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
-    listener(home, PM);
+    const [primary, , two] = cluster.kernels as [IpcKernel, IpcKernel, IpcKernel];
+    listener(primary, PM);
     const b = cluster.guest(1, 41);
     const table = [1, 2, 3, 4].map((type) => entry(b.endpoint, type));
-    home.senda(PM, table);
+    primary.senda(PM, table);
     cluster.settle();
     cluster.move(b.endpoint, 1, 2, b.owner, 2);
     // It is given again, longer, as a sender does that has more to say.
-    home.senda(PM, [...table, entry(b.endpoint, 5)]);
+    primary.senda(PM, [...table, entry(b.endpoint, 5)]);
     const taken: number[] = [];
     for (let i = 0; i < 5; i++) {
       cluster.settle();
@@ -126,48 +126,48 @@ describe('a table of senda', () => {
 
   it('is taken back by the next table, and with its sender', () => {
     const cluster = new Cluster(2);
-    const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
-    listener(home, PM);
-    listener(home, VFS);
+    const [primary, away] = cluster.kernels as [IpcKernel, IpcKernel];
+    listener(primary, PM);
+    listener(primary, VFS);
     const b = cluster.guest(1, 41);
-    home.senda(PM, [entry(b.endpoint, 1)]);
-    home.senda(VFS, [entry(b.endpoint, 2)]);
+    primary.senda(PM, [entry(b.endpoint, 1)]);
+    primary.senda(VFS, [entry(b.endpoint, 2)]);
     cluster.settle();
-    home.senda(PM, []);
-    home.unbind(VFS);
+    primary.senda(PM, []);
+    primary.unbind(VFS);
     cluster.settle();
     expect(away.receive(b.endpoint, ANY, message(0))).toBe(SUSPENDED);
   });
 
   it('reports the death of a destination, and the loss of its container', () => {
     const cluster = new Cluster(3);
-    const [home, away] = cluster.kernels as [IpcKernel, IpcKernel];
-    listener(home, PM);
+    const [primary, away] = cluster.kernels as [IpcKernel, IpcKernel];
+    listener(primary, PM);
     const [b, c] = [cluster.guest(1, 41), cluster.guest(2, 42)];
     const table = [entry(b.endpoint, 1), entry(b.endpoint, 2), entry(c.endpoint, 3)];
-    home.senda(PM, table);
+    primary.senda(PM, table);
     cluster.settle();
     away.unbind(b.endpoint);
-    home.forgetLocation(b.endpoint);
-    home.peerLost(2);
+    primary.forgetLocation(b.endpoint);
+    primary.peerLost(2);
     cluster.settle();
     expect(table.map(({ result }) => result)).toEqual([EDEADSRCDST, EDEADSRCDST, EDEADSRCDST]);
   });
 
   it('goes along with the servers to another primary: nothing is lost, nothing comes twice', () => {
     const cluster = new Cluster(2);
-    const [home, next] = cluster.kernels as [IpcKernel, IpcKernel];
-    listener(home, PM);
+    const [primary, next] = cluster.kernels as [IpcKernel, IpcKernel];
+    listener(primary, PM);
     listener(next, SYSTASK(1));
     const [a, b] = [cluster.guest(0, 40), cluster.guest(1, 41)];
     const table = [entry(a.endpoint, 1), entry(b.endpoint, 2), entry(b.endpoint, 3)];
-    home.senda(PM, table);
+    primary.senda(PM, table);
     const toHome = entry(PM, 9);
-    home.pauseServers();
+    primary.pauseServers();
     next.senda(SYSTASK(1), [toHome]);
     const taken = take(next, b);
     let isReached = false;
-    home.barrier(() => {
+    primary.barrier(() => {
       isReached = true;
     });
     cluster.settle();
@@ -175,15 +175,15 @@ describe('a table of senda', () => {
     const heard = listener(next, PM);
     next.pauseServers();
     const places = [a, b].map(({ endpoint }, index) => [endpoint, index, 1] as const);
-    home.dropServers(1);
-    next.becomeHome(places);
+    primary.dropServers(1);
+    next.becomePrimary(places);
     next.senda(PM, table);
     next.resumeServers();
     for (let i = 0; i < 3; i++) {
       cluster.settle();
       taken.push(...take(next, b));
     }
-    expect([take(home, a), taken]).toEqual([[1], [2, 3]]);
+    expect([take(primary, a), taken]).toEqual([[1], [2, 3]]);
     expect([heard, toHome.flags & AMF_DONE]).toEqual([[[9, SYSTASK(1)]], AMF_DONE]);
   });
 

@@ -19,9 +19,9 @@ export class GossipQueue {
   }
 
   /** Updates that fit into `bytes` together; each counts as sent once more, and is dropped at `timesMax`. */
-  take(bytes: number, timesMax: number): MemberUpdate[] {
+  take(bytes: number, maxTimes: number): MemberUpdate[] {
     const taken: MemberUpdate[] = [];
-    const told: [number, MemberUpdate][] = [];
+    const sent: [number, MemberUpdate][] = [];
     let room = bytes;
     for (let level = 0; level < this.#levels.length && room > 0; level++) {
       for (const update of this.#levels[level]!.values()) {
@@ -32,12 +32,12 @@ export class GossipQueue {
         }
         room -= size;
         taken.push(update);
-        told.push([level, update]);
+        sent.push([level, update]);
       }
     }
-    for (const [level, update] of told) {
+    for (const [level, update] of sent) {
       this.#remove(update.name);
-      if (level + 1 < timesMax) this.#put(level + 1, update);
+      if (level + 1 < maxTimes) this.#put(level + 1, update);
     }
     return taken;
   }

@@ -1,5 +1,10 @@
 /** Membership, liveness and load. A separate entry point, so that an agent loads none of the other protocols. */
-export { ConsensusNode, VOTERS_MOST } from '../consensus/consensus-node.js';
+export {
+  ConsensusNode,
+  MAX_VOTERS,
+  /** @deprecated Use `MAX_VOTERS`. */
+  MAX_VOTERS as VOTERS_MOST,
+} from '../consensus/consensus-node.js';
 export { groupOfRaftFrame } from '../consensus/raft-message.js';
 export { DecayingAverage } from '../sensing/decaying-average.js';
 export { LoadBoard } from '../sensing/load-board.js';

@@ -2,9 +2,9 @@ import { type ByteReader, CodecGarbage } from '../codec/byte-cursor.js';
 import {
   bodyWriter,
   CHECKED_HEADER_BYTES,
+  checksumFrame,
   FrameProtocol,
   openFrame,
-  sealFrame,
 } from '../codec/checked-frame.js';
 
 const VERSION = 2;
@@ -122,7 +122,7 @@ export function encodeMembershipFrame({
     writer.bytes(update.metadata);
   }
   writer.bytes(rider);
-  return sealFrame(FrameProtocol.Membership, VERSION, KINDS.indexOf(message.kind), writer);
+  return checksumFrame(FrameProtocol.Membership, VERSION, KINDS.indexOf(message.kind), writer);
 }
 
 /** @throws CodecGarbage */

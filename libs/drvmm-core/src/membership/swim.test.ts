@@ -104,7 +104,7 @@ describe('a member', () => {
       random: () => 0.5,
       nowMs: 0,
     });
-  const say = (state: MemberState, name: string, incarnation: number, witness = 'b'): Buffer =>
+  const emit = (state: MemberState, name: string, incarnation: number, witness = 'b'): Buffer =>
     encodeMembershipFrame({
       from: 'b',
       fromAddress: 'b:1',
@@ -117,28 +117,28 @@ describe('a member', () => {
 
   it('contradicts what is said of it with a higher incarnation', () => {
     const swim = create();
-    hear(swim, say(MemberState.Suspect, 'a', 4));
+    hear(swim, emit(MemberState.Suspect, 'a', 4));
     expect(swim.self.incarnation).toBe(5);
     expect(swim.health).toBe(1);
-    hear(swim, say(MemberState.Dead, 'a', 4));
+    hear(swim, emit(MemberState.Dead, 'a', 4));
     expect(swim.self.incarnation).toBe(5);
   });
 
   it('does not let old news bring back the dead', () => {
     const swim = create();
-    hear(swim, say(MemberState.Alive, 'c', 2));
-    hear(swim, say(MemberState.Dead, 'c', 2));
-    hear(swim, say(MemberState.Alive, 'c', 2));
+    hear(swim, emit(MemberState.Alive, 'c', 2));
+    hear(swim, emit(MemberState.Dead, 'c', 2));
+    hear(swim, emit(MemberState.Alive, 'c', 2));
     expect(swim.members.get('c')!.state).toBe(MemberState.Dead);
-    hear(swim, say(MemberState.Alive, 'c', 3));
+    hear(swim, emit(MemberState.Alive, 'c', 3));
     expect(swim.members.get('c')!.state).toBe(MemberState.Alive);
   });
 
   it('waits less long with a suspicion that others share', () => {
     const endOf = (witnesses: string[]): number => {
       const swim = create();
-      hear(swim, say(MemberState.Alive, 'c', 0));
-      for (const witness of witnesses) hear(swim, say(MemberState.Suspect, 'c', 0, witness));
+      hear(swim, emit(MemberState.Alive, 'c', 0));
+      for (const witness of witnesses) hear(swim, emit(MemberState.Suspect, 'c', 0, witness));
       for (let nowMs = 1; ; nowMs += 100) {
         swim.step({ kind: 'tick' }, nowMs);
         if (swim.members.get('c')!.state === MemberState.Dead) return nowMs;
@@ -155,9 +155,9 @@ describe('a member', () => {
 
   it('counts damaged frames, and sends none larger than a datagram', () => {
     const swim = create();
-    hear(swim, say(MemberState.Alive, 'c', 0).subarray(0, 20));
+    hear(swim, emit(MemberState.Alive, 'c', 0).subarray(0, 20));
     expect(swim.damagedFrames).toBe(1);
-    for (let i = 0; i < 200; i++) hear(swim, say(MemberState.Alive, `member-${i}`, 1));
+    for (let i = 0; i < 200; i++) hear(swim, emit(MemberState.Alive, `member-${i}`, 1));
     for (let nowMs = 0; nowMs < 20_000; nowMs += 100) {
       for (const effect of swim.step({ kind: 'tick' }, nowMs)) {
         if (effect.kind === 'send') expect(effect.frame.length).toBeLessThanOrEqual(MEMBERSHIP_FRAME_BYTES);

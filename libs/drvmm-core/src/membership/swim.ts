@@ -125,7 +125,7 @@ export interface SwimOptions {
 /** Goes along with probes and their responses, in what room these leave: one round trip in each period with somebody else. */
 export interface MembershipRider {
   /** At most so many bytes. */
-  take(bytesMax: number, nowMs: number): Uint8Array;
+  take(maxBytes: number, nowMs: number): Uint8Array;
   receive(bytes: Uint8Array, nowMs: number): void;
 }
 
@@ -207,7 +207,7 @@ export class Swim {
     this.#nextProbeMs = nowMs + random() * timing.probeIntervalMs;
     this.#nextGossipMs = nowMs + random() * timing.gossipIntervalMs;
     this.#nextExchangeMs = nowMs + random() * timing.exchangeIntervalMs;
-    this.#tell(this.#self, name);
+    this.#spread(this.#self, name);
   }
 
   get members(): ReadonlyMap<string, Readonly<Member>> {
@@ -272,8 +272,8 @@ export class Swim {
   }
 
   /** Contradicts what is said of oneself. */
-  protected incarnationAfter(own: number, said: number): number {
-    return Math.max(own, said) + 1;
+  protected incarnationAfter(own: number, reported: number): number {
+    return Math.max(own, reported) + 1;
   }
 
   /** The time that a suspicion lasts, shared by so many besides the first (Lifeguard, section IV.B). */
@@ -283,7 +283,7 @@ export class Swim {
   }
 
   /** What is said to a suspect it must hear. */
-  protected tellsSuspect(): boolean {
+  protected notifiesSuspect(): boolean {
     return true;
   }
 
@@ -351,7 +351,7 @@ export class Swim {
   }
 
   #ping(target: Member, sequence: number): void {
-    const isSuspect = target.state === MemberState.Suspect && this.tellsSuspect();
+    const isSuspect = target.state === MemberState.Suspect && this.notifiesSuspect();
     const first = isSuspect || target.state === MemberState.Dead ? [this.#updateOf(target)] : [];
     this.#send(target.address, { kind: 'ping', sequence, target: target.name }, first);
   }
@@ -534,8 +534,8 @@ export class Swim {
     const { name, address } = this.#self;
     let room = MEMBERSHIP_FRAME_BYTES - messageBytes(name, address, message);
     for (const update of first) room -= updateBytes(update);
-    const timesMax = Math.ceil(this.#timing.retransmitFactor * Math.log10(this.#aliveCount + 1));
-    const news = this.#gossip.take(room, timesMax);
+    const maxTimes = Math.ceil(this.#timing.retransmitFactor * Math.log10(this.#aliveCount + 1));
+    const news = this.#gossip.take(room, maxTimes);
     for (const update of news) room -= updateBytes(update);
     const isProbe = message.kind === 'ping' || message.kind === 'ack';
     const rider = isProbe ? this.#rider.take(Math.min(room, RIDER_BYTES), this.#nowMs) : NOTHING;
@@ -575,10 +575,10 @@ export class Swim {
     this.#raiseIncarnation(update.incarnation);
   }
 
-  #raiseIncarnation(said: number): void {
-    this.#self.incarnation = this.incarnationAfter(this.#self.incarnation, said);
+  #raiseIncarnation(reported: number): void {
+    this.#self.incarnation = this.incarnationAfter(this.#self.incarnation, reported);
     this.#self.changedMs = this.#nowMs;
-    this.#tell(this.#self, this.#self.name);
+    this.#spread(this.#self, this.#self.name);
     this.#effects.push({ kind: 'changed', member: { ...this.#self }, before: this.#self.state });
   }
 
@@ -623,7 +623,7 @@ export class Swim {
     if (isThere && !wasThere) this.#intoOrder(member.name);
     if (!isThere && wasThere) this.#outOfOrder(member.name);
     if (member.state === MemberState.Suspect) this.#suspect(member, update.witness);
-    this.#tell(member, update.witness);
+    this.#spread(member, update.witness);
     this.#effects.push({ kind: 'changed', member: { ...member }, before });
   }
 
@@ -644,7 +644,7 @@ export class Swim {
     if (suspicion === undefined || suspicion.witnesses.has(witness)) return;
     if (suspicion.witnesses.size > this.#timing.confirmations) return;
     suspicion.witnesses.add(witness);
-    this.#tell(member, witness);
+    this.#spread(member, witness);
   }
 
   #declareDead(name: string): void {
@@ -659,13 +659,13 @@ export class Swim {
     this.#isLeaving = true;
     this.#self.state = MemberState.Left;
     this.#self.incarnation++;
-    this.#tell(this.#self, this.#self.name);
+    this.#spread(this.#self, this.#self.name);
     for (const { address } of this.#pick(this.#timing.gossipFanout * 2, () => true)) {
       this.#send(address, { kind: 'state', isRequest: false }, [this.#updateOf(this.#self)]);
     }
   }
 
-  #tell(member: Readonly<Member>, witness: string): void {
+  #spread(member: Readonly<Member>, witness: string): void {
     this.#gossip.push({ ...this.#updateOf(member), witness });
   }
 

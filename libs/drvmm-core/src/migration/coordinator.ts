@@ -116,7 +116,7 @@ export interface MigrationBegun {
 }
 
 export class MigrationCoordinator {
-  readonly #underWay = new Map<number, Migration>();
+  readonly #inFlight = new Map<number, Migration>();
   readonly #byEndpoint = new Map<number, Migration>();
   readonly #byKey = new Map<string, Migration>();
   readonly #lostContainers = new Set<number>();
@@ -129,12 +129,12 @@ export class MigrationCoordinator {
 
   /** Of migrations that have not come to their end. */
   get underWay(): number {
-    return this.#underWay.size;
+    return this.#inFlight.size;
   }
 
   /** What they are to do. */
   get requests(): { id: number; request: MigrationRequest }[] {
-    return [...this.#underWay.values()].map(({ id, request }) => ({ id, request }));
+    return [...this.#inFlight.values()].map(({ id, request }) => ({ id, request }));
   }
 
   /** The id that the next migration gets. */
@@ -158,7 +158,7 @@ export class MigrationCoordinator {
   }
 
   stateOf(id: number): MigrationState | undefined {
-    return this.#underWay.get(id)?.state;
+    return this.#inFlight.get(id)?.state;
   }
 
   /**
@@ -195,7 +195,7 @@ export class MigrationCoordinator {
       failure: null,
       isProcessLost: false,
     };
-    this.#underWay.set(migration.id, migration);
+    this.#inFlight.set(migration.id, migration);
     this.#byEndpoint.set(request.endpoint, migration);
     this.#byKey.set(request.requestKey, migration);
     const { endpoint, pid, from, to } = request;
@@ -226,7 +226,7 @@ export class MigrationCoordinator {
         });
       }
     }
-    if (this.#underWay.size >= MAX_UNDER_WAY) {
+    if (this.#inFlight.size >= MAX_UNDER_WAY) {
       throw new DrvsError('TooManyRequests', `${MAX_UNDER_WAY} migrations are in progress in this DRVM`, {
         hint: 'Try again when some have finished.',
       });
@@ -237,27 +237,27 @@ export class MigrationCoordinator {
   step(event: MigrationEvent, nowMs: number): MigrationEffect[] {
     const effects: MigrationEffect[] = [];
     if (event.kind === 'tick') {
-      for (const migration of [...this.#underWay.values()]) this.#tick(migration, nowMs, effects);
+      for (const migration of [...this.#inFlight.values()]) this.#tick(migration, nowMs, effects);
       return effects;
     }
     if (event.kind === 'containerLost') {
       this.#lostContainers.add(event.index);
-      for (const migration of [...this.#underWay.values()])
+      for (const migration of [...this.#inFlight.values()])
         this.#lose(migration, event.index, nowMs, effects);
       return effects;
     }
-    const migration = this.#underWay.get(event.id);
+    const migration = this.#inFlight.get(event.id);
     if (migration === undefined) {
       if (event.kind === 'prepared') {
         effects.push({ kind: 'discard', id: event.id, at: event.at, endpoint: NO_ENDPOINT, pid: 0 });
       }
       return effects;
     }
-    this.#answer(migration, event, nowMs, effects);
+    this.#onResponse(migration, event, nowMs, effects);
     return effects;
   }
 
-  #answer(
+  #onResponse(
     migration: Migration,
     event: Exclude<MigrationEvent, { kind: 'tick' | 'containerLost' }>,
     nowMs: number,
@@ -385,7 +385,7 @@ export class MigrationCoordinator {
         this.#endIfSettled(migration);
       }
     }
-    if (index !== request.to || !this.#underWay.has(migration.id)) return;
+    if (index !== request.to || !this.#inFlight.has(migration.id)) return;
     if (state === MigrationState.Moving) {
       this.#restore(migration, `container ${index}, its target, was lost`, nowMs, effects);
     } else if (state === MigrationState.Orphaned || state === MigrationState.Discarding) {
@@ -441,13 +441,13 @@ export class MigrationCoordinator {
 
   #end(migration: Migration): void {
     migration.state = MigrationState.Done;
-    this.#underWay.delete(migration.id);
+    this.#inFlight.delete(migration.id);
     this.#byEndpoint.delete(migration.request.endpoint);
     this.#forgetOldKeys();
   }
 
   #forgetOldKeys(): void {
-    let surplus = this.#byKey.size - MAX_REMEMBERED - this.#underWay.size;
+    let surplus = this.#byKey.size - MAX_REMEMBERED - this.#inFlight.size;
     for (const [key, migration] of this.#byKey) {
       if (surplus <= 0) return;
       if (migration.state !== MigrationState.Done) continue;

@@ -53,13 +53,13 @@ export interface LoadBoardOptions {
   readonly timeConstantMs?: number;
 }
 
-export const AGE_MAX_MS = 20_000;
+export const MAX_AGE_MS = 20_000;
 const TIME_CONSTANT_MS = 4_000;
 /** Of other nodes; the oldest makes room. */
 export const MAX_KNOWN_LOADS = 256;
 /** What a record without its name takes. */
 const RECORD_BYTES = 2 + 4 + 4 * FIELDS.length;
-const U32_MAX = 0xffff_ffff;
+const MAX_U32 = 0xffff_ffff;
 
 interface Held {
   readonly load: NodeLoad;
@@ -77,7 +77,7 @@ export class LoadBoard implements MembershipRider {
 
   constructor(options: LoadBoardOptions) {
     this.#name = options.name;
-    this.#ageMaxMs = options.ageMaxMs ?? AGE_MAX_MS;
+    this.#ageMaxMs = options.ageMaxMs ?? MAX_AGE_MS;
     const timeConstantMs = options.timeConstantMs ?? TIME_CONSTANT_MS;
     this.#averages = new Map(FIELDS.map((field) => [field, new DecayingAverage(timeConstantMs)]));
   }
@@ -105,14 +105,14 @@ export class LoadBoard implements MembershipRider {
       .sort((a, b) => a.ageMs - b.ageMs);
   }
 
-  take(bytesMax: number, nowMs: number): Uint8Array {
+  take(maxBytes: number, nowMs: number): Uint8Array {
     const writer = new ByteWriter(RIDER_BYTES);
-    let left = bytesMax;
+    let left = maxBytes;
     const put = (name: string, { load, takenMs }: Held): void => {
       left -= RECORD_BYTES + Buffer.byteLength(name);
       if (left < 0) return;
-      writer.text(name).u32(Math.min(U32_MAX, Math.max(0, Math.round(nowMs - takenMs))));
-      for (const field of FIELDS) writer.u32(Math.min(U32_MAX, Math.max(0, Math.round(load[field]))));
+      writer.text(name).u32(Math.min(MAX_U32, Math.max(0, Math.round(nowMs - takenMs))));
+      for (const field of FIELDS) writer.u32(Math.min(MAX_U32, Math.max(0, Math.round(load[field]))));
     };
     if (this.#own !== null) put(this.#name, this.#own);
     for (const { name } of this.known(nowMs)) {

@@ -35,7 +35,7 @@ export class ConsensusAudit {
   /** To be called with every effect before it is carried out; `applied`: the index applied last at that replica. */
   observe(raft: Raft, effect: RaftEffect, applied: number): void {
     if (effect.kind === 'role' && effect.role === RaftRole.Leader) this.#elected(raft, effect.term);
-    else if (effect.kind === 'send') this.#said(raft.id, effect.to, effect.message);
+    else if (effect.kind === 'send') this.#sent(raft.id, effect.to, effect.message);
     else if (effect.kind === 'persist') {
       const { batch } = effect;
       if (batch.truncateFrom !== null) {
@@ -63,7 +63,7 @@ export class ConsensusAudit {
   }
 
   /** What election safety rests on, and breaks long before two leaders meet. */
-  #said(voter: ReplicaId, to: ReplicaId, message: RaftMessage): void {
+  #sent(voter: ReplicaId, to: ReplicaId, message: RaftMessage): void {
     if (message.kind === 'voteReply' && !message.isPre && message.isGranted)
       this.#voted(voter, to, message.term);
     else if (message.kind === 'appended') this.#vouch(voter, message.match, false);

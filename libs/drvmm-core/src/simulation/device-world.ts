@@ -136,7 +136,7 @@ export class DeviceWorld {
   }
 
   /** The primary moves: what is on its way is lost. */
-  moveHome(users: number): void {
+  movePrimary(users: number): void {
     this.toBack = [];
     this.toFront = [];
     const handover = JSON.parse(JSON.stringify(this.registry.handover())) as DevicesHandover;
@@ -169,13 +169,13 @@ export class DeviceWorld {
   }
 
   open(isExclusive = false): number {
-    const status = this.settleTold(() => this.registry.open(this.number, isExclusive));
+    const status = this.settleStatus(() => this.registry.open(this.number, isExclusive));
     if (status === OK) this.registry.opened(this.number, isExclusive);
     return status;
   }
 
   /** Makes the call again at each `changed`, the only time when failures are reported, until it ends. */
-  settleTold(call: () => number): number {
+  settleStatus(call: () => number): number {
     let result = call();
     this.onChange = () => {
       if (result === SUSPENDED) result = call();
@@ -238,14 +238,15 @@ export const deviceEpisode: Episode = (seed, faults, cores) => {
   const world = new DeviceWorld(cores);
   const { line } = world;
   const users = new Users(world);
-  let [said, homeMoves] = [0, 0];
+  let [produced, homeMoves] = [0, 0];
   world.open();
   for (let i = 0; i < FAULTY_STEPS; i++) {
-    if (random.isLucky(0.1)) for (let left = random.below(5); left >= 0; left--) line.says.push(said++ & 255);
+    if (random.isLucky(0.1))
+      for (let left = random.below(5); left >= 0; left--) line.says.push(produced++ & 255);
     else if (faults.includes('disk') && random.isLucky(0.05)) line.room = random.below(8);
     else if (faults.includes('change') && random.isLucky(0.03)) {
       homeMoves++;
-      world.moveHome(1);
+      world.movePrimary(1);
       world.announce();
     } else if (!world.isLinked && random.isLucky(0.2)) world.link();
     else if (faults.includes('partition') && random.isLucky(0.02)) world.unlink();
@@ -256,13 +257,13 @@ export const deviceEpisode: Episode = (seed, faults, cores) => {
   line.room = Number.POSITIVE_INFINITY;
   world.link();
   const writtenBefore = users.bytesWritten;
-  for (let i = 0; i < CALM_STEPS || users.bytesRead !== said; i++) {
-    if (i === DRAIN_STEPS) throw new Error(`${users.bytesRead} of ${said} bytes were read`);
+  for (let i = 0; i < CALM_STEPS || users.bytesRead !== produced; i++) {
+    if (i === DRAIN_STEPS) throw new Error(`${users.bytesRead} of ${produced} bytes were read`);
     world.moveBackEnd();
     world.step(random.below(6));
     users.turn();
   }
   if (!world.hasMoved) throw new Error('the move of the back end never ends');
   if (users.bytesWritten === writtenBefore) throw new Error('writers wait for ever');
-  return { bytesRead: said, bytesWritten: users.bytesWritten, homeMoves };
+  return { bytesRead: produced, bytesWritten: users.bytesWritten, homeMoves };
 };

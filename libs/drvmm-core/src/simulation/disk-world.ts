@@ -10,7 +10,7 @@ import { SeededRandom } from './seeded-random.js';
 
 const FAULTY_STEPS = 200;
 const STEPS_AFTER_MOVE = 120;
-const STEPS_MOST = 3_000;
+const MAX_STEPS = 3_000;
 export const INDEX = 2;
 export const DISK = 16;
 /** Some pieces of those in which a disk is copied. */
@@ -105,7 +105,7 @@ export class DiskWorld {
     });
   }
 
-  moveHome(): void {
+  movePrimary(): void {
     this.toBack = [];
     this.toFront = [];
     this.registry = this.#newRegistry(JSON.parse(JSON.stringify(this.registry.handover())));
@@ -167,12 +167,12 @@ export const diskEpisode: AsyncEpisode = async (seed, faults, cores) => {
   // Whatever happens first, the move comes to its end when the primary stays where it is.
   for (let i = 0, left = STEPS_AFTER_MOVE; i < FAULTY_STEPS || left > 0; i++) {
     if (isMoved) left--;
-    if (i === STEPS_MOST) throw new Error('the move of the disk never ends');
+    if (i === MAX_STEPS) throw new Error('the move of the disk never ends');
     const isFaulty = i < FAULTY_STEPS;
     if (!world.isLinked) {
       world.isLinked = true;
       world.announce();
-    } else if (isFaulty && faults.includes('change') && random.isLucky(0.02)) world.moveHome();
+    } else if (isFaulty && faults.includes('change') && random.isLucky(0.02)) world.movePrimary();
     else if (isFaulty && faults.includes('partition') && random.isLucky(0.01)) world.cutLink();
     else await world.step(random.below(8));
     if (!isMoved) {

@@ -47,7 +47,7 @@ export const SIMULATED_RAFT_TIMING: RaftTiming = {
  * One for each group. With the first all lose patience at nearly the same time, so that candidates meet; with the last a
  * leader that is cut off believes in itself for long after there is another.
  */
-const ELECTION_TIMEOUTS_MAX_MS = [202, SIMULATED_RAFT_TIMING.electionTimeoutMaxMs, 1_000];
+const MAX_ELECTION_TIMEOUTS_MS = [202, SIMULATED_RAFT_TIMING.electionTimeoutMaxMs, 1_000];
 const CLIENT_LEASE_MS = 1_500;
 /** They retry elsewhere soon, and so find a new leader before the old one steps down. */
 const CLIENT_RETRY_MS = 30;
@@ -73,7 +73,7 @@ export class GroupSimulation {
     readonly parts: GroupParts,
   ) {
     this.audit = new ConsensusAudit(world, group);
-    const electionTimeoutMaxMs = world.random.pick(ELECTION_TIMEOUTS_MAX_MS);
+    const electionTimeoutMaxMs = world.random.pick(MAX_ELECTION_TIMEOUTS_MS);
     this.timing = { ...SIMULATED_RAFT_TIMING, electionTimeoutMaxMs };
     const founders = nodes.slice(0, world.random.pick([3, 3, nodes.length])).map(replicaOn);
     this.#hosts = nodes.map((node) => new ReplicaHost(this, node, founders));

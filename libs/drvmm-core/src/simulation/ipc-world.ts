@@ -96,7 +96,7 @@ export class IpcWorld {
     for (let index = 0; index < nodes; index++) this.kernels.push(this.makeKernel(index));
     for (let a = 0; a < nodes; a++) for (let b = 0; b < nodes; b++) if (a !== b) this.kernels[a]!.peerUp(b);
     for (const server of [PM, VFS])
-      this.kernels[0]!.bind(server, 'server', this.homeServer(server), SERVER_PRIVILEGES);
+      this.kernels[0]!.bind(server, 'server', this.primaryServer(server), SERVER_PRIVILEGES);
     for (let i = 0; i < guests; i++) this.spawn(30 + i, 1);
   }
 
@@ -139,7 +139,7 @@ export class IpcWorld {
     return kernel;
   }
 
-  homeServer(server: Endpoint): Owner {
+  primaryServer(server: Endpoint): Owner {
     return {
       onMessage: (self, message, data) => {
         if (self !== server) this.fail('a message for somebody else');
@@ -402,7 +402,7 @@ export class IpcWorld {
     return true;
   }
 
-  answerDeferred(): void {
+  replyToDeferred(): void {
     if (this.deferred.length === 0) return;
     const [{ server, caller, number }] = this.deferred.splice(this.below(this.deferred.length), 1) as [
       (typeof this.deferred)[0],
@@ -693,7 +693,7 @@ export class IpcWorld {
       const dice = this.random();
       if (dice < 0.45) this.deliver();
       else if (dice < 0.75) this.act(this.guests[this.below(this.guests.length)]!);
-      else if (dice < 0.8) this.answerDeferred();
+      else if (dice < 0.8) this.replyToDeferred();
       else if (dice < 0.83) this.notify();
       else if (dice < 0.84) this.post();
       else if (dice < 0.85) this.senda();
@@ -729,7 +729,7 @@ export class IpcWorld {
     for (let round = 0; round < 2_000; round++) {
       this.time++;
       while (this.deliver());
-      while (this.deferred.length > 0) this.answerDeferred();
+      while (this.deferred.length > 0) this.replyToDeferred();
       for (const guest of this.guests) {
         this.act(guest);
         const waitsForOne = guest.partner !== ANY || guest.owes.size > 0;

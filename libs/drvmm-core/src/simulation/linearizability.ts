@@ -33,12 +33,12 @@ interface Entry {
   next: Entry | null;
 }
 
-const STEPS_MAX = 300_000;
+const MAX_STEPS = 300_000;
 
 export function checkLinearizable<State, Input, Output>(
   model: SequentialModel<State, Input, Output>,
   history: readonly ObservedOperation<Input, Output>[],
-  stepsMax = STEPS_MAX,
+  maxSteps = MAX_STEPS,
 ): Verdict {
   const head = linked(history);
   const twins = twinsOf(history);
@@ -77,7 +77,7 @@ export function checkLinearizable<State, Input, Output>(
 
   let entry: Entry | null = head.next;
   for (let steps = 0; left > 0; steps++) {
-    if (steps > stepsMax) return 'undecided';
+    if (steps > maxSteps) return 'undecided';
     if (entry === head.next) {
       let free = entry;
       while (free?.isCall && !isFree(free)) free = free.next;

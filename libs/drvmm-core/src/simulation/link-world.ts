@@ -174,8 +174,8 @@ class End {
     const { wire } = this;
     if (wire === null || wire.length === 0) return;
     const all = Buffer.concat(wire);
-    const most = this.world.random() < 0.2 ? 30 : 200_000;
-    const length = 1 + Math.floor(this.world.random() * Math.min(all.length, most));
+    const max = this.world.random() < 0.2 ? 30 : 200_000;
+    const length = 1 + Math.floor(this.world.random() * Math.min(all.length, max));
     wire.length = 0;
     if (length < all.length) wire.push(all.subarray(length));
     this.peer.session.receive(Buffer.from(all.subarray(0, length)), this.world.now);

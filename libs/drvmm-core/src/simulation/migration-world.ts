@@ -15,7 +15,7 @@ type Copy = 'running' | 'frozen';
 
 /** The primary's coordinator, and models of two containers that do what it says they owe, and may die. Links are ordered and slow. */
 class MigrationWorld {
-  readonly home: MigrationCoordinator;
+  readonly coordinator: MigrationCoordinator;
   readonly random: () => number;
   now = 0;
   readonly copies = new Map<number, Copy>([[1, 'running']]);
@@ -32,7 +32,7 @@ class MigrationWorld {
   sending = new Set<number>();
 
   constructor(seed: number, cores: EpisodeCores) {
-    this.home = new cores.MigrationCoordinator();
+    this.coordinator = new cores.MigrationCoordinator();
     this.random = new SeededRandom(seed).next;
   }
 
@@ -54,8 +54,8 @@ class MigrationWorld {
     }
   }
 
-  tell(from: number, event: MigrationEvent): void {
-    this.post(from, 0, () => this.apply(this.home.step(event, this.now)));
+  report(from: number, event: MigrationEvent): void {
+    this.post(from, 0, () => this.apply(this.coordinator.step(event, this.now)));
   }
 
   act(effect: Exclude<MigrationEffect, { kind: 'finished' | 'relocate' }>): void {
@@ -63,7 +63,7 @@ class MigrationWorld {
     switch (effect.kind) {
       case 'start': {
         if (this.copies.get(at) !== 'running' || this.random() < 0.1) {
-          this.tell(at, { kind: 'failed', id, reason: 'cannot freeze' });
+          this.report(at, { kind: 'failed', id, reason: 'cannot freeze' });
           return;
         }
         this.copies.set(at, 'frozen');
@@ -71,38 +71,38 @@ class MigrationWorld {
         if (this.random() < 0.1) return;
         this.post(at, effect.to, () => {
           if (this.discarded.get(effect.to)!.has(id) || this.random() < 0.2) {
-            this.tell(effect.to, { kind: 'refused', id, reason: 'no memory' });
+            this.report(effect.to, { kind: 'refused', id, reason: 'no memory' });
             return;
           }
           this.images.set(effect.to, { id, at: effect.to });
-          this.tell(effect.to, { kind: 'prepared', id, bytes: 1, at: effect.to });
+          this.report(effect.to, { kind: 'prepared', id, bytes: 1, at: effect.to });
         });
         return;
       }
       case 'inquire':
-        if (this.images.get(at)?.id === id) this.tell(at, { kind: 'prepared', id, bytes: 1, at });
-        else this.tell(at, { kind: 'refused', id, reason: 'no image' });
+        if (this.images.get(at)?.id === id) this.report(at, { kind: 'prepared', id, bytes: 1, at });
+        else this.report(at, { kind: 'refused', id, reason: 'no image' });
         return;
       case 'activate':
         if (this.images.get(at)?.id === id) {
           this.images.delete(at);
           this.copies.set(at, 'running');
         }
-        this.tell(at, { kind: 'activated', id, pauseMs: 1 });
+        this.report(at, { kind: 'activated', id, pauseMs: 1 });
         return;
       case 'release':
         if (this.sending.has(id)) this.copies.delete(at);
         this.sending.delete(id);
-        this.tell(at, { kind: 'released', id });
+        this.report(at, { kind: 'released', id });
         return;
       case 'rollback':
         if (this.sending.delete(id)) this.copies.set(at, 'running');
-        this.tell(at, { kind: 'rolledBack', id });
+        this.report(at, { kind: 'rolledBack', id });
         return;
       case 'discard':
         this.discarded.get(at)!.add(id);
         if (this.images.get(at)?.id === id) this.images.delete(at);
-        this.tell(at, { kind: 'discarded', id });
+        this.report(at, { kind: 'discarded', id });
         return;
     }
   }
@@ -116,7 +116,7 @@ class MigrationWorld {
       if (key.startsWith(`${index}>`)) queue.length = Math.floor(this.random() * (queue.length + 1));
       if (key.endsWith(`>${index}`)) queue.length = 0;
     }
-    this.tell(index, { kind: 'containerLost', index });
+    this.report(index, { kind: 'containerLost', index });
   }
 
   check(): void {
@@ -147,7 +147,7 @@ export const migrationEpisode: Episode = (seed, faults, cores = EPISODE_CORES) =
   for (let step = 0; step < 400; step++) {
     world.now += faults.includes('pause') && random() < 0.02 ? MOVE_TIMEOUT_MS : random() * 200;
     const dice = random();
-    if (dice < 0.05 && asked < asks && !world.home.holds(PROCESS)) {
+    if (dice < 0.05 && asked < asks && !world.coordinator.holds(PROCESS)) {
       const from = world.location;
       if (!world.dead.has(from) && !world.dead.has(3 - from) && world.copies.has(from)) {
         asked++;
@@ -159,14 +159,14 @@ export const migrationEpisode: Episode = (seed, faults, cores = EPISODE_CORES) =
           to: 3 - from,
           epoch: world.epoch,
         };
-        world.apply(world.home.begin(request, world.now).effects);
+        world.apply(world.coordinator.begin(request, world.now).effects);
       }
     } else if (faults.includes('crash') && dice >= 0.05 && dice < 0.06 && world.dead.size === 0) {
       world.kill(1 + Math.floor(random() * 2));
     } else if (dice < 0.1) {
-      world.apply(world.home.step({ kind: 'tick' }, world.now));
+      world.apply(world.coordinator.step({ kind: 'tick' }, world.now));
     } else if (dice < 0.11) {
-      world.apply(world.home.step({ kind: 'cancel', id: asked }, world.now));
+      world.apply(world.coordinator.step({ kind: 'cancel', id: asked }, world.now));
     } else {
       world.deliverOne();
     }
@@ -182,9 +182,9 @@ function settle(world: MigrationWorld, asked: number): void {
   for (let round = 0; round < 50; round++) {
     while (world.deliverOne());
     world.now += MOVE_TIMEOUT_MS;
-    world.apply(world.home.step({ kind: 'tick' }, world.now));
+    world.apply(world.coordinator.step({ kind: 'tick' }, world.now));
   }
-  if (world.home.holds(PROCESS)) throw new Error('a migration never ends');
+  if (world.coordinator.holds(PROCESS)) throw new Error('a migration never ends');
   if (world.outcomes.length !== asked) throw new Error(`${asked} asked, ${world.outcomes.length} answered`);
   const running = [...world.copies].filter(([, c]) => c === 'running').map(([at]) => at);
   const isLost = world.outcomes.some((o) => !o.isMoved && o.isProcessLost) || world.dead.has(world.location);
@@ -194,6 +194,7 @@ function settle(world: MigrationWorld, asked: number): void {
     return;
   }
   if (running.length !== 1) throw new Error(`no copy runs, and nobody says that it is lost`);
-  if (running[0] !== world.location) throw new Error(`it runs at ${running[0]}, home says ${world.location}`);
+  if (running[0] !== world.location)
+    throw new Error(`it runs at ${running[0]}, the coordinator says ${world.location}`);
   if (world.images.size > 0) throw new Error('an image is left behind');
 }

@@ -311,14 +311,14 @@ class ProtocolSimulation {
       inside.splice(random.below(2));
       if (!inside.includes(leader.node.index)) inside.push(leader.node.index);
     }
-    const way = random.below(3);
+    const mode = random.below(3);
     for (const { index } of world.nodes) {
       if (inside.includes(index)) continue;
       for (const other of inside) {
         // Symmetric, one way only, or some pairs.
-        if (way === 2 && random.isLucky(0.5)) continue;
+        if (mode === 2 && random.isLucky(0.5)) continue;
         world.block(other, index);
-        if (way !== 1) world.block(index, other);
+        if (mode !== 1) world.block(index, other);
       }
     }
     world.after(random.between(200, 2_500), () => world.unblockAll());

@@ -1,5 +1,5 @@
 import { DEFAULT_SWIM_TIMING, Swim } from '../membership/swim.js';
-import { AGE_MAX_MS, type LoadBoard, type NodeLoad } from '../sensing/load-board.js';
+import { type LoadBoard, MAX_AGE_MS, type NodeLoad } from '../sensing/load-board.js';
 import { EPISODE_CORES, type Episode } from './episode.js';
 import { networkUnder } from './faults.js';
 import { MembershipSimulation } from './membership-simulation.js';
@@ -86,7 +86,7 @@ export const sensingEpisode: Episode = (seed, faults, cores) => {
   }
   world.network = CALM;
   world.unblockAll();
-  watch(AGE_MAX_MS + AGE_ERROR_MS);
+  watch(MAX_AGE_MS + AGE_ERROR_MS);
   if (world.violations.length > 0) throw new Error(world.violations[0]);
   for (const index of living()) {
     const names = known(index)

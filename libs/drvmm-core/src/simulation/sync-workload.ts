@@ -59,8 +59,8 @@ export class SyncWorkload {
     options: Omit<SyncClientOptions, 'client' | 'nowMs' | 'random'>,
     readonly transmit: (from: SimulatedNode, to: number, frame: Buffer) => void,
   ) {
-    const homes = [...nodes, ...nodes];
-    homes.forEach((node, at) => {
+    const hosts = [...nodes, ...nodes];
+    hosts.forEach((node, at) => {
       this.#clients.push(new WorkloadClient(this, at, node, options));
     });
   }

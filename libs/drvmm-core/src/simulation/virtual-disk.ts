@@ -95,10 +95,10 @@ export class VirtualDisk {
     const { before } = file;
     if (before === null) return;
     const { random } = this;
-    const way = random.below(4);
+    const mode = random.below(4);
     file.before = null;
-    if (way === 0) return;
-    if (way === 1) {
+    if (mode === 0) return;
+    if (mode === 1) {
       file.bytes = before.bytes;
       return;
     }
@@ -111,7 +111,7 @@ export class VirtualDisk {
     before.bytes.copy(torn, 0, 0, torn.length);
     const first = Math.floor(before.from / SECTOR_BYTES);
     for (let sector = 0; sector < sectors; sector++) {
-      const isNew = way === 2 ? sector < cut : random.isLucky(0.5);
+      const isNew = mode === 2 ? sector < cut : random.isLucky(0.5);
       if (!isNew) continue;
       const from = (first + sector) * SECTOR_BYTES;
       const to = Math.min(from + SECTOR_BYTES, after.length);

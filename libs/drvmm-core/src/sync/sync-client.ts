@@ -55,7 +55,7 @@ export interface SyncClientOptions {
 
 const RETRY_MS = 250;
 /** However slow responses are, it retries after this, or a quarter of the lease. */
-const PATIENCE_MAX_MS = 2_000;
+const MAX_PATIENCE_MS = 2_000;
 /** A grant is pushed; should that get lost, it is asked for. */
 const POLL_MS = 1_000;
 const PAUSE_MS = 30;
@@ -66,7 +66,7 @@ export const MAX_CLIENT_WAITS = 192;
 /** Operations this far behind the newest are named one by one where results are acknowledged: they hold up nothing. */
 const WINDOW = 128;
 const MAX_REMEMBERED_REQUESTS = 16;
-const FIRST_REQUEST_MAX = 2 ** 50;
+const MAX_FIRST_REQUEST = 2 ** 50;
 
 type CallEvent = SyncClientEvent & { kind: 'operate' | 'ask' };
 
@@ -124,10 +124,10 @@ export class SyncClient {
   constructor(options: SyncClientOptions) {
     this.#options = options;
     this.#retryMs = options.retryMs ?? RETRY_MS;
-    this.#patienceMs = Math.max(this.#retryMs, Math.min(PATIENCE_MAX_MS, options.leaseMs / 4));
+    this.#patienceMs = Math.max(this.#retryMs, Math.min(MAX_PATIENCE_MS, options.leaseMs / 4));
     this.#nowMs = options.nowMs;
     // Late responses to a former incarnation of this client must not be taken for responses to this one.
-    this.#lastRequest = Math.floor(options.random() * FIRST_REQUEST_MAX);
+    this.#lastRequest = Math.floor(options.random() * MAX_FIRST_REQUEST);
   }
 
   get session(): SessionId {
@@ -162,9 +162,9 @@ export class SyncClient {
   }
 
   #begin(event: CallEvent): void {
-    const underWay = this.#operations.size + this.#questions.size - this.#waiting;
+    const inFlight = this.#operations.size + this.#questions.size - this.#waiting;
     const isTooMuch =
-      underWay >= MAX_CLIENT_CALLS || (this.#waiting >= MAX_CLIENT_WAITS && mayHaveToWait(event));
+      inFlight >= MAX_CLIENT_CALLS || (this.#waiting >= MAX_CLIENT_WAITS && mayHaveToWait(event));
     if (isTooMuch || this.#session === 0) {
       const status = this.#session === 0 ? SyncStatus.SessionExpired : SyncStatus.LimitReached;
       this.#effects.push({ kind: 'result', id: event.id, result: syncResult(status) });
@@ -276,10 +276,10 @@ export class SyncClient {
     if (request === undefined) return;
     if (request.choice === this.#choice) this.#heardMs = this.#nowMs;
     if (frame.kind === 'elsewhere') this.#redirect(frame.request, request, frame.leader);
-    else this.#receiveAnswer(request, frame.result);
+    else this.#receiveResponse(request, frame.result);
   }
 
-  #receiveAnswer({ call, sentMs, target, choice }: Request, result: SyncResult): void {
+  #receiveResponse({ call, sentMs, target, choice }: Request, result: SyncResult): void {
     // It was given up too soon, and nobody better is known.
     if (choice !== this.#choice && this.#heardMs === Number.NEGATIVE_INFINITY) this.#choose(target);
     this.#measure(this.#nowMs - sentMs);

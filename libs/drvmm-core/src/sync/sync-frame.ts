@@ -1,5 +1,5 @@
 import { type ByteReader, CodecGarbage } from '../codec/byte-cursor.js';
-import { bodyWriter, FrameProtocol, openFrame, sealFrame } from '../codec/checked-frame.js';
+import { bodyWriter, checksumFrame, FrameProtocol, openFrame } from '../codec/checked-frame.js';
 import { MAX_COMMAND_BYTES, type ReplicaId } from '../consensus/log-entry.js';
 import { readResult, type SessionId, type SyncResult, writeResult } from './sync-operation.js';
 
@@ -43,12 +43,12 @@ export function encodeSyncFrame(frame: SyncFrame): Buffer {
       writeResult(writer.u64(frame.session).u64(frame.sequence), frame.result);
       break;
   }
-  return sealFrame(FrameProtocol.Synchronization, VERSION, KINDS.indexOf(frame.kind), writer);
+  return checksumFrame(FrameProtocol.Synchronization, VERSION, KINDS.indexOf(frame.kind), writer);
 }
 
 /** A response frame of a result that is encoded already. */
-export const encodeAnswer = (request: number, result: Uint8Array): Buffer =>
-  sealFrame(
+export const encodeResponse = (request: number, result: Uint8Array): Buffer =>
+  checksumFrame(
     FrameProtocol.Synchronization,
     VERSION,
     KINDS.indexOf('answer'),

@@ -157,9 +157,9 @@ describe('a lock', () => {
     const bench = new Bench();
     const a = bench.open();
     const { token } = bench.acquire(a, 'leader');
-    const answer = decodeResult(bench.machine.query(encodeQuestion({ kind: 'holders', name: 'leader' })));
-    expect(answer.token).toBe(token);
-    expect(Buffer.from(answer.value).toString()).toBe(`of ${a}`);
+    const response = decodeResult(bench.machine.query(encodeQuestion({ kind: 'holders', name: 'leader' })));
+    expect(response.token).toBe(token);
+    expect(Buffer.from(response.value).toString()).toBe(`of ${a}`);
   });
 });
 

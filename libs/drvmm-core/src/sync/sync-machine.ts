@@ -270,13 +270,13 @@ export class SyncMachine implements StateMachine {
     if (session.results.size >= MAX_OUTSTANDING) return syncResult(SyncStatus.LimitReached);
     const result = this.#operate(session, sequence, operation);
     // A result that a grant has set in the same step stays, and is the response: no separate notification is sent.
-    const told = session.results.get(sequence);
-    if (told === undefined) {
+    const recorded = session.results.get(sequence);
+    if (recorded === undefined) {
       session.results.set(sequence, result);
       return result;
     }
     this.#notices = this.#notices.filter((one) => one.sequence !== sequence || one.session !== session.id);
-    return told;
+    return recorded;
   }
 
   #end(session: Session): void {
@@ -318,7 +318,7 @@ export class SyncMachine implements StateMachine {
     this.#sessions.get(id)?.involved.delete(name);
   }
 
-  #tell(sessionId: SessionId, sequence: number, result: SyncResult): void {
+  #setResult(sessionId: SessionId, sequence: number, result: SyncResult): void {
     this.#sessions.get(sessionId)?.results.set(sequence, result);
     this.#notices.push({ session: sessionId, sequence, result });
   }
@@ -383,7 +383,7 @@ export class SyncMachine implements StateMachine {
       if (!this.isAdmitted(gate.holders, request, gate.capacity)) break;
       gate.queue.splice(at, 1);
       gate.holders.push(this.#grant(request));
-      this.#tell(request.session, request.sequence, syncResult(SyncStatus.Granted, this.#lastToken));
+      this.#setResult(request.session, request.sequence, syncResult(SyncStatus.Granted, this.#lastToken));
     }
     if (gate.holders.length === 0 && gate.queue.length === 0) this.#gates.delete(name);
   }
@@ -415,7 +415,7 @@ export class SyncMachine implements StateMachine {
     if (barrier.waiting.length < parties) return syncResult(SyncStatus.Waiting);
     this.#barriers.delete(name);
     for (const one of barrier.waiting) {
-      this.#tell(one.session, one.sequence, syncResult(SyncStatus.Done));
+      this.#setResult(one.session, one.sequence, syncResult(SyncStatus.Done));
       this.#forgetIfDone(one.session, name);
     }
     return syncResult(SyncStatus.Done);

@@ -1,7 +1,7 @@
 import { CodecGarbage } from '../codec/byte-cursor.js';
 import { Replica, type ReplicaEffect, type ReplicaEvent, type ReplicaOptions } from '../consensus/replica.js';
 import { SlidingMap } from '../consensus/sliding-map.js';
-import { decodeSyncFrame, encodeAnswer, encodeSyncFrame, type SyncFrame } from './sync-frame.js';
+import { decodeSyncFrame, encodeResponse, encodeSyncFrame, type SyncFrame } from './sync-frame.js';
 import { SyncMachine } from './sync-machine.js';
 import {
   decodeCommand,
@@ -44,7 +44,7 @@ export class SyncService {
   readonly #clients = new Map<number, number>();
   /** Counts down: the numbers above TICK_PROPOSAL are the caller's. */
   #lastId = TICK_PROPOSAL;
-  #isTickUnderWay = false;
+  #isTickInFlight = false;
   /** Of this replica's time in office; null out of it. */
   #office: { term: number; groupMs: number; ownMs: number } | null = null;
   #effects: SyncServiceEffect[] = [];
@@ -100,10 +100,10 @@ export class SyncService {
 
   /** Lets sessions end when nobody else's command does. */
   #expire(nowMs: number): void {
-    if (this.#office === null || this.#isTickUnderWay) return;
+    if (this.#office === null || this.#isTickInFlight) return;
     const timeMs = this.stampMs(this.#office.groupMs, this.#office.ownMs, nowMs);
     if (!this.#machine.isExpiryDue(timeMs)) return;
-    this.#isTickUnderWay = true;
+    this.#isTickInFlight = true;
     this.#drive(
       { kind: 'propose', id: TICK_PROPOSAL, command: encodeCommand({ kind: 'tick', timeMs }) },
       nowMs,
@@ -163,10 +163,10 @@ export class SyncService {
   #conclude(effect: ReplicaEffect & { kind: 'answer' | 'refuse' }): void {
     const pending = this.#pending.get(-effect.id);
     this.#pending.delete(-effect.id);
-    if (effect.id === TICK_PROPOSAL) this.#isTickUnderWay = false;
+    if (effect.id === TICK_PROPOSAL) this.#isTickInFlight = false;
     // What the caller itself asked of the replica, under numbers of its own.
     else if (pending === undefined) this.#effects.push(effect);
-    else if (effect.kind === 'answer') this.#answer(pending, effect.result);
+    else if (effect.kind === 'answer') this.#respond(pending, effect.result);
     else {
       const { client, request } = pending;
       const leader = effect.leader === this.#replica.id ? 0 : effect.leader;
@@ -174,12 +174,12 @@ export class SyncService {
     }
   }
 
-  #answer({ client, request, opens }: PendingRequest, bytes: Uint8Array): void {
+  #respond({ client, request, opens }: PendingRequest, bytes: Uint8Array): void {
     if (opens) {
       const { status, token } = decodeResult(bytes);
       if (status === SyncStatus.Done) this.#remember(token, client);
     }
-    this.#effects.push({ kind: 'reply', client, frame: encodeAnswer(request, bytes) });
+    this.#effects.push({ kind: 'reply', client, frame: encodeResponse(request, bytes) });
   }
 
   #reply(client: number, frame: SyncFrame): void {

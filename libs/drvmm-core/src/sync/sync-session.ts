@@ -2,7 +2,7 @@ import { performance } from 'node:perf_hooks';
 import { DrvsError } from '@drvs/contracts';
 import type { ReplicaId } from '../consensus/log-entry.js';
 import { SlidingMap } from '../consensus/sliding-map.js';
-import { Pulse } from '../transport/pulse.js';
+import { DeadlineTimer } from '../transport/deadline-timer.js';
 import { SyncClient, type SyncClientEvent } from './sync-client.js';
 import { type SyncOperation, type SyncQuestion, type SyncResult, SyncStatus } from './sync-operation.js';
 
@@ -19,14 +19,14 @@ export interface SyncSessionOptions {
   readonly lost?: () => void;
 }
 
-const CLOCK_DRIFT_MAX = 0.05;
+const MAX_CLOCK_DRIFT = 0.05;
 const RETRY_MS = 100;
 
 /** One client of a synchronization group on this host: SyncClient with promises, the clock and what carries frames. */
 export class SyncSession {
   readonly #options: SyncSessionOptions;
   readonly #client: SyncClient;
-  readonly #pulse: Pulse;
+  readonly #timer: DeadlineTimer;
   readonly #waiting = new SlidingMap<{
     resolve: (result: SyncResult) => void;
     reject: (error: Error) => void;
@@ -36,10 +36,10 @@ export class SyncSession {
 
   constructor(options: SyncSessionOptions) {
     this.#options = options;
-    const { clockDriftMax = CLOCK_DRIFT_MAX, retryMs = RETRY_MS } = options;
+    const { clockDriftMax = MAX_CLOCK_DRIFT, retryMs = RETRY_MS } = options;
     const nowMs = performance.now();
     this.#client = new SyncClient({ ...options, clockDriftMax, retryMs, nowMs, random: Math.random });
-    this.#pulse = new Pulse(
+    this.#timer = new DeadlineTimer(
       () => this.#client.nextDeadlineMs,
       () => this.#step({ kind: 'tick' }),
     );
@@ -71,7 +71,7 @@ export class SyncSession {
   }
 
   close(): void {
-    this.#pulse.stop();
+    this.#timer.stop();
     this.#rejectAll();
   }
 
@@ -97,7 +97,7 @@ export class SyncSession {
         this.#options.lost?.();
       }
     }
-    this.#pulse.set();
+    this.#timer.set();
   }
 
   #rejectAll(): void {

@@ -33,21 +33,21 @@ describe('a lane', () => {
           written++;
           return true;
         });
-        const write = (most: number) => {
-          const piece = lane.next(most);
+        const write = (max: number) => {
+          const piece = lane.next(max);
           const before = written;
           parser.push(Buffer.from(piece));
           expect(written).toBeGreaterThan(before);
-          expect(written === before + 1 || piece.length <= most).toBe(true);
+          expect(written === before + 1 || piece.length <= max).toBe(true);
         };
-        for (const { push, write: most, acknowledge, reconnect } of steps as Partial<
+        for (const { push, write: max, acknowledge, reconnect } of steps as Partial<
           Record<'push' | 'write' | 'acknowledge' | 'reconnect', number>
         >[]) {
           if (push !== undefined) {
             lane.push(bodyOf(lengths.length, push), 3);
             lengths.push(push);
-          } else if (most !== undefined) {
-            if (lane.hasUnwritten) write(most);
+          } else if (max !== undefined) {
+            if (lane.hasUnwritten) write(max);
           } else {
             acked += Math.floor(((written - acked) * (acknowledge ?? reconnect)!) / 100);
             if (acknowledge !== undefined) lane.acknowledge(acked);

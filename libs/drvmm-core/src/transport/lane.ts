@@ -87,7 +87,7 @@ export class Lane {
    * What to write next: whole frames of at most `most` bytes together, one at least. The last of them carries what was
    * received by now.
    */
-  next(most: number): Buffer {
+  next(max: number): Buffer {
     let segment = this.#segments[this.#writeSegment]!;
     if (this.#writeAt === segment.end) {
       segment = this.#segments[++this.#writeSegment]!;
@@ -99,7 +99,7 @@ export class Lane {
     let last = start;
     while (at < segment.end) {
       const size = this.#sizes[(this.#first + this.#written) & mask]!;
-      if (at > start && at + size - start > most) break;
+      if (at > start && at + size - start > max) break;
       last = at;
       at += size;
       this.#written++;

@@ -17,14 +17,14 @@ describe('a session over connections that break', () => {
     while (!a.isUp || !b.isUp) world.step();
     const neighbour = Buffer.from('of somebody else');
     b.session.giveBack(neighbour.subarray(0, 0));
-    const homes = new Set<ArrayBufferLike>();
+    const hosts = new Set<ArrayBufferLike>();
     b.took = (_lane, { buffer, length }) => {
-      if (length === neighbour.buffer.byteLength) homes.add(buffer);
+      if (length === neighbour.buffer.byteLength) hosts.add(buffer);
       return true;
     };
     a.session.sendControl(new Uint8Array(neighbour.buffer.byteLength));
-    while (homes.size === 0) world.step();
-    expect(homes.has(neighbour.buffer)).toBe(false);
+    while (hosts.size === 0) world.step();
+    expect(hosts.has(neighbour.buffer)).toBe(false);
   });
 
   it('copies a lent Buffer that has to wait for the window', () => {
@@ -139,7 +139,7 @@ describe('two releases on one link', () => {
 
 describe('a peer that says nothing', () => {
   /** When the connection is dropped and when the session is lost, if the peer is seen alive for so long. */
-  function silence(aliveForMs: number) {
+  function detector(aliveForMs: number) {
     const wires: Buffer[][] = [[], []];
     const at: { droppedMs?: number; lostMs?: number } = {};
     let nowMs = 0;
@@ -177,11 +177,11 @@ describe('a peer that says nothing', () => {
   }
 
   it('is lost at the short limit if it is dead, and at the long one if it is alive', () => {
-    expect(silence(0)).toEqual({ droppedMs: 3_500, lostMs: 6_500 });
-    expect(silence(100_000)).toEqual({ droppedMs: 24_500, lostMs: 60_500 });
+    expect(detector(0)).toEqual({ droppedMs: 3_500, lostMs: 6_500 });
+    expect(detector(100_000)).toEqual({ droppedMs: 24_500, lostMs: 60_500 });
   });
 
   it('is lost soon after it dies while it is waited for', () => {
-    expect(silence(10_000)).toEqual({ droppedMs: 13_500, lostMs: 16_500 });
+    expect(detector(10_000)).toEqual({ droppedMs: 13_500, lostMs: 16_500 });
   });
 });

@@ -33,7 +33,7 @@ const SLOW_REDIAL_FACTOR = 4;
  * Versions of what containers say to each other, so that two releases of one DRVM can live together while it is upgraded:
  * the greater of a release is spoken where both know it. 2: Renew; Relay, AwaitBind and non-blocking sends of IPC. 3: Chase.
  */
-export const LINK_VERSIONS: readonly [least: number, most: number] = [1, 3];
+export const LINK_VERSIONS: readonly [min: number, max: number] = [1, 3];
 const RENEWAL_SINCE = 2;
 
 /** What the session asks of its shell. None of it may call the session back at once, besides sendIpc and sendControl. */
@@ -67,7 +67,7 @@ export interface LinkSessionOptions {
   /** The limit instead, while the shell keeps calling `seenAlive`. Default `lostAfterMs`. */
   readonly slowLostAfterMs?: number;
   /** Versions of the protocol that this side understands. Default LINK_VERSIONS. */
-  readonly speaks?: readonly [least: number, most: number];
+  readonly speaks?: readonly [min: number, max: number];
   /** Random, never given twice. */
   newSessionId(): string;
   readonly port: LinkPort;
@@ -82,7 +82,7 @@ interface Hello {
   /** Last sequences received of the lanes, in that session. */
   received: [ipc: number, control: number];
   /** Versions of the protocol; not said by the first. */
-  speaks?: [least: number, most: number];
+  speaks?: [min: number, max: number];
 }
 
 /** What is still to be cut of a frame of the control lane, or of its second half. */
@@ -120,7 +120,7 @@ export class LinkSession {
   readonly #options: LinkSessionOptions;
   readonly #port: LinkPort;
   readonly #parser: LinkParser;
-  readonly #speaks: readonly [least: number, most: number];
+  readonly #speaks: readonly [min: number, max: number];
   #connection = Connection.None;
   #session: string;
   #peer: { session: string; incarnation: string } | null = null;
@@ -473,10 +473,10 @@ export class LinkSession {
     if (hello.index !== this.#options.peerIndex) {
       throw new LinkGarbage(`container ${hello.index} speaks where ${this.#options.peerIndex} should`);
     }
-    const [least, most] = hello.speaks ?? [1, 1];
-    const version = Math.min(most, this.#speaks[1]);
-    if (version < Math.max(least, this.#speaks[0])) {
-      const reason = `it speaks versions ${least} to ${most} of the protocol, the other ${this.#speaks.join(' to ')}`;
+    const [min, max] = hello.speaks ?? [1, 1];
+    const version = Math.min(max, this.#speaks[1]);
+    if (version < Math.max(min, this.#speaks[0])) {
+      const reason = `it speaks versions ${min} to ${max} of the protocol, the other ${this.#speaks.join(' to ')}`;
       this.#writeAlone(LinkKind.Goodbye, Buffer.from(reason));
       throw new LinkGarbage(reason);
     }

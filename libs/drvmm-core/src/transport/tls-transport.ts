@@ -10,8 +10,8 @@ import { performance } from 'node:perf_hooks';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { type ContainerPeer, containerName, DrvsError, type FramePipe, RpcPeer } from '@drvs/contracts';
 import { acceptsConnections } from './accepts-connections.js';
-import { Landing } from './landing.js';
 import { LinkSession } from './link-session.js';
+import { ReceiveBuffer } from './receive-buffer.js';
 import { type GateUser, type SendCounters, SendGate } from './send-gate.js';
 import type {
   RefusedCounters,
@@ -380,11 +380,11 @@ class TlsTransport implements Transport {
     const { drvmId } = this.#options;
     const { key, certificate, authority } = this.#identity;
     const generation = this.#generation;
-    const landing = new Landing();
+    const receiveBuffer = new ReceiveBuffer();
     const onread: OnReadOpts = {
-      buffer: () => landing.room,
+      buffer: () => receiveBuffer.room,
       callback: (count) => {
-        if (!this.#received(peer, socket, landing.room.subarray(0, count))) landing.keep(count);
+        if (!this.#received(peer, socket, receiveBuffer.room.subarray(0, count))) receiveBuffer.keep(count);
         return true;
       },
     };

@@ -11,7 +11,7 @@ export const BURST_MS = 100;
  */
 export class TokenBucket {
   #bytesPerMs = 0;
-  #mostBytes = 0;
+  #maxBytes = 0;
   #bytes = 0;
   #atMs = 0;
 
@@ -24,8 +24,8 @@ export class TokenBucket {
     const wasLimited = this.isLimited;
     this.#refill(nowMs);
     this.#bytesPerMs = bytesPerSecond / 1_000;
-    this.#mostBytes = this.#bytesPerMs * BURST_MS;
-    this.#bytes = wasLimited ? Math.min(this.#bytes, this.#mostBytes) : this.#mostBytes;
+    this.#maxBytes = this.#bytesPerMs * BURST_MS;
+    this.#bytes = wasLimited ? Math.min(this.#bytes, this.#maxBytes) : this.#maxBytes;
   }
 
   /** Bytes that may leave now; 0 when none, infinite without a limit. */
@@ -49,7 +49,7 @@ export class TokenBucket {
 
   #refill(nowMs: number): void {
     if (nowMs <= this.#atMs) return;
-    this.#bytes = Math.min(this.#mostBytes, this.#bytes + (nowMs - this.#atMs) * this.#bytesPerMs);
+    this.#bytes = Math.min(this.#maxBytes, this.#bytes + (nowMs - this.#atMs) * this.#bytesPerMs);
     this.#atMs = nowMs;
   }
 }

@@ -12,7 +12,7 @@ import { DirectGuest, DirectSystem } from '../../wasm/wasi/testing/direct-guest.
 import { LEASE_MS } from '../replication/read-lease.js';
 import { CachedCalls } from './cached-calls.js';
 import { ClientCache } from './client-cache.js';
-import { FileLeases, LEASED_FILES_MOST } from './file-leases.js';
+import { FileLeases, MAX_LEASED_FILES } from './file-leases.js';
 
 const FILE_BYTES = 150_000;
 const PATTERN = Uint8Array.from({ length: 2 * FILE_BYTES }, (_, i) => (i * 7) % 251);
@@ -32,12 +32,12 @@ class World {
   readonly #vfs: VfsServer;
   readonly #recalls: (() => void)[] = [];
 
-  constructor(pagesMost: number) {
+  constructor(maxPages: number) {
     const nowMs = () => {
       this.now += 0.001;
       return this.now;
     };
-    const caches = [0, 1].map(() => new ClientCache(nowMs, pagesMost));
+    const caches = [0, 1].map(() => new ClientCache(nowMs, maxPages));
     const recall = (node: number, inode: number, withinMs: number, done: () => void) => {
       if (this.isCutOff) this.now += withinMs;
       else caches[node]!.recall(inode);
@@ -175,8 +175,8 @@ describe('a client cache', () => {
 it('the primary forgets no lease that still holds, however many files are read', () => {
   let now = 0;
   const leases = new FileLeases({ nowMs: () => now, recall() {}, recalled() {} }, 1);
-  for (let inode = 0; inode < LEASED_FILES_MOST; inode++) leases.grant(1, inode);
-  expect(leases.grant(1, LEASED_FILES_MOST)).toBe(0);
+  for (let inode = 0; inode < MAX_LEASED_FILES; inode++) leases.grant(1, inode);
+  expect(leases.grant(1, MAX_LEASED_FILES)).toBe(0);
   now += LEASE_MS;
-  expect(leases.grant(1, LEASED_FILES_MOST)).toBeGreaterThan(0);
+  expect(leases.grant(1, MAX_LEASED_FILES)).toBeGreaterThan(0);
 });

@@ -47,7 +47,7 @@ const NEED_ALL_POSITIONS: ReadonlySet<string> = new Set([
 const COPYING = 16;
 const FETCHING = 17;
 /** A piece lies in five pages at most, and a fetch brings four. More means that they do not stay. */
-const FETCHES_MOST = 2;
+const MAX_FETCHES = 2;
 /** In `scratch`: bytes done, where the plain read goes on; and the first page of the fetch. */
 const DONE = 0;
 const FETCHED = 1;
@@ -63,7 +63,7 @@ type Seek = (c: Caller, fd: number, offset: bigint, whence: number, out: number)
 export class CachedCalls {
   constructor(
     private readonly cache: ClientCache,
-    private readonly isHome: () => boolean,
+    private readonly isPrimary: () => boolean,
   ) {}
 
   wrap(tables: CallTables): CallTables {
@@ -99,7 +99,7 @@ export class CachedCalls {
 
   /** What a replicated process reads must be in its log. */
   #isUncached(c: Caller): boolean {
-    return c.cached === null && (this.isHome() || c.isReplicated === true);
+    return c.cached === null && (this.isPrimary() || c.isReplicated === true);
   }
 
   #open(plain: SystemCall): SystemCall {
@@ -146,7 +146,7 @@ export class CachedCalls {
       const missing = file === null ? pageOf(from) : this.cache.firstMissing(file, from, to);
       if (missing >= 0) {
         c.step = Math.max(c.step + 1, FETCHING);
-        if (c.step === FETCHING + FETCHES_MOST) return this.#miss(c, fd);
+        if (c.step === FETCHING + MAX_FETCHES) return this.#miss(c, fd);
         // Who reads at the position will want what follows.
         const pages =
           Math.ceil((from + (offset === AT_POSITION ? 2 * MAX_RIDING_BYTES : wanted)) / PAGE_BYTES) - missing;

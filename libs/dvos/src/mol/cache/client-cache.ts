@@ -1,6 +1,6 @@
 import { CachedFile, PAGE_BYTES, PageCache } from '../../storage/vfs/page-cache.js';
 import { LEASE_MS } from '../replication/read-lease.js';
-import { LEASED_FILES_MOST } from './file-leases.js';
+import { MAX_LEASED_FILES } from './file-leases.js';
 
 /** 16 MiB, as the primary's own cache. */
 const CACHE_PAGES = 1024;
@@ -29,9 +29,9 @@ export class ClientCache {
   constructor(
     /** Milliseconds that never go back. */
     readonly nowMs: () => number,
-    pagesMost = CACHE_PAGES,
+    maxPages = CACHE_PAGES,
   ) {
-    this.#pages = new PageCache(pagesMost);
+    this.#pages = new PageCache(maxPages);
   }
 
   /** The copy, while its lease lasts. */
@@ -50,7 +50,7 @@ export class ClientCache {
     let file = this.#files.get(inode);
     if (file?.version !== version) {
       this.#drop(inode);
-      if (this.#files.size >= LEASED_FILES_MOST) this.#drop(this.#files.keys().next().value!);
+      if (this.#files.size >= MAX_LEASED_FILES) this.#drop(this.#files.keys().next().value!);
       file = new FileCopy(inode, version, size);
     }
     file.until = Math.max(file.until, until);

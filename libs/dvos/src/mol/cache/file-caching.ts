@@ -16,7 +16,7 @@ const MARGIN_MS = 10;
 
 export interface FileCachingHost {
   readonly index: number;
-  isHome(): boolean;
+  isPrimary(): boolean;
   locate(endpoint: Endpoint): number | undefined;
   control(peer: number): RpcPeer | undefined;
   /** What was held back during recalls may leave. */
@@ -33,14 +33,14 @@ export class FileCaching implements Lessor {
 
   constructor(host: FileCachingHost) {
     this.#host = host;
-    this.calls = new CachedCalls(this.#cache, host.isHome);
+    this.calls = new CachedCalls(this.#cache, host.isPrimary);
     this.#leases = new FileLeases(
       {
         nowMs: this.#cache.nowMs,
         recall: (node, inode, withinMs, done) => {
           const isOver = sleep(withinMs + MARGIN_MS);
-          const isTold = host.control(node)?.call(RECALL, { inode }) ?? isOver;
-          void Promise.race([isOver, isTold.catch(() => isOver)]).then(done);
+          const notice = host.control(node)?.call(RECALL, { inode }) ?? isOver;
+          void Promise.race([isOver, notice.catch(() => isOver)]).then(done);
         },
         recalled: () => {
           for (const resolve of this.#waiting.splice(0)) resolve();
@@ -56,8 +56,8 @@ export class FileCaching implements Lessor {
   }
 
   grant(reader: Endpoint, inode: number): number {
-    const { index, isHome, locate } = this.#host;
-    const node = isHome() ? locate(reader) : undefined;
+    const { index, isPrimary, locate } = this.#host;
+    const node = isPrimary() ? locate(reader) : undefined;
     return node === undefined || node === index ? 0 : this.#leases.grant(node, inode);
   }
 

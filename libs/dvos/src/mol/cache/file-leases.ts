@@ -1,7 +1,7 @@
 import { LEASE_MS } from '../replication/read-lease.js';
 
 /** Files whose versions the primary remembers. */
-export const LEASED_FILES_MOST = 4096;
+export const MAX_LEASED_FILES = 4096;
 /** A file that had to be recalled is being written, and gets no lease for so long. */
 const UNLEASED_MS = 1_000;
 /** No version: whatever anybody has cached of the file is worthless. */
@@ -84,7 +84,7 @@ export class FileLeases {
   }
 
   #makeRoom(now: number): boolean {
-    if (this.#files.size < LEASED_FILES_MOST) return true;
+    if (this.#files.size < MAX_LEASED_FILES) return true;
     const [inode, { holders }] = this.#files.entries().next().value!;
     return Math.max(...holders.values()) <= now && this.#files.delete(inode);
   }

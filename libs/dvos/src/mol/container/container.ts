@@ -62,7 +62,7 @@ export class MolContainer implements DvosContainer {
     const isClaimant = isPrimary
       ? !this.#parts.coldStart.mayOpenAlone()
       : this.#parts.replicas.isOn && this.#parts.switchover.target.undecided !== null;
-    if (isClaimant) this.#parts.ipc.setHome(NOBODY);
+    if (isClaimant) this.#parts.ipc.setPrimary(NOBODY);
     else if (isPrimary) {
       this.#parts.seat = this.#parts.suspension.open(this.#parts.record.primaryFolder);
       this.#parts.versions.opened(this.#parts.seat.storage.files);
@@ -130,11 +130,11 @@ export class MolContainer implements DvosContainer {
   }
 
   #requireFits(spec: ContainerSpec): void {
-    const told = placeIn(spec);
+    const reported = placeIn(spec);
     checkUse({
       spec,
       before: this.#parts.spec,
-      home: told.epoch > this.#parts.switchover.place.epoch ? told.index : this.#parts.primaryIndex,
+      home: reported.epoch > this.#parts.switchover.place.epoch ? reported.index : this.#parts.primaryIndex,
       nameOf: (index) => this.#parts.nodes.nameOf(index),
       memoryBytes: this.#parts.kernel.memoryBytes,
       fileBytes: this.#parts.seat?.storage.vfs.usage().usedBytes ?? 0,
@@ -153,7 +153,7 @@ export class MolContainer implements DvosContainer {
     );
     this.#parts.inet.setGrants(this.#parts.spec.network);
     this.#parts.diskGate.setRate(this.#parts.spec.tuning?.diskMiBps ?? 0);
-    this.#parts.tellNodes();
+    this.#parts.publishNodes();
   }
 
   status(): ContainerStatus {

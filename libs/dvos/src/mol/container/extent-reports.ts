@@ -19,7 +19,7 @@ interface Survey {
 /** Reports to users and the API where a primary's remote extents are, and names the files that a lost node takes. */
 export class ExtentReports {
   #survey: { readonly of: string; readonly until: number; readonly result: Survey } | null = null;
-  readonly #told = new Set<string>();
+  readonly #reported = new Set<string>();
 
   constructor(
     private readonly parts: ContainerParts,
@@ -57,16 +57,16 @@ export class ExtentReports {
     };
   }
 
-  say(kind: 'repaired' | 'damaged', key: number, node: number): void {
-    if (this.#told.size >= MAX_EVENTS) return;
+  report(kind: 'repaired' | 'damaged', key: number, node: number): void {
+    if (this.#reported.size >= MAX_EVENTS) return;
     const { parts } = this;
     const outcome =
       kind === 'repaired'
         ? 'and has been repaired from another copy'
         : 'and no node has a good copy: restore it from a backup, or remove it';
     for (const path of filesWith(this.store, (extent) => extent.key === key)) {
-      if (this.#told.has(kind + path) || this.#told.size >= MAX_EVENTS) continue;
-      this.#told.add(kind + path);
+      if (this.#reported.has(kind + path) || this.#reported.size >= MAX_EVENTS) continue;
+      this.#reported.add(kind + path);
       const text = `${path} of ${parts.spec.drvmName} was found damaged on ${parts.nodes.nameOf(node)} ${outcome}`;
       parts.options.emit({ ...parts.event(`storage.${kind}`, null, node, text), data: { path } });
     }

@@ -8,7 +8,7 @@ export class LimitWarnings {
   readonly #at = new Map<string, number>();
 
   constructor(
-    private readonly tell: (pid: number, text: string) => void,
+    private readonly report: (pid: number, text: string) => void,
     private readonly now: () => number = () => performance.now(),
   ) {}
 
@@ -24,6 +24,6 @@ export class LimitWarnings {
     if (this.#at.size >= MAX_KNOWN) return;
     this.#at.delete(key);
     this.#at.set(key, now);
-    this.tell(pid, `process ${pid} (${command}) ${text}`);
+    this.report(pid, `process ${pid} (${command}) ${text}`);
   }
 }

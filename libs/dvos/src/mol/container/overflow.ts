@@ -55,7 +55,7 @@ export class Overflow {
   #replacedBytes = 0;
   #woken: PromiseWithResolvers<void> | null = null;
   /** The disk of this slice, as all peers know it. */
-  #toldGiB: number | null = null;
+  #announcedGiB: number | null = null;
   #hasPostponed = false;
   #isClosed = false;
   readonly #closed = Promise.withResolvers<void>();
@@ -67,9 +67,11 @@ export class Overflow {
   // ── sizes
 
   #diskOf(spec: ContainerSpec, index: number): number {
-    const told = spec.peers.find((peer) => peer.index === index)?.diskGiB;
+    const reported = spec.peers.find((peer) => peer.index === index)?.diskGiB;
     const own = index === spec.index ? spec.limits.diskGiB : undefined;
-    return (own ?? (told === undefined ? 0 : (this.#disks.get(index) ?? told))) * this.parts.diskUnitBytes;
+    return (
+      (own ?? (reported === undefined ? 0 : (this.#disks.get(index) ?? reported))) * this.parts.diskUnitBytes
+    );
   }
 
   /** What the slices that stay can hold together, with all copies. */
@@ -144,7 +146,8 @@ export class Overflow {
       nodes: () => this.#nodes(storage),
       holder: (node) => (node === parts.spec.index ? this.#holder : this.#holderOn(node)),
       mayOverflow: () =>
-        this.#spreadBytes(parts.spec) > 0 && (this.#isSpread(storage) || this.#needsSmallerHeir(storage)),
+        this.#spreadBytes(parts.spec) > 0 &&
+        (this.#isSpread(storage) || this.#needsSmallerSuccessor(storage)),
       // A freeze first waits for requests in progress, and those may be waiting for extents.
       isFrozen: () =>
         parts.seat?.storage !== storage ||
@@ -159,7 +162,7 @@ export class Overflow {
       checkpoint: () => this.#checkpoint(storage),
       lineage: () => storage.files.stamp!.version[0],
       wake: () => this.#wake(),
-      report: (...found) => this.#active?.reports.say(...found),
+      report: (...found) => this.#active?.reports.report(...found),
       nowMs: () => performance.now(),
       random: (bits) => randomInt(1, 2 ** bits - 1),
     };
@@ -194,12 +197,12 @@ export class Overflow {
   }
 
   /** The primary is moving to a slice that cannot hold all files, although the slices together can. */
-  #needsSmallerHeir({ extents }: Storage): boolean {
+  #needsSmallerSuccessor({ extents }: Storage): boolean {
     const { spec, switchover } = this.parts;
-    const heir = switchover.source.isLeaving
+    const successor = switchover.source.isLeaving
       ? spec.peers.find(({ index }) => switchover.source.isGoingTo(index))
       : undefined;
-    const diskBytes = heir === undefined ? 0 : this.#diskOf(spec, heir.index);
+    const diskBytes = successor === undefined ? 0 : this.#diskOf(spec, successor.index);
     const { usedBytes } = extents.tree;
     return diskBytes > 0 && usedBytes > diskBytes && usedBytes <= this.#spreadBytes(spec);
   }
@@ -211,9 +214,10 @@ export class Overflow {
     const followers = (isEven && replicas.followers?.indexes) || [];
     return spec.peers.map(({ index, isRetiring = false }) => {
       const isSelf = index === spec.index;
-      const isHeir = !isSelf && switchover.source.isGoingTo(index) && (isEven || switchover.source.isLeaving);
+      const isSuccessor =
+        !isSelf && switchover.source.isGoingTo(index) && (isEven || switchover.source.isLeaving);
       const has = isSelf ? !switchover.source.isLeaving : followers.includes(index);
-      const store = has ? 'has' : isHeir ? 'gets' : null;
+      const store = has ? 'has' : isSuccessor ? 'gets' : null;
       return {
         index,
         diskBytes: this.#diskOf(spec, index) + (store === null ? 0 : this.#replacedBytes),
@@ -249,7 +253,8 @@ export class Overflow {
         },
       );
     }
-    if (!isOn() || !(this.#isSpread(storage) || this.#needsSmallerHeir(storage))) return extents.localBytes;
+    if (!isOn() || !(this.#isSpread(storage) || this.#needsSmallerSuccessor(storage)))
+      return extents.localBytes;
     placer.refresh();
     for (let idle = 0; idle < IDLE_TICKS && placer.excessBytes(to) > 0 && this.#active?.placer === placer; ) {
       await sleep(TICK_MS);
@@ -347,23 +352,23 @@ export class Overflow {
       if (peer !== this.parts.primaryIndex)
         throw new DrvsError('StateConflict', `this container does not know container ${peer} as the primary`);
     });
-    rpc.handle('extents.disk', (params) => this.#heardDisk(peer, Disk.parse(params)));
+    rpc.handle('extents.disk', (params) => this.#onDiskAnnounced(peer, Disk.parse(params)));
     rpc.handle('extents.stopping', async () => {
       await within(LINGER_MS, this.#closed.promise);
       if (this.parts.state === 'stopping') await this.#closed.promise;
       return {};
     });
     this.#outdated.delete(peer);
-    this.#tellDisk(rpc, this.parts.spec, false).catch((error: unknown) => {
+    this.#announceDisk(rpc, this.parts.spec, false).catch((error: unknown) => {
       if (DrvsError.from(error).code === 'NotFound') this.#outdated.add(peer);
     });
   }
 
-  #tellDisk(rpc: RpcPeer, { limits: { diskGiB } }: ContainerSpec, isShrink: boolean): Promise<unknown> {
+  #announceDisk(rpc: RpcPeer, { limits: { diskGiB } }: ContainerSpec, isShrink: boolean): Promise<unknown> {
     return rpc.call('extents.disk', { diskGiB, isShrink }, { timeoutMs: CALL_TIMEOUT_MS });
   }
 
-  #heardDisk(peer: number, { diskGiB, isShrink }: z.infer<typeof Disk>): object {
+  #onDiskAnnounced(peer: number, { diskGiB, isShrink }: z.infer<typeof Disk>): object {
     const { spec } = this.parts;
     const before = { diskGiB: this.#disks.get(peer), usableBytes: this.usableBytes(spec) };
     this.#disks.set(peer, diskGiB);
@@ -381,11 +386,11 @@ export class Overflow {
   /** Before a spec with another disk is applied. @throws DrvsError StateConflict when the files would no longer fit */
   async negotiate(spec: ContainerSpec): Promise<void> {
     const { parts } = this;
-    this.#toldGiB = null;
+    this.#announcedGiB = null;
     if (parts.seat !== null) return;
     const rpc = parts.options.transport.control(parts.primaryIndex);
     // A primary that cannot be asked hears of it later, and moves what it can.
-    await (rpc && this.#tellDisk(rpc, spec, spec.limits.diskGiB < parts.spec.limits.diskGiB))?.catch(
+    await (rpc && this.#announceDisk(rpc, spec, spec.limits.diskGiB < parts.spec.limits.diskGiB))?.catch(
       (error: unknown) => {
         if (DrvsError.from(error).code === 'StateConflict') throw error;
       },
@@ -417,12 +422,12 @@ export class Overflow {
   updated(): void {
     const { spec, options } = this.parts;
     this.#active?.placer.refresh();
-    if (this.#toldGiB === spec.limits.diskGiB) return;
-    this.#toldGiB = spec.limits.diskGiB;
+    if (this.#announcedGiB === spec.limits.diskGiB) return;
+    this.#announcedGiB = spec.limits.diskGiB;
     for (const { index } of spec.peers) {
       const rpc = index === spec.index ? undefined : options.transport.control(index);
       // A peer that misses it gets it in its next session.
-      if (rpc !== undefined) this.#tellDisk(rpc, spec, false).catch(() => undefined);
+      if (rpc !== undefined) this.#announceDisk(rpc, spec, false).catch(() => undefined);
     }
   }
 

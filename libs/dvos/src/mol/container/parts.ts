@@ -20,7 +20,7 @@ import { Processor } from '../../wasm/kernel/processor.js';
 import { Programs } from '../../wasm/programs.js';
 import { wasiCalls, wasiUnstableCalls } from '../../wasm/wasi/index.js';
 import { FileCaching } from '../cache/file-caching.js';
-import { DEVICE_PATIENCE_MS, DeviceTask, DRIVER_FAILURES_MOST } from '../devices/device-task.js';
+import { DEVICE_TIMEOUT_MS, DeviceTask, MAX_DRIVER_FAILURES } from '../devices/device-task.js';
 import { InetTask } from '../inet/inet-task.js';
 import { Nodes } from '../nodes/nodes.js';
 import { EndReports, remoteSystask, Systask } from '../nodes/systask.js';
@@ -76,7 +76,7 @@ export class ContainerParts {
   readonly reports: EndReports;
   readonly forks: LocalForks = new LocalForks({
     kernel: () => this.kernel,
-    isHome: () => this.seat !== null,
+    isPrimary: () => this.seat !== null,
     askPrimary: (request) => this.requests.askForSlots(request),
   });
   readonly devices: DeviceTask;
@@ -133,7 +133,7 @@ export class ContainerParts {
     );
     const supervision: Supervision & SupervisorHost = {
       ...(options.supervision ?? SUPERVISION),
-      say: (text) => this.options.emit(this.event('server.restarted', null, spec.index, text)),
+      report: (text) => this.options.emit(this.event('server.restarted', null, spec.index, text)),
       giveUp: (reason) => this.restart(reason),
     };
     this.schedSupervisor = new TaskSupervisor('SCHED', supervision, () => this.seat?.primary.sched.renew());
@@ -152,7 +152,7 @@ export class ContainerParts {
     heedBranchHints();
     this.caching = new FileCaching({
       index: spec.index,
-      isHome: () => this.seat !== null,
+      isPrimary: () => this.seat !== null,
       locate: (endpoint) => this.ipc.locate(endpoint),
       control: (peer) => transport.control(peer),
       recalled: () => this.replicas.shipper.recalled(),
@@ -244,7 +244,7 @@ export class ContainerParts {
       cancelled: (server, caller) => this.replicas.recorder.cancelled(server, caller),
       released: () => this.replicas.dismiss(),
       renew: () => this.servers.restart(),
-      isStill: () => this.switchover.isFrozen || this.seat === null,
+      isPaused: () => this.switchover.isFrozen || this.seat === null,
       isRoot: (endpoint) => this.seat?.primary.table.byEndpoint(endpoint)?.credentials.euid === ROOT_UID,
       setInstances: (count) => this.replicas.membership.setInstances(count),
     });
@@ -252,11 +252,11 @@ export class ContainerParts {
     this.devices = new DeviceTask({
       ipc: this.ipc,
       life: options.incarnation,
-      failuresMost: options.supervision?.failuresMost ?? DRIVER_FAILURES_MOST,
-      patienceMs: options.supervision?.patienceMs ?? DEVICE_PATIENCE_MS,
+      failuresMost: options.supervision?.failuresMost ?? MAX_DRIVER_FAILURES,
+      patienceMs: options.supervision?.patienceMs ?? DEVICE_TIMEOUT_MS,
       others: (message, data) =>
         this.replicas.batches.receive(message, data) || this.inet.take(message, data),
-      say: (text) => this.options.emit(this.event('server.restarted', null, spec.index, text)),
+      report: (text) => this.options.emit(this.event('server.restarted', null, spec.index, text)),
     });
     this.programs = new Programs(options.dataFolder, options.instrument, this.kernel.memory);
     const storageHost = this.#storageHost();
@@ -344,7 +344,7 @@ export class ContainerParts {
       endProcesses: () => this.abandonGuests(PRIMARY_RESTARTED),
       resume: () => this.role.resume(),
       serves: ({ index }) => {
-        this.ipc.setHome(index);
+        this.ipc.setPrimary(index);
         this.peers.primaryChanged();
       },
       restart: (reason) => this.restart(reason),
@@ -360,7 +360,7 @@ export class ContainerParts {
   }
 
   /** Processes may ask for the nodes by name. */
-  tellNodes(): void {
+  publishNodes(): void {
     this.seat?.storage.vfs.setNodes(this.spec.peers.map(({ index, nodeName }) => [index, nodeName]));
   }
 

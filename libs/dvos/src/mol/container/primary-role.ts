@@ -50,7 +50,7 @@ export class PrimaryRole {
       }
     }
     seat.primary.protection.resume();
-    this.parts.tellNodes();
+    this.parts.publishNodes();
     this.parts.announce();
     const name = this.parts.nodes.nameOf(this.parts.spec.index);
     const event = this.parts.event(

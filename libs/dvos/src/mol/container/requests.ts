@@ -20,8 +20,8 @@ import type { GuestProcess } from '../../wasm/kernel/process.js';
 import { EndedReport, PM_ENDED } from '../nodes/systask.js';
 import { molMethods } from '../primary/methods.js';
 import type { Primary } from '../primary/primary.js';
-import { MemoryAnswer, MemoryRequest, SCHED_MEMORY } from '../servers/sched/memory-relief.js';
-import { PM_SLOTS, SlotAnswer, SlotRequest } from '../slots/protocol.js';
+import { MemoryRequest, MemoryResponse, SCHED_MEMORY } from '../servers/sched/memory-relief.js';
+import { PM_SLOTS, SlotRequest, SlotResponse } from '../slots/protocol.js';
 import type { ContainerParts } from './parts.js';
 
 /** For a request that finds no primary, because that is moving. */
@@ -55,11 +55,11 @@ export class Requests {
       this.parts.coldStart.requireStorage();
       const { epoch } = this.parts.switchover.place;
       try {
-        const answer =
+        const response =
           this.parts.seat !== null
             ? await this.#execute(method, asked.params as Params<M>, asked.context)
             : await this.#forward(method, asked.params as Params<M>, asked.context);
-        return asked.answer(answer) as Reply<M>;
+        return asked.answer(response) as Reply<M>;
       } catch (error) {
         context.signal.throwIfAborted();
         if (isSuspended()) continue;
@@ -114,12 +114,12 @@ export class Requests {
         return invoke('mol', molMethods(this.parts.seat, switchover.source), method, params, context);
       };
       const serve = () => overflow.serving(method, context, () => scrubber.retrying(attempt));
-      const answer = await (method === 'archive.read' ? this.#archiveReads.run(serve) : serve());
+      const response = await (method === 'archive.read' ? this.#archiveReads.run(serve) : serve());
       await this.parts.versions.fence();
       await this.parts.replicas.shipper.settled();
-      return answer;
+      return response;
     };
-    return WAITING_METHODS.has(method) ? work() : primary.whileUnderWay(work);
+    return WAITING_METHODS.has(method) ? work() : primary.trackInProgress(work);
   }
 
   serve(peer: number, rpc: RpcPeer): void {
@@ -154,9 +154,9 @@ export class Requests {
     if (!passesFreeze) await this.parts.switchover.freeze.passGate();
     // After a suspension the image has the exits that were not recorded.
     if (this.parts.seat === null || this.parts.suspension.result !== null) throw this.parts.redirect();
-    const answer = work(this.parts.seat.primary);
+    const response = work(this.parts.seat.primary);
     await this.parts.replicas.shipper.settled();
-    return answer;
+    return response;
   }
 
   /** Whether the process should try again to grow by `bytes`. Never rejects. */
@@ -168,7 +168,7 @@ export class Requests {
     try {
       if (rpc === undefined) return await this.#findMemory(request);
       const { result } = await rpc.call(SCHED_MEMORY, request, { timeoutMs: MEMORY_TIMEOUT_MS });
-      return MemoryAnswer.parse(result).isFound;
+      return MemoryResponse.parse(result).isFound;
     } catch (error) {
       if (DrvsError.from(error).code === 'Timeout') return false;
       // The primary has moved, or is being replaced.
@@ -183,11 +183,11 @@ export class Requests {
     return this.parts.seat.primary.memoryRelief.find(request);
   }
 
-  async askForSlots(request: SlotRequest): Promise<SlotAnswer> {
+  async askForSlots(request: SlotRequest): Promise<SlotResponse> {
     const rpc = this.parts.options.transport.control(this.parts.primaryIndex);
     // This container may have become the primary since the forks.
     if (rpc === undefined)
       return this.#onPrimary((primary) => primary.origins.register(this.parts.spec.index, request));
-    return SlotAnswer.parse((await rpc.call(PM_SLOTS, request)).result);
+    return SlotResponse.parse((await rpc.call(PM_SLOTS, request)).result);
   }
 }

@@ -2,14 +2,14 @@ import { mkdirSync } from 'node:fs';
 import { type Endpoint, PM, VFS } from '@drvs/drvmm-core';
 import type { Server, ServerPort } from '../../abi/server.js';
 import { openStorage, type Storage, type StorageHandover } from '../../storage/storage.js';
-import type { FormerLife } from '../primary/exit-reasons.js';
+import type { PreviousIncarnation } from '../primary/exit-reasons.js';
 import { Primary } from '../primary/primary.js';
 import type { PrimaryState, PrimaryTables } from '../primary/primary-state.js';
 import type { PrimarySeat } from '../primary/seat.js';
 import { realSleep } from '../process-replication/protocol.js';
 import { ProcessJournal } from '../processes/process-journal.js';
 import { Pm } from '../servers/pm/pm.js';
-import { salvage } from '../servers/rs/salvage.js';
+import { recoverState } from '../servers/rs/state-recovery.js';
 import { installAccounts } from '../userland/accounts.js';
 import { installSystemPrograms } from '../userland/system-programs.js';
 import type { ContainerParts } from './parts.js';
@@ -24,7 +24,7 @@ export class Servers {
   constructor(private readonly parts: ContainerParts) {}
 
   /** Opens what a primary keeps and binds its servers. With `former`, it continues where another primary stopped. */
-  open(folder: string, former?: PrimaryState, formerLife?: FormerLife): PrimarySeat {
+  open(folder: string, former?: PrimaryState, previousIncarnation?: PreviousIncarnation): PrimarySeat {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     const journal = new ProcessJournal(folder);
     this.parts.replicas.calls.restore(former?.calls ?? []);
@@ -37,7 +37,7 @@ export class Servers {
       installSystemPrograms(storage.vfs);
       installAccounts(storage.vfs);
     }
-    return this.bindAll(journal, storage, former, formerLife);
+    return this.bindAll(journal, storage, former, previousIncarnation);
   }
 
   /** The servers with stored state, for the primary or a replica. */
@@ -85,7 +85,7 @@ export class Servers {
     journal: ProcessJournal,
     opened: Storage,
     former?: PrimaryTables,
-    formerLife?: FormerLife,
+    previousIncarnation?: PreviousIncarnation,
   ): PrimarySeat {
     const storage = this.parts.replicas.recorder.watch(opened);
     const { vfs, tty, ds, servers } = storage;
@@ -119,7 +119,7 @@ export class Servers {
         return followers ? { ...followers, lags } : null;
       },
       former,
-      formerLife,
+      previousIncarnation,
     });
     const pm = new Pm(this.portOf(PM), primary.table, primary);
     this.#bind(pm);
@@ -150,14 +150,14 @@ export class Servers {
   }
 
   /** Replaces the servers, which must be paused, with new ones on the same files. */
-  reopen(state?: PrimaryState, formerLife?: FormerLife): PrimarySeat {
+  reopen(state?: PrimaryState, previousIncarnation?: PreviousIncarnation): PrimarySeat {
     const former = this.parts.seat!;
     // What its former instances have yet to say is of no interest any more.
     this.#life++;
     former.primary.leave(this.parts.redirect());
     former.storage.close();
     former.journal.close();
-    const seat = this.open(this.parts.record.primaryFolder, state, formerLife);
+    const seat = this.open(this.parts.record.primaryFolder, state, previousIncarnation);
     this.parts.seat = seat;
     this.parts.versions.opened(seat.storage.files);
     seat.storage.vfs.setLimit(this.parts.diskBytes);
@@ -180,12 +180,12 @@ export class Servers {
     await this.parts.switchover.source.restartServers(handBack, (isQuiet) => {
       const former = this.parts.seat!;
       this.parts.rs.recall();
-      const { state } = salvage(former);
+      const { state } = recoverState(former);
       const { primary } = this.reopen({ ...state, calls: this.parts.replicas.calls.pack() });
       primary.reconciler.endStrays();
       if (!isQuiet) void primary.recover(state);
       primary.protection.resume();
-      this.parts.tellNodes();
+      this.parts.publishNodes();
       this.parts.announce();
     });
   }

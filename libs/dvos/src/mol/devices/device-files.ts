@@ -78,7 +78,7 @@ export class DeviceFiles {
 
   /** Asked of the open file, not of the path, behind which there may be another one by then. */
   #check(device: number, fd: number): void {
-    const looked = (error: NodeJS.ErrnoException | null, stat: Stats) => {
+    const onStat = (error: NodeJS.ErrnoException | null, stat: Stats) => {
       if (error === null && (stat.isCharacterDevice() || stat.isFIFO())) {
         this.#descriptors.set(device, { fd, room: Buffer.alloc(MAX_RIDING_BYTES) });
         this.backEnd.hasOpened(device, OK);
@@ -90,7 +90,7 @@ export class DeviceFiles {
         this.#awaited(device, () => this.backEnd.hasOpened(device, status)),
       );
     };
-    fstat(fd, this.#awaited(device, looked));
+    fstat(fd, this.#awaited(device, onStat));
   }
 
   #read(device: number, length: number): void {

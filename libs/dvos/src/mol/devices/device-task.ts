@@ -41,10 +41,10 @@ const PRIVILEGES: Privileges = {
 };
 
 /** Checks for hung devices in each timeout. */
-const LOOKS = 8;
-export const DEVICE_PATIENCE_MS = 60_000;
+const CHECKS_PER_TIMEOUT = 8;
+export const DEVICE_TIMEOUT_MS = 60_000;
 const FAILURES_WITHIN_MS = 60_000;
-export const DRIVER_FAILURES_MOST = 10;
+export const MAX_DRIVER_FAILURES = 10;
 
 export interface DriverHost {
   readonly ipc: IpcKernel;
@@ -57,7 +57,7 @@ export interface DriverHost {
   /** Takes what is not about devices. */
   others(message: Message, data: Uint8Array): boolean;
   /** What has happened, for the DRVM's users. */
-  say(text: string): void;
+  report(text: string): void;
 }
 
 /**
@@ -103,7 +103,7 @@ export class DeviceTask {
     this.#ipc = host.ipc;
     this.#failures = new FailureRate(host.failuresMost, FAILURES_WITHIN_MS);
     this.#begin();
-    this.#watch = setInterval(() => this.#lookForHangs(), host.patienceMs / LOOKS).unref();
+    this.#watch = setInterval(() => this.#checkForHangs(), host.patienceMs / CHECKS_PER_TIMEOUT).unref();
     this.#ipc.bind(
       SYSTASK(this.#ipc.index),
       'server',
@@ -111,7 +111,7 @@ export class DeviceTask {
         onMessage: (_self, message, data) => {
           if (host.others(message, data) || message.source !== VFS) return;
           if (message.type === FOLDER_LIST || message.type === FOLDER_READ) {
-            void this.#answerFor(message.type, message.words[REQUEST]!, data);
+            void this.#serveFolderRequest(message.type, message.words[REQUEST]!, data);
             return;
           }
           try {
@@ -131,27 +131,27 @@ export class DeviceTask {
     return { restarts: this.#restarts, lastFailure: this.#lastFailure };
   }
 
-  readonly #reply = (answer: DeviceReply, data: Uint8Array): void => {
-    const { status, readAt, writeAt } = answer;
+  readonly #reply = (response: DeviceReply, data: Uint8Array): void => {
+    const { status, readAt, writeAt } = response;
     if (!(readAt >= 0 && writeAt >= 0))
       throw new Error(`it returned an invalid reply: ${readAt}, ${writeAt}`);
     if (status !== OK && !(status < OK && statusName(status) !== String(status)))
       throw new Error(`it returned an invalid reply: ${status}`);
-    putReply(this.#message, answer);
+    putReply(this.#message, response);
     // Nothing is sent to a lost primary: it asks again when it is back.
     this.#ipc.post(SYSTASK(this.#ipc.index), VFS, this.#message, data);
   };
 
   /** What is asked of a folder. */
-  async #answerFor(kind: number, request: number, data: Uint8Array): Promise<void> {
+  async #serveFolderRequest(kind: number, request: number, data: Uint8Array): Promise<void> {
     let status = EINVAL;
-    let answer: Uint8Array = Buffer.alloc(0);
+    let response: Uint8Array = Buffer.alloc(0);
     try {
       const wanted = parseAs(FolderRequest, data);
       const folder = this.#folders.get(wanted?.folder ?? '');
       if (wanted !== undefined && folder === undefined) status = ENODEV;
       if (wanted !== undefined && folder !== undefined) {
-        answer =
+        response =
           kind === FOLDER_READ
             ? await folder.read(wanted)
             : Buffer.from(JSON.stringify(await folder.list(wanted)));
@@ -161,7 +161,7 @@ export class DeviceTask {
       status = folderStatus(error);
     }
     putFolderReply(this.#message, request, status);
-    this.#ipc.post(SYSTASK(this.#ipc.index), VFS, this.#message, answer);
+    this.#ipc.post(SYSTASK(this.#ipc.index), VFS, this.#message, response);
   }
 
   /** A driver whose state is damaged must not open another file of the host, nor fail at it forever: it crashes instead. */
@@ -180,7 +180,7 @@ export class DeviceTask {
     this.#disks = new DiskBackEnd({
       open: (path, sizeBytes) => openHostDisk(this.#vet(path, sizeBytes), sizeBytes),
       reply: this.#reply,
-      failed: (error) => this.#tell('a disk', 'failed, and the caller got EIO', error),
+      failed: (error) => this.#reportFailure('a disk', 'failed, and the caller got EIO', error),
       renew: (device) => {
         for (const [given, { id }] of this.#plugged) if (id === device) this.#plugged.delete(given);
         this.#unplug(device);
@@ -189,11 +189,11 @@ export class DeviceTask {
     });
   }
 
-  #tell(who: string, what: string, error: unknown): void {
+  #reportFailure(who: string, what: string, error: unknown): void {
     const { nodeName } = this.#given;
     console.error(`${who} of ${nodeName} ${what}:`, error);
     this.#lastFailure = reasonOf(error);
-    this.#host.say(`${who} of ${nodeName} ${what}: ${this.#lastFailure}`);
+    this.#host.report(`${who} of ${nodeName} ${what}: ${this.#lastFailure}`);
   }
 
   #beginAnew(error: unknown): void {
@@ -203,7 +203,7 @@ export class DeviceTask {
     const what = isHopeless
       ? "fail too often: its devices are unavailable until the DRVM's attached devices change"
       : 'were restarted';
-    this.#tell('the drivers', what, error);
+    this.#reportFailure('the drivers', what, error);
     try {
       this.#unplugAll();
     } catch (error) {
@@ -215,7 +215,7 @@ export class DeviceTask {
     this.setDevices(nodeName, isHopeless ? [] : devices);
   }
 
-  #lookForHangs(): void {
+  #checkForHangs(): void {
     const now = performance.now();
     for (const [given, { id, name }] of this.#plugged) {
       const call = this.#disks.has(id) ? this.#disks.underWay(id) : this.#files.backEnd.underWay(id);
@@ -237,7 +237,7 @@ export class DeviceTask {
     this.#restarts++;
     const seconds = this.#host.patienceMs / 1000;
     const why = new Error(`it has not responded for ${seconds} s`);
-    this.#tell(`the device ${device?.name}`, 'hangs, and is unavailable until it responds', why);
+    this.#reportFailure(`the device ${device?.name}`, 'hangs, and is unavailable until it responds', why);
     this.announce();
   }
 

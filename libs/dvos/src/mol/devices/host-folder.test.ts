@@ -74,7 +74,7 @@ describe('a folder of a host', () => {
       await new Promise((resolve) => setImmediate(resolve));
       renameSync(join(inside, 'deep'), join(inside, 'link'));
       renameSync(join(inside, 'aside'), join(inside, 'deep'));
-      for (const answer of await Promise.all(asked)) answers.add(answer);
+      for (const response of await Promise.all(asked)) answers.add(response);
     }
     expect(answers).not.toContain('secret');
     expect(await readAnything(['deep', 'text'], files[0]!)).toBe('shared');

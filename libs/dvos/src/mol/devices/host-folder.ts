@@ -18,7 +18,7 @@ const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = constants;
 /** Linux's: a file is found, and nothing of it is opened yet; a device or a FIFO does not notice. */
 const O_PATH = 0o10_000_000;
 /** A directory with more names cannot be listed: VFS keeps them all while one is in use. */
-export const NAMES_MOST = 16_384;
+export const MAX_NAMES = 16_384;
 /** What JSON makes of an entry is at most so much: a name or target escaped, and the numbers. */
 const PAGE_BYTES = MAX_RIDING_BYTES - 32_768;
 
@@ -57,7 +57,7 @@ export class HostFolder {
     try {
       const within = `/proc/self/fd/${directory.fd}/`;
       const names = (await readdir(within)).filter(isShown);
-      if (names.length > NAMES_MOST) throw new Refused(E2BIG);
+      if (names.length > MAX_NAMES) throw new Refused(E2BIG);
       const left = names.filter((name) => name > after).sort(byUnits);
       const entries: FolderEntry[] = [];
       let bytes = 0;

@@ -22,10 +22,10 @@ import { OutboundRules } from './outbound-rules.js';
 
 const DIAL_TIMEOUT_MS = 30_000;
 /** Connections with hosts outside, at a time. */
-const LINKS_MOST = 1024;
+const MAX_LINKS = 1024;
 /** What a name stands for is kept so long. */
 const NAMES_KEPT_MS = 30_000;
-const NAMES_MOST = 1024;
+const MAX_NAMES = 1024;
 
 const STATUSES: Readonly<Record<string, number>> = {
   ECONNREFUSED,
@@ -96,7 +96,7 @@ export class Gateway {
 
   #called(socket: Socket, to: number): void {
     const from = parseAddress(socket.remoteAddress ?? '');
-    if (from === undefined || this.#sockets.size >= LINKS_MOST) {
+    if (from === undefined || this.#sockets.size >= MAX_LINKS) {
       socket.destroy();
       return;
     }
@@ -118,7 +118,7 @@ export class Gateway {
     const refuse = (status: number) => guard(() => streams.refuse(connection, 0, status));
     const text = formatAddress(address);
     if (!this.#rules.allows(text, await this.#addressesOfCluster())) return refuse(EACCES);
-    if (this.#sockets.size >= LINKS_MOST) return refuse(ETIMEDOUT);
+    if (this.#sockets.size >= MAX_LINKS) return refuse(ETIMEDOUT);
     const socket = connect({ host: text, port, family: 4, allowHalfOpen: true });
     const giveUp = setTimeout(() => {
       socket.destroy();
@@ -165,7 +165,7 @@ export class Gateway {
     const asked: KnownName = { address: SUSPENDED, at: performance.now(), callers: new Set([caller]) };
     this.#names.set(name, asked);
     const oldest = this.#names.keys().next().value;
-    if (this.#names.size > NAMES_MOST && oldest !== undefined) this.#names.delete(oldest);
+    if (this.#names.size > MAX_NAMES && oldest !== undefined) this.#names.delete(oldest);
     const found = (address: number) => {
       asked.address = address;
       for (const each of asked.callers) this.#host.wake(each);

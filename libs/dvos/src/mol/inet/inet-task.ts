@@ -76,7 +76,7 @@ export class InetTask {
   readonly #host: InetHost;
   readonly supervisor: TaskSupervisor;
   #streams: Streams;
-  #hasAnswered = false;
+  #hasResponded = false;
   readonly #gateway: Gateway;
   readonly #behind = new Set<number>();
   /** Who has connected from outside, until somebody has accepted: said again to the next primary. */
@@ -98,7 +98,7 @@ export class InetTask {
       countReceived: (bytes) => host.countReceived(bytes),
       called: (end, from, port, to) => {
         this.#calling.set(end, { from, port, to });
-        this.#tellOfCaller(end);
+        this.#reportCaller(end);
       },
       wake: (caller) => host.rouse(caller),
     });
@@ -126,9 +126,9 @@ export class InetTask {
       },
       isUp: (place) => host.isUp(place),
       isBehind: (place) => !host.isUp(place) || this.#behind.has(place),
-      arrived: (end) => this.#tellHome(INET_PLACED, end),
+      arrived: (end) => this.#notifyPrimary(INET_PLACED, end),
       wake: (caller) => {
-        if (caller === NONE) this.#hasAnswered = true;
+        if (caller === NONE) this.#hasResponded = true;
         else host.rouse(caller);
       },
       soon: (work, ms) => {
@@ -155,10 +155,10 @@ export class InetTask {
       const probe = new Message();
       probe.type = INET_WAKE;
       probe.doubles[CONNECTION] = PROBE;
-      this.#hasAnswered = false;
+      this.#hasResponded = false;
       this.#streams.use({ connection: PROBE, side: 0, place: this.#host.ipc.index }, NONE);
       this.#streams.receive(probe, new Uint8Array(0));
-      if (!this.#hasAnswered) supervisor.failed('it did not respond');
+      if (!this.#hasResponded) supervisor.failed('it did not respond');
       for (const end of this.#streams.all()) if (!end.isSound) supervisor.failed('its tables are damaged');
     });
   }
@@ -228,7 +228,7 @@ export class InetTask {
 
   // ── to VFS
 
-  #tellHome(type: number, { connection, side }: StreamEnd, data?: Uint8Array): void {
+  #notifyPrimary(type: number, { connection, side }: StreamEnd, data?: Uint8Array): void {
     const message = this.#message;
     message.type = type;
     message.doubles[CONNECTION] = connection;
@@ -237,13 +237,13 @@ export class InetTask {
     message.clear();
   }
 
-  #tellOfCaller(end: StreamEnd): void {
+  #reportCaller(end: StreamEnd): void {
     const { from, port, to } = this.#calling.get(end)!;
     const { words } = this.#message;
     words[ADDRESS] = parseAddress(from) ?? 0;
     words[PORT] = port;
     words[TO_PORT] = to;
-    this.#tellHome(INET_CALLED, end);
+    this.#notifyPrimary(INET_CALLED, end);
   }
 
   /** Announces the state here to the primary, whenever that changes or reconnects. */
@@ -253,7 +253,7 @@ export class InetTask {
 
   #announce(): void {
     for (const end of [...this.#calling.keys()]) {
-      if (end.peer === NOWHERE && !end.isClosed) this.#tellOfCaller(end);
+      if (end.peer === NOWHERE && !end.isClosed) this.#reportCaller(end);
       else this.#calling.delete(end);
     }
     const keys = [...this.#streams.all()].filter((end) => !end.isClosed && !this.#streams.hasUser(end));

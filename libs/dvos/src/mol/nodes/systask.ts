@@ -207,19 +207,19 @@ export type SystaskPort = <M extends Method>(
 ) => Promise<Result<M>>;
 
 /** Parts in progress at most. */
-const PARTS_UNDER_WAY = 32;
+const MAX_PARTS_IN_FLIGHT = 32;
 /** Their bytes: they fill the window of the control lane. What came beyond it would be copied once more, to wait. */
-const BYTES_UNDER_WAY = 7 * PART_BYTES;
+const MAX_BYTES_IN_FLIGHT = 7 * PART_BYTES;
 /** All that are in progress, over a link that is held to 1 Mbit/s. That the other node is gone its link says sooner. */
 const PART_TIMEOUT_MS = 100_000;
 /** The guests of a node let a small image pass before them; a large one shares the thread with them. */
 const HOLD_MS = 20;
 /** A large program is compared with a shadow up to this size, which spares it a second compilation. */
-const SHADOW_BYTES_MOST = 512 * 1024 * 1024;
+const MAX_SHADOW_BYTES = 512 * 1024 * 1024;
 /** So much is sent in a few milliseconds: no further round before the process stops. */
 const REST_BYTES = 1024 * 1024;
 /** Rounds of copying while it goes on; each must be at most half of the one before, or it never comes to an end. */
-const ROUNDS_MOST = 8;
+const MAX_ROUNDS = 8;
 /** A frozen process may have to end a copy first; the number of checks, and their interval. */
 const FREEZE_TRIES = 100;
 const FREEZE_RETRY_MS = 2;
@@ -254,7 +254,7 @@ export class Systask {
   readonly #departures = new Map<number, Departure>();
   readonly #shadows = new Shadows();
   /** What is known of the ways that images have taken. */
-  readonly #ways = new WeakMap<RpcPeer, Way>();
+  readonly #routes = new WeakMap<RpcPeer, Route>();
 
   constructor(options: SystaskOptions) {
     this.#options = options;
@@ -395,7 +395,7 @@ export class Systask {
     this.#departures.set(endpoint, departure);
     try {
       const { signal } = departure.abort;
-      const sending = new Sending(target, id, signal, this.#wayTo(target));
+      const sending = new Sending(target, id, signal, this.#routeTo(target));
       const outline = this.#kernel.outline(endpoint);
       const isPostCopy = outline !== null && mode === 'post-copy';
       if (outline !== null && mode !== 'pre-copy') {
@@ -429,10 +429,10 @@ export class Systask {
     }
   }
 
-  #wayTo(target: RpcPeer): Way {
-    const way = this.#ways.get(target) ?? { compression: new CompressionChoice(), takesPacked: false };
-    this.#ways.set(target, way);
-    return way;
+  #routeTo(target: RpcPeer): Route {
+    const route = this.#routes.get(target) ?? { compression: new CompressionChoice(), takesPacked: false };
+    this.#routes.set(target, route);
+    return route;
   }
 
   #rollBack(id: number, endpoint: Endpoint): void {
@@ -470,7 +470,7 @@ export class Systask {
     const bytes = outline.memoryPages * PAGE_BYTES;
     sending.expect(outline);
     if (bytes > COPY_BYTES_FREE) {
-      const prefersShadow = bytes <= SHADOW_BYTES_MOST && !this.#kernel.isCheapToTrack(endpoint);
+      const prefersShadow = bytes <= MAX_SHADOW_BYTES && !this.#kernel.isCheapToTrack(endpoint);
       if (!prefersShadow || !this.#kernel.reserve(bytes))
         return this.#preCopyTracked(outline, sending, departure);
       departure.reservedBytes = bytes;
@@ -478,7 +478,7 @@ export class Systask {
     const shadow = this.#shadows.take(bytes);
     departure.shadow = shadow;
     let rounds = 0;
-    for (let last = Number.POSITIVE_INFINITY; rounds < ROUNDS_MOST; ) {
+    for (let last = Number.POSITIVE_INFINITY; rounds < MAX_ROUNDS; ) {
       const before = sending.bytes;
       for (const part of this.#kernel.preCopy(endpoint, shadow, rounds === 0)) await sending.part(part);
       await sending.settled();
@@ -500,7 +500,7 @@ export class Systask {
     const first = tracked.everything();
     await sending.round(first);
     let rounds = 1;
-    for (let last = first.memoryPages * PAGE_BYTES; rounds < ROUNDS_MOST; rounds++) {
+    for (let last = first.memoryPages * PAGE_BYTES; rounds < MAX_ROUNDS; rounds++) {
       const written = await tracked.writtenBytes();
       if (written <= REST_BYTES || written > last / 2) break;
       await sending.round(tracked.changes());
@@ -511,7 +511,7 @@ export class Systask {
 }
 
 /** What one image learns of a link, the next one need not. */
-interface Way {
+interface Route {
   readonly compression: CompressionChoice;
   /** The container at its end has said that it unpacks parts. */
   takesPacked: boolean;
@@ -522,8 +522,8 @@ class Sending {
   /** As they went over the link. */
   bytes = 0;
   #checksum = 0;
-  #underWay: Promise<unknown>[] = [];
-  #bytesUnderWay = 0;
+  #inFlight: Promise<unknown>[] = [];
+  #bytesInFlight = 0;
   #ownUntil = 0;
   /** The page that the target has asked for last. */
   #wanted: number | null = null;
@@ -532,13 +532,13 @@ class Sending {
     private readonly target: RpcPeer,
     private readonly id: number,
     private readonly signal: AbortSignal,
-    private readonly way: Way,
+    private readonly route: Route,
   ) {}
 
   expect(outline: ProcessOutline, method: Method = 'systask.expect'): void {
     void this.#call(method, { id: this.id, ...outline }).then(
       ({ result }) => {
-        this.way.takesPacked = Expected.parse(result).takesPacked;
+        this.route.takesPacked = Expected.parse(result).takesPacked;
       },
       () => undefined,
     );
@@ -586,35 +586,35 @@ class Sending {
   /** The part's buffer may be used again when this returns. */
   async part(part: Uint8Array): Promise<void> {
     if (part.length > 0) await this.#sendPart(part);
-    else await this.#giveWay();
+    else await this.#yieldToGuests();
     this.signal.throwIfAborted();
   }
 
   async #sendPart(part: Uint8Array, firstPage?: number): Promise<void> {
     this.#count(part);
-    const packed = this.way.takesPacked && part.length > 0 ? this.#pack(part) : null;
+    const packed = this.route.takesPacked && part.length > 0 ? this.#pack(part) : null;
     const body = packed ?? part;
     const { length } = body;
     this.bytes += length;
-    this.#bytesUnderWay += length;
+    this.#bytesInFlight += length;
     const sentMs = performance.now();
     void this.#call('systask.part', { id: this.id, isPacked: packed !== null, firstPage }, body).then(
       ({ result }) => {
         this.#wanted = SystaskMethods['systask.part'].result.safeParse(result).data?.wanted ?? null;
-        this.#bytesUnderWay -= length;
-        if (length > 0) this.way.compression.confirmed(length, sentMs, performance.now());
+        this.#bytesInFlight -= length;
+        if (length > 0) this.route.compression.confirmed(length, sentMs, performance.now());
       },
       () => undefined,
     );
-    if (!this.#isFull) await this.#giveWay();
-    while (this.#isFull) await this.#underWay.shift();
+    if (!this.#isFull) await this.#yieldToGuests();
+    while (this.#isFull) await this.#inFlight.shift();
   }
 
   /**
    * What was written leaves, and guests have a turn. The image then has the thread for as long as they had it: with one part
    * for each of their turns, it would crawl.
    */
-  async #giveWay(): Promise<void> {
+  async #yieldToGuests(): Promise<void> {
     const began = performance.now();
     if (began < this.#ownUntil) return;
     await new Promise((resolve) => setImmediate(resolve));
@@ -622,23 +622,23 @@ class Sending {
   }
 
   get #isFull(): boolean {
-    return this.#underWay.length > PARTS_UNDER_WAY || this.#bytesUnderWay > BYTES_UNDER_WAY;
+    return this.#inFlight.length > MAX_PARTS_IN_FLIGHT || this.#bytesInFlight > MAX_BYTES_IN_FLIGHT;
   }
 
   /** Null: it goes as it is, which is sooner there. */
   #pack(part: Uint8Array): Uint8Array | null {
-    const { isTrialDue, pays } = this.way.compression;
+    const { isTrialDue, pays } = this.route.compression;
     if (!pays && !isTrialDue) return null;
     const began = performance.now();
     const packed = packPart(part);
-    this.way.compression.packed(part.length, packed.length, performance.now() - began);
+    this.route.compression.packed(part.length, packed.length, performance.now() - began);
     return pays ? packed : null;
   }
 
   /** The target has taken all so far. */
   async settled(): Promise<void> {
-    await Promise.all(this.#underWay);
-    this.#underWay = [];
+    await Promise.all(this.#inFlight);
+    this.#inFlight = [];
     this.signal.throwIfAborted();
   }
 
@@ -657,7 +657,7 @@ class Sending {
     const call = this.target.call(method, params, { timeoutMs: PART_TIMEOUT_MS, signal: this.signal, body });
     // Awaited in order: an early failure must not be an unhandled rejection.
     call.catch(() => undefined);
-    this.#underWay.push(call);
+    this.#inFlight.push(call);
     return call;
   }
 }
@@ -688,7 +688,7 @@ export class EndReports {
   #timer: NodeJS.Timeout | null = null;
   #isClosed = false;
 
-  constructor(private readonly home: () => RpcPeer | undefined) {}
+  constructor(private readonly primary: () => RpcPeer | undefined) {}
 
   add(endpoint: number, pid: number, ending: Ending, cpuMs: number): void {
     this.#unreported.set(endpoint, { endpoint, pid, ending: { ...ending }, cpuMs });
@@ -725,7 +725,7 @@ export class EndReports {
     const report = this.#unreported.get(endpoint);
     if (report === undefined) return;
     try {
-      const rpc = this.home();
+      const rpc = this.primary();
       if (rpc === undefined) throw new Error('no link');
       await rpc.call(PM_ENDED, report);
       this.#unreported.delete(endpoint);

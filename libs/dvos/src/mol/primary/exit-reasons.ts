@@ -28,7 +28,7 @@ export const MISSING = endingOfSignal(
 export const FORMER_LIFE = endingOfSignal(SIGKILL, 'the DRVM’s home container was restarted');
 
 /** What becomes of the processes that the journal knows as alive when a primary begins without them. */
-export interface FormerLife {
+export interface PreviousIncarnation {
   /** Default: FORMER_LIFE. */
   readonly ending?: Ending;
   /** Whether those that were started with `restart` begin again; `later`: under the next primary. Default: they do. */

@@ -36,9 +36,9 @@ import { MemoryRelief } from '../servers/sched/memory-relief.js';
 import { Sched } from '../servers/sched/sched.js';
 import { Accounts } from '../userland/accounts.js';
 import { Consoles } from './consoles.js';
-import { alreadyEnded, FORMER_LIFE, type FormerLife, NODE_LOST } from './exit-reasons.js';
+import { alreadyEnded, FORMER_LIFE, NODE_LOST, type PreviousIncarnation } from './exit-reasons.js';
 import type { PrimaryState, PrimaryTables } from './primary-state.js';
-import { type Copies, lookAtAll } from './proc-view.js';
+import { type Copies, snapshotSystem } from './proc-view.js';
 import { ProcessExits } from './process-exits.js';
 import { ProcessMover } from './process-mover.js';
 import { COUNTERS_TIMEOUT_MS, listEnded, listProcesses } from './process-rows.js';
@@ -69,7 +69,7 @@ export interface PrimaryOptions {
   services(): readonly ServiceRow[];
   /** What the former primary knew: this one goes on where that stopped. Without it, a new incarnation begins. */
   readonly former?: PrimaryTables;
-  readonly formerLife?: FormerLife;
+  readonly previousIncarnation?: PreviousIncarnation;
   /** What is done is where it survives the loss of this container. */
   settled(): Promise<void>;
   /** Which containers have the files, too, and how many there are to be; null: none. */
@@ -107,7 +107,7 @@ export class Primary implements PmActions {
   readonly #beginningAgain = new Set<ProcessEntry>();
   #guestMigrations = 0;
   /** Calls of users that are being carried out, and signals in progress. */
-  #underWay = 0;
+  #inProgress = 0;
 
   constructor(options: PrimaryOptions) {
     this.#o = options;
@@ -124,7 +124,7 @@ export class Primary implements PmActions {
       ipc,
       nodes,
       table,
-      say: this.#say.bind(this),
+      report: this.#report.bind(this),
       leaving: this.#leaving.signal,
       settled: options.settled,
       isStopping: () => this.origins.isClosed,
@@ -161,7 +161,7 @@ export class Primary implements PmActions {
     this.#temporaryFiles = new TemporaryFiles(vfs, () => this.origins.births.values());
     this.accounts = new Accounts(vfs);
     const move = (entry: ProcessEntry, to: number) =>
-      this.whileUnderWay(() =>
+      this.trackInProgress(() =>
         this.#mover.move(entry, to, `sched:${entry.endpoint}:${++this.#guestMigrations}`),
       );
     this.sched = new Sched({ supervisor: options.schedSupervisor, nodes, table, vfs, move });
@@ -171,14 +171,14 @@ export class Primary implements PmActions {
       move,
       leaving: this.#leaving.signal,
       ask: (id, { pid, index }, bytes) =>
-        this.#say('memory.wanted', pid, index, `process ${pid} needs more memory`, { id, bytes }),
+        this.#report('memory.wanted', pid, index, `process ${pid} needs more memory`, { id, bytes }),
     });
     const startedAt = Date.now();
     const copies = () => this.#o.copies();
     vfs.whenAsked(
       () =>
-        void lookAtAll(options.ipc.index, nodes, table, options.services(), startedAt, copies).then((view) =>
-          vfs.showProc({ ...view, sched: this.sched.describe() }),
+        void snapshotSystem(options.ipc.index, nodes, table, options.services(), startedAt, copies).then(
+          (view) => vfs.showProc({ ...view, sched: this.sched.describe() }),
         ),
     );
     tty.terminals.onReady = (terminal) => vfs.ready(terminal);
@@ -190,7 +190,7 @@ export class Primary implements PmActions {
       settled: options.settled,
       start: async (program, terminal) => {
         const entry = await this.origins.start(StartProcess.parse(program), terminal);
-        this.#sayStarted(entry);
+        this.#emitStarted(entry);
         return entry;
       },
       signalGroup: (entries, signal) => void this.signalGroup(entries, signal),
@@ -205,7 +205,7 @@ export class Primary implements PmActions {
       settled: options.settled,
       former: state?.migrations,
     });
-    const say = this.#say.bind(this);
+    const report = this.#report.bind(this);
     const { origins, streams, sched } = this;
     const signals = this.#signals;
     const exits = new ProcessExits({
@@ -214,7 +214,7 @@ export class Primary implements PmActions {
       origins,
       signals,
       streams,
-      say,
+      report,
       protection,
       landed: (entry) => this.#mover.landed(entry),
       temporaryFiles: this.#temporaryFiles,
@@ -228,21 +228,21 @@ export class Primary implements PmActions {
       signals,
       exits,
       protection,
-      say,
+      report,
     });
     this.reconciler = new Reconciler({ nodes, vfs, ds: options.ds, table, exits });
     if (state) {
       this.#guestMigrations = state.guestMigrations;
       for (const [pid, params] of state.births) this.origins.births.set(pid, params);
-      for (const [key, answer] of state.starts) {
-        this.#started.set(key, answer);
-        this.#starts.set(key, Promise.resolve(answer));
+      for (const [key, response] of state.starts) {
+        this.#started.set(key, response);
+        this.#starts.set(key, Promise.resolve(response));
       }
       for (const { pid } of this.table.alive()) tty.reopen(pid);
       tty.terminals.restore(state.terminals);
       return;
     }
-    const { ending = FORMER_LIFE, restarts = true } = options.formerLife ?? {};
+    const { ending = FORMER_LIFE, restarts = true } = options.previousIncarnation ?? {};
     const survivors = restarts === true ? this.origins.reenterFromJournal() : [];
     this.exits.restoreFromJournal(ending, restarts === 'later');
     for (const entry of survivors) void this.#outlive(entry, ending.reason!);
@@ -251,7 +251,7 @@ export class Primary implements PmActions {
   /** Begins a process of the former primary again, once the nodes have had time to return. */
   async #outlive(entry: ProcessEntry, reason: string): Promise<void> {
     const { nodes } = this.#o;
-    await this.whileUnderWay(async () => {
+    await this.trackInProgress(async () => {
       await sleep(STOP_POLL_MS);
       const isReady = () => nodes.up().length >= nodes.count || this.origins.isClosed;
       await poll(isReady, { timeoutMs: NODES_RETURN_MS, intervalMs: STOP_POLL_MS });
@@ -261,16 +261,16 @@ export class Primary implements PmActions {
 
   /** Nothing is being done that began on this primary and would end on another. */
   get isQuiet(): boolean {
-    return this.#underWay === 0 && this.#migrations.isIdle && !this.protection.isRecovering;
+    return this.#inProgress === 0 && this.#migrations.isIdle && !this.protection.isRecovering;
   }
 
   /** Counts what must be over before a switchover. */
-  async whileUnderWay<T>(work: () => T | Promise<T>): Promise<T> {
-    this.#underWay++;
+  async trackInProgress<T>(work: () => T | Promise<T>): Promise<T> {
+    this.#inProgress++;
     try {
       return await work();
     } finally {
-      this.#underWay--;
+      this.#inProgress--;
     }
   }
 
@@ -352,8 +352,8 @@ export class Primary implements PmActions {
       started = this.#start(params);
       this.#starts.set(requestKey, started);
       started.then(
-        (answer) => {
-          this.#started.set(requestKey, answer);
+        (response) => {
+          this.#started.set(requestKey, response);
           this.#startedList = null;
         },
         () => this.#starts.delete(requestKey),
@@ -373,7 +373,7 @@ export class Primary implements PmActions {
     if (params.attach) this.streams.expectClient(entry.pid);
     this.#temporaryFiles.release(params.temporaryFiles);
     this.#temporaryFiles.sweep(Date.now());
-    this.#sayStarted(entry);
+    this.#emitStarted(entry);
     return { pid: entry.pid, node: this.#o.nodes.nameOf(entry.index) };
   }
 
@@ -407,7 +407,7 @@ export class Primary implements PmActions {
 
   /** PmActions: a guest's kill. */
   async signal(entry: ProcessEntry, signal: number): Promise<void> {
-    await this.whileUnderWay(() => this.#signals.toProcess(entry, signal)).catch(() => undefined);
+    await this.trackInProgress(() => this.#signals.toProcess(entry, signal)).catch(() => undefined);
   }
 
   /** PmActions */
@@ -417,7 +417,7 @@ export class Primary implements PmActions {
 
   /** PmActions */
   signalGroup(entries: readonly ProcessEntry[], signal: number): Promise<void> {
-    return this.whileUnderWay(() => this.#signals.toGroup(entries, signal));
+    return this.trackInProgress(() => this.#signals.toGroup(entries, signal));
   }
 
   /** Processes that live on the node, or are leaving it. */
@@ -449,7 +449,7 @@ export class Primary implements PmActions {
 
   #lose(entry: ProcessEntry, reason: string): void {
     this.protection.forget(entry);
-    if (this.origins.births.has(entry.pid)) void this.whileUnderWay(() => this.#beginAgain(entry, reason));
+    if (this.origins.births.has(entry.pid)) void this.trackInProgress(() => this.#beginAgain(entry, reason));
     else this.exits.end(entry, endingOfSignal(SIGKILL, reason));
     this.#mover.landed(entry);
   }
@@ -462,7 +462,10 @@ export class Primary implements PmActions {
       this.#o.tty.terminals.ofSession(entry.pid)?.reset(`${reason}; this is a new shell`);
       await this.origins.beginAgain(entry);
       const text = `${entry.command} restarted on ${this.#o.nodes.nameOf(entry.index)}: ${reason}`;
-      this.#say('process.restarted', entry.pid, entry.index, text, { command: entry.command, lost: reason });
+      this.#report('process.restarted', entry.pid, entry.index, text, {
+        command: entry.command,
+        lost: reason,
+      });
     } catch (error) {
       const { message } = DrvsError.from(error);
       this.protection.forget(entry);
@@ -484,9 +487,9 @@ export class Primary implements PmActions {
   async setTerms(entry: ProcessEntry, terms: ProcessTerms): Promise<number> {
     const { endpoint } = entry;
     try {
-      const tell = () =>
+      const send = () =>
         this.#mover.atRest(entry, (systask) => systask('systask.terms', { endpoint, terms }));
-      await this.protection.despiteLosses(entry, tell);
+      await this.protection.despiteLosses(entry, send);
     } catch {
       return EAGAIN;
     }
@@ -520,7 +523,7 @@ export class Primary implements PmActions {
           .finally(resolve);
       });
     });
-    void this.whileUnderWay(() => answered);
+    void this.trackInProgress(() => answered);
   }
 
   async migrateTo({
@@ -555,13 +558,13 @@ export class Primary implements PmActions {
     this.#migrations.close();
   }
 
-  #sayStarted({ pid, command, index }: ProcessEntry): void {
-    this.#say('process.started', pid, index, `${command} started on ${this.#o.nodes.nameOf(index)}`, {
+  #emitStarted({ pid, command, index }: ProcessEntry): void {
+    this.#report('process.started', pid, index, `${command} started on ${this.#o.nodes.nameOf(index)}`, {
       command,
     });
   }
 
-  #say(
+  #report(
     kind: ContainerEvent['kind'],
     pid: number,
     index: number,

@@ -17,19 +17,19 @@ export interface Copies {
 }
 
 /** Asks all nodes what their processes do, for /proc. */
-export async function lookAtAll(
-  home: number,
+export async function snapshotSystem(
+  primary: number,
   nodes: Nodes,
   table: ProcessTable,
   services: readonly ServiceRow[],
   startedAt: number,
   copies: () => Copies | null,
 ): Promise<Omit<ProcView, 'sched'>> {
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     nodes.all().map(async (node) => ({ node, counters: await ask(nodes, node) })),
   );
   const seen = new Map(
-    answers.flatMap(({ counters }) =>
+    responses.flatMap(({ counters }) =>
       (counters?.processes ?? []).map((each) => [each.endpoint as number, each]),
     ),
   );
@@ -37,17 +37,17 @@ export async function lookAtAll(
   return {
     replicas: { wanted: wanted + 1, names: indexes.map((index) => nodes.nameOf(index)), copied },
     uptimeMs: Date.now() - startedAt,
-    services: [...services, ...answers.flatMap(tasksOf), ...answers.flatMap(driversOf)],
+    services: [...services, ...responses.flatMap(tasksOf), ...responses.flatMap(driversOf)],
     fleets: services.flatMap(({ name, asked }): ProcInstance[] => [
-      { server: name, node: nodes.nameOf(home), role: 'home', lag: 0, answered: asked },
+      { server: name, node: nodes.nameOf(primary), role: 'home', lag: 0, answered: asked },
       ...(name === 'RS' ? [] : indexes).map((index, place): ProcInstance => {
-        const reads = answers.find(({ node }) => node.index === index)?.counters?.reads;
+        const reads = responses.find(({ node }) => node.index === index)?.counters?.reads;
         const answered = name === 'VFS' ? reads?.vfs : name === 'PM' ? reads?.pm : undefined;
         const role = name === 'VFS' || name === 'PM' ? 'reader' : 'copy';
         return { server: name, node: nodes.nameOf(index), role, lag: lags[place]!, answered: answered ?? 0 };
       }),
     ]),
-    nodes: answers.map(({ node: { index, name }, counters }) => ({
+    nodes: responses.map(({ node: { index, name }, counters }) => ({
       index,
       name,
       cpuMilli: counters?.cpuMilli ?? 0,

@@ -33,7 +33,7 @@ interface ExitsOptions
   readonly temporaryFiles: TemporaryFiles;
   /** Aborted when another container becomes the primary. */
   readonly leaving: AbortSignal;
-  readonly say: EmitProcessEvent;
+  readonly report: EmitProcessEvent;
 }
 
 /** Records the exit of a process in every server, and wakes those who wait for it. */
@@ -52,7 +52,7 @@ export class ProcessExits {
       if (sparesRestartable && journal.isRestartable(former.pid)) continue;
       if (former.ending === null) {
         journal.ended(former.pid, ending, now);
-        this.o.say(
+        this.o.report(
           'process.exited',
           former.pid,
           former.index,
@@ -134,7 +134,7 @@ export class ProcessExits {
     tty.close(pid);
     this.#remember(former, ending, now);
     journal.ended(pid, ending, now);
-    this.o.say(
+    this.o.report(
       'process.exited',
       pid,
       former.index,
@@ -162,7 +162,7 @@ export class ProcessExits {
     // Of what users have started: a shell's commands are reported to the shell, thousands in a second.
     if (entry.origin === entry.pid || isLost(ending)) {
       const data = endData(entry.command, ending);
-      this.o.say('process.exited', entry.pid, entry.index, endText(entry.command, ending), data);
+      this.o.report('process.exited', entry.pid, entry.index, endText(entry.command, ending), data);
     } else if (isFault(ending))
       this.o.limitWarnings.about(
         entry.pid,

@@ -18,13 +18,13 @@ interface MoverOptions {
   readonly signals: SignalDelivery;
   readonly exits: ProcessExits;
   readonly protection: Protection;
-  readonly say: EmitProcessEvent;
+  readonly report: EmitProcessEvent;
 }
 
 /** Migrates processes, and keeps a migration and other work on the same image apart. */
 export class ProcessMover {
   /** Those who wait for the end of a process's migration. */
-  #landings: { entry: ProcessEntry; resolve: () => void }[] = [];
+  #waiters: { entry: ProcessEntry; resolve: () => void }[] = [];
   /** What a kernel does with the image of a process at present, by its pid: the process does not move meanwhile. */
   readonly #restUntil = new Map<number, Promise<void>>();
 
@@ -37,7 +37,7 @@ export class ProcessMover {
   async atRest<T>(entry: ProcessEntry, work: (systask: SystaskPort) => Promise<T>): Promise<T> {
     await Promise.resolve();
     while (entry.state === 'migrating' || isRecovering(entry)) {
-      await new Promise<void>((resolve) => this.#landings.push({ entry, resolve }));
+      await new Promise<void>((resolve) => this.#waiters.push({ entry, resolve }));
     }
     if (entry.ending !== null) throw alreadyEnded(entry);
     const working = work(this.o.nodes.at(entry.index).systask);
@@ -91,9 +91,9 @@ export class ProcessMover {
       this.o.sched.migrated(outcome.result);
       const { from, to, pauseMs, bytes } = outcome.result;
       const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause`;
-      this.o.say('process.migrated', entry.pid, entry.index, text, { from, to, pauseMs, bytes });
+      this.o.report('process.migrated', entry.pid, entry.index, text, { from, to, pauseMs, bytes });
     } else {
-      this.o.say('process.migration-failed', entry.pid, entry.index, outcome.reason);
+      this.o.report('process.migration-failed', entry.pid, entry.index, outcome.reason);
       if (outcome.kind === 'lost')
         this.o.exits.end(entry, endingOfSignal(SIGKILL, `${NODE_LOST}: ${outcome.reason}`));
     }
@@ -104,8 +104,8 @@ export class ProcessMover {
 
   /** Its migration or recovery is over. */
   landed(entry: ProcessEntry): void {
-    const landed = this.#landings.filter((landing) => landing.entry === entry);
-    this.#landings = this.#landings.filter((landing) => landing.entry !== entry);
+    const landed = this.#waiters.filter((waiter) => waiter.entry === entry);
+    this.#waiters = this.#waiters.filter((waiter) => waiter.entry !== entry);
     for (const { resolve } of landed) resolve();
   }
 }

@@ -5,14 +5,14 @@ import { packProcess } from '../../wasm/kernel/journey.js';
 import { NO_PART } from '../../wasm/kernel/machine-state.js';
 import type { CompiledModule } from '../../wasm/kernel/modules.js';
 import type { GuestProcess } from '../../wasm/kernel/process.js';
-import { type Deposit, KEPT_ANSWERS, type Progress } from './call-ledger.js';
+import { type Deposit, KEPT_REPLIES, type Progress } from './call-ledger.js';
 import { type LoggedReply, LogWriter } from './log-format.js';
 import { type LogPosition, LogWindow, type Ticket } from './log-window.js';
 import { type ChangedPiece, MemoryCopy } from './memory-copy.js';
 import { type Params, type ReplicationPort, TRANSFER_TIMEOUT_MS } from './protocol.js';
 
 /** A chunk is sent when it has half the replies that the servers keep, or so many bytes. */
-const CHUNK_REPLIES = KEPT_ANSWERS / 2;
+const CHUNK_REPLIES = KEPT_REPLIES / 2;
 const CHUNK_BYTES = 64 * 1024;
 /** Each deposit repeats the one before it, so only a short chunk is worth that. */
 const MAX_DEPOSIT_BYTES = 4 * 1024;
@@ -26,7 +26,7 @@ const INTERVAL_PER_COST = 30;
 const COMPARED_BYTES_PER_MS = 4_000_000;
 const SENT_BYTES_PER_MS = 400_000;
 /** They fill the window of the control lane. */
-const PIECES_UNDER_WAY = 6;
+const MAX_PIECES_IN_FLIGHT = 6;
 /** All that is in progress, over a link that is held to 1 Mbit/s. */
 const STEP_TIMEOUT_MS = 100_000;
 
@@ -59,7 +59,7 @@ export class BackupStream {
   #shadow = new MemoryCopy();
   #shadowBytes = 0;
   /** The size of the process for which the backup has been asked to reserve room. */
-  #toldBytes = 0;
+  #announcedBytes = 0;
   /** After `exec` the shadow is of another memory. */
   #isReplaced = false;
   #isSending = false;
@@ -139,7 +139,7 @@ export class BackupStream {
   deposit(): void {
     const { window, process } = this;
     if (!window.lacksOnlyOpenInputs || this.#writer.length > MAX_DEPOSIT_BYTES) return;
-    if (process.memoryBytes > this.#toldBytes) return;
+    if (process.memoryBytes > this.#announcedBytes) return;
     const make = (): Deposit => ({
       chunk: { ...this.#progress(), stream: this.#name.stream, number: window.chunk },
       entries: this.#writer.peek(),
@@ -155,9 +155,9 @@ export class BackupStream {
   #flush(): void {
     if (!this.window.isRecording || this.#writer.length === 0) return;
     const body = this.#writer.take();
-    const params = { ...this.#name, ...this.#progress(), number: this.window.seal() };
+    const params = { ...this.#name, ...this.#progress(), number: this.window.close() };
     this.#replies = 0;
-    this.#toldBytes = params.memoryBytes;
+    this.#announcedBytes = params.memoryBytes;
     this.#logBytes += body.length;
     if (this.#logBytes + this.#formerLogBytes >= MAX_LOG_BYTES) this.window.gap();
     this.#inOrder(() => {
@@ -251,7 +251,7 @@ export class BackupStream {
     if (isFull) await this.#provide(module);
     if (this.#isClosed) return;
     await host.call(to, 'replication.checkpoint', params, { body, timeoutMs: STEP_TIMEOUT_MS });
-    this.#toldBytes = isFull ? params.memoryBytes : Math.max(this.#toldBytes, params.memoryBytes);
+    this.#announcedBytes = isFull ? params.memoryBytes : Math.max(this.#announcedBytes, params.memoryBytes);
     this.#formerLogBytes = 0;
     this.window.checkpointed(position);
   }
@@ -261,7 +261,7 @@ export class BackupStream {
   }
 
   async #sendPieces(shadow: MemoryCopy, changed: readonly ChangedPiece[]): Promise<void> {
-    const underWay: Promise<unknown>[] = [];
+    const inFlight: Promise<unknown>[] = [];
     for (const { piece, blocks } of changed) {
       if (this.#isClosed) return;
       const options = { body: shadow.read({ piece, blocks }), timeoutMs: STEP_TIMEOUT_MS };
@@ -269,9 +269,9 @@ export class BackupStream {
       const sent = this.host.call(this.to, 'replication.piece', params, options);
       // Awaited in turn.
       sent.catch(() => undefined);
-      if (underWay.push(sent) > PIECES_UNDER_WAY) await underWay.shift();
+      if (inFlight.push(sent) > MAX_PIECES_IN_FLIGHT) await inFlight.shift();
     }
-    await Promise.all(underWay);
+    await Promise.all(inFlight);
   }
 
   #reserve(bytes: number): void {

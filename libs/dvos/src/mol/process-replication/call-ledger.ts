@@ -2,13 +2,13 @@ import type { Endpoint } from '@drvs/drvmm-core';
 import { z } from 'zod';
 
 /** The servers keep so many of the latest replies to each replicated process, and so many bytes of their data. */
-export const KEPT_ANSWERS = 32;
+export const KEPT_REPLIES = 32;
 export const KEPT_BYTES = 256 * 1024;
 
 /** Sequence numbers have 31 bits and wrap around. */
 export const isAfter = (sequence: number, other: number): boolean => (sequence - other) << 1 > 0;
 
-export interface KeptAnswer {
+export interface KeptReply {
   readonly server: Endpoint;
   readonly sequence: number;
   readonly message: Uint8Array;
@@ -46,7 +46,7 @@ export const LedgerState = z.array(
 export type LedgerState = z.infer<typeof LedgerState>;
 
 interface Account extends CallRange {
-  answers: KeptAnswer[];
+  answers: KeptReply[];
   bytes: number;
   deposit?: Deposit;
   /** The call that a server has taken and not replied to. `isOrphaned`: the copy of the process that made it is lost. */
@@ -86,12 +86,12 @@ export class CallLedger {
   }
 
   /** @returns the reply that the call has had; `pending`: the server is working on it; null: the server is to have it */
-  asked(caller: Endpoint, server: Endpoint, sequence: number): KeptAnswer | 'pending' | null {
+  asked(caller: Endpoint, server: Endpoint, sequence: number): KeptReply | 'pending' | null {
     const account = this.#accounts.get(caller);
     if (account === undefined) return null;
     if (isAfter(sequence, account.latest)) account.latest = sequence;
     else {
-      const known = account.answers.find((answer) => answer.sequence === sequence);
+      const known = account.answers.find((reply) => reply.sequence === sequence);
       if (known !== undefined) return known;
       if (account.pending?.isOrphaned && account.pending.sequence === sequence) {
         account.pending.isOrphaned = false;
@@ -103,27 +103,27 @@ export class CallLedger {
   }
 
   /** Keeps a copy of a server's reply. @returns null when that is not the reply to a call of a replicated process */
-  answered(caller: Endpoint, server: Endpoint, message: Uint8Array, data: Uint8Array): KeptAnswer | null {
+  answered(caller: Endpoint, server: Endpoint, message: Uint8Array, data: Uint8Array): KeptReply | null {
     const account = this.#accounts.get(caller);
     if (account?.pending?.server !== server) return null;
     return this.keep(caller, { server, sequence: account.pending.sequence, message, data });
   }
 
   /** The same for a reply that the primary has given. */
-  keep(caller: Endpoint, { server, sequence, message, data }: KeptAnswer): KeptAnswer | null {
+  keep(caller: Endpoint, { server, sequence, message, data }: KeptReply): KeptReply | null {
     const account = this.#accounts.get(caller);
     if (account === undefined) return null;
-    const answer = { server, sequence, message: new Uint8Array(message), data: new Uint8Array(data) };
+    const reply = { server, sequence, message: new Uint8Array(message), data: new Uint8Array(data) };
     if (isAfter(sequence, account.latest)) account.latest = sequence;
     account.pending = null;
-    account.answers.push(answer);
+    account.answers.push(reply);
     account.bytes += data.length;
-    while (account.answers.length > KEPT_ANSWERS || account.bytes > KEPT_BYTES) {
+    while (account.answers.length > KEPT_REPLIES || account.bytes > KEPT_BYTES) {
       const oldest = account.answers.shift()!;
       account.bytes -= oldest.data.length;
       account.forgotten = oldest.sequence;
     }
-    return answer;
+    return reply;
   }
 
   /** Takes the place of the process's former deposit, which its backup has by now or of which this is a longer form. */

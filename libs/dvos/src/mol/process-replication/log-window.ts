@@ -1,5 +1,5 @@
 import { MAX_RIDING_BYTES } from '@drvs/drvmm-core';
-import { KEPT_ANSWERS, KEPT_BYTES } from './call-ledger.js';
+import { KEPT_BYTES, KEPT_REPLIES } from './call-ledger.js';
 
 /** What the backup must have before a call may be sent. */
 export interface Ticket {
@@ -75,7 +75,7 @@ export class LogWindow {
   }
 
   /** Ends the chunk that is being filled. @returns its number */
-  seal(): number {
+  close(): number {
     return this.#chunk++;
   }
 
@@ -102,7 +102,7 @@ export class LogWindow {
   ticket(): Ticket {
     let chunk = this.#needed;
     let bytes = this.#replyBytes + MAX_RIDING_BYTES;
-    for (let at = 0; this.#replies.length - at >= KEPT_ANSWERS || bytes > KEPT_BYTES; at++) {
+    for (let at = 0; this.#replies.length - at >= KEPT_REPLIES || bytes > KEPT_BYTES; at++) {
       chunk = Math.max(chunk, this.#replies[at]!.chunk);
       bytes -= this.#replies[at]!.bytes;
     }

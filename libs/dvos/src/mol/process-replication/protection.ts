@@ -20,7 +20,7 @@ const MAX_BACKOFF_MS = 30_000;
 /** Of a fork, spawn or exec that the loss of a node has interrupted. */
 const MAX_REPEATS = 50;
 /** Errors that say nothing but that a node did not respond. */
-const NO_ANSWER: ReadonlySet<ErrorCode> = new Set([
+const NO_RESPONSE: ReadonlySet<ErrorCode> = new Set([
   'Timeout',
   'NodeUnreachable',
   'ContainerUnreachable',
@@ -48,7 +48,7 @@ export interface ProtectionOptions extends ReplicationLink {
   readonly ipc: IpcKernel;
   readonly nodes: Nodes;
   readonly table: ProcessTable;
-  readonly say: EmitProcessEvent;
+  readonly report: EmitProcessEvent;
   /** Aborted when another instance becomes the primary. */
   readonly leaving: AbortSignal;
   settled(): Promise<void>;
@@ -197,7 +197,7 @@ export class Protection {
         return await work();
       } catch (error) {
         const isLoss =
-          NO_ANSWER.has(DrvsError.from(error).code) || epoch !== this.#o.ipc.epochOf(entry.endpoint);
+          NO_RESPONSE.has(DrvsError.from(error).code) || epoch !== this.#o.ipc.epochOf(entry.endpoint);
         if (this.#tracked.get(entry) !== tracked || !isLoss || attempt > MAX_REPEATS) throw error;
         await this.#o.sleep(RETRY_MS, this.#o.leaving);
       }
@@ -366,7 +366,7 @@ export class Protection {
   }
 
   async #restore(entry: ProcessEntry, tracked: Tracked, signal: AbortSignal): Promise<void> {
-    const { call, calls, ipc, nodes, say } = this.#o;
+    const { call, calls, ipc, nodes, report } = this.#o;
     const { endpoint, index, pid, command, terms } = entry;
     const { signals } = entry.replication!;
     const loss = tracked.loss ?? 'node lost';
@@ -380,22 +380,22 @@ export class Protection {
       await call(index, 'replication.recover', params, { body, signal, timeoutMs: TRANSFER_TIMEOUT_MS });
     } catch (error) {
       const { code, message } = DrvsError.from(error);
-      if (!signal.aborted && !NO_ANSWER.has(code))
+      if (!signal.aborted && !NO_RESPONSE.has(code))
         this.#o.lost(entry, `${loss}, and the process could not be recovered: ${message}`);
       throw error;
     } finally {
       // It may have run to its end before the reply came.
-      if (entry.ending !== null && entry.ending.reason === null) tell();
+      if (entry.ending !== null && entry.ending.reason === null) reportRecovery();
     }
     signal.throwIfAborted();
     entry.state = 'alive';
     tracked.loss = null;
     this.#change(entry, { isRecovering: false });
-    tell();
+    reportRecovery();
     this.#o.recovered(entry);
 
-    function tell(): void {
-      say('process.recovered', pid, index, `${command} continues on ${nodes.nameOf(index)}: ${loss}`, {
+    function reportRecovery(): void {
+      report('process.recovered', pid, index, `${command} continues on ${nodes.nameOf(index)}: ${loss}`, {
         command,
       });
     }
@@ -415,12 +415,12 @@ export class Protection {
     this.#dropOthers(entry, tracked, backup);
     if (this.#o.isStopping()) return true;
     if (refusal !== null && tracked.trouble === null)
-      this.#o.say('process.unprotected', pid, index, `${command} runs without a backup: ${refusal}`, {
+      this.#o.report('process.unprotected', pid, index, `${command} runs without a backup: ${refusal}`, {
         command,
       });
     else if (refusal === null && tracked.trouble !== null) {
       const text = `${command} has a backup again, on ${this.#o.nodes.nameOf(backup!)}`;
-      this.#o.say('process.protected', pid, index, text, { command });
+      this.#o.report('process.protected', pid, index, text, { command });
     }
     tracked.trouble = refusal;
     return refusal === null;
@@ -513,7 +513,7 @@ export class Protection {
         return;
       } catch (error) {
         // It does not know this primary yet; a container of an earlier release has no backups.
-        if (!NO_ANSWER.has(DrvsError.from(error).code)) return;
+        if (!NO_RESPONSE.has(DrvsError.from(error).code)) return;
         await this.#o.sleep(RETRY_MS);
       }
     }

@@ -166,10 +166,10 @@ export class ReplicatedProcess implements InputLog {
     const { process } = this;
     if (process.ending !== null) return process.settle(SUSPENDED);
     if (this.hasLogLeft) return this.#replayReply();
-    const answer = this.#replay === null ? process.host.answerHere(process, to, data) : null;
-    if (answer !== null) {
+    const response = this.#replay === null ? process.host.answerHere(process, to, data) : null;
+    if (response !== null) {
       process.outcome = OK;
-      process.reply = answer;
+      process.reply = response;
       this.#record(false);
       return OK;
     }

@@ -21,7 +21,7 @@ const NEEDED_TIMEOUT_MS = 15_000;
 /** Sending a program of 64 MiB over a slow link, and compiling it. */
 const PROGRAM_TIMEOUT_MS = 120_000;
 /** Programs whose need of memory is remembered. */
-const KNOWN_MOST = 1_000;
+const MAX_KNOWN = 1_000;
 /** Who spawns many processes in a row is not made to wait for counters as fresh as these. */
 const COUNTERS_FRESH_MS = 250;
 
@@ -72,14 +72,14 @@ export class Launcher {
     };
     this.#needs.set(program.hash, needs);
     for (const oldest of this.#needs.keys()) {
-      if (this.#needs.size <= KNOWN_MOST) break;
+      if (this.#needs.size <= MAX_KNOWN) break;
       this.#needs.delete(oldest);
     }
     return needs;
   }
 
   /** The nodes that come into question, with their counters. */
-  async look(chosen: DrvmNode | null, avoid: readonly string[]): Promise<NodesSeen> {
+  async survey(chosen: DrvmNode | null, avoid: readonly string[]): Promise<NodesSeen> {
     const { nodes } = this.#o;
     const open = nodes.responsive().filter(({ name, index }) => !avoid.includes(name) && nodes.isOpen(index));
     if (chosen === null && open.length === 0) {
@@ -112,11 +112,11 @@ export class Launcher {
         }
       }),
     );
-    return seen.filter((answer) => answer !== null);
+    return seen.filter((response) => response !== null);
   }
 
   /** All nodes as they were a moment ago at most; as they are, where one had no room for `bytes` then. */
-  async lookAround(bytes: number): Promise<NodesSeen> {
+  async surveyAll(bytes: number): Promise<NodesSeen> {
     const isFull = this.#seen.some(
       ({ counters }) => counters.memoryBytes + bytes + OVERHEAD_BYTES > counters.memoryLimitBytes,
     );

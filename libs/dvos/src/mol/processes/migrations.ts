@@ -62,9 +62,9 @@ const TICK_MS = 500;
 /** Ids of a former incarnation of the primary are at most this far behind: its seconds since 1970 times this. */
 const IDS_PER_SECOND = 1_000;
 /** As many as the coordinator remembers, with those in progress. */
-const RESULTS_MOST = 2 * MAX_REMEMBERED;
+const MAX_RESULTS = 2 * MAX_REMEMBERED;
 /** Errors that leave open whether the step was taken: the coordinator asks again. */
-const NO_ANSWER: ReadonlySet<ErrorCode> = new Set(['Timeout', 'NodeUnreachable', 'ContainerUnreachable']);
+const NO_RESPONSE: ReadonlySet<ErrorCode> = new Set(['Timeout', 'NodeUnreachable', 'ContainerUnreachable']);
 
 export class Migrations {
   readonly #o: MigrationsOptions;
@@ -74,7 +74,7 @@ export class Migrations {
   /** When the image of a migration was complete at its target, and how long it had been frozen by then. */
   readonly #frozen = new Map<number, { frozenMs: number; rounds: number; at: number }>();
   /** To be given when the source has let go too, so that who has the response can migrate the process again at once. */
-  readonly #answers = new Set<{ endpoint: ProcessEntry['endpoint']; give(): void }>();
+  readonly #responses = new Set<{ endpoint: ProcessEntry['endpoint']; give(): void }>();
   /** Of migrations that the coordinator remembers, by their request keys. */
   readonly #results = new Map<string, MigrationResult>();
   #ticker: NodeJS.Timeout | null = null;
@@ -101,8 +101,8 @@ export class Migrations {
   }
 
   /** What a primary that was lost had begun: a process whose place is the target goes on there, any other where it was. */
-  async settle(underWay: MigrationsState['underWay']): Promise<void> {
-    for (const { id, endpoint: number, from, to } of underWay) {
+  async settle(inFlight: MigrationsState['underWay']): Promise<void> {
+    for (const { id, endpoint: number, from, to } of inFlight) {
       const endpoint = number as ProcessEntry['endpoint'];
       const entry = this.#o.entryOf(endpoint);
       const epoch = this.#o.ipc.epochOf(endpoint) ?? 1;
@@ -159,7 +159,7 @@ export class Migrations {
           )
         : DrvsError.fromBody(outcome.error);
     }
-    const answer = new Promise<MigrationResult>((resolve, reject) => {
+    const response = new Promise<MigrationResult>((resolve, reject) => {
       const waiters = this.#waiters.get(id) ?? [];
       this.#waiters.set(id, [...waiters, { resolve, reject }]);
     });
@@ -167,7 +167,7 @@ export class Migrations {
     if (effects.length > 0 && entry.state === 'alive') entry.state = 'migrating';
     this.#ticker ??= setInterval(() => this.#step({ kind: 'tick' }), TICK_MS).unref();
     this.#carryOut(effects);
-    return answer;
+    return response;
   }
 
   nodeLost(index: number): void {
@@ -185,10 +185,10 @@ export class Migrations {
 
   #step(event: MigrationEvent): void {
     this.#carryOut(this.#coordinator.step(event, performance.now()));
-    for (const answer of this.#answers) {
-      if (this.#coordinator.holds(answer.endpoint)) continue;
-      this.#answers.delete(answer);
-      answer.give();
+    for (const response of this.#responses) {
+      if (this.#coordinator.holds(response.endpoint)) continue;
+      this.#responses.delete(response);
+      response.give();
     }
   }
 
@@ -268,7 +268,7 @@ export class Migrations {
     } catch (thrown) {
       const error = DrvsError.from(thrown);
       if (effect.kind === 'start') this.#step({ kind: 'failed', id, reason: error.message });
-      else if (!NO_ANSWER.has(error.code))
+      else if (!NO_RESPONSE.has(error.code))
         console.error(`migration ${id}: ${effect.kind} at node ${at}:`, error);
     }
   }
@@ -292,14 +292,14 @@ export class Migrations {
       const result = this.#resultOf(request, outcome, rounds);
       this.#results.set(request.requestKey, result);
       for (const oldest of this.#results.keys()) {
-        if (this.#results.size <= RESULTS_MOST) break;
+        if (this.#results.size <= MAX_RESULTS) break;
         this.#results.delete(oldest);
       }
       if (entry !== undefined) this.#o.onFinished(entry, { kind: 'moved', result });
       const give = () => {
         for (const { resolve } of waiters) resolve(result);
       };
-      this.#answers.add({ endpoint: request.endpoint, give });
+      this.#responses.add({ endpoint: request.endpoint, give });
       return;
     }
     const { isProcessLost, error } = outcome;

@@ -16,16 +16,16 @@ import type { SystaskPort } from '../nodes/systask.js';
 import type { Protection } from '../process-replication/protection.js';
 import type { ProcessOrigins, ProgramRequest, SpawnRequest } from '../servers/pm/state.js';
 import type { ProcessEntry, ProcessTable } from '../servers/pm/table.js';
-import type { SlotAnswer, SlotRequest } from '../slots/protocol.js';
+import type { SlotRequest, SlotResponse } from '../slots/protocol.js';
 import { register } from '../slots/registrar.js';
 import type { Launcher } from './launcher.js';
 import type { ProcessJournal } from './process-journal.js';
 import type { SignalDelivery } from './signal-delivery.js';
 
 /** argv and environment together, as Linux's ARG_MAX is by default. */
-const ARGUMENTS_BYTES_MOST = 2 * 1024 * 1024;
+const MAX_ARGUMENT_BYTES = 2 * 1024 * 1024;
 /** Of a command line in PM's table, which has thousands of ended processes, too. */
-const COMMAND_LENGTH_MOST = 1024;
+const MAX_COMMAND_LENGTH = 1024;
 
 const NEVER_STARTED = endingOfSignal(SIGKILL, 'it could not be started');
 
@@ -82,7 +82,7 @@ export class ProcessMaker implements ProcessOrigins {
     const program = vfs.program(params.program);
     const given = argumentsFor(program, args);
     const { bytes, usesDirectories } = await launcher.prepare(program);
-    const seen = await launcher.look(chosen, params.avoid);
+    const seen = await launcher.survey(chosen, params.avoid);
     const isShort = seen.some(
       ({ counters }) => counters.memoryLimitBytes - counters.memoryBytes < RESERVE_BYTES,
     );
@@ -149,7 +149,7 @@ export class ProcessMaker implements ProcessOrigins {
     const args = argumentsFor(program, [params.name ?? params.program, ...params.args]);
     const env = Object.entries(params.env).map(([key, value]) => `${key}=${value}`);
     const { bytes, usesDirectories } = await launcher.prepare(program);
-    entry.index = launcher.place(await launcher.look(null, params.avoid), bytes, params.program);
+    entry.index = launcher.place(await launcher.survey(null, params.avoid), bytes, params.program);
     entry.programHash = program.hash;
     const terminal = this.#o.tty.terminals.ofSession(pid);
     const ttyId = terminal === undefined ? pid : FIRST_TERMINAL_LINE + terminal.id;
@@ -171,7 +171,7 @@ export class ProcessMaker implements ProcessOrigins {
       const { bytes } = await launcher.prepare(program);
       if (bytes > mostOf(parent.terms, 'memory')) return ENOMEM;
       if (!this.#mayBegin(parent, request.index)) return EBUSY;
-      let seen = await launcher.lookAround(bytes);
+      let seen = await launcher.surveyAll(bytes);
       for (;;) {
         let asked: number | null = null;
         try {
@@ -280,7 +280,7 @@ export class ProcessMaker implements ProcessOrigins {
   }
 
   /** Enters the children that node `index` has forked in its own slots, and donates more. */
-  register(index: number, request: SlotRequest): SlotAnswer {
+  register(index: number, request: SlotRequest): SlotResponse {
     const { table, nodes, journal, vfs, ipc, signals } = this.#o;
     const onBorn = (child: ProcessEntry, parent: ProcessEntry) => {
       journal.started(child, table.slots.mark);
@@ -412,9 +412,7 @@ function statusOfError({ code }: DrvsError): number {
 /** A copy of its beginning: a slice would keep the whole line alive. */
 function commandOf(args: readonly string[]): string {
   const line = args.join(' ');
-  return line.length <= COMMAND_LENGTH_MOST
-    ? line
-    : Buffer.from(line.slice(0, COMMAND_LENGTH_MOST)).toString();
+  return line.length <= MAX_COMMAND_LENGTH ? line : Buffer.from(line.slice(0, MAX_COMMAND_LENGTH)).toString();
 }
 
 function checkArguments(args: readonly string[], env: readonly string[]): void {
@@ -424,10 +422,10 @@ function checkArguments(args: readonly string[], env: readonly string[]): void {
       throw new DrvsError('InvalidInput', 'an argument or variable contains a NUL byte');
     bytes += Buffer.byteLength(text) + 1;
   }
-  if (bytes > ARGUMENTS_BYTES_MOST) {
+  if (bytes > MAX_ARGUMENT_BYTES) {
     throw new DrvsError(
       'InvalidInput',
-      `arguments and environment have ${bytes} bytes; the limit is ${ARGUMENTS_BYTES_MOST}`,
+      `arguments and environment have ${bytes} bytes; the limit is ${MAX_ARGUMENT_BYTES}`,
     );
   }
 }

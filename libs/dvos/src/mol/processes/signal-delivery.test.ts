@@ -13,7 +13,7 @@ function build() {
   const table = new ProcessTable({ lastPid: 0, lastGeneration: 0 });
   const calls: { params: unknown; answer(result: unknown): void }[] = [];
   const nodes = new Nodes(
-    () => (_method, params) => new Promise((answer) => void calls.push({ params, answer })),
+    () => (_method, params) => new Promise((response) => void calls.push({ params, answer: response })),
     () => true,
   );
   nodes.setPeers([{ index: 0, nodeId: 'node1', nodeName: 'node1', host: '', port: 0 }]);

@@ -19,7 +19,7 @@ export class SignalDelivery {
     { signals: Map<number, boolean>; released: PromiseWithResolvers<void> }
   >();
   /** The latest signal to a group that is on its way to each process. */
-  readonly #underWay = new Map<ProcessEntry, Promise<void>>();
+  readonly #inFlight = new Map<ProcessEntry, Promise<void>>();
   /** What `wait` is to report of children that were stopped or continued before the primary knew them. */
   readonly #earlyNews = new Map<Endpoint, number>();
 
@@ -49,22 +49,22 @@ export class SignalDelivery {
     const entries = group.filter(({ replication }) => replication === undefined);
     const replicated = group
       .filter(({ replication }) => replication !== undefined)
-      .map((entry) => this.#whileUnderWay([entry], this.toReplicated(entry, signal)));
+      .map((entry) => this.#trackInProgress([entry], this.toReplicated(entry, signal)));
     const held = entries.filter(isInTransit).map((entry) => this.#hold(entry, signal, true));
     const byNode = Map.groupBy(
       entries.filter((entry) => !isInTransit(entry)),
       ({ index }) => index,
     );
     const sent = [...byNode].map(([index, members]) =>
-      this.#whileUnderWay(members, this.#toNode(index, members, signal)),
+      this.#trackInProgress(members, this.#toNode(index, members, signal)),
     );
     await Promise.all([...held, ...sent, ...replicated]);
   }
 
-  async #whileUnderWay(members: readonly ProcessEntry[], delivery: Promise<void>): Promise<void> {
-    for (const member of members) this.#underWay.set(member, delivery);
+  async #trackInProgress(members: readonly ProcessEntry[], delivery: Promise<void>): Promise<void> {
+    for (const member of members) this.#inFlight.set(member, delivery);
     await delivery;
-    for (const member of members) if (this.#underWay.get(member) === delivery) this.#underWay.delete(member);
+    for (const member of members) if (this.#inFlight.get(member) === delivery) this.#inFlight.delete(member);
   }
 
   async #toNode(index: number, members: readonly ProcessEntry[], signal: number): Promise<void> {
@@ -127,7 +127,7 @@ export class SignalDelivery {
   /** Begins `work` at a moment when the process has had all signals to its group. */
   async afterGroupSignals<T>(entry: ProcessEntry, work: () => Promise<T>): Promise<T> {
     for (;;) {
-      const pending = this.#underWay.get(entry) ?? this.#held.get(entry)?.released.promise;
+      const pending = this.#inFlight.get(entry) ?? this.#held.get(entry)?.released.promise;
       if (pending === undefined) return work();
       await pending;
     }

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { MAX_RIDING_BYTES, SUSPENDED, SYSTASK, VFS } from '@drvs/drvmm-core';
 import { expect, it } from '@jest/globals';
-import { NO_BYTES } from './answers.js';
 import { BatchChannel } from './batch-channel.js';
 import { decodeEntries, encodeEntries, type LogEntry } from './log.js';
+import { NO_BYTES } from './reply-cache.js';
 
 const request = (length: number): LogEntry => ({
   kind: 'asked',
@@ -33,7 +33,7 @@ it('brings batches of any size to a follower as they were, and its acknowledgeme
           expect(decodeEntries(bytes)).toEqual(batches[number]);
           return number > 0;
         },
-        answered: (...answer) => answers.push(answer),
+        acknowledged: (...response) => answers.push(response),
       }),
   );
   for (const [number, entries] of batches.entries()) channels[0]!.send(1, number, encodeEntries(entries));

@@ -18,7 +18,7 @@ export interface BatchChannelHost {
   post(peer: number, message: Message, data?: Uint8Array): void;
   /** A batch has come whole; its bytes are valid during the call. @returns whether it was taken */
   take(peer: number, number: number, bytes: Uint8Array): boolean | Promise<boolean>;
-  answered(peer: number, number: number, isTaken: boolean): void;
+  acknowledged(peer: number, number: number, isTaken: boolean): void;
 }
 
 /**
@@ -49,7 +49,7 @@ export class BatchChannel {
     if (peer < 0 || type < PIECE || type > REFUSED) return false;
     const number = doubles[NUMBER]!;
     if (type === PIECE) this.#assemble(peer, number, words[OFFSET]!, words[TOTAL]!, data);
-    else this.#host.answered(peer, number, type === TAKEN);
+    else this.#host.acknowledged(peer, number, type === TAKEN);
     return true;
   }
 

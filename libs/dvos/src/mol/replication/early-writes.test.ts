@@ -2,7 +2,7 @@ import { type Endpoint, SUSPENDED } from '@drvs/drvmm-core';
 import { beforeEach, expect, it } from '@jest/globals';
 import type { Caller } from '../../wasm/kernel/caller.js';
 import { DirectGuest, DirectSystem } from '../../wasm/wasi/testing/direct-guest.js';
-import { EARLY_WRITES_MOST, EarlyWrites } from './early-writes.js';
+import { EarlyWrites, MAX_EARLY_WRITES } from './early-writes.js';
 
 const [FILE, SOCKET, BATCH] = [4, 5, 7];
 const [EARLY, LATE, DONE] = [1, 2, 3];
@@ -65,8 +65,8 @@ it('keeps the end of a writer secret for as long', () => {
 it('replies late to a writer that is elsewhere, not contained, or too far ahead', () => {
   expect(early.admit(writer.endpoint, FILE, BATCH)).toBe(false);
   expect(call(other, 'fd_write', FILE)).toBe(LATE);
-  const answers = Array.from({ length: EARLY_WRITES_MOST + 1 }, () => call(writer, 'fd_write', FILE));
-  expect(answers.indexOf(LATE)).toBe(EARLY_WRITES_MOST);
+  const answers = Array.from({ length: MAX_EARLY_WRITES + 1 }, () => call(writer, 'fd_write', FILE));
+  expect(answers.indexOf(LATE)).toBe(MAX_EARLY_WRITES);
   early.release(BATCH);
   expect(call(writer, 'fd_write', FILE)).toBe(EARLY);
 });

@@ -5,7 +5,7 @@ import { type CallTables, guardedCall, mapCalls } from '../../wasm/kernel/guarde
 import type { GuestProcess } from '../../wasm/kernel/process.js';
 
 /** Writes of all processes that followers may lag behind: 4 MiB at most. */
-export const EARLY_WRITES_MOST = 64;
+export const MAX_EARLY_WRITES = 64;
 /** On the descriptor that was written, these reveal nothing except through VFS. */
 const CONTINUATIONS: ReadonlySet<string> = new Set(['fd_write', 'fd_pwrite', 'fd_sync', 'fd_datasync']);
 
@@ -74,7 +74,7 @@ export class EarlyWrites {
   /** VFS has written to a file, as `batch` will report to followers. @returns whether the writer may get its reply now */
   admit(endpoint: Endpoint, fd: number, batch: number): boolean {
     const caller = this.#current;
-    if (caller?.endpoint !== endpoint || this.#writes >= EARLY_WRITES_MOST) return false;
+    if (caller?.endpoint !== endpoint || this.#writes >= MAX_EARLY_WRITES) return false;
     if (!this.#host.isContained(caller)) return false;
     const writer = this.#writers.get(endpoint) ?? { fd, batch, writes: 0, resume: null };
     this.#writers.set(endpoint, writer);

@@ -6,10 +6,10 @@ import { READS } from '../../storage/vfs/reads.js';
 import type { PrimaryTables } from '../primary/primary-state.js';
 import type { CallLedger } from '../process-replication/call-ledger.js';
 import { suspendedAtStop, writeMark } from '../suspend/suspension-mark.js';
-import { Answers, NO_BYTES } from './answers.js';
 import type { AskedEntry, ControlEntry, LogEntry, StampEntry } from './log.js';
 import { type Change, PrimaryRows } from './primary-rows.js';
 import { ReplicaJournal } from './replica-journal.js';
+import { NO_BYTES, ReplyCache } from './reply-cache.js';
 
 /** Calls of PM that can be served from its rows. */
 const READS_OF_PM: ReadonlySet<number> = new Set([PM_GETPID, PM_GETPGID]);
@@ -23,7 +23,7 @@ export const mayBeRead = (server: Endpoint, type: number): boolean =>
  * reply is kept in case this container becomes the primary.
  */
 export class Follower {
-  readonly answers = new Answers();
+  readonly replies = new ReplyCache();
   /** Calls of programs that were served here instead of on the primary. */
   readonly reads = { vfs: 0, pm: 0 };
   readonly #rows = new PrimaryRows();
@@ -72,7 +72,7 @@ export class Follower {
         if (entry.kind === 'asked') this.#ask(entry);
         else if (entry.kind === 'control') this.#use(entry);
         else if (entry.kind === 'cancelled') this.#serverOf(entry.server).onCancelled?.(entry.caller);
-        else this.answers.keep(entry.caller, entry);
+        else this.replies.keep(entry.caller, entry);
       }
     }
   }
@@ -142,13 +142,13 @@ export class Follower {
    * @returns the inline payload of the reply in `message`; null: only the primary can
    */
   read(server: Endpoint, pid: number, message: Message, data: Uint8Array): Uint8Array | null {
-    const answer =
-      server === VFS ? this.#storage.vfs.answerRead(message, data) : this.#answerOfProcesses(pid, message);
-    if (answer !== null) this.reads[server === VFS ? 'vfs' : 'pm']++;
-    return answer;
+    const reply =
+      server === VFS ? this.#storage.vfs.answerRead(message, data) : this.#readProcessTable(pid, message);
+    if (reply !== null) this.reads[server === VFS ? 'vfs' : 'pm']++;
+    return reply;
   }
 
-  #answerOfProcesses(caller: number, message: Message): Uint8Array | null {
+  #readProcessTable(caller: number, message: Message): Uint8Array | null {
     const { type, words } = message;
     const process = this.#rows.process(type === PM_GETPID || words[2] === 0 ? caller : words[2]!);
     if (process === null || process.ending !== null) return null;
@@ -165,7 +165,7 @@ export class Follower {
     return {
       reply: (to, message, data) => {
         if (this.#live !== null) this.#live(endpoint).reply(to, message, data);
-        else this.#answered(endpoint, to, message, data);
+        else this.#replied(endpoint, to, message, data);
       },
       notify: (to) => this.#live?.(endpoint).notify(to),
       post: (to, message, data) => this.#live?.(endpoint).post(to, message, data),
@@ -175,12 +175,12 @@ export class Follower {
     };
   }
 
-  #answered(server: Endpoint, caller: Endpoint, message: Message, data?: Uint8Array): void {
+  #replied(server: Endpoint, caller: Endpoint, message: Message, data?: Uint8Array): void {
     if (caller === this.#caller) this.#result = message.type;
     const call = this.#calls.get(caller);
     if (call?.server !== server) return;
     const { sequence } = call;
-    this.answers.keep(caller, {
+    this.replies.keep(caller, {
       server,
       sequence,
       at: this.#at,

@@ -2,12 +2,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, type Replication, type RpcPeer } from '@drvs/contracts';
 import {
-  type Charter,
-  type CharterCommand,
-  CharterMachine,
   ConsensusNode,
   NotLeader,
-  readCharter,
+  type ReplicaSetCommand,
+  type ReplicaSetConfig,
+  ReplicaSetMachine,
+  readReplicaSetConfig,
 } from '@drvs/drvmm-core';
 import { keepAside } from '../../storage/durability/remains.js';
 import type { Nodes } from '../nodes/nodes.js';
@@ -34,7 +34,7 @@ const TIMING = {
 };
 
 /** The consensus group that keeps the configuration, as one container sees it: its own part in it, and the way to whoever leads. */
-export class CharterGroup {
+export class ReplicaSetGroup {
   readonly #host: GroupHost;
   readonly #node: ConsensusNode;
   #isClosed = false;
@@ -47,7 +47,7 @@ export class CharterGroup {
   }
 
   /** @param isReset an operator has given lost storage up: the logs of all voters may be lost with it */
-  static async open(host: GroupHost, { founders }: Replication, isReset: boolean): Promise<CharterGroup> {
+  static async open(host: GroupHost, { founders }: Replication, isReset: boolean): Promise<ReplicaSetGroup> {
     const discardLog = () => keepAside(host.dataFolder, [join(host.dataFolder, 'consensus')]);
     const present = host.nodes
       .all()
@@ -55,22 +55,22 @@ export class CharterGroup {
       .sort((a, b) => a - b);
     if (isReset && founders.filter((index) => present.includes(index)).length <= founders.length / 2) {
       discardLog();
-      return CharterGroup.#open(host, present.slice(0, founders.length));
+      return ReplicaSetGroup.#open(host, present.slice(0, founders.length));
     }
-    return CharterGroup.#open(host, founders).catch((error: Error) => {
+    return ReplicaSetGroup.#open(host, founders).catch((error: Error) => {
       if (error.name !== 'LogCorrupt') throw error;
       console.error('the consensus log is damaged; this container recovers it from the others');
       discardLog();
-      return CharterGroup.#open(host, founders);
+      return ReplicaSetGroup.#open(host, founders);
     });
   }
 
-  static async #open(host: GroupHost, founders: readonly number[]): Promise<CharterGroup> {
+  static async #open(host: GroupHost, founders: readonly number[]): Promise<ReplicaSetGroup> {
     const node = await ConsensusNode.open({
       index: host.index,
       founders,
       group: 1,
-      machine: new CharterMachine(),
+      machine: new ReplicaSetMachine(),
       timing: TIMING,
       folder: join(host.dataFolder, 'consensus'),
       // One that is lost is sent again.
@@ -78,7 +78,7 @@ export class CharterGroup {
         void callReplica(host.control(to), 'replica.frame', {}, { body }).catch(() => undefined),
       failed: (error) => host.restart(`the consensus log failed: ${(error as Error).message}`),
     });
-    return new CharterGroup(host, node);
+    return new ReplicaSetGroup(host, node);
   }
 
   get damagedFrames(): number {
@@ -127,9 +127,11 @@ export class CharterGroup {
   }
 
   /** For another container: the configuration after the command, or who leads. */
-  async answer(command: CharterCommand): Promise<{ charter: Charter | null } | { leader: number | null }> {
+  async respond(
+    command: ReplicaSetCommand,
+  ): Promise<{ charter: ReplicaSetConfig | null } | { leader: number | null }> {
     try {
-      return { charter: readCharter(await this.#node.ask(command)) };
+      return { charter: readReplicaSetConfig(await this.#node.ask(command)) };
     } catch (error) {
       if (error instanceof NotLeader) return { leader: error.leader };
       throw error;
@@ -137,7 +139,7 @@ export class CharterGroup {
   }
 
   /** Until there is a response: a majority of the group must be up for that. */
-  async ask(command: CharterCommand): Promise<Charter | null> {
+  async ask(command: ReplicaSetCommand): Promise<ReplicaSetConfig | null> {
     const { index, nodes } = this.#host;
     const control = (at: number) => (nodes.isResponsive(at) ? this.#host.control(at) : undefined);
     let { leader } = this.#node;
@@ -147,13 +149,13 @@ export class CharterGroup {
       const known = attempt % 2 === 0 ? this.#node.leader : null;
       const at = leader ?? known ?? all[(attempt >> 1) % all.length]?.index ?? index;
       try {
-        const answer = (
+        const response = (
           at === index
-            ? await this.answer(command)
+            ? await this.respond(command)
             : await callReplica(control(at), 'replica.charter', { command }, { timeoutMs: ASK_TIMEOUT_MS })
-        ) as Awaited<ReturnType<CharterGroup['answer']>>;
-        if ('charter' in answer) return answer.charter;
-        leader = answer.leader;
+        ) as Awaited<ReturnType<ReplicaSetGroup['respond']>>;
+        if ('charter' in response) return response.charter;
+        leader = response.leader;
       } catch {
         leader = null;
       }

@@ -1,5 +1,5 @@
 import type { ContainerPeer } from '@drvs/contracts';
-import type { Endpoint, IpcKernel, Succession, SuccessionEffect } from '@drvs/drvmm-core';
+import type { Endpoint, Failover, FailoverEffect, IpcKernel } from '@drvs/drvmm-core';
 import type { ServerPort } from '../../abi/server.js';
 import type { PrimaryRecord } from '../../storage/durability/primary-record.js';
 import type { Versions } from '../../storage/durability/versions.js';
@@ -46,9 +46,9 @@ export interface ReplicasHost extends GroupHost {
 /** What the parts of `Replicas` share. */
 export interface ReplicaSet {
   /** Replaced when this container gives up its role. */
-  readonly failover: Succession;
+  readonly failover: Failover;
   /** All replicas are being dropped: none gets a batch or a lease, and none is added. */
   readonly isDismissing: boolean;
   readonly isClosed: boolean;
-  apply(effects: readonly SuccessionEffect[]): void;
+  apply(effects: readonly FailoverEffect[]): void;
 }

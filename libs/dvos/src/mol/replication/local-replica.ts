@@ -1,5 +1,5 @@
 import { DrvsError } from '@drvs/contracts';
-import type { CharterMember, Endpoint } from '@drvs/drvmm-core';
+import type { Endpoint, ReplicaSetMember } from '@drvs/drvmm-core';
 import type { GuestProcess } from '../../wasm/kernel/process.js';
 import type { PrimaryState } from '../primary/primary-state.js';
 import type { CallLedger } from '../process-replication/call-ledger.js';
@@ -12,7 +12,7 @@ import { LEASE_MS, ReadLease } from './read-lease.js';
 /** The replica in this container, if there is one: applies the primary's batches, and serves reads under a lease. */
 export class LocalReplica {
   current: {
-    readonly primary: CharterMember;
+    readonly primary: ReplicaSetMember;
     readonly follower: Follower;
     readonly lease: ReadLease;
   } | null = null;

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { CharterMember } from '@drvs/drvmm-core';
+import type { ReplicaSetMember } from '@drvs/drvmm-core';
 import type { Stamp } from '../../storage/vfs/metadata-record.js';
 import type { BatchChannel } from './batch-channel.js';
 import type { ReplicaSet, ReplicasHost } from './host.js';
@@ -50,7 +50,7 @@ export class LogShipper {
   }
 
   /** A dropped replica keeps its copy, which must not pass for current once a change that it lacks is acknowledged. */
-  async fenceAllBut(kept: readonly CharterMember[]): Promise<void> {
+  async fenceAllBut(kept: readonly ReplicaSetMember[]): Promise<void> {
     const { versions, seat } = this.host;
     const { failover } = this.set;
     const { batch, count } = this.#lastChange;

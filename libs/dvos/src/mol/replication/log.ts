@@ -2,7 +2,7 @@ import { deserialize, serialize } from 'node:v8';
 import { StorageVersion } from '@drvs/contracts';
 import { type Endpoint, MESSAGE_BYTES } from '@drvs/drvmm-core';
 import { z } from 'zod';
-import { DepositedChunk, type KeptAnswer } from '../process-replication/call-ledger.js';
+import { DepositedChunk, type KeptReply } from '../process-replication/call-ledger.js';
 
 const Bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 const Address = z.int().transform((endpoint) => endpoint as Endpoint);
@@ -20,7 +20,7 @@ export interface AskedEntry {
   readonly data: Uint8Array;
 }
 /** A server has replied to a replicated process (process-replication/call-ledger.ts). */
-export interface KeptEntry extends KeptAnswer {
+export interface KeptEntry extends KeptReply {
   readonly kind: 'kept';
   readonly caller: Endpoint;
 }
@@ -98,8 +98,8 @@ const room = Buffer.alloc(128 * 1024);
 /** @returns bytes that are valid until the next call */
 export function encodeEntries(entries: readonly LogEntry[]): Uint8Array {
   const bodies = entries.map((entry) => (hasFields(entry) ? entry.data : serialize(entry)));
-  const most = bodies.reduce((sum, { length }) => sum + ASKED_BYTES + length, 0);
-  const bytes = most <= room.length ? room : Buffer.allocUnsafe(most);
+  const max = bodies.reduce((sum, { length }) => sum + ASKED_BYTES + length, 0);
+  const bytes = max <= room.length ? room : Buffer.allocUnsafe(max);
   let at = 0;
   for (const [index, entry] of entries.entries()) {
     const isFixed = hasFields(entry);

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, type Replication } from '@drvs/contracts';
-import { type CharterMember, EINVAL, ENOSYS, OK } from '@drvs/drvmm-core';
+import { EINVAL, ENOSYS, OK, type ReplicaSetMember } from '@drvs/drvmm-core';
 import type { ReplicaSet, ReplicasHost } from './host.js';
 import type { LogShipper } from './log-shipper.js';
 import { callReplica } from './methods.js';
@@ -90,7 +90,7 @@ export class ReplicaMembership {
     const { host, set } = this;
     const find = () => {
       const member = set.failover.followers.find(({ index }) => index === peer);
-      const isInSync = member !== undefined && set.failover.inStep.some(({ life }) => life === member.life);
+      const isInSync = member !== undefined && set.failover.inSync.some(({ life }) => life === member.life);
       if (!isInSync || host.switchover.isFrozen || set.isDismissing)
         throw new DrvsError('StateConflict', 'only the primary can serve this request now');
       return member;
@@ -99,14 +99,14 @@ export class ReplicaMembership {
     await this.shipper.settled();
     const { life } = find();
     const until = performance.now() + LEASE_MS;
-    const isOnly = this.wanted === 1 && set.failover.inStep.length === 1;
+    const isOnly = this.wanted === 1 && set.failover.inSync.length === 1;
     this.#leases.set(life, { index: peer, until });
     if (isOnly) this.#onlyUntil = until;
     return { upTo: set.failover.released, isOnly };
   }
 
   /** Resolves when no replica but those `kept` serves reads: each has been notified, or its lease has expired. */
-  async endLeases(kept: readonly CharterMember[]): Promise<void> {
+  async endLeases(kept: readonly ReplicaSetMember[]): Promise<void> {
     const ended = [...this.#leases].filter(([life]) => !kept.some((member) => member.life === life));
     await Promise.all(
       ended.map(async ([life, { index, until }]) => {

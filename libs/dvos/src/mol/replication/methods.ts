@@ -1,5 +1,5 @@
 import { DrvsError, type RpcPeer } from '@drvs/contracts';
-import { CharterCommand } from '@drvs/drvmm-core';
+import { ReplicaSetCommand } from '@drvs/drvmm-core';
 import { z } from 'zod';
 
 /** What the containers of a replicated DRVM say to each other, over the control lane, besides SwitchoverMethods. */
@@ -7,7 +7,7 @@ const ReplicaMethods = {
   /** Body: a frame of the consensus group. May be lost. */
   'replica.frame': z.object({}),
   /** To whoever may lead the group; it responds with the configuration after the command, or with who leads (null: nobody). */
-  'replica.charter': z.object({ command: CharterCommand }),
+  'replica.charter': z.object({ command: ReplicaSetCommand }),
   /** From the primary to its followers. Body: an instrumented program of a living process. */
   'replica.program': z.object({ hash: z.string().regex(/^[0-9a-f]{64}$/) }),
   /** Whether this container reaches that one in that incarnation. */

@@ -2,7 +2,7 @@ import { World } from '@drvs/drvmm-core';
 import { expect, test } from '@jest/globals';
 import { endingOfExit } from '../../abi/ending.js';
 import type { PrimaryTables } from '../primary/primary-state.js';
-import { ENDED_KEPT, ENDED_MOST, type ProcessEntry, ProcessTable } from '../servers/pm/table.js';
+import { ENDED_KEPT, MAX_ENDED, type ProcessEntry, ProcessTable } from '../servers/pm/table.js';
 import { PrimaryRows } from './primary-rows.js';
 
 test('a follower has every row of the table, though the primary scans only those that have changed', () => {
@@ -22,10 +22,10 @@ test('a follower has every row of the table, though the primary scans only those
     table: table.snapshot(),
     places: [...table.alive()].map(placeOf),
   });
-  const [home, follower] = [new PrimaryRows(), new PrimaryRows()];
+  const [primary, follower] = [new PrimaryRows(), new PrimaryRows()];
   const send = () => {
     lookedAt = 0;
-    follower.take(home.follow({ table, tables, otherTables, placeOf }));
+    follower.take(primary.follow({ table, tables, otherTables, placeOf }));
   };
   const idle = Array.from({ length: 500 }, () => table.add(fields)!);
   const shell = table.add(fields)!;
@@ -51,6 +51,6 @@ test('a follower has every row of the table, though the primary scans only those
   expect(lookedAt).toBeLessThan(20);
   expect(follower.update(tables())).toEqual([]);
 
-  runCommands(ENDED_MOST + 1, () => {});
+  runCommands(MAX_ENDED + 1, () => {});
   expect(follower.update(tables())).toEqual([]);
 });

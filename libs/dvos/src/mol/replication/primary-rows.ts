@@ -1,6 +1,6 @@
 import type { Primary } from '../primary/primary.js';
 import { PrimaryState, type PrimaryTables } from '../primary/primary-state.js';
-import { ENDED_MOST, type ProcessEntry, type ProcessTable } from '../servers/pm/table.js';
+import { MAX_ENDED, type ProcessEntry, type ProcessTable } from '../servers/pm/table.js';
 
 const TablesShape = PrimaryState.omit({ vfs: true, ds: true, calls: true });
 
@@ -74,7 +74,7 @@ export class PrimaryRows {
 
   readonly #noteChange = (entry: ProcessEntry): void => {
     // Without followers nobody collects them.
-    if (this.#changed.size >= ENDED_MOST) this.#table = null;
+    if (this.#changed.size >= MAX_ENDED) this.#table = null;
     else this.#changed.add(entry);
   };
 

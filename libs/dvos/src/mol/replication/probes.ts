@@ -3,7 +3,7 @@ import { createSocket, type Socket } from 'node:dgram';
 import { isIPv6 } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import type { ContainerPeer } from '@drvs/contracts';
-import { Silence } from './silence.js';
+import { FailureDetector } from './failure-detector.js';
 
 const PROBE_EVERY_MS = 100;
 /** A datagram is `u8 kind | u16 index of the probed container | u48 secret of the prober`. */
@@ -41,7 +41,7 @@ export interface ProbesHost {
  */
 export class Probes {
   readonly #host: ProbesHost;
-  readonly #silence = new Silence();
+  readonly #detector = new FailureDetector();
   readonly #secret = randomInt(2 ** 47);
   readonly #responder: Worker;
   readonly #socket: Socket;
@@ -59,7 +59,7 @@ export class Probes {
   }
 
   isSilent(index: number): boolean {
-    return this.#silence.has(index);
+    return this.#detector.has(index);
   }
 
   async close(): Promise<void> {
@@ -77,14 +77,14 @@ export class Probes {
       // A probe that cannot be sent counts as unanswered.
       this.#socket.send(datagram, port, host, () => {});
     }
-    const { doubted, silent } = this.#silence.round(watched.map(({ index }) => index));
+    const { doubted, silent } = this.#detector.round(watched.map(({ index }) => index));
     for (const index of doubted) {
       this.#host.ping(index).then(
-        () => this.#silence.heard(index),
+        () => this.#detector.heard(index),
         () => undefined,
       );
       void this.#host.isSlow?.(index).then((isSlow) => {
-        if (isSlow) this.#silence.seenAlive(index);
+        if (isSlow) this.#detector.seenAlive(index);
       });
     }
     for (const index of silent) this.#host.fellSilent(index);
@@ -92,6 +92,6 @@ export class Probes {
 
   #receive(datagram: Buffer): void {
     const isEcho = datagram.length === DATAGRAM_BYTES && datagram[0] === ECHO;
-    if (isEcho && datagram.readUIntLE(3, 6) === this.#secret) this.#silence.heard(datagram.readUInt16LE(1));
+    if (isEcho && datagram.readUIntLE(3, 6) === this.#secret) this.#detector.heard(datagram.readUInt16LE(1));
   }
 }

@@ -2,20 +2,20 @@ import { type Endpoint, INTERRUPT_MESSAGE, type IpcKernel, Message, VFS } from '
 import { expect, it } from '@jest/globals';
 import type { Storage } from '../../storage/storage.js';
 import { CallLedger } from '../process-replication/call-ledger.js';
-import { Answers } from './answers.js';
 import { Recorder } from './recorder.js';
+import { ReplyCache } from './reply-cache.js';
 
 it('lets the primary do a thing at the very time at which followers are to do it, however long it takes', () => {
   const recorder = new Recorder({
     ipc: {} as IpcKernel,
     calls: new CallLedger(),
-    answers: () => new Answers(),
+    replies: () => new ReplyCache(),
     sent: () => 0,
     isRecalling: () => false,
     released: () => 0,
-    answersEarly: () => false,
+    repliesEarly: () => false,
     flushSoon() {},
-    homeTouched() {},
+    rowsChanged() {},
   });
   const times: number[] = [];
   const showProc = () => {
@@ -32,41 +32,41 @@ it('lets the primary do a thing at the very time at which followers are to do it
 });
 
 it('holds a reply back until followers have what led to it, and no longer', () => {
-  const answered: number[] = [];
+  const replied: number[] = [];
   const ipc = {
     sequenceOf: () => 1,
-    reply: (_server: Endpoint, _caller: Endpoint, { type }: Message) => answered.push(type),
+    reply: (_server: Endpoint, _caller: Endpoint, { type }: Message) => replied.push(type),
   } as unknown as IpcKernel;
   const host = {
     ipc,
     calls: new CallLedger(),
-    answers: () => new Answers(),
+    replies: () => new ReplyCache(),
     sent: () => 4,
     isRecalling: () => false,
     released: () => 4,
-    answersEarly: () => false,
+    repliesEarly: () => false,
     flushSoon() {},
-    homeTouched() {},
+    rowsChanged() {},
   };
   const recorder = new Recorder(host);
   recorder.isOn = true;
   const caller = 100 as Endpoint;
-  const [request, answer] = [new Message(), new Message()];
+  const [request, reply] = [new Message(), new Message()];
   request.words[0] = caller;
-  const server = { endpoint: VFS, onMessage: () => recorder.reply(VFS, caller, answer) };
+  const server = { endpoint: VFS, onMessage: () => recorder.reply(VFS, caller, reply) };
 
-  answer.type = 1;
+  reply.type = 1;
   recorder.serve(server, request, new Uint8Array(0));
   recorder.takeEntries();
   host.sent = () => 5;
-  expect(answered).toEqual([]);
+  expect(replied).toEqual([]);
   host.released = () => 5;
   recorder.release(5);
-  expect(answered).toEqual([1]);
+  expect(replied).toEqual([1]);
 
-  answer.type = 2;
-  recorder.reply(VFS, caller, answer);
-  expect(answered).toEqual([1, 2]);
+  reply.type = 2;
+  recorder.reply(VFS, caller, reply);
+  expect(replied).toEqual([1, 2]);
 
   // Of a call that followers were spared they get the reply, and not the interrupt that led to it.
   recorder.serve({ endpoint: VFS, onMessage: () => recorder.spare() }, request, new Uint8Array(0));

@@ -10,9 +10,9 @@ import {
 import type { Server } from '../../abi/server.js';
 import { FD, VFS_PWRITE, VFS_WRITE, WRITE_IS_BUFFERED } from '../../abi/vfs-calls.js';
 import type { Storage } from '../../storage/storage.js';
-import type { CallLedger, Deposit, KeptAnswer } from '../process-replication/call-ledger.js';
-import { type Answers, NO_BYTES } from './answers.js';
+import type { CallLedger, Deposit, KeptReply } from '../process-replication/call-ledger.js';
 import type { AskedEntry, LogEntry } from './log.js';
+import { NO_BYTES, type ReplyCache } from './reply-cache.js';
 
 /** Methods of the servers' controls that change nothing. */
 const READS: ReadonlySet<string> = new Set([
@@ -44,7 +44,7 @@ const READS: ReadonlySet<string> = new Set([
 /** So much data of the requests of one batch is kept without allocating. */
 const ARENA_BYTES = 128 * 1024;
 
-interface HeldAnswer {
+interface HeldReply {
   readonly batch: number;
   readonly server: Endpoint;
   readonly caller: Endpoint;
@@ -57,18 +57,18 @@ export interface RecorderHost {
   readonly ipc: IpcKernel;
   readonly calls: CallLedger;
   /** Of calls that the previous primary has replied to. */
-  answers(): Answers;
+  replies(): ReplyCache;
   /** The numbers of the latest batch, and of the latest that all followers have. */
   sent(): number;
   released(): number;
   /** Some node may still read from its cache what has been overwritten: no reply may leave. */
   isRecalling(): boolean;
   /** As `EarlyWrites.admit`. */
-  answersEarly(caller: Endpoint, fd: number, batch: number): boolean;
+  repliesEarly(caller: Endpoint, fd: number, batch: number): boolean;
   /** Something waits to be sent. */
   flushSoon(): void;
   /** The process table may have changed. */
-  homeTouched(): void;
+  rowsChanged(): void;
 }
 
 /**
@@ -80,8 +80,8 @@ export class Recorder {
   #entries: LogEntry[] = [];
   readonly #arena = new Uint8Array(ARENA_BYTES);
   #arenaUsed = 0;
-  readonly #answer = new Message();
-  #held: HeldAnswer[] = [];
+  readonly #reply = new Message();
+  #held: HeldReply[] = [];
   #asked: AskedEntry | null = null;
   /** What happens now happens at this time, here and with followers. */
   #instant: number | null = null;
@@ -121,14 +121,14 @@ export class Recorder {
   /** Gives `server` a message, unless it was already served by a primary that was lost before the reply had arrived. */
   serve(server: Server, message: Message, data: Uint8Array): void {
     const { ipc, calls } = this.#host;
-    const answers = this.#host.answers();
+    const replies = this.#host.replies();
     const { endpoint } = server;
     const { source } = message;
     const isReplicated = calls.size > 0 && calls.has(source);
     if (isReplicated && this.#isRepeated(endpoint, message)) return;
-    if (answers.size > 0) {
-      answers.forget(Date.now());
-      const known = answers.find(endpoint, source, ipc.sequenceOf(endpoint, source));
+    if (replies.size > 0) {
+      replies.forget(Date.now());
+      const known = replies.find(endpoint, source, ipc.sequenceOf(endpoint, source));
       if (known !== undefined) {
         if (isReplicated) this.#keep(endpoint, source, known.message, known.data);
         this.#send(endpoint, source, known.message, known.data);
@@ -136,7 +136,7 @@ export class Recorder {
       }
     }
     // What PM does shows in the rows of the primary.
-    if (endpoint === PM) this.#host.homeTouched();
+    if (endpoint === PM) this.#host.rowsChanged();
     // Followers know nothing of the call that is interrupted, and could not reply to it alike.
     const isSpared = message.type === INTERRUPT_MESSAGE && this.#spared.has(source);
     if (!this.#isOn || endpoint === PM || isSpared) server.onMessage(message, data);
@@ -154,7 +154,7 @@ export class Recorder {
   }
 
   /** Enters the reply to a replicated process in the ledger, here and with followers. */
-  #keep(server: Endpoint, caller: Endpoint, message: Uint8Array, data: Uint8Array): KeptAnswer | null {
+  #keep(server: Endpoint, caller: Endpoint, message: Uint8Array, data: Uint8Array): KeptReply | null {
     const kept = this.#host.calls.answered(caller, server, message, data);
     if (kept !== null && this.#isOn) this.#note({ ...kept, kind: 'kept', caller });
     return kept;
@@ -214,13 +214,13 @@ export class Recorder {
   reply(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array = NO_BYTES): void {
     const { ipc, calls } = this.#host;
     // A recovered process may still be repeating earlier calls than this one.
-    const answered = calls.size > 0 ? this.#keep(server, caller, message.bytes, data)?.sequence : undefined;
-    if (this.#isOn || this.#host.isRecalling()) this.#hold(server, caller, message, data, answered);
-    else if (answered === undefined || answered === ipc.sequenceOf(server, caller))
+    const replied = calls.size > 0 ? this.#keep(server, caller, message.bytes, data)?.sequence : undefined;
+    if (this.#isOn || this.#host.isRecalling()) this.#hold(server, caller, message, data, replied);
+    else if (replied === undefined || replied === ipc.sequenceOf(server, caller))
       ipc.reply(server, caller, message, data);
   }
 
-  #hold(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array, answered?: number): void {
+  #hold(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array, replied?: number): void {
     const { ipc } = this.#host;
     const asked = this.#asked;
     if (asked !== null && asked.server === server && sourceOf(asked) === caller) {
@@ -229,7 +229,7 @@ export class Recorder {
       if (
         !this.#host.isRecalling() &&
         isBufferedWrite(asked, message) &&
-        this.#host.answersEarly(caller, fd, this.#host.sent() + 1)
+        this.#host.repliesEarly(caller, fd, this.#host.sent() + 1)
       ) {
         // An earlier attempt at this call, which was postponed.
         if (this.#spared.size > 0) this.#spared.delete(caller);
@@ -237,14 +237,14 @@ export class Recorder {
         return;
       }
     }
-    const sequence = answered ?? ipc.sequenceOf(server, caller);
+    const sequence = replied ?? ipc.sequenceOf(server, caller);
     const kept = message.bytes.slice();
     const bytes = data.length === 0 ? NO_BYTES : data.slice();
     const isSpared = server !== PM && this.#spared.delete(caller);
     if (this.#isOn && (server === PM || isSpared)) {
       const at = Date.now();
       // Who has been given what was typed must not be given it again.
-      if (server === PM || bytes.length > 0) this.#host.homeTouched();
+      if (server === PM || bytes.length > 0) this.#host.rowsChanged();
       this.#note({
         kind: 'answered',
         server,
@@ -258,7 +258,7 @@ export class Recorder {
     this.#holdBack({ server, caller, sequence, message: kept, data: bytes });
   }
 
-  #holdBack({ server, caller, sequence, message, data }: Omit<HeldAnswer, 'batch'>): void {
+  #holdBack({ server, caller, sequence, message, data }: Omit<HeldReply, 'batch'>): void {
     // What led to a reply that comes late (the disk has synced) may be with all followers by now.
     const sent = this.#host.sent();
     const released = this.#host.released();
@@ -271,16 +271,16 @@ export class Recorder {
   release(upTo: number): void {
     if (this.#host.isRecalling()) return;
     const count = this.#held.findIndex(({ batch }) => batch > upTo);
-    for (const answer of this.#held.splice(0, count < 0 ? this.#held.length : count)) {
-      const { server, caller, sequence, message, data } = answer;
+    for (const reply of this.#held.splice(0, count < 0 ? this.#held.length : count)) {
+      const { server, caller, sequence, message, data } = reply;
       // Who was interrupted meanwhile may wait for the reply to another call.
       if (this.#host.ipc.sequenceOf(server, caller) === sequence) this.#send(server, caller, message, data);
     }
   }
 
   #send(server: Endpoint, caller: Endpoint, message: Uint8Array, data: Uint8Array): void {
-    this.#answer.bytes.set(message);
-    this.#host.ipc.reply(server, caller, this.#answer, data);
+    this.#reply.bytes.set(message);
+    this.#host.ipc.reply(server, caller, this.#reply, data);
   }
 
   /** A copy for the next batch. */
@@ -343,11 +343,11 @@ export class Recorder {
 const wordOf = ({ message }: AskedEntry, index: number): number => message.readInt32LE(index * 4);
 const sourceOf = (asked: AskedEntry): Endpoint => wordOf(asked, 0) as Endpoint;
 
-function isBufferedWrite(asked: AskedEntry, answer: Message): boolean {
+function isBufferedWrite(asked: AskedEntry, reply: Message): boolean {
   const type = wordOf(asked, 1);
   return (
     asked.server === VFS &&
     (type === VFS_WRITE || type === VFS_PWRITE) &&
-    answer.words[WRITE_IS_BUFFERED] === 1
+    reply.words[WRITE_IS_BUFFERED] === 1
   );
 }

@@ -1,20 +1,19 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, type Replication, type RpcPeer } from '@drvs/contracts';
 import {
-  type Charter,
-  type CharterCommand,
-  type CharterMember,
+  Failover,
+  type FailoverEffect,
   isSameMember,
-  Succession,
-  type SuccessionEffect,
+  type ReplicaSetCommand,
+  type ReplicaSetConfig,
+  type ReplicaSetMember,
   SYSTASK,
 } from '@drvs/drvmm-core';
 import type { ContainerStatus } from '../../driver/container.js';
 import type { Storage } from '../../storage/storage.js';
 import { CallLedger } from '../process-replication/call-ledger.js';
-import { Answers } from './answers.js';
 import { BatchChannel } from './batch-channel.js';
-import { CharterGroup } from './group.js';
+import { ReplicaSetGroup } from './group.js';
 import type { ReplicaSet, ReplicasHost } from './host.js';
 import { LocalReplica } from './local-replica.js';
 import { LogShipper, POLL_MS } from './log-shipper.js';
@@ -24,6 +23,7 @@ import { PrimaryRows } from './primary-rows.js';
 import { Probes } from './probes.js';
 import { LEASE_MS } from './read-lease.js';
 import { Recorder } from './recorder.js';
+import { ReplyCache } from './reply-cache.js';
 import { Witnesses } from './witnesses.js';
 
 /** A replica that stops waits so long for the notice that the primary stops too. */
@@ -34,7 +34,7 @@ const FAILOVER_TIMEOUT_MS = 30_000;
 
 /**
  * Keeps replicas of the primary on other containers, and promotes one when it is lost. Failover decides; this class
- * applies its effects, and CharterGroup keeps the configuration by consensus.
+ * applies its effects, and ReplicaSetGroup keeps the configuration by consensus.
  *
  *   guests ──▶ Recorder ──▶ PM, VFS, TTY                   primary
  *                 │ LogShipper       ▲ replies leave once all replicas have what led to them
@@ -50,49 +50,49 @@ export class Replicas implements ReplicaSet {
   readonly shipper: LogShipper;
   readonly membership: ReplicaMembership;
   readonly local: LocalReplica;
-  failover: Succession;
+  failover: Failover;
   isDismissing = false;
   isClosed = false;
   readonly #witnesses: Witnesses;
-  readonly #self: CharterMember;
-  #group: CharterGroup | null = null;
+  readonly #self: ReplicaSetMember;
+  #group: ReplicaSetGroup | null = null;
   #probes: Probes | null = null;
-  #answers = new Answers();
+  #replies = new ReplyCache();
   #ticker: NodeJS.Timeout | undefined;
   #giveUp: NodeJS.Timeout | undefined;
   #isStopping = false;
   /** The primary that has announced that it stops. */
-  #closingPrimary: CharterMember | null = null;
+  #closingPrimary: ReplicaSetMember | null = null;
 
   constructor(
     private readonly host: ReplicasHost,
     private readonly settings: Replication | undefined,
   ) {
     this.#self = { index: host.index, life: host.incarnation };
-    this.failover = new Succession(this.#self);
+    this.failover = new Failover(this.#self);
     this.recorder = new Recorder({
       ipc: host.ipc,
       calls: this.calls,
-      answers: () => this.#answers,
+      replies: () => this.#replies,
       sent: () => this.failover.sent,
       released: () => this.failover.released,
       isRecalling: () => host.caching.isRecalling,
-      answersEarly: (caller, fd, batch) => host.earlyWrites.admit(caller, fd, batch),
+      repliesEarly: (caller, fd, batch) => host.earlyWrites.admit(caller, fd, batch),
       flushSoon: () => this.shipper.flushSoon(),
-      homeTouched: () => {
+      rowsChanged: () => {
         this.shipper.areRowsDirty = true;
       },
     });
     this.batches = new BatchChannel({
       post: (peer, message, data) => void host.ipc.post(SYSTASK(host.index), SYSTASK(peer), message, data),
       take: (peer, number, bytes) => this.local.take(peer, number, bytes),
-      answered: (peer, number, isTaken) => this.membership.acknowledged(peer, number, isTaken),
+      acknowledged: (peer, number, isTaken) => this.membership.acknowledged(peer, number, isTaken),
     });
     this.shipper = new LogShipper(host, this, this.recorder, this.batches);
     this.membership = new ReplicaMembership(host, this, settings, this.shipper);
     this.local = new LocalReplica(host, this, this.calls);
     this.#witnesses = new Witnesses(host);
-    host.ipc.awaitsHome = this.isOn;
+    host.ipc.awaitsPrimary = this.isOn;
   }
 
   get isOn(): boolean {
@@ -107,14 +107,14 @@ export class Replicas implements ReplicaSet {
   get followers(): ContainerStatus['followers'] {
     if (!this.isOn || this.host.seat() === null) return undefined;
     const { wanted, detail, copied } = this.membership;
-    const indexes = this.failover.inStep.map(({ index }) => index);
+    const indexes = this.failover.inSync.map(({ index }) => index);
     const reachable = this.host.nodes.responsive().map(({ index }) => index);
     return { wanted, indexes, detail, copied, quorum: { voters: this.#group?.voters ?? [], reachable } };
   }
 
   /** How many batches each of `followers` has still to take. */
   get lags(): number[] {
-    return this.failover.inStep.map((member) => this.failover.lagOf(member));
+    return this.failover.inSync.map((member) => this.failover.lagOf(member));
   }
 
   /** Of the replica here. */
@@ -125,7 +125,7 @@ export class Replicas implements ReplicaSet {
   async open(): Promise<void> {
     if (this.settings === undefined) return;
     const { index, record, peers, incarnationOf, versions } = this.host;
-    this.#group = await CharterGroup.open(this.host, this.settings, versions.reset !== undefined);
+    this.#group = await ReplicaSetGroup.open(this.host, this.settings, versions.reset !== undefined);
     this.#probes = new Probes({
       self: peers().find((peer) => peer.index === index)!,
       // The primary watches all others, and they watch the primary.
@@ -141,7 +141,7 @@ export class Replicas implements ReplicaSet {
     this.#ticker = setInterval(() => this.#tick(), TICK_MS);
   }
 
-  askGroup(command: CharterCommand): Promise<Charter | null> {
+  askGroup(command: ReplicaSetCommand): Promise<ReplicaSetConfig | null> {
     return this.#group!.ask(command);
   }
 
@@ -164,7 +164,7 @@ export class Replicas implements ReplicaSet {
 
   /** This container is no longer the primary. */
   left(): void {
-    this.failover = new Succession(this.#self);
+    this.failover = new Failover(this.#self);
     this.recorder.isOn = false;
     this.shipper.release(Number.POSITIVE_INFINITY);
   }
@@ -226,7 +226,7 @@ export class Replicas implements ReplicaSet {
     void this.#witnesses.confirmLost(current.primary, isFollowed, () => {
       if (this.local.current !== current || this.#isStopping) return;
       if (this.host.isSuspended(current.follower.folder)) this.#leaveToColdStart();
-      else this.apply(this.failover.homeLost());
+      else this.apply(this.failover.primaryLost());
     });
   }
 
@@ -252,7 +252,7 @@ export class Replicas implements ReplicaSet {
       this.#group?.receive(body.slice());
       return {};
     });
-    handle('replica.charter', ({ command }) => this.#group?.answer(command) ?? { leader: null });
+    handle('replica.charter', ({ command }) => this.#group?.respond(command) ?? { leader: null });
     handle('replica.lease', () => this.membership.grantLease(peer));
     handle('replica.dismissed', () => {
       if (local.current?.primary.index === peer) local.unfollow();
@@ -272,7 +272,7 @@ export class Replicas implements ReplicaSet {
     handle('replica.ping', () => ({}));
   }
 
-  apply(effects: readonly SuccessionEffect[]): void {
+  apply(effects: readonly FailoverEffect[]): void {
     for (const effect of effects) {
       switch (effect.kind) {
         case 'ask':
@@ -323,7 +323,7 @@ export class Replicas implements ReplicaSet {
     void this.#witnesses.confirmSilent(current.primary, isSilent);
   }
 
-  async #decide(failover: Succession, command: CharterCommand): Promise<void> {
+  async #decide(failover: Failover, command: ReplicaSetCommand): Promise<void> {
     const { local } = this;
     if (command.kind === 'takeOver' && local.current !== null) {
       // If this container dies once the group has agreed, it restarts as the primary with what it has.
@@ -345,13 +345,13 @@ export class Replicas implements ReplicaSet {
   /** Instead of a failover. A cold start compares the copies, and waits for a primary that has an image. */
   #leaveToColdStart(): void {
     this.local.unfollow();
-    this.failover = new Succession(this.#self);
+    this.failover = new Failover(this.#self);
   }
 
   #takeOver(epoch: number): void {
     const { follower } = this.local.current!;
     this.local.current = null;
-    this.#answers = follower.answers;
+    this.#replies = follower.replies;
     const { storage, tables } = follower.succeed((endpoint) => this.host.portOf(endpoint));
     this.shipper.rows = new PrimaryRows();
     this.host.takeOver(epoch, storage, tables);

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { CharterMember } from '@drvs/drvmm-core';
+import type { ReplicaSetMember } from '@drvs/drvmm-core';
 import type { ReplicasHost } from './host.js';
 import { callReplica } from './methods.js';
 
@@ -11,7 +11,7 @@ export class Witnesses {
   constructor(private readonly host: Pick<ReplicasHost, 'index' | 'nodes' | 'control' | 'incarnationOf'>) {}
 
   /** The session with the primary has ended. Calls `onLost` once no other container reaches it. */
-  async confirmLost(primary: CharterMember, isFollowed: () => boolean, onLost: () => void): Promise<void> {
+  async confirmLost(primary: ReplicaSetMember, isFollowed: () => boolean, onLost: () => void): Promise<void> {
     while (isFollowed()) {
       if (!(await this.#ask(primary)).includes(true)) return onLost();
       await sleep(RETRY_MS);
@@ -22,7 +22,7 @@ export class Witnesses {
    * The primary ignores probes. If it does so for all others too, their sessions with it end now and not at their timeouts. A
    * container that is itself cut off gets no such responses, and loses nothing by a short interruption.
    */
-  async confirmSilent(primary: CharterMember, isSilent: () => boolean): Promise<void> {
+  async confirmSilent(primary: ReplicaSetMember, isSilent: () => boolean): Promise<void> {
     while (isSilent()) {
       const witnesses = this.#all();
       const responses = await this.#ask(primary);
@@ -35,7 +35,7 @@ export class Witnesses {
     }
   }
 
-  endSession({ index, life }: CharterMember): void {
+  endSession({ index, life }: ReplicaSetMember): void {
     if (this.host.incarnationOf(index) === life) this.host.control(index)?.close('no node can reach it');
   }
 
@@ -44,7 +44,7 @@ export class Witnesses {
   }
 
   /** @returns null for a witness that does not respond */
-  #ask(primary: CharterMember): Promise<unknown[]> {
+  #ask(primary: ReplicaSetMember): Promise<unknown[]> {
     const ask = (index: number) => callReplica(this.host.control(index), 'replica.hears', primary);
     return Promise.all(this.#all().map((index) => ask(index).catch(() => null)));
   }

@@ -11,7 +11,7 @@ import { packOne } from '../../abi/server.js';
 import { Slot } from './protocol.js';
 
 /** Like Linux's pid_max on 64 bits; pids go round. */
-const PID_MOST = 4_194_303;
+const MAX_PID = 4_194_303;
 
 const generationAfter = (generation: number): number => (generation >= MAX_GENERATION ? 1 : generation + 1);
 
@@ -145,7 +145,7 @@ export class SlotLedger {
 
   #nextPid(): number {
     do {
-      this.lastPid = this.lastPid >= PID_MOST ? 1 : this.lastPid + 1;
+      this.lastPid = this.lastPid >= MAX_PID ? 1 : this.lastPid + 1;
     } while (this.#hasRow(this.lastPid) || this.donatedPids.has(this.lastPid));
     return this.lastPid;
   }

@@ -6,7 +6,7 @@ import type { SystemCall } from '../../wasm/kernel/caller.js';
 import { type CallTables, mapCalls } from '../../wasm/kernel/guarded-call.js';
 import type { Kernel } from '../../wasm/kernel/kernel.js';
 import { type GuestProcess, Wait } from '../../wasm/kernel/process.js';
-import type { Slot, SlotAnswer, SlotRequest } from './protocol.js';
+import type { Slot, SlotRequest, SlotResponse } from './protocol.js';
 import { SlotStock } from './stock.js';
 
 /** Births that the primary has not acknowledged are sent again after this. */
@@ -16,9 +16,9 @@ const REFUSED = 'the primary had already dropped its parent when the fork was re
 export interface LocalForksHost {
   kernel(): Kernel;
   /** At the primary, asking PM is a function call. */
-  isHome(): boolean;
+  isPrimary(): boolean;
   /** Rejects when the primary does not respond, or is elsewhere. */
-  askPrimary(request: SlotRequest): Promise<SlotAnswer>;
+  askPrimary(request: SlotRequest): Promise<SlotResponse>;
 }
 
 /**
@@ -72,7 +72,7 @@ export class LocalForks {
   /** Null: PM is to be asked, which alone can count processes against a limit and give a child its backup. */
   #slotFor({ endpoint, terms, chargedBytes }: GuestProcess): Slot | null {
     const kernel = this.#host.kernel();
-    if (this.isPaused || this.#host.isHome() || terms.limits.processes.soft !== null) return null;
+    if (this.isPaused || this.#host.isPrimary() || terms.limits.processes.soft !== null) return null;
     if (terms.isReplicated) return null;
     if (!kernel.memory.hasRoom(terms, chargedBytes)) return null;
     // A migration waits for it, and would forever if it went on forking.
@@ -138,8 +138,8 @@ export class LocalForks {
     const request = this.#stock.request();
     if (request === null) return;
     this.#host.askPrimary(request).then(
-      (answer) => {
-        for (const child of this.#stock.answered(request, answer))
+      (response) => {
+        for (const child of this.#stock.answered(request, response))
           this.#host.kernel().signal(child, SIGKILL, REFUSED);
         this.#release();
         this.#send();

@@ -34,10 +34,10 @@ export const SlotRequest = z.object({
 });
 export type SlotRequest = z.infer<typeof SlotRequest>;
 
-export const SlotAnswer = z.object({
+export const SlotResponse = z.object({
   /** Children that must end: the primary has given up their node, or their parents. */
   refused: z.array(EndpointNumber),
   /** All that the node owns now; null: it did not ask. */
   slots: z.array(Slot).nullable(),
 });
-export type SlotAnswer = z.infer<typeof SlotAnswer>;
+export type SlotResponse = z.infer<typeof SlotResponse>;

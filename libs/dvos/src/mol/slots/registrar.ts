@@ -1,5 +1,5 @@
-import { DESCENDANTS_MOST, type ProcessEntry, type ProcessTable } from '../servers/pm/table.js';
-import { SLOTS_PER_NODE, type SlotAnswer, type SlotRequest } from './protocol.js';
+import { MAX_DESCENDANTS, type ProcessEntry, type ProcessTable } from '../servers/pm/table.js';
+import { SLOTS_PER_NODE, type SlotRequest, type SlotResponse } from './protocol.js';
 
 /** Free slots that nodes share equally; more than 64 nodes own fewer than SLOTS_PER_NODE each. */
 const SHARED_SLOTS = 4_096;
@@ -19,7 +19,7 @@ export function register(
   { table, nodes, now, onBorn }: Registry,
   index: number,
   request: SlotRequest,
-): SlotAnswer {
+): SlotResponse {
   const { slots } = table;
   for (const birth of request.births) {
     const slot = slots.redeem(index, birth.child);
@@ -35,7 +35,7 @@ export function register(
   if (!request.wantsSlots) return { refused, slots: null };
   const share = Math.min(SLOTS_PER_NODE, Math.floor(SHARED_SLOTS / nodes));
   // Even if one family forks in all donated slots, it is within its limit.
-  const spare = DESCENDANTS_MOST - table.size - slots.donated;
+  const spare = MAX_DESCENDANTS - table.size - slots.donated;
   slots.donate(index, Math.max(0, Math.min(spare, share - slots.ownedBy(index).length)));
   return { refused, slots: [...slots.ownedBy(index)] };
 }

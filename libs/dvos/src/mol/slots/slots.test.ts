@@ -1,8 +1,8 @@
 import { type Endpoint, slotOf, World } from '@drvs/drvmm-core';
 import { describe, expect, test } from '@jest/globals';
 import { endingOfExit } from '../../abi/ending.js';
-import { DESCENDANTS_MOST, ProcessTable, TableSnapshot } from '../servers/pm/table.js';
-import { SLOTS_PER_NODE, type SlotAnswer, SlotRequest } from './protocol.js';
+import { MAX_DESCENDANTS, ProcessTable, TableSnapshot } from '../servers/pm/table.js';
+import { SLOTS_PER_NODE, SlotRequest, type SlotResponse } from './protocol.js';
 import { register } from './registrar.js';
 import { SlotStock } from './stock.js';
 
@@ -94,20 +94,20 @@ class Simulation {
     const { index, stock } = member;
     const request = stock.request();
     if (request === null) return;
-    const [node, home] = [world.nodes[index]!, world.nodes[NODES]!];
-    const answered = (answer: SlotAnswer) => {
-      for (const child of stock.answered(request, answer)) {
+    const [node, primary] = [world.nodes[index]!, world.nodes[NODES]!];
+    const answered = (response: SlotResponse) => {
+      for (const child of stock.answered(request, response)) {
         if (member.processes.delete(child) && member.isKnown)
           world.violation('the child of a living parent is refused');
         world.count('refused');
       }
       this.#send(member);
     };
-    world.send(node, home, Buffer.from(JSON.stringify(request)), (frame) => {
+    world.send(node, primary, Buffer.from(JSON.stringify(request)), (frame) => {
       const { births, wantsSlots } = SlotRequest.parse(JSON.parse(frame.toString()));
       const registry = { table: this.#table, nodes: NODES, now: 0, onBorn: () => world.count('registered') };
-      const answer = register(registry, index, { births, wantsSlots: wantsSlots && member.isKnown });
-      world.send(home, node, frame, () => answered(answer));
+      const response = register(registry, index, { births, wantsSlots: wantsSlots && member.isKnown });
+      world.send(primary, node, frame, () => answered(response));
     });
     world.after(TIMEOUT_MS, () => {
       stock.failed(request);
@@ -195,7 +195,7 @@ describe('process slots', () => {
           this.answered(request, { refused: [], slots: null });
         }
       },
-      'does not wait for home to hear of a birth': class extends SlotStock {
+      'does not wait for the primary to confirm a birth': class extends SlotStock {
         override isPending(): boolean {
           return false;
         }
@@ -223,6 +223,6 @@ describe('process slots', () => {
     while (table.add({ ...ROW, index: 0 }, parent) !== null);
     expect(ask(table, 2)).toEqual([]);
     expect(ask(table, 1, births)).toEqual([]);
-    expect(table.live).toBe(DESCENDANTS_MOST);
+    expect(table.live).toBe(MAX_DESCENDANTS);
   });
 });

@@ -1,5 +1,5 @@
 import type { Endpoint } from '@drvs/drvmm-core';
-import { type Birth, SLOTS_PER_NODE, type Slot, type SlotAnswer, type SlotRequest } from './protocol.js';
+import { type Birth, SLOTS_PER_NODE, type Slot, type SlotRequest, type SlotResponse } from './protocol.js';
 
 /** With fewer free slots a node asks for more; the rest lasts while it waits for them. */
 const FREE_LOW = SLOTS_PER_NODE / 2;
@@ -8,7 +8,7 @@ const FREE_LOW = SLOTS_PER_NODE / 2;
 export class SlotStock {
   #free: Slot[] = [];
   #births: Birth[] = [];
-  #underWay: SlotRequest | null = null;
+  #inFlight: SlotRequest | null = null;
   #wantsSlots = false;
 
   /** The slot for the next fork; null: there is none, and the next request asks for some. */
@@ -44,16 +44,16 @@ export class SlotStock {
 
   /** What is to be sent to the primary now, if anything. The caller owes `answered` or `failed`. */
   request(): SlotRequest | null {
-    if (this.#underWay !== null || (this.#births.length === 0 && !this.#wantsSlots)) return null;
-    this.#underWay = { births: [...this.#births], wantsSlots: this.#wantsSlots };
+    if (this.#inFlight !== null || (this.#births.length === 0 && !this.#wantsSlots)) return null;
+    this.#inFlight = { births: [...this.#births], wantsSlots: this.#wantsSlots };
     this.#wantsSlots = false;
-    return this.#underWay;
+    return this.#inFlight;
   }
 
   /** @returns the children that must end */
-  answered(request: SlotRequest, { refused, slots }: SlotAnswer): readonly Endpoint[] {
-    if (request !== this.#underWay) return [];
-    this.#underWay = null;
+  answered(request: SlotRequest, { refused, slots }: SlotResponse): readonly Endpoint[] {
+    if (request !== this.#inFlight) return [];
+    this.#inFlight = null;
     this.#births.splice(0, request.births.length);
     if (slots !== null) this.#free = slots.filter(({ endpoint }) => !this.isPending(endpoint));
     else if (refused.length > 0) this.#free = [];
@@ -62,14 +62,14 @@ export class SlotStock {
 
   /** No response has come: its births are in the next request. */
   failed(request: SlotRequest): void {
-    if (request === this.#underWay) this.#underWay = null;
+    if (request === this.#inFlight) this.#inFlight = null;
   }
 
   /** The primary is another, or has reconnected, and may have inherited the free slots: only its next response counts. */
   primaryChanged(): void {
     this.#wantsSlots ||= this.#free.length > 0;
     this.#free = [];
-    this.#underWay = null;
+    this.#inFlight = null;
   }
 
   /** The primary has given up the processes of this node. */

@@ -13,7 +13,7 @@ import type { ImageState, SavedNode, SavedProcess } from './image-format.js';
 import { allFinished, type ImageNode } from './node-methods.js';
 import { resumedState } from './restored-primary.js';
 
-const PARTS_UNDER_WAY = 6;
+const MAX_PARTS_IN_FLIGHT = 6;
 const PROGRAM_TIMEOUT_MS = 120_000;
 
 interface Arrival {
@@ -131,11 +131,11 @@ export class ImageLoad {
 
   async #send({ index, processes }: SavedNode): Promise<void> {
     await using file = await this.folder.openMemory(index);
-    const underWay: Promise<unknown>[] = [];
+    const inFlight: Promise<unknown>[] = [];
     const post = async (call: Promise<unknown>): Promise<void> => {
       // Awaited in turn.
       call.catch(() => undefined);
-      if (underWay.push(call) > PARTS_UNDER_WAY) await underWay.shift();
+      if (inFlight.push(call) > MAX_PARTS_IN_FLIGHT) await inFlight.shift();
     };
     for (const saved of processes) {
       const { id, packed, calls, node } = this.#arrivals.get(saved.endpoint)!;
@@ -146,7 +146,7 @@ export class ImageLoad {
       const record = packRecord({ ...packed, ipc });
       await post(node!.call('image.install', { id, checksum: crc32(record, saved.crc) }, record));
     }
-    await Promise.all(underWay);
+    await Promise.all(inFlight);
   }
 
   /** Puts the ends of connections back. @returns the state for the servers */

@@ -53,9 +53,9 @@ export class NodeImages {
         if (peer !== this.parts.primaryIndex)
           throw new DrvsError('StateConflict', `container ${peer} is not known here as the primary`);
         this.#session = rpc;
-        const answer = this.#perform(method, NodeMethods[method].params.parse(params), body);
-        if (answer instanceof Uint8Array) return withBody({}, answer);
-        return Promise.resolve(answer).then((result) => result ?? {});
+        const response = this.#perform(method, NodeMethods[method].params.parse(params), body);
+        if (response instanceof Uint8Array) return withBody({}, response);
+        return Promise.resolve(response).then((result) => result ?? {});
       });
     }
     rpc.onClosed(() => {
@@ -66,9 +66,9 @@ export class NodeImages {
   /** For the primary itself. */
   readonly local: ImageNode['call'] = async (method, params, body = NO_BYTES) => {
     this.#session = null;
-    const answer = await this.#perform(method, params, body);
-    if (answer instanceof Uint8Array) return { result: {} as never, body: answer };
-    return { result: (answer ?? {}) as never, body: NO_BYTES };
+    const response = await this.#perform(method, params, body);
+    if (response instanceof Uint8Array) return { result: {} as never, body: response };
+    return { result: (response ?? {}) as never, body: NO_BYTES };
   };
 
   #perform(method: NodeMethod, params: unknown, body: Uint8Array): unknown {

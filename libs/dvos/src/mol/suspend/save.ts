@@ -31,7 +31,7 @@ import { type ImageState, SavedNode } from './image-format.js';
 import { allFinished, type ImageNode } from './node-methods.js';
 import { usesHostDevice } from './restored-primary.js';
 
-const READS_UNDER_WAY = 4;
+const MAX_READS_IN_FLIGHT = 4;
 const MAX_CAPTURES = 50;
 
 export interface SaveJob {
@@ -129,7 +129,7 @@ async function* memoryOf(node: ImageNode, signal: AbortSignal): AsyncGenerator<U
     call.catch(() => undefined);
     return call;
   };
-  const reads = Array.from({ length: READS_UNDER_WAY }, read);
+  const reads = Array.from({ length: MAX_READS_IN_FLIGHT }, read);
   for (;;) {
     signal.throwIfAborted();
     const { body } = await reads.shift()!;

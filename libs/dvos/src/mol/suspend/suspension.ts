@@ -34,7 +34,7 @@ import {
   suspendWithin,
 } from '../../driver/suspension.js';
 import type { ContainerParts } from '../container/parts.js';
-import { type FormerLife, NODE_LOST } from '../primary/exit-reasons.js';
+import { NODE_LOST, type PreviousIncarnation } from '../primary/exit-reasons.js';
 import type { PrimarySeat } from '../primary/seat.js';
 import type { FreezeLock } from '../switchover/source.js';
 import { installSystemPrograms } from '../userland/system-programs.js';
@@ -54,7 +54,10 @@ const FINISH_TIMEOUT_MS = 5_000;
 /** A suspended container that nobody stops restarts, so that the DRVM resumes. */
 const STOPPED_WITHIN_MS = 120_000;
 
-const STOPPED: FormerLife = { ending: endingOfSignal(SIGKILL, 'the DRVM was stopped'), restarts: false };
+const STOPPED: PreviousIncarnation = {
+  ending: endingOfSignal(SIGKILL, 'the DRVM was stopped'),
+  restarts: false,
+};
 const FILES_CHANGED = 'the files have changed since it was suspended';
 const DISCARDED = 'its saved programs were discarded on request';
 const IMAGE_GONE = 'the image was lost with the former primary';
@@ -197,7 +200,7 @@ export class Suspension {
       lock.end();
     }
     const text = `${parts.spec.drvmName} is suspended with ${result.processes} processes`;
-    this.#say('system.suspended', text, { processes: result.processes, bytes: result.bytes });
+    this.#emit('system.suspended', text, { processes: result.processes, bytes: result.bytes });
     return result;
   }
 
@@ -271,7 +274,10 @@ export class Suspension {
   }
 
   /** @returns the image; how its processes have ended, if it is useless; null: there is none */
-  #examine(primaryFolder: string, version: StorageVersion | undefined): ImageState | FormerLife | null {
+  #examine(
+    primaryFolder: string,
+    version: StorageVersion | undefined,
+  ): ImageState | PreviousIncarnation | null {
     const { spec, versions } = this.parts;
     const folder = new ImageFolder(primaryFolder);
     try {
@@ -298,7 +304,7 @@ export class Suspension {
     }
   }
 
-  #lose(reason: string): FormerLife {
+  #lose(reason: string): PreviousIncarnation {
     this.loss = reason;
     const { spec, options } = this.parts;
     const text = `${spec.drvmName} starts without its programs: ${reason}`;
@@ -395,7 +401,7 @@ export class Suspension {
     this.#revoke();
     const state = await load.restoreEnds();
     const { primary, storage } = parts.servers.reopen(state);
-    parts.ipc.becomeHome(state.places);
+    parts.ipc.becomePrimary(state.places);
     storage.vfs.clearHostDevices();
     installSystemPrograms(storage.vfs);
     const failed = await load.activate();
@@ -409,7 +415,7 @@ export class Suspension {
     this.#announce();
     const processes = state.places.length;
     const totalMs = Math.round(performance.now() - beganMs);
-    this.#say('system.resumed', `${parts.spec.drvmName} has resumed ${processes} processes`, {
+    this.#emit('system.resumed', `${parts.spec.drvmName} has resumed ${processes} processes`, {
       processes,
       totalMs,
     });
@@ -437,18 +443,18 @@ export class Suspension {
 
   /** The servers are new, and know of no node's devices. */
   #announce(): void {
-    this.parts.tellNodes();
+    this.parts.publishNodes();
     for (const node of this.#nodes(this.#closed.signal))
       node.call('image.announce', {}).catch(() => undefined);
   }
 
   #refuse(error: DrvsError): void {
     const refusal = refusalOf(this.parts.spec.drvmName, error);
-    if (refusal.code !== this.refusal?.code) this.#say('system.resume-failed', refusal.message);
+    if (refusal.code !== this.refusal?.code) this.#emit('system.resume-failed', refusal.message);
     this.refusal = refusal;
   }
 
-  #say(kind: `system.${'suspended' | 'resumed' | 'resume-failed'}`, text: string, data = {}): void {
+  #emit(kind: `system.${'suspended' | 'resumed' | 'resume-failed'}`, text: string, data = {}): void {
     this.parts.options.emit({ ...this.parts.event(kind, null, this.parts.spec.index, text), data });
   }
 }

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, discardHint, type HomePlace, type RpcPeer, storageLostHint } from '@drvs/contracts';
-import { type Charter, type CharterCommand, isSameMember } from '@drvs/drvmm-core';
+import { isSameMember, type ReplicaSetCommand, type ReplicaSetConfig } from '@drvs/drvmm-core';
 import { type Copy, compareCopies } from './copies.js';
 import { describe, elect, isCurrent, Report, type Survey, type Verdict } from './election.js';
-import { ask, handle, nodeNameOf, peersOf, type StorageHost, say } from './host.js';
+import { ask, emitEvent, handle, nodeNameOf, peersOf, type StorageHost } from './host.js';
 import type { Versions } from './versions.js';
 
 const POLL_MS = 100;
@@ -23,7 +23,7 @@ export interface ColdStartHost extends StorageHost {
   /** A copy is arriving here. */
   isReceiving(): boolean;
   /** To the consensus group of a DRVM with replicas. Waits for a majority. */
-  askGroup(command: CharterCommand): Promise<Charter | null>;
+  askGroup(command: ReplicaSetCommand): Promise<ReplicaSetConfig | null>;
   /** The next primary knows nothing of the processes here. */
   endProcesses(): void;
   /** Becomes the primary, with the files that the record names. */
@@ -69,7 +69,7 @@ export class ColdStart {
 
   /** The DRVM is suspended, and the node with its image is absent. */
   get awaitsImage(): boolean {
-    return this.#verdict?.heir !== undefined;
+    return this.#verdict?.successor !== undefined;
   }
 
   /** @throws DrvsError StorageLost */
@@ -116,7 +116,7 @@ export class ColdStart {
       if (this.host.primary() !== null) throw new DrvsError('StateConflict', 'this container is the primary');
       this.#verdict = null;
       this.host.endProcesses();
-      if (isReset) this.host.record.keepRemains(null);
+      if (isReset) this.host.record.setAsideCopies(null);
       return {};
     });
   }
@@ -129,23 +129,24 @@ export class ColdStart {
     this.#isClaimant ||= host.record.place.index === index;
     // First as if all had been in sync: that no copy is left can be determined without a quorum.
     let survey = await this.#survey(null, replication ? peers.map((peer) => peer.index) : []);
-    let charter: Charter | null = null;
+    let config: ReplicaSetConfig | null = null;
     if (survey !== null && replication !== undefined && elect(survey).kind === 'promote') {
       if (this.isLost) this.#verdict = null;
-      charter = await host.askGroup({ kind: 'look' });
-      survey = await this.#survey(charter, charter?.followers.map((follower) => follower.index) ?? []);
+      config = await host.askGroup({ kind: 'look' });
+      survey = await this.#survey(config, config?.followers.map((follower) => follower.index) ?? []);
     }
     if (survey === null) return;
     const verdict = elect(survey);
     if (verdict.kind === 'lost' && !this.isLost && survey.reports.every((report) => report.index >= index))
-      say(host, { kind: 'storage.lost', text: `${host.spec().drvmName}: ${verdict.reason}` });
+      emitEvent(host, { kind: 'storage.lost', text: `${host.spec().drvmName}: ${verdict.reason}` });
     this.#verdict = verdict.kind === 'promote' ? null : verdict;
     const waitedMs = performance.now() - this.#since;
-    if (verdict.kind === 'wait' && verdict.heir === index && waitedMs >= RECOVER_AFTER_MS) this.#reportWait();
+    if (verdict.kind === 'wait' && verdict.successor === index && waitedMs >= RECOVER_AFTER_MS)
+      this.#reportWait();
     if (verdict.kind !== 'promote' || verdict.index !== index) return;
     if (survey.absent.length > 0 && waitedMs < this.#patienceMs(survey)) return;
     this.#isPromoting = true;
-    await this.#promote(verdict, survey, charter);
+    await this.#promote(verdict, survey, config);
     this.#isPromoting = false;
   }
 
@@ -162,7 +163,7 @@ export class ColdStart {
     if (this.#hasReportedWait) return;
     this.#hasReportedWait = true;
     const text = `${this.host.spec().drvmName} cannot resume: ${this.trouble}`;
-    say(this.host, { kind: 'system.resume-failed', text });
+    emitEvent(this.host, { kind: 'system.resume-failed', text });
   }
 
   async #hasPrimary(): Promise<boolean> {
@@ -195,7 +196,7 @@ export class ColdStart {
   }
 
   /** @returns null when a container is the primary, or may be about to become it */
-  async #survey(charter: Charter | null, inSync: readonly number[]): Promise<Survey | null> {
+  async #survey(config: ReplicaSetConfig | null, inSync: readonly number[]): Promise<Survey | null> {
     const spec = this.host.spec();
     const peers = peersOf(spec);
     const responses = await Promise.all(
@@ -212,18 +213,18 @@ export class ColdStart {
     reports.sort((a, b) => a.index - b.index);
     const [latest] = reports.map(({ place }) => place).sort((a, b) => b.epoch - a.epoch) as [HomePlace];
     // The group forgets when most of its disks are lost.
-    const isForgotten = charter !== null && charter.epoch < latest.epoch;
+    const isForgotten = config !== null && config.epoch < latest.epoch;
     return {
       reports,
       absent: peers.filter((_, i) => responses[i] === null),
-      primary: charter === null || isForgotten ? latest.index : charter.home.index,
+      primary: config === null || isForgotten ? latest.index : config.home.index,
       inSync: isForgotten ? [] : inSync,
       reset: spec.storage?.reset,
       nameOf: (index) => nodeNameOf(spec, index),
     };
   }
 
-  async #promote({ from }: Promotion, survey: Survey, charter: Charter | null): Promise<void> {
+  async #promote({ from }: Promotion, survey: Survey, config: ReplicaSetConfig | null): Promise<void> {
     const { host } = this;
     const spec = host.spec();
     const epochs = survey.reports.flatMap(({ place, copy, committed }) => [
@@ -231,16 +232,16 @@ export class ColdStart {
       copy?.version[1] ?? 0,
       committed?.[1] ?? 0,
     ]);
-    const epoch = Math.max(charter?.epoch ?? 0, ...epochs) + 1;
-    if (spec.replication !== undefined && !(await this.#takeEpoch(epoch, survey, charter))) return;
+    const epoch = Math.max(config?.epoch ?? 0, ...epochs) + 1;
+    if (spec.replication !== undefined && !(await this.#takeEpoch(epoch, survey, config))) return;
     const isReset = from !== 'current';
-    const told = await Promise.all(
+    const acks = await Promise.all(
       peersOf(spec).map((peer) => ask(host.control(peer), 'storage.restarting', { isReset })),
     );
-    if (this.#isClosed || host.record.place.epoch >= epoch || (isReset && told.includes(null))) return;
+    if (this.#isClosed || host.record.place.epoch >= epoch || (isReset && acks.includes(null))) return;
     const folder = from === 'empty' ? null : this.#best()!.folder;
     host.endProcesses();
-    if (isReset) host.record.keepRemains(folder);
+    if (isReset) host.record.setAsideCopies(folder);
     host.record.promote({ index: spec.index, epoch }, folder);
     host.resume();
     this.#settle();
@@ -248,24 +249,28 @@ export class ColdStart {
     const before = survey.reports.find(({ index }) => index === survey.primary);
     const source = { current: 'from the replica', stale: 'from an outdated copy', empty: 'empty' }[from];
     const cause = `${survey.nameOf(survey.primary)}: ${before ? describe(before.copy) : 'no response'}`;
-    say(host, {
+    emitEvent(host, {
       kind: 'storage.recovered',
       text: `${spec.drvmName} starts ${source} on ${survey.nameOf(spec.index)} (${cause})`,
     });
   }
 
-  async #takeEpoch(epoch: number, { absent, primary }: Survey, charter: Charter | null): Promise<boolean> {
+  async #takeEpoch(
+    epoch: number,
+    { absent, primary }: Survey,
+    config: ReplicaSetConfig | null,
+  ): Promise<boolean> {
     const { index } = this.host.spec();
-    const home = { index, life: this.host.incarnationOf(index)! };
-    const seen = charter?.epoch ?? -1;
+    const self = { index, life: this.host.incarnationOf(index)! };
+    const seen = config?.epoch ?? -1;
     // Voters of an earlier release know `resume` alone.
-    const isResumed = charter?.home.index === index && charter.home.life !== home.life && epoch === seen + 1;
+    const isResumed = config?.home.index === index && config.home.life !== self.life && epoch === seen + 1;
     const after = await this.host.askGroup(
       isResumed
-        ? { kind: 'resume', home, epoch: seen }
-        : { kind: 'recover', home, seen, epoch, isHomeSilent: absent.includes(primary) },
+        ? { kind: 'resume', home: self, epoch: seen }
+        : { kind: 'recover', home: self, seen, epoch, isHomeSilent: absent.includes(primary) },
     );
-    return after?.epoch === epoch && isSameMember(after.home, home);
+    return after?.epoch === epoch && isSameMember(after.home, self);
   }
 
   #report(): Report {

@@ -31,7 +31,7 @@ export interface Survey {
 export type Verdict =
   | { kind: 'promote'; index: number; from: 'current' | StorageReset['from'] }
   /** `successor`: it would be promoted, if the absent primary had no image. */
-  | { kind: 'wait' | 'lost'; reason: string; heir?: number };
+  | { kind: 'wait' | 'lost'; reason: string; successor?: number };
 
 export const isCurrent = (copy: Copy | null, committed: StorageVersion | null): boolean =>
   copy?.damage === null && (committed === null || compareVersions(copy.version, committed) >= 0);
@@ -66,7 +66,7 @@ export function elect(survey: Survey): Verdict {
     return {
       kind: 'wait',
       reason: `it is waiting for ${nameOf(primary)}, which has its suspended programs`,
-      heir: best.index,
+      successor: best.index,
     };
   if (best !== undefined) return { kind: 'promote', index: best.index, from: 'current' };
   const found =

@@ -65,7 +65,7 @@ export const peersOf = ({ peers, index }: ContainerSpec): number[] =>
 export const nodeNameOf = ({ peers }: ContainerSpec, index: number): string =>
   peers.find((peer) => peer.index === index)?.nodeName ?? `node ${index}`;
 
-export function say(
+export function emitEvent(
   host: StorageHost,
   event: Pick<ContainerEvent, 'kind' | 'text' | 'data' | 'storageVersion'>,
 ): void {

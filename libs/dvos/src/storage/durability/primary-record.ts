@@ -142,7 +142,7 @@ export class PrimaryRecord {
   }
 
   /** An operator has given the copies up, all but `kept`. They go where nothing removes them. */
-  keepRemains(kept: string | null): void {
+  setAsideCopies(kept: string | null): void {
     const folders = this.copies().filter((folder) => folder !== kept);
     keepAside(
       this.dataFolder,

@@ -9,7 +9,7 @@ import { dataPath, type HostFileStore } from '../vfs/host-store.js';
 import { PAGE_BYTES } from '../vfs/page-cache.js';
 import { sumOf } from '../vfs/page-sums.js';
 import { readPage } from '../vfs/seals.js';
-import { ask, handle, nodeNameOf, peersOf, type StorageHost, type StorageParams, say } from './host.js';
+import { ask, emitEvent, handle, nodeNameOf, peersOf, type StorageHost, type StorageParams } from './host.js';
 
 /** A scrub is followed by a rest of 200 times its length, within these bounds. */
 const MIN_REST_MS = 30_000;
@@ -128,7 +128,7 @@ export class Scrubber {
     if (storage === null || this.host.isPacking()) return;
     const { files } = storage;
     if (files.scrubJournal())
-      this.#say('storage.repaired', 'vfs/metadata', 'and has been rewritten from memory');
+      this.#emitEvent('storage.repaired', 'vfs/metadata', 'and has been rewritten from memory');
     let count = 0;
     for (const content of files.seals.contents()) {
       for (let index = 0; index * PAGE_BYTES < files.seals.of(content).size; index++) {
@@ -173,10 +173,10 @@ export class Scrubber {
       if (this.#storage?.files !== storage.files) return;
       if (file.pages.size === 0) {
         damage.delete(content);
-        this.#say('storage.repaired', file.path, 'and has been repaired from another copy');
+        this.#emitEvent('storage.repaired', file.path, 'and has been repaired from another copy');
       } else if (!isRepaired && !file.isReported) {
         file.isReported = true;
-        this.#say(
+        this.#emitEvent(
           'storage.damaged',
           file.path,
           `at byte ${index * PAGE_BYTES}, and no node has a good copy: restore it from a backup, or remove it`,
@@ -218,11 +218,11 @@ export class Scrubber {
     return isRead && sumOf(page, length) === sum ? page : null;
   }
 
-  #say(kind: 'storage.damaged' | 'storage.repaired', path: string | null, outcome: string): void {
+  #emitEvent(kind: 'storage.damaged' | 'storage.repaired', path: string | null, outcome: string): void {
     if (path === null) return;
     const spec = this.host.spec();
     const text = `${path} of ${spec.drvmName} was found damaged on ${nodeNameOf(spec, spec.index)} ${outcome}`;
-    say(this.host, { kind, text, data: { path } });
+    emitEvent(this.host, { kind, text, data: { path } });
   }
 }
 

@@ -12,7 +12,7 @@ import { within } from '@drvs/drvmm-core/async';
 import { readJson, writeDurably } from '@drvs/drvmm-core/storage';
 import { type HostFileStore, NO_FILE } from '../vfs/host-store.js';
 import type { Stamp } from '../vfs/metadata-record.js';
-import { ask, handle, peersOf, type StorageHost, say } from './host.js';
+import { ask, emitEvent, handle, peersOf, type StorageHost } from './host.js';
 
 /** Files that change get a new generation this often: a shorter rollback of the only copy goes unnoticed. */
 const CHECKPOINT_MS = 2_000;
@@ -37,7 +37,7 @@ export class Versions {
   #committed: StorageVersion | null = null;
   /** The store's change count at the last checkpoint. */
   #checkpointed = 0;
-  #underWay = 0;
+  #inProgress = 0;
   #isFenceDue = false;
   #fence: Promise<void> | null = null;
 
@@ -58,8 +58,8 @@ export class Versions {
   /** By this node's record and the spec; null: the DRVM is new, as far as is known here. */
   get committed(): StorageVersion | null {
     const own = this.#committed;
-    const told = this.host.spec().storage?.version ?? null;
-    return own === null || (told !== null && compareVersions(told, own) > 0) ? told : own;
+    const reported = this.host.spec().storage?.version ?? null;
+    return own === null || (reported !== null && compareVersions(reported, own) > 0) ? reported : own;
   }
 
   /** One that has not been used yet. */
@@ -73,7 +73,7 @@ export class Versions {
       this.#learn(version);
       return this.committed;
     });
-    if (this.host.primary() !== null) void this.#tell(rpc);
+    if (this.host.primary() !== null) void this.#publishTo(rpc);
   }
 
   /** This container has opened the files as their primary, and has no replicas yet. */
@@ -87,11 +87,11 @@ export class Versions {
     const isNew = compareVersions([lineage, 0, 1], this.#committed ?? UNVERSIONED) > 0;
     if (isNew && files.sync(NO_FILE) === OK) this.#learn([lineage, 0, 1]);
     this.#checkpointed = files.changeCount;
-    this.#underWay = 0;
+    this.#inProgress = 0;
     this.#fence = null;
     this.fenceNextChange();
     files.syncBarrier = () => this.fence();
-    for (const peer of peersOf(this.host.spec())) void this.#tell(this.host.control(peer));
+    for (const peer of peersOf(this.host.spec())) void this.#publishTo(this.host.control(peer));
   }
 
   /** Some node may have a current copy that gets no more changes. */
@@ -131,11 +131,11 @@ export class Versions {
     }
     this.#checkpointed = files.changeCount;
     files.setStamp(stamp);
-    this.#underWay++;
+    this.#inProgress++;
     const [status, isReplicated] = await Promise.all([files.syncJournal(), replicate(stamp)]);
     // If the servers have restarted, those who wait for this fence need it on the reopened files.
     if (host.primary()?.files !== files) return this.checkpoint(replicate);
-    this.#underWay--;
+    this.#inProgress--;
     if (status !== OK || !isReplicated) {
       // To be tried again.
       this.#checkpointed = -1;
@@ -150,10 +150,10 @@ export class Versions {
     const peers = peersOf(this.host.spec());
     const majority = Promise.withResolvers<void>();
     let missing = Math.ceil(peers.length / 2);
-    const told = peers.map(async (peer) => {
-      if ((await this.#tell(this.host.control(peer))) && --missing === 0) majority.resolve();
+    const reported = peers.map(async (peer) => {
+      if ((await this.#publishTo(this.host.control(peer))) && --missing === 0) majority.resolve();
     });
-    await Promise.race([majority.promise, Promise.all(told)]);
+    await Promise.race([majority.promise, Promise.all(reported)]);
   }
 
   /** A primary whose copy turns out to be outdated or gone must not go on. */
@@ -170,9 +170,9 @@ export class Versions {
   async close(): Promise<void> {
     clearInterval(this.#timer);
     if (this.host.primary() === null) return;
-    if (this.#hasChanged || this.#underWay > 0) await within(CLOSE_WITHIN_MS, this.checkpoint());
+    if (this.#hasChanged || this.#inProgress > 0) await within(CLOSE_WITHIN_MS, this.checkpoint());
     if (this.#committed !== null)
-      say(this.host, {
+      emitEvent(this.host, {
         kind: 'storage.closed',
         text: 'the files are closed',
         storageVersion: this.#committed,
@@ -185,10 +185,10 @@ export class Versions {
 
   #tick(): void {
     this.check();
-    if (this.#hasChanged && this.#underWay === 0) void (this.fence() ?? this.checkpoint());
+    if (this.#hasChanged && this.#inProgress === 0) void (this.fence() ?? this.checkpoint());
   }
 
-  async #tell(rpc: RpcPeer | undefined): Promise<boolean> {
+  async #publishTo(rpc: RpcPeer | undefined): Promise<boolean> {
     const response = await ask(rpc, 'storage.committed', { version: this.committed ?? UNVERSIONED });
     const known = StorageVersion.safeParse(response?.result);
     if (known.success) this.#learn(known.data);

@@ -9,7 +9,7 @@ import { BLOCK_BYTES, DIGEST_BYTES } from './folder-copy.js';
 
 /** Host files kept open while they are written. */
 const MEASURE_EVERY_BYTES = 8 * 2 ** 20;
-const OPEN_FILES_MOST = 64;
+const MAX_OPEN_FILES = 64;
 /** Threads of the host that syncing may keep busy: libuv has four. */
 const SYNCS_AT_ONCE = 3;
 const HOLE = Buffer.alloc(BLOCK_BYTES);
@@ -118,7 +118,7 @@ export class ArrivingFolder {
       this.#open.set(path, known);
       return known;
     }
-    if (this.#open.size >= OPEN_FILES_MOST) {
+    if (this.#open.size >= MAX_OPEN_FILES) {
       const [oldest, file] = this.#open.entries().next().value!;
       closeSync(file);
       this.#open.delete(oldest);

@@ -30,7 +30,7 @@ function filesIn(folder: string): Map<string, string> {
 }
 
 /** A primary's files in one folder, and the folder that they arrive in. */
-function home(name: string, former?: string) {
+function primary(name: string, former?: string) {
   const folder = join(base, name);
   mkdirSync(folder, { recursive: true });
   const store = new HostFileStore({ dataFolder: folder });
@@ -89,7 +89,7 @@ describe('the copy of a primary in use', () => {
     let run = 0;
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
-        const { folder, vfs, output, store, arriving, round } = home(String(++run));
+        const { folder, vfs, output, store, arriving, round } = primary(String(++run));
         output.create(1);
         for (const each of steps) {
           const path = 'file' in each ? `/home/${each.file}` : '';
@@ -115,7 +115,7 @@ describe('the copy of a primary in use', () => {
   });
 
   it('sends a former primary or replica only what differs, whatever it has', async () => {
-    const { folder, vfs, store, output, round } = home('first');
+    const { folder, vfs, store, output, round } = primary('first');
     const large = (at: number) => new Uint8Array(100_000).fill(1 + (at % 7));
     for (let at = 0; at < 4_000_000; at += 100_000)
       vfs.writeFile('/home/large', large(at), { offset: at, parents: true });
@@ -134,7 +134,7 @@ describe('the copy of a primary in use', () => {
     writeFileSync(join(former, 'prepared.txt'), 'nor this');
 
     cpSync(folder, join(base, 'second'), { recursive: true });
-    const next = home('second', former);
+    const next = primary('second', former);
     next.vfs.writeFile('/home/large', new Uint8Array([9]), { offset: 2_000_000 });
     next.vfs.writeFile('/home/shorter', new Uint8Array(10), { truncate: true });
     next.vfs.writeFile('/home/emptied', new Uint8Array(0), { truncate: true });
@@ -150,7 +150,7 @@ describe('the copy of a primary in use', () => {
   });
 
   it('sends of a large file only what has changed, and of holes nothing', async () => {
-    const { vfs, store, output, arriving, copy, round } = home('large');
+    const { vfs, store, output, arriving, copy, round } = primary('large');
     for (let at = 0; at < 4_000_000; at += 100_000)
       vfs.writeFile('/home/large', new Uint8Array(100_000).fill(1 + (at % 7)), { offset: at });
     vfs.writeFile('/home/hollow', new Uint8Array([1]), { offset: 3_000_000 });
@@ -167,7 +167,7 @@ describe('the copy of a primary in use', () => {
 });
 
 it('a copy stops before it fills the disk that it arrives on', async () => {
-  const { vfs, store, arriving, round } = home('large');
+  const { vfs, store, arriving, round } = primary('large');
   vfs.writeFile('/large', Buffer.alloc(2 ** 20, 1));
   const free = jest.spyOn(hostFiles, 'free').mockReturnValue(15 * 2 ** 20);
   try {

@@ -13,7 +13,7 @@ export const DIGEST_BYTES = 32;
 const PART_BLOCKS = 8;
 /** Blocks offered at once, and files of which some are offered at the same time. */
 const OFFER_BLOCKS = 16;
-const OFFERS_UNDER_WAY = 8;
+const MAX_OFFERS_IN_FLIGHT = 8;
 
 /** The files of a suspended DRVM's image. */
 export const IMAGE_PATH = /^image\/(manifest\.json|state|memory\.\d{1,4}|program\.[0-9a-f]{64})$/;
@@ -147,7 +147,7 @@ export class FolderCopy implements FileChanges {
     const work = async () => {
       for (const path of rest) await this.#file(path, true);
     };
-    await Promise.all(Array.from({ length: OFFERS_UNDER_WAY }, work));
+    await Promise.all(Array.from({ length: MAX_OFFERS_IN_FLIGHT }, work));
   }
 
   async #file(path: string, isOffered = false): Promise<void> {

@@ -77,7 +77,7 @@ export class SimulatedNode {
       home: primaryIndex,
       network: { send: (to, frame) => this.#send(to, frame) },
     });
-    this.ipc.awaitsHome = true;
+    this.ipc.awaitsPrimary = true;
     this.earlyWrites = new EarlyWrites({
       isContained: (caller) => isContained(caller as GuestProcess),
       rouse: (endpoint) => this.kernel.rouse(endpoint),
@@ -174,7 +174,7 @@ export class SimulatedNode {
 
   learnPrimary(index: number): void {
     this.primaryIndex = index;
-    this.ipc.setHome(index);
+    this.ipc.setPrimary(index);
   }
 
   abandonGuests(): void {

@@ -2,8 +2,8 @@
 import type { ContainerPeer } from '@drvs/contracts';
 import { type Endpoint, SERVER_PRIVILEGES, VFS } from '@drvs/drvmm-core';
 import { Nodes } from '../../nodes/nodes.js';
-import { Answers } from '../../replication/answers.js';
 import { Recorder } from '../../replication/recorder.js';
+import { ReplyCache } from '../../replication/reply-cache.js';
 import { type ProcessEntry, ProcessTable, type TableSnapshot } from '../../servers/pm/table.js';
 import { CallLedger, type LedgerState } from '../call-ledger.js';
 import { Protection, type ProtectionOptions } from '../protection.js';
@@ -57,17 +57,17 @@ export class SimulatedPrimary {
       (index) => this.silent.has(index),
     );
     this.nodes.setPeers(peers);
-    const answers = new Answers();
+    const replies = new ReplyCache();
     const recorder = new Recorder({
       ipc,
       calls: this.calls,
-      answers: () => answers,
+      replies: () => replies,
       sent: () => this.#sent,
       released: () => this.#released,
       isRecalling: () => false,
-      answersEarly: (caller, fd, batch) => node.earlyWrites.admit(caller, fd, batch),
+      repliesEarly: (caller, fd, batch) => node.earlyWrites.admit(caller, fd, batch),
       flushSoon: () => this.#flushSoon(),
-      homeTouched: () => {},
+      rowsChanged: () => {},
     });
     recorder.isOn = true;
     this.recorder = recorder;
@@ -86,7 +86,7 @@ export class SimulatedPrimary {
       hasReplica: () => true,
       isStopping: () => false,
       settled: () => this.#settled(),
-      say: (kind) => world.count(kind),
+      report: (kind) => world.count(kind),
       signalled: () => {},
       recovered: () => {},
       lost: (_entry, reason) => world.violation(`the process is lost: ${reason}`),
@@ -114,7 +114,7 @@ export class SimulatedPrimary {
     ipc.pauseServers();
     node.primary = this;
     node.primaryIndex = node.index;
-    ipc.becomeHome(this.replica.places);
+    ipc.becomePrimary(this.replica.places);
     for (const { index } of this.nodes.all()) if (!this.nodes.isUp(index)) this.nodeLost(index);
     this.protection.resume();
     ipc.resumeServers();

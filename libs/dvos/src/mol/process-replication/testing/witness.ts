@@ -127,10 +127,10 @@ export class Witness implements Server {
     if (words[CHAIN] !== chain)
       this.world.violation(`the program and the server disagree after ${calls} calls`);
     this.effects = { calls: calls + 1, chain: mix(chain, words[HASH]!), signals: words[SIGNALS]! };
-    const answer = new Message();
-    answer.type = random.below(1_000_000);
-    answer.words[WRITE_IS_BUFFERED] = Number(isBuffered);
+    const reply = new Message();
+    reply.type = random.below(1_000_000);
+    reply.words[WRITE_IS_BUFFERED] = Number(isBuffered);
     const bytes = isBuffered ? 0 : random.isLucky(0.05) ? DATA.length : random.below(9);
-    this.reply(source, answer, DATA.subarray(0, bytes));
+    this.reply(source, reply, DATA.subarray(0, bytes));
   }
 }

@@ -1,12 +1,12 @@
 /** Users and groups of processes (MINIX's getset.c), and what they may do to those of others. */
 import { EINVAL, EPERM, Message, OK } from '@drvs/drvmm-core';
 import { type Credentials, GROUPS_MOST, ROOT_UID } from '../../../abi/credentials.js';
-import { answerWith } from './forkexit.js';
+import { replyWith } from './forkexit.js';
 import type { PmCall, PmState } from './state.js';
 import type { ProcessEntry } from './table.js';
 
 const GROUP_BYTES = 4;
-const answer = new Message();
+const reply = new Message();
 
 /** Whether it may send the other one signals, and change on what terms that runs. */
 export function mayGovern({ credentials: own }: ProcessEntry, { credentials: other }: ProcessEntry): boolean {
@@ -50,9 +50,9 @@ function become(pm: PmState, caller: ProcessEntry, change: Partial<Credentials>)
 }
 
 export const getgroups: PmCall = (pm, { endpoint, credentials: { groups } }) => {
-  answer.clear();
-  answer.type = groups.length;
-  pm.port.reply(endpoint, answer, new Uint8Array(Int32Array.from(groups).buffer));
+  reply.clear();
+  reply.type = groups.length;
+  pm.port.reply(endpoint, reply, new Uint8Array(Int32Array.from(groups).buffer));
 };
 
 export const setgroups: PmCall = (pm, caller, _request, data) => {
@@ -79,7 +79,7 @@ function texts(data: Uint8Array, ...lengths: number[]): string[] {
 
 export const login: PmCall = (pm, caller, { words }, data) => {
   const [name, password] = texts(data, words[2]!) as [string, string];
-  answerWith(pm, caller, async () => {
+  replyWith(pm, caller, async () => {
     const found = await pm.actions.accounts.login(name, password, caller.credentials);
     if (typeof found === 'number') return found;
     const status = await pm.actions.setTerms(caller, pm.actions.accounts.termsOf(name, found, caller.terms));
@@ -90,5 +90,5 @@ export const login: PmCall = (pm, caller, { words }, data) => {
 
 export const passwd: PmCall = (pm, caller, { words }, data) => {
   const [name, former, password] = texts(data, words[2]!, words[3]!) as [string, string, string];
-  answerWith(pm, caller, () => pm.actions.accounts.setPassword(name, former, password, caller.credentials));
+  replyWith(pm, caller, () => pm.actions.accounts.setPassword(name, former, password, caller.credentials));
 };

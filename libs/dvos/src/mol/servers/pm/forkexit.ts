@@ -30,8 +30,8 @@ function strings(bytes: Uint8Array): string[] | number {
 const PAIR_BYTES = 8;
 
 /** Has `make` begin, and gives the caller its result, or EIO when it fails. */
-export function answerWith(pm: PmState, { endpoint }: ProcessEntry, make: () => Promise<number>): void {
-  void pm.actions.whileUnderWay(make).then(
+export function replyWith(pm: PmState, { endpoint }: ProcessEntry, make: () => Promise<number>): void {
+  void pm.actions.trackInProgress(make).then(
     (result) => pm.reply(endpoint, result),
     () => pm.reply(endpoint, EIO),
   );
@@ -41,13 +41,13 @@ export const fork: PmCall = (pm, caller, { words }) => {
   pm.table.slots.check();
   const index = words[2] === 1 ? words[3]! : null;
   if (index !== null && !pm.actions.hasNode(index)) pm.reply(caller.endpoint, EINVAL);
-  else answerWith(pm, caller, () => pm.actions.origins.fork(caller, index));
+  else replyWith(pm, caller, () => pm.actions.origins.fork(caller, index));
 };
 
 export const exec: PmCall = (pm, caller, { words }, data) => {
   const request = parseProgram(words, data);
   if (typeof request === 'number') pm.reply(caller.endpoint, request);
-  else answerWith(pm, caller, () => pm.actions.origins.exec(caller, request));
+  else replyWith(pm, caller, () => pm.actions.origins.exec(caller, request));
 };
 
 export const spawn: PmCall = (pm, caller, { words }, data) => {
@@ -55,7 +55,7 @@ export const spawn: PmCall = (pm, caller, { words }, data) => {
   const request = parseSpawn(words, data);
   if (typeof request === 'number') pm.reply(caller.endpoint, request);
   else if (request.index !== null && !pm.actions.hasNode(request.index)) pm.reply(caller.endpoint, EINVAL);
-  else answerWith(pm, caller, () => pm.actions.origins.spawn(caller, request));
+  else replyWith(pm, caller, () => pm.actions.origins.spawn(caller, request));
 };
 
 /** Path, arguments and environment, which fill `data`. */
@@ -96,7 +96,7 @@ export const waitpid: PmCall = (pm, caller, request) => {
     pm.reply(caller.endpoint, EINVAL);
     return;
   }
-  if (answerWait(pm, caller, request)) return;
+  if (replyToWait(pm, caller, request)) return;
   if (options & WAIT_NOHANG) {
     pm.reply(caller.endpoint, 0);
     return;
@@ -107,20 +107,20 @@ export const waitpid: PmCall = (pm, caller, request) => {
 };
 
 export const times: PmCall = (pm, caller) => {
-  const answer = new Message();
-  answer.doubles[2] = caller.childrenCpuMs;
-  pm.port.reply(caller.endpoint, answer);
+  const reply = new Message();
+  reply.doubles[2] = caller.childrenCpuMs;
+  pm.port.reply(caller.endpoint, reply);
 };
 
 /** A child of `parent` has ended, or was stopped, or goes on. */
 export function childChanged(pm: PmState, parent: ProcessEntry): void {
   if (parent.onChild === CHILD_CAUGHT) void pm.actions.signal(parent, SIGCHLD);
   const request = pm.waiting.get(parent.endpoint);
-  if (request !== undefined && answerWait(pm, parent, request)) pm.waiting.delete(parent.endpoint);
+  if (request !== undefined && replyToWait(pm, parent, request)) pm.waiting.delete(parent.endpoint);
 }
 
 /** @returns whether there was something to report. */
-function answerWait(pm: PmState, parent: ProcessEntry, { words }: Message): boolean {
+function replyToWait(pm: PmState, parent: ProcessEntry, { words }: Message): boolean {
   let hasChild = false;
   for (const child of pm.table.childrenOf(parent)) {
     if (!isMeant(child, words[2]!, parent)) continue;

@@ -88,7 +88,7 @@ function build() {
       setCredentials: (entry, credentials) => {
         entry.credentials = credentials;
       },
-      whileUnderWay: async (work) => work(),
+      trackInProgress: async (work) => work(),
       accounts: new Accounts(new AskedVfs().vfs.control),
       origins: {
         spawn: async (_parent, request) => spawns.push(request) + 40,

@@ -42,7 +42,7 @@ export interface PmActions {
   /** The process, and the files that it has open from now on, are of another user or other groups. */
   setCredentials(entry: ProcessEntry, credentials: Credentials): void;
   /** For as long as `work` takes, the primary does not move. */
-  whileUnderWay<T>(work: () => T | Promise<T>): Promise<T>;
+  trackInProgress<T>(work: () => T | Promise<T>): Promise<T>;
   readonly origins: ProcessOrigins;
   readonly accounts: Accounts;
 }
@@ -59,7 +59,7 @@ export interface ProcessOrigins {
 
 /** What the calls of PM share. */
 export class PmState {
-  readonly #answer = new Message();
+  readonly #reply = new Message();
   /** Requests of those who wait for a child. */
   readonly waiting = new Map<Endpoint, Message>();
 
@@ -70,10 +70,10 @@ export class PmState {
   ) {}
 
   reply(to: Endpoint, type: number, word = 0): void {
-    this.#answer.clear();
-    this.#answer.type = type;
-    this.#answer.words[2] = word;
-    this.port.reply(to, this.#answer);
+    this.#reply.clear();
+    this.#reply.type = type;
+    this.#reply.words[2] = word;
+    this.port.reply(to, this.#reply);
   }
 }
 

@@ -4,7 +4,7 @@ import { endingOfExit } from '../../../abi/ending.js';
 import {
   ENDED_KEPT,
   ENDED_KEPT_MS,
-  PROCESSES_MOST,
+  MAX_PROCESSES,
   type ProcessEntry,
   ProcessTable,
   TableSnapshot,
@@ -78,7 +78,7 @@ describe('process table', () => {
 
   test('there are at most so many living processes', () => {
     const table = new ProcessTable({ lastPid: 0, lastGeneration: 0 });
-    for (let count = 0; count < PROCESSES_MOST; count++) add(table);
+    for (let count = 0; count < MAX_PROCESSES; count++) add(table);
     expect(table.add({ command: '', programHash: '', startedAt: 0, index: 0 })).toBeNull();
   });
 

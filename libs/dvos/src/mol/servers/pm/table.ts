@@ -50,16 +50,16 @@ export type NewProcess = Pick<ProcessEntry, 'command' | 'programHash' | 'started
 };
 
 /** Live processes of a DRVM at most; slots go round too, and a free one must be found at once. */
-export const PROCESSES_MOST = 65_536;
+export const MAX_PROCESSES = 65_536;
 /** Of these, processes leave so many to users, who must be able to start something when all others are taken. */
 export const PROCESSES_RESERVED = 1_024;
 /** Processes, zombies among them, that may descend from one that a user has started. */
-export const DESCENDANTS_MOST = 16_384;
+export const MAX_DESCENDANTS = 16_384;
 /** Rows of ended processes are kept at least so many, and all of them so long... */
 export const ENDED_KEPT = 1_000;
 export const ENDED_KEPT_MS = 10 * 60_000;
 /** ...but never more than this. */
-export const ENDED_MOST = 20_000;
+export const MAX_ENDED = 20_000;
 
 /** The whole table, as it goes from one primary to the next. */
 export const TableSnapshot = LedgerSnapshot.extend({
@@ -204,7 +204,7 @@ export class ProcessTable {
   /** Which limit keeps `parent`, or a user (null), from making another process; null: none. */
   limitReached(parent: ProcessEntry | null): string | null {
     const { taken, donated } = this.#slots;
-    if (taken >= PROCESSES_MOST - (parent === null ? 0 : PROCESSES_RESERVED))
+    if (taken >= MAX_PROCESSES - (parent === null ? 0 : PROCESSES_RESERVED))
       return `the DRVM has ${this.live} processes, the maximum`;
     if (parent === null) return null;
     const {
@@ -212,14 +212,14 @@ export class ProcessTable {
       terms,
       credentials: { uid },
     } = parent;
-    const most = mostOf(terms, 'processes');
+    const max = mostOf(terms, 'processes');
     const family = this.#descendants.get(origin) ?? 0;
-    if (family + donated >= DESCENDANTS_MOST || (uid === ROOT_UID && family >= most))
+    if (family + donated >= MAX_DESCENDANTS || (uid === ROOT_UID && family >= max))
       return `${family} processes descend from process ${origin}`;
-    if (uid === ROOT_UID || this.size < most) return null;
+    if (uid === ROOT_UID || this.size < max) return null;
     let own = 0;
     for (const { credentials } of this.present()) if (credentials.uid === uid) own++;
-    return own >= most ? `user ${uid} has ${own} processes; the limit is ${most}` : null;
+    return own >= max ? `user ${uid} has ${own} processes; the limit is ${max}` : null;
   }
 
   /**
@@ -373,7 +373,7 @@ export class ProcessTable {
     for (const pid of this.#ended) {
       if (this.#ended.size <= ENDED_KEPT) break;
       const entry = this.#byPid.get(pid)!;
-      if (this.#ended.size <= ENDED_MOST && now - entry.endedAt < ENDED_KEPT_MS) break;
+      if (this.#ended.size <= MAX_ENDED && now - entry.endedAt < ENDED_KEPT_MS) break;
       this.#ended.delete(pid);
       this.#byPid.delete(pid);
       this.onChange(entry);

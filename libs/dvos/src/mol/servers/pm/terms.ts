@@ -7,8 +7,8 @@ import { mayGovern } from './credentials.js';
 import type { PmCall, PmState } from './state.js';
 import type { ProcessEntry } from './table.js';
 
-const NICE_LEAST = -20;
-const NICE_MOST = 19;
+const MIN_NICE = -20;
+const MAX_NICE = 19;
 
 function targetOf(pm: PmState, caller: ProcessEntry, pid: number): ProcessEntry | null {
   const target = pid === 0 ? caller : pm.table.byPid(pid);
@@ -18,7 +18,7 @@ function targetOf(pm: PmState, caller: ProcessEntry, pid: number): ProcessEntry 
 /** Its new terms are in force when this resolves, and it is on a node where it may be. */
 function change(pm: PmState, caller: ProcessEntry, target: ProcessEntry, terms: Partial<ProcessTerms>): void {
   const work = () => pm.actions.setTerms(target, { ...target.terms, ...terms });
-  void pm.actions.whileUnderWay(work).then((status) => {
+  void pm.actions.trackInProgress(work).then((status) => {
     const { nodes } = target.terms;
     if (status !== OK || target.ending !== null || nodes === null || nodes.includes(target.index))
       pm.reply(caller.endpoint, status);
@@ -34,7 +34,7 @@ export const getpriority: PmCall = (pm, caller, { words }) => {
 /** Beyond -20 and 19 it is the nearest, as in POSIX; only root takes more of the CPU. */
 export const setpriority: PmCall = (pm, caller, { words }) => {
   const target = targetOf(pm, caller, words[2]!);
-  const nice = Math.min(NICE_MOST, Math.max(NICE_LEAST, words[3]!));
+  const nice = Math.min(MAX_NICE, Math.max(MIN_NICE, words[3]!));
   if (target === null) pm.reply(caller.endpoint, ESRCH);
   else if (!mayGovern(caller, target)) pm.reply(caller.endpoint, EPERM);
   else if (nice < target.terms.nice && caller.credentials.euid !== ROOT_UID)
@@ -46,16 +46,16 @@ export const setpriority: PmCall = (pm, caller, { words }) => {
 export const getrlimit: PmCall = (pm, caller, { words }) => {
   const resource = words[2]!;
   const name = LIMIT_NAMES.get(resource);
-  if (resource < 0 || resource > RLIMIT_MOST) {
+  if (resource < 0 || resource > MAX_RLIMIT) {
     pm.reply(caller.endpoint, EINVAL);
     return;
   }
   const limit = name === undefined ? null : caller.terms.limits[name];
-  answer.clear();
-  answer.type = OK;
-  answer.doubles[SOFT] = limit?.soft ?? -1;
-  answer.doubles[HARD] = limit?.hard ?? -1;
-  pm.port.reply(caller.endpoint, answer);
+  reply.clear();
+  reply.type = OK;
+  reply.doubles[SOFT] = limit?.soft ?? -1;
+  reply.doubles[HARD] = limit?.hard ?? -1;
+  pm.port.reply(caller.endpoint, reply);
 };
 
 export const setrlimit: PmCall = (pm, caller, { words, doubles }) => {
@@ -79,10 +79,10 @@ export const setrlimit: PmCall = (pm, caller, { words, doubles }) => {
 
 export const getaffinity: PmCall = (pm, caller, { words }) => {
   const target = targetOf(pm, caller, words[2]!);
-  answer.clear();
-  answer.type = target === null ? ESRCH : OK;
+  reply.clear();
+  reply.type = target === null ? ESRCH : OK;
   const bits = target === null ? undefined : bitsOf(target.terms.nodes ?? pm.actions.nodes());
-  pm.port.reply(caller.endpoint, answer, bits);
+  pm.port.reply(caller.endpoint, reply, bits);
 };
 
 /** All nodes there are: then it may also go to those that come later. Among them SCHED may move it. */
@@ -104,9 +104,9 @@ function bitsOf(indexes: readonly number[]): Uint8Array {
   return bits;
 }
 
-const isAtMost = (value: number | null, most: number | null): boolean =>
-  most === null || (value !== null && value <= most);
+const isAtMost = (value: number | null, max: number | null): boolean =>
+  max === null || (value !== null && value <= max);
 
 /** RLIMIT_RTTIME, Linux's last. */
-const RLIMIT_MOST = 15;
-const answer = new Message();
+const MAX_RLIMIT = 15;
+const reply = new Message();

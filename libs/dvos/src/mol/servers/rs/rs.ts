@@ -39,7 +39,7 @@ export class FailureRate {
   #times: number[] = [];
 
   constructor(
-    private readonly most: number,
+    private readonly maxFailures: number,
     private readonly withinMs = FAILURES_WITHIN_MS,
   ) {}
 
@@ -47,18 +47,18 @@ export class FailureRate {
   admits(): boolean {
     const now = performance.now();
     this.#times = [...this.#times.filter((at) => now - at < this.withinMs), now];
-    return this.#times.length <= this.most;
+    return this.#times.length <= this.maxFailures;
   }
 
   /** The same, of servers. @throws Error when they are more */
   count(): void {
     if (!this.admits())
-      throw new Error(`servers have failed ${this.most} times within ${this.withinMs / 1_000} s`);
+      throw new Error(`servers have failed ${this.maxFailures} times within ${this.withinMs / 1_000} s`);
   }
 }
 
 /** The last status that MINIX, POSIX or the DVK have a name for lies above this. */
-const STATUS_LEAST = -1_000;
+const MIN_STATUS = -1_000;
 /** Of VFS alone: a descriptor lacks a right, or is a connection. */
 const OF_VFS: ReadonlySet<number> = new Set([ENOTCAPABLE, IS_STREAM]);
 
@@ -75,9 +75,9 @@ export interface RsHost extends Supervision {
    */
   renew(): Promise<void>;
   /** The primary is moving: servers do not reply, and need not. */
-  isStill(): boolean;
+  isPaused(): boolean;
   /** What has happened, for the DRVM's users. */
-  say(text: string): void;
+  report(text: string): void;
   /** Whether the process may do everything. */
   isRoot(endpoint: Endpoint): boolean;
   /** This process must restart. */
@@ -102,7 +102,7 @@ interface Service {
 }
 
 /** A request that a server had when it failed, to be served by its next instance. */
-interface Unanswered {
+interface Unreplied {
   readonly server: Endpoint;
   readonly caller: Endpoint;
   readonly message: Message;
@@ -124,7 +124,7 @@ export class ReincarnationServer implements Server {
   readonly endpoint = RS;
   readonly #host: RsHost;
   readonly #services = new Map<Endpoint, Service>();
-  #unanswered: Unanswered[] = [];
+  #unreplied: Unreplied[] = [];
   readonly #rate: FailureRate;
   #isRenewing = false;
   #timer: NodeJS.Timeout | null = null;
@@ -210,7 +210,7 @@ export class ReincarnationServer implements Server {
   /** Whether a server may send this reply. If not, its next instance serves the caller. */
   accepts(endpoint: Endpoint, caller: Endpoint, { type }: Message, data: unknown): boolean {
     const isStatus =
-      type >= OK || OF_VFS.has(type) || (type > STATUS_LEAST && statusName(type) !== String(type));
+      type >= OK || OF_VFS.has(type) || (type > MIN_STATUS && statusName(type) !== String(type));
     if (isStatus && (data === undefined || data instanceof Uint8Array)) return true;
     const service = this.#services.get(endpoint);
     if (service === undefined) return true;
@@ -230,36 +230,36 @@ export class ReincarnationServer implements Server {
       if (service !== undefined) service.isAlive = true;
       return;
     }
-    const answer = new Message();
+    const reply = new Message();
     if (!this.#host.isRoot(source)) {
-      answer.type = EPERM;
-      this.#host.ipc.reply(RS, source, answer);
+      reply.type = EPERM;
+      this.#host.ipc.reply(RS, source, reply);
       return;
     }
     if (type === RS_INSTANCES) {
-      answer.type = this.#host.setInstances(words[2]!);
-      this.#host.ipc.reply(RS, source, answer);
+      reply.type = this.#host.setInstances(words[2]!);
+      this.#host.ipc.reply(RS, source, reply);
       return;
     }
     const wanted = this.#services.get(words[2] as Endpoint);
     // SCHED and INET are listed without an endpoint.
     const isBarred = words[2] === NONE || wanted?.server === this;
     const status = type !== RS_RESTART ? EBADCALL : isBarred ? EPERM : wanted === undefined ? ESRCH : OK;
-    answer.type = status;
-    this.#host.ipc.reply(RS, source, answer);
+    reply.type = status;
+    this.#host.ipc.reply(RS, source, reply);
     if (status === OK) this.#failed(wanted!, 'a restart was requested');
   }
 
   #beat(): void {
-    const isStill = this.#isRenewing || this.#host.isStill();
+    const isPaused = this.#isRenewing || this.#host.isPaused();
     for (const [endpoint, service] of this.#services) {
       if (endpoint === RS) continue;
-      if (!service.isAlive && !isStill) {
+      if (!service.isAlive && !isPaused) {
         this.#failed(service, 'it did not respond');
         return;
       }
-      service.isAlive = isStill;
-      if (!isStill) this.#host.ipc.notify(RS, endpoint);
+      service.isAlive = isPaused;
+      if (!isPaused) this.#host.ipc.notify(RS, endpoint);
     }
   }
 
@@ -283,7 +283,7 @@ export class ReincarnationServer implements Server {
         ipc.reply(server, caller, message);
       } else if (request.source === caller) {
         message.copyFrom(request);
-        this.#unanswered.push({ server, caller, message, data: data.slice() });
+        this.#unreplied.push({ server, caller, message, data: data.slice() });
       }
     }
     service.restarts++;
@@ -296,15 +296,15 @@ export class ReincarnationServer implements Server {
   }
 
   async #renew(text: string): Promise<void> {
-    const { ipc, released, renew, say, giveUp } = this.#host;
+    const { ipc, released, renew, report, giveUp } = this.#host;
     try {
       this.#rate.count();
       await released();
-      for (const { server, caller, message, data } of this.#unanswered)
+      for (const { server, caller, message, data } of this.#unreplied)
         ipc.putBack(server, caller, message, data);
-      this.#unanswered = [];
+      this.#unreplied = [];
       await renew();
-      say(text);
+      report(text);
     } catch (error) {
       giveUp(`${text}; the restart failed: ${reasonOf(error)}`);
     } finally {

@@ -4,7 +4,7 @@ import { FailureRate, type RsHost, reasonOf } from './rs.js';
 export const TaskRecord = z.object({ name: z.string(), restarts: z.int(), lastFailure: z.string() });
 export type TaskRecord = z.infer<typeof TaskRecord>;
 
-export type SupervisorHost = Pick<RsHost, 'failuresMost' | 'say' | 'giveUp'>;
+export type SupervisorHost = Pick<RsHost, 'failuresMost' | 'report' | 'giveUp'>;
 
 /** RS for a part of the system that shares no state with the primary's servers, and so restarts alone: SCHED, and each node's INET. */
 export class TaskSupervisor {
@@ -52,7 +52,7 @@ export class TaskSupervisor {
       this.#rate.count();
       this.isDown = false;
       this.renew();
-      this.host.say(text);
+      this.host.report(text);
     } catch (error) {
       this.host.giveUp(`${text}; the restart failed: ${reasonOf(error)}`);
     }

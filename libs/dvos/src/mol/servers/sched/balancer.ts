@@ -18,11 +18,11 @@ const MOVE_MS = 10;
 /** Until an image has been timed: 50 MB/s. */
 const FIRST_BYTES_PER_MS = 50_000;
 /** A smaller image says nothing about the link. */
-const TIMED_BYTES_LEAST = 1024 * 1024;
+const MIN_TIMED_BYTES = 1024 * 1024;
 /** What a message may cost more after a move: a round trip on a LAN. */
 const CALL_MS = 0.2;
 /** In fewer of the samples a process wants the CPU too seldom to be watched. */
-const BUSY_LEAST = 0.5;
+const MIN_BUSY = 0.5;
 /** Below this load a process has had its node to itself, but for passers-by, and stays. */
 const CROWDED = 1.5;
 const MOVES_AT_ONCE = 4;
@@ -69,8 +69,8 @@ interface Watch {
 interface Forecast {
   readonly index: number;
   readonly cpus: number;
-  loadLeast: number;
-  loadMost: number;
+  minLoad: number;
+  maxLoad: number;
   freeBytes: number;
 }
 
@@ -105,8 +105,8 @@ export class Balancer {
     for (const { index, cpuMilli, runnable, freeBytes } of nodes) {
       const load = this.averages.get(index)!;
       load.add(runnable, nowMs);
-      const [loadLeast, loadMost] = [Math.min(runnable, load.value), Math.max(runnable, load.value)];
-      forecasts.set(index, { index, cpus: cpuMilli / 1000, loadLeast, loadMost, freeBytes });
+      const [minLoad, maxLoad] = [Math.min(runnable, load.value), Math.max(runnable, load.value)];
+      forecasts.set(index, { index, cpus: cpuMilli / 1000, minLoad, maxLoad, freeBytes });
     }
     const due = this.#watch(nodes, nowMs).filter(
       ({ sinceMs }) => nowMs > sinceMs && nowMs - sinceMs >= patienceMs,
@@ -119,9 +119,9 @@ export class Balancer {
       );
       if (move === null) break;
       const target = forecasts.get(move.to)!;
-      target.loadMost++;
+      target.maxLoad++;
       target.freeBytes -= this.watches.get(move.pid)!.last.memoryBytes;
-      forecasts.get(move.from)!.loadLeast--;
+      forecasts.get(move.from)!.minLoad--;
       this.watches.delete(move.pid);
       moves.push(move);
     }
@@ -130,7 +130,7 @@ export class Balancer {
 
   /** An image has taken so long, whoever had it moved. */
   timed(bytes: number, ms: number): void {
-    if (bytes >= TIMED_BYTES_LEAST && ms > 0) this.bytesPerMs = bytes / ms;
+    if (bytes >= MIN_TIMED_BYTES && ms > 0) this.bytesPerMs = bytes / ms;
   }
 
   /** @returns the watches of the processes in this sample */
@@ -151,24 +151,24 @@ export class Balancer {
     }
     for (const [pid, watch] of this.watches) {
       watch.busy.add(seen.has(watch) ? 1 : 0, nowMs);
-      if (watch.busy.value < BUSY_LEAST) this.watches.delete(pid);
+      if (watch.busy.value < MIN_BUSY) this.watches.delete(pid);
     }
     return [...seen];
   }
 
   #bestMove(watches: readonly Watch[], forecasts: ReadonlyMap<number, Forecast>): Move | null {
-    const withOneMore = ({ loadMost, cpus }: Forecast) => slowdown(loadMost + 1, cpus);
+    const withOneMore = ({ maxLoad, cpus }: Forecast) => slowdown(maxLoad + 1, cpus);
     const targets = [...forecasts.values()].sort((a, b) => withOneMore(a) - withOneMore(b));
     let best: Move | null = null;
     for (const { index: from, last, callsPerCpuMs } of watches) {
       const { pid, cpuMs, memoryBytes, nodes } = last;
-      const { loadLeast, cpus } = forecasts.get(from)!;
+      const { minLoad, cpus } = forecasts.get(from)!;
       const target = targets.find(
         ({ index, freeBytes }) =>
           index !== from && freeBytes >= memoryBytes && (nodes?.includes(index) ?? true),
       );
-      if (target === undefined || loadLeast < CROWDED) continue;
-      const here = slowdown(loadLeast, cpus);
+      if (target === undefined || minLoad < CROWDED) continue;
+      const here = slowdown(minLoad, cpus);
       const there = withOneMore(target) + callsPerCpuMs.value * CALL_MS;
       const gainMs = cpuMs * (here - there);
       const costMs = MOVE_MS + memoryBytes / this.bytesPerMs;

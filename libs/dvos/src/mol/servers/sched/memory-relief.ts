@@ -16,7 +16,7 @@ export const MemoryRequest = z.object({
   totalBytes: z.int().min(0),
 });
 export type MemoryRequest = z.infer<typeof MemoryRequest>;
-export const MemoryAnswer = z.object({ isFound: z.boolean() });
+export const MemoryResponse = z.object({ isFound: z.boolean() });
 
 const SAMPLE_MS = 5_000;
 /** For the control plane to take up a request. If it does not, it is not asked for ABSENT_MS. */

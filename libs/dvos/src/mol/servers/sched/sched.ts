@@ -15,8 +15,8 @@ const DEFAULT_PATIENCE_S = 10;
 const STAND_BACK_MS = 60_000;
 const MOVES_SHOWN = 20;
 /** Ticks after which a sample, or a move, hangs: well beyond their own timeouts. */
-const SAMPLE_TICKS_MOST = 5;
-const MOVE_TICKS_MOST = 600;
+const MAX_SAMPLE_TICKS = 5;
+const MAX_MOVE_TICKS = 600;
 
 export interface SchedOptions {
   readonly nodes: Nodes;
@@ -55,7 +55,7 @@ export class Sched {
       return;
     }
     if (nodes.count < 2 || !isInCharge()) return;
-    const round = { ticksLeft: SAMPLE_TICKS_MOST };
+    const round = { ticksLeft: MAX_SAMPLE_TICKS };
     this.#round = round;
     this.#balance(round, () => this.#round === round && isInCharge())
       .catch((error: unknown) => supervisor.crashed(error))
@@ -90,7 +90,7 @@ export class Sched {
     if (nonsense !== undefined)
       return supervisor.failed(`it returned an invalid reply: ${JSON.stringify(nonsense)}`);
     for (const move of moves) {
-      round.ticksLeft = MOVE_TICKS_MOST;
+      round.ticksLeft = MAX_MOVE_TICKS;
       if (mayMove()) await this.#carryOut(move);
     }
   }
@@ -160,10 +160,10 @@ export class Sched {
     // The moves before this one have taken their time.
     const entry = this.#movable(pid, from);
     if (entry === null || !nodes.isOpen(to) || entry.terms.nodes?.includes(to) === false) return;
-    const way = `${pid} from ${nodes.nameOf(from)} to ${nodes.nameOf(to)}`;
+    const description = `${pid} from ${nodes.nameOf(from)} to ${nodes.nameOf(to)}`;
     const line = await move(entry, to).then(
-      () => `moved ${way}: to gain ${Math.round(gainMs)} ms for ${Math.round(costMs)} ms`,
-      (error: unknown) => `could not move ${way}: ${DrvsError.from(error).message}`,
+      () => `moved ${description}: to gain ${Math.round(gainMs)} ms for ${Math.round(costMs)} ms`,
+      (error: unknown) => `could not move ${description}: ${DrvsError.from(error).message}`,
     );
     this.#history = [...this.#history, line].slice(-MOVES_SHOWN);
   }

@@ -4,7 +4,7 @@ import { performance } from 'node:perf_hooks';
 const LONGEST_MS = 2_147_483_647;
 
 /** Ticks a core without I/O at its deadline: to be called after each of its steps, which costs a comparison. */
-export class Pulse {
+export class DeadlineTimer {
   readonly #deadlineMs: () => number;
   readonly #tick: () => void;
   #timer: NodeJS.Timeout | null = null;

@@ -1,4 +1,9 @@
-import { type Charter, type CharterCommand, isSameMember, type Member } from './charter.js';
+import {
+  isSameMember,
+  type Member,
+  type ReplicaSetCommand,
+  type ReplicaSetConfig,
+} from './replica-set-config.js';
 
 /**
  * Which container of a DRVM is the primary when one of them is lost, and when the primary may respond. Sans-I/O: what happens comes in
@@ -10,7 +15,7 @@ import { type Charter, type CharterCommand, isSameMember, type Member } from './
  *       └── the configuration names another ────┴──────────────────────────────────────────┘
  *
  * The primary sends all that it does to its followers, in numbered batches, and acknowledges nothing before all of them have taken
- * what led to it. Who is no longer heard must be removed the configuration first, by a majority of the containers. So:
+ * what led to it. A majority of the containers must first remove an unreachable follower from the configuration. So:
  *
  * - Each follower in the configuration has all that the primary has acknowledged.
  * - The configuration names one primary, and only one of its followers can take its place.
@@ -18,15 +23,15 @@ import { type Charter, type CharterCommand, isSameMember, type Member } from './
  *
  * After PacificA (Lin, Yang, Zhang, Zhou 2008): a chain of primaries, configured by consensus beside the data.
  */
-export type SuccessionEffect =
+export type FailoverEffect =
   /** To the group; `answered` when there is a response. One is asked at a time. */
-  | { kind: 'ask'; command: CharterCommand }
+  | { kind: 'ask'; command: ReplicaSetCommand }
   /** Replies that depend on batches up to this one may leave. */
   | { kind: 'release'; upTo: number }
   /** This container is the primary, under this epoch, with all that it has taken. */
   | { kind: 'become'; epoch: number }
   /** It is no longer the primary or a follower. */
-  | { kind: 'leave'; charter: Charter };
+  | { kind: 'leave'; charter: ReplicaSetConfig };
 
 interface Follower {
   readonly member: Member;
@@ -34,17 +39,17 @@ interface Follower {
   isLost: boolean;
 }
 
-export class Succession {
+export class Failover {
   readonly #self: Member;
   #role: 'bystander' | 'follower' | 'home' = 'bystander';
   #epoch = 0;
-  #charter: Charter | null = null;
-  #asked: CharterCommand | null = null;
+  #config: ReplicaSetConfig | null = null;
+  #asked: ReplicaSetCommand | null = null;
   /** By incarnation: the followers whose acknowledgements are awaited. */
   readonly #followers = new Map<string, Follower>();
   #sent = 0;
   #released = 0;
-  #isHomeLost = false;
+  #isPrimaryLost = false;
   #taken = 0;
 
   constructor(self: Member) {
@@ -56,11 +61,15 @@ export class Succession {
   }
 
   /** The replicas that, by the configuration, hold all that the primary has acknowledged. */
-  get inStep(): readonly Member[] {
-    return this.#role === 'home' ? (this.#charter?.followers ?? []) : [];
+  get inSync(): readonly Member[] {
+    return this.#role === 'home' ? (this.#config?.followers ?? []) : [];
   }
 
-  /** There is somebody whose word is waited for. */
+  /** @deprecated Use `inSync`. */
+  get inStep(): readonly Member[] {
+    return this.inSync;
+  }
+
   get hasFollowers(): boolean {
     return this.#followers.size > 0;
   }
@@ -98,16 +107,16 @@ export class Succession {
   // ── primary
 
   /** This container is the primary; `config` says so too, or there is none yet. */
-  serve(epoch: number, charter: Charter | null): void {
+  serve(epoch: number, config: ReplicaSetConfig | null): void {
     this.#role = 'home';
     this.#epoch = epoch;
-    this.#charter = charter;
+    this.#config = config;
     this.#asked = null;
     this.#followers.clear();
   }
 
   /** `member` holds all that the primary has done so far, and gets every batch from now on. */
-  recruited(member: Member): SuccessionEffect[] {
+  recruited(member: Member): FailoverEffect[] {
     this.#followers.set(member.life, { member, acked: this.#sent, isLost: false });
     return this.#goOn();
   }
@@ -118,14 +127,14 @@ export class Succession {
   }
 
   /** The follower has taken all batches up to this one. */
-  acked(member: Member, upTo: number): SuccessionEffect[] {
+  acked(member: Member, upTo: number): FailoverEffect[] {
     const follower = this.#followers.get(member.life);
     if (follower !== undefined && !follower.isLost) follower.acked = Math.max(follower.acked, upTo);
     return this.#goOn();
   }
 
   /** It takes nothing more: its session is over, or it has fallen out of sync. */
-  lost(member: Member): SuccessionEffect[] {
+  lost(member: Member): FailoverEffect[] {
     const follower = this.#followers.get(member.life);
     if (follower !== undefined) follower.isLost = true;
     return this.#goOn();
@@ -141,7 +150,7 @@ export class Succession {
     this.#role = 'follower';
     this.#epoch = epoch;
     this.#taken = upTo;
-    this.#isHomeLost = false;
+    this.#isPrimaryLost = false;
   }
 
   /** @returns false when the batch is not the next one: then this container has fallen out of sync, and must not take it. */
@@ -152,29 +161,34 @@ export class Succession {
   }
 
   /** No container reaches the primary. */
-  homeLost(): SuccessionEffect[] {
-    this.#isHomeLost = true;
+  primaryLost(): FailoverEffect[] {
+    this.#isPrimaryLost = true;
     return this.#goOn();
+  }
+
+  /** @deprecated Use `primaryLost`. */
+  homeLost(): FailoverEffect[] {
+    return this.primaryLost();
   }
 
   // ── the group
 
-  answered(charter: Charter | null): SuccessionEffect[] {
+  answered(config: ReplicaSetConfig | null): FailoverEffect[] {
     const asked = this.#asked;
     this.#asked = null;
     if (asked === null || this.#role === 'bystander') return [];
-    this.#charter = charter;
-    if (charter === null) return this.#goOn();
-    const isSelf = isSameMember(charter.home, this.#self);
+    this.#config = config;
+    if (config === null) return this.#goOn();
+    const isSelf = isSameMember(config.home, this.#self);
     if (this.#role === 'follower' && isSelf) {
-      this.serve(charter.epoch, charter);
-      return [{ kind: 'become', epoch: charter.epoch }];
+      this.serve(config.epoch, config);
+      return [{ kind: 'become', epoch: config.epoch }];
     }
     // It has got a new copy since it asked.
-    if (this.#role === 'follower' && !this.#isHomeLost) return [];
+    if (this.#role === 'follower' && !this.#isPrimaryLost) return [];
     if (!isSelf) {
       this.#role = 'bystander';
-      return [{ kind: 'leave', charter }];
+      return [{ kind: 'leave', charter: config }];
     }
     for (const [life, { isLost }] of this.#followers)
       if (isLost && !this.#isListed(life)) this.#followers.delete(life);
@@ -182,11 +196,11 @@ export class Succession {
   }
 
   #isListed(life: string): boolean {
-    return this.#charter?.followers.some((follower) => follower.life === life) ?? false;
+    return this.#config?.followers.some((follower) => follower.life === life) ?? false;
   }
 
-  #goOn(): SuccessionEffect[] {
-    const effects: SuccessionEffect[] = [];
+  #goOn(): FailoverEffect[] {
+    const effects: FailoverEffect[] = [];
     if (this.#role === 'home') {
       let upTo = this.#sent;
       for (const { acked } of this.#followers.values()) upTo = Math.min(upTo, acked);
@@ -195,7 +209,7 @@ export class Succession {
         effects.push({ kind: 'release', upTo });
       }
     }
-    const command = this.#asked === null ? this.#wish() : null;
+    const command = this.#asked === null ? this.#nextCommand() : null;
     if (command !== null) {
       this.#asked = command;
       effects.push({ kind: 'ask', command });
@@ -204,16 +218,16 @@ export class Succession {
   }
 
   /** What the group should note next; null: nothing. */
-  #wish(): CharterCommand | null {
-    const home = this.#self;
+  #nextCommand(): ReplicaSetCommand | null {
+    const self = this.#self;
     if (this.#role === 'follower')
-      return this.#isHomeLost ? { kind: 'takeOver', by: home, epoch: this.#epoch } : null;
+      return this.#isPrimaryLost ? { kind: 'takeOver', by: self, epoch: this.#epoch } : null;
     if (this.#role !== 'home' || this.#followers.size === 0) return null;
-    if (this.#charter === null) return { kind: 'found', home, epoch: this.#epoch };
+    if (this.#config === null) return { kind: 'found', home: self, epoch: this.#epoch };
     const wanted = this.followers;
     const isAsListed =
-      wanted.length === this.#charter.followers.length && wanted.every(({ life }) => this.#isListed(life));
+      wanted.length === this.#config.followers.length && wanted.every(({ life }) => this.#isListed(life));
     const isLostOne = [...this.#followers.values()].some(({ isLost }) => isLost);
-    return isAsListed && !isLostOne ? null : { kind: 'follow', home, followers: wanted };
+    return isAsListed && !isLostOne ? null : { kind: 'follow', home: self, followers: wanted };
   }
 }

@@ -24,7 +24,7 @@ const carried = (value: unknown): Record<string, unknown> =>
 
 /** A process goes on without what can be set again; its kernel keeps it to its terms all the same. */
 const Row = TableSnapshot.shape.entries.element;
-const MendedRow = Row.extend({
+const RepairedRow = Row.extend({
   pgid: Row.shape.pgid.catch(0),
   sid: Row.shape.sid.catch(0),
   origin: Row.shape.origin.catch(0),
@@ -41,7 +41,7 @@ const MendedRow = Row.extend({
 }));
 
 /** Counters go on from the journal's. Slots of nodes that are forgotten are the primary's again: children born in them are ended. */
-function mendedLedger(table: unknown, journal: LedgerStart): LedgerSnapshot {
+function repairedLedger(table: unknown, journal: LedgerStart): LedgerSnapshot {
   const { shape } = LedgerSnapshot;
   const fresh = new SlotLedger(journal, () => false).snapshot();
   return LedgerSnapshot.extend({
@@ -75,7 +75,7 @@ function soundStore(ds: DsControl): { store: DsHandover; mayGoOn(endpoint: numbe
  * nothing is believed: rows of processes that are damaged are left out. `isWhole`: none was.
  * @throws Error when there is too little left to go on with
  */
-export function salvage({ primary, storage, journal }: PrimarySeat): {
+export function recoverState({ primary, storage, journal }: PrimarySeat): {
   state: PrimaryState;
   isWhole: boolean;
 } {
@@ -85,8 +85,8 @@ export function salvage({ primary, storage, journal }: PrimarySeat): {
     // One row is enough: the others are checked one by one.
   }
   const tables = carried(primary.tables(true));
-  const entries = sound(MendedRow, carried(tables.table).entries);
-  const table = { ...mendedLedger(tables.table, journal), entries };
+  const entries = sound(RepairedRow, carried(tables.table).entries);
+  const table = { ...repairedLedger(tables.table, journal), entries };
   const { store, mayGoOn } = soundStore(storage.ds);
   const vfs = carried(storage.vfs.handover(true));
   const files = z.array(z.unknown()).parse(vfs.files);

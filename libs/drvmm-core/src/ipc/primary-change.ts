@@ -22,14 +22,14 @@ interface Postponed {
  *   pauseServers: calls wait
  *   barrier: every reply is taken ◀───────────────────────────────▶
  *   (their state is packed)  ──────▶ bind + pauseServers: calls that come wait
- *   dropServers(next) ─────────────▶ becomeHome, resumeServers ───▶ setHome: calls sent to the former go again
+ *   dropServers(next) ─────────────▶ becomePrimary, resumeServers ───▶ setPrimary: calls sent to the former go again
  *
  * Why no call is lost and none is done twice: a server replies within the call, so a paused one has replied to all that it
  * took (owedByServers is 0). After the barrier those replies have arrived. So a call that is still outstanding then, and
  * was sent to the former primary, was not taken: it waits there and goes down with its queue, and its own kernel sends
  * it again, once, when it learns of the next primary; to one that is bound already.
  */
-export class HomeChange {
+export class PrimaryChange {
   readonly #parts: Parts;
   readonly #barriers = new Map<number, { readonly waiting: Set<number>; readonly done: () => void }>();
   #nextBarrier = 1;
@@ -40,10 +40,10 @@ export class HomeChange {
     this.#parts = parts;
   }
 
-  setHome(index: number): void {
-    const former = this.#parts.home;
+  setPrimary(index: number): void {
+    const former = this.#parts.primary;
     if (index === former) return;
-    this.#parts.home = index;
+    this.#parts.primary = index;
     if (former === this.#parts.index) this.#parts.bindWaits.clear();
     this.#askAgain();
     this.#sendAgain(former);
@@ -132,19 +132,19 @@ export class HomeChange {
     return this.#servers().reduce((sum, server) => sum + server.owed.size, 0);
   }
 
-  dropServers(to: number = this.#parts.home): void {
+  dropServers(to: number = this.#parts.primary): void {
     const { table, index } = this.#parts;
     for (const server of this.#servers()) {
       table.leave(server);
       this.#parts.asynchronous.forget(server);
     }
-    if (to !== this.#parts.home) this.setHome(to);
+    if (to !== this.#parts.primary) this.setPrimary(to);
     else this.#sendAgain(index);
   }
 
-  becomeHome(places: readonly PlaceRow[]): void {
-    const former = this.#parts.home;
-    this.#parts.home = this.#parts.index;
+  becomePrimary(places: readonly PlaceRow[]): void {
+    const former = this.#parts.primary;
+    this.#parts.primary = this.#parts.index;
     this.#parts.places.directory.replace(places);
     this.#askAgain();
     if (former !== this.#parts.index) this.#sendAgain(former);
@@ -164,12 +164,12 @@ export class HomeChange {
       this.#parts.places.emit(peer, makeFrame(FrameKind.Barrier, 0, 0, 0, 0, 0, id, 0, 0));
   }
 
-  answerBarrier(peer: number, frame: Uint8Array): void {
+  replyToBarrier(peer: number, frame: Uint8Array): void {
     const id = readUnsigned(frame, 20);
-    this.#parts.places.emit(peer, makeFrame(FrameKind.BarrierAnswer, 0, 0, 0, 0, 0, id, 0, 0));
+    this.#parts.places.emit(peer, makeFrame(FrameKind.BarrierReply, 0, 0, 0, 0, 0, id, 0, 0));
   }
 
-  takeBarrierAnswer(peer: number, frame: Uint8Array): void {
+  takeBarrierReply(peer: number, frame: Uint8Array): void {
     this.#reached(peer, readUnsigned(frame, 20));
   }
 
@@ -194,12 +194,12 @@ export class HomeChange {
 
   /** Location queries that the former primary has left open go to the present one, or are resolved here. */
   #askAgain(): void {
-    const { places, home, index } = this.#parts;
+    const { places, primary, index } = this.#parts;
     for (const endpoint of [...places.asked]) {
       const place = places.directory.get(endpoint);
-      if (home === index) places.takeLocation(endpoint, place?.index ?? -1, place?.epoch ?? 0);
-      else if (!places.up.has(home)) places.takeLocation(endpoint, -1, 0);
-      else places.emit(home, makeFrame(FrameKind.Locate, 0, 0, endpoint, 0, 0, 0, 0, 0));
+      if (primary === index) places.takeLocation(endpoint, place?.index ?? -1, place?.epoch ?? 0);
+      else if (!places.up.has(primary)) places.takeLocation(endpoint, -1, 0);
+      else places.emit(primary, makeFrame(FrameKind.Locate, 0, 0, endpoint, 0, 0, 0, 0, 0));
     }
   }
 
@@ -208,8 +208,8 @@ export class HomeChange {
     this.#parts.asynchronous.sendAgain(former);
     for (const caller of [...this.#parts.table.processes]) {
       const isCall = caller.phase === Phase.Outstanding || caller.phase === Phase.Receiving;
-      const isOfHome = isServerEndpoint(caller.callTarget) || caller.callKind === CallKind.AwaitBind;
-      if (!isCall || caller.sentTo !== former || !isOfHome) continue;
+      const isForPrimary = isServerEndpoint(caller.callTarget) || caller.callKind === CallKind.AwaitBind;
+      if (!isCall || caller.sentTo !== former || !isForPrimary) continue;
       if (caller.isExtracted) {
         caller.sentTo = LOCATING;
         caller.needsRouting = true;

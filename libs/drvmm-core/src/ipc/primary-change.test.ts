@@ -180,15 +180,15 @@ describe('the primary changes', () => {
             else if (step.from !== step.to) world.deliver(step.from, step.to);
           }
         };
-        let home = 0;
-        for (const [before, frozen, bound, decided, told] of each) {
-          const to = (home + 1) % CONTAINERS;
-          const other = (home + 2) % CONTAINERS;
-          const former = world.kernels[home]!;
+        let primary = 0;
+        for (const [before, frozen, bound, decided, announced] of each) {
+          const to = (primary + 1) % CONTAINERS;
+          const other = (primary + 2) % CONTAINERS;
+          const former = world.kernels[primary]!;
           const next = world.kernels[to]!;
           make(before);
           former.pauseServers();
-          world.servers[home]!.putBack();
+          world.servers[primary]!.putBack();
           expect(former.owedByServers()).toBe(0);
           let isReached = false;
           former.barrier(() => {
@@ -202,14 +202,14 @@ describe('the primary changes', () => {
           make(bound);
           former.dropServers(to);
           make(decided);
-          next.becomeHome(world.places);
+          next.becomePrimary(world.places);
           next.resumeServers();
-          make(told);
-          world.kernels[other]!.setHome(to);
-          home = to;
+          make(announced);
+          world.kernels[other]!.setPrimary(to);
+          primary = to;
         }
         world.settle();
-        world.servers[home]!.goOn();
+        world.servers[primary]!.goOn();
         world.settle();
         const asked = world.askers.flatMap(({ endpoint, calls }) =>
           Array.from({ length: calls }, (_, call) => `${endpoint}:${call + 1}`),

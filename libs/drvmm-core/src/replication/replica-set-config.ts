@@ -6,17 +6,17 @@ const Member = z.object({ index: z.int().min(0), life: z.string().min(1).max(64)
 export type Member = z.infer<typeof Member>;
 
 /** The replica-set configuration, which the containers of a DRVM agree on. Its keys are sent and stored: `home` is the primary. */
-export const Charter = z.object({
+export const ReplicaSetConfig = z.object({
   epoch: z.int().min(0),
   home: Member,
   /** Each holds all that the primary has acknowledged, and may become the primary. */
   followers: z.array(Member).readonly(),
 });
-export type Charter = z.infer<typeof Charter>;
+export type ReplicaSetConfig = z.infer<typeof ReplicaSetConfig>;
 
 const Epoch = z.int().min(0);
 
-export const CharterCommand = z.discriminatedUnion('kind', [
+export const ReplicaSetCommand = z.discriminatedUnion('kind', [
   /** Changes nothing, and returns the current configuration. */
   z.object({ kind: z.literal('look') }),
   /** The first entry, by the current primary. */
@@ -41,7 +41,7 @@ export const CharterCommand = z.discriminatedUnion('kind', [
   /** A switchover to a container that has a complete copy. */
   z.object({ kind: z.literal('hand'), home: Member, to: Member }),
 ]);
-export type CharterCommand = z.infer<typeof CharterCommand>;
+export type ReplicaSetCommand = z.infer<typeof ReplicaSetCommand>;
 
 export const isSameMember = (a: Member, b: Member): boolean => a.index === b.index && a.life === b.life;
 
@@ -49,51 +49,56 @@ export const isSameMember = (a: Member, b: Member): boolean => a.index === b.ind
  * The rules by which a configuration changes. Each command names what its speaker believes; when that is no longer so, it
  * changes nothing. So a command may come late, and twice.
  */
-export function amend(charter: Charter | null, command: CharterCommand): Charter | null {
-  if (charter === null) {
+export function amend(config: ReplicaSetConfig | null, command: ReplicaSetCommand): ReplicaSetConfig | null {
+  if (config === null) {
     return command.kind === 'found' || command.kind === 'recover'
       ? { epoch: command.epoch, home: command.home, followers: [] }
       : null;
   }
-  const { epoch, home, followers } = charter;
+  const { epoch, home: primary, followers } = config;
   switch (command.kind) {
     case 'look':
     case 'found':
-      return charter;
+      return config;
     case 'follow':
-      return isSameMember(command.home, home) ? { ...charter, followers: command.followers } : charter;
+      return isSameMember(command.home, primary) ? { ...config, followers: command.followers } : config;
     case 'takeOver': {
-      const isInStep = followers.some((follower) => isSameMember(follower, command.by));
-      return isInStep && command.epoch === epoch
+      const isInSync = followers.some((follower) => isSameMember(follower, command.by));
+      return isInSync && command.epoch === epoch
         ? { epoch: epoch + 1, home: command.by, followers: [] }
-        : charter;
+        : config;
     }
     case 'resume':
-      return command.epoch === epoch && command.home.index === home.index && command.home.life !== home.life
+      return command.epoch === epoch &&
+        command.home.index === primary.index &&
+        command.home.life !== primary.life
         ? { epoch: epoch + 1, home: command.home, followers: [] }
-        : charter;
+        : config;
     case 'recover':
-      return mayRecover(charter, command)
+      return mayRecover(config, command)
         ? { epoch: command.epoch, home: command.home, followers: [] }
-        : charter;
+        : config;
     case 'hand':
-      return isSameMember(command.home, home)
+      return isSameMember(command.home, primary)
         ? { epoch: epoch + 1, home: command.to, followers: [] }
-        : charter;
+        : config;
   }
 }
 
-function mayRecover({ epoch, followers }: Charter, command: CharterCommand & { kind: 'recover' }): boolean {
+function mayRecover(
+  { epoch, followers }: ReplicaSetConfig,
+  command: ReplicaSetCommand & { kind: 'recover' },
+): boolean {
   if (epoch > command.seen || epoch >= command.epoch) return false;
   return !command.isHomeSilent || followers.some(({ index }) => index === command.home.index);
 }
 
 /** The configuration as consensus keeps it. Commands and results are JSON; a result is the configuration after the command. */
-export class CharterMachine implements StateMachine {
-  #charter: Charter | null = null;
+export class ReplicaSetMachine implements StateMachine {
+  #config: ReplicaSetConfig | null = null;
 
   apply(command: Uint8Array): Uint8Array {
-    this.#charter = amend(this.#charter, CharterCommand.parse(parse(command)));
+    this.#config = amend(this.#config, ReplicaSetCommand.parse(parse(command)));
     return this.snapshot();
   }
 
@@ -102,14 +107,15 @@ export class CharterMachine implements StateMachine {
   }
 
   snapshot(): Uint8Array {
-    return Buffer.from(JSON.stringify(this.#charter));
+    return Buffer.from(JSON.stringify(this.#config));
   }
 
   restore(snapshot: Uint8Array): void {
-    this.#charter = readCharter(snapshot);
+    this.#config = readReplicaSetConfig(snapshot);
   }
 }
 
-export const readCharter = (bytes: Uint8Array): Charter | null => Charter.nullable().parse(parse(bytes));
+export const readReplicaSetConfig = (bytes: Uint8Array): ReplicaSetConfig | null =>
+  ReplicaSetConfig.nullable().parse(parse(bytes));
 
 const parse = (bytes: Uint8Array): unknown => JSON.parse(Buffer.from(bytes).toString('utf8'));

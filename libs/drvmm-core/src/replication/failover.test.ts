@@ -1,15 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
 import { SeededRandom } from '../simulation/seeded-random.js';
-import { amend, type Charter, type CharterCommand, type Member } from './charter.js';
-import { Succession, type SuccessionEffect } from './succession.js';
+import { Failover, type FailoverEffect } from './failover.js';
+import { amend, type Member, type ReplicaSetCommand, type ReplicaSetConfig } from './replica-set-config.js';
 
 const SEEDS = 25;
 const NODES = 3;
 const FAULTS_UNTIL_MS = 2_500;
 const END_MS = 3_500;
 /** Between noticing and doing, and from container to container. */
-const DELAY_MOST_MS = 8;
-const LOSS_NOTICED_MOST_MS = 40;
+const MAX_DELAY_MS = 8;
+const MAX_LOSS_NOTICED_MS = 40;
 /** A former primary leaves its followers this long to take over. */
 const RESUME_AFTER_MS = 80;
 
@@ -20,7 +20,7 @@ const RESUME_AFTER_MS = 80;
 class Container {
   life = 0;
   isAlive = true;
-  succession: Succession;
+  failover: Failover;
   /** Survives a crash: it is on the disk. */
   entries: string[] = [];
   waiting = new Map<number, string>();
@@ -29,7 +29,7 @@ class Container {
   following: Member | null = null;
 
   constructor(readonly index: number) {
-    this.succession = new Succession(this.member);
+    this.failover = new Failover(this.member);
   }
 
   get member(): Member {
@@ -42,8 +42,8 @@ class World {
   readonly random: SeededRandom;
   readonly containers = Array.from({ length: NODES }, (_, index) => new Container(index));
   readonly answered = new Set<string>();
-  homes = 0;
-  #charter: Charter | null = null;
+  hosts = 0;
+  #config: ReplicaSetConfig | null = null;
   #nowMs = 0;
   #events: { atMs: number; order: number; run: () => void }[] = [];
   #order = 0;
@@ -52,14 +52,14 @@ class World {
 
   constructor(seed: number) {
     this.random = new SeededRandom(seed);
-    this.containers[0]!.succession.serve(0, null);
+    this.containers[0]!.failover.serve(0, null);
     for (const container of this.containers) this.#work(container);
     for (let atMs = 100; atMs < FAULTS_UNTIL_MS; atMs += this.random.between(20, 400))
       this.#at(atMs, () => this.#fault());
   }
 
-  get charter(): Charter | null {
-    return this.#charter;
+  get config(): ReplicaSetConfig | null {
+    return this.#config;
   }
 
   run(): void {
@@ -102,7 +102,7 @@ class World {
     const link = this.#link(from, to);
     if (!this.#isUp(from, to)) return;
     const { session } = link;
-    link.lastMs = Math.max(link.lastMs, this.#nowMs + this.random.between(0.1, DELAY_MOST_MS));
+    link.lastMs = Math.max(link.lastMs, this.#nowMs + this.random.between(0.1, MAX_DELAY_MS));
     const { lastMs } = link;
     const { life } = to;
     this.#at(lastMs, () => {
@@ -121,17 +121,17 @@ class World {
     ] as const) {
       const { member } = other;
       if (one.isAlive)
-        this.#later(one, this.random.between(0, LOSS_NOTICED_MOST_MS), () => this.#lost(one, member));
+        this.#later(one, this.random.between(0, MAX_LOSS_NOTICED_MS), () => this.#lost(one, member));
     }
-    this.#at(this.#nowMs + LOSS_NOTICED_MOST_MS + forMs, () => {
+    this.#at(this.#nowMs + MAX_LOSS_NOTICED_MS + forMs, () => {
       if (link.session === session) link.isUp = true;
     });
   }
 
   #lost(at: Container, member: Member): void {
     if (at.recruit?.life === member.life) at.recruit = null;
-    if (at.succession.role === 'home') this.#carryOut(at, at.succession.lost(member));
-    else if (at.following?.life === member.life) this.#carryOut(at, at.succession.homeLost());
+    if (at.failover.role === 'home') this.#carryOut(at, at.failover.lost(member));
+    else if (at.following?.life === member.life) this.#carryOut(at, at.failover.primaryLost());
   }
 
   #fault(): void {
@@ -144,7 +144,7 @@ class World {
   #crash(container: Container): void {
     container.isAlive = false;
     for (const other of this.containers) if (other !== container) this.#breakLink(container, other, 0);
-    this.#at(this.#nowMs + this.random.between(LOSS_NOTICED_MOST_MS, 300), () => this.#begin(container));
+    this.#at(this.#nowMs + this.random.between(MAX_LOSS_NOTICED_MS, 300), () => this.#begin(container));
   }
 
   /** A new incarnation: if the configuration names it, nobody took over, and it has had the time to. */
@@ -154,57 +154,57 @@ class World {
     container.recruit = null;
     container.following = null;
     container.waiting = new Map();
-    container.succession = new Succession(container.member);
+    container.failover = new Failover(container.member);
     this.#work(container);
-    const { member: home } = container;
+    const { member: primary } = container;
     this.#ask(container, { kind: 'look' }, (seen) => {
       if (seen === null && container.index === 0) this.#serve(container, 0, null);
       if (seen === null || seen.home.index !== container.index) return;
       this.#later(container, RESUME_AFTER_MS, () =>
-        this.#ask(container, { kind: 'resume', home, epoch: seen.epoch }, (charter) => {
-          if (charter?.home.life === home.life) this.#serve(container, charter.epoch, charter);
+        this.#ask(container, { kind: 'resume', home: primary, epoch: seen.epoch }, (config) => {
+          if (config?.home.life === primary.life) this.#serve(container, config.epoch, config);
         }),
       );
     });
   }
 
-  #serve(container: Container, epoch: number, charter: Charter | null): void {
-    container.succession.serve(epoch, charter);
+  #serve(container: Container, epoch: number, config: ReplicaSetConfig | null): void {
+    container.failover.serve(epoch, config);
     this.#check(container);
   }
 
   /** What was acknowledged is there. */
-  #check(home: Container): void {
-    this.homes++;
-    const entries = new Set(home.entries);
+  #check(primary: Container): void {
+    this.hosts++;
+    const entries = new Set(primary.entries);
     for (const entry of this.answered) if (!entries.has(entry)) throw new Error(`${entry} is lost`);
   }
 
   // ── the group
 
   /** Takes place once, or twice, whenever a majority is heard. */
-  #ask(from: Container, command: CharterCommand, take: (charter: Charter | null) => void): void {
-    this.#later(from, this.random.between(0.1, DELAY_MOST_MS), () => {
+  #ask(from: Container, command: ReplicaSetCommand, take: (config: ReplicaSetConfig | null) => void): void {
+    this.#later(from, this.random.between(0.1, MAX_DELAY_MS), () => {
       const heard = this.containers.filter((other) => other !== from && this.#isUp(from, other));
       if (heard.length === 0) {
         this.#ask(from, command, take);
         return;
       }
-      this.#charter = amend(this.#charter, command);
+      this.#config = amend(this.#config, command);
       if (this.random.isLucky(0.2)) {
         this.#ask(from, command, take);
         return;
       }
-      const charter = this.#charter;
-      this.#later(from, this.random.between(0.1, DELAY_MOST_MS), () => take(charter));
+      const config = this.#config;
+      this.#later(from, this.random.between(0.1, MAX_DELAY_MS), () => take(config));
     });
   }
 
-  #carryOut(container: Container, effects: readonly SuccessionEffect[]): void {
+  #carryOut(container: Container, effects: readonly FailoverEffect[]): void {
     for (const effect of effects) {
       if (effect.kind === 'ask')
-        this.#ask(container, effect.command, (charter) =>
-          this.#carryOut(container, container.succession.answered(charter)),
+        this.#ask(container, effect.command, (config) =>
+          this.#carryOut(container, container.failover.answered(config)),
         );
       else if (effect.kind === 'become') {
         container.following = null;
@@ -221,62 +221,62 @@ class World {
   #work(container: Container): void {
     this.#later(container, this.random.between(1, 10), () => {
       this.#work(container);
-      const { succession } = container;
-      if (succession.role !== 'home' || container.recruit !== null) return;
+      const { failover } = container;
+      if (failover.role !== 'home' || container.recruit !== null) return;
       if (this.random.isLucky(0.1)) this.#recruit(container);
       else this.#append(container);
     });
   }
 
-  #append(home: Container): void {
-    const { succession, member } = home;
+  #append(primary: Container): void {
+    const { failover, member } = primary;
     const entry = `${member.life}:${this.#order++}`;
-    home.entries.push(entry);
-    if (!succession.hasFollowers) {
+    primary.entries.push(entry);
+    if (!failover.hasFollowers) {
       this.answered.add(entry);
       return;
     }
-    const number = succession.next();
-    home.waiting.set(number, entry);
+    const number = failover.next();
+    primary.waiting.set(number, entry);
     for (const other of this.containers) {
       const follower = other.member;
-      if (other === home) continue;
-      this.#send(home, other, () => {
-        if (other.following?.life !== member.life || !other.succession.takes(number)) return;
+      if (other === primary) continue;
+      this.#send(primary, other, () => {
+        if (other.following?.life !== member.life || !other.failover.takes(number)) return;
         other.entries.push(entry);
-        this.#send(other, home, () => this.#carryOut(home, succession.acked(follower, number)));
+        this.#send(other, primary, () => this.#carryOut(primary, failover.acked(follower, number)));
       });
     }
   }
 
-  #release(home: Container, upTo: number): void {
-    for (const [number, entry] of home.waiting) {
+  #release(primary: Container, upTo: number): void {
+    for (const [number, entry] of primary.waiting) {
       if (number > upTo) break;
-      home.waiting.delete(number);
+      primary.waiting.delete(number);
       this.answered.add(entry);
     }
   }
 
   /** The whole of it, during a freeze. */
-  #recruit(home: Container): void {
-    const { succession, member } = home;
-    const entries = [...home.entries];
-    const { epoch, sent } = succession;
+  #recruit(primary: Container): void {
+    const { failover, member } = primary;
+    const entries = [...primary.entries];
+    const { epoch, sent } = failover;
     const other = this.containers.find(
       (candidate) =>
-        candidate !== home && this.#isUp(home, candidate) && candidate.following?.life !== member.life,
+        candidate !== primary && this.#isUp(primary, candidate) && candidate.following?.life !== member.life,
     );
     if (other === undefined) return;
     const follower = other.member;
-    home.recruit = follower;
-    this.#send(home, other, () => {
-      if (other.succession.role === 'home') return;
+    primary.recruit = follower;
+    this.#send(primary, other, () => {
+      if (other.failover.role === 'home') return;
       other.entries = entries;
       other.following = member;
-      other.succession.follow(epoch, sent);
-      this.#send(other, home, () => {
-        home.recruit = null;
-        this.#carryOut(home, succession.recruited(follower));
+      other.failover.follow(epoch, sent);
+      this.#send(other, primary, () => {
+        primary.recruit = null;
+        this.#carryOut(primary, failover.recruited(follower));
       });
     });
   }
@@ -284,42 +284,42 @@ class World {
 
 describe('failover', () => {
   it('loses nothing that was acknowledged, whatever crashes or is cut off, and comes back to a primary with followers', () => {
-    let homes = 0;
+    let hosts = 0;
     for (let seed = 1; seed <= SEEDS; seed++) {
       const world = new World(seed);
       try {
         world.run();
-        expect(world.charter?.followers).toHaveLength(NODES - 1);
-        const home = world.containers[world.charter!.home.index]!;
-        expect(home.member).toEqual(world.charter!.home);
-        expect(home.succession.role).toBe('home');
+        expect(world.config?.followers).toHaveLength(NODES - 1);
+        const primary = world.containers[world.config!.home.index]!;
+        expect(primary.member).toEqual(world.config!.home);
+        expect(primary.failover.role).toBe('home');
       } catch (error) {
         throw new Error(`seed ${seed}: ${(error as Error).message}`);
       }
-      homes += world.homes;
+      hosts += world.hosts;
     }
     // Most of the crashes that hit a primary led to another.
-    expect(homes).toBeGreaterThan(SEEDS);
+    expect(hosts).toBeGreaterThan(SEEDS);
   });
 
   it('acknowledges nothing while a follower that may take over has not taken what led to it', () => {
-    const [home, follower] = [
+    const [primary, follower] = [
       { index: 0, life: 'a' },
       { index: 1, life: 'b' },
     ];
-    const succession = new Succession(home);
-    succession.serve(0, null);
-    expect(succession.recruited(follower)).toEqual([
-      { kind: 'ask', command: { kind: 'found', home, epoch: 0 } },
+    const failover = new Failover(primary);
+    failover.serve(0, null);
+    expect(failover.recruited(follower)).toEqual([
+      { kind: 'ask', command: { kind: 'found', home: primary, epoch: 0 } },
     ]);
-    const alone = { epoch: 0, home, followers: [] };
-    const command = { kind: 'follow', home, followers: [follower] };
-    expect(succession.answered(alone)).toEqual([{ kind: 'ask', command }]);
-    expect(succession.answered({ ...alone, followers: [follower] })).toEqual([]);
-    const number = succession.next();
-    expect(succession.lost(follower)).toEqual([
-      { kind: 'ask', command: { kind: 'follow', home, followers: [] } },
+    const alone = { epoch: 0, home: primary, followers: [] };
+    const command = { kind: 'follow', home: primary, followers: [follower] };
+    expect(failover.answered(alone)).toEqual([{ kind: 'ask', command }]);
+    expect(failover.answered({ ...alone, followers: [follower] })).toEqual([]);
+    const number = failover.next();
+    expect(failover.lost(follower)).toEqual([
+      { kind: 'ask', command: { kind: 'follow', home: primary, followers: [] } },
     ]);
-    expect(succession.answered(alone)).toEqual([{ kind: 'release', upTo: number }]);
+    expect(failover.answered(alone)).toEqual([{ kind: 'release', upTo: number }]);
   });
 });

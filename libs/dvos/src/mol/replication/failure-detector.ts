@@ -9,7 +9,7 @@ export const SLOW_SILENT_AFTER = 200;
  * Decides which nodes have fallen silent. It counts rounds of probes, not time, so that a stall of this container is not held
  * against others. Only a node that has echoed a probe before is judged: where datagrams never get through, nobody is silent.
  */
-export class Silence {
+export class FailureDetector {
   /** Rounds since each node was heard, by its index. */
   readonly #missed = new Map<number, number>();
   /** Rounds since then that were not counted, because the node was alive. */

@@ -5,7 +5,7 @@ export const NO_BYTES = new Uint8Array(0);
 /** A caller that has no reply by then has learnt that its primary is lost, and has resent the call. */
 const KEPT_MS = 30_000;
 
-interface Answer {
+interface Reply {
   readonly server: Endpoint;
   readonly sequence: number;
   readonly at: number;
@@ -17,17 +17,17 @@ interface Answer {
  * The latest reply to each process. Its call comes again when the primary was lost before the reply had arrived: then it is
  * given the same reply, and not executed twice.
  */
-export class Answers {
-  readonly #byCaller = new Map<Endpoint, Answer>();
+export class ReplyCache {
+  readonly #byCaller = new Map<Endpoint, Reply>();
 
   get size(): number {
     return this.#byCaller.size;
   }
 
-  keep(caller: Endpoint, answer: Answer): void {
+  keep(caller: Endpoint, reply: Reply): void {
     this.#byCaller.delete(caller);
-    this.#byCaller.set(caller, answer);
-    this.forget(answer.at);
+    this.#byCaller.set(caller, reply);
+    this.forget(reply.at);
   }
 
   /** Drops those that nobody can ask for any more. */
@@ -38,8 +38,8 @@ export class Answers {
     }
   }
 
-  find(server: Endpoint, caller: Endpoint, sequence: number): Answer | undefined {
-    const answer = this.#byCaller.get(caller);
-    return answer?.server === server && answer.sequence === sequence && sequence !== 0 ? answer : undefined;
+  find(server: Endpoint, caller: Endpoint, sequence: number): Reply | undefined {
+    const reply = this.#byCaller.get(caller);
+    return reply?.server === server && reply.sequence === sequence && sequence !== 0 ? reply : undefined;
   }
 }
