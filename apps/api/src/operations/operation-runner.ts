@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type ErrorBody, type OperationKind, type OperationState } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { type DrvmWantedState, Prisma } from '../gen/client.js';
@@ -6,13 +5,13 @@ import { withRequestId } from '../platform/access/request-id.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { type EventAbout, recordEvent } from '../platform/events/record-event.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
-import { TRANSIENT_ERRORS } from '../platform/jobs/transient-errors.js';
 import { deadlinePassed } from './deadline.js';
 import { lossOf } from './lost-processes.js';
 import { operationRepository } from './operation.repository.js';
 import { OperationHandlers } from './operation-handlers.js';
 import { type LogLine, logLine, MAX_LOG_LINES } from './operation-logs.js';
 import { type PlannedStep, phasesOf } from './operation-plan.js';
+import { retry } from './retry.js';
 import { hasEnded, progressOf, ROLLBACK_MODES, type RollbackMode, type StepState } from './state-machine.js';
 import type {
   OperationClosing,
@@ -28,8 +27,7 @@ const CANCEL_CHECK_MS = 2_000;
 const LOG_FLUSH_MS = 250;
 /** Steps of one phase under way at once. */
 const STEPS_AT_ONCE = 16;
-const RETRY_FIRST_MS = 500;
-const RETRY_LONGEST_MS = 8_000;
+const STEP_RETRY = { pauseMs: 500, maxPauseMs: 8_000 };
 
 const operationRow = {
   _count: { select: { logs: true } },
@@ -362,54 +360,31 @@ class OperationRun {
   }
 
   async #step(step: PlannedStep, signal: AbortSignal, cancel: AbortSignal): Promise<void> {
-    const deadline = Math.min(
-      Date.now() + this.#executor.deadlineMs(step),
-      this.row.deadlineAt?.getTime() ?? Number.POSITIVE_INFINITY,
+    const { position } = step;
+    const limitMs = Math.min(
+      this.#executor.deadlineMs(step),
+      (this.row.deadlineAt?.getTime() ?? Number.POSITIVE_INFINITY) - Date.now(),
     );
     const ended = AbortSignal.any([signal, cancel]);
     ended.throwIfAborted();
-    for (let pause = RETRY_FIRST_MS; ; pause = Math.min(pause * 2, RETRY_LONGEST_MS)) {
-      await this.#begin(step);
-      try {
+    const context = { ...this.#context, log: (text: string) => this.note(position, 'info', text) };
+    const onRetry = ({ message, code }: DrvsError, pauseMs: number): void =>
+      this.note(position, 'warn', `${message} (${code}); retrying in ${pauseMs / 1_000} s`);
+    try {
+      await retry({ ...STEP_RETRY, onRetry }, { withinMs: limitMs, signal: ended }, async (withinMs) => {
+        await this.#begin(step);
         ended.throwIfAborted();
-        // Between two attempts too: one that waits for a node that is away may be given up.
-        if (this.#attempts[step.position]! > 1) await this.#throwIfOver();
-        const key = `${this.row.id}.${step.position}.${this.#attempts[step.position]}`;
-        const context = {
-          ...this.#context,
-          log: (text: string) => this.note(step.position, 'info', text),
-        };
-        const outcome = await this.#executor.perform(step, context, {
-          key,
-          signal,
-          cancel,
-          withinMs: Math.max(1, deadline - Date.now()),
-        });
-        await this.#end(step, outcome);
-        return;
-      } catch (thrown) {
-        if (this.isShuttingDown) throw thrown;
-        // Why it was to end counts, and not what its ending looked like.
-        const error = DrvsError.from(ended.aborted ? ended.reason : thrown);
-        if (!ended.aborted && TRANSIENT_ERRORS.has(error.code) && Date.now() + pause < deadline) {
-          this.note(
-            step.position,
-            'warn',
-            `${error.message} (${error.code}); retrying in ${pause / 1_000} s`,
-          );
-          await delay(pause, undefined, { signal: ended }).catch(() => undefined);
-          continue;
-        }
-        await this.#fail(step, error);
-        if (
-          this.#executor.mayFailAlone?.(step) &&
-          !ended.aborted &&
-          error.code !== 'Cancelled' &&
-          !this.isLate(error)
-        )
-          return;
-        throw error;
-      }
+        // Also between attempts, so that a step that waits for an unreachable node can be cancelled.
+        if (this.#attempts[position]! > 1) await this.#throwIfOver();
+        const key = `${this.row.id}.${position}.${this.#attempts[position]}`;
+        await this.#end(step, await this.#executor.perform(step, context, { key, signal, cancel, withinMs }));
+      });
+    } catch (thrown) {
+      if (this.isShuttingDown) throw thrown;
+      const error = DrvsError.from(thrown);
+      await this.#fail(step, error);
+      const isOver = ended.aborted || error.code === 'Cancelled' || this.isLate(error);
+      if (isOver || !this.#executor.mayFailAlone?.(step)) throw error;
     }
   }
 

@@ -1,21 +1,68 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Prisma, type SliceChange } from '../../gen/client.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { violates } from '../../platform/database/sql-state.js';
+import { type SliceTerms } from '../state/container-spec.js';
 
 export type SliceChangeKind = 'resize' | 'add' | 'remove' | 'move' | 'rebuild';
 
-interface NewChange<D> {
+const Terms: z.ZodType<SliceTerms> = z.object({
+  guaranteed: z.custom<ResourceAmounts>(),
+  ceiling: z.custom<ResourceAmounts>(),
+  held: z.custom<ResourceAmounts>(),
+});
+export const SliceMove = z.object({
+  processes: z.int(),
+  bytes: z.number(),
+  /** The longest that a process stood still. */
+  pauseMs: z.number(),
+  /** The DRVM's servers and files moved too. */
+  home: z.boolean(),
+  /** Names the tasks that could not leave. Their slice stays, less the part that went with the others. */
+  stayed: z.string().optional(),
+  part: z
+    .object({ guaranteed: z.custom<ResourceAmounts>(), ceiling: z.custom<ResourceAmounts>() })
+    .optional(),
+});
+export type SliceMove = z.infer<typeof SliceMove>;
+/** What a change needs to resume after a crash. */
+const ChangeDetails = z.object({
+  /** Of the slice that stays, comes, or goes. */
+  sliceId: z.string(),
+  nodeId: z.string(),
+  /** Of a move: the slice that goes. */
+  sourceId: z.string().optional(),
+  sourceNodeId: z.string().optional(),
+  /** Of a removal: the slice that everything goes to; by default to all that stay. */
+  heirId: z.string().optional(),
+  before: Terms.optional(),
+  after: Terms.optional(),
+  keepsLedger: z.boolean().optional(),
+  moved: SliceMove.optional(),
+  /** Of a stopped DRVM: the slices whose containers run for the length of the change. */
+  starts: z.array(z.string()).optional(),
+  /** Of a replicated DRVM: its in-sync replicas when the change began. */
+  hadReplicas: z.int().optional(),
+});
+export type ChangeDetails = z.infer<typeof ChangeDetails>;
+
+export const NOTHING_MOVED: SliceMove = { processes: 0, bytes: 0, pauseMs: 0, home: false };
+
+export type ChangeRecord = Omit<SliceChange, 'details'> & { details: ChangeDetails };
+const parsed = (row: SliceChange): ChangeRecord => ({ ...row, details: ChangeDetails.parse(row.details) });
+
+interface NewChange {
   kind: SliceChangeKind;
   drvmId: string;
   operationId: string;
   /** Names it within its operation. */
   fingerprint: string;
   /** In the transaction that begins it: takes in the ledger what it needs, and answers what it must know later. */
-  take: (tx: Transaction) => Promise<D>;
+  take: (tx: Transaction) => Promise<ChangeDetails>;
 }
 
 /**
@@ -30,10 +77,10 @@ export class ChangeRecords {
    * Begins a change, or finds the one begun before by the same operation, also when that is done.
    * @throws DrvsError OperationUnderWay, NotFound, and what `take` throws
    */
-  async begin<D extends object>(change: NewChange<D>): Promise<SliceChange> {
+  async begin(change: NewChange): Promise<ChangeRecord> {
     const { kind, drvmId, operationId, fingerprint, take } = change;
     try {
-      return await this.database.system(async (tx) => {
+      const row = await this.database.system(async (tx) => {
         const locked = await tx.$queryRaw<
           unknown[]
         >`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
@@ -57,6 +104,7 @@ export class ChangeRecords {
           },
         });
       });
+      return parsed(row);
     } catch (error) {
       if (!violates(error, 'slice_change_one_per_drvm')) throw error;
       throw new DrvsError('OperationUnderWay', 'another change of this DRVM is in progress', {
@@ -66,15 +114,20 @@ export class ChangeRecords {
     }
   }
 
-  async open(operationId: string): Promise<SliceChange[]> {
-    return this.database.unrestricted.sliceChange.findMany({ where: { operationId, endedAt: null } });
+  async open(operationId: string): Promise<ChangeRecord[]> {
+    return this.#findOpen({ operationId });
   }
 
   /** Open ones whose operation has ended: nobody goes on with them. */
-  async orphans(): Promise<SliceChange[]> {
-    return this.database.unrestricted.sliceChange.findMany({
-      where: { endedAt: null, operation: { state: { notIn: ['queued', 'running'] } } },
+  async orphans(): Promise<ChangeRecord[]> {
+    return this.#findOpen({ operation: { state: { notIn: ['queued', 'running'] } } });
+  }
+
+  async #findOpen(where: Prisma.SliceChangeWhereInput): Promise<ChangeRecord[]> {
+    const rows = await this.database.unrestricted.sliceChange.findMany({
+      where: { ...where, endedAt: null },
     });
+    return rows.map(parsed);
   }
 
   /** A slice on its way out is no peer any more. */
@@ -91,15 +144,15 @@ export class ChangeRecords {
     await sliceRepository.setDeparture(this.database.unrestricted, { id: sliceId }, { retiring });
   }
 
-  async note(change: SliceChange, stage: string, details?: object): Promise<void> {
+  async note(change: ChangeRecord, stage: string, details?: ChangeDetails): Promise<void> {
     const written = await this.database.unrestricted.sliceChange.update({
       where: { id: change.id },
       data: { stage, ...(details === undefined ? {} : { details: JSON.parse(JSON.stringify(details)) }) },
     });
-    Object.assign(change, written);
+    Object.assign(change, parsed(written));
   }
 
-  async isOpen({ id }: SliceChange): Promise<boolean> {
+  async isOpen({ id }: ChangeRecord): Promise<boolean> {
     const now = await this.database.unrestricted.sliceChange.findUnique({
       where: { id },
       select: { endedAt: true },
@@ -108,7 +161,7 @@ export class ChangeRecords {
   }
 
   /** @returns null unless it has ended as done */
-  async resultIfDone({ id }: SliceChange): Promise<unknown> {
+  async resultIfDone({ id }: ChangeRecord): Promise<unknown> {
     const now = await this.database.unrestricted.sliceChange.findUnique({ where: { id } });
     return now?.outcome === 'done' ? now.result : null;
   }
@@ -118,10 +171,10 @@ export class ChangeRecords {
    * @throws DrvsError StateConflict when somebody has given back meanwhile what is to end as done
    */
   async end(
-    change: SliceChange,
+    change: ChangeRecord,
     outcome: 'done' | 'given-back',
-    result: object | null,
-    settle: (tx: Transaction) => Promise<void>,
+    result: object | null = null,
+    settle?: (tx: Transaction) => Promise<void>,
   ): Promise<void> {
     await this.database.system(async (tx) => {
       const { count } = await tx.sliceChange.updateMany({
@@ -132,7 +185,7 @@ export class ChangeRecords {
           result: result === null ? Prisma.DbNull : JSON.parse(JSON.stringify(result)),
         },
       });
-      if (count === 1) return settle(tx);
+      if (count === 1) return settle?.(tx);
       const now = await tx.sliceChange.findUnique({ where: { id: change.id }, select: { outcome: true } });
       if (outcome === 'given-back' || now?.outcome === 'done') return;
       throw new DrvsError('StateConflict', `the ${change.kind} of a slice was rolled back meanwhile`, {

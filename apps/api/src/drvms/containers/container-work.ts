@@ -12,12 +12,14 @@ import {
   type StoredCopy,
   storageLostHint,
 } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { cpuMismatches } from '../../cluster/nodes/node-cpu.js';
 import { isDown, unlessDown } from '../../cluster/nodes/while-up.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
+import { type RetryPolicy, retry } from '../../operations/retry.js';
 import { signMember } from '../../platform/certificates/authority.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
@@ -41,8 +43,7 @@ export interface SliceChangeOptions extends NodeJobOptions {
 const STATUS_EVERY_MS = 200;
 /** After so long a container that does not reach its peers is started, and made known, once more. */
 const JOIN_MS = 20_000;
-/** An agent that is away is asked again after this. */
-const AGAIN_MS = 200;
+const RECONNECT_RETRY: RetryPolicy = { pauseMs: 200, isRetryable: ({ code }) => code === 'NodeUnreachable' };
 /** A question that a container answers at once is asked again after so long. */
 const ANSWER_MS = 15_000;
 const STOP_GRACE_MS = 5_000;
@@ -196,7 +197,7 @@ export class ContainerWork {
 
   /** Waits until the container of a slice reaches its peers, all but those on nodes that are down. */
   async awaitRunning(drvmId: string, sliceId: string, options: SliceChangeOptions): Promise<void> {
-    const until = Date.now() + Math.min(JOIN_MS, options.withinMs);
+    const deadline = new Deadline(Math.min(JOIN_MS, options.withinMs));
     for (;;) {
       const { drvm, slice } = await this.#slice(drvmId, sliceId);
       const status = await this.call(slice.nodeId, drvmId, 'container.status', {}, soon(options));
@@ -205,7 +206,7 @@ export class ContainerWork {
       if (status.storage?.isLost)
         throw new DrvsError('StorageLost', detail, { hint: storageLostHint(drvm.name, drvm.dvos) });
       if (state === 'degraded' && (await this.#missesOnlyWhoIsDown(drvm, status))) break;
-      if (Date.now() >= until) {
+      if (deadline.hasPassed) {
         throw new DrvsError('Timeout', `the container on ${slice.node.name} is ${state}: ${detail}`, {
           hint: 'Look at the log of its agent; then try again.',
         });
@@ -278,19 +279,13 @@ export class ContainerWork {
     drvmId: string,
     method: M,
     params: ContainerParams<M>,
-    { withinMs, signal }: SliceChangeOptions,
+    options: SliceChangeOptions,
   ): Promise<ContainerResult<M>> {
-    for (const until = Date.now() + withinMs; ; ) {
-      try {
-        const options = { signal, timeoutMs: Math.max(1, until - Date.now()) };
-        const node = { id: nodeId, name: 'the node' };
-        return (await this.links.callContainer(node, drvmId, method, params, options)).result;
-      } catch (error) {
-        signal.throwIfAborted();
-        if (DrvsError.from(error).code !== 'NodeUnreachable' || Date.now() + AGAIN_MS >= until) throw error;
-        await delay(AGAIN_MS, undefined, { signal });
-      }
-    }
+    const node = { id: nodeId, name: 'the node' };
+    const { result } = await retry(RECONNECT_RETRY, options, (timeoutMs) =>
+      this.links.callContainer(node, drvmId, method, params, { signal: options.signal, timeoutMs }),
+    );
+    return result;
   }
 
   /** Does work on a node for as long as it is not known to be down; false when it is. */

@@ -1,4 +1,5 @@
 import { DrvsError } from '@drvs/contracts';
+import { type ChangeRecord } from './change-records.js';
 import type { ContainerWork, SliceChangeOptions } from './container-work.js';
 
 /** Times that a container is waited for (`awaitRunning`) before its DRVM is taken to be unable to start. */
@@ -12,8 +13,29 @@ const MAX_WAITS = 5;
 export class StoppedContainers {
   constructor(private readonly work: ContainerWork) {}
 
+  /** Whether the change works on containers, and not in the ledger alone. Starts those of a stopped DRVM that it needs. */
+  async hasContainers(record: ChangeRecord, options: SliceChangeOptions): Promise<boolean> {
+    const { starts, sliceId } = record.details;
+    if (starts === undefined) return this.runs(record.drvmId);
+    await this.#start(record.drvmId, record.stage === 'taken' ? starts : [...starts, sliceId], options);
+    return true;
+  }
+
+  async stopAgain(record: ChangeRecord, options: SliceChangeOptions): Promise<void> {
+    if (record.details.starts) await this.work.stopAll(record.drvmId, options);
+  }
+
+  async runs(drvmId: string): Promise<boolean> {
+    const { wantedState, authorityCertificate, slices } = await this.work.drvm(drvmId);
+    return (
+      wantedState === 'running' &&
+      authorityCertificate !== null &&
+      slices.some(({ certificate }) => certificate !== null)
+    );
+  }
+
   /** Starts the containers of these slices, except those that run already and those on nodes that are down. */
-  async start(drvmId: string, sliceIds: readonly string[], options: SliceChangeOptions): Promise<void> {
+  async #start(drvmId: string, sliceIds: readonly string[], options: SliceChangeOptions): Promise<void> {
     const { name, slices, homeIndex } = await this.work.drvm(drvmId);
     // The primary first: replicas of release 0.2.0 do not wait for one that has an image.
     const wanted = slices

@@ -187,7 +187,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const { operationId, params } = context;
     if (params.needsRoom) {
       const options = { key: `${operationId}.undo`, withinMs: DEADLINE_MS['make-room'], signal };
-      await this.changes.giveBack(operationId, options).catch((error: Error) => {
+      await this.changes.rollBackOpen({ ...options, operationId }).catch((error: Error) => {
         signal.throwIfAborted();
         context.log(`a move is rolled back later: ${error.message}`);
       });

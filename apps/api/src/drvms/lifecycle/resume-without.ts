@@ -1,10 +1,10 @@
 /** A task that cannot be restored keeps all others of its DRVM suspended, until the user gives it up by its pid. */
-import { setTimeout as delay } from 'node:timers/promises';
+
 import { capabilitiesOf, DrvsError, MAX_TASKS } from '@drvs/contracts';
 import { z } from 'zod';
+import { retry } from '../../operations/retry.js';
 import type { OperationContext } from '../../operations/step-executor.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
-import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import type { ContainerWork } from '../containers/container-work.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 
@@ -32,20 +32,16 @@ export async function endUnwantedTasks(
   { drvmId, operationId, params }: OperationContext,
   options: NodeJobOptions,
 ): Promise<void> {
-  const until = Date.now() + options.withinMs;
-  const pids = [...((params as ResumeDrvm).without ?? [])];
-  while (pids.length > 0) {
-    const { nodeId } = primarySliceOf(await containers.drvm(drvmId));
-    const kill = { pid: pids[0]!, signal: 'SIGKILL' };
-    try {
-      await containers.call(nodeId, drvmId, 'process.kill', kill, { ...options, operationId });
-      pids.shift();
-    } catch (error) {
-      const { code } = DrvsError.from(error);
-      // It has ended already, perhaps in an earlier attempt of this step.
-      if (code === 'NotFound') pids.shift();
-      else if (!TRANSIENT_ERRORS.has(code) || Date.now() >= until) throw error;
-      else await delay(RETRY_MS, undefined, { signal: options.signal });
-    }
+  for (const pid of (params as ResumeDrvm).without ?? []) {
+    await retry({ pauseMs: RETRY_MS }, options, async () => {
+      const { nodeId } = primarySliceOf(await containers.drvm(drvmId));
+      const kill = { pid, signal: 'SIGKILL' };
+      await containers
+        .call(nodeId, drvmId, 'process.kill', kill, { ...options, operationId })
+        .catch((error: unknown) => {
+          // It has ended already, perhaps in an earlier attempt of this step.
+          if (DrvsError.from(error).code !== 'NotFound') throw error;
+        });
+    });
   }
 }

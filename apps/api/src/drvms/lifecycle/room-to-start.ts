@@ -69,7 +69,7 @@ export async function makeRoom(
   drvmId: string,
   options: SliceChangeOptions,
 ): Promise<void> {
-  await changes.giveBack(options.operationId, options);
+  await changes.rollBackOpen(options);
   for (let lost = 0; ; ) {
     const move = await database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;

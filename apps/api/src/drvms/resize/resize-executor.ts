@@ -10,7 +10,8 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { ContainerWork, type SliceChangeOptions } from '../containers/container-work.js';
-import { SliceChanges, takeIndex, writeTerms } from '../containers/slice-changes.js';
+import { SliceChanges } from '../containers/slice-changes.js';
+import { takeIndex, writeTerms } from '../containers/slice-terms.js';
 import { findSpecifiedDrvm, guaranteedOf, specifiedDrvm } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { PrimaryLife, primaryLossSince } from './primary-loss.js';
@@ -120,7 +121,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
       signal,
       operationId,
     });
-    await this.slices.giveBack(operationId, own('open')).catch((error: unknown) => {
+    await this.slices.rollBackOpen(own('open')).catch((error: unknown) => {
       signal.throwIfAborted();
       // It stays open, and is given back once this operation has ended.
       this.#logger.warn(`rolling back: ${(error as Error).message}`);

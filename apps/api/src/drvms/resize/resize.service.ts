@@ -31,7 +31,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
-import { endLoansOn, insertSlice, largest, writeTerms } from '../containers/slice-changes.js';
+import { endLoansOn, insertSlice, largest, writeTerms } from '../containers/slice-terms.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { chargeOf, withoutLoad } from '../placement/on-demand.js';
 import { rulesOf } from '../placement/placement-writes.js';

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type MaintenanceOutcome, type OperationKind, type PlanOutcome } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { cordon } from '../../cluster/nodes/cordon.js';
 import { nodeState, OCCUPYING } from '../../cluster/nodes/node-view.js';
@@ -9,6 +10,7 @@ import { operationRepository } from '../../operations/operation.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationWithSteps } from '../../operations/operation-view.js';
+import { type RetryPolicy, retry } from '../../operations/retry.js';
 import { hasEnded } from '../../operations/state-machine.js';
 import type {
   OperationClosing,
@@ -182,15 +184,15 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
     const cause = causeOf(context, position);
-    const until = Date.now() + options.withinMs;
+    const deadline = new Deadline(options.withinMs);
     const { allowUnprotected, upgrade } = workOf(context);
     const begin = () => this.plans.drain(actorOf(context), node.id, false, cause, allowUnprotected);
     let id = await this.#childOf(cause, context.operationId);
     if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
       return { skipped: 'it has no container that a drain can replace' };
     for (let attempt = 1; ; attempt++, id = null) {
-      if (upgrade && id === null) await this.#untilUp(node, Date.now() + UPGRADE_AWAY_MS, options.signal);
-      id ??= await this.#begin(begin, until, context, options.signal);
+      if (upgrade && id === null) await this.#untilUp(node, new Deadline(UPGRADE_AWAY_MS), options.signal);
+      id ??= await this.#begin(begin, deadline, context, options.signal);
       const child = await this.#ended(id, options.signal);
       if (child.state !== 'succeeded' && !hasOnlyLeftSlices(child))
         throw notDone(`${node.name} could not be drained`, child);
@@ -199,7 +201,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       const isPassing = stays.every(({ rule }) => rule === 'busy');
       if (upgrade && (!isPassing || attempt === UPGRADE_DRAIN_ATTEMPTS))
         return { output: childOutput(child) };
-      if (!isPassing || Date.now() >= until) {
+      if (!isPassing || deadline.hasPassed) {
         const told = stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
         throw new DrvsError('StateConflict', `${node.name} is not empty: ${told}`, {
           hint: `See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
@@ -302,7 +304,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     const child = await this.#restored(
       node,
       causeOf(context, position),
-      Date.now() + withinMs,
+      new Deadline(withinMs),
       context,
       signal,
     );
@@ -329,7 +331,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       const skipped = await this.upgrades.whyNoRestart(drvmId, workOf(context).upgrade!.version);
       if (skipped !== null) return { skipped };
       const begin = () => this.upgrades.restart(actorOf(context), drvmId, cause);
-      id = await this.#begin(begin, Date.now() + withinMs, context, signal);
+      id = await this.#begin(begin, new Deadline(withinMs), context, signal);
     }
     const child = await this.#ended(id, signal);
     if (child.state !== 'succeeded') throw notDone(`the step "${name}" failed`, child);
@@ -340,15 +342,15 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   async #restored(
     node: MaintainedNode,
     cause: string,
-    until: number,
+    deadline: Deadline,
     context: OperationContext,
     signal: AbortSignal,
   ): Promise<Child> {
     const begin = () => this.plans.restore(actorOf(context), node.id, workOf(context).mode, cause);
     let id = await this.#childOf(cause, context.operationId);
     for (let attempt = 1; ; attempt++, id = null) {
-      if (id === null) await this.#untilUp(node, until, signal);
-      const child = await this.#ended(id ?? (await this.#begin(begin, until, context, signal)), signal);
+      if (id === null) await this.#untilUp(node, deadline, signal);
+      const child = await this.#ended(id ?? (await this.#begin(begin, deadline, context, signal)), signal);
       if (child.state !== 'succeeded') throw notDone(`${node.name} could not be restored`, child);
       const busy = leftBusy(outcomeIn(child));
       if (busy.length === 0 || attempt === RESTORE_ATTEMPTS) return child;
@@ -359,15 +361,15 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
 
   /** It is well when it is heard, and every container that is to run on it does. */
   async #check(node: MaintainedNode, { withinMs, signal }: NodeJobOptions): Promise<StepOutcome> {
-    const until = Date.now() + withinMs;
-    await this.#untilUp(node, until, signal);
+    const deadline = new Deadline(withinMs);
+    await this.#untilUp(node, deadline, signal);
     for (;;) {
       const waiting = await this.database.unrestricted.slice.findMany({
         where: { nodeId: node.id, drvm: { wantedState: 'running' }, containerState: { not: 'running' } },
         select: { containerState: true, drvm: { select: { name: true } } },
       });
       if (waiting.length === 0) return {};
-      if (Date.now() >= until) {
+      if (deadline.hasPassed) {
         const told = waiting.map(({ drvm, containerState }) => `${drvm.name} is ${containerState}`);
         throw new DrvsError('ContainerUnreachable', `${node.name} is not healthy: ${told.join(', ')}`, {
           hint: 'Look at the log of its agent.',
@@ -378,13 +380,13 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   }
 
   /** @throws DrvsError NodeUnreachable when its agent has not come back by then */
-  async #untilUp({ id, name }: MaintainedNode, until: number, signal: AbortSignal): Promise<void> {
+  async #untilUp({ id, name }: MaintainedNode, deadline: Deadline, signal: AbortSignal): Promise<void> {
     for (;;) {
       const node = await this.database.unrestricted.node.findUnique({ where: { id } });
       if (!node) throw new DrvsError('NotFound', `${name} was removed meanwhile`);
       const state = nodeState(node, 0, Date.now());
       if (state !== 'down' && state !== 'off') return;
-      if (Date.now() >= until) {
+      if (deadline.hasPassed) {
         throw new DrvsError('NodeUnreachable', `${name} is ${state}`, {
           hint: `Start its agent, or switch it on: drvs node power on ${name}`,
         });
@@ -502,23 +504,21 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   /** Waits while another plan has what this one needs. */
   async #begin(
     begin: Begin,
-    until: number,
+    deadline: Deadline,
     { log }: Pick<OperationContext, 'log'>,
     signal: AbortSignal,
   ): Promise<string> {
-    for (let told = ''; ; ) {
-      signal.throwIfAborted();
-      try {
-        return (await begin()).id;
-      } catch (thrown) {
-        const error = DrvsError.from(thrown);
-        const isPassing = error.code === 'OperationUnderWay' || error.code === 'StaleGeneration';
-        if (!isPassing || Date.now() >= until) throw error;
-        if (error.message !== told) log(`waits: ${error.message}`);
-        told = error.message;
-      }
-      await delay(ASK_AGAIN_MS, undefined, { signal });
-    }
+    let logged = '';
+    const policy: RetryPolicy = {
+      pauseMs: ASK_AGAIN_MS,
+      isRetryable: ({ code }) => code === 'OperationUnderWay' || code === 'StaleGeneration',
+      onRetry({ message }) {
+        if (message !== logged) log(`waits: ${message}`);
+        logged = message;
+      },
+    };
+    signal.throwIfAborted();
+    return (await retry(policy, { withinMs: deadline.remainingMs, signal }, () => begin())).id;
   }
 
   async #ended(id: string, signal: AbortSignal): Promise<Child> {
@@ -548,7 +548,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   }
 
   async #bringBack(node: MaintainedNode, context: OperationContext, signal: AbortSignal): Promise<void> {
-    const until = Date.now() + WAY_BACK_MS;
+    const deadline = new Deadline(WAY_BACK_MS);
     const cause = `${context.operationId}.undo.${node.id}`;
     context.log(`${node.name} is restored`);
     const row = await this.database.unrestricted.node.findUnique({ where: { id: node.id } });
@@ -564,7 +564,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         log: context.log,
       });
     }
-    await this.#restored(node, cause, until, context, signal);
+    await this.#restored(node, cause, deadline, context, signal);
   }
 
   async #forgetResponse(operationId: string, nodeId: string): Promise<void> {

@@ -15,6 +15,7 @@ import { PowerService } from '../../cluster/power/power.service.js';
 import type { Prisma } from '../../gen/client.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
+import { cancellable } from '../../operations/retry.js';
 import type {
   OperationClosing,
   OperationContext,
@@ -98,7 +99,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       case 'power-on':
         return this.#switch(work, context, options);
       case 'migrate-process':
-        return this.#move(work, context, endedBy(options, withGrace(options)));
+        return this.#move(work, context, cancellable(options, withGrace(options)));
       case 'resize-slice':
         return this.slices.resize(work, context, { ...options, cancel: withGrace(options) });
       case 'move-slice':
@@ -380,10 +381,6 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     });
   }
 }
-
-/** The same, ended also by a cancellation. */
-const endedBy = (options: NodeJobOptions, cancel = options.cancel): NodeJobOptions =>
-  cancel ? { ...options, signal: AbortSignal.any([options.signal, cancel]) } : options;
 
 /** The cancellation, so much later. */
 function withGrace({ cancel }: NodeJobOptions): AbortSignal | undefined {

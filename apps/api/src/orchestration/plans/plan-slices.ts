@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import {
   type ClusterPlanStep,
   DrvsError,
@@ -8,17 +7,15 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { type SliceMove as Moved, NOTHING_MOVED } from '../../drvms/containers/change-records.js';
 import type { SliceChangeOptions } from '../../drvms/containers/container-work.js';
-import {
-  MIGRATIONS_AT_ONCE,
-  type SliceMove as Moved,
-  NOTHING_MOVED,
-  SliceChanges,
-} from '../../drvms/containers/slice-changes.js';
+import { SliceChanges } from '../../drvms/containers/slice-changes.js';
+import { MIGRATIONS_AT_ONCE } from '../../drvms/containers/slice-drain.js';
 import { ceilingOf, guaranteedOf, heldOf } from '../../drvms/state/container-spec.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { Prisma } from '../../gen/client.js';
 import { operationRepository } from '../../operations/operation.repository.js';
+import { cancellable, compensating, type RetryPolicy, retry } from '../../operations/retry.js';
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
 import { Database } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
@@ -35,10 +32,9 @@ import { hasNativeTasks, TaskMoves, tasksStay } from './task-moves.js';
 type SliceMove = Extract<ClusterPlanStep, { action: 'move-slice' | 'rebuild-slice' }>;
 type SliceResize = Extract<ClusterPlanStep, { action: 'resize-slice' }>;
 
-/** How often a change is asked for again while another operation has the DRVM. */
-const PATIENCE_MS = 1_000;
-/** For giving back the room at the target. */
-const GIVE_BACK_MS = 60_000;
+const BUSY_RETRY: RetryPolicy = { pauseMs: 1_000, isRetryable: ({ code }) => code === 'OperationUnderWay' };
+/** For shrinking the target again. */
+const ROLLBACK_MS = 60_000;
 /** What a step needs when it is taken up again after a crash: the sizes that it set out to reach. */
 const Aims = z.object({
   target: z.custom<Size>().nullable(),
@@ -98,8 +94,8 @@ export class PlanSlices {
     if (same(before, after)) return { skipped: `lending controls the CPU limit of ${drvm} on ${node}` };
     if (same(now, after)) return { skipped: `${drvm} already has these limits on ${node}` };
     if (!same(now, before)) return { skipped: `the limits of ${drvm} on ${node} have changed meanwhile` };
-    await this.#patiently(options, (own) =>
-      this.changes.resize({ drvmId, nodeId, held: after }, { ...own, operationId: context.operationId }),
+    await whenFree({ ...options, operationId: context.operationId }, (own) =>
+      this.changes.resize({ drvmId, nodeId, held: after }, own),
     );
     return { output: { resized: { drvm, node, before: { ...step.before }, after: { ...step.after } } } };
   }
@@ -134,10 +130,10 @@ export class PlanSlices {
     const { part, ...moved } =
       step.merges || step.isPart
         ? await this.#exchange(step, position, { ...options, operationId }, aims, moveTasks)
-        : await this.#patiently(options, async (own) => {
+        : await whenFree({ ...options, operationId }, async (own) => {
             const change = { drvmId, from: fromId, to: toId, moveTasks };
-            if (step.action === 'move-slice') return this.changes.move(change, { ...own, operationId });
-            await this.changes.rebuild(change, { ...own, operationId });
+            if (step.action === 'move-slice') return this.changes.move(change, own);
+            await this.changes.rebuild(change, own);
             return NOTHING_MOVED;
           });
     const output: MovedSlice = { drvm, drvmId, from, to, toId, pids: step.pids, ...moved };
@@ -182,7 +178,7 @@ export class PlanSlices {
   async #exchange(
     step: SliceMove,
     position: number,
-    options: NodeJobOptions & { operationId: string },
+    options: SliceChangeOptions,
     known: Aims | null,
     moveTasks?: (options: SliceChangeOptions) => Promise<Moved>,
   ): Promise<Moved> {
@@ -199,61 +195,40 @@ export class PlanSlices {
       source: step.isPart && source ? sum(sizeOf(source), part, -1) : null,
     };
     if (known === null) await this.#remember(options.operationId, position, aims);
-    const { operationId } = options;
-    await this.#patiently(options, (own) =>
+    await whenFree(options, (own) =>
       aims.target === null
-        ? this.changes.add({ drvmId, nodeId: toId, ...part }, { ...own, operationId })
-        : this.#grow(step, aims.target, { ...own, operationId }),
+        ? this.changes.add({ drvmId, nodeId: toId, ...part }, own)
+        : this.#grow(step, aims.target, own),
     );
-    try {
-      return await this.#patiently(options, async (own) => {
-        const { signal, cancel } = own;
-        const tasks = await moveTasks?.({
-          ...own,
-          operationId,
-          signal: cancel ? AbortSignal.any([signal, cancel]) : signal,
-        });
-        if (tasks?.part) {
-          const back = sum(part, tasks.part, -1);
-          const [gives, keeps] = [
-            sum(aims.target ?? part, back, -1),
-            aims.source ? sum(aims.source, back, 1) : back,
-          ];
-          await this.changes.resize({ drvmId, nodeId: toId, ...gives }, { ...own, operationId });
-          await this.changes.resize({ drvmId, nodeId: fromId, ...keeps }, { ...own, operationId });
-          return tasks;
-        }
-        if (!step.isPart) {
-          const removal = { drvmId, nodeId: fromId, heirNodeId: toId };
-          return together(
-            tasks ?? NOTHING_MOVED,
-            await this.changes.remove(removal, { ...own, operationId }),
-          );
-        }
-        const moved = tasks ?? (await this.#processes(step, { ...own, operationId }));
-        if (aims.source)
-          await this.changes.resize({ drvmId, nodeId: fromId, ...aims.source }, { ...own, operationId });
-        return moved;
-      });
-    } catch (thrown) {
-      options.signal.throwIfAborted();
-      const { code, message, hint, details } = DrvsError.from(thrown);
-      const own = { ...options, cancel: undefined, withinMs: GIVE_BACK_MS };
-      await this.#shrinkBack(step, position, aims, part, own);
-      // The changes have been tried for as long as there was time, and are given back: not to be tried once more.
-      throw new DrvsError(TRANSIENT_ERRORS.has(code) ? 'MigrationFailed' : code, message, {
-        hint,
-        details,
-        cause: thrown,
-      });
-    }
+    const transfer = async (own: SliceChangeOptions): Promise<Moved> => {
+      const tasks = await moveTasks?.(cancellable(own));
+      if (tasks?.part) {
+        const back = sum(part, tasks.part, -1);
+        const [gives, keeps] = [
+          sum(aims.target ?? part, back, -1),
+          aims.source ? sum(aims.source, back, 1) : back,
+        ];
+        await this.changes.resize({ drvmId, nodeId: toId, ...gives }, own);
+        await this.changes.resize({ drvmId, nodeId: fromId, ...keeps }, own);
+        return tasks;
+      }
+      if (!step.isPart) {
+        const removal = { drvmId, nodeId: fromId, heirNodeId: toId };
+        return together(tasks ?? NOTHING_MOVED, await this.changes.remove(removal, own));
+      }
+      const moved = tasks ?? (await this.#processes(step, own));
+      if (aims.source) await this.changes.resize({ drvmId, nodeId: fromId, ...aims.source }, own);
+      return moved;
+    };
+    return compensating(
+      options,
+      ROLLBACK_MS,
+      () => whenFree(options, transfer).catch(throwAsFinal),
+      (own) => this.#shrinkBack(step, position, aims, part, { ...own, withinMs: ROLLBACK_MS }),
+    );
   }
 
-  async #grow(
-    { drvmId, toId, to, drvm }: SliceMove,
-    aim: Size,
-    options: NodeJobOptions & { operationId: string },
-  ): Promise<void> {
+  async #grow({ drvmId, toId, to, drvm }: SliceMove, aim: Size, options: SliceChangeOptions): Promise<void> {
     await this.changes.resize({ drvmId, nodeId: toId, ...aim }, options);
     const slice = await this.database.unrestricted.slice.findUnique({
       where: { drvmId_nodeId: { drvmId, nodeId: toId } },
@@ -270,22 +245,18 @@ export class PlanSlices {
     position: number,
     aims: Aims,
     part: Size,
-    options: NodeJobOptions & { operationId: string },
+    options: SliceChangeOptions,
   ): Promise<void> {
     const { operationId } = options;
-    await this.#patiently(options, async (own) => {
-      if (aims.target === null) await this.changes.remove({ drvmId, nodeId: toId }, { ...own, operationId });
-      else
-        await this.changes.resize(
-          { drvmId, nodeId: toId, ...sum(aims.target, part, -1) },
-          { ...own, operationId },
-        );
+    await whenFree(options, async (own) => {
+      if (aims.target === null) await this.changes.remove({ drvmId, nodeId: toId }, own);
+      else await this.changes.resize({ drvmId, nodeId: toId, ...sum(aims.target, part, -1) }, own);
     });
     const output = Prisma.DbNull;
     await operationRepository.updateStep(this.database.unrestricted, operationId, position, { output });
   }
 
-  async #processes(step: SliceMove, options: NodeJobOptions & { operationId: string }): Promise<Moved> {
+  async #processes(step: SliceMove, options: SliceChangeOptions): Promise<Moved> {
     const row = await this.#drvm(step.drvmId);
     const moved = { ...NOTHING_MOVED };
     if (!row) return moved;
@@ -318,20 +289,6 @@ export class PlanSlices {
       }
     });
     return moved;
-  }
-
-  /** Another operation on the DRVM passes: the change is asked for again until the step's time is over. */
-  async #patiently<T>(options: NodeJobOptions, work: (options: NodeJobOptions) => Promise<T>): Promise<T> {
-    for (const until = Date.now() + options.withinMs; ; ) {
-      try {
-        return await work({ ...options, withinMs: Math.max(1, until - Date.now()) });
-      } catch (thrown) {
-        const error = DrvsError.from(thrown);
-        if (error.code !== 'OperationUnderWay' || Date.now() + PATIENCE_MS >= until) throw error;
-        const { signal, cancel } = options;
-        await delay(PATIENCE_MS, undefined, { signal: cancel ? AbortSignal.any([signal, cancel]) : signal });
-      }
-    }
   }
 
   async #aims(operationId: string, position: number): Promise<Aims | null> {
@@ -369,6 +326,22 @@ export class PlanSlices {
       },
     });
   }
+}
+
+/** Waits while another operation has the DRVM. */
+const whenFree = <T>(
+  options: SliceChangeOptions,
+  work: (options: SliceChangeOptions) => Promise<T>,
+): Promise<T> => retry(BUSY_RETRY, cancellable(options), (withinMs) => work({ ...options, withinMs }));
+
+/** The changes were retried for as long as there was time, so the step is not retried. */
+function throwAsFinal(cause: unknown): never {
+  const { code, message, hint, details } = DrvsError.from(cause);
+  throw new DrvsError(TRANSIENT_ERRORS.has(code) ? 'MigrationFailed' : code, message, {
+    hint,
+    details,
+    cause,
+  });
 }
 
 const together = (a: Moved, b: Moved): Moved => ({

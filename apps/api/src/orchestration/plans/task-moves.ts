@@ -1,4 +1,5 @@
 /** Moves the native tasks of a slice one by one, so that one that cannot leave holds up no other. */
+
 import {
   type ClusterPlanStep,
   capabilitiesOf,
@@ -9,15 +10,14 @@ import {
 } from '@drvs/contracts';
 import { partForTasks } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
-import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
+import {
+  NOTHING_MOVED,
+  requireNothingUnderWay,
+  type SliceMove,
+} from '../../drvms/containers/change-records.js';
 import { ContainerWork, type SliceChangeOptions } from '../../drvms/containers/container-work.js';
 import { roomsOf, spreadProcesses } from '../../drvms/containers/process-moves.js';
-import {
-  MIGRATION_ATTEMPTS,
-  MIGRATIONS_AT_ONCE,
-  NOTHING_MOVED,
-  type SliceMove,
-} from '../../drvms/containers/slice-changes.js';
+import { MIGRATION_ATTEMPTS, MIGRATIONS_AT_ONCE } from '../../drvms/containers/slice-drain.js';
 import type { SpecifiedDrvm } from '../../drvms/state/container-spec.js';
 import { isHeard } from '../../drvms/state/pool-failover.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';

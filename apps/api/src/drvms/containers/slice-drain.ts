@@ -1,0 +1,219 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { capabilitiesOf, DrvsError, MigrationResult, type ProcessRow } from '@drvs/contracts';
+import { eachAtMost } from '../../platform/jobs/each-at-most.js';
+import { isEvicted, type SpecifiedDrvm } from '../state/container-spec.js';
+import { primarySliceOf } from '../state/primary-slice.js';
+import {
+  type ChangeDetails,
+  type ChangeRecord,
+  ChangeRecords,
+  NOTHING_MOVED,
+  type SliceMove,
+} from './change-records.js';
+import { ContainerWork, type SliceChangeOptions } from './container-work.js';
+import { ExtentHandover } from './extent-handover.js';
+import { roomsOf, spreadProcesses } from './process-moves.js';
+import { ReplicaHandover } from './replica-handover.js';
+import { StoppedContainers } from './stopped-containers.js';
+
+/** Migrations of one slice's processes at once. */
+export const MIGRATIONS_AT_ONCE = 4;
+/** Rounds in which the processes of a slice are moved away: those that were born meanwhile go in the next. */
+const DRAIN_ROUNDS = 20;
+const DRAIN_PAUSE_MS = 200;
+/** A migration is also rolled back when a slow node runs out of time, or its target restarts. */
+export const MIGRATION_ATTEMPTS = 3;
+
+/** The one slice that takes everything, if there is one. */
+export const heirOf = ({ sourceId, sliceId, heirId }: ChangeDetails): string | undefined =>
+  sourceId === undefined ? heirId : sliceId;
+
+/** Moves the processes, the primary and the extents off a slice that is leaving, or back after a failed move. */
+export class SliceDrain {
+  constructor(
+    private readonly records: ChangeRecords,
+    private readonly work: ContainerWork,
+    private readonly handover: ReplicaHandover,
+    private readonly extents: ExtentHandover,
+    private readonly stopped: StoppedContainers,
+  ) {}
+
+  /** A process that came to the slice at the last moment is moved away too. */
+  async announceLeaving(record: ChangeRecord, sliceId: string, options: SliceChangeOptions): Promise<void> {
+    for (let round = 1; ; round++) {
+      try {
+        await this.work.announce(record.drvmId, options);
+        return;
+      } catch (error) {
+        const isInUse = ['StateConflict', 'OperationUnderWay'].includes(DrvsError.from(error).code);
+        if (!isInUse || round >= DRAIN_ROUNDS) throw error;
+        await this.records.setLeaving(sliceId, false);
+        await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
+        await this.empty(record, sliceId, options);
+        await this.records.setLeaving(sliceId, true);
+      }
+    }
+  }
+
+  async empty(record: ChangeRecord, sliceId: string, options: SliceChangeOptions): Promise<void> {
+    const { drvmId } = record;
+    if (record.stage === 'taken') await this.records.note(record, 'draining');
+    await this.setRetiring(record, sliceId, true, options);
+    const moved: SliceMove = { ...NOTHING_MOVED, ...record.details.moved };
+    for (let round = 1; ; round++) {
+      const drvm = await this.work.drvm(drvmId);
+      const source = drvm.slices.find(({ id }) => id === sliceId);
+      if (!source || isEvicted(drvm, source)) return;
+      const processes = await this.work.processes(drvmId, options);
+      const leaving = processes.filter(({ node }) => node === source.node.name);
+      const settled = leaving.filter(({ state }) => state !== 'migrating' && state !== 'starting');
+      if (leaving.length === 0) break;
+      requireNonePinned(leaving);
+      if (round > DRAIN_ROUNDS) {
+        throw new DrvsError(
+          'MigrationFailed',
+          `${leaving.length} processes remain on ${source.node.name} after ${DRAIN_ROUNDS} rounds of migration`,
+          { hint: 'A process there keeps starting new ones; stop it, then try again.' },
+        );
+      }
+      const details = record.details;
+      const heirId = heirOf(details);
+      const targets = drvm.slices.filter(
+        ({ id, leaving: goes, certificate }) =>
+          id !== sliceId && !goes && certificate !== null && (heirId === undefined || id === heirId),
+      );
+      const suited = await this.work.suitedTo(drvm, source.nodeId, targets);
+      // Without any, the refusal of a target says why.
+      const rooms = roomsOf(drvm, suited.length > 0 ? suited : targets, processes);
+      const own = { ...options, key: `${options.key}.${round}` };
+      await this.#migrate(drvm, spreadProcesses(settled, rooms), moved, own).catch((error: unknown) => {
+        if (DrvsError.from(error).code !== 'MigrationFailed' || round >= MIGRATION_ATTEMPTS) throw error;
+      });
+      await this.records.note(record, record.stage, { ...details, moved });
+      if (settled.length < leaving.length) await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
+    }
+    await this.#moveHome(record, sliceId, moved, options);
+    await this.handover.requireReplaced(drvmId, record.details.hadReplicas ?? 0, options);
+    await this.vacate(record, sliceId, options);
+  }
+
+  /** The extents of a slice that is to go move to those that stay. */
+  async vacate(record: ChangeRecord, sliceId: string, options: SliceChangeOptions): Promise<void> {
+    const { drvmId } = record;
+    const slice = (await this.work.drvm(drvmId)).slices.find(({ id }) => id === sliceId);
+    if (!slice?.certificate || !(await this.extents.isSpread(drvmId, slice.nodeId))) return;
+    if (slice.leaving) await this.records.setLeaving(sliceId, false);
+    await this.records.setRetiring(sliceId, true);
+    await this.stopped.hasContainers(record, options);
+    await this.work.announce(drvmId, options);
+    await this.extents.requireVacated(drvmId, sliceId, options);
+  }
+
+  async setRetiring(
+    record: ChangeRecord,
+    sliceId: string,
+    retiring: boolean,
+    options: SliceChangeOptions,
+  ): Promise<void> {
+    if (record.details.hadReplicas === undefined) {
+      // Without replicas, a slice retires only for its extents.
+      const { slices } = await this.work.drvm(record.drvmId);
+      if (retiring || !slices.some((slice) => slice.id === sliceId && slice.retiring)) return;
+    }
+    await this.records.setRetiring(sliceId, retiring);
+    await this.work.announce(record.drvmId, options);
+  }
+
+  async #migrate(
+    drvm: SpecifiedDrvm,
+    targets: ReadonlyMap<number, string>,
+    moved: SliceMove,
+    options: SliceChangeOptions,
+  ): Promise<void> {
+    const home = primarySliceOf(drvm);
+    const failures: DrvsError[] = [];
+    await eachAtMost(MIGRATIONS_AT_ONCE, targets, async ([pid, to]) => {
+      const requestKey = `${options.key}.${pid}.${to}`;
+      try {
+        const answer = MigrationResult.parse(
+          await this.work.call(home.nodeId, drvm.id, 'process.migrate', { pid, to, requestKey }, options),
+        );
+        moved.processes++;
+        moved.bytes += answer.bytes;
+        moved.pauseMs = Math.max(moved.pauseMs, answer.pauseMs);
+      } catch (error) {
+        options.signal.throwIfAborted();
+        // One that has ended meanwhile, or that somebody else moves, is looked at again in the next round.
+        const refusal = DrvsError.from(error);
+        if (!['NotFound', 'MigrationUnderWay', 'StateConflict'].includes(refusal.code))
+          failures.push(refusal);
+      }
+    });
+    if (failures[0]) throw failures[0];
+  }
+
+  /** The servers and files go last, to the slice that comes, or to the one with the most memory. */
+  async #moveHome(
+    record: ChangeRecord,
+    sliceId: string,
+    moved: SliceMove,
+    options: SliceChangeOptions,
+  ): Promise<void> {
+    const drvm = await this.work.drvm(record.drvmId);
+    const source = drvm.slices.find(({ id }) => id === sliceId);
+    if (source?.index !== drvm.homeIndex) return;
+    const details = record.details;
+    const others = drvm.slices.filter(
+      ({ id, leaving, certificate }) => id !== sliceId && !leaving && certificate !== null,
+    );
+    const target =
+      others.find(({ id }) => id === heirOf(details)) ??
+      others.sort((a, b) => b.heldDiskGiB - a.heldDiskGiB || b.heldMemoryMiB - a.heldMemoryMiB)[0];
+    if (!target) return;
+    const { bytes, pauseMs } = await this.work.moveHome(drvm, target.index, record.id, options);
+    if (!capabilitiesOf(drvm.dvos).switchover) await this.stopped.hasContainers(record, options);
+    moved.home = true;
+    moved.bytes += bytes;
+    moved.pauseMs = Math.max(moved.pauseMs, pauseMs);
+    await this.records.note(record, record.stage, { ...details, moved });
+  }
+
+  /** What a move has taken to the new slice already goes back to the old one. */
+  async bringBack(record: ChangeRecord, options: SliceChangeOptions): Promise<void> {
+    const { sliceId, sourceId } = record.details;
+    for (let round = 0; round < DRAIN_ROUNDS; round++) {
+      // The files may have moved although the response was lost.
+      await this.work.primaryStatus(record.drvmId, options);
+      const drvm = await this.work.drvm(record.drvmId);
+      const from = drvm.slices.find(({ id }) => id === sliceId)?.node.name;
+      const to = drvm.slices.find(({ id }) => id === sourceId)?.node.name;
+      if (from === undefined || to === undefined) return;
+      const source = drvm.slices.find(({ id }) => id === sourceId);
+      const target = drvm.slices.find(({ id }) => id === sliceId);
+      if (source && target?.index === drvm.homeIndex)
+        await this.work.moveHome(drvm, source.index, `${record.id}.back`, options);
+      if (!capabilitiesOf(drvm.dvos).switchover) await this.stopped.hasContainers(record, options);
+      const processes = await this.work.processes(record.drvmId, options);
+      // One that was sent on its way before the change was ended arrives, or stays: only then is it known where it is.
+      if (processes.some(({ state }) => state === 'migrating')) {
+        await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
+        continue;
+      }
+      const away = processes.filter(({ node }) => node === from);
+      if (away.length === 0) return;
+      const targets = new Map(away.map(({ pid }) => [pid, to]));
+      await this.#migrate(drvm, targets, { ...NOTHING_MOVED }, options);
+    }
+    throw new DrvsError('MigrationUnderWay', 'processes are still migrating', {
+      hint: 'The step is retried automatically.',
+    });
+  }
+}
+
+function requireNonePinned(processes: readonly ProcessRow[]): void {
+  const first = processes.find(({ pinned }) => pinned !== undefined);
+  if (!first) return;
+  throw new DrvsError('MigrationFailed', `process ${first.pid} cannot leave ${first.node}: ${first.pinned}`, {
+    hint: 'Wait until it has exited, or stop it (`drvs kill`).',
+  });
+}

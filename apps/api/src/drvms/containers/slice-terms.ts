@@ -1,0 +1,118 @@
+import { DrvsError, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
+import type { Transaction } from '../../platform/database/database.js';
+import { CAPACITY_EXCEEDED, EXCLUSIVITY_VIOLATED, sqlState } from '../../platform/database/sql-state.js';
+import { eachClass } from '../../platform/resources/amounts.js';
+import { type SliceTerms, type SpecifiedDrvm, termColumns } from '../state/container-spec.js';
+import { drvmRepository } from '../state/drvm.repository.js';
+
+/** Indexes of slices; see ContainerPeer. */
+const MAX_INDEX = 1_023;
+
+/** @returns the id of the new slice */
+export async function insertSlice(
+  tx: Transaction,
+  drvm: SpecifiedDrvm,
+  nodeId: string,
+  { guaranteed, ceiling }: Pick<SliceTerms, 'guaranteed' | 'ceiling'>,
+  exclusive = drvm.slices.some((slice) => slice.exclusive),
+): Promise<string> {
+  const index = await takeIndex(tx, drvm);
+  const { id } = await sliceRepository.create(tx, {
+    drvmId: drvm.id,
+    tenantId: drvm.tenantId,
+    nodeId,
+    index,
+    ...termColumns({ guaranteed, ceiling, held: guaranteed }),
+    exclusive,
+  });
+  return id;
+}
+
+/** Indexes are never given again while a DRVM lives: its containers tell each other apart by them. */
+export async function takeIndex(tx: Transaction, drvm: SpecifiedDrvm): Promise<number> {
+  const now = await tx.drvm.findUniqueOrThrow({
+    where: { id: drvm.id },
+    select: { nextSliceIndex: true, slices: { select: { index: true } } },
+  });
+  const index = Math.max(now.nextSliceIndex, ...now.slices.map((slice) => slice.index + 1));
+  if (index > MAX_INDEX) {
+    throw new DrvsError(
+      'StateConflict',
+      `${drvm.name} has had ${MAX_INDEX + 1} slices, and can get no more`,
+      {
+        hint: 'Create a new DRVM and copy its files.',
+      },
+    );
+  }
+  await drvmRepository.setNextSliceIndex(tx, drvm.id, index + 1);
+  return index;
+}
+
+export async function writeTerms(tx: Transaction, sliceId: string, terms: SliceTerms): Promise<void> {
+  await sliceRepository.setTerms(tx, sliceId, termColumns(terms));
+  // Also where nothing grows: what the container is given next must count as newer than what it has.
+  await sliceRepository.renewSpec(tx, sliceId);
+}
+
+/** What is lent of a node's CPU and network goes back: whoever needs it gets it again, from what is free then. */
+export async function endLoansOn(tx: Transaction, nodeId: string): Promise<void> {
+  await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ${nodeId}::uuid ORDER BY class FOR UPDATE`;
+  await sliceRepository.recallLoans(tx, nodeId);
+}
+
+const larger = (a: ResourceAmounts, b: ResourceAmounts): ResourceAmounts =>
+  eachClass((name) => Math.max(a[name], b[name]));
+
+/** What both need: a change takes it before it begins, and gives back after it what is not needed any more. */
+export const largest = (a: SliceTerms, b: SliceTerms): SliceTerms => ({
+  guaranteed: larger(a.guaranteed, b.guaranteed),
+  ceiling: larger(a.ceiling, b.ceiling),
+  held: larger(
+    larger(a.held, b.held),
+    eachClass((name) =>
+      name === 'memoryMiB' || name === 'diskGiB' ? larger(a.guaranteed, b.guaranteed)[name] : 0,
+    ),
+  ),
+});
+
+/** The ceiling that leaves as much to borrow as before. */
+export const shifted = ({ guaranteed, ceiling }: SliceTerms, now: ResourceAmounts): ResourceAmounts =>
+  eachClass((name) => now[name] + ceiling[name] - guaranteed[name]);
+
+export function requireSound({ guaranteed, ceiling, held }: SliceTerms): void {
+  for (const name of RESOURCE_CLASSES) {
+    const isLent = name === 'cpuMilli' || name === 'networkMbps';
+    if (
+      ceiling[name] >= guaranteed[name] &&
+      held[name] <= ceiling[name] &&
+      (isLent || held[name] >= guaranteed[name])
+    )
+      continue;
+    throw new DrvsError(
+      'InvalidInput',
+      `${name}: guaranteed ${guaranteed[name]}, held ${held[name]}, ceiling ${ceiling[name]} are not in ascending order`,
+      {
+        field: name,
+      },
+    );
+  }
+}
+
+/** Reports a violated capacity or exclusivity constraint as InsufficientResources. */
+export async function claimingCapacity<T>(work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    const state = sqlState(error);
+    if (state !== CAPACITY_EXCEEDED && state !== EXCLUSIVITY_VIOLATED) throw error;
+    const what =
+      state === CAPACITY_EXCEEDED
+        ? 'the node no longer has the resources that the change needs'
+        : 'the node is exclusive to another DRVM, or others are on it';
+    throw new DrvsError('InsufficientResources', what, {
+      hint: 'See `drvs node list`, then try again.',
+      cause: error,
+    });
+  }
+}
