@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ContainerMethod, DrvsError, type ErrorBody, type FileStat } from '@drvs/contracts';
+import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult, Reply } from '../cluster/agents/agent-link.js';
 import { nodeState } from '../cluster/nodes/node-view.js';
@@ -72,7 +73,7 @@ export class DrvmVisits {
     const lock = `visit/${randomUUID()}`;
     let operationId: string | undefined;
     const visit = async (held: AbortSignal): Promise<void> => {
-      const deadline = performance.now() + MAX_WAIT_MS;
+      const deadline = new Deadline(MAX_WAIT_MS);
       await this.#awaitExpiry(drvmId, held);
       const { drvm, opening } = await this.#begin(drvmId, access, lock, deadline, held);
       operationId = opening;
@@ -92,14 +93,13 @@ export class DrvmVisits {
 
   /** A DRVM that runs after the end of its lease is about to be stopped, which would cut the visit off. */
   async #awaitExpiry(drvmId: string, signal: AbortSignal): Promise<void> {
-    const until = performance.now() + EXPIRY_WAIT_MS;
     const drvm = {
       wantedState: 'running',
       state: { in: ['running', 'degraded'] },
     } satisfies Prisma.DrvmWhereInput;
     const where = { drvmId, endsAt: { lte: new Date() }, drvm };
-    while (performance.now() < until && (await this.database.unrestricted.lease.count({ where })) > 0)
-      await sleep(PAUSE_MS, undefined, { signal });
+    const isStopped = async () => (await this.database.unrestricted.lease.count({ where })) === 0;
+    await poll(isStopped, { timeoutMs: EXPIRY_WAIT_MS, intervalMs: PAUSE_MS, signal });
   }
 
   /** @returns the DRVM, and the operation that opens it unless it runs */
@@ -107,7 +107,7 @@ export class DrvmVisits {
     drvmId: string,
     access: Access,
     lock: string,
-    deadline: number,
+    deadline: Deadline,
     signal: AbortSignal,
   ): Promise<{ drvm: DrvmRow; opening?: string }> {
     try {
@@ -132,7 +132,7 @@ export class DrvmVisits {
       });
     } catch (error) {
       const { code, details } = DrvsError.from(error);
-      const leftMs = deadline - performance.now();
+      const leftMs = deadline.remainingMs;
       if (code !== 'OperationUnderWay' || typeof details?.operation !== 'string' || leftMs <= 0) throw error;
       await this.operations.wait(SYSTEM, details.operation, leftMs, signal);
       // A slice may still be moving back after its operation has ended.

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { OperationKind } from '@drvs/contracts';
+import { poll } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { LifecycleExecutor } from '../drvms/lifecycle/lifecycle-executor.js';
 import { OperationHandlers } from '../operations/operation-handlers.js';
@@ -65,9 +65,8 @@ export class OpenExecutor implements StepExecutor<OpenStep> {
   }
 
   async #awaitTransfer(lock: string, signal: AbortSignal): Promise<StepOutcome> {
-    const until = performance.now() + MAX_OPEN_MS;
-    while (performance.now() < until && !(await this.session.alone(lock, async () => undefined)))
-      await sleep(CHECK_EVERY_MS, undefined, { signal });
+    const isFree = () => this.session.alone(lock, async () => undefined);
+    await poll(isFree, { timeoutMs: MAX_OPEN_MS, intervalMs: CHECK_EVERY_MS, signal });
     return {};
   }
 }

@@ -1,3 +1,4 @@
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { Database } from '../platform/database/database.js';
 import { SettingsService } from '../platform/settings/settings.service.js';
@@ -20,7 +21,7 @@ interface WaitingRow {
  */
 @Injectable()
 export class OperationAdmission {
-  #last: Promise<string[]> = Promise.resolve([]);
+  readonly #rounds = new SerialQueue();
   #next: Promise<string[]> | null = null;
 
   constructor(
@@ -30,13 +31,10 @@ export class OperationAdmission {
 
   /** @returns the ids of those that got their place now. Calls that come while one is under way share the next one. */
   admit(): Promise<string[]> {
-    this.#next ??= this.#last
-      .catch(() => [])
-      .then(() => {
-        this.#next = null;
-        this.#last = this.#admit();
-        return this.#last;
-      });
+    this.#next ??= this.#rounds.run(() => {
+      this.#next = null;
+      return this.#admit();
+    });
     return this.#next;
   }
 

@@ -1,4 +1,5 @@
 import { DrvsError, type OperationLogPage } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../platform/access/actor.js';
@@ -47,13 +48,13 @@ export class OperationLogs {
   ): Promise<OperationLogPage> {
     requirePermission(actor, 'operation:read');
     const after = decodeCursor(page.cursor, LineNumber) ?? '0';
-    const until = Date.now() + page.waitMs;
+    const deadline = new Deadline(page.waitMs);
     for (;;) {
-      const wait = Math.max(1, Math.min(LOOK_EVERY_MS, until - Date.now()));
+      const wait = Math.max(1, Math.min(LOOK_EVERY_MS, deadline.remainingMs));
       const changed = this.notices.next('drvs_operation', operationId, wait, signal);
       changed.catch(() => undefined);
       const found = await this.#page(actor, operationId, after, page.limit);
-      if (found.items.length > 0 || found.ended || Date.now() >= until) return found;
+      if (found.items.length > 0 || found.ended || deadline.hasPassed) return found;
       await changed;
     }
   }

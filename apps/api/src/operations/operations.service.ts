@@ -5,6 +5,7 @@ import {
   type OperationView,
   type Page,
 } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
 import type { DrvmWantedState, Operation, Prisma } from '../gen/client.js';
@@ -185,17 +186,17 @@ export class OperationsService {
 
   /** Answers when it has ended, or as it is when `timeoutMs` have passed. */
   async wait(actor: Actor, id: string, timeoutMs: number, signal: AbortSignal): Promise<OperationView> {
-    const until = Date.now() + timeoutMs;
+    const deadline = new Deadline(timeoutMs);
     for (;;) {
       const changed = this.notices.next(
         'drvs_operation',
         id,
-        Math.min(LOOK_EVERY_MS, until - Date.now()),
+        Math.min(LOOK_EVERY_MS, deadline.remainingMs),
         signal,
       );
       changed.catch(() => undefined);
       const view = await this.show(actor, id);
-      if (hasEnded(view.state) || Date.now() >= until) return view;
+      if (hasEnded(view.state) || deadline.hasPassed) return view;
       await changed;
     }
   }

@@ -1,7 +1,9 @@
 /** The requests that an attached client makes besides following the output. All can be repeated. */
+
 import { type Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { DrvsError, MAX_INPUT_BYTES } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { type ApiClient, FOLLOW_RETRY_MS, type ProcessId, sleep } from '../api/client.js';
 import { isTransient } from '../api/output-stream.js';
 import { Failure } from '../failure.js';
@@ -77,12 +79,12 @@ export class AttachedProcess {
   }
 
   async #retrying<T>(request: () => Promise<T>): Promise<T> {
-    const deadline = performance.now() + FOLLOW_RETRY_MS;
+    const deadline = new Deadline(FOLLOW_RETRY_MS);
     for (;;) {
       try {
         return await request();
       } catch (error) {
-        if (!isTransient(error) || performance.now() > deadline) throw error;
+        if (!isTransient(error) || deadline.hasPassed) throw error;
         await sleep(RETRY_PAUSE_MS, this.signal);
       }
     }

@@ -3,11 +3,12 @@
  * typing, and kept for some seconds, since a key is often pressed twice. When the API does not answer, names that were
  * kept longer ago are better than none.
  */
+
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { sleep } from '@drvs/client';
+import { within } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 import { credentials } from '../config-file.js';
 import type { Shell } from '../shell.js';
@@ -44,7 +45,6 @@ export async function namesOf(shell: Shell, listing: Listing, now = Date.now()):
 
 /** null when there is no answer in time. */
 async function ask(shell: Shell, { path, key }: Listing): Promise<string[] | null> {
-  const abort = new AbortController();
   const answer = async (): Promise<string[]> => {
     const items = await shell.api.listAt<Partial<Record<Listing['key'], string | number>>>(
       path,
@@ -55,11 +55,9 @@ async function ask(shell: Shell, { path, key }: Listing): Promise<string[] | nul
   };
   try {
     const withinMs = Number(shell.env.DRVS_COMPLETION_WAIT_MS) || ANSWER_WITHIN_MS;
-    return await Promise.race([answer(), sleep(withinMs, abort.signal).then(() => null)]);
+    return (await within(withinMs, answer())) ?? null;
   } catch {
     return null;
-  } finally {
-    abort.abort();
   }
 }
 

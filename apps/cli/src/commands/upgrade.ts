@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import {
   DrvsError,
   isOlderVersion,
@@ -6,6 +5,7 @@ import {
   type OperationView,
   type UpgradePlanView,
 } from '@drvs/contracts';
+import { poll } from '@drvs/drvmm-core/async';
 import { parseDurationSeconds } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
@@ -130,7 +130,7 @@ async function runs({ api }: Shell, node: string, version: string): Promise<bool
 
 /** @returns why the node's agent is not the new one; null once it is */
 async function untilRuns(shell: Shell, node: string, version: string): Promise<string | null> {
-  for (const until = Date.now() + AGENT_WITHIN_MS; Date.now() < until; await delay(POLL_MS))
-    if (await runs(shell, node, version)) return null;
+  if (await poll(() => runs(shell, node, version), { timeoutMs: AGENT_WITHIN_MS, intervalMs: POLL_MS }))
+    return null;
   return `the command succeeded, but no agent of ${version} has connected since`;
 }

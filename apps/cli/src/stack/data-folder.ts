@@ -14,10 +14,11 @@
  * It is opened before anything is touched: a folder that is damaged, from a later version, or somebody else's is
  * refused and left as it is.
  */
-import { randomBytes } from 'node:crypto';
+
 import { constants } from 'node:fs';
-import { access, chmod, mkdir, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { access, chmod, mkdir, readdir, readFile, stat } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { Failure } from '../failure.js';
 import { Exposure } from './exposure.js';
@@ -194,12 +195,5 @@ export async function makeFolders(folder: DataFolder): Promise<void> {
 }
 
 export async function writeStack(folder: DataFolder, stack: StackFile): Promise<void> {
-  await writeDurably(folder.stackFile, `${JSON.stringify(stack, null, 2)}\n`, 0o644);
-}
-
-/** Whole or not at all: written beside, then renamed. */
-export async function writeDurably(path: string, text: string, mode: number): Promise<void> {
-  const part = join(dirname(path), `.${randomBytes(4).toString('hex')}.part`);
-  await writeFile(part, text, { mode, flush: true });
-  await rename(part, path);
+  await writeDurablyAsync(folder.stackFile, `${JSON.stringify(stack, null, 2)}\n`, { mode: 0o644 });
 }

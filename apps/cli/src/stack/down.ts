@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { Failure } from '../failure.js';
 import { type DataFolder, readStack, type StackFile } from './data-folder.js';
 import { partsOf, STACK_MARK } from './parts.js';
@@ -63,7 +64,7 @@ async function stopBySupervisor(
 ): Promise<void> {
   signalProcess(run.supervisor, 'SIGTERM');
   const told = new Set<string>();
-  const deadline = performance.now() + SUPERVISOR_STOP_MS;
+  const deadline = new Deadline(SUPERVISOR_STOP_MS);
   while (isAlive(run.supervisor)) {
     for (const { name, state } of readRunFile(folder)?.parts ?? []) {
       if (state === 'stopped' && !told.has(name)) {
@@ -71,7 +72,7 @@ async function stopBySupervisor(
         say(`${name} stopped`);
       }
     }
-    if (performance.now() > deadline) {
+    if (deadline.hasPassed) {
       say(`the supervisor (pid ${run.supervisor.pid}) did not stop and was killed`);
       signalProcess(run.supervisor, 'SIGKILL');
       await waitUntilGone(run.supervisor, LEFTOVER_GRACE_MS);

@@ -2,6 +2,7 @@
  * Takes orders to stop and start the agents of this stack, from the API of this stack: what a management controller is
  * for a machine, this is for a node that is a process. A Unix socket that only its owner may open; one line each way.
  */
+
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { chmod, rm } from 'node:fs/promises';
@@ -9,8 +10,9 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LOCAL_POWER_LINE_MAX_BYTES, type LocalPowerAnswer, LocalPowerRequest } from '@drvs/contracts';
+import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
-import { type DataFolder, writeDurably } from './data-folder.js';
+import type { DataFolder } from './data-folder.js';
 
 /** sockaddr_un holds 108 bytes with the final zero, see unix(7). */
 const SOCKET_PATH_MAX_BYTES = 107;
@@ -35,7 +37,7 @@ export function readSwitchedOff(folder: DataFolder): Set<string> {
 }
 
 export const writeSwitchedOff = (folder: DataFolder, names: Iterable<string>): Promise<void> =>
-  writeDurably(offFile(folder), `${JSON.stringify({ off: [...names].sort() })}\n`, 0o644);
+  writeDurablyAsync(offFile(folder), `${JSON.stringify({ off: [...names].sort() })}\n`, { mode: 0o644 });
 
 /** What the supervisor can do with its agents. */
 export interface LocalNodes {

@@ -1,11 +1,13 @@
 /** The parts of a stack on one machine: how each is started, asked for its health, and ended. */
+
 import { existsSync, readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeView } from '@drvs/contracts';
 import { SUSPEND_AT_SHUTDOWN_MS, SUSPEND_REQUEST_FILE } from '@drvs/contracts';
+import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { backupPrograms } from './backup-programs.js';
-import { type DataFolder, type StackFile, writeDurably } from './data-folder.js';
+import type { DataFolder, StackFile } from './data-folder.js';
 import { exposureVariables } from './exposure.js';
 import { localPowerSocket } from './local-power.js';
 import {
@@ -326,7 +328,7 @@ export async function adminToken(folder: DataFolder): Promise<string | null> {
 }
 
 export const setAdminToken = (folder: DataFolder, token: string): Promise<void> =>
-  writeDurably(folder.adminTokenFile, token, 0o600);
+  writeDurablyAsync(folder.adminTokenFile, token);
 
 async function enrolmentToken({ folder, stack }: StackSettings): Promise<string> {
   const token = await adminToken(folder);

@@ -2,8 +2,10 @@
  * A process named for good: pids are used again, so a pid is believed only together with the time its process started
  * (clock ticks since boot, field 22 of /proc/PID/stat, see proc(5)).
  */
+
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
+import { poll } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 
 export const ProcessIdentity = z.object({ pid: z.int().min(1), startTime: z.string() });
@@ -49,12 +51,7 @@ const POLL_MS = 50;
 
 /** @returns whether it is gone within the time */
 export async function waitUntilGone(identity: ProcessIdentity, withinMs: number): Promise<boolean> {
-  const deadline = performance.now() + withinMs;
-  while (isAlive(identity)) {
-    if (performance.now() > deadline) return false;
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
-  return true;
+  return (await poll(() => !isAlive(identity), { timeoutMs: withinMs, intervalMs: POLL_MS })) ?? false;
 }
 
 /** SIGKILL works at once, but the kernel may take a moment to free a large process. */

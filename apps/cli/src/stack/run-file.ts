@@ -3,10 +3,12 @@
  * `down`. It survives the supervisor: whoever finds it later knows which processes are the stack's (pid and start time)
  * and takes them up again, or ends them.
  */
+
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
-import { type DataFolder, writeDurably } from './data-folder.js';
+import type { DataFolder } from './data-folder.js';
 import { isAlive, ProcessIdentity } from './process-identity.js';
 
 const PART_STATES = [
@@ -52,7 +54,7 @@ export function readRunFile(folder: DataFolder): RunFile | null {
 }
 
 export const writeRunFile = (folder: DataFolder, run: RunFile): Promise<void> =>
-  writeDurably(folder.runFile, `${JSON.stringify(run, null, 2)}\n`, 0o644);
+  writeDurablyAsync(folder.runFile, `${JSON.stringify(run, null, 2)}\n`, { mode: 0o644 });
 
 export const removeRunFile = (folder: DataFolder): Promise<void> => rm(folder.runFile, { force: true });
 

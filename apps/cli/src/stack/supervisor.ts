@@ -5,8 +5,10 @@
  * Parts are processes of their own sessions, watched by pid and start time, not by being children: a supervisor that
  * is killed leaves them running, and the next one takes them up as they are.
  */
+
 import { spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { DataFolder } from './data-folder.js';
 import { type LocalNodes, readSwitchedOff, writeSwitchedOff } from './local-power.js';
 import { openLog, rotate, sizeOf, tail } from './log-file.js';
@@ -259,7 +261,7 @@ export class Supervisor implements LocalNodes {
   readonly #keepers: Keeper[];
   #state: RunFile['state'] = 'starting';
   #reason = '';
-  #writing: Promise<void> = Promise.resolve();
+  readonly #writes = new SerialQueue();
   #isDirty = false;
   #isStopping = false;
 
@@ -344,7 +346,7 @@ export class Supervisor implements LocalNodes {
     for (const keeper of this.#keepers) keeper.isStopping = true;
     for (const group of stopOrder(this.parts)) await Promise.all(group.map((part) => keeperOf(part).stop()));
     this.#isStopping = true;
-    await this.#writing;
+    await this.#writes.settled();
     await removeRunFile(this.folder);
   }
 
@@ -363,8 +365,8 @@ export class Supervisor implements LocalNodes {
     }
     if (this.#isDirty) return;
     this.#isDirty = true;
-    this.#writing = this.#writing
-      .then(() => {
+    this.#writes
+      .run(() => {
         this.#isDirty = false;
         return writeRunFile(this.folder, {
           version: 1,

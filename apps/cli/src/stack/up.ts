@@ -2,12 +2,15 @@
  * `drvs up`: looks first and changes nothing until it is known that it can work; then builds (in a checkout), prepares the database,
  * leaves the supervisor behind and waits until every part is healthy.
  */
+
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
 import { dirname } from 'node:path';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { takeLock } from '@drvs/drvmm-core/host';
+import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { ApiClient } from '../api/client.js';
 import { writeConfig } from '../config-file.js';
 import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
@@ -22,7 +25,6 @@ import {
   makeFolders,
   readStack,
   type StackFile,
-  writeDurably,
   writeStack,
 } from './data-folder.js';
 import { DEMO_DRVM, DEMO_TENANT, keepDemo, makeDemo } from './demo.js';
@@ -401,11 +403,11 @@ async function startSupervisor(
       ended = true;
     });
     child.unref();
-    const deadline = performance.now() + SUPERVISOR_WITHIN_MS;
+    const deadline = new Deadline(SUPERVISOR_WITHIN_MS);
     for (;;) {
       const run = readRunFile(folder);
       if (run && run.supervisor.pid === child.pid) return run.supervisor;
-      if (ended || performance.now() > deadline) {
+      if (ended || deadline.hasPassed) {
         throw new Failure('StartFailed', 'the supervisor did not start', {
           hint: `See ${folder.logOf('supervisor')}.`,
           details: { log: tail(folder.logOf('supervisor'), 10) },
@@ -426,7 +428,7 @@ async function waitUntilHealthy(
 ): Promise<void> {
   const progress = shell.progress();
   const told = new Set<string>();
-  const started = performance.now();
+  const deadline = new Deadline(HEALTHY_WITHIN_MS);
   for (;;) {
     const run = readRunFile(folder);
     const parts = run?.parts ?? [];
@@ -451,7 +453,7 @@ async function waitUntilHealthy(
       waiting.map(({ name, detail }) => `${name}: ${detail}`).join(', '),
       parts.length === 0 ? 0 : 1 - waiting.length / parts.length,
     );
-    const isOver = performance.now() - started > HEALTHY_WITHIN_MS;
+    const isOver = deadline.hasPassed;
     if (run?.state === 'failed' || !isAlive(supervisor) || isOver) {
       progress.clear();
       const reason =
@@ -473,11 +475,11 @@ async function waitUntilHealthy(
 
 /** DRVMs that ran when the stack was stopped run again; `up` is done when they do. */
 async function waitForDrvms(shell: Shell, api: ApiClient, progress: Progress): Promise<void> {
-  const deadline = performance.now() + DRVMS_WITHIN_MS;
+  const deadline = new Deadline(DRVMS_WITHIN_MS);
   for (;;) {
     const waiting = (await api.list('/drvms')).filter(({ state }) => state === 'degraded');
     if (waiting.length === 0) return;
-    if (performance.now() > deadline) {
+    if (deadline.hasPassed) {
       progress.clear();
       for (const { name, detail } of waiting)
         shell.note(`warning: DRVM ${name} is not running yet: ${detail}`);
@@ -534,10 +536,9 @@ async function finish(
   const password = bootstrap?.password ?? null;
   if (bootstrap && password !== null) {
     // Shown once: from now on it is nowhere but in its user's hands.
-    await writeDurably(
+    await writeDurablyAsync(
       folder.bootstrapFile,
       JSON.stringify({ user: bootstrap.user, token: bootstrap.token }),
-      0o600,
     );
   }
   return {

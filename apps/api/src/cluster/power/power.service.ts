@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type PowerState } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { Inject, Injectable, Logger } from '@nestjs/common';
 import type { NodePower, Prisma } from '../../gen/client.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
@@ -175,7 +176,7 @@ export class PowerService {
   }
 
   async #reached(nodeId: string, to: 'on' | 'off', withinMs: number, signal: AbortSignal): Promise<void> {
-    for (const until = Date.now() + withinMs; ; ) {
+    for (const deadline = new Deadline(withinMs); ; ) {
       await this.look(nodeId, signal);
       const row = await this.database.unrestricted.nodePower.findUnique({ where: { nodeId } });
       const state = (row?.state ?? 'on') as PowerState;
@@ -190,7 +191,7 @@ export class PowerService {
           },
         );
       }
-      if (Date.now() >= until) {
+      if (deadline.hasPassed) {
         throw new DrvsError('Timeout', `The node is still ${state}`, {
           hint: 'See `drvs node power status`.',
         });

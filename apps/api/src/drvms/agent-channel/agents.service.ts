@@ -15,6 +15,7 @@ import {
   type RpcCallOptions,
   RpcPeer,
 } from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import {
   type BeforeApplicationShutdown,
   Inject,
@@ -236,7 +237,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     event: E,
     work: (params: z.infer<(typeof AgentEvents)[E]>, receivedAt: number) => Promise<void>,
   ): void {
-    let last: Promise<void> = Promise.resolve();
+    const queue = new SerialQueue();
     let waiting = 0;
     link.peer.onEvent(event, (params) => {
       const receivedAt = performance.now();
@@ -247,11 +248,8 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
       }
       if (event === 'heartbeat' && waiting > 1) return;
       waiting++;
-      last = last
-        .then(() => work(parsed.data as z.infer<(typeof AgentEvents)[E]>, receivedAt))
-        .finally(() => waiting--)
-        .catch((error: unknown) => this.#logFailure(error));
-      this.#supervise(last);
+      const data = parsed.data as z.infer<(typeof AgentEvents)[E]>;
+      this.#supervise(queue.run(() => work(data, receivedAt)).finally(() => waiting--));
     });
   }
 

@@ -2,6 +2,8 @@
  * Heartbeats that come within a moment, written together: with a thousand nodes one statement writes hundreds of them.
  * Of one node only the newest is written; who brought an older one is answered with it.
  */
+import { SerialQueue } from '@drvs/drvmm-core/async';
+
 const GATHER_MS = 150;
 /** A few nodes wait for nobody: only after a batch of more than this the next one is gathered for the whole time. */
 const FEW = 8;
@@ -17,7 +19,7 @@ export class HeartbeatBatch<Beat> {
   #waiting = new Map<string, Waiting<Beat>>();
   #wasLarge = false;
   #timer: NodeJS.Timeout | null = null;
-  #writing: Promise<void> = Promise.resolve();
+  readonly #writes = new SerialQueue();
 
   /** @param write answers the ids of the nodes that there are */
   constructor(
@@ -48,7 +50,7 @@ export class HeartbeatBatch<Beat> {
     const batch = this.#waiting;
     this.#wasLarge = batch.size > FEW;
     this.#waiting = new Map();
-    this.#writing = this.#writing.then(async () => {
+    void this.#writes.run(async () => {
       try {
         const known = await this.write(new Map([...batch].map(([nodeId, { beat }]) => [nodeId, beat])));
         for (const [nodeId, { settle }] of batch)

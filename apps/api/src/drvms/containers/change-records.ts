@@ -6,7 +6,7 @@ import { Prisma, type SliceChange } from '../../gen/client.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { violates } from '../../platform/database/sql-state.js';
-import { type SliceTerms } from '../state/container-spec.js';
+import type { SliceTerms } from '../state/container-spec.js';
 
 export type SliceChangeKind = 'resize' | 'add' | 'remove' | 'move' | 'rebuild';
 

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { capabilitiesOf, DrvsError, type ExtentStatus } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import type { SpecifiedDrvm } from '../state/container-spec.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import type { ContainerWork, SliceChangeOptions } from './container-work.js';
@@ -59,7 +60,7 @@ export class ExtentHandover {
       isUp: boolean,
     ) => boolean,
   ): Promise<void> {
-    const until = Date.now() + options.withinMs;
+    const deadline = new Deadline(options.withinMs);
     for (let stuck = 0; ; await delay(POLL_MS, undefined, { signal: options.signal })) {
       const { extents, links, index, home, storage } = await this.work.primaryStatus(drvmId, options);
       const drvm = await this.work.drvm(drvmId);
@@ -72,7 +73,7 @@ export class ExtentHandover {
       if (extents && own && isDone(drvm, slice, own, extents, isUp)) return;
       stuck = extents?.isMoving ? 0 : stuck + 1;
       if (stuck > MAX_STUCK_POLLS) throw notMoved(drvm, slice, extents);
-      if (Date.now() >= until)
+      if (deadline.hasPassed)
         throw new DrvsError('Timeout', `file data of ${drvm.name} is still leaving ${slice.node.name}`);
     }
   }

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import type { ContainerResult } from '../../cluster/agents/agent-link.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import type { SpecifiedDrvm } from '../state/container-spec.js';
@@ -64,7 +65,7 @@ export class ReplicaHandover {
 
   /** Waits for all replicas and a quorum while there is progress. Null when there is nothing to wait for. */
   async #awaitRemainder(drvmId: string, options: SliceChangeOptions): Promise<Remainder | null> {
-    const until = Date.now() + options.withinMs;
+    const deadline = new Deadline(options.withinMs);
     for (let stuck = 0; ; ) {
       const drvm = await this.work.drvm(drvmId);
       if (!isReplicated(drvm)) return null;
@@ -74,7 +75,7 @@ export class ReplicaHandover {
       const left = remainderOf(drvm, status);
       if (!left.isCopying) stuck++;
       const isDone = left.hasQuorum && left.replicas >= left.wanted;
-      if (isDone || stuck > MAX_STUCK_POLLS || Date.now() >= until) return left;
+      if (isDone || stuck > MAX_STUCK_POLLS || deadline.hasPassed) return left;
       await delay(POLL_MS, undefined, { signal: options.signal });
     }
   }

@@ -6,15 +6,15 @@ import { primarySliceOf } from '../state/primary-slice.js';
 import {
   type ChangeDetails,
   type ChangeRecord,
-  ChangeRecords,
+  type ChangeRecords,
   NOTHING_MOVED,
   type SliceMove,
 } from './change-records.js';
-import { ContainerWork, type SliceChangeOptions } from './container-work.js';
-import { ExtentHandover } from './extent-handover.js';
+import type { ContainerWork, SliceChangeOptions } from './container-work.js';
+import type { ExtentHandover } from './extent-handover.js';
 import { roomsOf, spreadProcesses } from './process-moves.js';
-import { ReplicaHandover } from './replica-handover.js';
-import { StoppedContainers } from './stopped-containers.js';
+import type { ReplicaHandover } from './replica-handover.js';
+import type { StoppedContainers } from './stopped-containers.js';
 
 /** Migrations of one slice's processes at once. */
 export const MIGRATIONS_AT_ONCE = 4;

@@ -1,5 +1,5 @@
 import { DrvsError } from '@drvs/contracts';
-import { type ChangeRecord } from './change-records.js';
+import type { ChangeRecord } from './change-records.js';
 import type { ContainerWork, SliceChangeOptions } from './container-work.js';
 
 /** Times that a container is waited for (`awaitRunning`) before its DRVM is taken to be unable to start. */

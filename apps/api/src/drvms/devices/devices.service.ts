@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type DeviceMoveView, type DeviceView, DrvsError } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -173,18 +174,18 @@ export class DevicesService {
     }
     const device = await this.attach(actor, id, onto.id);
     const home = drvm.slices.find(({ index }) => index === drvm.homeIndex)!.node;
-    const until = Date.now() + MOVE_ANSWER_MS;
+    const deadline = new Deadline(MOVE_ANSWER_MS);
     for (;;) {
       const progress = await this.links
         .callContainer(home, id, 'device.move', { from: source.name, to: target.name })
         .then(({ result }) => result)
         .catch((error: unknown) => {
           // It was given only now, and home has not heard of it yet.
-          if (DrvsError.from(error).code !== 'NotFound' || Date.now() > until) throw error;
+          if (DrvsError.from(error).code !== 'NotFound' || deadline.hasPassed) throw error;
           return { copiedBytes: 0, sizeBytes: source.sizeBytes, isDone: false };
         });
       if (progress.isDone) await this.detach(actor, id, from.id);
-      if (progress.isDone || Date.now() > until) return { device, ...progress };
+      if (progress.isDone || deadline.hasPassed) return { device, ...progress };
       await sleep(MOVE_LOOK_MS);
     }
   }

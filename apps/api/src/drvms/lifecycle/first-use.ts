@@ -1,4 +1,5 @@
 import { DrvsError, type ErrorBody } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { OperationsService } from '../../operations/operations.service.js';
 import { type Actor, SYSTEM } from '../../platform/access/actor.js';
@@ -26,15 +27,14 @@ export class FirstUse {
    * @throws DrvsError why it does not start; OperationUnderWay if it has not started in time
    */
   async start(actor: Actor, drvm: DrvmRow): Promise<DrvmRow> {
-    const deadline = performance.now() + MAX_WAIT_MS;
+    const deadline = new Deadline(MAX_WAIT_MS);
     for (let now = drvm; !isUp(now); now = await this.database.system((tx) => findDrvm(tx, drvm.id))) {
       const id = (await this.#underWay(now.id)) ?? (await this.#begin(actor, now.id));
       if (id === undefined) continue;
-      const leftMs = Math.max(0, deadline - performance.now());
       const { kind, state, error } = await this.operations.wait(
         SYSTEM,
         id,
-        leftMs,
+        deadline.remainingMs,
         new AbortController().signal,
       );
       if (state === 'queued' || state === 'running') {

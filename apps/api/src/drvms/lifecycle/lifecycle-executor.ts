@@ -16,6 +16,7 @@ import {
   StorageReset,
   storageLostHint,
 } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { unlessDown, whileUp } from '../../cluster/nodes/while-up.js';
@@ -350,7 +351,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   }
 
   async #awaitRunning(context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
-    const until = Date.now() + options.withinMs;
+    const deadline = new Deadline(options.withinMs);
     const losses: string[] = [];
     for (;;) {
       const waiting = (
@@ -367,7 +368,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         });
         return {};
       }
-      if (Date.now() >= until) {
+      if (deadline.hasPassed) {
         throw new DrvsError('ContainerUnreachable', `Not all containers are running: ${waiting.join('; ')}`, {
           hint: 'Look at `drvs node list` and at the logs of the agents; then try again.',
         });
@@ -546,8 +547,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       to: string;
       mode?: MigrationMode;
     };
-    const deadlineMs = performance.now() + options.withinMs;
-    const isOverdue = () => performance.now() >= deadlineMs && this.links.get(home.nodeId) !== undefined;
+    const deadline = new Deadline(options.withinMs);
+    const isOverdue = () => deadline.hasPassed && this.links.get(home.nodeId) !== undefined;
     const answer = await this.#run(
       home,
       'process.migrate',

@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { DrvsError, type MemoryShiftState } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { planMemoryShift } from '@drvs/policy';
 import { type BeforeApplicationShutdown, Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -75,8 +76,8 @@ export class MemoryShifts implements BeforeApplicationShutdown {
   }
 
   async #shiftWhenFree(request: MemoryRequest): Promise<boolean> {
-    const deadline = performance.now() + WITHIN_MS;
-    const hasTime = () => !this.#isClosing && performance.now() < deadline;
+    const deadline = new Deadline(WITHIN_MS);
+    const hasTime = () => !this.#isClosing && !deadline.hasPassed;
     while (hasTime()) {
       const use = await this.shifts.use(request.drvmId);
       try {

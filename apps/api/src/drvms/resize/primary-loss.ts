@@ -1,6 +1,8 @@
 /** A lost primary reports its processes only when it is back or replaced, which may be after the resize has ended. */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Database } from '../../platform/database/database.js';
@@ -36,10 +38,10 @@ export async function primaryLossSince(
   drvmId: string,
   signal: AbortSignal,
 ): Promise<DrvsError | undefined> {
-  for (const until = Date.now() + RESPOND_WITHIN_MS; ; await delay(RETRY_MS, undefined, { signal })) {
+  for (const deadline = new Deadline(RESPOND_WITHIN_MS); ; await delay(RETRY_MS, undefined, { signal })) {
     const drvm = await specifiedDrvm(database.unrestricted, drvmId);
     const now = await primaryLifeOf(links, drvm).catch(() => null);
-    if (now === null && Date.now() < until) continue;
+    if (now === null && !deadline.hasPassed) continue;
     const hasRestarted = now?.index === before.index && now.incarnation !== before.incarnation;
     // After a restart, a replica takes over and reports what was lost.
     if (now !== null && (!hasRestarted || isReplicated(drvm))) return undefined;

@@ -1,3 +1,4 @@
+import { within } from '@drvs/drvmm-core/async';
 import { Controller, Get, HttpStatus, Inject, Res } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
@@ -35,16 +36,11 @@ export class HealthController {
   }
 
   async #databaseFault(): Promise<string | null> {
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<string>((resolve) => {
-      timer = setTimeout(() => resolve(`no response within ${READY_WITHIN_MS} ms`), READY_WITHIN_MS);
-    });
-    try {
-      return await Promise.race([this.database.ping().then(() => null), late]);
-    } catch {
-      return 'not reachable';
-    } finally {
-      clearTimeout(timer);
-    }
+    const fault = this.database.ping().then(
+      () => null,
+      () => 'not reachable',
+    );
+    const outcome = await within(READY_WITHIN_MS, fault);
+    return outcome === undefined ? `no response within ${READY_WITHIN_MS} ms` : outcome;
   }
 }

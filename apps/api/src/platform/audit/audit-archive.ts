@@ -1,7 +1,8 @@
-import { mkdir, open, rename, rm } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type ArchivedAuditEntry, type AuditArchiveView, DrvsError } from '@drvs/contracts';
+import { syncPathAsync, writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../access/actor.js';
@@ -54,7 +55,7 @@ export class AuditArchive {
       // With the hash: a restored database numbers other entries alike, and must not replace this file.
       const name = `audit-${BigInt(checkpoint.id) + 1n}-${last.id}-${last.hash.slice(0, 12)}.jsonl`;
       const file = join(this.config.dataFolder, 'audit-archive', name);
-      await writeDurably(file, lines.join('')).catch((cause: Error) => {
+      await writeArchive(file, lines.join('')).catch((cause: Error) => {
         throw new DrvsError('StateConflict', `the archive cannot be written on ${host}: ${cause.message}`, {
           hint: `No entry was removed. Check the free space and permissions of ${dirname(file)}.`,
           cause,
@@ -94,19 +95,8 @@ async function* verifiedEntries(
   }
 }
 
-async function writeDurably(file: string, text: string): Promise<void> {
+async function writeArchive(file: string, text: string): Promise<void> {
   await mkdir(dirname(file), { recursive: true, mode: 0o700 });
-  const draft = `${file}.partial`;
-  try {
-    await using handle = await open(draft, 'w', 0o600);
-    await handle.writeFile(text);
-    await handle.sync();
-    await rename(draft, file);
-  } finally {
-    await rm(draft, { force: true });
-  }
-  for (const folder of [dirname(file), dirname(dirname(file))]) {
-    await using handle = await open(folder);
-    await handle.sync();
-  }
+  await writeDurablyAsync(file, text);
+  await syncPathAsync(dirname(dirname(file)));
 }

@@ -1,7 +1,8 @@
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
-import { link, mkdir, open, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { link, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
+import { syncPathAsync } from '@drvs/drvmm-core/storage';
 
 const SECRET_BYTES = 32;
 const NONCE_BYTES = 12;
@@ -62,8 +63,7 @@ export class SecretBox {
         if (error.code !== 'EEXIST') throw error;
       });
       await rm(draft);
-      await using folder = await open(dirname(path));
-      await folder.sync();
+      await syncPathAsync(dirname(path));
     }
     const key = await readFile(path);
     if (key.length !== SECRET_BYTES) {

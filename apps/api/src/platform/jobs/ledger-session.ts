@@ -1,6 +1,7 @@
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import {
   type BeforeApplicationShutdown,
   Inject,
@@ -52,7 +53,7 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
   readonly #taking = new BatchLoader<null, boolean>((_, names) => this.#ask(TRY_LOCKS, names));
   readonly #freeing = new BatchLoader<null, boolean>((_, names) => this.#ask(UNLOCKS, names));
   #client: pg.Client | null = null;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #queries = new SerialQueue();
   #supervisor: Promise<void> = Promise.resolve();
 
   constructor(@Inject(CONFIG) private readonly config: Config) {}
@@ -179,7 +180,7 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
 
   /** One statement at a time. No rows without a connection; a failure leaves the locks in doubt, so it ends the session. */
   #query<Row extends pg.QueryResultRow>(text: string, values: unknown[]): Promise<Row[]> {
-    const rows = this.#last.then(async () => {
+    return this.#queries.run(async () => {
       const client = this.#client;
       if (!client) return [];
       try {
@@ -190,8 +191,6 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
         return [];
       }
     });
-    this.#last = rows;
-    return rows;
   }
 
   #drop(client: pg.Client): void {

@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import { type BackendFactory, PostgresConnection, PostgresQueueBackend, runMigrations } from 'bullmq';
 import type pg from 'pg';
 import { openPool } from '../database/pool.js';
@@ -43,7 +44,7 @@ export async function openPostgresJobs(
 /** What the workers use as their LISTEN client. It outlives the connections behind it. */
 class SharedListener extends EventEmitter {
   #client: ListenClient | null = null;
-  #lastQuery: Promise<unknown> = Promise.resolve();
+  readonly #queries = new SerialQueue();
 
   constructor(readonly connection: PostgresConnection) {
     super();
@@ -55,9 +56,7 @@ class SharedListener extends EventEmitter {
     const client = await this.connection.getListenClient();
     if (client !== this.#client) client.on('notification', (notice) => this.emit('notification', notice));
     this.#client = client;
-    const result = this.#lastQuery.then(() => client.query(text));
-    this.#lastQuery = result.catch(() => undefined);
-    return result;
+    return this.#queries.run(() => client.query(text));
   }
 }
 
