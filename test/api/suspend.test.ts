@@ -227,6 +227,22 @@ describe('with replicas', () => {
     expect(await command('resume', 'safe')).toMatchObject({ state: 'succeeded' });
   });
 
+  test('a start that left out a node includes it when it comes back with the primary', async () => {
+    await command('stop', 'safe');
+    const others = nodes.filter((node) => node !== primary);
+    const runsOn = (node: AgentPeer) => node.containers.get(id)!.state === 'running';
+    for (const node of others)
+      node.statusOf = () => (runsOn(primary) ? {} : { state: 'starting', detail: 'no primary' });
+    await site.cluster.lose(primary);
+    const start = command('start', 'safe');
+    await until('the other containers are started', () => others.every(runsOn));
+    await primary.connect();
+    expect(await start).toMatchObject({
+      state: 'succeeded',
+      result: { nodes: expect.arrayContaining([primary.name]) },
+    });
+  });
+
   test('the evacuation of a node that was switched off by force keeps the image there, until it is discarded', async () => {
     const { admin } = site.api;
     await ended((await admin.delete<OperationView>('/drvms/lab')).expect(202).id);

@@ -92,6 +92,27 @@ export class ContainerWork {
     await this.#note(sliceId, AgentMethods['drvm.start'].result.parse(started));
   }
 
+  /** Starts the container unless it runs already. @returns false if its node is down */
+  ensureStarted(
+    drvmId: string,
+    sliceId: string,
+    nodeId: string,
+    options: SliceChangeOptions,
+  ): Promise<boolean> {
+    return this.unlessDown(nodeId, options, async (own) => {
+      if (!(await this.#isUp(drvmId, nodeId, own))) await this.start(drvmId, sliceId, own);
+    });
+  }
+
+  async #isUp(drvmId: string, nodeId: string, options: SliceChangeOptions): Promise<boolean> {
+    try {
+      return (await this.call(nodeId, drvmId, 'container.status', {}, options)).state !== 'starting';
+    } catch (error) {
+      if (['ContainerUnreachable', 'NotFound'].includes(DrvsError.from(error).code)) return false;
+      throw error;
+    }
+  }
+
   /**
    * Gives the container of a slice its specification as it is now.
    * @param limits instead of those that the ledger says are in force

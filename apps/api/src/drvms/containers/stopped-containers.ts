@@ -41,24 +41,11 @@ export class StoppedContainers {
     const wanted = slices
       .filter(({ id, leaving }) => sliceIds.includes(id) && !leaving)
       .sort((a, b) => Number(b.index === homeIndex) - Number(a.index === homeIndex));
-    for (const { id, nodeId } of wanted) {
-      await this.work.unlessDown(nodeId, options, async (own) => {
-        if (!(await this.#isUp(drvmId, nodeId, own))) await this.work.start(drvmId, id, own);
-      });
-    }
+    for (const { id, nodeId } of wanted) await this.work.ensureStarted(drvmId, id, nodeId, options);
     await this.work.announce(drvmId, options);
     for (const { id, nodeId } of wanted)
       await this.work.unlessDown(nodeId, options, (own) => this.#awaitRunning(drvmId, name, id, own));
     await this.work.primaryStatus(drvmId, options);
-  }
-
-  async #isUp(drvmId: string, nodeId: string, options: SliceChangeOptions): Promise<boolean> {
-    try {
-      return (await this.work.call(nodeId, drvmId, 'container.status', {}, options)).state !== 'starting';
-    } catch (error) {
-      if (['ContainerUnreachable', 'NotFound'].includes(DrvsError.from(error).code)) return false;
-      throw error;
-    }
   }
 
   async #awaitRunning(

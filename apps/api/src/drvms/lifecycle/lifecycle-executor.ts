@@ -55,7 +55,13 @@ import {
   type LifecycleStep,
   lifecycleSteps,
 } from './lifecycle-steps.js';
-import { isLeftOut, STARTED_LATER, servesWithoutThem, unlessLeftOut } from './partial-start.js';
+import {
+  includeReturned,
+  isLeftOut,
+  STARTED_LATER,
+  servesWithoutThem,
+  unlessLeftOut,
+} from './partial-start.js';
 import { endUnwantedTasks } from './resume-without.js';
 import { makeRoom } from './room-to-start.js';
 import { isLasting, programsLost, resumeError, saveWithinMs } from './suspension.js';
@@ -350,7 +356,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     };
   }
 
-  async #awaitRunning(context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
+  async #awaitRunning(planned: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
+    let context = planned;
     const deadline = new Deadline(options.withinMs);
     const losses: string[] = [];
     for (;;) {
@@ -373,6 +380,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
           hint: 'Look at `drvs node list` and at the logs of the agents; then try again.',
         });
       }
+      const withinMs = Math.ceil(deadline.remainingMs);
+      context = await includeReturned(this.containers, context, { ...options, withinMs });
       await delay(STATUS_EVERY_MS, undefined, { signal: options.signal });
     }
   }

@@ -5,6 +5,8 @@ import { isDown, untilGivenUp } from '../../cluster/nodes/while-up.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationContext } from '../../operations/step-executor.js';
 import type { Database } from '../../platform/database/database.js';
+import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import type { ContainerWork } from '../containers/container-work.js';
 
 export const STARTED_LATER = 'the node is down; its container is started when it comes back';
 
@@ -17,7 +19,7 @@ export async function unlessLeftOut<O extends { signal: AbortSignal }, T>(
   work: (options: O) => Promise<T>,
 ): Promise<T | null> {
   if (await mayStartWithout(database, context, slice)) return null;
-  // Nobody waits for such a start, and the node may return with the primary: left out, it could not join until the start ends.
+  // Nobody waits for an automatic start, so it can wait for the node.
   if (context.params.isAutomatic) return work(options);
   let isLeft = false;
   const leaveOut = async (): Promise<boolean> => {
@@ -49,6 +51,34 @@ async function mayStartWithout(
 
 export const isLeftOut = (context: OperationContext, index: number): boolean =>
   context.kind === 'drvm.start' && !context.outputOf('prepare', index);
+
+/**
+ * Starts the containers on nodes that were left out and are back. The others may be waiting for one of them as their
+ * primary, and reconciliation leaves a DRVM alone until its start has ended.
+ * @returns the context in which these no longer count as left out
+ */
+export async function includeReturned(
+  containers: ContainerWork,
+  context: OperationContext,
+  options: NodeJobOptions,
+): Promise<OperationContext> {
+  const { drvmId, operationId, slices, log, outputOf } = context;
+  const own = { ...options, operationId };
+  const returned: number[] = [];
+  for (const { index, sliceId, nodeId, nodeName } of slices) {
+    if (!isLeftOut(context, index) || !(await containers.ensureStarted(drvmId, sliceId, nodeId, own)))
+      continue;
+    log(`${nodeName} is back; its container is started`);
+    returned.push(index);
+  }
+  if (returned.length === 0) return context;
+  await containers.announce(drvmId, own);
+  return {
+    ...context,
+    outputOf: (action, index) =>
+      (action === 'prepare' && returned.includes(index!)) || outputOf(action, index),
+  };
+}
 
 /** The container has a primary, and lacks nothing but its links to the nodes that were left out. */
 export function servesWithoutThem(
