@@ -137,17 +137,17 @@ describe('alerts', () => {
     const of = async () => (await alerts()).find((alert) => alert.rule === 'disk-half');
     const now = Date.now();
     await usedDisk(60);
-    await watch.look(now);
+    await watch.check(now);
     expect(await of()).toMatchObject({ state: 'pending', value: 60, subject: 'node/node1', firedAt: null });
-    await watch.look(now + 61_000);
-    await watch.look(now + 62_000);
+    await watch.check(now + 61_000);
+    await watch.check(now + 62_000);
     expect(await of()).toMatchObject({ state: 'firing', severity: 'critical' });
     expect((await events('alert.raised')).filter(({ text }) => text.includes('disk-half'))).toHaveLength(1);
     await usedDisk(45);
-    await watch.look(now + 63_000);
+    await watch.check(now + 63_000);
     expect(await of()).toMatchObject({ state: 'firing', value: 45 });
     await usedDisk(40);
-    await watch.look(now + 64_000);
+    await watch.check(now + 64_000);
     expect(await of()).toBeUndefined();
     expect((await alerts('?state=resolved')).map(({ rule: name }) => name)).toContain('disk-half');
     await until('two mails', () => mails.length >= 2, PATIENT_MS);
@@ -210,7 +210,7 @@ describe('alerts', () => {
     await api.admin.post('/alert-rules', { name: 'quiet', metric: 'node.disk', threshold: 10 });
     await usedDisk(20);
     const now = Date.now();
-    await watch.look(now);
+    await watch.check(now);
     const fired = (await alerts()).find(({ rule }) => rule === 'quiet')!;
     expect(fired.state).toBe('firing');
     const silenced = (
@@ -218,7 +218,7 @@ describe('alerts', () => {
     ).expect(200);
     expect(silenced.silencedUntil).not.toBeNull();
     await usedDisk(0);
-    await watch.look(now + 1_000);
+    await watch.check(now + 1_000);
     expect((await alerts()).some(({ rule }) => rule === 'quiet')).toBe(false);
     expect((await events('alert.resolved')).some(({ text }) => text.includes('quiet'))).toBe(false);
     (await api.admin.delete('/alert-rules/quiet')).expect(204);
@@ -246,8 +246,8 @@ describe('alerts', () => {
     expect((await admin.post('/alert-rules', { name: 'x', metric: 'node.disk', threshold: 1 })).status).toBe(
       400,
     );
-    await watch.look(Date.now());
-    await watch.look(Date.now() + 61_000);
+    await watch.check(Date.now());
+    await watch.check(Date.now() + 61_000);
     const own = await alerts('', admin);
     expect(own.map(({ rule, subject }) => [rule, subject]).sort()).toEqual([
       ['degraded', 'drvm/physics/fisica'],

@@ -62,7 +62,7 @@ const stateOf = async (id: string) => (await api.admin.get<WaitingView>(`/queue/
 describe('the queue', () => {
   const passes = () => api.app.get(QueueService, { strict: false });
   const isLetIn = async (id: string) => {
-    await passes().look();
+    await passes().check();
     const view = await stateOf(id);
     return view.state === 'admitted' && view;
   };
@@ -131,7 +131,7 @@ describe('the queue', () => {
     ).waiting;
     const looksBefore = (await stateOf(large.id)).attempts;
     await free('held0');
-    await passes().look();
+    await passes().check();
     expect((await stateOf(large.id)).attempts).toBe(looksBefore + 1);
     expect((await stateOf(small.id)).state).toBe('waiting');
     await free('held1');
@@ -198,8 +198,8 @@ describe('leases', () => {
   async function later(seconds: number): Promise<void> {
     const then = Date.now() + seconds * 1_000;
     const loop = api.app.get(LeaseLoop);
-    await loop.look(new Date(then));
-    await loop.look(new Date(then + 61_000));
+    await loop.check(new Date(then));
+    await loop.check(new Date(then + 61_000));
   }
 
   it('warn, end, stop, and are extended; a DRVM whose lease has ended does not start', async () => {
@@ -221,9 +221,9 @@ describe('leases', () => {
 
   it('delete the files when they were kept long enough, and nothing on the word of a clock that jumped once', async () => {
     const loop = api.app.get(LeaseLoop);
-    await loop.look(new Date());
-    await loop.look(new Date(Date.now() + 400 * 86_400_000));
-    await loop.look(new Date());
+    await loop.check(new Date());
+    await loop.check(new Date(Date.now() + 400 * 86_400_000));
+    await loop.check(new Date());
     expect((await api.admin.get<LeaseView>('/drvms/aula/lease')).expect(200).state).toBe('active');
     await later(86_400 + 60);
     await settlesAs('stopped');

@@ -437,7 +437,7 @@ describe('a collection', () => {
       return files.call(drvmId, method, params, context);
     };
     (await teacher.post('/courses/exam/end')).expect(200);
-    await site.api.app.get(LeaseLoop).look();
+    await site.api.app.get(LeaseLoop).check();
 
     const archive = unzipSync(await buffer(await archiveOf('exam')));
     expect(
@@ -498,7 +498,7 @@ describe('the end of a course', () => {
     expect((await teacher.post('/courses/term/end', { keepSeconds: 2 * DAY_S })).expect(200).state).toBe(
       'ended',
     );
-    await site.api.app.get(LeaseLoop).look();
+    await site.api.app.get(LeaseLoop).check();
     await settled();
     expect([await leaseOf('term-n1'), await leaseOf('term-n2')]).toMatchObject([
       { state: 'ended', keepSeconds: 2 * DAY_S },

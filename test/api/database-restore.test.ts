@@ -194,7 +194,7 @@ describe('a dump restored on a new server', () => {
     const admin = new ApiClient(restored.url, api.admin.token);
     const db = restored.app.get(Database).unrestricted;
     const sweep = async () => {
-      await restored.app.get(LeaseLoop).look();
+      await restored.app.get(LeaseLoop).check();
       await restored.app.get(RetentionService).sweep();
       return {
         operations: await db.operation.count({ where: { state: { not: 'cancelled' } } }),

@@ -616,7 +616,7 @@ test(
     const drvmId = await create({ lease: { forSeconds: 3600 } });
     const isDeleted = () => agent.calls.some(({ method }) => method === 'pool.deleteFolder');
     const afterLook = (what, condition) =>
-      until(what, () => started.api.app.get(LeaseLoop, { strict: false }).look().then(condition), TEST_MS);
+      until(what, () => started.api.app.get(LeaseLoop, { strict: false }).check().then(condition), TEST_MS);
     const hoursAgo = (hours) => new Date(Date.now() - hours * 3_600_000);
     await db.lease.update({ where: { drvmId }, data: { startsAt: hoursAgo(2), endsAt: hoursAgo(1) } });
     await afterLook('it is stopped', () => db.drvm.count({ where: { id: drvmId, state: 'stopped' } }));

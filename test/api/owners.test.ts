@@ -369,7 +369,7 @@ describe('what names a private DRVM', () => {
     await until('the alerts fire', async () => {
       await site.api.app
         .get(AlertWatch)
-        .look(Date.now())
+        .check(Date.now())
         .catch(() => undefined);
       return (
         (await pool.query(`SELECT FROM alert WHERE subject LIKE '%secret%' AND state = 'firing'`)).rowCount >=

@@ -490,7 +490,7 @@ describe('energy', () => {
         at += 20_000;
         const energy = { source: 'rapl' as const, joules: joules + (at - begun) * 0.03 };
         await heartbeats.note(agent.nodeId, energy, at);
-        const { nodes } = await draws.look();
+        const { nodes } = await draws.read();
         return nodes[0]?.source === 'rapl' && nodes[0];
       },
       WITHIN_MS,

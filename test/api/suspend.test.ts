@@ -292,7 +292,7 @@ test('a lease suspends a DRVM that is idle', async () => {
   (await site.api.admin.send('PUT', '/drvms/lab/lease', lease)).expect(200);
   const loop = site.api.app.get(LeaseLoop);
   await until('it is suspended', async () => {
-    await loop.look();
+    await loop.check();
     await site.database.unrestricted.lease.updateMany({
       where: { idleSince: { not: null }, idleActedAt: null },
       data: { idleSince: new Date(Date.now() - 120_000) },

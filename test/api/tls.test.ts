@@ -375,7 +375,7 @@ describe('expiry', () => {
     await refresh(site);
     await Promise.all([own, site].map(({ app }) => app.get(AlertWatch).stop()));
     const firing = async () => {
-      for (const minutes of [0, 11]) await own.app.get(AlertWatch).look(Date.now() + minutes * 60_000);
+      for (const minutes of [0, 11]) await own.app.get(AlertWatch).check(Date.now() + minutes * 60_000);
       const where = { state: 'firing', rule: { metric: 'certificate.expiry' } };
       return (await unrestricted.alert.findMany({ where })).map(({ subject, value }) => [subject, value]);
     };

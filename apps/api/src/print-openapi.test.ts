@@ -52,7 +52,7 @@ describe('the description of REST', () => {
     expect(missing).toEqual([]);
   });
 
-  test('tells of every route what it takes, what it answers and how it fails', () => {
+  test('documents for every route what it takes, what it returns and how it fails', () => {
     const faults: string[] = [];
     for (const [route, operation] of routes) {
       const fault = (text: string): void => {

@@ -36,7 +36,7 @@ describe('where the API is and who we are', () => {
     expect(credentials({ HOME: home, DRVS_URL: 'http://127.0.0.1:3000/' }).token).toBe('secret');
   });
 
-  test('without any of them the user is told how to get one', async () => {
+  test('without any of them the user learns how to get one', async () => {
     expect(() => credentials({ HOME: '/nonexistent' })).toThrow(
       expect.objectContaining({ code: 'NotSignedIn' }),
     );

@@ -7,7 +7,7 @@ export const EXIT_USAGE = 2;
 /** 128 + SIGINT, as the shell has it. */
 export const EXIT_INTERRUPTED = 130;
 
-/** What a user is told when a command cannot do what was asked; the codes are stable. */
+/** The error shown when a command cannot do what was asked; the codes are stable. */
 export interface FailureBody {
   code: string;
   message: string;
@@ -18,7 +18,7 @@ export interface FailureBody {
   requestId?: string;
 }
 
-/** A failure that is the command line's own (no answer of the API): usage, the local stack, the connection. */
+/** A failure that is the command line's own (not a response from the API): usage, the local stack, the connection. */
 export class Failure extends Error {
   readonly hint?: string;
   readonly field?: string;

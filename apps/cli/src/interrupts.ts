@@ -1,6 +1,6 @@
 /**
- * What a signal does in the middle of a command. A command that has something to end or to tell puts a handler on top;
- * without one, the signal ends the command at once with 128 + its number. A handler is told how many signals came
+ * What a signal does in the middle of a command. A command that has something to end or to report puts a handler on top;
+ * without one, the signal ends the command at once with 128 + its number. A handler receives how many signals came
  * while it was on top, so that the second ^C can mean more than the first.
  */
 import { constants } from 'node:os';

@@ -10,7 +10,7 @@ import { Shell } from './shell.js';
 const EXIT_BROKEN_PIPE = 141;
 
 const shell = new Shell();
-// The reader of a pipe may leave when it has seen enough (`| head`): then there is nobody to tell.
+// The reader of a pipe may leave when it has seen enough (`| head`): then nothing is reported.
 for (const stream of [shell.stdout, shell.stderr]) {
   stream.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit(EXIT_BROKEN_PIPE);
@@ -29,16 +29,16 @@ async function run(): Promise<never> {
   try {
     await program.parseAsync(prepareWords(program, words), { from: 'user' });
   } catch (error) {
-    exitCode = tell(error);
+    exitCode = report(error);
   }
-  // To a socket, which is what a program gives that reads the answer, it is written after this.
+  // To a socket, which is what a program gives that reads the result, it is written after this.
   await Promise.all(
     [shell.stdout, shell.stderr].map((stream) => new Promise((written) => stream.write('', written))),
   );
   process.exit(exitCode);
 }
 
-function tell(error: unknown): number {
+function report(error: unknown): number {
   if (error instanceof Exit) return error.exitCode;
   if (error instanceof CommanderError) {
     // Help and version have been printed; help without a command is wrong usage.
@@ -49,7 +49,7 @@ function tell(error: unknown): number {
     return EXIT_USAGE;
   }
   const body = bodyOf(error);
-  const isLogged = commandRequest.wasAnswered && body.code !== 'WrongUsage';
+  const isLogged = commandRequest.hasResponse && body.code !== 'WrongUsage';
   print(isLogged ? { ...body, requestId: commandRequest.id } : body);
   if (shell.env.DRVS_DEBUG && error instanceof Error) shell.note(String(error.stack));
   return exitCodeOf(error);

@@ -96,7 +96,7 @@ export function formatInstant(at: string): string {
   return `${at} (${local})`;
 }
 
-/** Tells on standard error how `--from` and `--to` were understood. */
+/** Prints on standard error how `--from` and `--to` were understood. */
 export function noteRange(shell: Shell, { from, to }: { from?: unknown; to?: unknown }): void {
   if (shell.isJson) return;
   if (typeof from === 'string') shell.note(`from ${formatInstant(from)}`);

@@ -39,23 +39,23 @@ export class Shell {
     process.exit(code);
   }
 
-  /** The answer, to standard output. */
+  /** The result, to standard output. */
   out(text: string): void {
     this.stdout.write(text);
   }
 
-  /** A message beside the answer, to standard error. */
+  /** A message beside the result, to standard error. */
   note(text: string): void {
     this.stderr.write(`${text}\n`);
   }
 
   /** One JSON value with --json, else what `render` makes of it. */
-  answer<T>(value: T, render: (value: T) => string): void {
+  result<T>(value: T, render: (value: T) => string): void {
     this.out(this.isJson ? `${JSON.stringify(value, null, 2)}\n` : render(value));
   }
 
   table<T>(items: readonly T[], columns: Readonly<Record<string, (item: T) => string>>, empty: string): void {
-    this.answer(items, () => {
+    this.result(items, () => {
       if (items.length === 0) {
         this.note(empty);
         return '';
@@ -68,20 +68,20 @@ export class Shell {
   }
 
   facts<T>(value: T, facts: readonly (readonly [string, string | null | undefined])[]): void {
-    this.answer(value, () => renderFacts(facts));
+    this.result(value, () => renderFacts(facts));
   }
 
   progress(): Progress {
     return new Progress(this.stderr);
   }
 
-  /** Asks before something is lost. Where nobody can answer (no terminal) the command itself is the answer. */
+  /** Asks before something is lost. Without a terminal, the command itself counts as confirmation. */
   async confirm(question: string, isSure: boolean | undefined): Promise<void> {
     if (isSure || !this.stdin.isTTY || !this.stderr.isTTY) return;
     const lines = createInterface({ input: this.stdin, output: this.stderr });
     try {
-      const answer = await lines.question(`${question} [y/N] `, { signal: this.#untilInterrupted(lines) });
-      if (!/^y(es)?$/i.test(answer.trim())) throw new Exit(1);
+      const reply = await lines.question(`${question} [y/N] `, { signal: this.#untilInterrupted(lines) });
+      if (!/^y(es)?$/i.test(reply.trim())) throw new Exit(1);
     } finally {
       lines.close();
     }
@@ -129,22 +129,22 @@ export class Shell {
     }
   }
 
-  async readStdin(bytesMax: number): Promise<Buffer> {
+  async readStdin(maxBytes: number): Promise<Buffer> {
     const chunks: Buffer[] = [];
     let size = 0;
     for await (const chunk of this.stdin as AsyncIterable<Buffer>) {
       size += chunk.length;
-      if (size > bytesMax)
-        throw new Failure('PayloadTooLarge', `standard input is larger than ${bytesMax} bytes`);
+      if (size > maxBytes)
+        throw new Failure('PayloadTooLarge', `standard input is larger than ${maxBytes} bytes`);
       chunks.push(chunk);
     }
     return Buffer.concat(chunks);
   }
 
-  /** The operation as it ended; null where nobody wants to wait for it (--no-wait): then its id is the answer. */
+  /** The operation as it ended; null where nobody wants to wait for it (--no-wait): then its id is the result. */
   async ended(operation: OperationView, wait: boolean): Promise<OperationView | null> {
     if (wait) return this.follow(operation);
-    this.answer(operation, ({ id }) => `${id}\n`);
+    this.result(operation, ({ id }) => `${id}\n`);
     return null;
   }
 

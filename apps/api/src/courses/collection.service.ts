@@ -6,7 +6,7 @@ import { type ZipEntry, zipStream } from '../drvms/files/zip.js';
 import type { Actor } from '../platform/access/actor.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database } from '../platform/database/database.js';
-import { eachAtMost } from '../platform/jobs/each-at-most.js';
+import { forEachConcurrently } from '../platform/jobs/for-each-concurrently.js';
 import { type CourseRow, courseRepository, membersOf } from './course.repository.js';
 import { CoursesService } from './courses.service.js';
 import { type Call, DrvmVisits, piecesOf, statOf, VISITS_AT_ONCE } from './drvm-visits.js';
@@ -97,7 +97,7 @@ export class CollectionService {
       .map((seat) => ({ ...seat, folder: seat.drvmName.slice(name.length + 1) }));
     const maxEntries = Math.min(MAX_ENTRIES.perDrvm, Math.floor(MAX_ENTRIES.inAll / seats.length));
     const results = new Map<string, CollectionView>();
-    await eachAtMost(VISITS_AT_ONCE, seats, async ({ id: seatId, drvmId, folder }) => {
+    await forEachConcurrently(VISITS_AT_ONCE, seats, async ({ id: seatId, drvmId, folder }) => {
       const root = `${name}/${folder}`;
       await archive.add(folderEntry(root));
       const tally: Tally = { files: 0, problems: drvmId === null ? ['there is no DRVM'] : [] };

@@ -7,7 +7,7 @@
  */
 import { type CourseImportView, type CourseRowView, DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { BATCH_MAX } from '../drvms/lifecycle/drvm-batch.js';
+import { MAX_BATCH_SIZE } from '../drvms/lifecycle/drvm-batch.js';
 import { DrvmsService } from '../drvms/lifecycle/drvms.service.js';
 import { tenantAsked } from '../drvms/placement/drvm-request.js';
 import { addManagers } from '../drvms/sharing/sharing.service.js';
@@ -232,8 +232,8 @@ export class EnrolmentService {
   async #createDrvms(actor: Actor, course: CourseRow, plan: RosterPlan): Promise<void> {
     const request = drvmRequestOf(course);
     const wanted = plan.seats.filter(({ step }) => step === 'create');
-    for (let first = 0; first < wanted.length; first += BATCH_MAX) {
-      const seats = wanted.slice(first, first + BATCH_MAX);
+    for (let first = 0; first < wanted.length; first += MAX_BATCH_SIZE) {
+      const seats = wanted.slice(first, first + MAX_BATCH_SIZE);
       const drvms = seats.map(({ drvmName, userIds }) => ({ ...request, name: drvmName, owner: userIds[0] }));
       try {
         const made = await this.drvms.createMany(actor, { tenant: course.tenantId, drvms });

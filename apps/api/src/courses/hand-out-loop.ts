@@ -3,7 +3,7 @@ import { Injectable, Logger } from '@nestjs/common';
 import type { HandOut } from '../gen/client.js';
 import { Database } from '../platform/database/database.js';
 import { errorSummary } from '../platform/http/error-summary.js';
-import { eachAtMost } from '../platform/jobs/each-at-most.js';
+import { forEachConcurrently } from '../platform/jobs/for-each-concurrently.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { Recurring } from '../platform/jobs/recurring.js';
 import { RecurringService } from '../platform/jobs/recurring-service.js';
@@ -35,7 +35,7 @@ export class HandOutLoop extends RecurringService {
   async #round(stop: AbortSignal): Promise<void> {
     const deliver = async (signal: AbortSignal): Promise<void> => {
       const files = once((handOut: HandOut) => this.#filesOf(handOut));
-      await eachAtMost(VISITS_AT_ONCE, await this.#dueDrvms(), (drvmId) =>
+      await forEachConcurrently(VISITS_AT_ONCE, await this.#dueDrvms(), (drvmId) =>
         this.#deliver(drvmId, files, signal),
       );
     };

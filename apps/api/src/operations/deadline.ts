@@ -4,7 +4,7 @@ import type { FastifyInstance } from 'fastify';
 
 /** Seconds within which the operations that a request starts must have ended. */
 const DEADLINE_HEADER = 'operation-deadline';
-const LONGEST_SECONDS = 30 * 86_400;
+const MAX_DEADLINE_SECONDS = 30 * 86_400;
 
 const requested = new AsyncLocalStorage<number>();
 
@@ -17,7 +17,7 @@ export function acceptDeadlines(fastify: FastifyInstance): void {
     const header = request.headers[DEADLINE_HEADER];
     if (header === undefined) return done();
     const seconds = Number(header);
-    if (!(seconds >= 1 && seconds <= LONGEST_SECONDS)) {
+    if (!(seconds >= 1 && seconds <= MAX_DEADLINE_SECONDS)) {
       return done(
         new DrvsError('InvalidInput', 'a deadline is a number of seconds from 1 to 30 days', {
           field: 'Operation-Deadline',

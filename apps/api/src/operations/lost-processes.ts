@@ -7,7 +7,7 @@ const MAX_COMMAND_LENGTH = 200;
 const MAX_NAMED = 10;
 
 /**
- * If the event tells of a lost process, adds it to every running operation that moves it or changes its DRVM's slices. What
+ * If the event reports a lost process, adds it to every running operation that moves it or changes its DRVM's slices. What
  * an evacuation finds lost on the failed node is not its doing, nor is what a stopped DRVM had lost before its files are moved.
  */
 export async function recordLostProcess(

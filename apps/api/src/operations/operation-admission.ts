@@ -5,8 +5,8 @@ import { SettingsService } from '../platform/settings/settings.service.js';
 import { admit } from './admission.js';
 import { operationRepository } from './operation.repository.js';
 
-/** Of each tenant so many more are looked at than there are places: those that wait for a busy node take none. */
-const LOOKED_AT_MORE = 32;
+/** Of each tenant so many more are considered than there are places: those that wait for a busy node take none. */
+const EXTRA_CANDIDATES = 32;
 
 interface WaitingRow {
   id: string;
@@ -50,7 +50,7 @@ export class OperationAdmission {
         SELECT tenant_id::text, node_ids::text[] FROM operation
         WHERE state IN ('queued', 'running') AND admitted_at IS NOT NULL AND kind NOT LIKE 'node.%'`;
       const free = places.atOnce - underWay.length;
-      const lookedAt = free > 0 ? free + LOOKED_AT_MORE : 0;
+      const candidateCount = free > 0 ? free + EXTRA_CANDIDATES : 0;
       // What is cancelled or too late only ends; what puts nodes in order must not wait for those that wait for them.
       const waiting = await tx.$queryRaw<WaitingRow[]>`
         WITH waiting AS MATERIALIZED (
@@ -60,7 +60,7 @@ export class OperationAdmission {
           FROM operation WHERE state = 'queued' AND admitted_at IS NULL
         )
         SELECT id::text, tenant_id::text, node_ids::text[], is_urgent FROM waiting
-        WHERE is_urgent OR place <= ${lookedAt} ORDER BY id`;
+        WHERE is_urgent OR place <= ${candidateCount} ORDER BY id`;
       if (waiting.length === 0) return [];
       const ids = admit(
         waiting.map((row) => ({

@@ -13,7 +13,7 @@ import { hasEnded } from './state-machine.js';
 /** Lines kept of one operation; a plan of hundreds of moves has a few each. */
 export const MAX_LOG_LINES = 5_000;
 const MAX_LINE_CHARACTERS = 2_000;
-const LOOK_EVERY_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 const LineNumber = z.string().regex(/^\d{1,18}$/);
 
 export interface LogLine {
@@ -37,7 +37,7 @@ export class OperationLogs {
   ) {}
 
   /**
-   * A page of the log, the oldest first. With `waitMs` an empty page is answered only when that time is over, or the
+   * A page of the log, the oldest first. With `waitMs` an empty page is returned only when that time is over, or the
    * operation has ended.
    */
   async read(
@@ -50,7 +50,7 @@ export class OperationLogs {
     const after = decodeCursor(page.cursor, LineNumber) ?? '0';
     const deadline = new Deadline(page.waitMs);
     for (;;) {
-      const wait = Math.max(1, Math.min(LOOK_EVERY_MS, deadline.remainingMs));
+      const wait = Math.max(1, Math.min(POLL_INTERVAL_MS, deadline.remainingMs));
       const changed = this.notices.next('drvs_operation', operationId, wait, signal);
       changed.catch(() => undefined);
       const found = await this.#page(actor, operationId, after, page.limit);

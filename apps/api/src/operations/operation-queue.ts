@@ -11,7 +11,7 @@ import { OperationRunner } from './operation-runner.js';
 
 /** Operations that this process walks at once; they mostly wait for agents. */
 const OPERATIONS_AT_ONCE = 64;
-/** How often it is looked whether an operation has lost its job. */
+/** How often operations are checked for a lost job. */
 const SWEEP_MS = 5_000;
 
 /**
@@ -40,7 +40,7 @@ export class OperationQueue extends RecurringService {
     super();
   }
 
-  /** Requests are answered while what was left open is taken up. */
+  /** Requests are served while unfinished operations are resumed. */
   override onApplicationBootstrap(): void {
     void this.rounds.now();
     this.#worker = this.jobs.queues.worker(

@@ -21,9 +21,9 @@ import type {
   StepOutcome,
 } from './step-executor.js';
 
-/** A cancellation that is told wakes whoever waits; it is looked for this often too, should a notice be lost. */
+/** A cancellation is announced by a notification, and polled for in case that is lost. */
 const CANCEL_CHECK_MS = 2_000;
-/** What a step tells of itself while it goes on is written together. */
+/** A step's log lines are written in batches. */
 const LOG_FLUSH_MS = 250;
 /** Steps of one phase under way at once. */
 const STEPS_AT_ONCE = 16;
@@ -246,7 +246,7 @@ class OperationRun {
     return lines;
   }
 
-  /** Who follows the log is told of the lines. */
+  /** Notifies the log's followers. */
   async #writeLines(tx: Pick<Transaction, '$executeRaw'>, lines: readonly LogLine[]): Promise<void> {
     if (lines.length === 0) return;
     await tx.$executeRaw`
@@ -334,7 +334,7 @@ class OperationRun {
 
   /**
    * @param cancel aborts at a cancellation, or when the operation's time is over. Where the operation is undone as a
-   * whole, its steps just end; a step of a plan gives back itself what it has half done.
+   * whole, its steps just end; a step of a plan rolls back its own partial work.
    */
   async #phase(steps: PlannedStep[], cancel: AbortSignal): Promise<void> {
     const open = steps.filter(({ position }) => !['succeeded', 'skipped'].includes(this.#states[position]!));
@@ -347,7 +347,7 @@ class OperationRun {
         try {
           await this.#step(step, either, cancel);
         } catch (error) {
-          // At a cancellation each gives back its own, in peace.
+          // At a cancellation each step rolls back its own work, undisturbed.
           if (!cancel.aborted) siblings.abort(error);
           throw error;
         }
@@ -479,7 +479,7 @@ class OperationRun {
           () => false,
           () => true,
         );
-        // The steps have ended, or the process goes down, which the steps are told by their own signal.
+        // The steps have ended, or the process goes down, which the steps learn from their own signal.
         if (isOver) return;
         await this.#throwIfOver();
       }

@@ -67,12 +67,12 @@ export const operationRepository = {
     return true;
   },
 
-  /** @param answers by node id */
-  async addAnswers(tx: Transaction, id: string, answers: Record<string, object>): Promise<void> {
-    await tx.$executeRaw`UPDATE operation SET answers = answers || ${JSON.stringify(answers)}::jsonb WHERE id = ${id}::uuid`;
+  /** @param confirmations by node id */
+  async addConfirmations(tx: Transaction, id: string, confirmations: Record<string, object>): Promise<void> {
+    await tx.$executeRaw`UPDATE operation SET answers = answers || ${JSON.stringify(confirmations)}::jsonb WHERE id = ${id}::uuid`;
   },
 
-  async removeAnswer(tx: Transaction, id: string, nodeId: string): Promise<void> {
+  async removeConfirmation(tx: Transaction, id: string, nodeId: string): Promise<void> {
     await tx.$executeRaw`UPDATE operation SET answers = answers - ${nodeId} WHERE id = ${id}::uuid`;
   },
 

@@ -53,8 +53,8 @@ export interface OperationFilter extends PageQuery {
 }
 
 const withSteps = { steps: { orderBy: { position: 'asc' } } } satisfies Prisma.OperationInclude;
-/** A waiting request looks by itself this often, should a notice be lost. */
-const LOOK_EVERY_MS = 1_000;
+/** A waiting request polls this often, in case a notification is lost. */
+const POLL_INTERVAL_MS = 1_000;
 
 /** Accepts work, shows it, and takes requests about it. */
 @Injectable()
@@ -74,7 +74,7 @@ export class OperationsService {
    * queues it once that is committed.
    *
    * @throws the unique violation of `operation_one_per_drvm` or `operation_one_migration_per_process`, which the user
-   * is told as OperationUnderWay or MigrationUnderWay
+   * is reported as OperationUnderWay or MigrationUnderWay
    */
   async start(tx: Transaction, request: OperationRequest): Promise<Operation> {
     const { kind, subject, tenantId, drvmId, params, actor } = request;
@@ -184,14 +184,14 @@ export class OperationsService {
     return operationView(row, this.handlers.awaitedNodes(row));
   }
 
-  /** Answers when it has ended, or as it is when `timeoutMs` have passed. */
+  /** Returns when it has ended, or as it is when `timeoutMs` have passed. */
   async wait(actor: Actor, id: string, timeoutMs: number, signal: AbortSignal): Promise<OperationView> {
     const deadline = new Deadline(timeoutMs);
     for (;;) {
       const changed = this.notices.next(
         'drvs_operation',
         id,
-        Math.min(LOOK_EVERY_MS, deadline.remainingMs),
+        Math.min(POLL_INTERVAL_MS, deadline.remainingMs),
         signal,
       );
       changed.catch(() => undefined);
@@ -204,7 +204,7 @@ export class OperationsService {
   /** Every state of it that is seen, until it has ended. */
   async *follow(actor: Actor, id: string, signal: AbortSignal): AsyncGenerator<OperationView> {
     for (let last = ''; ; ) {
-      const changed = this.notices.next('drvs_operation', id, LOOK_EVERY_MS, signal);
+      const changed = this.notices.next('drvs_operation', id, POLL_INTERVAL_MS, signal);
       changed.catch(() => undefined);
       const view = await this.show(actor, id);
       const now = JSON.stringify(view);
@@ -229,7 +229,7 @@ export class OperationsService {
       ROLLBACK_MODES[before.kind] !== 'none'
         ? await this.database.as(actor, (tx) => operationRepository.requestCancel(tx, { id }, now))
         : await this.#cancelQueued(actor, id, now);
-    // One that waits for its place does not wait to be told.
+    // One that waits for its place is cancelled at once.
     await this.#admit();
     const after = await this.show(actor, id);
     if (count === 0) throw conflict(after, `A ${after.kind} cannot be cancelled once it has started.`);

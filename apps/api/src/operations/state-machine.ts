@@ -68,7 +68,7 @@ export function progressOf(states: readonly StepState[]): number {
  * - `none`: it cannot be cancelled. A stop or a deletion that is half done is best finished, and a migration takes
  *   milliseconds.
  * - `whole`: all that it did is undone.
- * - `by-steps`: what is done stays done; a step that is ended in the middle gives back itself what it has half done.
+ * - `by-steps`: what is done stays done; a step that is ended in the middle rolls back its own partial work.
  * - `when-cancelled`: cancelled it is undone, failed it is left as it is. Nothing is to come back to a node that somebody
  *   may have open before him.
  */

@@ -26,7 +26,7 @@ export interface StepOutcome {
   output?: Prisma.InputJsonValue;
   /** Runs in the transaction that ends the step. */
   settle?: (tx: Transaction) => Promise<void>;
-  /** Of the last step: the operation's result, and what is told of it. */
+  /** Of the last step: the operation's result, and its event. */
   result?: Prisma.InputJsonValue;
   event?: NewEvent;
   /** Of the last step: all is done and stays done, but programs were lost, so the operation fails with this. */

@@ -1,15 +1,15 @@
 import type { OperationView } from '@drvs/contracts';
 import { describe, expect, test } from '@jest/globals';
-import { type Answering, HttpPeer, json, problem } from '../testing/http-peer.js';
+import { HttpPeer, json, problem, type Responder } from '../testing/http-peer.js';
 import { ApiClient } from './client.js';
 import { followOutput } from './output-stream.js';
 
 async function withPeer(
-  answer: Answering,
+  respond: Responder,
   work: (client: ApiClient, peer: HttpPeer) => Promise<void>,
   session: { cookie: string; csrfToken: string } | null = null,
 ): Promise<void> {
-  await using peer = await HttpPeer.start(answer);
+  await using peer = await HttpPeer.start(respond);
   using client = new ApiClient({ url: peer.url, token: session ? null : 'secret', session });
   await work(client, peer);
 }
@@ -28,7 +28,7 @@ describe('the client of the REST interface', () => {
     );
   });
 
-  test('a change whose answer was lost is sent again with the same key', async () => {
+  test('a change whose response was lost is sent again with the same key', async () => {
     let tries = 0;
     await withPeer(
       (_, response) => {
@@ -71,7 +71,7 @@ describe('the client of the REST interface', () => {
     );
   });
 
-  test('when nobody listens the user is told so within the time', async () => {
+  test('when nobody listens that is reported within the timeout', async () => {
     using client = new ApiClient({ url: 'http://127.0.0.1:1', token: null, session: null });
     await expect(client.get('/nodes', { retryMs: 300 })).rejects.toMatchObject({ code: 'ApiUnreachable' });
   });
@@ -121,7 +121,7 @@ describe('the client of the REST interface', () => {
     );
   });
 
-  test('a page that is not ours is not taken for an answer', async () => {
+  test('a page that is not ours is not taken for a response', async () => {
     await withPeer(
       (_, response) => response.end('<html>router login</html>') && undefined,
       async (client) => {
@@ -142,9 +142,9 @@ describe('the output of a process', () => {
   })}\n`;
 
   const follow = async (
-    answer: Answering,
+    respond: Responder,
   ): Promise<{ bytes: Buffer; peer: HttpPeer; exitCode: number | undefined }> => {
-    await using peer = await HttpPeer.start(answer);
+    await using peer = await HttpPeer.start(respond);
     using client = new ApiClient({ url: peer.url, token: null, session: null });
     const parts: Buffer[] = [];
     const end = await followOutput(

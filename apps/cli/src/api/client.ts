@@ -1,7 +1,7 @@
 /**
  * The REST client of all commands. Routes, parameters, bodies and responses are typed by `@drvs/client`.
  *
- * Changes carry an Idempotency-Key, so that a request whose answer was lost can be sent again; connections that fail
+ * Changes carry an Idempotency-Key, so that a request whose response was lost can be sent again; connections that fail
  * are tried again for a bounded time, since the API may be restarting while DRVMs go on.
  */
 import { randomUUID } from 'node:crypto';
@@ -35,11 +35,11 @@ import { tlsFailure } from './trust.js';
 
 export { FOLLOW_RETRY_MS, isNodeAway, isPassing, sleep } from '@drvs/client';
 
-/** Answers in JSON are small; more than this is not an answer of the API. */
-const JSON_BYTES_MAX = 64 * 1024 * 1024;
+/** JSON responses are small; more than this is not a response of the API. */
+const MAX_JSON_BYTES = 64 * 1024 * 1024;
 
 /** One for all requests of this command, so that the logs show it as a whole. */
-export const commandRequest = { id: randomUUID(), wasAnswered: false };
+export const commandRequest = { id: randomUUID(), hasResponse: false };
 
 /** The path parameters of one process, and of one console. */
 export type ProcessId = { drvm: string; pid: number };
@@ -73,7 +73,7 @@ export class ApiClient {
   readonly #connections: HttpConnections;
   readonly #retries: Retries;
 
-  /** @param onSilence told when a request waits for an API that does not answer, and (null) when it does again */
+  /** @param onSilence called when a request waits for an API that does not respond, and (null) when it does again */
   constructor(
     readonly credentials: Credentials,
     onSilence: (text: string | null) => void = () => undefined,
@@ -192,7 +192,7 @@ export class ApiClient {
         silenceMs: options.silenceMs,
       });
       // An API of the first release logs under an id of its own.
-      commandRequest.wasAnswered ||= response.headers[REQUEST_ID_HEADER] === commandRequest.id;
+      commandRequest.hasResponse ||= response.headers[REQUEST_ID_HEADER] === commandRequest.id;
       if (response.statusCode! >= 400) throw await problemOf(response, this.url);
       return response;
     };
@@ -221,7 +221,7 @@ export class ApiClient {
   }
 
   /**
-   * Waits until an operation has ended, telling of its progress.
+   * Waits until an operation has ended, reporting its progress.
    * @returns the operation as it ended, whatever its state
    */
   async wait(
@@ -254,15 +254,15 @@ function unreachable(url: string, cause: unknown): Failure {
   });
 }
 
-/** The body as text. The stream is counted by hand: a wrong address may answer without end. */
+/** The body as text. The stream is counted by hand: a wrong address may respond without end. */
 async function readAll(body: Readable): Promise<string> {
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of body as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > JSON_BYTES_MAX) {
+    if (size > MAX_JSON_BYTES) {
       body.destroy();
-      throw new Failure('NotDrvs', `the response is larger than ${JSON_BYTES_MAX} bytes`);
+      throw new Failure('NotDrvs', `the response is larger than ${MAX_JSON_BYTES} bytes`);
     }
     chunks.push(chunk);
   }

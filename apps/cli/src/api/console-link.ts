@@ -8,7 +8,7 @@ export interface ConsoleScreen {
   show(bytes: Buffer): void;
 }
 
-type Said =
+type ServerMessage =
   | { offset: number }
   | { ended: ExitStatus | null }
   | { problem: { code: string; detail: string; hint?: string } };
@@ -93,11 +93,11 @@ export class ConsoleLink {
           this.screen.show(bytes);
           return;
         }
-        const said = JSON.parse(data) as Said;
-        if ('offset' in said) this.#offset = said.offset;
-        else if ('ended' in said) resolve(said.ended);
+        const received = JSON.parse(data) as ServerMessage;
+        if ('offset' in received) this.#offset = received.offset;
+        else if ('ended' in received) resolve(received.ended);
         else {
-          const { code, detail, hint } = said.problem;
+          const { code, detail, hint } = received.problem;
           reject(new DrvsError(code as DrvsError['code'], detail, { hint }));
         }
       });

@@ -6,8 +6,8 @@ import type { Trust } from '@drvs/client/node';
 import type { WebSocket } from 'ws';
 
 const CONNECT_TIMEOUT_MS = 5_000;
-/** How long nothing may come or go until the answer begins; after that it may be silent as long as it likes. */
-const SILENCE_MAX_MS = 60_000;
+/** How long nothing may come or go until the response begins; after that it may be silent as long as it likes. */
+const MAX_SILENCE_MS = 60_000;
 
 export interface HttpRequest {
   method: string;
@@ -41,7 +41,7 @@ export class HttpConnections {
     return socket.on('error', () => undefined);
   }
 
-  /** The answer, its body unread. @throws the system's error when nobody answers, ETIMEDOUT when it takes too long */
+  /** The response, its body unread. @throws the system's error when nothing responds, ETIMEDOUT when it takes too long */
   async request(
     url: URL,
     { method, headers, body, signal, silenceMs }: HttpRequest,
@@ -59,7 +59,7 @@ export class HttpConnections {
         const timer = setTimeout(() => giveUp('connection timed out'), CONNECT_TIMEOUT_MS);
         socket.once('connect', () => clearTimeout(timer)).once('close', () => clearTimeout(timer));
       });
-      request.setTimeout(silenceMs ?? SILENCE_MAX_MS, () => giveUp('response timed out'));
+      request.setTimeout(silenceMs ?? MAX_SILENCE_MS, () => giveUp('response timed out'));
       request.on('response', (response) => {
         request.setTimeout(0);
         resolve(response);

@@ -1,5 +1,5 @@
 /**
- * Follows the output of a process from a byte offset, over restarts of the API: each answer is NDJSON lines
+ * Follows the output of a process from a byte offset, over restarts of the API: each response is NDJSON lines
  * {stream, offset, base64} and a last {exit, nextOffset, lost}; after a break it goes on at the offset reached, so that
  * nothing is lost and nothing is said twice.
  */
@@ -24,7 +24,7 @@ type Line =
   | { exit: ExitStatus | null; nextOffset: number; lost: number };
 
 /** A line longer than this is not one of ours: chunks are far smaller. */
-const LINE_BYTES_MAX = 16 * 1024 * 1024;
+const MAX_LINE_BYTES = 16 * 1024 * 1024;
 const RECONNECT_PAUSE_MS = 200;
 /** A node that is away this long takes the processes with it; until then its output may go on. */
 const AWAY_MS = 60_000;
@@ -131,7 +131,7 @@ export async function* linesOf(body: AsyncIterable<Buffer>): AsyncGenerator<stri
       yield rest.slice(0, at);
       rest = rest.slice(at + 1);
     }
-    if (rest.length > LINE_BYTES_MAX)
+    if (rest.length > MAX_LINE_BYTES)
       throw new Failure('NotDrvs', 'the response contains a line that is too long');
   }
   // What is left was cut off: it is asked for again.

@@ -8,7 +8,7 @@ const MAX_MESSAGE_BYTES = 64 * 1024;
 
 export type PortTarget = { drvm: string; port?: number; pid?: number };
 
-type Said =
+type ServerMessage =
   | PortForwardMessage
   | { connected: { pid: number } }
   | { problem: { code: DrvsError['code']; detail: string; hint?: string } };
@@ -26,7 +26,7 @@ export async function forwardConnection(api: ApiClient, target: PortTarget, loca
     (await opening).close();
   });
   const socket = await opening;
-  const say = (message: PortForwardMessage) => socket.send(JSON.stringify(message));
+  const sendControl = (message: PortForwardMessage) => socket.send(JSON.stringify(message));
   let room = 0;
   const upload = (): void => {
     while (room >= MAX_MESSAGE_BYTES) {
@@ -36,15 +36,15 @@ export async function forwardConnection(api: ApiClient, target: PortTarget, loca
       socket.send(bytes);
     }
   };
-  const receive = (said: Said | Buffer): void => {
-    if (Buffer.isBuffer(said)) local.write(said, () => say({ ack: said.length }));
-    else if ('end' in said) local.end();
-    else if ('ack' in said) {
-      room += said.ack;
+  const receive = (received: ServerMessage | Buffer): void => {
+    if (Buffer.isBuffer(received)) local.write(received, () => sendControl({ ack: received.length }));
+    else if ('end' in received) local.end();
+    else if ('ack' in received) {
+      room += received.ack;
       upload();
     } else {
       room = PORT_FORWARD_WINDOW_BYTES;
-      local.on('readable', upload).on('end', () => say({ end: true }));
+      local.on('readable', upload).on('end', () => sendControl({ end: true }));
     }
   };
   try {
@@ -64,7 +64,7 @@ async function follow(
   api: ApiClient,
   { drvm }: PortTarget,
   socket: WebSocket,
-  receive: (said: Said | Buffer) => void,
+  receive: (received: ServerMessage | Buffer) => void,
 ): Promise<void> {
   let hasOpened = false;
   socket.addEventListener('open', () => {
@@ -73,9 +73,9 @@ async function follow(
   const { code, reason } = await new Promise<{ code: number; reason: string }>((resolve, reject) => {
     socket.addEventListener('message', ({ data }) => {
       if (typeof data !== 'string') return receive(Buffer.from(data as ArrayBuffer));
-      const said = JSON.parse(data) as Said;
-      if (!('problem' in said)) return receive(said);
-      reject(new DrvsError(said.problem.code, said.problem.detail, { hint: said.problem.hint }));
+      const received = JSON.parse(data) as ServerMessage;
+      if (!('problem' in received)) return receive(received);
+      reject(new DrvsError(received.problem.code, received.problem.detail, { hint: received.problem.hint }));
     });
     socket.addEventListener('close', resolve);
   });

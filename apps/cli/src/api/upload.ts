@@ -23,7 +23,7 @@ export async function statInside(api: ApiClient, drvm: string, path: string): Pr
   }
 }
 
-/** Tells "no such file" from "no such DRVM", which have the same code. @throws when there is no such DRVM */
+/** Distinguishes "no such file" from "no such DRVM", which have the same code. @throws when there is no such DRVM */
 async function exists(api: ApiClient, drvm: string): Promise<boolean> {
   await api.get('/drvms/{drvm}', { drvm });
   return true;

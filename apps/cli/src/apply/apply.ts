@@ -36,16 +36,16 @@ export async function apply(shell: Shell, { file: path, dryRun, prune, yes }: Ap
   }
   const kept = prune ? [] : deletions.map(labelOf);
   const summary = `${changes.length} ${dryRun ? 'to change; nothing has been done' : 'changed'}\n`;
-  shell.answer({ isApplied: !dryRun, changes, kept }, () =>
+  shell.result({ isApplied: !dryRun, changes, kept }, () =>
     changes.length === 0 ? 'no changes\n' : summary,
   );
 }
 
 export async function exportCluster(shell: Shell): Promise<void> {
-  shell.answer(exported(await readCurrent(shell.api)), toYaml);
+  shell.result(exported(await readCurrent(shell.api)), toYaml);
 }
 
-/** Unlike other commands, this one does not name what it deletes: without a terminal, nothing stands for the answer. */
+/** Unlike other commands, this one does not name what it deletes: without a terminal, nothing counts as confirmation. */
 async function confirm(shell: Shell, deletions: readonly Change[]): Promise<void> {
   if (!shell.stdin.isTTY || !shell.stderr.isTTY) {
     throw usage(

@@ -109,7 +109,7 @@ export function registerAlert(program: Command, shell: Shell): void {
           ...bodyOf(options),
         },
       });
-      shell.answer(rule, () => `${name} created for ${metric}\n`);
+      shell.result(rule, () => `${name} created for ${metric}\n`);
     },
   );
 
@@ -127,7 +127,7 @@ export function registerAlert(program: Command, shell: Shell): void {
       rule: name,
       body: { threshold: options.threshold, enabled, ...bodyOf(options) },
     });
-    shell.answer(
+    shell.result(
       rule,
       () => `${name} is ${rule.enabled ? 'on' : 'off'}, ${rule.comparison} ${rule.threshold}\n`,
     );
@@ -140,7 +140,7 @@ export function registerAlert(program: Command, shell: Shell): void {
     .argument('<name>')
     .action(async (name: string) => {
       await shell.api.delete('/alert-rules/{rule}', { rule: name });
-      shell.answer({ name }, () => `${name} deleted\n`);
+      shell.result({ name }, () => `${name} deleted\n`);
     });
 
   alert
@@ -152,7 +152,7 @@ export function registerAlert(program: Command, shell: Shell): void {
     .action(async (id: string, options: { for: number; end?: boolean }) => {
       const seconds = options.end ? 0 : options.for;
       const view = await shell.api.post('/alerts/{id}/silence', { id, body: { seconds } });
-      shell.answer(view, ({ silencedUntil }) =>
+      shell.result(view, ({ silencedUntil }) =>
         silencedUntil === null
           ? `${id} is no longer silenced\n`
           : `${id} is silenced until ${silencedUntil}\n`,

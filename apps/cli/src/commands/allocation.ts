@@ -29,7 +29,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
     .action(async (options: PlacementOptions & { seed?: number; limit?: number }) => {
       const body = { ...hypothetical(options), seed: options.seed, limit: options.limit };
       const list = await shell.api.post('/allocation-candidates', { body });
-      shell.answer(list, renderCandidates);
+      shell.result(list, renderCandidates);
     });
 
   addPlacementOptions(
@@ -37,7 +37,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
       .command('explain')
       .description('check whether a DRVM would fit; if not, show why and what to change'),
   ).action(async (options: PlacementOptions) => {
-    shell.answer(
+    shell.result(
       await shell.api.post('/allocation-explanations', { body: hypothetical(options) }),
       renderExplanation,
     );
@@ -50,7 +50,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
     .argument('<device>', 'its id, or NODE/KEY')
     .action(async (name: string, device: string) => {
       const view = await shell.api.post('/drvms/{drvm}/devices', { drvm: name, body: { device } });
-      shell.answer(view, () => `${view.node}/${view.key} is attached to ${name}\n`);
+      shell.result(view, () => `${view.node}/${view.key} is attached to ${name}\n`);
     });
 
   drvm
@@ -60,7 +60,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
     .argument('<device>', 'its id, or NODE/KEY')
     .action(async (name: string, device: string) => {
       const view = await shell.api.delete('/drvms/{drvm}/devices/{device}', { drvm: name, device });
-      shell.answer(view, () => `${view.node}/${view.key} is free\n`);
+      shell.result(view, () => `${view.node}/${view.key} is free\n`);
     });
 
   drvm
@@ -80,7 +80,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
         });
         if (view.isDone) {
           progress.clear();
-          return shell.answer(view, () => `${name} now uses ${to}; ${device} is free\n`);
+          return shell.result(view, () => `${name} now uses ${to}; ${device} is free\n`);
         }
         progress.show(`${formatBytes(view.copiedBytes)} of ${formatBytes(view.sizeBytes)} copied`);
       }
@@ -138,7 +138,7 @@ function registerQueue(program: Command, shell: Shell): void {
     .argument('<id>')
     .action(async (id: string) => {
       const view = await shell.api.delete('/queue/{request}', { request: id });
-      shell.answer(view, () => `${view.name} was removed from the queue\n`);
+      shell.result(view, () => `${view.name} was removed from the queue\n`);
     });
 }
 

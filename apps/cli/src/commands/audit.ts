@@ -28,7 +28,7 @@ export function registerAudit(program: Command, shell: Shell): void {
 
 async function list(shell: Shell): Promise<void> {
   const entries = await shell.api.list('/audit', { max: LISTED });
-  shell.answer(entries, () =>
+  shell.result(entries, () =>
     renderTable(
       ['AT', 'ACTOR', 'ACTION', 'OBJECT', 'DEPARTMENT', 'TOKEN', 'OWNER'],
       entries.map(({ at, actor, action, object, tenant, tokenId, tokenOwner }) =>
@@ -44,7 +44,7 @@ async function verify(shell: Shell, files: string[] | undefined): Promise<void> 
   const unchecked = files
     ? (await verifyArchives(files, { id: archived, hash: archivedHash })) - 1
     : archived;
-  shell.answer({ ...result, unchecked }, () =>
+  shell.result({ ...result, unchecked }, () =>
     intact
       ? `${files ? entries + archived - unchecked : entries} entries, the chain is intact; newest hash ${headHash}\n`
       : `the chain is broken at entry ${firstBroken}\n`,

@@ -8,6 +8,6 @@ export function registerAuthority(program: Command, shell: Shell): void {
     .option('--pem', 'print its certificate instead, for browsers and other programs')
     .action(async (options: { pem?: boolean }) => {
       const view = await shell.api.get('/authority');
-      shell.answer(view, ({ certificate, fingerprint }) => `${options.pem ? certificate : fingerprint}\n`);
+      shell.result(view, ({ certificate, fingerprint }) => `${options.pem ? certificate : fingerprint}\n`);
     });
 }

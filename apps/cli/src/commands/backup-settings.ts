@@ -93,7 +93,7 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
           cron === 'off' ? null : { ...(setting?.value as Schedule), ...options, ...(cron && { cron }) };
         setting = await api.put('/settings/{key}', { key: SCHEDULE, body: { value } });
       }
-      shell.answer((setting?.value ?? null) as Schedule | null, (now) =>
+      shell.result((setting?.value ?? null) as Schedule | null, (now) =>
         now === null
           ? 'no scheduled backups\n'
           : `${now.cron} (${now.timeZone}); keeps the last ${now.keepLast}, ${now.keepDaily} daily, ${now.keepWeekly} weekly, ${now.keepMonthly} monthly\n`,

@@ -51,7 +51,7 @@ export function registerBackup(program: Command, shell: Shell): void {
       if (which !== undefined) {
         const found = await findBackup(shell, which);
         if (await shell.ended(await start(found), wait))
-          shell.answer(await findBackup(shell, found.id), ({ id }) => `${id} is intact\n`);
+          shell.result(await findBackup(shell, found.id), ({ id }) => `${id} is intact\n`);
         return;
       }
       requireWait(wait);
@@ -74,7 +74,7 @@ export function registerBackup(program: Command, shell: Shell): void {
     .action(async (id: string, { yes, wait }: { yes?: boolean; wait: boolean }) => {
       await shell.confirm(`Delete the backup ${id}?`, yes);
       const ended = await shell.ended(await shell.api.delete('/backups/{id}', { id }), wait);
-      if (ended) shell.answer(ended.result, () => `${id} is deleted\n`);
+      if (ended) shell.result(ended.result, () => `${id} is deleted\n`);
     });
 
   backup
@@ -84,7 +84,7 @@ export function registerBackup(program: Command, shell: Shell): void {
     .action(async ({ wait }: { wait: boolean }) => {
       const ended = await shell.ended(await shell.api.post('/backups/prune'), wait);
       if (ended)
-        shell.answer(ended.result as { removed: string[] }, ({ removed }) => `${removed.length} removed\n`);
+        shell.result(ended.result as { removed: string[] }, ({ removed }) => `${removed.length} removed\n`);
     });
 
   registerBackupSettings(backup, shell);
@@ -119,7 +119,7 @@ function registerCreate(backup: Command, shell: Shell): void {
           api.post('/backups', { body: { drvm: id, controlPlane: id === undefined, verify } });
         if (!all) {
           const ended = await shell.ended(await start(drvm), wait);
-          if (ended) shell.answer(await created(shell, ended), ({ id }) => `${id}\n`);
+          if (ended) shell.result(await created(shell, ended), ({ id }) => `${id}\n`);
           return;
         }
         requireWait(wait);
@@ -174,7 +174,7 @@ function registerRestore(backup: Command, shell: Shell): void {
       const ended = await shell.ended(await startRestore(shell, id, body), wait);
       if (!ended) return;
       warnOf(shell, ended);
-      shell.answer({ ...(ended.result as Restored), createdAt }, describeRestored);
+      shell.result({ ...(ended.result as Restored), createdAt }, describeRestored);
     });
 }
 
@@ -234,7 +234,7 @@ async function restoreLost(shell: Shell): Promise<void> {
       return { ...(result as Restored), createdAt: newest.createdAt };
     },
   );
-  shell.answer(done, () => done.map(describeRestored).join('') || 'nothing was restored\n');
+  shell.result(done, () => done.map(describeRestored).join('') || 'nothing was restored\n');
   const unknown = backups.filter(
     ({ drvmId, isForeign }) => !isForeign && !drvms.some(({ id }) => id === drvmId),
   );

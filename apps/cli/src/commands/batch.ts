@@ -13,7 +13,7 @@ import { collectEnv, resolveProgram, resolveStdin } from './run.js';
 /** Submissions under way at a time. */
 const PARALLEL = 16;
 /** Of a file of arguments. */
-const EACH_BYTES_MOST = 64 * 1024 * 1024;
+const MAX_EACH_BYTES = 64 * 1024 * 1024;
 
 interface SubmitOptions {
   node?: string;
@@ -60,7 +60,7 @@ export function registerBatch(program: Command, shell: Shell): void {
       const stdinPath =
         options.stdin === undefined ? null : await resolveStdin(shell, uploads, options.stdin);
       const lines = options.each
-        ? (await shell.readStdin(EACH_BYTES_MOST))
+        ? (await shell.readStdin(MAX_EACH_BYTES))
             .toString()
             .split('\n')
             .filter((line) => line.trim() !== '')
@@ -93,7 +93,7 @@ export function registerBatch(program: Command, shell: Shell): void {
         );
       // After all others, or the uploads could be removed before the rest is queued.
       if (last >= 0) await submit(lines[last]!, last);
-      shell.answer({ jobs }, () => jobs.map((job) => `${job}\n`).join(''));
+      shell.result({ jobs }, () => jobs.map((job) => `${job}\n`).join(''));
     });
 
   batch

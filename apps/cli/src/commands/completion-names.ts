@@ -1,6 +1,6 @@
 /**
- * Names for completion, from the API: asked for with a short time limit, since a slow answer is worse than none while
- * typing, and kept for some seconds, since a key is often pressed twice. When the API does not answer, names that were
+ * Names for completion, from the API: asked for with a short time limit, since a slow response is worse than none while
+ * typing, and kept for some seconds, since a key is often pressed twice. When the API does not respond, names that were
  * kept longer ago are better than none.
  */
 
@@ -20,13 +20,13 @@ export interface Listing {
 }
 
 /** Longer over a slow line: DRVS_COMPLETION_WAIT_MS. */
-const ANSWER_WITHIN_MS = 1_500;
+const RESPONSE_TIMEOUT_MS = 1_500;
 const FRESH_MS = 5_000;
 const STALE_MS = 3_600_000;
 /** More names than this help nobody who looks for one. */
-const NAMES_MAX = 2_000;
+const MAX_NAMES = 2_000;
 /** Files kept at most, each for one list of one address; the oldest go first. */
-const FILES_MAX = 100;
+const MAX_FILES = 100;
 const Kept = z.object({ at: z.number(), names: z.array(z.string()) });
 
 export async function namesOf(shell: Shell, listing: Listing, now = Date.now()): Promise<string[]> {
@@ -43,19 +43,19 @@ export async function namesOf(shell: Shell, listing: Listing, now = Date.now()):
   }
 }
 
-/** null when there is no answer in time. */
+/** null when there is no response in time. */
 async function ask(shell: Shell, { path, key }: Listing): Promise<string[] | null> {
-  const answer = async (): Promise<string[]> => {
+  const fetchNames = async (): Promise<string[]> => {
     const items = await shell.api.listAt<Partial<Record<Listing['key'], string | number>>>(
       path,
       {},
-      NAMES_MAX,
+      MAX_NAMES,
     );
     return items.map((item) => String(item[key] ?? '')).filter((name) => name !== '');
   };
   try {
-    const withinMs = Number(shell.env.DRVS_COMPLETION_WAIT_MS) || ANSWER_WITHIN_MS;
-    return (await within(withinMs, answer())) ?? null;
+    const withinMs = Number(shell.env.DRVS_COMPLETION_WAIT_MS) || RESPONSE_TIMEOUT_MS;
+    return (await within(withinMs, fetchNames())) ?? null;
   } catch {
     return null;
   }
@@ -85,7 +85,7 @@ async function keep(file: string, kept: z.infer<typeof Kept>): Promise<void> {
   await writeFile(part, JSON.stringify(kept), { mode: 0o600 });
   await rename(part, file);
   const names = await readdir(folder);
-  if (names.length <= FILES_MAX) return;
+  if (names.length <= MAX_FILES) return;
   const aged = await Promise.all(
     names.map(async (name) => ({
       name,
@@ -93,6 +93,6 @@ async function keep(file: string, kept: z.infer<typeof Kept>): Promise<void> {
     })),
   );
   aged.sort((a, b) => a.at - b.at);
-  for (const { name } of aged.slice(0, names.length - FILES_MAX))
+  for (const { name } of aged.slice(0, names.length - MAX_FILES))
     await rm(join(folder, name), { force: true });
 }

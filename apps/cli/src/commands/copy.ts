@@ -57,7 +57,7 @@ export function registerCopy(program: Command, shell: Shell): void {
       }
       transfer.assertComplete();
       if (target.path === '-' && target.drvm === null) return;
-      shell.answer(transfer.counts, ({ files, links, bytes }) =>
+      shell.result(transfer.counts, ({ files, links, bytes }) =>
         files + links === 1 ? '' : `${files} files, ${formatBytes(bytes)}\n`,
       );
     });

@@ -49,7 +49,7 @@ export function registerCourseFiles(course: Command, shell: Shell): void {
           bytes: () => body,
         });
         if (options.wait) await follow(shell, name, handOut);
-        else shell.answer(handOut, ({ id }) => `${id}\n`);
+        else shell.result(handOut, ({ id }) => `${id}\n`);
       },
     );
 
@@ -64,7 +64,7 @@ export function registerCourseFiles(course: Command, shell: Shell): void {
         const id = { course: name, handOut };
         if (retry)
           return follow(shell, name, await shell.api.post('/courses/{course}/hand-outs/{handOut}/retry', id));
-        return shell.answer(await shell.api.get('/courses/{course}/hand-outs/{handOut}', id), renderHandOut);
+        return shell.result(await shell.api.get('/courses/{course}/hand-outs/{handOut}', id), renderHandOut);
       }
       if (retry) throw usage('--retry needs the id of a hand-out', `See \`drvs course hand-outs ${name}\`.`);
       shell.table(
@@ -94,7 +94,7 @@ export function registerCourseFiles(course: Command, shell: Shell): void {
       const { items: members } = await shell.api.get('/courses/{course}/members', { course: name });
       const lacking = members.filter(({ collection }) => collection?.outcome !== 'collected');
       const summary = `${file}: complete for ${members.length - lacking.length} of ${members.length} people\n`;
-      shell.answer({ file, members }, () => renderLacking(lacking) + summary);
+      shell.result({ file, members }, () => renderLacking(lacking) + summary);
       if (lacking.some(({ collection }) => collection?.outcome === 'failed')) {
         throw new Failure('OperationFailed', 'some DRVMs could not be read', {
           hint: `${file} has the files of the others. Collect again when the cause is removed.`,
@@ -147,7 +147,7 @@ async function follow(shell: Shell, course: string, first: HandOutView): Promise
     view = await shell.api.get('/courses/{course}/hand-outs/{handOut}', { course, handOut: view.id });
   }
   progress.clear();
-  shell.answer(view, renderHandOut);
+  shell.result(view, renderHandOut);
   if (view.pending + view.failed === 0) return;
   throw new Failure('OperationFailed', `${view.pending + view.failed} DRVMs do not have the files`, {
     hint: `Pending deliveries are retried automatically. Retry the others with \`drvs course hand-outs ${course} ${view.id} --retry\`.`,

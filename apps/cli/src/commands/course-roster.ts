@@ -104,8 +104,8 @@ export function registerCourseRoster(course: Command, shell: Shell): void {
     const file = invitationFile(name, options);
     const body = { mail, language, all, users: users.length === 0 ? undefined : users };
     const invitations = await shell.api.post('/courses/{course}/invitations', { course: name, body });
-    shell.answer(invitations.items, () => '');
-    if (invitations.items.length === 0) say(shell, 'nobody needs an invitation');
+    shell.result(invitations.items, () => '');
+    if (invitations.items.length === 0) printNotice(shell, 'nobody needs an invitation');
     saveInvitations(shell, name, file, invitations);
   });
 }
@@ -127,7 +127,7 @@ async function importRoster(
     await shell.confirm('Import this roster?', false);
   }
   const report = await send({ ...sync, dryRun });
-  shell.answer(report, () => render(report, !isAsked));
+  shell.result(report, () => render(report, !isAsked));
   saveInvitations(shell, name, target, report.invitations);
   if (!dryRun && options.wait) await awaitDrvms(shell, report);
   const refused = report.rows.filter(({ error }) => error !== null).length;
@@ -203,7 +203,7 @@ function saveInvitations(
   { items, csv }: CourseInvitationsView,
 ): void {
   const mailed = items.filter(({ mailedTo }) => mailedTo !== null).length;
-  if (mailed > 0) say(shell, `invitations queued for mail: ${mailed}`);
+  if (mailed > 0) printNotice(shell, `invitations queued for mail: ${mailed}`);
   if (csv === null || file === null) return;
   try {
     writeFileSync(file, csv, { flag: 'wx', mode: 0o600 });
@@ -212,11 +212,11 @@ function saveInvitations(
       hint: `Issue them again: \`drvs course invite ${course} --all --invitations FILE\`.`,
     });
   }
-  say(
+  printNotice(
     shell,
     `invitation links in ${file}: ${items.length - mailed}. Each sets a password, so give it only to its person.`,
   );
 }
 
-const say = (shell: Shell, notice: string): void =>
+const printNotice = (shell: Shell, notice: string): void =>
   shell.note(shell.isJson ? JSON.stringify({ notice }) : notice);

@@ -41,7 +41,7 @@ export function registerCourse(program: Command, shell: Shell): void {
     .action(async (name: string) => {
       const view = await shell.api.get('/courses/{course}', { course: name });
       const { items: members } = await shell.api.get('/courses/{course}/members', { course: name });
-      shell.answer({ ...view, members }, () => `${renderCourse(view)}\n${renderMembers(members)}`);
+      shell.result({ ...view, members }, () => `${renderCourse(view)}\n${renderMembers(members)}`);
     });
 
   registerCourseFiles(course, shell);
@@ -59,7 +59,7 @@ export function registerCourse(program: Command, shell: Shell): void {
     .action(async (name: string, { until, by }: { until?: string; by?: number }) => {
       if ((until ?? by) === undefined) throw usage('give the new end: --by 14d, or --until TIME');
       const body = { endsAt: until, bySeconds: by };
-      shell.answer(await shell.api.post('/courses/{course}/extend', { course: name, body }), renderCourse);
+      shell.result(await shell.api.post('/courses/{course}/extend', { course: name, body }), renderCourse);
     });
 
   course
@@ -77,7 +77,7 @@ export function registerCourse(program: Command, shell: Shell): void {
       const period = formatMs((keep ?? keepSeconds) * 1000);
       await shell.confirm(`Stop the ${drvms} DRVMs of ${name}, and delete their files in ${period}?`, yes);
       const body = { keepSeconds: keep };
-      shell.answer(await shell.api.post('/courses/{course}/end', { course: name, body }), renderCourse);
+      shell.result(await shell.api.post('/courses/{course}/end', { course: name, body }), renderCourse);
     });
 
   course
@@ -88,7 +88,7 @@ export function registerCourse(program: Command, shell: Shell): void {
     .action(async (name: string, { yes }: { yes?: boolean }) => {
       await shell.confirm(`Delete the course ${name} and its hand-outs?`, yes);
       await shell.api.delete('/courses/{course}', { course: name });
-      shell.answer({ name }, () => `${name} deleted\n`);
+      shell.result({ name }, () => `${name} deleted\n`);
     });
 }
 

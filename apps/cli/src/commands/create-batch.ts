@@ -7,8 +7,8 @@ import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 
 /** As many as the API makes together. */
-const BATCH_MAX = 500;
-const FILE_BYTES_MAX = 4 << 20;
+const MAX_BATCH_SIZE = 500;
+const MAX_FILE_BYTES = 4 << 20;
 
 export type Batch = RouteBody<'post', '/drvms/batch'>;
 
@@ -26,7 +26,7 @@ interface BatchItem {
  * @throws Failure WrongUsage
  */
 export async function batchFrom(shell: Shell, file: string): Promise<Batch> {
-  return parseBatch(decodeText(await readInputFile(shell, file, FILE_BYTES_MAX)), file);
+  return parseBatch(decodeText(await readInputFile(shell, file, MAX_FILE_BYTES)), file);
 }
 
 export function parseBatch(text: string, file: string): Batch {
@@ -81,11 +81,14 @@ export function numbered(
 }
 
 function requireBound(count: number): void {
-  if (count <= BATCH_MAX) return;
-  throw usage(`${count} DRVMs are too many for one request`, `At most ${BATCH_MAX} can be created together.`);
+  if (count <= MAX_BATCH_SIZE) return;
+  throw usage(
+    `${count} DRVMs are too many for one request`,
+    `At most ${MAX_BATCH_SIZE} can be created together.`,
+  );
 }
 
-/** All or none is accepted; then each comes up by an operation of its own, and what became of each is the answer. */
+/** All or none is accepted; then each comes up by an operation of its own, and what became of each is the result. */
 export async function createBatch(shell: Shell, batch: Batch, wait: boolean): Promise<void> {
   const { api } = shell;
   const { items } = await api.post('/drvms/batch', { body: batch });
@@ -107,7 +110,7 @@ export async function createBatch(shell: Shell, batch: Batch, wait: boolean): Pr
   } finally {
     progress.clear();
   }
-  shell.answer(results, renderItems);
+  shell.result(results, renderItems);
   const failed = results.filter(({ state }) => wait && state !== 'succeeded');
   if (failed.length === 0) return;
   throw new Failure(

@@ -15,8 +15,8 @@ import {
   placementBody,
 } from './placement-options.js';
 
-/** A waiting request is looked at this often, by whoever stays at the terminal. */
-const LOOK_EVERY_MS = 2_000;
+/** A waiting request is polled this often, by whoever stays at the terminal. */
+const POLL_INTERVAL_MS = 2_000;
 
 interface CreateOptions extends PlacementOptions, LeaseOptions {
   dvos?: RouteBody<'post', '/drvms'>['dvos'];
@@ -68,10 +68,10 @@ export function registerCreate(drvm: Command, shell: Shell): void {
       const { api } = shell;
       const whole = options.candidate ? { ...(await candidateRequest(shell, options.candidate)) } : {};
       const tenant = options.tenant ?? (await api.get('/auth/me')).tenant;
-      const said = placementBody(options);
+      const given = placementBody(options);
       const body = {
         ...whole,
-        ...Object.fromEntries(Object.entries(said).filter(([, value]) => value !== undefined)),
+        ...Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)),
         name,
         tenant: tenant ?? whole.tenant,
         owner: options.owner,
@@ -93,14 +93,14 @@ export function registerCreate(drvm: Command, shell: Shell): void {
         ? api.post('/drvms', { body: body as RouteBody<'post', '/drvms'> })
         : api.post('/templates/{template}/drvms', { template: options.template, body }));
       noteLease(shell, options);
-      if ('steps' in created) return shell.answer(created, renderDrvmPlan);
+      if ('steps' in created) return shell.result(created, renderDrvmPlan);
       if ('waiting' in created && (options.queue || options.wait === false))
-        return shell.answer(created.waiting, ({ id, reason }) => `${id} is queued: ${reason}\n`);
+        return shell.result(created.waiting, ({ id, reason }) => `${id} is queued: ${reason}\n`);
       const operation = 'waiting' in created ? await letIn(shell, created.waiting) : created.operation;
-      if (options.wait === false) return shell.answer(operation, ({ id }) => `${id}\n`);
+      if (options.wait === false) return shell.result(operation, ({ id }) => `${id}\n`);
       const ended = await shell.follow(operation);
       const { drvmId } = ended.result as { drvmId: string };
-      shell.answer(await api.get('/drvms/{drvm}', { drvm: drvmId }), renderDrvm);
+      shell.result(await api.get('/drvms/{drvm}', { drvm: drvmId }), renderDrvm);
     });
 }
 
@@ -123,9 +123,9 @@ const ALONE = [
 async function batchOf(shell: Shell, name: string | undefined, options: CreateOptions): Promise<Batch> {
   const alone = ALONE.filter((option) => options[option] !== undefined);
   if (alone.length > 0 || options.wait === true) {
-    const said = [...alone, ...(options.wait === true ? ['wait'] : [])].map(dashed).join(', ');
+    const given = [...alone, ...(options.wait === true ? ['wait'] : [])].map(dashed).join(', ');
     throw usage(
-      `${said}: not supported when creating several DRVMs`,
+      `${given}: not supported when creating several DRVMs`,
       'Create them one by one, or from a template: drvs drvm import.',
     );
   }
@@ -194,6 +194,6 @@ async function letIn(shell: Shell, waiting: WaitingView): Promise<OperationView>
       throw usage(`${now.name} is ${now.state}: ${now.reason}`);
     }
     progress.show(`${now.name} is number ${now.position} in the queue: ${now.reason}`);
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
   }
 }

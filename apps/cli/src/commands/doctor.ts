@@ -26,7 +26,7 @@ export function registerDoctor(program: Command, shell: Shell): void {
         if (!shell.isJson) shell.note(`wrote ${options.bundle}`);
       }
       const view = await diagnosis;
-      shell.answer(view, () => render(view, options.all === true));
+      shell.result(view, () => render(view, options.all === true));
       if (!view.isHealthy) throw new Exit(1);
     });
 }

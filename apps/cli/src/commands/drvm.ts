@@ -53,7 +53,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
     .description('show a DRVM, its slices and why it is not in its desired state')
     .argument('<drvm>')
     .action(async (name: string) => {
-      shell.answer(await shell.api.get('/drvms/{drvm}', { drvm: name }), renderDrvm);
+      shell.result(await shell.api.get('/drvms/{drvm}', { drvm: name }), renderDrvm);
     });
 
   registerSharing(drvm, shell);
@@ -86,7 +86,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
           if (names.length > 1) return operateEach(shell, names, begin, done, options.wait);
           const [name] = names;
           if ((await shell.ended(await begin(name), options.wait)) === null) return;
-          shell.answer(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} ${done}\n`);
+          shell.result(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} ${done}\n`);
         },
       );
     if (action !== 'start') continue;
@@ -118,7 +118,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
       if (names.length > 1) return operateEach(shell, names, begin, 'is running', wait);
       const [name] = names;
       if ((await shell.ended(await begin(name), wait)) === null) return;
-      shell.answer(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} is running\n`);
+      shell.result(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} is running\n`);
     });
 
   drvm
@@ -140,7 +140,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
       const [name] = names;
       await shell.confirm(`Delete DRVM ${name} with all its files and processes?`, options.yes);
       const ended = await shell.ended(await begin(name), options.wait);
-      if (ended) shell.answer(ended, () => `${name} deleted\n`);
+      if (ended) shell.result(ended, () => `${name} deleted\n`);
     });
 }
 

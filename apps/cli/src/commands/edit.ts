@@ -46,7 +46,7 @@ export function registerEdit(program: Command, shell: Shell): void {
         );
       }
       rmSync(folder, { recursive: true });
-      shell.answer({ path, isSaved }, () => (isSaved ? `saved ${path}\n` : 'no changes\n'));
+      shell.result({ path, isSaved }, () => (isSaved ? `saved ${path}\n` : 'no changes\n'));
     });
 }
 

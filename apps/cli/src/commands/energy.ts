@@ -12,7 +12,7 @@ export function registerEnergy(program: Command, shell: Shell): void {
       const { api } = shell;
       const report = await api.get('/energy');
       const advice = options.advice ? await api.get('/energy/recommendations') : undefined;
-      shell.answer(
+      shell.result(
         { ...report, ...(advice ? { advice } : {}) },
         () => renderReport(report) + (advice ? renderAdvice(advice) : ''),
       );

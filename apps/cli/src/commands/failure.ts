@@ -21,10 +21,10 @@ export function registerFailure(node: Command, shell: Shell): void {
       const { api } = shell;
       if (options.mode !== undefined) {
         const after = await api.put('/failures/settings', { body: { mode: options.mode } });
-        return shell.answer(after, ({ mode }) => `failure handling mode: ${mode}\n`);
+        return shell.result(after, ({ mode }) => `failure handling mode: ${mode}\n`);
       }
       if (name !== undefined) {
-        return shell.answer(await api.get('/nodes/{node}/failure', { node: name }), renderFailure);
+        return shell.result(await api.get('/nodes/{node}/failure', { node: name }), renderFailure);
       }
       shell.table(
         await api.get('/failures'),
@@ -56,7 +56,7 @@ export function registerFailure(node: Command, shell: Shell): void {
         node: name,
         body: { confirmed: options.confirmed ?? false },
       });
-      shell.answer(after, renderFailure);
+      shell.result(after, renderFailure);
     });
 
   node
@@ -65,7 +65,7 @@ export function registerFailure(node: Command, shell: Shell): void {
     .argument('<node>')
     .action(async (name: string) => {
       const after = await shell.api.post('/nodes/{node}/release', { node: name });
-      shell.answer(after, ({ phase }) => `${name} is released (${phase})\n`);
+      shell.result(after, ({ phase }) => `${name} is released (${phase})\n`);
     });
 }
 

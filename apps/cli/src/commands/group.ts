@@ -17,7 +17,7 @@ export function registerGroup(program: Command, shell: Shell): void {
     .argument('[users...]')
     .option('--tenant <tenant>', 'the department (default: your own)')
     .action(async (name: string, members: string[], { tenant }: { tenant?: string }) => {
-      shell.answer(await shell.api.post('/groups', { body: { name, tenant, members } }), renderGroup);
+      shell.result(await shell.api.post('/groups', { body: { name, tenant, members } }), renderGroup);
     });
 
   group
@@ -41,7 +41,7 @@ export function registerGroup(program: Command, shell: Shell): void {
     .description('show a group and its people')
     .argument('<group>', GROUP)
     .action(async (name: string) => {
-      shell.answer(await shell.api.get('/groups/{group}', { group: name }), renderGroup);
+      shell.result(await shell.api.get('/groups/{group}', { group: name }), renderGroup);
     });
 
   for (const [action, description] of [
@@ -54,7 +54,7 @@ export function registerGroup(program: Command, shell: Shell): void {
       .argument('<group>', GROUP)
       .argument('<users...>')
       .action(async (name: string, users: string[]) => {
-        shell.answer(
+        shell.result(
           await shell.api.patch('/groups/{group}', { group: name, body: { [action]: users } }),
           renderGroup,
         );
@@ -69,7 +69,7 @@ export function registerGroup(program: Command, shell: Shell): void {
     .action(async (name: string, options: { yes?: boolean }) => {
       await shell.confirm(`Delete the group ${name} and withdraw its shares?`, options.yes);
       await shell.api.delete('/groups/{group}', { group: name });
-      shell.answer({ name }, () => `${name} deleted\n`);
+      shell.result({ name }, () => `${name} deleted\n`);
     });
 }
 

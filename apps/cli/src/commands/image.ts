@@ -103,7 +103,7 @@ export function registerImage(program: Command, shell: Shell): void {
     .description('show an image')
     .argument('<image>')
     .action(async (name: string) =>
-      shell.answer(await shell.api.get('/images/{image}', { image: name }), render),
+      shell.result(await shell.api.get('/images/{image}', { image: name }), render),
     );
 
   image
@@ -118,7 +118,7 @@ export function registerImage(program: Command, shell: Shell): void {
         yes,
       );
       const ended = await shell.ended(await shell.api.delete('/images/{image}', { image: name }), wait);
-      if (ended) shell.answer(ended.result, () => `${name} is deleted\n`);
+      if (ended) shell.result(ended.result, () => `${name} is deleted\n`);
     });
 }
 
@@ -158,7 +158,7 @@ async function showCreated(
   if (outcome.status === 'rejected') throw outcome.reason;
   if (!outcome.value) return;
   const { imageId } = outcome.value.result as { imageId: string };
-  shell.answer(await shell.api.get('/images/{image}', { image: imageId }), render);
+  shell.result(await shell.api.get('/images/{image}', { image: imageId }), render);
 }
 
 /** The commands and their output, without the lines about the operation itself. */

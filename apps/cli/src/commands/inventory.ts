@@ -15,7 +15,7 @@ const CLASSES = {
   disk: { name: 'diskGiB', parse: (text: string) => parseDiskGiB(text, { unit: 'GiB', allowsZero: true }) },
   network: { name: 'networkMbps', parse: (text: string) => parseNetworkMbps(text, { allowsZero: true }) },
 } as const;
-const CHECK_LOOK_MS = 500;
+const CHECK_POLL_MS = 500;
 
 /** What nodes offer, by which rules, and where they stand. */
 export function registerInventory(program: Command, shell: Shell): void {
@@ -31,14 +31,14 @@ export function registerInventory(program: Command, shell: Shell): void {
     .action(async (name: string, [verb, ...words]: string[]) => {
       const { api } = shell;
       const before = await api.get('/nodes/{node}/inventory', { node: name });
-      if (verb === undefined) return shell.answer(before, renderInventory);
+      if (verb === undefined) return shell.result(before, renderInventory);
       if (verb !== 'set' || words.length === 0)
         throw usage(
           `"${verb}" is not a complete inventory change`,
           'Write: drvs node inventory NODE set cpu.reserved=500',
         );
       const after = await api.patch('/nodes/{node}/inventory', { node: name, body: inventoryChange(words) });
-      shell.answer(after, renderInventory);
+      shell.result(after, renderInventory);
     });
 
   const trait = node.command('trait').description('manage the manually set traits of a node');
@@ -50,7 +50,7 @@ export function registerInventory(program: Command, shell: Shell): void {
       .argument('<traits...>')
       .action(async (name: string, words: string[]) => {
         const after = await shell.api.patch('/nodes/{node}/traits', { node: name, body: { [verb]: words } });
-        shell.answer(after, renderRules);
+        shell.result(after, renderRules);
       });
   }
 
@@ -63,7 +63,7 @@ export function registerInventory(program: Command, shell: Shell): void {
       const remove = words.filter((word) => word.endsWith('-')).map((word) => word.slice(0, -1));
       const add = words.filter((word) => !word.endsWith('-'));
       const after = await shell.api.patch('/nodes/{node}/taints', { node: name, body: { add, remove } });
-      shell.answer(after, renderRules);
+      shell.result(after, renderRules);
     });
 
   for (const [verb, description, done] of [
@@ -77,7 +77,7 @@ export function registerInventory(program: Command, shell: Shell): void {
       .argument('<node>')
       .action(async (name: string) => {
         const after = await shell.api.post(`/nodes/{node}/${verb}`, { node: name });
-        shell.answer(after, () => `${name} ${done}\n`);
+        shell.result(after, () => `${name} ${done}\n`);
       });
   }
 
@@ -95,18 +95,18 @@ export function registerInventory(program: Command, shell: Shell): void {
       const progress = shell.progress();
       while (options.wait && !options.last && view.probation === 'pending') {
         progress.show(`${name} is being checked`);
-        await new Promise((resolve) => setTimeout(resolve, CHECK_LOOK_MS));
+        await new Promise((resolve) => setTimeout(resolve, CHECK_POLL_MS));
         view = await api.get('/nodes/{node}/rules', { node: name });
       }
       progress.clear();
-      shell.answer(view, renderRules);
+      shell.result(view, renderRules);
     });
 
   program
     .command('topology')
     .description('show sites, racks and nodes')
     .action(async () => {
-      shell.answer(await shell.api.get('/topology'), renderTopology);
+      shell.result(await shell.api.get('/topology'), renderTopology);
     });
 
   registerDevices(program, shell);
@@ -150,7 +150,7 @@ function registerDevices(program: Command, shell: Shell): void {
       .argument('<device>', 'its id, or NODE/KEY')
       .action(async (reference: string) => {
         const view = await shell.api.patch('/devices/{device}', { device: reference, body: { reserved } });
-        shell.answer(view, () => `${view.node}/${view.key} ${done}\n`);
+        shell.result(view, () => `${view.node}/${view.key} ${done}\n`);
       });
   }
 }

@@ -52,7 +52,7 @@ export function registerLease(drvm: Command, shell: Shell): void {
       const { api } = shell;
       if (options.none) {
         await api.delete('/drvms/{drvm}/lease', { drvm: name });
-        return shell.answer({ drvm: name, lease: null }, () => `${name} no longer has a lease\n`);
+        return shell.result({ drvm: name, lease: null }, () => `${name} no longer has a lease\n`);
       }
       const terms = leaseBody({ ...options, lease: options.for, leaseEnd: options.until });
       let lease: LeaseView | undefined;
@@ -95,7 +95,7 @@ export function wholeLease(options: LeaseOptions): Lease | undefined {
   throw usage('the lease needs a duration or an end: --lease 30d, or --lease-end TIME');
 }
 
-/** Tells on standard error how the times were understood. */
+/** Prints on standard error how the times were understood. */
 export function noteLease(shell: Shell, { leaseStart, leaseEnd }: LeaseOptions): void {
   if (shell.isJson) return;
   if (leaseStart !== undefined) shell.note(`the lease starts ${formatInstant(leaseStart)}`);

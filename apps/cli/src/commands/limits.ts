@@ -23,7 +23,7 @@ export function registerLimits(drvm: Command, shell: Shell): void {
       };
       const { api } = shell;
       const isChange = Object.values(change).some((value) => value !== undefined);
-      shell.answer(
+      shell.result(
         await (isChange
           ? api.patch('/drvms/{drvm}/limits', { drvm: name, body: change })
           : api.get('/drvms/{drvm}/limits', { drvm: name })),

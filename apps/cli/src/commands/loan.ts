@@ -42,7 +42,7 @@ export function registerLending(policy: Command, shell: Shell): void {
         key: 'lending.enabled',
         body: { value: state === 'on' },
       });
-      shell.answer(value, () =>
+      shell.result(value, () =>
         state === 'on' ? 'lending is on\n' : 'lending is off; current loans are being returned\n',
       );
     });

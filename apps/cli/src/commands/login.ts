@@ -27,7 +27,7 @@ export function registerLogin(program: Command, shell: Shell): void {
       const me = options.token
         ? await withToken(cluster, options.token)
         : await withPassword(cluster, options);
-      shell.answer({ url, ...me }, () => `signed in to ${url} as ${me.name} (${me.role})\n`);
+      shell.result({ url, ...me }, () => `signed in to ${url} as ${me.name} (${me.role})\n`);
     });
 
   async function withToken(cluster: Cluster, token: string): Promise<Me> {
@@ -65,7 +65,7 @@ export function registerLogin(program: Command, shell: Shell): void {
           .catch((error: unknown) => shell.note(`could not end the session on the server: ${String(error)}`));
       }
       await removeConfig(shell.env);
-      shell.answer({ url: config?.url ?? null }, () =>
+      shell.result({ url: config?.url ?? null }, () =>
         config ? `signed out of ${config.url}\n` : 'was not signed in\n',
       );
     });

@@ -9,7 +9,7 @@ import type { Shell } from '../shell.js';
 import { type RestoreMode, restoreMode, unprotectedOption } from './plan.js';
 
 /** Nodes that the API takes out of use at the same time. */
-const AT_ONCE_MAX = 16;
+const MAX_AT_ONCE = 16;
 
 interface MaintainOptions {
   rolling?: boolean;
@@ -50,10 +50,10 @@ export function registerMaintain(node: Command, shell: Shell): void {
     .action(async (nodes: string[], options: MaintainOptions) => {
       requireSense(nodes, options, shell.stdin.isTTY === true);
       const atOnce = options.rolling ? 1 : (options.parallel ?? nodes.length);
-      if (atOnce > AT_ONCE_MAX)
+      if (atOnce > MAX_AT_ONCE)
         throw usage(
           `${atOnce} nodes at a time are too many`,
-          `At most ${AT_ONCE_MAX}: --parallel ${AT_ONCE_MAX}.`,
+          `At most ${MAX_AT_ONCE}: --parallel ${MAX_AT_ONCE}.`,
         );
       const operation = await shell.api.post('/maintenances', {
         body: {
@@ -64,10 +64,10 @@ export function registerMaintain(node: Command, shell: Shell): void {
           allowUnprotected: options.allowUnprotected,
         },
       });
-      if (options.wait === false) return shell.answer(operation, ({ id }) => `${id}\n`);
+      if (options.wait === false) return shell.result(operation, ({ id }) => `${id}\n`);
       const ended = await shell.follow(operation, (view) => work(shell, view, options));
       const { nodes: done } = ended.result as MaintenanceOutcome;
-      shell.answer(done, () => done.map(renderMaintained).join(''));
+      shell.result(done, () => done.map(renderMaintained).join(''));
     });
 }
 
@@ -107,8 +107,9 @@ function requireSense(nodes: readonly string[], options: MaintainOptions, isAske
     throw usage('--rolling is one at a time', 'Give --rolling or --parallel, not both.');
   if (options.run !== undefined && options.powerCycle)
     throw usage('--run and --power-cycle are mutually exclusive', 'Give one of them.');
-  const isTold = options.run !== undefined || options.powerCycle || options.yes || options.wait === false;
-  if (isTold || isAsked) return;
+  const isSpecified =
+    options.run !== undefined || options.powerCycle || options.yes || options.wait === false;
+  if (isSpecified || isAsked) return;
   throw usage(
     'there is no terminal to confirm that the work is done',
     'Give --run COMMAND, --power-cycle, --yes to restore at once, or --no-wait.',
@@ -132,7 +133,7 @@ function renderMaintained({ node, drained, restored }: MaintenanceOutcome['nodes
   return `${drained ? renderDrained(drained) : ''}${restored ? renderRestored(restored) : ''}${node}: done\n`;
 }
 
-/** What it prints goes to standard error: standard output is for the answer. @returns why it failed; null if not */
+/** What it prints goes to standard error: standard output is for the result. @returns why it failed; null if not */
 export async function runForNode(shell: Shell, command: string, node: string): Promise<string | null> {
   shell.note(`${node}: ${command}`);
   const child = spawn(command, {

@@ -35,7 +35,7 @@ export function registerNetwork(drvm: Command, shell: Shell): void {
         const before = await api.get('/drvms/{drvm}/network', { drvm: name });
         const isAsked = command.getOptionValueSource('outbound') === 'cli';
         const isPublishing = publish.length + unpublish.length > 0;
-        if (!isAsked && !isPublishing) return shell.answer(before, renderNetwork);
+        if (!isAsked && !isPublishing) return shell.result(before, renderNetwork);
         const isNamed = ({ node, port }: PublishedPort) =>
           [...publish, ...unpublish].some((each) => each.node === node && each.port === port);
         const change = {
@@ -44,7 +44,7 @@ export function registerNetwork(drvm: Command, shell: Shell): void {
             ? [...before.publish.filter((each) => !isNamed(each)), ...publish]
             : undefined,
         };
-        shell.answer(await api.patch('/drvms/{drvm}/network', { drvm: name, body: change }), renderNetwork);
+        shell.result(await api.patch('/drvms/{drvm}/network', { drvm: name, body: change }), renderNetwork);
       },
     );
 
@@ -53,7 +53,7 @@ export function registerNetwork(drvm: Command, shell: Shell): void {
     .description("rotate the keys that secure traffic between a DRVM's nodes; programs keep running")
     .argument('<drvm>')
     .action(async (name: string) => {
-      shell.answer(await shell.api.post('/drvms/{drvm}/rotate-keys', { drvm: name }), ({ fingerprint }) =>
+      shell.result(await shell.api.post('/drvms/{drvm}/rotate-keys', { drvm: name }), ({ fingerprint }) =>
         renderFacts([
           ['DRVM', name],
           ['New certificate authority', fingerprint],

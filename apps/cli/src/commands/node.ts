@@ -54,7 +54,7 @@ export function registerNode(program: Command, shell: Shell): void {
         api.get('/nodes/{node}', { node: name }),
         api.get('/nodes/{node}/neighbours', { node: name }),
       ]);
-      shell.answer({ ...node, seenBy, sees, consensus }, renderNode);
+      shell.result({ ...node, seenBy, sees, consensus }, renderNode);
     });
 
   node
@@ -62,12 +62,12 @@ export function registerNode(program: Command, shell: Shell): void {
     .description('create a single-use token for an agent to join the cluster')
     .option('--expires <duration>', 'how long the token is valid', parseDurationSeconds)
     .action(async (options: { expires?: number }) => {
-      const answer = await shell.api.post('/nodes/enroll-tokens', { body: { expiresIn: options.expires } });
+      const response = await shell.api.post('/nodes/enroll-tokens', { body: { expiresIn: options.expires } });
       if (!shell.isJson) {
-        shell.note(`valid for one agent until ${answer.expiresAt}; it is not shown again`);
-        shell.note(joinInstructions(shell.api.url, answer.token));
+        shell.note(`valid for one agent until ${response.expiresAt}; it is not shown again`);
+        shell.note(joinInstructions(shell.api.url, response.token));
       }
-      shell.answer(answer, ({ token }) => `${token}\n`);
+      shell.result(response, ({ token }) => `${token}\n`);
     });
 
   node
@@ -91,7 +91,7 @@ export function registerNode(program: Command, shell: Shell): void {
             body: { labels },
             headers: { 'if-match': `"${before.generation}"` },
           });
-          shell.answer(after, () => `${name}: ${renderLabels(labels)}\n`);
+          shell.result(after, () => `${name}: ${renderLabels(labels)}\n`);
           return;
         } catch (error) {
           // Somebody else changed the node in between: once more with what it is now.
@@ -111,8 +111,8 @@ export function registerNode(program: Command, shell: Shell): void {
         node: name,
         body: allowUnprotected && { allowUnprotected },
       });
-      if (!wait) return shell.answer(operation, ({ id }) => `${id}\n`);
-      await followPlan(shell, operation, (outcome) => shell.answer(outcome, renderDrained));
+      if (!wait) return shell.result(operation, ({ id }) => `${id}\n`);
+      await followPlan(shell, operation, (outcome) => shell.result(outcome, renderDrained));
     });
 
   node
@@ -124,7 +124,7 @@ export function registerNode(program: Command, shell: Shell): void {
     .action(async (name: string, { mode, wait }: { mode: RestoreMode; wait: boolean }) => {
       const operation = await shell.api.post('/nodes/{node}/restore', { node: name, body: { mode } });
       const ended = await shell.ended(operation as OperationView, wait);
-      if (ended) shell.answer(outcomeOf(ended), renderRestored);
+      if (ended) shell.result(outcomeOf(ended), renderRestored);
     });
 
   registerMaintain(node, shell);
@@ -152,12 +152,12 @@ export function registerNode(program: Command, shell: Shell): void {
       );
       if (options.drain) {
         const operation = await shell.api.post('/nodes/{node}/retire', { node: name });
-        shell.answer(outcomeOf(await shell.follow(operation)), renderDrained);
+        shell.result(outcomeOf(await shell.follow(operation)), renderDrained);
         return;
       }
       const query = options.force ? { force: true, confirm: name } : {};
       await shell.api.delete('/nodes/{node}', { node: name, query });
-      shell.answer({ name }, () => `${name} removed\n`);
+      shell.result({ name }, () => `${name} removed\n`);
     });
 }
 

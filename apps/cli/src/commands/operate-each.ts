@@ -41,7 +41,7 @@ export async function operateEach(
   }
   const lineOf = ({ name, operation }: Outcome): string =>
     wait ? `${name} ${done}\n` : `${operation?.id}\n`;
-  shell.answer(outcomes, () =>
+  shell.result(outcomes, () =>
     outcomes
       .filter(({ error }) => error === null)
       .map(lineOf)

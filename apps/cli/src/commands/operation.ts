@@ -49,14 +49,14 @@ export function registerOperation(program: Command, shell: Shell): void {
   op.command('show')
     .description('show an operation and its steps')
     .argument('<id>')
-    .action(async (id: string) => shell.answer(await shell.api.get('/operations/{id}', { id }), render));
+    .action(async (id: string) => shell.result(await shell.api.get('/operations/{id}', { id }), render));
 
   op.command('wait')
     .description('wait for an operation to finish; exit 1 unless it succeeds')
     .argument('<id>')
     .action(async (id: string) => {
       const view = await shell.follow(await shell.api.get('/operations/{id}', { id }));
-      shell.answer(view, render);
+      shell.result(view, render);
     });
 
   op.command('logs')
@@ -87,7 +87,7 @@ export function registerOperation(program: Command, shell: Shell): void {
     .action(async (id: string, nodes: string[], { failed }: { failed?: string }) => {
       const body = { nodes: nodes.length > 0 ? nodes : undefined, failure: failed };
       const view = await shell.api.post('/operations/{id}/continue', { id, body });
-      shell.answer(view, () => `${id}: ${view.state}\n`);
+      shell.result(view, () => `${id}: ${view.state}\n`);
     });
 
   for (const [action, description] of [
@@ -99,7 +99,7 @@ export function registerOperation(program: Command, shell: Shell): void {
       .argument('<id>')
       .action(async (id: string) => {
         const view = await shell.api.post(`/operations/{id}/${action}`, { id });
-        shell.answer(view, () => `${id}: ${view.state}\n`);
+        shell.result(view, () => `${id}: ${view.state}\n`);
       });
   }
 }

@@ -1,7 +1,7 @@
 import type { ClusterPlanView, OperationView, PlanOutcome } from '@drvs/contracts';
 import { beforeAll, expect, test } from '@jest/globals';
 import { buildCommandLine, runCommand } from '../testing/command-line.js';
-import { type Answering, HttpPeer, json, problem } from '../testing/http-peer.js';
+import { HttpPeer, json, problem, type Responder } from '../testing/http-peer.js';
 
 const made: ClusterPlanView = {
   id: 'p1',
@@ -83,7 +83,7 @@ const restored: OperationView = {
   result: { ...outcome, slices: [], moved: [], skipped: [], stays: [] },
 };
 
-const drvs: Answering = ({ method, path }, response) => {
+const drvs: Responder = ({ method, path }, response) => {
   if (method === 'POST' && path === '/api/v1/plans') return json(response, made, 201);
   if (path === '/api/v1/plans/p1/apply' || path === '/api/v1/nodes/node2/drain')
     return json(response, operation, 202);

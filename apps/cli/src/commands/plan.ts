@@ -26,17 +26,17 @@ export function registerPlan(program: Command, shell: Shell): void {
     if (!options.apply) {
       const hint =
         made.steps.length === 0 ? '' : `\nNothing has been done. To apply this plan: ${again} --apply\n`;
-      return shell.answer(made, (view) => renderPlan(view) + hint);
+      return shell.result(made, (view) => renderPlan(view) + hint);
     }
     if (!shell.isJson) shell.out(renderPlan(made));
     if (made.steps.length === 0) {
-      if (shell.isJson) shell.answer(made, () => '');
+      if (shell.isJson) shell.result(made, () => '');
       return requireEmptied(made, made.rejected);
     }
     const operation = await shell.api.post('/plans/{id}/apply', { id: made.id });
-    if (!options.wait) return shell.answer({ ...made, operation: operation.id }, () => `${operation.id}\n`);
+    if (!options.wait) return shell.result({ ...made, operation: operation.id }, () => `${operation.id}\n`);
     await followPlan(shell, operation, (result) =>
-      shell.answer({ ...made, operation: operation.id, result }, () => `\n${renderMoves(result)}`),
+      shell.result({ ...made, operation: operation.id, result }, () => `\n${renderMoves(result)}`),
     );
   };
   const make = async (
@@ -146,7 +146,7 @@ export function registerPlan(program: Command, shell: Shell): void {
     .description('show a plan')
     .argument('<id>')
     .action(async (id: string) => {
-      shell.answer(await shell.api.get('/plans/{id}', { id }), renderPlan);
+      shell.result(await shell.api.get('/plans/{id}', { id }), renderPlan);
     });
 }
 

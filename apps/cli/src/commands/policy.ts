@@ -17,7 +17,7 @@ export function registerPolicy(program: Command, shell: Shell): void {
     .command('show')
     .description('show planner modes, parameters and time windows')
     .action(async () => {
-      shell.answer(await shell.api.get('/planner'), render);
+      shell.result(await shell.api.get('/planner'), render);
     });
 
   policy
@@ -35,7 +35,7 @@ export function registerPolicy(program: Command, shell: Shell): void {
         throw usage('nothing to set', 'For instance: drvs policy set balance=automatic');
       const windows = options.windows === undefined ? undefined : await readWindows(options.windows);
       const change = { ...parseChanges(words), ...(windows === undefined ? {} : { windows }) };
-      shell.answer(await shell.api.patch('/planner', { body: change }), render);
+      shell.result(await shell.api.patch('/planner', { body: change }), render);
     });
 
   registerLending(policy, shell);

@@ -33,7 +33,7 @@ export function registerPortForward(program: Command, shell: Shell): void {
       );
       try {
         const forwards = await Promise.all(servers.map((server, index) => listen(server, mappings[index]!)));
-        shell.answer(forwards, () =>
+        shell.result(forwards, () =>
           forwards
             .map(({ host, local, port }) => `forwarding ${host}:${local} to ${drvm}:${port}\n`)
             .join(''),

@@ -1,7 +1,7 @@
 import type { EnergyReportView, NodeFailureView, NodePowerView } from '@drvs/contracts';
 import { beforeAll, describe, expect, test } from '@jest/globals';
 import { buildCommandLine, runCommand } from '../testing/command-line.js';
-import { type Answering, HttpPeer, json } from '../testing/http-peer.js';
+import { HttpPeer, json, type Responder } from '../testing/http-peer.js';
 import { formatKWh } from './energy.js';
 import { pairs } from './power.js';
 
@@ -59,7 +59,7 @@ const report: EnergyReportView = {
 
 beforeAll(buildCommandLine, 120_000);
 
-async function run(words: string[], answering: Answering, input?: string) {
+async function run(words: string[], answering: Responder, input?: string) {
   await using peer = await HttpPeer.start(answering);
   const ended = await runCommand(words, { DRVS_URL: peer.url }, input);
   return { ...ended, text: ended.stdout.toString('utf8') };

@@ -10,7 +10,7 @@ import type { Shell } from '../shell.js';
 import { jsonOrText } from './json-or-text.js';
 import { noWait } from './no-wait.js';
 
-const SECRET_MAX_BYTES = 16_384;
+const MAX_SECRET_BYTES = 16_384;
 
 type PowerChange = RouteBody<'patch', '/nodes/{node}/power'>;
 
@@ -59,7 +59,7 @@ export function registerPower(node: Command, shell: Shell): void {
       },
     });
     const ended = await shell.ended(operation, options.wait);
-    if (ended) shell.answer(ended, () => `${name} is ${to}\n`);
+    if (ended) shell.result(ended, () => `${name} is ${to}\n`);
   };
 
   power
@@ -86,7 +86,7 @@ export function registerPower(node: Command, shell: Shell): void {
     .action(async (name?: string) => {
       const { api } = shell;
       if (name !== undefined)
-        return shell.answer(await api.get('/nodes/{node}/power', { node: name }), renderPower);
+        return shell.result(await api.get('/nodes/{node}/power', { node: name }), renderPower);
       shell.table(
         await api.get('/power'),
         {
@@ -125,7 +125,7 @@ export function registerPower(node: Command, shell: Shell): void {
     .option('--stated-model', 'use the default consumption model for a machine of its size')
     .action(async (name: string, options: SetOptions) => {
       const body = await changeOf(shell, options);
-      shell.answer(await shell.api.patch('/nodes/{node}/power', { node: name, body }), renderPower);
+      shell.result(await shell.api.patch('/nodes/{node}/power', { node: name, body }), renderPower);
     });
 
   power
@@ -134,7 +134,7 @@ export function registerPower(node: Command, shell: Shell): void {
     .argument('<node>')
     .action(async (name: string) => {
       const reading = await shell.api.post('/nodes/{node}/power/test', { node: name });
-      shell.answer(
+      shell.result(
         reading,
         ({ power: seen, watts, detail, driver, milliseconds }) =>
           `${name} is ${seen}${watts === null ? '' : `, ${watts} W`} by ${driver} in ${milliseconds} ms: ${detail}\n`,
@@ -182,7 +182,7 @@ async function changeOf(shell: Shell, options: SetOptions): Promise<PowerChange>
 }
 
 async function secretText(shell: Shell, file: string): Promise<string> {
-  return decodeText(await readInputFile(shell, file, SECRET_MAX_BYTES));
+  return decodeText(await readInputFile(shell, file, MAX_SECRET_BYTES));
 }
 
 /** @throws Failure for a word without `=` */

@@ -39,13 +39,13 @@ export function registerProcess(program: Command, shell: Shell): void {
     .argument('<pid>', 'the process id from `drvs ps`', parsePid)
     .argument('[signal]', 'signal name or number', 'SIGTERM')
     .action(async (drvm: string, pid: number, signal: string) => {
-      const answer = await shell.api.post('/drvms/{drvm}/processes/{pid}/kill', {
+      const response = await shell.api.post('/drvms/{drvm}/processes/{pid}/kill', {
         drvm,
         pid,
         body: { signal },
       });
-      shell.answer(
-        { ...answer, pid, signal: answer?.signal ?? signal },
+      shell.result(
+        { ...response, pid, signal: response?.signal ?? signal },
         (sent) => `${sent.signal} sent to ${pid}\n`,
       );
     });
@@ -73,7 +73,7 @@ export function registerProcess(program: Command, shell: Shell): void {
         const { api } = shell;
         if (options.dryRun) {
           const query = { pids: String(pid), to: options.to };
-          shell.answer(
+          shell.result(
             await api.get('/drvms/{drvm}/processes/migration-preview', { drvm, query }),
             renderPreview,
           );
@@ -85,7 +85,7 @@ export function registerProcess(program: Command, shell: Shell): void {
           body: { to: options.to, mode: options.mode },
         });
         const ended = await shell.ended(operation, options.wait);
-        if (ended) shell.answer(ended.result as MigrationResult, renderMigration);
+        if (ended) shell.result(ended.result as MigrationResult, renderMigration);
       },
     );
 
@@ -103,7 +103,7 @@ export function registerProcess(program: Command, shell: Shell): void {
       });
       if (shell.isJson) {
         const { text } = sink as ReturnType<typeof collecting>;
-        shell.answer({ pid, stdout: text('stdout'), stderr: text('stderr'), ...end }, () => '');
+        shell.result({ pid, stdout: text('stdout'), stderr: text('stderr'), ...end }, () => '');
       } else if (end.exit) noteEnding(shell, pid, end.exit);
       assertComplete(end);
       throw new Exit(0);

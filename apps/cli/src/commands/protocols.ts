@@ -52,7 +52,7 @@ export function registerProtocols(program: Command, shell: Shell): void {
         if (report.violations.length > 0 || done >= seeds) break;
       }
       progress.clear();
-      shell.answer(report, render);
+      shell.result(report, render);
       if (report.violations.length > 0) throw new Exit(1);
     });
 }

@@ -51,7 +51,7 @@ export function registerQuarantine(program: Command, shell: Shell): void {
         if (all && (options.name ?? options.tenant) !== undefined)
           throw usage('--name and --tenant are for one DRVM');
         if (drvm === undefined) return adoptAll(shell, options);
-        shell.answer(
+        shell.result(
           await shell.api.post('/quarantine/{drvm}/adopt', { drvm, body: options }),
           renderAdopted,
         );
@@ -70,7 +70,7 @@ export function registerQuarantine(program: Command, shell: Shell): void {
         yes,
       );
       const erased = await shell.api.post('/quarantine/{drvm}/purge', { drvm, body: { node } });
-      shell.answer(erased, () => `${drvm} erased on ${erased.map((copy) => copy.node).join(', ')}\n`);
+      shell.result(erased, () => `${drvm} erased on ${erased.map((copy) => copy.node).join(', ')}\n`);
     });
 }
 
@@ -95,7 +95,7 @@ async function adoptAll(shell: Shell, options: AdoptOptions): Promise<void> {
   const refusals = failed.map(
     ({ drvmId, name, message, hint = '' }) => `${name ?? drvmId} not adopted: ${message}\n  ${hint}\n`,
   );
-  shell.answer(
+  shell.result(
     { adopted, failed },
     () => [...adopted.map(renderAdopted), ...refusals].join('') || 'nothing is quarantined\n',
   );

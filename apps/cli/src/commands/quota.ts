@@ -6,7 +6,7 @@ import type { Shell } from '../shell.js';
 
 const AMOUNTS = 'cpu=2 memory=4Gi disk=20Gi network=1G';
 
-/** Departments that ask for more than their quota allows, and the answers. */
+/** Departments that ask for more than their quota allows, and the decisions. */
 export function registerQuota(program: Command, shell: Shell): void {
   const quota = program.command('quota').description('request and review quota increases');
 
@@ -19,7 +19,7 @@ export function registerQuota(program: Command, shell: Shell): void {
     .action(async (words: string[], { reason, tenant }: { reason: string; tenant?: string }) => {
       const more = parseMore(words);
       const made = await shell.api.post('/quota-requests', { body: { more, reason, tenant } });
-      shell.answer(made, () => `${made.id}: ${made.tenant} asks for ${amountsText(made.more)} more\n`);
+      shell.result(made, () => `${made.id}: ${made.tenant} asks for ${amountsText(made.more)} more\n`);
     });
 
   quota
@@ -53,7 +53,7 @@ export function registerQuota(program: Command, shell: Shell): void {
     .action(async (id: string, words: string[], { answer }: { answer?: string }) => {
       const granted = words.length === 0 ? undefined : parseMore(words);
       const view = await shell.api.post('/quota-requests/{id}/approve', { id, body: { granted, answer } });
-      shell.answer(view, () => `${view.tenant} may have ${amountsText(view.granted ?? view.more)} more\n`);
+      shell.result(view, () => `${view.tenant} may have ${amountsText(view.granted ?? view.more)} more\n`);
     });
 
   quota
@@ -63,7 +63,7 @@ export function registerQuota(program: Command, shell: Shell): void {
     .requiredOption('--reason <text>', 'message to the department')
     .action(async (id: string, { reason }: { reason: string }) => {
       const view = await shell.api.post('/quota-requests/{id}/refuse', { id, body: { reason } });
-      shell.answer(view, () => `the quota of ${view.tenant} is unchanged\n`);
+      shell.result(view, () => `the quota of ${view.tenant} is unchanged\n`);
     });
 
   quota
@@ -72,7 +72,7 @@ export function registerQuota(program: Command, shell: Shell): void {
     .argument('<id>')
     .action(async (id: string) => {
       const view = await shell.api.post('/quota-requests/{id}/withdraw', { id });
-      shell.answer(view, () => `${view.tenant} withdrew its request for ${amountsText(view.more)}\n`);
+      shell.result(view, () => `${view.tenant} withdrew its request for ${amountsText(view.more)}\n`);
     });
 }
 

@@ -11,7 +11,7 @@ export function registerRecovery(program: Command, shell: Shell): void {
   recovery
     .command('status')
     .description('show the leases and deletions that are on hold')
-    .action(async () => shell.answer(await shell.api.get('/recovery'), renderHold));
+    .action(async () => shell.result(await shell.api.get('/recovery'), renderHold));
 
   recovery
     .command('confirm')
@@ -19,9 +19,9 @@ export function registerRecovery(program: Command, shell: Shell): void {
     .option('-y, --yes', 'do not ask for confirmation')
     .action(async ({ yes }: { yes?: boolean }) => {
       const held = await shell.api.get('/recovery');
-      if (held.restoredAt === null) return shell.answer(held, renderHold);
+      if (held.restoredAt === null) return shell.result(held, renderHold);
       await shell.confirm(`${renderHold(held)}Apply these, and the retention settings?`, yes);
-      shell.answer(
+      shell.result(
         await shell.api.post('/recovery/confirm'),
         () => 'confirmed; the keep period of each lease that has ended starts again\n',
       );

@@ -35,9 +35,9 @@ export function registerResize(drvm: Command, shell: Shell): void {
       const body = { ...parseResize(words), dryRun: options.dryRun };
       const { api } = shell;
       const response = await api.patch('/drvms/{drvm}', { drvm: name, body });
-      if ('rejected' in response) return shell.answer(response, renderDrvmPlan);
+      if ('rejected' in response) return shell.result(response, renderDrvmPlan);
       if ((await shell.ended(response, options.wait)) === null) return;
-      shell.answer(await api.get('/drvms/{drvm}', { drvm: name }), renderDrvm);
+      shell.result(await api.get('/drvms/{drvm}', { drvm: name }), renderDrvm);
     });
 }
 

@@ -28,7 +28,7 @@ export function registerRules(drvm: Command, shell: Shell): void {
         words.length === 0
           ? await api.get('/drvms/{drvm}/rules', { drvm: name })
           : await api.patch('/drvms/{drvm}/rules', { drvm: name, body: parseRules(words) });
-      shell.answer(rules, renderRules);
+      shell.result(rules, renderRules);
     });
 
   drvm
@@ -40,7 +40,7 @@ export function registerRules(drvm: Command, shell: Shell): void {
       const { api } = shell;
       const operation = await api.post('/drvms/{drvm}/rules/mend', { drvm: name });
       if ((await shell.ended(operation, options.wait)) === null) return;
-      shell.answer(await api.get('/drvms/{drvm}/rules', { drvm: name }), renderRules);
+      shell.result(await api.get('/drvms/{drvm}/rules', { drvm: name }), renderRules);
     });
 }
 

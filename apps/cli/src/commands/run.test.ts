@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { separateProgram } from '../prepare-words.js';
 import { buildCommandLine, runCommand, startCommand } from '../testing/command-line.js';
-import { type Answering, HttpPeer, json, problem } from '../testing/http-peer.js';
+import { HttpPeer, json, problem, type Responder } from '../testing/http-peer.js';
 import { collectDirectory } from './run.js';
 
 describe('the words of run', () => {
@@ -45,7 +45,7 @@ describe('a program that is run attached', () => {
     (
       output: (response: ServerResponse) => void,
       onKill: (signal: string) => void = () => undefined,
-    ): Answering =>
+    ): Responder =>
     ({ method, path, body }, response) => {
       if (path === '/api/v1/drvms/aula') return json(response, { name: 'aula' });
       if (path.endsWith('/files')) return problem(response, 404, 'NotFound', 'no such file');
@@ -195,7 +195,7 @@ describe('commands that wait for an operation', () => {
   test('^C leaves the operation going on and says how to follow it', async () => {
     await using peer = await HttpPeer.start(({ path }, response) => {
       if (path.endsWith('/stop')) return json(response, operation('queued'), 202);
-      // The wait is answered late: the signal comes first.
+      // The response to the wait is late: the signal comes first.
     });
     const command = startCommand(['drvm', 'stop', 'aula'], { DRVS_URL: peer.url });
     while (!peer.asked.some(({ path }) => path.endsWith('/wait')))

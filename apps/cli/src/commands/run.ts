@@ -13,7 +13,7 @@ import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
 import type { Shell } from '../shell.js';
 
 /** Standard input that is read here before it is sent. */
-const STDIN_BYTES_MAX = 256 * 1024 * 1024;
+const MAX_STDIN_BYTES = 256 * 1024 * 1024;
 
 interface RunOptions {
   node?: string;
@@ -135,7 +135,7 @@ async function run(
     throw new Exit(EXIT_INTERRUPTED);
   }
   if (options.detach) {
-    shell.answer({ pid: started.pid, node: started.node }, ({ pid }) => `${pid}\n`);
+    shell.result({ pid: started.pid, node: started.node }, ({ pid }) => `${pid}\n`);
     return;
   }
   throw new Exit(await attach(shell, drvm, started.pid, isStreamed ? shell.stdin : null));
@@ -163,7 +163,7 @@ export async function resolveProgram(uploads: Uploads, file: string): Promise<st
 
 export async function resolveStdin(shell: Shell, uploads: Uploads, file: string): Promise<string> {
   if (file === '-') {
-    const bytes = await shell.readStdin(STDIN_BYTES_MAX);
+    const bytes = await shell.readStdin(MAX_STDIN_BYTES);
     return uploads.add(() => bytes, '.stdin');
   }
   if (await uploads.isInside(file)) return file;

@@ -33,7 +33,7 @@ export function registerRuns(program: Command, shell: Shell): void {
         throw new Failure('NotFound', `${drvm} has no runs`, { hint: 'Start a program with `drvs run`.' });
       const bytes = await buffer(await api.open('get', '/drvms/{drvm}/runs/{run}/output', { drvm, run }));
       const view = await api.get('/drvms/{drvm}/runs/{run}', { drvm, run });
-      if (shell.isJson) shell.answer({ ...view, output: bytes.toString() }, () => '');
+      if (shell.isJson) shell.result({ ...view, output: bytes.toString() }, () => '');
       else await sinkOf(shell).write('stdout', bytes);
       if (view.state !== 'exited' && !shell.isJson) shell.note(`drvs: run ${run} ${UNFINISHED[view.state]}`);
       if (view.state === 'exited' && !shell.isJson)

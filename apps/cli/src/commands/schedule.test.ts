@@ -1,7 +1,7 @@
 import type { PlannerSettingsView, ScheduleView } from '@drvs/contracts';
 import { beforeAll, expect, test } from '@jest/globals';
 import { buildCommandLine, runCommand } from '../testing/command-line.js';
-import { type Answering, HttpPeer, json, problem } from '../testing/http-peer.js';
+import { HttpPeer, json, problem, type Responder } from '../testing/http-peer.js';
 import { parseChanges } from './policy.js';
 
 const schedule: ScheduleView = {
@@ -33,7 +33,7 @@ const settings: PlannerSettingsView = {
   updatedAt: '2026-01-01T00:00:00.000Z',
 };
 
-const drvs: Answering = ({ method, path }, response) => {
+const drvs: Responder = ({ method, path }, response) => {
   if (path === '/api/v1/schedules' && method === 'GET')
     return json(response, { items: [schedule], nextCursor: null });
   if (path.startsWith('/api/v1/schedules')) return json(response, schedule, method === 'POST' ? 201 : 200);
@@ -76,7 +76,7 @@ test('a schedule is made with its plan, its times and its time zone', async () =
   ]);
 });
 
-test('the list tells what runs when, and what came of it last', async () => {
+test('the list shows what runs when, and what came of it last', async () => {
   expect((await run('schedule', 'list')).stdout.split('\n').slice(0, 2)).toEqual([
     'NAME    PLAN                 CRON        ZONE   NEXT                       LAST    OUTCOME',
     'noche   restore node2 stay   0 2 * * *   UTC    2026-01-02T02:00:00.000Z   never   missed',

@@ -54,7 +54,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
     .description('show a schedule and its upcoming runs')
     .argument('<name>')
     .action(async (name: string) => {
-      shell.answer(await shell.api.get('/schedules/{schedule}', { schedule: name }), render);
+      shell.result(await shell.api.get('/schedules/{schedule}', { schedule: name }), render);
     });
 
   schedule
@@ -93,7 +93,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
           plan: { kind, node, mode } as RouteBody<'post', '/plans'>,
         },
       });
-      shell.answer(made, render);
+      shell.result(made, render);
     });
 
   for (const [word, enabled, text] of [
@@ -105,7 +105,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
       .description(text)
       .argument('<name>')
       .action(async (name: string) => {
-        shell.answer(
+        shell.result(
           await shell.api.patch('/schedules/{schedule}', { schedule: name, body: { enabled } }),
           render,
         );
@@ -118,7 +118,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
     .argument('<name>')
     .action(async (name: string) => {
       const after = await shell.api.post('/schedules/{schedule}/run', { schedule: name });
-      shell.answer(after, ({ lastOutcome, lastDetail, lastOperation }) => {
+      shell.result(after, ({ lastOutcome, lastDetail, lastOperation }) => {
         const follow = lastOperation === null ? '' : `\nfollow it: drvs op wait ${lastOperation}`;
         return `${lastOutcome}: ${lastDetail}${follow}\n`;
       });
@@ -131,7 +131,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
     .argument('<name>')
     .action(async (name: string) => {
       await shell.api.delete('/schedules/{schedule}', { schedule: name });
-      shell.answer({ name }, () => `${name} deleted\n`);
+      shell.result({ name }, () => `${name} deleted\n`);
     });
 }
 

@@ -34,7 +34,7 @@ export function registerSecret(program: Command, shell: Shell): void {
         yes,
       );
       const isStack = data !== undefined || !env.DATABASE_URL || !(env.DRVS_SECRET_FILE || env.DRVS_DATA);
-      shell.answer(
+      shell.result(
         await (isStack
           ? runInStack<Rekeyed>(shell, root, dataFolder(data ?? defaultData(root)), REKEY)
           : runWith<Rekeyed>(root, env, REKEY)),

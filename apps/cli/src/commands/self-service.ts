@@ -9,7 +9,7 @@ export function registerHome(program: Command, shell: Shell): void {
   program
     .command('home')
     .description('list your DRVMs with their expiry and deletion dates, and your personal quota')
-    .action(async () => shell.answer(await shell.api.get('/home'), renderHome));
+    .action(async () => shell.result(await shell.api.get('/home'), renderHome));
 }
 
 export function registerSelfService(tenant: Command, shell: Shell): void {
@@ -21,12 +21,12 @@ export function registerSelfService(tenant: Command, shell: Shell): void {
     .action(async (name: string, words: string[]) => {
       const route = '/tenants/{tenant}/self-service';
       if (words.join() === 'off')
-        return shell.answer(await shell.api.delete(route, { tenant: name }), renderSelfService);
+        return shell.result(await shell.api.delete(route, { tenant: name }), renderSelfService);
       const change = parseQuota(words);
       const now = await shell.api.get(route, { tenant: name });
-      if (words.length === 0) return shell.answer(now, renderSelfService);
+      if (words.length === 0) return shell.result(now, renderSelfService);
       const body = { drvms: 1, ...now.personalQuota, ...change };
-      shell.answer(await shell.api.put(route, { tenant: name, body }), renderSelfService);
+      shell.result(await shell.api.put(route, { tenant: name, body }), renderSelfService);
     });
 }
 

@@ -48,6 +48,6 @@ export function registerSession(program: Command, shell: Shell): void {
       if (id !== undefined) await shell.api.delete('/users/{user}/sessions/{id}', { user, id });
       const result =
         id === undefined ? await shell.api.delete('/users/{user}/sessions', { user }) : { ended: 1 };
-      shell.answer(result, ({ ended }) => `${ended} ${ended === 1 ? 'session' : 'sessions'} ended\n`);
+      shell.result(result, ({ ended }) => `${ended} ${ended === 1 ? 'session' : 'sessions'} ended\n`);
     });
 }

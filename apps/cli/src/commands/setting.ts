@@ -31,7 +31,7 @@ export function registerSetting(program: Command, shell: Shell): void {
     .argument('<key>')
     .argument('<value>', 'a JSON value; anything else is taken as a string')
     .action(async (key: string, value: string) => {
-      shell.answer(await shell.api.put('/settings/{key}', { key, body: { value: jsonOrText(value) } }), line);
+      shell.result(await shell.api.put('/settings/{key}', { key, body: { value: jsonOrText(value) } }), line);
     });
 
   setting
@@ -39,6 +39,6 @@ export function registerSetting(program: Command, shell: Shell): void {
     .description('reset a setting to its default')
     .argument('<key>')
     .action(async (key: string) => {
-      shell.answer(await shell.api.delete('/settings/{key}', { key }), line);
+      shell.result(await shell.api.delete('/settings/{key}', { key }), line);
     });
 }

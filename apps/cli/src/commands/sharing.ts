@@ -20,7 +20,7 @@ export function registerSharing(drvm: Command, shell: Shell): void {
       if (options.none)
         await shell.confirm(`Open ${name} and its files to the whole department?`, options.yes);
       const view = await shell.api.put('/drvms/{drvm}/owner', { drvm: name, body: { owner: user ?? null } });
-      shell.answer(view, renderSharing);
+      shell.result(view, renderSharing);
     });
 
   drvm
@@ -42,7 +42,7 @@ export function registerSharing(drvm: Command, shell: Shell): void {
         grantee,
         body: { access },
       });
-      shell.answer(view, renderSharing);
+      shell.result(view, renderSharing);
     });
 
   drvm
@@ -51,7 +51,7 @@ export function registerSharing(drvm: Command, shell: Shell): void {
     .argument('<drvm>')
     .argument('<user>', GRANTEE)
     .action(async (name: string, grantee: string) => {
-      shell.answer(
+      shell.result(
         await shell.api.delete('/drvms/{drvm}/shares/{grantee}', { drvm: name, grantee }),
         renderSharing,
       );
@@ -62,7 +62,7 @@ export function registerSharing(drvm: Command, shell: Shell): void {
     .description("show a DRVM's owner and shares")
     .argument('<drvm>')
     .action(async (name: string) => {
-      shell.answer(await shell.api.get('/drvms/{drvm}/shares', { drvm: name }), renderSharing);
+      shell.result(await shell.api.get('/drvms/{drvm}/shares', { drvm: name }), renderSharing);
     });
 }
 

@@ -46,7 +46,7 @@ export function registerSim(program: Command, shell: Shell): void {
       shell.progress().show(`simulating ${options.hours} hours of ${options.nodes} nodes …`);
       const report = simulateDay({ ...options, trace });
       shell.progress().clear();
-      shell.answer(report, render);
+      shell.result(report, render);
       if (report.violations.length > 0) throw new Exit(1);
     });
 }

@@ -11,7 +11,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
     .argument('<drvm>')
     .option('--name <name>', 'snapshot name (default: the current time)')
     .action(async (name: string, options: { name?: string }) => {
-      shell.answer(
+      shell.result(
         await shell.api.post('/drvms/{drvm}/snapshots', { drvm: name, body: options }),
         (made) => `${made.name}\n`,
       );
@@ -46,7 +46,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
         options.yes,
       );
       await shell.api.post('/drvms/{drvm}/snapshots/{name}/restore', { drvm: name, name: snapshot });
-      shell.answer<SnapshotView>(
+      shell.result<SnapshotView>(
         { name: snapshot },
         () => `the files of ${name} are restored from ${snapshot}\n`,
       );
@@ -61,7 +61,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
     .action(async (name: string, snapshot: string, options: { yes?: boolean }) => {
       await shell.confirm(`Delete the snapshot ${snapshot} of ${name}?`, options.yes);
       await shell.api.delete('/drvms/{drvm}/snapshots/{name}', { drvm: name, name: snapshot });
-      shell.answer<SnapshotView>({ name: snapshot }, () => `${snapshot} is deleted\n`);
+      shell.result<SnapshotView>({ name: snapshot }, () => `${snapshot} is deleted\n`);
     });
 }
 

@@ -69,7 +69,7 @@ export function registerStack(program: Command, shell: Shell): void {
           shell.note('warning: passwords and tokens cross the network unencrypted; add --tls');
         const hasDemo = Boolean((await readStack(folder))?.demo);
         const where = folder.root === folderOf({}).root ? '' : ` --data ${folder.root}`;
-        shell.answer(result, () => renderUp(result, hasDemo, where));
+        shell.result(result, () => renderUp(result, hasDemo, where));
         if (!options.detach && !result.wasRunning) await stayInForeground(shell, root, folder);
       },
     );
@@ -100,7 +100,7 @@ export function registerStack(program: Command, shell: Shell): void {
       if (options.purge) await purge(folder);
       if (options.purge && existsSync(folder.backups))
         shell.note(`the backups in ${folder.backups} are kept`);
-      shell.answer({ stopped: ran, purged: options.purge === true, data: folder.root }, () =>
+      shell.result({ stopped: ran, purged: options.purge === true, data: folder.root }, () =>
         [
           ran ? 'stopped' : `nothing was running in ${folder.root}`,
           options.purge ? `, ${folder.root} removed` : '',
@@ -116,7 +116,7 @@ export function registerStack(program: Command, shell: Shell): void {
     .action((options: { data?: string }) => {
       const folder = folderOf(options);
       const status = statusOf(folder);
-      shell.answer(status, () => {
+      shell.result(status, () => {
         if (status.parts.length === 0)
           return `nothing is running (${folder.root}); start it with \`drvs up\`\n`;
         const table = renderTable(

@@ -27,7 +27,7 @@ export function registerTelemetry(program: Command, shell: Shell): void {
       const since =
         from ?? (last === undefined ? undefined : new Date(Date.now() - last * 1_000).toISOString());
       const view = await shell.api.get('/telemetry', { query: { ...query, from: since } });
-      shell.answer(view, render);
+      shell.result(view, render);
     });
 }
 

@@ -23,17 +23,17 @@ export function registerTemplate(program: Command, shell: Shell): void {
 
   addTemplateOptions(template.command('create').description('create a template').argument('<name>')).action(
     async (name: string, options: TemplateOptions) => {
-      const { tenant, ...said } = placementBody(options);
+      const { tenant, ...given } = placementBody(options);
       const made = await shell.api.post('/templates', {
         body: {
           name,
           tenant,
           description: options.description,
-          body: { ...said, lease: wholeLease(options) },
+          body: { ...given, lease: wholeLease(options) },
         },
       });
       noteLease(shell, options);
-      shell.answer(made, () => `${name} created\n`);
+      shell.result(made, () => `${name} created\n`);
     },
   );
 
@@ -45,7 +45,7 @@ export function registerTemplate(program: Command, shell: Shell): void {
   )
     .option('--unset <field...>', 'remove settings, named as in `template show`, such as lease or require')
     .action(async (name: string, options: TemplateOptions & { unset?: string[] }) => {
-      const { tenant, ...said } = placementBody(options);
+      const { tenant, ...given } = placementBody(options);
       const { items } = await shell.api.get('/templates');
       const matches = items.filter((each) => [each.name, each.id].includes(name) && each.tenant === tenant);
       if (tenant !== undefined && matches.length === 0)
@@ -55,10 +55,10 @@ export function registerTemplate(program: Command, shell: Shell): void {
       const removed = Object.fromEntries((options.unset ?? []).map((field) => [field, null]));
       const changed = await shell.api.patch('/templates/{template}', {
         template: matches[0]?.id ?? name,
-        body: { description: options.description, body: { ...said, lease: leaseBody(options), ...removed } },
+        body: { description: options.description, body: { ...given, lease: leaseBody(options), ...removed } },
       });
       noteLease(shell, options);
-      shell.answer(changed, () => `${name} changed\n`);
+      shell.result(changed, () => `${name} changed\n`);
     });
 
   template
@@ -104,6 +104,6 @@ export function registerTemplate(program: Command, shell: Shell): void {
     .action(async (name: string, options: { yes?: boolean }) => {
       await shell.confirm(`Delete the template ${name}?`, options.yes);
       await shell.api.delete('/templates/{template}', { template: name });
-      shell.answer({ name }, () => `${name} deleted\n`);
+      shell.result({ name }, () => `${name} deleted\n`);
     });
 }

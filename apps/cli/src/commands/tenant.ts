@@ -21,7 +21,7 @@ export function registerTenant(program: Command, shell: Shell): void {
     .action(async (name: string, words: string[]) => {
       const quota = withoutNulls(parseAmounts(words));
       const made = await shell.api.post('/tenants', { body: { name, quota } });
-      shell.answer(made, () => `${name} created\n`);
+      shell.result(made, () => `${name} created\n`);
     });
 
   tenant
@@ -80,7 +80,7 @@ export function registerTenant(program: Command, shell: Shell): void {
         tenant: name,
         body: { quota, devices: Object.keys(devices).length === 0 ? undefined : devices },
       });
-      shell.answer(after, () => `${name}: ${words.join(' ')}\n`);
+      shell.result(after, () => `${name}: ${words.join(' ')}\n`);
     });
 
   tenant
@@ -99,7 +99,7 @@ export function registerTenant(program: Command, shell: Shell): void {
         tenant: name,
         body: { weight: parseNumber(weight) },
       });
-      shell.answer(after, () => `${name}: weight ${after.weight}\n`);
+      shell.result(after, () => `${name}: weight ${after.weight}\n`);
     });
 
   tenant
@@ -125,7 +125,7 @@ export function registerTenant(program: Command, shell: Shell): void {
     .action(async (name: string, options: { yes?: boolean }) => {
       await shell.confirm(`Remove department ${name}?`, options.yes);
       await shell.api.delete('/tenants/{tenant}', { tenant: name });
-      shell.answer({ name }, () => `${name} removed\n`);
+      shell.result({ name }, () => `${name} removed\n`);
     });
 
   const member = tenant.command('member').description('manage the members of a department');
@@ -147,7 +147,7 @@ export function registerTenant(program: Command, shell: Shell): void {
         before?.tenant === name
           ? before
           : await api.patch('/users/{user}', { user, body: { tenant: name, role: role ?? 'member' } });
-      shell.answer(view, () => `${user} is ${view.role} of ${name}\n`);
+      shell.result(view, () => `${user} is ${view.role} of ${name}\n`);
     });
   member
     .command('remove')
@@ -162,7 +162,7 @@ export function registerTenant(program: Command, shell: Shell): void {
       if (view.tenant !== name) throw new DrvsError('NotFound', `${user} does not belong to ${name}`);
       await shell.confirm(`Remove user ${user} of ${name}?`, options.yes);
       await api.delete('/users/{user}', { user });
-      shell.answer({ tenant: name, user }, () => `${user} removed from ${name}\n`);
+      shell.result({ tenant: name, user }, () => `${user} removed from ${name}\n`);
     });
 }
 
@@ -176,7 +176,7 @@ async function setAllowed(shell: Shell, tenant: string, dvos: string, isAllowed:
     tenant,
     body: body as RouteBody<'patch', '/tenants/{tenant}'>,
   });
-  shell.answer(after, () => `${tenant} may ${isAllowed ? '' : 'not '}create ${dvos} DRVMs\n`);
+  shell.result(after, () => `${tenant} may ${isAllowed ? '' : 'not '}create ${dvos} DRVMs\n`);
 }
 
 const share = (used: string, limit: number | undefined | null, format: (value: number) => string): string =>

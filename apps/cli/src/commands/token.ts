@@ -34,7 +34,7 @@ export function registerToken(program: Command, shell: Shell): void {
           `the token ${made.id}, ${made.expiresAt ? `until ${formatInstant(made.expiresAt)}` : 'no expiry'}; it is not shown again:`,
         );
       }
-      shell.answer(made, () => `${made.token}\n`);
+      shell.result(made, () => `${made.token}\n`);
     });
 
   token
@@ -63,6 +63,6 @@ export function registerToken(program: Command, shell: Shell): void {
     .argument('<id>')
     .action(async (id: string) => {
       await shell.api.delete('/tokens/{id}', { id });
-      shell.answer({ id }, () => `${id} revoked\n`);
+      shell.result({ id }, () => `${id} revoked\n`);
     });
 }

@@ -22,10 +22,12 @@ export function registerTop(program: Command, shell: Shell): void {
     .action(async (drvm: string | undefined, options: { once?: boolean }) => {
       const isLive = shell.stdout.isTTY === true && !shell.isJson && !options.once;
       if (!isLive)
-        return shell.answer(await look(drvm), (snapshot) => render(snapshot, null, Number.POSITIVE_INFINITY));
+        return shell.result(await sample(drvm), (snapshot) =>
+          render(snapshot, null, Number.POSITIVE_INFINITY),
+        );
       let before: Snapshot | null = null;
       for (;;) {
-        const snapshot = await look(drvm);
+        const snapshot = await sample(drvm);
         const rows = shell.stdout.rows ?? 24;
         // Home, picture, erase the rest: no flicker.
         shell.out(`\x1b[H${render(snapshot, before, rows).replaceAll('\n', '\x1b[K\n')}\x1b[J`);
@@ -34,7 +36,7 @@ export function registerTop(program: Command, shell: Shell): void {
       }
     });
 
-  async function look(only: string | undefined): Promise<Snapshot> {
+  async function sample(only: string | undefined): Promise<Snapshot> {
     const { api } = shell;
     const [nodes, drvms] = await Promise.all([
       api.list('/nodes'),

@@ -15,7 +15,7 @@ export function registerTotp(program: Command, shell: Shell): void {
 
   function showRecoveryCodes(view: { recoveryCodes: string[] }): void {
     if (!shell.isJson) shell.note('recovery codes; each works once, and they are not shown again:');
-    shell.answer(view, ({ recoveryCodes }) => `${recoveryCodes.join('\n')}\n`);
+    shell.result(view, ({ recoveryCodes }) => `${recoveryCodes.join('\n')}\n`);
   }
 
   totp
@@ -35,7 +35,7 @@ export function registerTotp(program: Command, shell: Shell): void {
         if (!shell.stdin.isTTY) {
           if (!shell.isJson)
             shell.note('add this secret to your authenticator app, then run this again with --code:');
-          return shell.answer(setup, ({ secret }) => `${secret}\n`);
+          return shell.result(setup, ({ secret }) => `${secret}\n`);
         }
         shell.note(`add this secret to your authenticator app: ${setup.secret}`);
       }
@@ -50,7 +50,7 @@ export function registerTotp(program: Command, shell: Shell): void {
     .option('--code <code>', 'a one-time code or a recovery code (prompted for if omitted)')
     .action(async (options: { code?: string }) => {
       await shell.api.post('/auth/totp/disable', { body: { code: await codeOf(options) } });
-      shell.answer({ hasTotp: false }, () => 'two-factor authentication is off\n');
+      shell.result({ hasTotp: false }, () => 'two-factor authentication is off\n');
     });
 
   totp
@@ -69,6 +69,6 @@ export function registerTotp(program: Command, shell: Shell): void {
     .argument('<user>')
     .action(async (user: string) => {
       await shell.api.delete('/users/{user}/totp', { user });
-      shell.answer({ name: user, hasTotp: false }, () => `two-factor authentication of ${user} is off\n`);
+      shell.result({ name: user, hasTotp: false }, () => `two-factor authentication of ${user} is off\n`);
     });
 }

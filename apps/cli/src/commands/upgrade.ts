@@ -53,7 +53,7 @@ export function registerUpgrade(program: Command, shell: Shell): void {
         );
       const plan = await planOf(shell, options);
       if (options.apply && hasWork(plan)) return apply(shell, plan, options);
-      shell.answer(plan, renderUpgradePlan);
+      shell.result(plan, renderUpgradePlan);
     });
 }
 
@@ -63,7 +63,7 @@ const planOf = ({ api }: Shell, { allowUnprotected }: UpgradeOptions): Promise<U
 async function apply(shell: Shell, plan: UpgradePlanView, options: UpgradeOptions): Promise<void> {
   const restart = plan.operation === null ? await confirmedRestarts(shell, plan, options) : undefined;
   const hasNodes = plan.nodes.some(({ action }) => action === 'drain' || action === 'in-place');
-  if (restart?.length === 0 && !hasNodes) return shell.answer(plan, renderUpgradePlan);
+  if (restart?.length === 0 && !hasNodes) return shell.result(plan, renderUpgradePlan);
   if (plan.operation !== null) shell.note(`resuming operation ${plan.operation}`);
   const operation = await shell.api.post('/upgrade', {
     body: {
@@ -73,11 +73,11 @@ async function apply(shell: Shell, plan: UpgradePlanView, options: UpgradeOption
       allowUnprotected: options.allowUnprotected,
     },
   });
-  if (!options.wait) return shell.answer(operation, ({ id }) => `${id}\n`);
+  if (!options.wait) return shell.result(operation, ({ id }) => `${id}\n`);
   const ended = await shell.follow(operation, installer(shell, plan.version, options.run));
   const { nodes } = ended.result as MaintenanceOutcome;
   const after = await planOf(shell, options);
-  shell.answer({ ...after, upgraded: nodes }, () => renderUpgraded(nodes, ended.steps, after));
+  shell.result({ ...after, upgraded: nodes }, () => renderUpgraded(nodes, ended.steps, after));
 }
 
 /** The ids of the DRVMs that may be restarted; undefined lets the API refuse for lack of a decision. */
@@ -95,7 +95,7 @@ async function confirmedRestarts(
   return restarts.map(({ drvmId }) => drvmId);
 }
 
-/** Answers, at each poll, for the node that the operation awaits. */
+/** Confirms the work, at each poll, for the node that the operation awaits. */
 function installer(shell: Shell, version: string, command: string | undefined) {
   const announced = new Set<string>();
   return async ({ id, awaits = [] }: OperationView): Promise<void> => {

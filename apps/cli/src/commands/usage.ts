@@ -24,7 +24,7 @@ export function registerUsage(program: Command, shell: Shell): void {
         shell.out(await text(await api.open('get', '/usage', { query: { ...query, format: 'csv' } })));
         return;
       }
-      shell.answer(await api.get('/usage', { query }), render);
+      shell.result(await api.get('/usage', { query }), render);
     });
 }
 

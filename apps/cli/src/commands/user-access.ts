@@ -35,7 +35,7 @@ export function registerUserAccess(user: Command, shell: Shell): void {
         const body = { purpose, mail, language, expiresInHours };
         const link = await shell.api.post('/users/{user}/links', { user: name, body });
         if (!shell.isJson) shell.note(`the link works once, until ${link.expiresAt}`);
-        shell.answer(link, ({ url, mailedTo }) => `${url ?? `mail to ${mailedTo} is queued`}\n`);
+        shell.result(link, ({ url, mailedTo }) => `${url ?? `mail to ${mailedTo} is queued`}\n`);
       });
   }
 
@@ -57,6 +57,6 @@ export function registerUserAccess(user: Command, shell: Shell): void {
         ? runWith<{ password: string }>(root, shell.env, command)
         : runInStack<{ password: string }>(shell, root, dataFolder(data ?? defaultData(root)), command));
       if (!shell.isJson) shell.note(`the new password of ${name}; it is not shown again:`);
-      shell.answer(recovered, ({ password }) => `${password}\n`);
+      shell.result(recovered, ({ password }) => `${password}\n`);
     });
 }

@@ -67,7 +67,7 @@ export function registerUser(program: Command, shell: Shell): void {
       });
       if (made.expiresAt && !shell.isJson) shell.note(`the account expires ${formatInstant(made.expiresAt)}`);
       if (made.password && !shell.isJson) shell.note('the password; it is not shown again:');
-      shell.answer(made, ({ password }) => (password ? `${password}\n` : `${name} created\n`));
+      shell.result(made, ({ password }) => (password ? `${password}\n` : `${name} created\n`));
     });
 
   registerUserImport(user, shell);
@@ -146,7 +146,7 @@ export function registerUser(program: Command, shell: Shell): void {
       .argument('<name>')
       .action(async (name: string) => {
         const view = await change(name, { disabled: verb === 'disable' }, {});
-        shell.answer(view, ({ state }) => `${name} is ${state}\n`);
+        shell.result(view, ({ state }) => `${name} is ${state}\n`);
       });
   }
 
@@ -163,10 +163,10 @@ export function registerUser(program: Command, shell: Shell): void {
         ? await passwordFromStdin()
         : randomBytes(15).toString('base64url');
       const view = await change(name, { password, keepTokens: options.keepTokens }, options);
-      if (options.passwordStdin) shell.answer(view, () => `the password of ${name} is changed\n`);
+      if (options.passwordStdin) shell.result(view, () => `the password of ${name} is changed\n`);
       else {
         if (!shell.isJson) shell.note(`the new password of ${name}; it is not shown again:`);
-        shell.answer({ ...view, password }, () => `${password}\n`);
+        shell.result({ ...view, password }, () => `${password}\n`);
       }
     });
 
@@ -210,7 +210,7 @@ export function registerUser(program: Command, shell: Shell): void {
     .action(async (name: string, options: { yes?: boolean }) => {
       await shell.confirm(`Remove user ${name}?`, options.yes);
       await shell.api.delete('/users/{user}', { user: name });
-      shell.answer({ name }, () => `${name} removed\n`);
+      shell.result({ name }, () => `${name} removed\n`);
     });
 }
 

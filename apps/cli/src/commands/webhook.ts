@@ -30,7 +30,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
       ) => {
         const made = await shell.api.post('/webhooks', { body: { url, ...options } });
         if (!shell.isJson) shell.note(`webhook ${made.id}; its secret is not shown again:`);
-        shell.answer(made, ({ secret }) => `${secret}\n`);
+        shell.result(made, ({ secret }) => `${secret}\n`);
       },
     );
 
@@ -83,7 +83,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .argument('<id>')
     .action(async (id: string) => {
       const outcome = await shell.api.post('/webhooks/{id}/test', { id });
-      shell.answer(outcome, ({ delivered, status, error, milliseconds }) =>
+      shell.result(outcome, ({ delivered, status, error, milliseconds }) =>
         delivered ? `delivered: ${status} in ${milliseconds} ms\n` : `not delivered: ${error}\n`,
       );
       if (!outcome.delivered) throw new Exit(1);
@@ -99,7 +99,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
       .argument('<id>')
       .action(async (id: string) => {
         const view = await shell.api.patch('/webhooks/{id}', { id, body: { enabled } });
-        shell.answer(view, ({ state }) => `${id}: ${state}\n`);
+        shell.result(view, ({ state }) => `${id}: ${state}\n`);
       });
   }
 
@@ -110,7 +110,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .argument('<id>')
     .action(async (id: string) => {
       await shell.api.delete('/webhooks/{id}', { id });
-      shell.answer({ id }, () => `${id} deleted\n`);
+      shell.result({ id }, () => `${id} deleted\n`);
     });
 
   webhook
@@ -141,7 +141,10 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .argument('<id>')
     .argument('<delivery>', 'the delivery number, or all-dead')
     .action(async (id: string, delivery: string) => {
-      const answer = await shell.api.post('/webhooks/{id}/deliveries/{delivery}/redeliver', { id, delivery });
-      shell.answer(answer, ({ queued }) => `${queued} queued for redelivery\n`);
+      const response = await shell.api.post('/webhooks/{id}/deliveries/{delivery}/redeliver', {
+        id,
+        delivery,
+      });
+      shell.result(response, ({ queued }) => `${queued} queued for redelivery\n`);
     });
 }

@@ -68,7 +68,7 @@ export function registerWhatIf(plan: Command, shell: Shell): void {
           planner: options.planner,
         },
       });
-      shell.answer(view, render);
+      shell.result(view, render);
     });
 }
 

@@ -40,7 +40,7 @@ export function renderDrvm(view: DrvmView): string {
   );
 }
 
-/** Whether the DRVM survives the loss of its home now. */
+/** Whether the DRVM survives the loss of its primary now. */
 function protection({ replicas, nodes, protection: verdict }: DrvmView): string {
   if (verdict?.isProtected === false) return `no: ${verdict.detail}`;
   const inStep = nodes.filter(({ isInStep }) => isInStep).length;

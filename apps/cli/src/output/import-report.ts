@@ -17,7 +17,7 @@ export function reportImport<T extends Row>(
   for (const notice of notices)
     shell.note(shell.isJson ? JSON.stringify({ notice }) : `notice: ${onOneLine(notice)}`);
   const faults = faultsOf(rows);
-  shell.answer(rows, () => render(rows) + (faults.length === 0 ? '' : `\n${faults.join('\n')}\n`));
+  shell.result(rows, () => render(rows) + (faults.length === 0 ? '' : `\n${faults.join('\n')}\n`));
   if (faults.length === 0) return;
   throw new Failure('OperationFailed', `${faults.length} of ${rows.length} rows were rejected`, {
     hint: 'The other rows are unaffected. Fix the rejected rows and import only those.',

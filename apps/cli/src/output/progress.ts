@@ -6,7 +6,7 @@ export interface ProgressTarget {
 }
 
 const BAR_CELLS = 24;
-/** Redrawn at most this often: a bar that flickers costs more than it tells. */
+/** Redrawn at most this often: a bar that flickers costs more than it shows. */
 const REDRAW_MS = 80;
 
 export class Progress {

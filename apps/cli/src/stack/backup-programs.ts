@@ -28,16 +28,16 @@ function findRestic(env: Environment): string | undefined {
 }
 
 /** A stack runs without restic, so a failure is only a warning. */
-export async function ensureRestic(env: Environment, say: (text: string) => void): Promise<void> {
+export async function ensureRestic(env: Environment, report: (text: string) => void): Promise<void> {
   const reasons: string[] = [];
   for (const { folder, install } of SOURCES) {
     if (findRestic(env)) return;
-    await install(join(programsFolder(), folder), 'restic', 'restic', say).catch((error) =>
+    await install(join(programsFolder(), folder), 'restic', 'restic', report).catch((error) =>
       reasons.push(reasonOf(error)),
     );
   }
   if (findRestic(env)) return;
-  say(
+  report(
     `warning: backups need restic, which could not be fetched (${reasons.join('; ') || 'no package manager'}); install it and restart`,
   );
 }

@@ -1,7 +1,7 @@
 /**
  * The data folder of a stack on one machine:
  *
- *     <data>/                 0711: others may pass (PostgreSQL and containers run as other users), not look
+ *     <data>/                 0711: others may traverse (PostgreSQL and containers run as other users), not list
  *         stack.json          what was set up here; decides what a later `up` finds
  *         run.json            the processes that run now (see run-file.ts)
  *         secrets/            0700: database password, first administrator, API's key
@@ -155,7 +155,7 @@ export async function readStack(folder: DataFolder): Promise<StackFile | null> {
   return parsed.data;
 }
 
-/** Looks at what a stack that was set up must still have. @throws Failure DataFolderDamaged */
+/** Checks what a stack that was set up must still have. @throws Failure DataFolderDamaged */
 export async function assertWhole(folder: DataFolder, stack: StackFile): Promise<void> {
   const { database } = stack;
   if (database.kind !== 'embedded') return;

@@ -1,4 +1,4 @@
-/** What a first look finds: a department, its DRVM over all nodes, and a program that computes in it. */
+/** Demo data: a department, its DRVM over all nodes, and a program that computes in it. */
 
 import { createReadStream, existsSync } from 'node:fs';
 import type { Schema } from '@drvs/client';

@@ -20,28 +20,28 @@ import { requestSuspension } from './suspension.js';
 /** All parts one after another take less; then the supervisor itself is stuck. */
 const SUPERVISOR_STOP_MS = 180_000;
 const LEFTOVER_GRACE_MS = 5_000;
-/** A backup repository inside the data folder is looked for this many levels down. */
+/** A backup repository inside the data folder is searched for this many levels down. */
 const REPOSITORY_DEPTH = 4;
 
 /** Stops all that runs of the stack. With `suspend`, programs continue at the next start. @returns whether anything ran */
 export async function stopStack(
   root: string,
   folder: DataFolder,
-  say: (text: string) => void,
+  report: (text: string) => void,
   { suspend = true } = {},
 ): Promise<boolean> {
   // Read leniently: what runs must be stoppable also when the folder is damaged.
   const stack = await readStack(folder).catch(() => null);
   const agentFolders = suspend ? (stack?.nodes ?? []).map(({ name }) => folder.node(name)) : [];
-  const reportSuspensions = requestSuspension(agentFolders, say);
+  const reportSuspensions = requestSuspension(agentFolders, report);
   const before = readRunFile(folder);
   let ran = false;
   if (isSupervised(before)) {
     ran = true;
-    await stopBySupervisor(folder, before, say);
+    await stopBySupervisor(folder, before, report);
   }
   const left = readRunFile(folder);
-  if (stack !== null) ran = (await stopWithoutSupervisor(root, folder, stack, left, say)) || ran;
+  if (stack !== null) ran = (await stopWithoutSupervisor(root, folder, stack, left, report)) || ran;
   else
     for (const part of left?.parts ?? []) {
       if (part.process && (await endProcess(part.process, 'SIGTERM', LEFTOVER_GRACE_MS)) !== 'gone')
@@ -49,7 +49,7 @@ export async function stopStack(
     }
   for (const process of markedProcesses(folder.root)) {
     ran = true;
-    say(`process ${process.pid} was left over and has been terminated`);
+    report(`process ${process.pid} was left over and has been terminated`);
     await endProcess(process, 'SIGTERM', LEFTOVER_GRACE_MS);
   }
   reportSuspensions();
@@ -60,20 +60,20 @@ export async function stopStack(
 async function stopBySupervisor(
   folder: DataFolder,
   run: RunFile,
-  say: (text: string) => void,
+  report: (text: string) => void,
 ): Promise<void> {
   signalProcess(run.supervisor, 'SIGTERM');
-  const told = new Set<string>();
+  const reported = new Set<string>();
   const deadline = new Deadline(SUPERVISOR_STOP_MS);
   while (isAlive(run.supervisor)) {
     for (const { name, state } of readRunFile(folder)?.parts ?? []) {
-      if (state === 'stopped' && !told.has(name)) {
-        told.add(name);
-        say(`${name} stopped`);
+      if (state === 'stopped' && !reported.has(name)) {
+        reported.add(name);
+        report(`${name} stopped`);
       }
     }
     if (deadline.hasPassed) {
-      say(`the supervisor (pid ${run.supervisor.pid}) did not stop and was killed`);
+      report(`the supervisor (pid ${run.supervisor.pid}) did not stop and was killed`);
       signalProcess(run.supervisor, 'SIGKILL');
       await waitUntilGone(run.supervisor, LEFTOVER_GRACE_MS);
       return;
@@ -81,7 +81,7 @@ async function stopBySupervisor(
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
   // Its last word goes with run.json, which it removes at the end.
-  for (const { name } of run.parts) if (!told.has(name)) say(`${name} stopped`);
+  for (const { name } of run.parts) if (!reported.has(name)) report(`${name} stopped`);
 }
 
 /** The supervisor was killed, or never lived: the parts are ended from here in the same order. */
@@ -90,7 +90,7 @@ async function stopWithoutSupervisor(
   folder: DataFolder,
   stack: StackFile,
   run: RunFile | null,
-  say: (text: string) => void,
+  report: (text: string) => void,
 ): Promise<boolean> {
   const parts = partsOf({
     root,
@@ -108,7 +108,7 @@ async function stopWithoutSupervisor(
   );
   const ran = running.some(({ name, find }) => isRunning(name, find));
   for (const group of stopOrder(running)) {
-    await Promise.all(group.map((part) => stopPart(part, liveProcessOf(run, part.name), folder, say)));
+    await Promise.all(group.map((part) => stopPart(part, liveProcessOf(run, part.name), folder, report)));
   }
   return ran;
 }

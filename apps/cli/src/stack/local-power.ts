@@ -15,11 +15,11 @@ import { z } from 'zod';
 import type { DataFolder } from './data-folder.js';
 
 /** sockaddr_un holds 108 bytes with the final zero, see unix(7). */
-const SOCKET_PATH_MAX_BYTES = 107;
+const MAX_SOCKET_PATH_BYTES = 107;
 
 export function localPowerSocket(folder: DataFolder): string {
   const path = join(folder.root, 'power.sock');
-  if (Buffer.byteLength(path) <= SOCKET_PATH_MAX_BYTES) return path;
+  if (Buffer.byteLength(path) <= MAX_SOCKET_PATH_BYTES) return path;
   const name = createHash('sha256').update(folder.root).digest('hex').slice(0, 16);
   return join(tmpdir(), `drvs-${process.getuid?.() ?? 0}-${name}.sock`);
 }
@@ -57,9 +57,9 @@ export class LocalPowerServer {
   static async listen(
     path: string,
     nodes: LocalNodes,
-    say: (text: string) => void,
+    report: (text: string) => void,
   ): Promise<LocalPowerServer> {
-    // Only one supervisor looks after a folder: what lies there is left from one that was killed.
+    // Only one supervisor manages a folder: what lies there is left from one that was killed.
     await rm(path, { force: true });
     const open = new Set<Socket>();
     const server = createServer((socket) => {
@@ -78,7 +78,7 @@ export class LocalPowerServer {
       process.umask(before);
     }
     await chmod(path, 0o600);
-    server.on('error', (error) => say(`power: ${error.message}`));
+    server.on('error', (error) => report(`power: ${error.message}`));
     return new LocalPowerServer(server, path, open);
   }
 
@@ -92,22 +92,22 @@ export class LocalPowerServer {
 
 function serve(socket: Socket, nodes: LocalNodes): void {
   let text = '';
-  let isAnswered = false;
+  let hasResponded = false;
   socket.setEncoding('utf8');
   socket.on('data', (chunk: string) => {
     text += chunk;
-    if (isAnswered) return;
+    if (hasResponded) return;
     if (text.length > LOCAL_POWER_LINE_MAX_BYTES) return void socket.destroy();
     const end = text.indexOf('\n');
     if (end < 0) return;
-    isAnswered = true;
-    answer(text.slice(0, end), nodes)
+    hasResponded = true;
+    respond(text.slice(0, end), nodes)
       .catch((error: unknown): LocalPowerAnswer => ({ error: (error as Error).message }))
-      .then((said) => socket.end(`${JSON.stringify(said)}\n`));
+      .then((received) => socket.end(`${JSON.stringify(received)}\n`));
   });
 }
 
-async function answer(line: string, nodes: LocalNodes): Promise<LocalPowerAnswer> {
+async function respond(line: string, nodes: LocalNodes): Promise<LocalPowerAnswer> {
   const request = LocalPowerRequest.parse(JSON.parse(line));
   if (request.do === 'list') {
     return { nodes: nodes.names().map((name) => ({ name, power: nodes.status(name).power })) };

@@ -3,14 +3,14 @@ import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { copyFile, stat, truncate } from 'node:fs/promises';
 
 /** A log larger than this is copied to NAME.1 (replacing the one before) and begun again. */
-const LOG_BYTES_MAX = 16 * 1024 * 1024;
+const MAX_LOG_BYTES = 16 * 1024 * 1024;
 
 /** Opened for appending: after truncation a writer goes on at the beginning. */
 export const openLog = (path: string): number => openSync(path, 'a', 0o640);
 
 export async function rotate(path: string): Promise<void> {
   const size = (await stat(path).catch(() => null))?.size ?? 0;
-  if (size <= LOG_BYTES_MAX) return;
+  if (size <= MAX_LOG_BYTES) return;
   await copyFile(path, `${path}.1`);
   await truncate(path, 0);
 }

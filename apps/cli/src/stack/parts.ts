@@ -267,7 +267,7 @@ function leftContainers(agentData: string): boolean {
 /** What the API says of the nodes, asked once for all agents. */
 class NodeStates {
   #askedAt = Number.NEGATIVE_INFINITY;
-  #answer: Promise<Map<string, NodeView> | string> = Promise.resolve('not checked yet');
+  #response: Promise<Map<string, NodeView> | string> = Promise.resolve('not checked yet');
 
   constructor(readonly settings: StackSettings) {}
 
@@ -276,9 +276,9 @@ class NodeStates {
     // Half a second old is new enough, and keeps many agents from asking one after another.
     if (performance.now() - this.#askedAt > 500) {
       this.#askedAt = performance.now();
-      this.#answer = this.#ask();
+      this.#response = this.#ask();
     }
-    const states = await this.#answer;
+    const states = await this.#response;
     if (typeof states === 'string') return { isHealthy: false, detail: states };
     const node = states.get(name);
     if (node === undefined) return { isHealthy: false, detail: 'it has not joined yet' };

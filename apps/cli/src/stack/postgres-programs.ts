@@ -39,12 +39,12 @@ export interface PostgresPrograms {
 
 /**
  * @param cluster where a cluster is or will be
- * @param say is told of what takes time
+ * @param report receives progress messages
  * @throws Failure NoPostgres
  */
 export async function findPostgres(
   cluster: string | null = null,
-  say: (text: string) => void = () => undefined,
+  report: (text: string) => void = () => undefined,
 ): Promise<PostgresPrograms> {
   const folder = programsFolder();
   const made = cluster === null ? null : majorOf(cluster);
@@ -65,10 +65,17 @@ export async function findPostgres(
   const found =
     own.find((programs) => (made === null ? majorIn(programs) >= major : majorIn(programs) === major)) ??
     (await attempt('conda-forge', () =>
-      fromCondaForge(join(folder, `postgresql-${major}`), `postgresql=${major}`, `PostgreSQL ${major}`, say),
+      fromCondaForge(
+        join(folder, `postgresql-${major}`),
+        `postgresql=${major}`,
+        `PostgreSQL ${major}`,
+        report,
+      ),
     )) ??
     (made === null ? own.find((programs) => majorIn(programs) >= OLDEST_MAJOR) : undefined) ??
-    (await attempt('Debian', () => fromDebian(join(folder, `${debian}-debian`), debian, 'PostgreSQL', say)));
+    (await attempt('Debian', () =>
+      fromDebian(join(folder, `${debian}-debian`), debian, 'PostgreSQL', report),
+    ));
   if (found) return found;
   throw new Failure(
     'NoPostgres',

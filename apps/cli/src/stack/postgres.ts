@@ -89,9 +89,9 @@ async function isReachable(path: string, user: PostgresUser): Promise<boolean> {
  */
 export async function preparePostgres(
   cluster: string | null = null,
-  say?: (text: string) => void,
+  report?: (text: string) => void,
 ): Promise<PostgresProgram> {
-  const programs = await findPostgres(cluster, say);
+  const programs = await findPostgres(cluster, report);
   return { ...programs, user: process.getuid?.() === 0 ? await unprivilegedUser() : null };
 }
 

@@ -9,7 +9,7 @@ import { identify } from './process-identity.js';
 import { readRunFile } from './run-file.js';
 import { Supervisor } from './supervisor.js';
 
-const say = (text: string): void => {
+const report = (text: string): void => {
   process.stdout.write(`${new Date().toISOString()} ${text}\n`);
 };
 
@@ -19,7 +19,7 @@ const folder = dataFolder(data);
 // Held as long as this process lives.
 const lock = await takeLock('stack', folder.root);
 if (lock === null) {
-  say('another supervisor manages this data folder');
+  report('another supervisor manages this data folder');
   process.exit(1);
 }
 const stack = await readStack(folder);
@@ -36,28 +36,28 @@ const parts = partsOf({
   hasPortal: !flags.includes('--no-portal'),
   env: process.env,
 });
-const supervisor = new Supervisor(folder, parts, urlOf(stack.port), self, readRunFile(folder), say);
-const power = await LocalPowerServer.listen(localPowerSocket(folder), supervisor, say);
+const supervisor = new Supervisor(folder, parts, urlOf(stack.port), self, readRunFile(folder), report);
+const power = await LocalPowerServer.listen(localPowerSocket(folder), supervisor, report);
 let isAsked = false;
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) {
   process.on(signal, () => {
     if (isAsked) return;
     isAsked = true;
-    say(`${signal}: stopping`);
+    report(`${signal}: stopping`);
     power
       .close()
       .then(() => supervisor.stop())
       .then(
         () => {
-          say('stopped');
+          report('stopped');
           process.exit(0);
         },
         (error: Error) => {
-          say(`stopping failed: ${error.stack}`);
+          report(`stopping failed: ${error.stack}`);
           process.exit(1);
         },
       );
   });
 }
-say(`supervising ${parts.map(({ name }) => name).join(', ')}`);
+report(`supervising ${parts.map(({ name }) => name).join(', ')}`);
 await supervisor.run();

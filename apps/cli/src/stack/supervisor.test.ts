@@ -17,7 +17,7 @@ import { pauseBefore, Supervisor, stopOrder } from './supervisor.js';
 
 let folder: DataFolder;
 let order: string[];
-const said: string[] = [];
+const lines: string[] = [];
 beforeEach(async () => {
   folder = dataFolder(await mkdtemp(join(tmpdir(), 'drvs-supervisor-')));
   await makeFolders(folder);
@@ -50,17 +50,17 @@ const LIVES = 'touch $READY; while :; do sleep 0.05; done';
 function supervise(parts: Part[]): Supervisor {
   const self = identify(process.pid)!;
   const supervisor = new Supervisor(folder, parts, 'http://x', self, readRunFile(folder), (text) =>
-    said.push(text),
+    lines.push(text),
   );
   void supervisor.run();
   return supervisor;
 }
 
-async function until<T>(look: () => T | null | undefined | false): Promise<T> {
+async function until<T>(check: () => T | null | undefined | false): Promise<T> {
   for (const deadline = performance.now() + 60_000; ; ) {
-    const found = look();
+    const found = check();
     if (found) return found;
-    if (performance.now() > deadline) throw new Error(`it did not happen: ${look}`);
+    if (performance.now() > deadline) throw new Error(`it did not happen: ${check}`);
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }
@@ -75,7 +75,7 @@ async function ask(path: string, line: string): Promise<unknown> {
 const partOf = (name: string) => readRunFile(folder)?.parts.find((part) => part.name === name);
 
 describe('the supervisor', () => {
-  test('starts each part after those it needs, and tells when all are healthy', async () => {
+  test('starts each part after those it needs, and reports when all are healthy', async () => {
     const supervisor = supervise([
       shellPart('api', LIVES, ['postgres']),
       shellPart('postgres', `sleep 0.3; ${LIVES}`),
@@ -87,7 +87,7 @@ describe('the supervisor', () => {
     expect(readRunFile(folder)).toBeNull();
   });
 
-  test('switches a node off and on as it is told over its socket, and keeps it off over a restart', async () => {
+  test('switches a node off and on on request over its socket, and keeps it off over a restart', async () => {
     const parts = () => [
       shellPart('api', LIVES),
       shellPart('node1', LIVES, ['api']),
@@ -95,7 +95,7 @@ describe('the supervisor', () => {
     ];
     const path = localPowerSocket(folder);
     let supervisor = supervise(parts());
-    let server = await LocalPowerServer.listen(path, supervisor, (text) => said.push(text));
+    let server = await LocalPowerServer.listen(path, supervisor, (text) => lines.push(text));
     await until(() => readRunFile(folder)?.state === 'running');
     expect((await stat(path)).mode & 0o777).toBe(0o600);
     const { process: agent } = partOf('node2')!;
@@ -108,7 +108,7 @@ describe('the supervisor', () => {
     await supervisor.stop();
 
     supervisor = supervise(parts());
-    server = await LocalPowerServer.listen(path, supervisor, (text) => said.push(text));
+    server = await LocalPowerServer.listen(path, supervisor, (text) => lines.push(text));
     await until(() => readRunFile(folder)?.state === 'running');
     expect(partOf('node2')).toMatchObject({ state: 'off', process: null });
     expect(await ask(path, '{"do":"list"}')).toEqual({
@@ -123,7 +123,7 @@ describe('the supervisor', () => {
     await supervisor.stop();
   });
 
-  test('switches nothing but nodes, and answers nonsense with what is wrong', async () => {
+  test('switches nothing but nodes, and rejects a malformed request with the reason', async () => {
     const supervisor = supervise([shellPart('api', LIVES)]);
     const server = await LocalPowerServer.listen(localPowerSocket(folder), supervisor, () => undefined);
     for (const line of ['{"do":"off","node":"api"}', '{"do":"off"}', 'nonsense', '{"do":"explode"}']) {

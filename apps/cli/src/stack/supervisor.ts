@@ -1,5 +1,5 @@
 /**
- * Keeps the parts of a stack running: starts them in their order, restarts those that die, tells their health in
+ * Keeps the parts of a stack running: starts them in their order, restarts those that die, records their health in
  * run.json, and ends them in the opposite order.
  *
  * Parts are processes of their own sessions, watched by pid and start time, not by being children: a supervisor that
@@ -20,10 +20,10 @@ const WATCH_MS = 200;
 const HEALTH_MS = 2_000;
 /** While it starts, so that the start does not wait for the clock. */
 const HEALTH_STARTING_MS = 250;
-/** A part that was healthy may miss this many answers (a machine under load) before it is called unhealthy. */
-const MISSED_MAX = 3;
+/** A part that was healthy may miss this many health checks (a machine under load) before it is called unhealthy. */
+const MAX_MISSED_CHECKS = 3;
 const FIRST_PAUSE_MS = 500;
-const LONGEST_PAUSE_MS = 30_000;
+const MAX_PAUSE_MS = 30_000;
 /** After running this long its next death is a new one, not one more of a row. */
 const STEADY_MS = 60_000;
 /** A part that dies this often before it was ever healthy will not come up: the start is given up. */
@@ -34,7 +34,7 @@ const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout
 
 /** How long to wait before the n-th restart in a row (1, 2, …). */
 export const pauseBefore = (failures: number): number =>
-  Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** Math.min(16, failures - 1));
+  Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS * 2 ** Math.min(16, failures - 1));
 
 class Keeper {
   readonly status: PartStatus;
@@ -49,7 +49,7 @@ class Keeper {
     readonly folder: DataFolder,
     readonly adopted: ProcessIdentity | null,
     readonly onChange: () => void,
-    readonly say: (text: string) => void,
+    readonly report: (text: string) => void,
   ) {
     this.status = {
       name: part.name,
@@ -65,7 +65,7 @@ class Keeper {
     for (let failures = 0; !this.isStopping; ) {
       if (this.isOff) {
         // An agent that a supervisor before this one was just ending.
-        await stopPart(this.part, adopted ?? this.status.process, this.folder, this.say);
+        await stopPart(this.part, adopted ?? this.status.process, this.folder, this.report);
         adopted = null;
         failures = 0;
         // It has had its start: from here on it is kept trying, as one that was healthy is.
@@ -86,7 +86,7 @@ class Keeper {
       if (this.#isToEnd) continue;
       failures = this.everHealthy && performance.now() - startedAt > STEADY_MS ? 1 : failures + 1;
       const last = tail(this.folder.logOf(this.part.name), 5, logFrom);
-      this.say(`${this.part.name} ${exit}`);
+      this.report(`${this.part.name} ${exit}`);
       if (!this.everHealthy && failures >= START_ATTEMPTS) {
         this.#set('failed', `${exit}${last ? `; the end of its log: ${last}` : ''}`, null);
         return;
@@ -102,7 +102,7 @@ class Keeper {
   async #once(adopted: ProcessIdentity | null): Promise<string> {
     let ended: string | null = null;
     let identity = adopted ?? this.part.find?.() ?? null;
-    if (identity) this.say(`${this.part.name} is already running (pid ${identity.pid}): adopted`);
+    if (identity) this.report(`${this.part.name} is already running (pid ${identity.pid}): adopted`);
     else {
       this.#set('starting', 'it is starting', null);
       let launch: Awaited<ReturnType<Part['launch']>>;
@@ -156,12 +156,12 @@ class Keeper {
         if (this.#isToEnd) return;
         if (health.isHealthy) {
           missed = 0;
-          if (!isHealthy) this.say(`${this.part.name} is healthy (pid ${identity.pid})`);
+          if (!isHealthy) this.report(`${this.part.name} is healthy (pid ${identity.pid})`);
           isHealthy = true;
           this.everHealthy = true;
           this.#set('healthy', health.detail, identity);
         } else if (!isHealthy) this.#set('starting', health.detail, identity);
-        else if (++missed >= MISSED_MAX) this.#set('unhealthy', health.detail, identity);
+        else if (++missed >= MAX_MISSED_CHECKS) this.#set('unhealthy', health.detail, identity);
         nextHealthAt = performance.now() + (isHealthy && missed === 0 ? HEALTH_MS : HEALTH_STARTING_MS);
       }
       await this.#pause(WATCH_MS);
@@ -189,7 +189,7 @@ class Keeper {
   async stop(): Promise<void> {
     this.isStopping = true;
     this.#wake?.();
-    await stopPart(this.part, this.status.process, this.folder, this.say);
+    await stopPart(this.part, this.status.process, this.folder, this.report);
     this.#set('stopped', 'stopped', null);
   }
 
@@ -220,12 +220,12 @@ export async function stopPart(
   part: Part,
   recorded: ProcessIdentity | null,
   folder: DataFolder,
-  say: (text: string) => void,
+  report: (text: string) => void,
 ): Promise<void> {
   const identity = recorded && isAlive(recorded) ? recorded : (part.find?.() ?? null);
   if (identity) {
     const how = await endProcess(identity, part.stopSignal, part.stopGraceMs);
-    say(
+    report(
       `${part.name} ${how === 'killed' ? `did not stop within ${part.stopGraceMs} ms and was killed` : 'stopped'}`,
     );
   }
@@ -244,7 +244,7 @@ export async function stopPart(
       child.on('exit', resolve);
     });
     clearTimeout(timer);
-    if (code !== 0) say(`the containers of ${part.name} were not all stopped (exit ${code}): see its log`);
+    if (code !== 0) report(`the containers of ${part.name} were not all stopped (exit ${code}): see its log`);
   } finally {
     closeSync(log);
   }
@@ -271,10 +271,10 @@ export class Supervisor implements LocalNodes {
     readonly url: string,
     readonly identity: ProcessIdentity,
     before: RunFile | null,
-    readonly say: (text: string) => void,
+    readonly report: (text: string) => void,
   ) {
     this.#keepers = parts.map(
-      (part) => new Keeper(part, folder, liveProcessOf(before, part.name), () => this.#changed(), say),
+      (part) => new Keeper(part, folder, liveProcessOf(before, part.name), () => this.#changed(), report),
     );
     const off = readSwitchedOff(folder);
     for (const keeper of this.#nodeKeepers()) keeper.isOff = off.has(keeper.part.name);
@@ -304,7 +304,7 @@ export class Supervisor implements LocalNodes {
     else off.delete(node);
     // Written first: a supervisor that is killed in between comes back to what was asked for.
     await writeSwitchedOff(this.folder, off);
-    this.say(`${node} is switched ${power}`);
+    this.report(`${node} is switched ${power}`);
     await keeper.switch(power);
   }
 
@@ -326,7 +326,9 @@ export class Supervisor implements LocalNodes {
     const isReady = (name: string): boolean => byName.get(name)?.status.state === 'healthy';
     const rotating = setInterval(() => {
       for (const name of [...byName.keys(), 'supervisor']) {
-        rotate(this.folder.logOf(name)).catch((error: Error) => this.say(`log of ${name}: ${error.message}`));
+        rotate(this.folder.logOf(name)).catch((error: Error) =>
+          this.report(`log of ${name}: ${error.message}`),
+        );
       }
     }, ROTATE_MS);
     try {
@@ -377,6 +379,6 @@ export class Supervisor implements LocalNodes {
           parts: this.#keepers.map(({ status }) => status),
         });
       })
-      .catch((error: Error) => this.say(`run.json could not be written: ${error.message}`));
+      .catch((error: Error) => this.report(`run.json could not be written: ${error.message}`));
   }
 }

@@ -1,4 +1,4 @@
-/** Has the agents suspend their DRVMs when they are next told to stop, and says what became of each. */
+/** Has the agents suspend their DRVMs when they are next asked to stop, and reports what became of each. */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
@@ -11,7 +11,10 @@ import {
 const NOTICE_POLL_MS = 100;
 
 /** @param agentFolders the data folders of all agents. @returns what to call when they have stopped */
-export function requestSuspension(agentFolders: readonly string[], say: (text: string) => void): () => void {
+export function requestSuspension(
+  agentFolders: readonly string[],
+  report: (text: string) => void,
+): () => void {
   const folders = agentFolders.filter((folder) => existsSync(folder));
   const clear = (name: string): void => {
     for (const folder of folders) rmSync(join(folder, name), { force: true });
@@ -21,25 +24,25 @@ export function requestSuspension(agentFolders: readonly string[], say: (text: s
     for (const folder of folders) writeFileSync(join(folder, SUSPEND_REQUEST_FILE), '');
   } catch (error) {
     clear(SUSPEND_REQUEST_FILE);
-    say(`warning: the DRVMs are stopped and their programs end: ${(error as Error).message}`);
+    report(`warning: the DRVMs are stopped and their programs end: ${(error as Error).message}`);
   }
-  const told = new Set<string>();
-  const tell = (lines: readonly string[]): void => {
+  const reported = new Set<string>();
+  const reportOnce = (lines: readonly string[]): void => {
     for (const line of lines) {
-      if (!told.has(line)) say(line);
-      told.add(line);
+      if (!reported.has(line)) report(line);
+      reported.add(line);
     }
   };
   const watch = setInterval(() => {
     for (const path of folders.flatMap(noticesIn)) {
-      tell(describeUnsaved(readReport(path)));
+      reportOnce(describeUnsaved(readReport(path)));
       rmSync(path, { force: true });
     }
   }, NOTICE_POLL_MS).unref();
   return () => {
     clearInterval(watch);
     const reports = folders.flatMap((folder) => readReport(join(folder, SUSPEND_REPORT_FILE)));
-    tell([...describeUnsaved(reports), ...describeSuspensions(reports)]);
+    reportOnce([...describeUnsaved(reports), ...describeSuspensions(reports)]);
     clear(SUSPEND_REQUEST_FILE);
     clear(SUSPEND_REPORT_FILE);
   };

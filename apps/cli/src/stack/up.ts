@@ -1,5 +1,5 @@
 /**
- * `drvs up`: looks first and changes nothing until it is known that it can work; then builds (in a checkout), prepares the database,
+ * `drvs up`: checks first and changes nothing until it is known that it can work; then builds (in a checkout), prepares the database,
  * leaves the supervisor behind and waits until every part is healthy.
  */
 
@@ -39,7 +39,7 @@ import { endProcess, isAlive, type ProcessIdentity } from './process-identity.js
 import { assertInstalled, DRVS, isCheckout, programs, serverNode } from './repository.js';
 import { restoreControlPlane } from './restore.js';
 import { isSupervised, liveProcessOf, type RunFile, readRunFile } from './run-file.js';
-import { NODES_MAX, shareOf } from './shares.js';
+import { MAX_NODES, shareOf } from './shares.js';
 import { type StackStatus, statusOf } from './status.js';
 
 export interface UpOptions extends Exposure {
@@ -178,7 +178,7 @@ async function restoreStack(
     `restored the backup ${backup} of ${createdAt}; for the files of DRVMs, run \`drvs backup restore --lost\`, then \`drvs recovery confirm\``,
   );
   const count = Math.min(
-    NODES_MAX,
+    MAX_NODES,
     Math.max(0, ...names.map((name) => Number(/^node(\d+)$/.exec(name)?.[1] ?? 0))),
   );
   const keepsNodes =
@@ -242,8 +242,8 @@ async function assertSetting(
   options: UpOptions,
   databaseUrl: string | null,
 ): Promise<void> {
-  if (options.nodes !== undefined && (options.nodes < 1 || options.nodes > NODES_MAX)) {
-    throw usage(`--nodes ${options.nodes} is not possible`, `Between 1 and ${NODES_MAX}.`);
+  if (options.nodes !== undefined && (options.nodes < 1 || options.nodes > MAX_NODES)) {
+    throw usage(`--nodes ${options.nodes} is not possible`, `Between 1 and ${MAX_NODES}.`);
   }
   if (found === null) return;
   if (options.nodes !== undefined && options.nodes !== found.nodes.length) {
@@ -427,14 +427,14 @@ async function waitUntilHealthy(
   supervisor: ProcessIdentity,
 ): Promise<void> {
   const progress = shell.progress();
-  const told = new Set<string>();
+  const reported = new Set<string>();
   const deadline = new Deadline(HEALTHY_WITHIN_MS);
   for (;;) {
     const run = readRunFile(folder);
     const parts = run?.parts ?? [];
     for (const { name, state, detail } of parts) {
-      if (state === 'healthy' && !told.has(name)) {
-        told.add(name);
+      if (state === 'healthy' && !reported.has(name)) {
+        reported.add(name);
         progress.clear();
         shell.note(`${name} is healthy${detail ? ` (${detail})` : ''}`);
       }

@@ -50,11 +50,11 @@ export function startCommand(words: readonly string[], env: Record<string, strin
     ended,
     until: (text) =>
       new Promise((resolve) => {
-        const look = (): void => {
+        const check = (): void => {
           if (Buffer.concat([...out, ...err]).includes(text)) resolve();
         };
-        waiting.push(look);
-        look();
+        waiting.push(check);
+        check();
       }),
   };
 }

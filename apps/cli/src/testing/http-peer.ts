@@ -1,4 +1,4 @@
-/** A real HTTP server on a random port that answers as a test says, and remembers what it was asked. */
+/** A real HTTP server on a random port that responds as a test says, and remembers what it was asked. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 
 export interface Asked {
@@ -9,7 +9,7 @@ export interface Asked {
   body: Buffer;
 }
 
-export type Answering = (asked: Asked, response: ServerResponse) => void | Promise<void>;
+export type Responder = (asked: Asked, response: ServerResponse) => void | Promise<void>;
 
 export class HttpPeer implements AsyncDisposable {
   readonly asked: Asked[] = [];
@@ -19,7 +19,7 @@ export class HttpPeer implements AsyncDisposable {
     readonly port: number,
   ) {}
 
-  static async start(answer: Answering, port = 0): Promise<HttpPeer> {
+  static async start(respond: Responder, port = 0): Promise<HttpPeer> {
     let peer: HttpPeer;
     const server = createServer(async (request, response) => {
       const chunks: Buffer[] = [];
@@ -33,7 +33,7 @@ export class HttpPeer implements AsyncDisposable {
         body: Buffer.concat(chunks),
       };
       peer.asked.push(asked);
-      await answer(asked, response);
+      await respond(asked, response);
     });
     await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
     peer = new HttpPeer(server, (server.address() as { port: number }).port);

@@ -74,7 +74,7 @@ export async function finishRestore(step: BackupStep): Promise<StepOutcome> {
   };
 }
 
-/** A start restarts all containers, so it is tried only when they cannot tell, and have no programs. */
+/** A start restarts all containers, so it is tried only when they do not know, and have no programs. */
 async function findStorage(step: BackupStep): Promise<StorageProbe> {
   const drvm = await step.drvm();
   const lost = { storage: 'lost', trouble: '' } as const;

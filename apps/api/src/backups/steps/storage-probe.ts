@@ -8,13 +8,13 @@ const STATUS_TIMEOUT_MS = 20_000;
 type Status = ContainerResult<'container.status'>;
 
 export interface StorageProbe {
-  /** `unknown`: no container can tell, and none has programs, so they may be restarted to find out. */
+  /** `unknown`: no container knows, and none has programs, so they may be restarted to find out. */
   storage: 'present' | 'lost' | 'unknown';
   /** What its primary reports, such as the names of damaged files. */
   trouble: string;
 }
 
-/** @throws DrvsError StateConflict when it cannot be told while programs may be running */
+/** @throws DrvsError StateConflict when that is unknown while programs may be running */
 export async function probeStorage(step: BackupStep): Promise<StorageProbe> {
   const { id, name, slices } = await step.drvm();
   const options = { signal: step.signal, timeoutMs: STATUS_TIMEOUT_MS };

@@ -26,12 +26,12 @@ export interface Reply<R> {
 }
 
 /**
- * An agent looks at its containers every heartbeat and reports what it saw at the one before: for so long its report
- * may be older than what a container itself has answered.
+ * An agent checks its containers every heartbeat and reports what it saw at the one before: for so long its report
+ * may be older than what a container itself has reported.
  */
 const REPORT_LAG_MS = 2 * HEARTBEAT_MS + 1_000;
 
-/** Calls to an agent. What it answers is parsed: an agent is another process, of another version perhaps. */
+/** Calls to an agent. Its responses are parsed: an agent is another process, of another version perhaps. */
 export class AgentCalls {
   constructor(
     readonly nodeId: string,
@@ -102,7 +102,7 @@ export class AgentLink extends AgentCalls {
     this.#seenRunning.set(drvmId, Date.now());
   }
 
-  /** Whether it has said so after what a report of now may tell. */
+  /** Whether the container itself reported that more recently than a heartbeat could. */
   ranLately(drvmId: string): boolean {
     const seenAt = this.#seenRunning.get(drvmId);
     if (seenAt === undefined) return false;
@@ -111,7 +111,7 @@ export class AgentLink extends AgentCalls {
     return false;
   }
 
-  /** Reports with what their containers have answered since. */
+  /** Reports, updated with the containers' later responses. */
   upToDate(reports: readonly ContainerState[]): ContainerState[] {
     return reports.map((report) =>
       (report.state === 'starting' || report.state === 'degraded') && this.ranLately(report.drvmId)

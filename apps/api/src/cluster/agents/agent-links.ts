@@ -37,7 +37,7 @@ export class AgentLinks {
     private readonly processes: ApiProcesses,
     private readonly relay: ApiRelay,
   ) {
-    relay.handle(RELAYED, (params, context) => this.#answer(params, context));
+    relay.handle(RELAYED, (params, context) => this.#respond(params, context));
   }
 
   /** The newest link of a node is the one that counts: an older one is a connection that has not noticed its end yet. */
@@ -92,7 +92,7 @@ export class AgentLinks {
   }
 
   /** Hands on what another process asks: its own time limit and cancellation hold. */
-  async #answer(asked: unknown, context: RpcContext): Promise<unknown> {
+  async #respond(asked: unknown, context: RpcContext): Promise<unknown> {
     const { nodeId, method, params } = Relayed.parse(asked);
     const link = this.require(nodeId);
     const { result, body } = await link.send(method as AgentMethod, params, {

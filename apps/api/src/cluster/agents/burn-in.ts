@@ -10,10 +10,10 @@ import type { AgentCalls, AgentLink } from './agent-link.js';
 import { AgentLinks } from './agent-links.js';
 
 const CHECK_WITHIN_MS = 120_000;
-/** Nodes whose check was asked for are looked for this often; one that has just joined is checked at once. */
-const LOOK_EVERY_MS = 2_000;
-/** A node whose clock is further from the API's tells times that nobody can use. */
-const CLOCK_SKEW_MAX_MS = 5_000;
+/** How often requested checks are polled for; one that has just joined is checked at once. */
+const POLL_INTERVAL_MS = 2_000;
+/** A node whose clock is further from the API's reports unusable times. */
+const MAX_CLOCK_SKEW_MS = 5_000;
 
 /**
  * Makes the burn-in check of nodes on probation, by the process that holds the node's channel. A check that could not
@@ -23,7 +23,7 @@ const CLOCK_SKEW_MAX_MS = 5_000;
 export class BurnIn extends RecurringService {
   readonly #logger = new Logger('BurnIn');
   readonly #underWay = new Map<string, Promise<void>>();
-  protected readonly rounds = new Recurring(LOOK_EVERY_MS, () => this.#lookForPending(), this.#logger);
+  protected readonly rounds = new Recurring(POLL_INTERVAL_MS, () => this.#checkPending(), this.#logger);
 
   constructor(
     private readonly database: Database,
@@ -48,7 +48,7 @@ export class BurnIn extends RecurringService {
     return work;
   }
 
-  async #lookForPending(): Promise<void> {
+  async #checkPending(): Promise<void> {
     const held = this.links.all();
     if (held.length === 0) return;
     const pending = await this.database.unrestricted.node.findMany({
@@ -120,7 +120,7 @@ function withSkew({ at, items }: NodeCheck, sentAt: number, onTheWayMs: number):
   const skewMs = Math.round(Date.parse(at) - (sentAt + Math.max(0, onTheWayMs) / 2));
   return items.map((item) => {
     if (item.name !== 'clock') return item;
-    const isFar = Math.abs(skewMs) > CLOCK_SKEW_MAX_MS + Math.max(0, onTheWayMs) / 2;
+    const isFar = Math.abs(skewMs) > MAX_CLOCK_SKEW_MS + Math.max(0, onTheWayMs) / 2;
     return {
       ...item,
       passed: item.passed && !isFar,

@@ -7,20 +7,20 @@ import type { AgentLink } from './agent-link.js';
 /** Time for several elections. A group whose leader has not reported for so long is founded anew. */
 const LEADERLESS_MS = 30_000;
 /** The reports of all other agents together cause one query in this time. */
-const LOOK_EVERY_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 
 /** The API's side of the agents' Raft group: founds it, and proposes the roster to its leader until that reports it. */
 @Injectable()
 export class ClusterRoster {
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly database: Database) {}
 
   /** @param connectedMs for how long this agent has been connected */
   async note(link: AgentLink, report: RosterReport, connectedMs: number): Promise<void> {
     if (report.leads === null) {
-      if (performance.now() - this.#lookedAtMs < LOOK_EVERY_MS) return;
-      this.#lookedAtMs = performance.now();
+      if (performance.now() - this.#checkedAtMs < POLL_INTERVAL_MS) return;
+      this.#checkedAtMs = performance.now();
     }
     const { clusterAuthority } = this.database.unrestricted;
     const group = await clusterAuthority.findUnique({ where: { id: 1 } });

@@ -36,7 +36,7 @@ function proxyListener(server: Server): UpgradeHandler | undefined {
   return symbol && (server as unknown as Record<symbol, UpgradeHandler>)[symbol];
 }
 
-/** Answers an upgrade with an HTTP status and closes. */
+/** Responds to an upgrade with an HTTP status and closes. */
 export function refuseUpgrade(socket: Duplex, status: number, title: string, body = ''): void {
   socket.on('error', () => socket.destroy());
   socket.end(

@@ -119,7 +119,7 @@ const agentActor = (name: string): Actor => ({
 
 /**
  * Brings the ledger to what the node offers now. A node may offer less than it has given away: what it has given stays
- * given, and nothing more is until enough has been given back. Answers the classes that are so.
+ * given, and nothing more is until enough has been released. Returns those classes.
  */
 export async function applyInventory(
   tx: Transaction,

@@ -75,7 +75,7 @@ export class InventoryService {
         requireNotWorse(node.name, row, { ...row, ...after });
         await inventoryRepository.revise(tx, id, name, after);
       }
-      await this.#tell(tx, actor, 'node.inventory', node, `changed the inventory of ${node.name}`, {
+      await this.#record(tx, actor, 'node.inventory', node, `changed the inventory of ${node.name}`, {
         ...change,
       });
       return inventoryViewOf(await findNode(tx, id));
@@ -177,14 +177,14 @@ export class InventoryService {
 
   /** What is on it stays, and nothing new comes. */
   async cordon(actor: Actor, reference: string): Promise<NodeRulesView> {
-    return this.#door(actor, reference, 'node.cordon', cordon);
+    return this.#setCordon(actor, reference, 'node.cordon', cordon);
   }
 
   async uncordon(actor: Actor, reference: string): Promise<NodeRulesView> {
-    return this.#door(actor, reference, 'node.uncordon', uncordon);
+    return this.#setCordon(actor, reference, 'node.uncordon', uncordon);
   }
 
-  async #door(
+  async #setCordon(
     actor: Actor,
     reference: string,
     action: string,
@@ -266,12 +266,12 @@ export class InventoryService {
       requireGeneration(`the node ${node.name}`, generation, node.generation);
       const { data, text, details } = change(node);
       await nodeRepository.revise(tx, id, data);
-      await this.#tell(tx, actor, action, node, text, details);
+      await this.#record(tx, actor, action, node, text, details);
       return rulesViewOf(await findNode(tx, id));
     });
   }
 
-  async #tell(
+  async #record(
     tx: Transaction,
     actor: Actor,
     kind: NodeChange,

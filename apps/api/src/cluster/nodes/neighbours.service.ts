@@ -6,7 +6,7 @@ import { requirePermission, seesWholeCluster } from '../../platform/access/permi
 import { Database } from '../../platform/database/database.js';
 import { findNode } from './nodes.service.js';
 
-/** What was told longer ago says nothing of now. */
+/** Older reports are stale. */
 const FRESH_MS = 30_000;
 const MAX_SEEN_BY = 16;
 
@@ -15,7 +15,7 @@ const MAX_SEEN_BY = 16;
 export class NeighboursService {
   constructor(private readonly database: Database) {}
 
-  /** A department is told of nobody. */
+  /** A department sees no neighbours. */
   async of(actor: Actor, reference: string): Promise<NeighboursView> {
     requirePermission(actor, 'node:read');
     const { id, name } = await this.database.as(actor, (tx) => findNode(tx, reference));
@@ -42,7 +42,7 @@ export class NeighboursService {
     };
   }
 
-  /** What the agents that told of the node in the last half minute said, those that heard it last first. */
+  /** Other agents' reports on the node from the last half minute, the most recent contact first. */
   async seenBy(name: string): Promise<{ witness: string; sight: SightView }[]> {
     const rows = await this.database.unrestricted.$queryRaw<{ witness: string; known: unknown; at: Date }[]>`
       SELECT n.name AS witness, k AS known, m.known_at AS at

@@ -55,7 +55,7 @@ export type SliceRow = Slice & { drvm: { name: string; replicas: number }; tenan
 export type NodeRow = Node & { inventories: Inventory[]; slices: SliceRow[] };
 
 /**
- * What a drain has to bring away: a slice with programs in it, or one that is a DRVM's home (its servers and files are
+ * What a drain has to move off: a slice with programs in it, or one that is a DRVM's primary (its servers and files are
  * there), or one of a replicated DRVM (a replica or a vote). As a Prisma condition and as a predicate.
  */
 export const OCCUPYING = {

@@ -22,7 +22,7 @@ const DEFAULT_ENROLMENT_SECONDS = 3_600;
 const MAX_ENROLMENT_SECONDS = 30 * 86_400;
 const MAX_LABELS = 64;
 /** More than one cluster has. */
-const NODES_MAX = 100_000;
+const MAX_NODES = 100_000;
 
 export const EnrolmentRequest = z.strictObject({
   /** Seconds. */
@@ -83,7 +83,7 @@ export class NodesService {
   /** Every node the actor may see, of what is on it the sums. */
   async sums(actor: Actor): Promise<NodeView[]> {
     requirePermission(actor, 'node:read');
-    return (await this.#reads.page(actor, NODES_MAX, null)).items;
+    return (await this.#reads.page(actor, MAX_NODES, null)).items;
   }
 
   async createEnrolmentToken(
@@ -137,7 +137,7 @@ export class NodesService {
 
   /**
    * For good: its agent's credential ends with it. A node that holds something is removed only by force, when it is
-   * lost: its slices go with it, and the DRVMs that had them are told so.
+   * lost: its slices go with it, and the DRVMs that had them get an event.
    */
   async remove(
     actor: Actor,

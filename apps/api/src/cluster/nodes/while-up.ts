@@ -2,8 +2,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import type { Database } from '../../platform/database/database.js';
 
-/** How often it is looked whether a node that is waited for is still there. */
-const LOOK_EVERY_MS = 1_000;
+/** How often a node that is waited for is checked. */
+const POLL_INTERVAL_MS = 1_000;
 
 export async function isDown({ unrestricted }: Database, nodeId: string): Promise<boolean> {
   const node = await unrestricted.node.findUnique({ where: { id: nodeId }, select: { lastSeenAt: true } });
@@ -12,7 +12,7 @@ export async function isDown({ unrestricted }: Database, nodeId: string): Promis
 
 /**
  * Waits for work on a node only as long as the node is not known to be down; then its signal ends it.
- * @param graceMs until it is looked for the first time: a node that is away may come back
+ * @param graceMs before the first check: an unreachable node may come back
  */
 export function whileUp<O extends { signal: AbortSignal }, T>(
   database: Database,
@@ -29,11 +29,11 @@ export async function untilGivenUp<O extends { signal: AbortSignal }, T>(
   isGivenUp: () => Promise<boolean>,
   options: O,
   work: (options: O) => Promise<T>,
-  graceMs = LOOK_EVERY_MS,
+  graceMs = POLL_INTERVAL_MS,
 ): Promise<T> {
   const end = new AbortController();
   const watch = async (): Promise<void> => {
-    for (let wait = graceMs; !end.signal.aborted; wait = LOOK_EVERY_MS) {
+    for (let wait = graceMs; !end.signal.aborted; wait = POLL_INTERVAL_MS) {
       await delay(wait, undefined, { signal: end.signal });
       if (await isGivenUp()) end.abort(new DrvsError('NodeUnreachable', 'the node is down'));
     }
@@ -47,7 +47,7 @@ export async function untilGivenUp<O extends { signal: AbortSignal }, T>(
   }
 }
 
-/** As `whileUp`; false when the node is down, and what is to be done there is made good when it comes back. */
+/** As `whileUp`; false when the node is down, and the work is left to reconciliation when it comes back. */
 export async function unlessDown<O extends { signal: AbortSignal }>(
   database: Database,
   nodeId: string,

@@ -2,7 +2,7 @@ import { type ExpectedHour, expectedDemand, mostWithin } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { Database } from '../../platform/database/database.js';
 
-/** Four weeks, as far as the forecast looks back. */
+/** Four weeks, the history that the forecast uses. */
 const PAST_HOURS = 4 * 7 * 24;
 const HOUR_MS = 3_600_000;
 /** A node that is switched off now should not be missed for so long; one that is woken is up in less than an hour. */
@@ -18,7 +18,7 @@ export class DemandForecast {
   constructor(private readonly database: Database) {}
 
   /** For a planner: milli-vCPU at most in the time that it plans for; null while nothing of the past is known. */
-  mostExpected(kind: keyof typeof SECONDS_AHEAD, nowMs = Date.now()): Promise<number | null> {
+  peakExpected(kind: keyof typeof SECONDS_AHEAD, nowMs = Date.now()): Promise<number | null> {
     return this.ahead(SECONDS_AHEAD[kind], nowMs);
   }
 

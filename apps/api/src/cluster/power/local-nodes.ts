@@ -22,12 +22,12 @@ export class LocalNodes {
     if (localPowerSocket === null || performance.now() - this.#askedAt < ASK_AGAIN_MS) return this.#names;
     this.#askedAt = performance.now();
     try {
-      const answer = await askSupervisor(
+      const response = await askSupervisor(
         localPowerSocket,
         { do: 'list' },
         AbortSignal.timeout(ASK_WITHIN_MS),
       );
-      if ('nodes' in answer) this.#names = new Set(answer.nodes.map((node) => node.name));
+      if ('nodes' in response) this.#names = new Set(response.nodes.map((node) => node.name));
     } catch {
       // The supervisor is away for a moment: what it said last still holds.
       this.#askedAt = Number.NEGATIVE_INFINITY;

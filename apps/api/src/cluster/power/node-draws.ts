@@ -52,7 +52,7 @@ interface SliceRow {
 export class NodeDraws {
   constructor(private readonly database: Database) {}
 
-  async look(nowMs = Date.now()): Promise<{ nodes: SeenNode[]; holders: ReadonlyMap<string, SeenHolder> }> {
+  async read(nowMs = Date.now()): Promise<{ nodes: SeenNode[]; holders: ReadonlyMap<string, SeenHolder> }> {
     const { unrestricted } = this.database;
     const nodes = await unrestricted.$queryRaw<NodeRow[]>`
       SELECT n.id, n.name, n.last_seen_at, (n.inventory -> 'host' ->> 'cpuMilli')::float8 AS cpus_milli,

@@ -12,7 +12,7 @@ import { WakeOnLanSecret, WakeOnLanSettings, wakeOnLan } from './drivers/wake-on
 
 const Empty = z.strictObject({});
 
-/** What each driver is told, and which part of it is secret. */
+/** Each driver's settings, and which of them are secret. */
 const SHAPES: Readonly<Record<PowerDriverName, { settings: z.ZodObject; secret: z.ZodObject }>> = {
   none: { settings: Empty, secret: Empty },
   wol: { settings: WakeOnLanSettings, secret: WakeOnLanSecret },

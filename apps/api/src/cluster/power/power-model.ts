@@ -3,9 +3,9 @@ import type { PowerModel } from '@drvs/policy';
 import { z } from 'zod';
 import type { NodePower } from '../../gen/client.js';
 
-const WATTS_MAX = 100_000;
-const Watts = z.number().min(0).max(WATTS_MAX);
-const CURVE_POINTS_MAX = 32;
+const MAX_WATTS = 100_000;
+const Watts = z.number().min(0).max(MAX_WATTS);
+const MAX_CURVE_POINTS = 32;
 
 /** What an administrator may say of a node's draw; what is left out is as stated for a machine of its size. */
 export const PowerModelInput = z
@@ -16,7 +16,7 @@ export const PowerModelInput = z
     bootSeconds: z.number().min(0).max(86_400),
     restWatts: Watts,
     /** Of the CPUs in use (0..1), rising; linear between the points. */
-    curve: z.array(z.strictObject({ use: z.number().min(0).max(1), watts: Watts })).max(CURVE_POINTS_MAX),
+    curve: z.array(z.strictObject({ use: z.number().min(0).max(1), watts: Watts })).max(MAX_CURVE_POINTS),
   })
   .partial();
 export type PowerModelInput = z.infer<typeof PowerModelInput>;
@@ -61,14 +61,14 @@ export function wattsAt(model: PowerModelView, use: number): number {
   return low.watts + ((high.watts - low.watts) * (share - low.use)) / (high.use - low.use);
 }
 
-/** The CPUs of a node's host, of the inventory that its agent told last. */
+/** The CPUs of a node's host, from its agent's latest inventory. */
 export function cpusOf(inventory: unknown): number {
   const host = (inventory as { host?: { cpuMilli?: unknown } } | null)?.host?.cpuMilli;
   return typeof host === 'number' && host > 0 ? host / 1_000 : 1;
 }
 
 /**
- * What the planners are told of a node's power. It is theirs to switch when a driver is set that can both wake it and
+ * What the planners know of a node's power. It is theirs to switch when a driver is set that can both wake it and
  * be asked, its administrator lets them, and it has not failed to come back.
  */
 export function plannerPower(

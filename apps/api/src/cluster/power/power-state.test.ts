@@ -2,10 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import {
   actionFailed,
+  advance,
   askedOff,
   askedOn,
-  LOOK_COUNTS_MS,
-  look,
+  MAX_COUNTED_GAP_MS,
   type PowerAction,
   type PowerLimits,
   type PowerRecord,
@@ -37,7 +37,7 @@ const at = (state: PowerRecord['state'], more: Partial<PowerRecord> = {}): Power
   ...more,
 });
 
-/** Looks every ten seconds until the state is another one, or a thousand times. */
+/** Advances every ten seconds until the state is another one, or a thousand times. */
 function run(
   record: PowerRecord,
   sight: PowerSight,
@@ -46,7 +46,7 @@ function run(
   const actions: PowerAction[] = [];
   const { state } = record;
   for (let round = 0, now = 0; round < 1_000 && record.state === state; round++, now += 10_000) {
-    const step = look(record, sight, now, limits);
+    const step = advance(record, sight, now, limits);
     record = step.record;
     if (step.action) actions.push(step.action);
   }
@@ -57,20 +57,20 @@ describe('switching off', () => {
   it('is taken back at once while nothing was done for it, and by switching on after', () => {
     const asked = askedOff(at('on'), 'anna', 0) as PowerRecord;
     expect(askedOn(asked, 'anna', 1)).toMatchObject({ state: 'on' });
-    const { record } = look(asked, ALIVE, 0, LIMITS);
+    const { record } = advance(asked, ALIVE, 0, LIMITS);
     const back = askedOn(record, 'anna', 1) as PowerRecord;
     expect(back).toMatchObject({ state: 'powering-on', attempts: 0 });
-    // It still answers, and will not for long.
-    expect(look(back, ALIVE, 2, LIMITS).action).toBe('cycle');
-    expect(look(back, ALIVE, 2, { ...LIMITS, canCut: false }).action).toBe('switch-on');
-    expect(look(back, DARK, 2, LIMITS).action).toBe('switch-on');
+    // It still responds, and will not for long.
+    expect(advance(back, ALIVE, 2, LIMITS).action).toBe('cycle');
+    expect(advance(back, ALIVE, 2, { ...LIMITS, canCut: false }).action).toBe('switch-on');
+    expect(advance(back, DARK, 2, LIMITS).action).toBe('switch-on');
   });
 
   it('asks gently, and is done when the driver reads it', () => {
     const asked = askedOff(at('on'), 'anna', 0) as PowerRecord;
-    const first = look(asked, ALIVE, 0, LIMITS);
+    const first = advance(asked, ALIVE, 0, LIMITS);
     expect(first.action).toBe('ask-off');
-    const second = look(first.record, DARK, 1_000, LIMITS);
+    const second = advance(first.record, DARK, 1_000, LIMITS);
     expect(second).toMatchObject({ entered: 'off', action: null, record: { state: 'off', leftMs: null } });
   });
 
@@ -82,28 +82,28 @@ describe('switching off', () => {
 
   it('takes the silence of one that was asked for off where nothing reads its power', () => {
     const blind = { ...LIMITS, canCut: false };
-    const asked = look(
+    const asked = advance(
       askedOff(at('on'), 'anna', 0) as PowerRecord,
       { ...MUTE, reading: 'unknown' },
       0,
       blind,
     );
     expect(asked.action).toBe('ask-off');
-    const early = look(
+    const early = advance(
       asked.record,
       { ...MUTE, reading: 'unknown', silentMs: SILENT_FOR_MS - 1 },
       100,
       blind,
     );
     expect(early.entered).toBeNull();
-    const late = look(early.record, { ...MUTE, reading: 'unknown', silentMs: SILENT_FOR_MS }, 200, blind);
+    const late = advance(early.record, { ...MUTE, reading: 'unknown', silentMs: SILENT_FOR_MS }, 200, blind);
     expect(late.record).toMatchObject({ state: 'off' });
     expect(late.record.reason).toContain('its power state cannot be read');
   });
 
   it('never takes the silence of one that could not be asked for off', () => {
     const blind = { ...LIMITS, canCut: false };
-    const { record } = look(askedOff(at('on'), 'anna', 0) as PowerRecord, MUTE, 0, blind);
+    const { record } = advance(askedOff(at('on'), 'anna', 0) as PowerRecord, MUTE, 0, blind);
     const after = actionFailed(record, 'ask-off', 'its agent is away', blind, 10);
     expect(after).toMatchObject({ state: 'failed', reason: 'its agent is away' });
   });
@@ -112,12 +112,14 @@ describe('switching off', () => {
 describe('switching on', () => {
   it('is done only with heartbeat and inventory, not with the power', () => {
     let record = askedOn(at('off'), 'anna', 0) as PowerRecord;
-    record = look(record, DARK, 0, LIMITS).record;
-    expect(look(record, MUTE, 1_000, LIMITS)).toMatchObject({ action: null, entered: null });
-    const heard = look(record, { ...ALIVE, hasInventory: false }, 2_000, LIMITS);
+    record = advance(record, DARK, 0, LIMITS).record;
+    expect(advance(record, MUTE, 1_000, LIMITS)).toMatchObject({ action: null, entered: null });
+    const heard = advance(record, { ...ALIVE, hasInventory: false }, 2_000, LIMITS);
     expect(heard).toMatchObject({ entered: 'joining', record: { state: 'joining' } });
-    expect(look(heard.record, { ...ALIVE, hasInventory: false }, 3_000, LIMITS).record.state).toBe('joining');
-    expect(look(heard.record, ALIVE, 4_000, LIMITS)).toMatchObject({
+    expect(advance(heard.record, { ...ALIVE, hasInventory: false }, 3_000, LIMITS).record.state).toBe(
+      'joining',
+    );
+    expect(advance(heard.record, ALIVE, 4_000, LIMITS)).toMatchObject({
       entered: 'on',
       record: { failures: 0 },
     });
@@ -144,7 +146,7 @@ describe('switching on', () => {
   });
 
   it('begins again with one that is heard and never joins', () => {
-    const { record } = look(
+    const { record } = advance(
       at('joining', { attempts: 1, leftMs: 10 }),
       { ...ALIVE, hasInventory: false },
       1_000,
@@ -156,14 +158,14 @@ describe('switching on', () => {
 
 describe('what happens without being asked for', () => {
   it('sees that somebody switched it on by hand', () => {
-    expect(look(at('off'), { ...ALIVE, hasInventory: false }, 9, LIMITS)).toMatchObject({
+    expect(advance(at('off'), { ...ALIVE, hasInventory: false }, 9, LIMITS)).toMatchObject({
       entered: 'joining',
     });
-    expect(look(at('off'), MUTE, 9, LIMITS)).toMatchObject({ entered: null, action: null });
+    expect(advance(at('off'), MUTE, 9, LIMITS)).toMatchObject({ entered: null, action: null });
   });
 
   it('takes a failed one that came back, and counts its failures on until it was switched well', () => {
-    expect(look(at('failed', { failures: 1 }), ALIVE, 9, LIMITS).record).toMatchObject({
+    expect(advance(at('failed', { failures: 1 }), ALIVE, 9, LIMITS).record).toMatchObject({
       state: 'on',
       failures: 1,
     });
@@ -178,11 +180,11 @@ describe('what happens without being asked for', () => {
 
 describe('clocks that jump', () => {
   it('count for little when they jump ahead, and for nothing when they jump back', () => {
-    const { record } = look(askedOn(at('off'), 'x', 0) as PowerRecord, DARK, 0, LIMITS);
-    const ahead = look(record, DARK, 1e12, LIMITS);
-    expect(ahead.record.leftMs).toBe(LIMITS.bootMs - LOOK_COUNTS_MS);
-    const back = look(ahead.record, DARK, 5_000, LIMITS);
-    expect(back.record).toMatchObject({ leftMs: LIMITS.bootMs - LOOK_COUNTS_MS, state: 'powering-on' });
+    const { record } = advance(askedOn(at('off'), 'x', 0) as PowerRecord, DARK, 0, LIMITS);
+    const ahead = advance(record, DARK, 1e12, LIMITS);
+    expect(ahead.record.leftMs).toBe(LIMITS.bootMs - MAX_COUNTED_GAP_MS);
+    const back = advance(ahead.record, DARK, 5_000, LIMITS);
+    expect(back.record).toMatchObject({ leftMs: LIMITS.bootMs - MAX_COUNTED_GAP_MS, state: 'powering-on' });
   });
 
   it('whatever is seen and whenever: each try is bounded, and the states are those of the table', () => {
@@ -207,7 +209,7 @@ describe('clocks that jump', () => {
           now += pauseMs;
           const asked = ask === null ? null : (ask === 'on' ? askedOn : askedOff)(record, 'x', now);
           if (asked !== null && asked !== 'refused') record = asked;
-          const step = look(record, seen, now, limits);
+          const step = advance(record, seen, now, limits);
           record =
             step.action && fails ? actionFailed(step.record, step.action, 'no', limits, now) : step.record;
           if (step.action === 'cut' || step.action === 'cycle') expect(canCut).toBe(true);

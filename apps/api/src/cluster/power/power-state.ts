@@ -11,11 +11,11 @@ import type { PowerState } from '@drvs/contracts';
  *                         after QUARANTINE_AFTER times in a row ──▶ quarantined   until an operator releases it
  * ```
  *
- * `on` is reached only when the agent's channel is open, a heartbeat came over it, and it has told its inventory: a
+ * `on` is reached only when the agent's channel is open, a heartbeat came over it, and it has reported its inventory: a
  * mains lamp is no computer. `off` is reached only when the driver reads it, or, with a driver that reads nothing, when
  * an agent that was asked to shut down has been silent for SILENT_FOR_MS.
  *
- * Time in a state counts only between two looks, and at most LOOK_COUNTS_MS of each pause: a clock that jumps, or an
+ * Time in a state counts only between two checks, and at most MAX_COUNTED_GAP_MS of each pause: a clock that jumps, or an
  * API that was away, neither fails a node nor waits for one without end.
  */
 export interface PowerRecord {
@@ -31,14 +31,14 @@ export interface PowerRecord {
   reason: string;
 }
 
-/** What is seen of the node at a look. */
+/** What is seen of the node at a check. */
 export interface PowerSight {
   reading: 'on' | 'off' | 'unknown';
   /** A heartbeat came after the state began. */
   isHeard: boolean;
   /** For how long there was none. */
   silentMs: number;
-  /** The agent has told its inventory since the node was switched on. */
+  /** The agent has reported its inventory since the node was switched on. */
   hasInventory: boolean;
 }
 
@@ -70,10 +70,10 @@ export interface PowerStep {
   entered: PowerState | null;
 }
 
-export const LOOK_COUNTS_MS = 30_000;
+export const MAX_COUNTED_GAP_MS = 30_000;
 export const SILENT_FOR_MS = 16_000;
-const CUTS_MAX = 2;
-const SWITCH_ONS_MAX = 3;
+const MAX_CUTS = 2;
+const MAX_SWITCH_ONS = 3;
 export const QUARANTINE_AFTER = 2;
 
 const READ_OFF = 'its driver reports that it is off';
@@ -102,7 +102,7 @@ export function askedOn(record: PowerRecord, reason: string, nowMs: number): Pow
   return { ...enter(record, 'powering-on', reason, nowMs), leftMs: 0 };
 }
 
-/** An operator has looked: it counts again as a node like any other. */
+/** An operator has inspected the node: it is in service again. */
 export function released(record: PowerRecord, isHeard: boolean, reason: string, nowMs: number): PowerRecord {
   const state =
     record.state === 'quarantined' || record.state === 'failed' ? (isHeard ? 'on' : 'off') : record.state;
@@ -113,9 +113,14 @@ function enter(record: PowerRecord, state: PowerState, reason: string, nowMs: nu
   return { ...record, state, sinceMs: nowMs, lookedAtMs: nowMs, leftMs: null, attempts: 0, reason };
 }
 
-/** One look at a node: what is so now, and what is to be done. Pure: the same record and sight give the same step. */
-export function look(before: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
-  const passedMs = Math.min(LOOK_COUNTS_MS, Math.max(0, nowMs - before.lookedAtMs));
+/** Advances a node's state, and returns what to do. Pure: the same record and sight give the same step. */
+export function advance(
+  before: PowerRecord,
+  sight: PowerSight,
+  nowMs: number,
+  limits: PowerLimits,
+): PowerStep {
+  const passedMs = Math.min(MAX_COUNTED_GAP_MS, Math.max(0, nowMs - before.lookedAtMs));
   const record: PowerRecord = {
     ...before,
     lookedAtMs: nowMs,
@@ -123,11 +128,11 @@ export function look(before: PowerRecord, sight: PowerSight, nowMs: number, limi
   };
   switch (record.state) {
     case 'powering-off':
-      return lookOff(record, sight, nowMs, limits);
+      return advanceOff(record, sight, nowMs, limits);
     case 'powering-on':
-      return lookOn(record, sight, nowMs, limits);
+      return advanceOn(record, sight, nowMs, limits);
     case 'joining':
-      return lookJoining(record, sight, nowMs, limits);
+      return advanceJoining(record, sight, nowMs, limits);
     case 'off':
       // Somebody pressed the button.
       if (sight.isHeard)
@@ -148,7 +153,7 @@ export function look(before: PowerRecord, sight: PowerSight, nowMs: number, limi
   }
 }
 
-function lookOff(record: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
+function advanceOff(record: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
   if (sight.reading === 'off') return come(enter(record, 'off', READ_OFF, nowMs), null, 0);
   const wasAsked = record.attempts > 0;
   if (wasAsked && sight.reading === 'unknown' && sight.silentMs >= SILENT_FOR_MS) {
@@ -157,7 +162,7 @@ function lookOff(record: PowerRecord, sight: PowerSight, nowMs: number, limits: 
   }
   if (!wasAsked) return act(record, 'ask-off', limits.gracefulMs);
   if (record.leftMs !== null && record.leftMs > 0) return stay(record);
-  if (limits.canCut && record.attempts <= CUTS_MAX) return act(record, 'cut', limits.cutMs);
+  if (limits.canCut && record.attempts <= MAX_CUTS) return act(record, 'cut', limits.cutMs);
   return fail(
     record,
     `it did not power off after ${record.attempts} ${record.attempts === 1 ? 'attempt' : 'attempts'}`,
@@ -165,7 +170,7 @@ function lookOff(record: PowerRecord, sight: PowerSight, nowMs: number, limits: 
   );
 }
 
-function lookOn(record: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
+function advanceOn(record: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
   const wasSwitched = record.attempts > 0;
   if (wasSwitched && sight.isHeard) {
     return come(
@@ -178,14 +183,19 @@ function lookOn(record: PowerRecord, sight: PowerSight, nowMs: number, limits: P
   const isGoingDown = record.leftMs === 0 && sight.reading === 'on' && limits.canCut;
   if (!wasSwitched) return act(record, isGoingDown ? 'cycle' : 'switch-on', limits.bootMs);
   if (record.leftMs !== null && record.leftMs > 0) return stay(record);
-  if (record.attempts >= SWITCH_ONS_MAX) {
+  if (record.attempts >= MAX_SWITCH_ONS) {
     return failToCome(record, `it was switched on ${record.attempts} times and sent no heartbeat`, nowMs);
   }
   // On and silent: it hangs.
   return act(record, sight.reading === 'on' && limits.canCut ? 'cycle' : 'switch-on', limits.bootMs);
 }
 
-function lookJoining(record: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
+function advanceJoining(
+  record: PowerRecord,
+  sight: PowerSight,
+  nowMs: number,
+  limits: PowerLimits,
+): PowerStep {
   if (sight.isHeard && sight.hasInventory) {
     return come(
       { ...enter(record, 'on', 'its agent is connected and has reported its inventory', nowMs), failures: 0 },
@@ -194,7 +204,7 @@ function lookJoining(record: PowerRecord, sight: PowerSight, nowMs: number, limi
     );
   }
   if (record.leftMs !== null && record.leftMs > 0) return stay(record);
-  if (record.attempts >= SWITCH_ONS_MAX) {
+  if (record.attempts >= MAX_SWITCH_ONS) {
     return failToCome(record, `it sent a heartbeat but did not join within ${limits.joinMs / 1000} s`, nowMs);
   }
   const again = { ...enter(record, 'powering-on', 'it did not join', nowMs), attempts: record.attempts };
@@ -226,7 +236,7 @@ function failToCome(record: PowerRecord, reason: string, nowMs: number): PowerSt
 
 /**
  * An action that failed counts as a try whose time is over. Where nothing can cut the power, a shutdown that could not
- * be asked for is the end: the silence of a node that was not told proves nothing.
+ * be asked for is the end: the silence of a node that was not asked to shut down proves nothing.
  */
 export function actionFailed(
   record: PowerRecord,

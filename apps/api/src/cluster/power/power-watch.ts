@@ -4,8 +4,8 @@ import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { PowerService } from './power.service.js';
 
-const LOOK_EVERY_MS = 1_000;
-/** Nodes that are off or failed are looked at this seldom: whether somebody switched them on by hand. */
+const POLL_INTERVAL_MS = 1_000;
+/** Nodes that are off or failed are checked only this often, in case somebody switched them on by hand. */
 const RESTING_EVERY = 5;
 
 /** Goes on with what was asked for when whoever asked does not wait any more, and notices nodes switched on by hand. */
@@ -13,7 +13,7 @@ const RESTING_EVERY = 5;
 export class PowerWatch extends RecurringService {
   readonly #logger = new Logger('Power');
   /** A driver may take long. */
-  protected readonly rounds = new Recurring(LOOK_EVERY_MS, (signal) => this.#look(signal), this.#logger);
+  protected readonly rounds = new Recurring(POLL_INTERVAL_MS, (signal) => this.#check(signal), this.#logger);
   #round = 0;
 
   constructor(
@@ -23,13 +23,13 @@ export class PowerWatch extends RecurringService {
     super();
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #check(signal: AbortSignal): Promise<void> {
     const resting = this.#round++ % RESTING_EVERY === 0 ? ['off', 'failed'] : [];
     const rows = await this.database.unrestricted.nodePower.findMany({
       where: { state: { in: ['powering-off', 'powering-on', 'joining', ...resting] } },
       select: { nodeId: true },
     });
-    const outcomes = await Promise.allSettled(rows.map(({ nodeId }) => this.power.look(nodeId, signal)));
+    const outcomes = await Promise.allSettled(rows.map(({ nodeId }) => this.power.advance(nodeId, signal)));
     for (const outcome of outcomes) {
       if (outcome.status === 'rejected' && !signal.aborted)
         this.#logger.warn((outcome.reason as Error).message);

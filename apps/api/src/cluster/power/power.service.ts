@@ -21,9 +21,9 @@ import { cpusOf, modelOf } from './power-model.js';
 import { recordOf } from './power-rows.js';
 import {
   actionFailed,
+  advance,
   askedOff,
   askedOn,
-  look,
   type PowerAction,
   type PowerLimits,
   type PowerRecord,
@@ -31,7 +31,7 @@ import {
 } from './power-state.js';
 
 export interface PowerOptions extends NodeJobOptions {
-  /** The operation that wants it: an agent is told to shut down only while that is under way. */
+  /** The operation that wants it: an agent is asked to shut down only while that is under way. */
   operationId: string;
   /** Whom the events name. */
   by: string;
@@ -39,7 +39,7 @@ export interface PowerOptions extends NodeJobOptions {
   force?: boolean;
   /** Once it is back, it takes new work again by itself. */
   reopens?: boolean;
-  /** Is told what a cancellation does. */
+  /** Receives what a cancellation does. */
   log(text: string): void;
 }
 
@@ -51,22 +51,22 @@ const withPower = {
   quarantined: { where: { state: { not: 'stopped' }, reason: { in: ['newer', 'unknown'] } } },
 } satisfies Prisma.NodeInclude;
 
-const WAIT_LOOK_MS = 500;
+const STATE_POLL_MS = 500;
 const GRACEFUL_MS = 120_000;
 const CUT_MS = 60_000;
-const BOOT_LEAST_MS = 120_000;
+const MIN_BOOT_MS = 120_000;
 const JOIN_MS = 120_000;
 /** After the power was cut it is read so often whether it is gone. */
 const FENCE_READS = 10;
 const FENCE_READ_EVERY_MS = 1_000;
-/** What a node told before it went off may be written down after. */
+/** What a node reported before it went off may be stored afterwards. */
 const LAST_WORDS_MS = 3_000;
 const IN_TRANSIT: ReadonlySet<string> = new Set(['powering-off', 'powering-on', 'joining']);
 
 /**
- * Switches nodes off and on. What is asked for is written into the ledger; whoever looks next (the one who asked and
+ * Switches nodes off and on. What is asked for is written into the ledger; whoever checks next (the one who asked and
  * waits, or the watch of any API process) takes the next step of the state machine. So a process that is killed in the
- * middle leaves nothing half switched: the next look goes on.
+ * middle leaves nothing half switched: the next check goes on.
  */
 @Injectable()
 export class PowerService {
@@ -94,7 +94,7 @@ export class PowerService {
   }
 
   /**
-   * Switches a node on and returns when its agent is connected, heard and has told its inventory. Cancelled, it is
+   * Switches a node on and returns when its agent is connected, has sent a heartbeat and has reported its inventory. Cancelled, it is
    * switched off again, where something can cut its power.
    *
    * @throws DrvsError StateConflict when it has no driver or is quarantined; PowerFailed when it does not come; Timeout
@@ -109,7 +109,7 @@ export class PowerService {
     return (row?.state ?? 'on') as PowerState;
   }
 
-  /** The driver that switches the node now; a node of a local stack has one without being told. */
+  /** The driver that switches the node now; a node of a local stack has one by default. */
   async driver(nodeId: string): Promise<{ node: PoweredNode; driver: PowerDriver }> {
     const node = await this.node(this.database.unrestricted, nodeId);
     return { node, driver: await this.#driverOf(node) };
@@ -177,7 +177,7 @@ export class PowerService {
 
   async #reached(nodeId: string, to: 'on' | 'off', withinMs: number, signal: AbortSignal): Promise<void> {
     for (const deadline = new Deadline(withinMs); ; ) {
-      await this.look(nodeId, signal);
+      await this.advance(nodeId, signal);
       const row = await this.database.unrestricted.nodePower.findUnique({ where: { nodeId } });
       const state = (row?.state ?? 'on') as PowerState;
       if (state === to) return;
@@ -196,7 +196,7 @@ export class PowerService {
           hint: 'See `drvs node power status`.',
         });
       }
-      await delay(WAIT_LOOK_MS, undefined, { signal });
+      await delay(STATE_POLL_MS, undefined, { signal });
     }
   }
 
@@ -208,11 +208,11 @@ export class PowerService {
   }
 
   /** Takes the next step of a node, if nobody else is at it. */
-  async look(nodeId: string, signal: AbortSignal): Promise<void> {
-    await this.session.alone(`power/${nodeId}`, (held) => this.#lookAlone(nodeId, held), signal);
+  async advance(nodeId: string, signal: AbortSignal): Promise<void> {
+    await this.session.alone(`power/${nodeId}`, (held) => this.#advanceLocked(nodeId, held), signal);
   }
 
-  async #lookAlone(nodeId: string, signal: AbortSignal): Promise<void> {
+  async #advanceLocked(nodeId: string, signal: AbortSignal): Promise<void> {
     const node = await this.node(this.database.unrestricted, nodeId);
     const { power: row } = node;
     if (!row || row.state === 'on' || row.state === 'quarantined') return;
@@ -224,7 +224,7 @@ export class PowerService {
     const limits = limitsOf(node, driver);
     const nowMs = Date.now();
     const seenMs = node.lastSeenAt?.getTime() ?? 0;
-    const step = look(
+    const step = advance(
       before,
       {
         reading,
@@ -344,7 +344,7 @@ export class PowerService {
     }
   }
 
-  /** An operator has looked at a node that failed or is quarantined. @returns what it counts as now */
+  /** An operator has inspected a node that failed or is quarantined. @returns its new state */
   async release(tx: Transaction, nodeId: string, by: string): Promise<PowerState> {
     const row = await powerRepository.lock(tx, nodeId);
     const node = await this.node(tx, nodeId);
@@ -361,7 +361,7 @@ function limitsOf(node: PoweredNode, driver: PowerDriver): PowerLimits {
   return {
     gracefulMs: GRACEFUL_MS,
     cutMs: CUT_MS,
-    bootMs: Math.max(BOOT_LEAST_MS, 3_000 * bootSeconds),
+    bootMs: Math.max(MIN_BOOT_MS, 3_000 * bootSeconds),
     joinMs: JOIN_MS,
     canCut: driver.canCut,
   };
@@ -403,7 +403,7 @@ const refusedIn = (name: string, { state, reason }: PowerRecord): DrvsError =>
 
 type PowerEvent = `node.${'powered-off' | 'powered-on' | 'power-failed' | 'quarantined'}`;
 
-/** What a new state of the power means for the node, and how it is told. */
+/** What a new state of the power means for the node, and its event. */
 async function entering(
   tx: Transaction,
   node: PoweredNode,
@@ -411,13 +411,14 @@ async function entering(
   { state, reason }: PowerRecord,
 ): Promise<void> {
   const { id, name } = node;
-  const tell = (kind: PowerEvent, text: string) => recordEvent(tx, { kind, nodeId: id, node: name, text });
+  const announce = (kind: PowerEvent, text: string) =>
+    recordEvent(tx, { kind, nodeId: id, node: name, text });
   switch (state) {
     case 'off':
       await nodeRepository.revise(tx, id, { wantedState: 'off' });
-      // What it tells from now on, it tells after it was switched on again.
+      // Any later report is from after the next power-on.
       await powerRepository.setInventoryAt(tx, id, null);
-      await tell('node.powered-off', `${name} is off: ${reason}`);
+      await announce('node.powered-off', `${name} is off: ${reason}`);
       return;
     case 'on': {
       const wantedState = row.reopens ? ('active' as const) : ('drained' as const);
@@ -428,12 +429,12 @@ async function entering(
           : row.reopens
             ? ' and accepts new work'
             : '; it accepts no new work until it is restored';
-      await tell('node.powered-on', `${name} is on: ${reason}${after}`);
+      await announce('node.powered-on', `${name} is on: ${reason}${after}`);
       return;
     }
     case 'failed':
     case 'quarantined':
-      await tell(
+      await announce(
         state === 'failed' ? 'node.power-failed' : 'node.quarantined',
         state === 'failed'
           ? `${name} could not be switched: ${reason}`

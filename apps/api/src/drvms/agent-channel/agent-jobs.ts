@@ -62,8 +62,8 @@ export class AgentJobProcessor {
       }
       case 'drvm.suspend': {
         const { drvmId, timeoutMs } = AgentJobs[name].parse(data);
-        const patient = { signal, timeoutMs: timeoutMs + TIMEOUT_MS[name] };
-        return (await link.call(name, { drvmId, timeoutMs }, patient)).result;
+        const withTimeout = { signal, timeoutMs: timeoutMs + TIMEOUT_MS[name] };
+        return (await link.call(name, { drvmId, timeoutMs }, withTimeout)).result;
       }
       case 'drvm.delete': {
         const { drvmId } = AgentJobs[name].parse(data);
@@ -110,7 +110,7 @@ export class AgentJobProcessor {
       select: { state: true },
     });
     if (operation?.state === 'running') return;
-    // What an operation has left half done is given back also after its end.
+    // What an operation has left half done is rolled back even after its end.
     const change = await this.database.unrestricted.sliceChange.findFirst({
       where: { operationId, endedAt: null },
       select: { id: true },

@@ -108,7 +108,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     this.#server.close();
   }
 
-  /** @throws DrvsError NodeUnreachable, or what the agent answered */
+  /** @throws DrvsError NodeUnreachable, or the agent's error */
   async call<M extends AgentMethod>(
     nodeId: string,
     method: M,
@@ -122,7 +122,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
    * Calls the container of a DRVM's slice.
    *
    * @throws DrvsError NotFound when the DRVM has no such slice, NodeUnreachable, ContainerUnreachable, or what the
-   * container answered
+   * container responded
    */
   async containerCall<M extends ContainerMethod>(
     drvmId: string,

@@ -20,7 +20,7 @@ describe('heartbeats', () => {
     ]);
   });
 
-  test('are written one batch after another, and an error is told to those of its batch only', async () => {
+  test('are written one batch after another, and an error reaches only the callers of its batch', async () => {
     let isFirst = true;
     let underWay = 0;
     const batch = new HeartbeatBatch<number>(async () => {

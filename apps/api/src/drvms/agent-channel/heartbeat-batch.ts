@@ -1,6 +1,6 @@
 /**
  * Heartbeats that come within a moment, written together: with a thousand nodes one statement writes hundreds of them.
- * Of one node only the newest is written; who brought an older one is answered with it.
+ * Of one node only the newest is written; the caller of an older one gets its result.
  */
 import { SerialQueue } from '@drvs/drvmm-core/async';
 
@@ -8,7 +8,7 @@ const GATHER_MS = 150;
 /** A few nodes wait for nobody: only after a batch of more than this the next one is gathered for the whole time. */
 const FEW = 8;
 const FEW_GATHER_MS = 5;
-const BATCH_MAX = 1_000;
+const MAX_BATCH_SIZE = 1_000;
 
 interface Waiting<Beat> {
   beat: Beat;
@@ -21,7 +21,7 @@ export class HeartbeatBatch<Beat> {
   #timer: NodeJS.Timeout | null = null;
   readonly #writes = new SerialQueue();
 
-  /** @param write answers the ids of the nodes that there are */
+  /** @param write returns the ids of the nodes that exist */
   constructor(
     private readonly write: (beats: ReadonlyMap<string, Beat>) => Promise<ReadonlySet<string>>,
     private readonly gatherMs = GATHER_MS,
@@ -38,7 +38,7 @@ export class HeartbeatBatch<Beat> {
       } else {
         this.#waiting.set(nodeId, { beat, settle: [{ resolve, reject }] });
       }
-      if (this.#waiting.size >= BATCH_MAX) this.#flush();
+      if (this.#waiting.size >= MAX_BATCH_SIZE) this.#flush();
       else this.#timer ??= setTimeout(() => this.#flush(), this.#wasLarge ? this.gatherMs : this.fewGatherMs);
     });
   }

@@ -35,7 +35,7 @@ interface CpuReading {
   milli: number;
 }
 
-const MEASURED_LEAST_MS = 500;
+const MIN_MEASURED_MS = 500;
 const MAX_DETAIL_LENGTH = 1_000;
 
 interface Beat {
@@ -49,7 +49,7 @@ interface Report {
   receivedAt: number;
 }
 
-/** Writes what agents tell into the ledger. */
+/** Writes the agents' reports to the ledger. */
 @Injectable()
 export class NodeReports {
   readonly #readings = new Map<string, CpuReading>();
@@ -133,7 +133,7 @@ export class NodeReports {
         failing_checkpoints: container.failingCheckpoints,
       })),
     );
-    // The database's clock is read first, so a delay anywhere makes a report look older, never newer than a later change.
+    // The database's clock is read first, so a delay anywhere makes a report seem older, never newer than a later change.
     const { pool } = this.database;
     const { rows } = await pool.query<{ now: Date }>('SELECT clock_timestamp() AS now');
     const offsetMs = rows[0]!.now.getTime() - performance.now();
@@ -142,7 +142,7 @@ export class NodeReports {
       received_at: new Date(receivedAt + offsetMs),
     }));
     const changed = await sliceRepository.recordContainers(pool, times, reports);
-    await this.#writeHomes(beats);
+    await this.#writePrimaries(beats);
     await recordReplicaReports(this.database, beats);
     await recordStorageVersions(
       this.database,
@@ -155,15 +155,15 @@ export class NodeReports {
     await this.conditions.refresh(changed);
   }
 
-  async #writeHomes(beats: readonly (readonly [string, Report])[]): Promise<void> {
-    const homes = beats.flatMap(([node_id, { containers }]) =>
+  async #writePrimaries(beats: readonly (readonly [string, Report])[]): Promise<void> {
+    const primaries = beats.flatMap(([node_id, { containers }]) =>
       containers.flatMap(({ drvmId, home, inStep }) =>
         home && inStep
           ? [{ node_id, drvm_id: drvmId, home_index: home.index, home_epoch: home.epoch, in_step: inStep }]
           : [],
       ),
     );
-    if (homes.length > 0) await drvmRepository.recordPrimaries(this.database.pool, homes);
+    if (primaries.length > 0) await drvmRepository.recordPrimaries(this.database.pool, primaries);
   }
 
   /**
@@ -173,7 +173,7 @@ export class NodeReports {
    */
   #cpuMilli(key: string, cpuMs: number, receivedAt: number): number {
     const before = this.#readings.get(key);
-    if (before && receivedAt - before.at < MEASURED_LEAST_MS) return before.milli;
+    if (before && receivedAt - before.at < MIN_MEASURED_MS) return before.milli;
     const milli =
       before && cpuMs >= before.cpuMs
         ? Math.round(((cpuMs - before.cpuMs) / (receivedAt - before.at)) * 1_000)
@@ -183,7 +183,7 @@ export class NodeReports {
   }
 
   async inventory(nodeId: string, nodeName: string, inventory: NodeInventory): Promise<void> {
-    // An agent tells it at each connection: a node that was switched on has joined.
+    // An agent sends it at each connection: a node that was switched on has joined.
     await powerRepository.setInventoryAt(this.database.unrestricted, nodeId, new Date());
     await this.database.system(async (tx) => {
       const node = await tx.node.findUnique({

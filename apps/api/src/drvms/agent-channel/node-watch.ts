@@ -6,19 +6,19 @@ import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { DrvmConditions } from '../state/drvm-conditions.js';
 
-const LOOK_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 const KINDS = { up: 'node.up', down: 'node.down' } as const;
 type State = keyof typeof KINDS;
 
 /**
- * Notices that a node went down or came back, tells it once (however many API processes run: the last event about the
+ * Notices that a node went down or came back, records an event once (however many API processes run: the last event about the
  * node decides), and judges the DRVMs on it again.
  */
 @Injectable()
 export class NodeWatch extends RecurringService {
   readonly #logger = new Logger('Nodes');
   readonly #known = new Map<string, State>();
-  protected readonly rounds = new Recurring(LOOK_EVERY_MS, () => this.#look(), this.#logger);
+  protected readonly rounds = new Recurring(POLL_INTERVAL_MS, () => this.#check(), this.#logger);
 
   constructor(
     private readonly database: Database,
@@ -27,7 +27,7 @@ export class NodeWatch extends RecurringService {
     super();
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const downSince = Date.now() - NODE_DOWN_AFTER_MS;
     const nodes = await this.database.unrestricted.node.findMany({
       // One that is off on purpose is not missed.
@@ -41,12 +41,12 @@ export class NodeWatch extends RecurringService {
       })
       .filter(({ id, now }) => this.#known.get(id) !== now);
     if (changed.length === 0) return;
-    await this.#tell(changed);
+    await this.#record(changed);
     for (const { id, now } of changed) this.#known.set(id, now);
   }
 
   /** All at once: after a power cut they are many. */
-  async #tell(changed: readonly { id: string; name: string; now: State }[]): Promise<void> {
+  async #record(changed: readonly { id: string; name: string; now: State }[]): Promise<void> {
     const ids = changed.map(({ id }) => id);
     await this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 AS locked FROM (SELECT pg_advisory_xact_lock(hashtext('drvs.node-watch'))) AS lock`;
@@ -54,9 +54,9 @@ export class NodeWatch extends RecurringService {
         SELECT n.id, last.kind FROM unnest(${ids}::uuid[]) AS n (id), LATERAL (
           SELECT kind FROM event WHERE node_id = n.id AND kind IN ('node.up', 'node.down') ORDER BY event.id DESC LIMIT 1
         ) AS last`;
-      const told = new Map(rows.map(({ id, kind }) => [id, kind]));
+      const reported = new Map(rows.map(({ id, kind }) => [id, kind]));
       const events = changed
-        .filter(({ id, now }) => told.get(id) !== KINDS[now])
+        .filter(({ id, now }) => reported.get(id) !== KINDS[now])
         .map(
           ({ id, name, now }): NewEvent => ({
             kind: KINDS[now],

@@ -21,7 +21,7 @@ const UPDATE_TIMEOUT_MS = 10_000;
 /**
  * Brings together what a node holds and what the ledger says that it should hold, at each report of the node:
  * - a folder whose deletion is recorded is erased, and one that the ledger cannot account for is quarantined (CopyReview);
- * - the peers of a container that has another address are told;
+ * - the peers of a container that has another address are updated;
  * - a container that should be stopped is stopped;
  * - a container that runs under an older specification than it should gets the newer one as it runs, and a stopped
  *   one when its owner, shares or lease have changed;
@@ -107,7 +107,7 @@ export class Reconciliation {
     try {
       await link.call('drvm.update', specOf(drvm, index), { timeoutMs: UPDATE_TIMEOUT_MS });
     } catch (error) {
-      // Refused for what is in use there, or overtaken by a newer one: the next report tells.
+      // Refused for what is in use there, or overtaken by a newer one: the next report shows which.
       this.#logger.warn(`${drvm.name} on ${link.nodeName}: ${(error as Error).message}`);
     }
   }

@@ -30,7 +30,7 @@ export type RotatedKeys = z.infer<typeof RotatedKeys>;
  *
  *     all trust the next authority and the former ─▶ each gets a new key under the next ─▶ all trust the next alone
  *
- * Each step is in the ledger before a node is told, and every node has confirmed it before the next begins. So any two containers
+ * Each step is in the ledger before a node gets it, and every node has confirmed it before the next begins. So any two containers
  * accept each other at any moment, and a rotation that was cut short is finished by asking for one again.
  */
 @Injectable()

@@ -21,7 +21,7 @@ import {
   type RuledOther,
 } from './drvm-rules.js';
 
-/** What binds the nodes of a DRVM, changed as it runs: it holds for what comes from then on, and a balance mends the rest. */
+/** What binds the nodes of a DRVM, changed as it runs: it holds for what comes from then on, and a balance repairs the rest. */
 @Injectable()
 export class DrvmRules {
   constructor(
@@ -36,8 +36,8 @@ export class DrvmRules {
   }
 
   /**
-   * Nothing is moved. A placement that is decided at this moment may not know of it yet: what it breaks is told and
-   * mended as any other.
+   * Nothing is moved. A placement that is decided at this moment may not know of it yet: what it breaks is reported and
+   * repaired like any other violation.
    * @throws DrvsError InvalidInput for rules that contradict each other; StaleGeneration
    */
   async change(

@@ -29,7 +29,7 @@ export class ConsoleSession {
 
   constructor(
     private readonly socket: WebSocket,
-    private readonly home: PrimaryService,
+    private readonly primary: PrimaryService,
     private readonly drvm: DrvmRow,
     private readonly console: number,
   ) {
@@ -58,7 +58,7 @@ export class ConsoleSession {
     if (this.#stop.signal.aborted) return;
     // At once: a client that ignores the close frame could otherwise go on typing.
     this.#stop.abort();
-    this.#say({ problem: toProblem(error) });
+    this.#sendControl({ problem: toProblem(error) });
     this.socket.close(code, error.code);
   }
 
@@ -68,7 +68,7 @@ export class ConsoleSession {
     this.socket.ping();
   }
 
-  #say(message: object): void {
+  #sendControl(message: object): void {
     this.socket.send(JSON.stringify(message));
   }
 
@@ -76,7 +76,9 @@ export class ConsoleSession {
     const message = parseJson(text, 'message');
     if (this.#isAttached) {
       const params = { console: this.console, ...ConsoleSize.parse(message) };
-      this.home.call(this.drvm, 'console.resize', params).catch((error) => this.end(DrvsError.from(error)));
+      this.primary
+        .call(this.drvm, 'console.resize', params)
+        .catch((error) => this.end(DrvsError.from(error)));
       return;
     }
     this.#isAttached = true;
@@ -85,7 +87,7 @@ export class ConsoleSession {
 
   /** What the console shows, at the pace at which the client takes it. */
   async #show(first: ConsoleFirst): Promise<void> {
-    const { result } = await this.home.call(
+    const { result } = await this.primary.call(
       this.drvm,
       'console.attach',
       { console: this.console, ...first },
@@ -95,12 +97,12 @@ export class ConsoleSession {
         onChunk: (params, bytes) => this.#send(ChunkHeader(params), bytes),
       },
     );
-    this.#say({ ended: result.exit });
+    this.#sendControl({ ended: result.exit });
     this.socket.close(1000);
   }
 
   async #send(offset: number, bytes: Uint8Array): Promise<void> {
-    if (offset !== this.#offset) this.#say({ offset });
+    if (offset !== this.#offset) this.#sendControl({ offset });
     this.#offset = offset + bytes.length;
     if (bytes.length === 0) return;
     await new Promise<void>((resolve) => this.socket.send(bytes, { binary: true }, () => resolve()));
@@ -120,7 +122,7 @@ export class ConsoleSession {
     while (this.#typed.length > 0 && !this.#stop.signal.aborted) {
       const body = Buffer.concat(this.#typed);
       this.#typed = [];
-      const { result } = await this.home.call(
+      const { result } = await this.primary.call(
         this.drvm,
         'console.input',
         { console: this.console },

@@ -19,14 +19,14 @@ export class ConsoleSockets implements OnModuleInit, BeforeApplicationShutdown {
 
   constructor(
     private readonly admission: SocketAdmission,
-    private readonly home: PrimaryService,
+    private readonly primary: PrimaryService,
     private readonly consoles: ConsolesService,
   ) {}
 
   onModuleInit(): void {
     this.admission.serve(CONSOLE_PATH, 'a console', this.#server, async (actor, query) => {
       const { drvm, console } = await this.consoles.admit(actor, query.get('ticket') ?? '');
-      return (socket) => new ConsoleSession(socket, this.home, drvm, console);
+      return (socket) => new ConsoleSession(socket, this.primary, drvm, console);
     });
   }
 

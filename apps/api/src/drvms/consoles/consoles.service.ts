@@ -9,7 +9,7 @@ import { closedNodes, requireOpen } from '../processes/open-nodes.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 
-/** From the answer to the opening of the WebSocket. */
+/** From the response to the opening of the WebSocket. */
 const TICKET_FOR_MS = 30_000;
 /** The shell may have to be instrumented first. */
 const OPEN_TIMEOUT_MS = 180_000;
@@ -19,18 +19,18 @@ const OPEN_TIMEOUT_MS = 180_000;
 export class ConsolesService {
   constructor(
     private readonly database: Database,
-    private readonly home: PrimaryService,
+    private readonly primary: PrimaryService,
     private readonly audit: AuditService,
   ) {}
 
   async list(actor: Actor, drvm: string): Promise<ConsoleRow[]> {
     requirePermission(actor, 'process:read');
-    return (await this.home.call(await this.home.find(actor, drvm, 'view'), 'console.list', {})).result;
+    return (await this.primary.call(await this.primary.find(actor, drvm, 'view'), 'console.list', {})).result;
   }
 
   async open(actor: Actor, drvm: string, request: Omit<OpenConsole, 'user' | 'avoid'>): Promise<ConsoleRow> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.use(actor, drvm, 'use');
+    const found = await this.primary.use(actor, drvm, 'use');
     const avoid = closedNodes(found);
     if (request.node !== null) requireOpen(avoid, request.node, 'node');
     const params = { ...request, user: await this.#personOf(actor), avoid };
@@ -40,7 +40,7 @@ export class ConsolesService {
       `drvm/${found.name}`,
       found.tenantId,
       { command: request.command },
-      () => this.home.call(found, 'console.open', params, { timeoutMs: OPEN_TIMEOUT_MS }),
+      () => this.primary.call(found, 'console.open', params, { timeoutMs: OPEN_TIMEOUT_MS }),
       ({ result: { console, pid, command } }) => ({ console, pid, command }),
     );
     return result;
@@ -48,17 +48,17 @@ export class ConsolesService {
 
   async close(actor: Actor, drvm: string, console: number): Promise<void> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm, 'use');
+    const found = await this.primary.find(actor, drvm, 'use');
     await this.audit.around(actor, 'console.close', `drvm/${found.name}`, found.tenantId, { console }, () =>
-      this.home.call(found, 'console.close', { console }),
+      this.primary.call(found, 'console.close', { console }),
     );
   }
 
   /** @throws DrvsError NotFound when there is no such console */
   async ticket(actor: Actor, drvm: string, console: number): Promise<ConsoleTicket> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm, 'use');
-    const { result } = await this.home.call(found, 'console.list', {});
+    const found = await this.primary.find(actor, drvm, 'use');
+    const { result } = await this.primary.call(found, 'console.list', {});
     if (!result.some((row) => row.console === console)) {
       throw new DrvsError('NotFound', `There is no console ${console} in ${found.name}`, {
         hint: `It has ended. See \`drvs console ${found.name} --list\`.`,
@@ -87,7 +87,7 @@ export class ConsolesService {
       });
     }
     requirePermission(actor, 'process:write');
-    return { drvm: await this.home.find(actor, row.drvm_id, 'use'), console: row.console };
+    return { drvm: await this.primary.find(actor, row.drvm_id, 'use'), console: row.console };
   }
 
   /** Who has made a token finds the same home directory by it as in the portal. */

@@ -61,7 +61,7 @@ interface NewChange {
   operationId: string;
   /** Names it within its operation. */
   fingerprint: string;
-  /** In the transaction that begins it: takes in the ledger what it needs, and answers what it must know later. */
+  /** In the transaction that begins it: takes in the ledger what it needs, and returns the details to record. */
   take: (tx: Transaction) => Promise<ChangeDetails>;
 }
 
@@ -168,7 +168,7 @@ export class ChangeRecords {
 
   /**
    * Ends it in the transaction that makes it true in the ledger.
-   * @throws DrvsError StateConflict when somebody has given back meanwhile what is to end as done
+   * @throws DrvsError StateConflict when a change that is to end as done was rolled back meanwhile
    */
   async end(
     change: ChangeRecord,

@@ -44,8 +44,8 @@ const STATUS_EVERY_MS = 200;
 /** After so long a container that does not reach its peers is started, and made known, once more. */
 const JOIN_MS = 20_000;
 const RECONNECT_RETRY: RetryPolicy = { pauseMs: 200, isRetryable: ({ code }) => code === 'NodeUnreachable' };
-/** A question that a container answers at once is asked again after so long. */
-const ANSWER_MS = 15_000;
+/** Timeout of a call that a container normally serves at once. */
+const RESPONSE_TIMEOUT_MS = 15_000;
 const STOP_GRACE_MS = 5_000;
 
 /**
@@ -72,13 +72,13 @@ export class ContainerWork {
   async start(drvmId: string, sliceId: string, options: SliceChangeOptions): Promise<void> {
     const { slice } = await this.#slice(drvmId, sliceId);
     const { index, nodeId } = slice;
-    const answer = await this.jobs.nodes.run(
+    const response = await this.jobs.nodes.run(
       nodeId,
       'drvm.prepare',
       { operationId: options.operationId, drvmId, index },
       this.#own(options),
     );
-    const { certificateRequest, host, port } = AgentMethods['drvm.prepare'].result.parse(answer);
+    const { certificateRequest, host, port } = AgentMethods['drvm.prepare'].result.parse(response);
     const authority = openAuthority(this.secrets, await this.drvm(drvmId));
     const certificate = await signMember(authority, drvmId, index, certificateRequest);
     await sliceRepository.setContainer(this.database.unrestricted, sliceId, { host, port, certificate });
@@ -126,26 +126,26 @@ export class ContainerWork {
     const { drvm, slice } = await this.#slice(drvmId, sliceId);
     const { operationId } = options;
     const spec = specFor(drvm, slice.index, limits);
-    const answer = await this.jobs.nodes.run(
+    const response = await this.jobs.nodes.run(
       slice.nodeId,
       'drvm.update',
       { operationId, spec },
       this.#own(options),
     );
-    await this.#note(sliceId, AgentMethods['drvm.update'].result.parse(answer));
+    await this.#note(sliceId, AgentMethods['drvm.update'].result.parse(response));
   }
 
   /**
-   * Tells every container of the DRVM who its peers and which its home are. A node that is down is told when it is back
+   * Sends every container of the DRVM its peers and its primary. A node that is down is updated when it is back
    * (the specification that its container should run under is newer then than the one that it has).
    */
   async announce(drvmId: string, options: SliceChangeOptions): Promise<void> {
     await sliceRepository.renewSpecsOfDrvm(this.database.unrestricted, drvmId);
     const { slices } = await this.drvm(drvmId);
-    const told = slices.filter(({ leaving, certificate }) => !leaving && certificate !== null);
+    const peers = slices.filter(({ leaving, certificate }) => !leaving && certificate !== null);
     let hasNewPorts = false;
     await allOf(
-      told.map(({ id, nodeId }) =>
+      peers.map(({ id, nodeId }) =>
         this.unlessDown(nodeId, options, (own) =>
           this.update(drvmId, id, own).catch(async (error: unknown) => {
             if (!(await this.#isWiped(drvmId, nodeId, error))) throw error;
@@ -252,7 +252,7 @@ export class ContainerWork {
     return true;
   }
 
-  /** The processes of a DRVM that live, or are coming to life, as its home knows them. */
+  /** The processes of a DRVM that are running or starting, according to its primary. */
   async processes(drvmId: string, options: SliceChangeOptions): Promise<ProcessRow[]> {
     const drvm = await this.drvm(drvmId);
     const rows = await this.call(primarySliceOf(drvm).nodeId, drvmId, 'process.list', {}, soon(options));
@@ -270,16 +270,16 @@ export class ContainerWork {
     return slices.filter(({ nodeId }) => !unsuited.has(nodeId));
   }
 
-  /** Makes the container `to` the home of the DRVM; the same key twice moves it once. */
-  async moveHome(
+  /** Makes the container `to` the primary of the DRVM; the same key twice moves it once. */
+  async movePrimary(
     drvm: SpecifiedDrvm,
     to: number,
     requestKey: string,
     options: SliceChangeOptions,
   ): Promise<{ bytes: number; pauseMs: number }> {
     const { nodeId } = primarySliceOf(drvm);
-    const answer = await this.call(nodeId, drvm.id, 'home.move', { to, requestKey }, options);
-    const { home, homeEpoch, bytes, pauseMs } = answer;
+    const response = await this.call(nodeId, drvm.id, 'home.move', { to, requestKey }, options);
+    const { home, homeEpoch, bytes, pauseMs } = response;
     // Without switchover the files were only copied: the primary changes while no container runs.
     if (!capabilitiesOf(drvm.dvos).switchover) await this.stopAll(drvm.id, options);
     await drvmRepository.advancePrimary(this.database.unrestricted, drvm.id, { homeIndex: home, homeEpoch });
@@ -354,10 +354,10 @@ const specFor = (drvm: SpecifiedDrvm, index: number, limits?: ResourceAmounts): 
 
 const soon = (options: SliceChangeOptions): SliceChangeOptions => ({
   ...options,
-  withinMs: Math.min(ANSWER_MS, options.withinMs),
+  withinMs: Math.min(RESPONSE_TIMEOUT_MS, options.withinMs),
 });
 
-/** All of them come to their end before the first failure is told. */
+/** Waits for all, then throws the first failure. */
 async function allOf(work: Promise<unknown>[]): Promise<void> {
   const outcomes = await Promise.allSettled(work);
   const failed = outcomes.find((outcome) => outcome.status === 'rejected');

@@ -25,7 +25,7 @@ import {
 import { ContainerWork, type SliceChangeOptions } from './container-work.js';
 import { ExtentHandover } from './extent-handover.js';
 import { ReplicaHandover } from './replica-handover.js';
-import { heirOf, SliceDrain } from './slice-drain.js';
+import { SliceDrain, successorIdOf } from './slice-drain.js';
 import {
   claimingCapacity,
   endLoansOn,
@@ -71,7 +71,7 @@ export interface SliceRemoval {
   drvmId: string;
   nodeId: string;
   /** Where everything goes; by default to all nodes that it stays on. */
-  heirNodeId?: string;
+  successorNodeId?: string;
   /** The ledger keeps the slice, for whoever asked for the change to give it back or to release it. */
   keepsLedger?: boolean;
 }
@@ -191,7 +191,7 @@ export class SliceChanges {
 
   /** Takes a DRVM off a node: its processes go to the DRVM's other nodes first. */
   async remove(change: SliceRemoval, options: SliceChangeOptions): Promise<SliceMove> {
-    const { drvmId, nodeId, heirNodeId, keepsLedger } = change;
+    const { drvmId, nodeId, successorNodeId, keepsLedger } = change;
     const isSpread = await this.#extents.isSpread(drvmId, nodeId);
     const record = await this.records.begin({
       kind: 'remove',
@@ -208,7 +208,7 @@ export class SliceChanges {
         }
         requireReachableOrFenced(drvm, slice);
         await replaceFencedPrimary(tx, drvmId);
-        const heirId = heirNodeId && sliceOn(drvm, heirNodeId).id;
+        const heirId = successorNodeId && sliceOn(drvm, successorNodeId).id;
         return {
           sliceId: slice.id,
           nodeId,
@@ -394,7 +394,8 @@ export class SliceChanges {
       await this.#drain.vacate(record, goes.id, options);
     }
     if (record.stage !== 'deleting') {
-      if (record.stage !== 'leaving' && !runs) await this.#handOverStopped(drvmId, goes.id, heirOf(details));
+      if (record.stage !== 'leaving' && !runs)
+        await this.#handOverStopped(drvmId, goes.id, successorIdOf(details));
       if (record.stage !== 'leaving') requireFilesMoved(await this.work.drvm(drvmId), goes.id);
       await this.records.note(record, 'leaving');
       await this.records.setLeaving(goes.id, true);

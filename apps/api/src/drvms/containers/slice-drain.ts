@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { capabilitiesOf, DrvsError, MigrationResult, type ProcessRow } from '@drvs/contracts';
-import { eachAtMost } from '../../platform/jobs/each-at-most.js';
+import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { isEvicted, type SpecifiedDrvm } from '../state/container-spec.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import {
@@ -25,7 +25,7 @@ const DRAIN_PAUSE_MS = 200;
 export const MIGRATION_ATTEMPTS = 3;
 
 /** The one slice that takes everything, if there is one. */
-export const heirOf = ({ sourceId, sliceId, heirId }: ChangeDetails): string | undefined =>
+export const successorIdOf = ({ sourceId, sliceId, heirId }: ChangeDetails): string | undefined =>
   sourceId === undefined ? heirId : sliceId;
 
 /** Moves the processes, the primary and the extents off a slice that is leaving, or back after a failed move. */
@@ -77,7 +77,7 @@ export class SliceDrain {
         );
       }
       const details = record.details;
-      const heirId = heirOf(details);
+      const heirId = successorIdOf(details);
       const targets = drvm.slices.filter(
         ({ id, leaving: goes, certificate }) =>
           id !== sliceId && !goes && certificate !== null && (heirId === undefined || id === heirId),
@@ -92,7 +92,7 @@ export class SliceDrain {
       await this.records.note(record, record.stage, { ...details, moved });
       if (settled.length < leaving.length) await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
     }
-    await this.#moveHome(record, sliceId, moved, options);
+    await this.#movePrimary(record, sliceId, moved, options);
     await this.handover.requireReplaced(drvmId, record.details.hadReplicas ?? 0, options);
     await this.vacate(record, sliceId, options);
   }
@@ -130,20 +130,20 @@ export class SliceDrain {
     moved: SliceMove,
     options: SliceChangeOptions,
   ): Promise<void> {
-    const home = primarySliceOf(drvm);
+    const primary = primarySliceOf(drvm);
     const failures: DrvsError[] = [];
-    await eachAtMost(MIGRATIONS_AT_ONCE, targets, async ([pid, to]) => {
+    await forEachConcurrently(MIGRATIONS_AT_ONCE, targets, async ([pid, to]) => {
       const requestKey = `${options.key}.${pid}.${to}`;
       try {
-        const answer = MigrationResult.parse(
-          await this.work.call(home.nodeId, drvm.id, 'process.migrate', { pid, to, requestKey }, options),
+        const response = MigrationResult.parse(
+          await this.work.call(primary.nodeId, drvm.id, 'process.migrate', { pid, to, requestKey }, options),
         );
         moved.processes++;
-        moved.bytes += answer.bytes;
-        moved.pauseMs = Math.max(moved.pauseMs, answer.pauseMs);
+        moved.bytes += response.bytes;
+        moved.pauseMs = Math.max(moved.pauseMs, response.pauseMs);
       } catch (error) {
         options.signal.throwIfAborted();
-        // One that has ended meanwhile, or that somebody else moves, is looked at again in the next round.
+        // One that has ended meanwhile, or that somebody else moves, is checked again in the next round.
         const refusal = DrvsError.from(error);
         if (!['NotFound', 'MigrationUnderWay', 'StateConflict'].includes(refusal.code))
           failures.push(refusal);
@@ -153,7 +153,7 @@ export class SliceDrain {
   }
 
   /** The servers and files go last, to the slice that comes, or to the one with the most memory. */
-  async #moveHome(
+  async #movePrimary(
     record: ChangeRecord,
     sliceId: string,
     moved: SliceMove,
@@ -167,10 +167,10 @@ export class SliceDrain {
       ({ id, leaving, certificate }) => id !== sliceId && !leaving && certificate !== null,
     );
     const target =
-      others.find(({ id }) => id === heirOf(details)) ??
+      others.find(({ id }) => id === successorIdOf(details)) ??
       others.sort((a, b) => b.heldDiskGiB - a.heldDiskGiB || b.heldMemoryMiB - a.heldMemoryMiB)[0];
     if (!target) return;
-    const { bytes, pauseMs } = await this.work.moveHome(drvm, target.index, record.id, options);
+    const { bytes, pauseMs } = await this.work.movePrimary(drvm, target.index, record.id, options);
     if (!capabilitiesOf(drvm.dvos).switchover) await this.stopped.hasContainers(record, options);
     moved.home = true;
     moved.bytes += bytes;
@@ -191,7 +191,7 @@ export class SliceDrain {
       const source = drvm.slices.find(({ id }) => id === sourceId);
       const target = drvm.slices.find(({ id }) => id === sliceId);
       if (source && target?.index === drvm.homeIndex)
-        await this.work.moveHome(drvm, source.index, `${record.id}.back`, options);
+        await this.work.movePrimary(drvm, source.index, `${record.id}.back`, options);
       if (!capabilitiesOf(drvm.dvos).switchover) await this.stopped.hasContainers(record, options);
       const processes = await this.work.processes(record.drvmId, options);
       // One that was sent on its way before the change was ended arrives, or stays: only then is it known where it is.

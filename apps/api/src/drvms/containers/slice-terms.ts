@@ -29,7 +29,7 @@ export async function insertSlice(
   return id;
 }
 
-/** Indexes are never given again while a DRVM lives: its containers tell each other apart by them. */
+/** Indexes are never reused while a DRVM lives: its containers identify each other by them. */
 export async function takeIndex(tx: Transaction, drvm: SpecifiedDrvm): Promise<number> {
   const now = await tx.drvm.findUniqueOrThrow({
     where: { id: drvm.id },
@@ -64,7 +64,7 @@ export async function endLoansOn(tx: Transaction, nodeId: string): Promise<void>
 const larger = (a: ResourceAmounts, b: ResourceAmounts): ResourceAmounts =>
   eachClass((name) => Math.max(a[name], b[name]));
 
-/** What both need: a change takes it before it begins, and gives back after it what is not needed any more. */
+/** What both need: a change takes it before it begins, and releases the surplus afterwards. */
 export const largest = (a: SliceTerms, b: SliceTerms): SliceTerms => ({
   guaranteed: larger(a.guaranteed, b.guaranteed),
   ceiling: larger(a.ceiling, b.ceiling),

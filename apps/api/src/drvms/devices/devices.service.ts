@@ -28,9 +28,9 @@ const WITH_HOLDER = {
 type DeviceRow = NonNullable<Awaited<ReturnType<typeof findDevice>>>;
 /** Devices listed at most. */
 const DEVICES_LISTED = 5_000;
-/** A move of a disk is answered after so long, done or not. */
-const MOVE_ANSWER_MS = 5_000;
-const MOVE_LOOK_MS = 100;
+/** A request to move a disk gets its response after so long, done or not. */
+const MAX_MOVE_WAIT_MS = 5_000;
+const MOVE_POLL_MS = 100;
 
 /** Devices of nodes, each given to one DRVM at most. */
 @Injectable()
@@ -107,7 +107,7 @@ export class DevicesService {
         await requireDeviceQuota(tx, drvm.tenantId, { [device.type]: 1 });
         const { id: deviceId, nodeId } = device;
         await deviceRepository.attach(tx, { deviceId, nodeId, drvmId: drvm.id, tenantId: drvm.tenantId });
-        await this.#tell(tx, actor, 'device.attached', drvm, device, 'attached', 'to');
+        await this.#record(tx, actor, 'device.attached', drvm, device, 'attached', 'to');
         return deviceViewOf(await requireDevice(tx, device.id));
       });
       await this.specs.push(id, given.nodeId);
@@ -135,7 +135,7 @@ export class DevicesService {
           hint: `See \`drvs device list --drvm ${drvm.name}\`.`,
         });
       }
-      await this.#tell(tx, actor, 'device.detached', drvm, device, 'detached', 'from');
+      await this.#record(tx, actor, 'device.detached', drvm, device, 'detached', 'from');
       return deviceViewOf({ ...device, allocation: null, generation: device.generation + 1 });
     });
     await this.specs.push(id, taken.nodeId);
@@ -173,24 +173,24 @@ export class DevicesService {
       });
     }
     const device = await this.attach(actor, id, onto.id);
-    const home = drvm.slices.find(({ index }) => index === drvm.homeIndex)!.node;
-    const deadline = new Deadline(MOVE_ANSWER_MS);
+    const primary = drvm.slices.find(({ index }) => index === drvm.homeIndex)!.node;
+    const deadline = new Deadline(MAX_MOVE_WAIT_MS);
     for (;;) {
       const progress = await this.links
-        .callContainer(home, id, 'device.move', { from: source.name, to: target.name })
+        .callContainer(primary, id, 'device.move', { from: source.name, to: target.name })
         .then(({ result }) => result)
         .catch((error: unknown) => {
-          // It was given only now, and home has not heard of it yet.
+          // It was attached just now, and the primary does not know it yet.
           if (DrvsError.from(error).code !== 'NotFound' || deadline.hasPassed) throw error;
           return { copiedBytes: 0, sizeBytes: source.sizeBytes, isDone: false };
         });
       if (progress.isDone) await this.detach(actor, id, from.id);
       if (progress.isDone || deadline.hasPassed) return { device, ...progress };
-      await sleep(MOVE_LOOK_MS);
+      await sleep(MOVE_POLL_MS);
     }
   }
 
-  async #tell(
+  async #record(
     tx: Transaction,
     actor: Actor,
     kind: 'device.attached' | 'device.detached',

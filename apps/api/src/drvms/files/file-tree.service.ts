@@ -14,20 +14,20 @@ import type { ZipEntry } from './zip.js';
 @Injectable()
 export class FileTreeService {
   constructor(
-    private readonly home: PrimaryService,
+    private readonly primary: PrimaryService,
     private readonly audit: AuditService,
     private readonly files: FilesService,
   ) {}
 
   async read(actor: Actor, drvm: string, path: string, after: string | null): Promise<Reply<TreePage>> {
     requirePermission(actor, 'file:read');
-    const found = await this.home.use(actor, drvm, 'view');
+    const found = await this.primary.use(actor, drvm, 'view');
     await this.audit.record(actor, 'file.read', `drvm/${found.name}`, found.tenantId, {
       path,
       recursive: true,
       after,
     });
-    return this.home.call(found, 'file.readTree', { path, after });
+    return this.primary.call(found, 'file.readTree', { path, after });
   }
 
   /**
@@ -45,7 +45,7 @@ export class FileTreeService {
     if (kind !== 'directory')
       throw new DrvsError('InvalidInput', `${path} is not a directory`, { field: 'path' });
     const first = await this.read(actor, drvm, path, null);
-    const below = this.#below(await this.home.find(actor, drvm, 'view'), path, first, signal);
+    const below = this.#below(await this.primary.find(actor, drvm, 'view'), path, first, signal);
     return (async function* (): AsyncGenerator<ZipEntry> {
       yield { name: prefix, kind, mode, modifiedMs: Date.parse(modifiedAt) };
       for await (const entry of below) yield { ...entry, name: `${prefix}/${entry.name}` };
@@ -71,7 +71,7 @@ export class FileTreeService {
       }
       if (result.next === null) return;
       const next = { path: root, after: result.next };
-      ({ result, body } = await this.home.call(found, 'file.readTree', next, { signal }));
+      ({ result, body } = await this.primary.call(found, 'file.readTree', next, { signal }));
     }
   }
 
@@ -84,7 +84,7 @@ export class FileTreeService {
     keepModes = false,
   ): Promise<void> {
     requirePermission(actor, 'file:write');
-    const found = await this.home.use(actor, drvm, 'use');
+    const found = await this.primary.use(actor, drvm, 'use');
     const details =
       entries.length === 1
         ? { path: `${path.replace(/\/$/, '')}/${entries[0]!.path}` }
@@ -96,7 +96,7 @@ export class FileTreeService {
           };
     await this.audit.around(actor, 'file.write', `drvm/${found.name}`, found.tenantId, details, async () => {
       const written = keepModes ? await this.#withPresentModes(found, path, entries) : entries;
-      await this.home.call(found, 'file.writeTree', { path, entries: written }, { body });
+      await this.primary.call(found, 'file.writeTree', { path, entries: written }, { body });
     });
   }
 
@@ -105,7 +105,7 @@ export class FileTreeService {
     const present = new Map<string, FileStat>();
     for (const path of new Set(entries.map((entry) => posix.dirname(pathOf(entry))))) {
       try {
-        for (const file of (await this.home.call(found, 'file.list', { path })).result)
+        for (const file of (await this.primary.call(found, 'file.list', { path })).result)
           present.set(file.path, file);
       } catch (error) {
         // The batch creates it, or reports what is in its way.

@@ -31,7 +31,7 @@ import { FilesService } from './files.service.js';
 import { TextFilesService } from './text-files.service.js';
 
 const STREAM = 'application/octet-stream';
-const LookQuery = z.object({
+const StatQuery = z.object({
   path: Path,
   list: z.stringbool().default(false),
   stat: z.stringbool().default(false),
@@ -81,7 +81,7 @@ export class FilesController implements OnModuleInit {
   @Get()
   @Endpoint({
     summary: 'List a directory (list=true), or show one file (stat=true)',
-    query: LookQuery,
+    query: StatQuery,
     response: z.union([FileList, FileStat]),
     problems: PROBLEMS,
     description: "Returns a page of files with list=true, otherwise the file's own entry.",
@@ -89,7 +89,7 @@ export class FilesController implements OnModuleInit {
   async look(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(LookQuery)) { path, list }: z.infer<typeof LookQuery>,
+    @Query(new ZodPipe(StatQuery)) { path, list }: z.infer<typeof StatQuery>,
   ): Promise<FileStat | z.infer<typeof FileList>> {
     if (!list) return this.files.stat(actor, drvm, path);
     return { items: await this.files.list(actor, drvm, path), nextCursor: null };

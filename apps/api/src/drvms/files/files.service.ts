@@ -32,21 +32,21 @@ export interface UploadRequest {
 @Injectable()
 export class FilesService {
   constructor(
-    private readonly home: PrimaryService,
+    private readonly primary: PrimaryService,
     private readonly audit: AuditService,
   ) {}
 
   async list(actor: Actor, drvm: string, path: string): Promise<FileStat[]> {
-    return (await this.home.call(await this.#readable(actor, drvm), 'file.list', { path })).result;
+    return (await this.primary.call(await this.#readable(actor, drvm), 'file.list', { path })).result;
   }
 
   async stat(actor: Actor, drvm: string, path: string): Promise<FileStat> {
-    return (await this.home.call(await this.#readable(actor, drvm), 'file.stat', { path })).result;
+    return (await this.primary.call(await this.#readable(actor, drvm), 'file.stat', { path })).result;
   }
 
   /**
    * The bytes of a file, piece after piece, each fetched when the one before has been taken. The first is fetched
-   * before this answers, so that an error about the file can still be told.
+   * before this returns, so that an error about the file can still be reported.
    */
   async read(
     actor: Actor,
@@ -64,7 +64,7 @@ export class FilesService {
   async readStart(actor: Actor, drvm: string, path: string): Promise<{ bytes: Uint8Array; size: number }> {
     const found = await this.#readable(actor, drvm);
     await this.audit.record(actor, 'file.read', `drvm/${found.name}`, found.tenantId, { path });
-    const { result, body } = await this.home.call(found, 'file.read', { path, length: PIECE_BYTES });
+    const { result, body } = await this.primary.call(found, 'file.read', { path, length: PIECE_BYTES });
     return { bytes: body, size: result.size };
   }
 
@@ -76,7 +76,7 @@ export class FilesService {
     from = 0,
   ): Promise<AsyncGenerator<Uint8Array>> {
     const fetch = (offset: number) =>
-      this.home.call(found, 'file.read', { path, offset, length: PIECE_BYTES }, { signal });
+      this.primary.call(found, 'file.read', { path, offset, length: PIECE_BYTES }, { signal });
     const first = await fetch(from);
     async function* pieces(): AsyncGenerator<Uint8Array> {
       let piece = first;
@@ -114,7 +114,7 @@ export class FilesService {
         for await (const piece of inPieces(source)) {
           signal.throwIfAborted();
           requireFits(size + piece.length, limit, found.name);
-          await this.home.call(
+          await this.primary.call(
             found,
             'file.write',
             { path: draft, offset: size, parents: parents && size === 0, mode: draftMode },
@@ -123,19 +123,19 @@ export class FilesService {
           size += piece.length;
         }
         await beforeReplace?.();
-        await this.home.call(found, 'file.rename', { from: draft, to: path, keep }, { signal });
+        await this.primary.call(found, 'file.rename', { from: draft, to: path, keep }, { signal });
       } catch (error) {
-        await this.home.call(found, 'file.remove', { path: draft }).catch(() => undefined);
+        await this.primary.call(found, 'file.remove', { path: draft }).catch(() => undefined);
         throw error;
       }
     });
-    return (await this.home.call(found, 'file.stat', { path })).result;
+    return (await this.primary.call(found, 'file.stat', { path })).result;
   }
 
   /** What is wrong with the path is left for the write to report. */
   async #permissionsOf(found: DrvmRow, path: string): Promise<number> {
     try {
-      const { kind, mode } = (await this.home.call(found, 'file.stat', { path })).result;
+      const { kind, mode } = (await this.primary.call(found, 'file.stat', { path })).result;
       return kind === 'file' ? mode & 0o777 : NEW_FILE_MODE;
     } catch (error) {
       if (['NotFound', 'InvalidInput'].includes(DrvsError.from(error).code)) return NEW_FILE_MODE;
@@ -146,34 +146,34 @@ export class FilesService {
   async makeDirectory(actor: Actor, drvm: string, path: string, parents: boolean): Promise<FileStat> {
     const found = await this.writable(actor, drvm);
     await this.#audited(actor, found, 'file.mkdir', { path }, () =>
-      this.home.call(found, 'file.makeDirectory', { path, parents }),
+      this.primary.call(found, 'file.makeDirectory', { path, parents }),
     );
-    return (await this.home.call(found, 'file.stat', { path })).result;
+    return (await this.primary.call(found, 'file.stat', { path })).result;
   }
 
   async rename(actor: Actor, drvm: string, from: string, to: string): Promise<FileStat> {
     const found = await this.writable(actor, drvm);
     await this.#audited(actor, found, 'file.rename', { from, to }, () =>
-      this.home.call(found, 'file.rename', { from, to }),
+      this.primary.call(found, 'file.rename', { from, to }),
     );
-    return (await this.home.call(found, 'file.stat', { path: to })).result;
+    return (await this.primary.call(found, 'file.stat', { path: to })).result;
   }
 
   async remove(actor: Actor, drvm: string, path: string, recursive: boolean): Promise<void> {
     const found = await this.writable(actor, drvm);
     await this.#audited(actor, found, 'file.remove', { path }, () =>
-      this.home.call(found, 'file.remove', { path, recursive }),
+      this.primary.call(found, 'file.remove', { path, recursive }),
     );
   }
 
   #readable(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'file:read');
-    return this.home.use(actor, drvm, 'view');
+    return this.primary.use(actor, drvm, 'view');
   }
 
   writable(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'file:write');
-    return this.home.use(actor, drvm, 'use');
+    return this.primary.use(actor, drvm, 'use');
   }
 
   #audited(

@@ -12,9 +12,9 @@ import { settingRepository } from '../../platform/settings/setting.repository.js
 import { DrvmsService } from '../lifecycle/drvms.service.js';
 import {
   type DrvmFacts,
+  evaluateLease,
   type LeaseClock,
   type LeaseEffect,
-  lookAtLease,
   readLeaseClock,
 } from '../placement/lease-machine.js';
 import { ResizeService } from '../resize/resize.service.js';
@@ -22,9 +22,9 @@ import { type LeaseChange, leaseRepository } from '../state/lease.repository.js'
 import { isIdle } from './idle.js';
 import { shrunkTo } from './shrink.js';
 
-const LOOK_EVERY_MS = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 const CLOCK_SETTING = 'lease.clock';
-const LEASES_PER_LOOK = 10_000;
+const MAX_LEASES_PER_CHECK = 10_000;
 
 const WITH_DRVM = {
   drvm: {
@@ -41,11 +41,11 @@ const WITH_DRVM = {
 } satisfies Prisma.LeaseInclude;
 type LeaseRow = Prisma.LeaseGetPayload<{ include: typeof WITH_DRVM }>;
 
-/** Looks at the leases and does what `lookAtLease` says, in one API process at a time, by the database's clock. */
+/** Checks the leases and does what `evaluateLease` decides, in one API process at a time, by the database's clock. */
 @Injectable()
 export class LeaseLoop extends RecurringService {
   readonly #logger = new Logger('Leases');
-  protected readonly rounds = new Recurring(LOOK_EVERY_MS, () => this.look(), this.#logger);
+  protected readonly rounds = new Recurring(POLL_INTERVAL_MS, () => this.check(), this.#logger);
 
   constructor(
     private readonly database: Database,
@@ -57,18 +57,18 @@ export class LeaseLoop extends RecurringService {
   }
 
   /** @param now the database's time, but in tests */
-  async look(now?: Date): Promise<void> {
+  async check(now?: Date): Promise<void> {
     if ((await this.database.unrestricted.lease.count()) === 0) return;
     await this.session.alone('leases', async (held) => {
       const { nowMs, isSure } = await this.#readClock(now);
       const leases = await this.database.unrestricted.lease.findMany({
         include: WITH_DRVM,
         orderBy: { endsAt: 'asc' },
-        take: LEASES_PER_LOOK,
+        take: MAX_LEASES_PER_CHECK,
       });
       // The DRVMs are read by a second statement, and one may have been deleted in between.
       for (const lease of leases.filter(({ drvm }) => drvm !== null)) {
-        for (const effect of lookAtLease(
+        for (const effect of evaluateLease(
           factsOf(lease),
           drvmFactsOf(lease),
           nowMs,
@@ -128,7 +128,7 @@ export class LeaseLoop extends RecurringService {
         return;
       case 'delete':
         await this.drvms.remove(SYSTEM, lease.drvmId, null);
-        return this.#tell(lease, {
+        return this.#record(lease, {
           kind: 'lease.files-deleted',
           text: `the files of ${name} are being deleted: the retention period of its lease is over`,
         });
@@ -146,7 +146,7 @@ export class LeaseLoop extends RecurringService {
     const { name, dvos } = lease.drvm;
     const action = wanted === 'suspend' && !capabilitiesOf(dvos).suspension ? 'stop' : wanted;
     const since = lease.idleSince?.toISOString() ?? 'some time ago';
-    const said = `${name} has been idle since ${since}`;
+    const summary = `${name} has been idle since ${since}`;
     if (action === 'stop') await this.drvms.stop(SYSTEM, lease.drvmId, null);
     if (action === 'suspend') await this.drvms.suspend(SYSTEM, lease.drvmId, null);
     if (action === 'shrink') {
@@ -162,7 +162,7 @@ export class LeaseLoop extends RecurringService {
     await this.#note(
       lease,
       { idleActedAt: at },
-      { kind: 'lease.idle', text: `${said}: ${done}`, data: { action } },
+      { kind: 'lease.idle', text: `${summary}: ${done}`, data: { action } },
     );
   }
 
@@ -175,11 +175,11 @@ export class LeaseLoop extends RecurringService {
     });
   }
 
-  async #tell(lease: LeaseRow, words: EventWords): Promise<void> {
+  async #record(lease: LeaseRow, words: EventWords): Promise<void> {
     await this.database.system((tx) => recordEvent(tx, { ...aboutDrvm(lease.drvm), ...words }));
   }
 
-  /** Another operation may have begun in between: the next look does it. */
+  /** Another operation may have begun in between: the next check does it. */
   #failed(lease: LeaseRow, effect: LeaseEffect, error: unknown): void {
     const { code, message } = DrvsError.from(error);
     if (code === 'OperationUnderWay' || code === 'StateConflict' || code === 'NotFound') return;

@@ -114,7 +114,7 @@ export class LeasesService {
       if (!before) throw noLease(drvm.name);
       requireGeneration(`the lease of ${drvm.name}`, generation, before.generation);
       await leaseRepository.remove(tx, drvm.id);
-      await this.#tell(tx, actor, drvm, {
+      await this.#record(tx, actor, drvm, {
         kind: 'lease.removed',
         text: `removed the lease of ${drvm.name}: the DRVM no longer expires`,
         data: { by: actorLabel(actor) },
@@ -134,12 +134,12 @@ export class LeasesService {
       await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvm.id}::uuid FOR UPDATE`;
       const before = await tx.lease.findUnique({ where: { drvmId: drvm.id } });
       if (before) requireGeneration(`the lease of ${drvm.name}`, generation, before.generation);
-      await this.#tell(tx, actor, drvm, await change(tx, drvm, before));
+      await this.#record(tx, actor, drvm, await change(tx, drvm, before));
       return leaseViewOf(await tx.lease.findUniqueOrThrow({ where: { drvmId: drvm.id } }), drvm);
     });
   }
 
-  async #tell(tx: Transaction, actor: Actor, drvm: DrvmRow, words: EventWords): Promise<void> {
+  async #record(tx: Transaction, actor: Actor, drvm: DrvmRow, words: EventWords): Promise<void> {
     await recordEvent(tx, {
       ...words,
       ...aboutDrvm(drvm),

@@ -5,7 +5,7 @@ import type { ResizeDrvm } from '../resize/resize-request.js';
 /** Room above what it uses, so that the programs that wait in it do not meet the wall at their first breath. */
 const HEADROOM = 1.5;
 /** A shrink that gains less than this part of the CPU is not worth it. */
-const GAIN_LEAST = 0.1;
+const MIN_GAIN = 0.1;
 
 /**
  * What an idle DRVM is shrunk to: CPU to the least that its slices can be, memory to what it uses and half as much
@@ -25,7 +25,7 @@ export function shrunkTo(
   const memoryMiB = sum(({ memoryMiB: held, usedMemoryMiB }) =>
     Math.min(held, Math.max(MIN_SLICE_MEMORY_MIB, Math.ceil((usedMemoryMiB + memoryOverheadMiB) * HEADROOM))),
   );
-  const isWorthIt = sum((slice) => slice.cpuMilli) * (1 - GAIN_LEAST) > cpuMilli;
+  const isWorthIt = sum((slice) => slice.cpuMilli) * (1 - MIN_GAIN) > cpuMilli;
   if (!isWorthIt) return null;
   const ceiling = {
     cpu: sum((slice) => Math.max(slice.cpuMilli, slice.ceilingCpuMilli)) / 1000,

@@ -13,7 +13,7 @@ export type CreationResponse =
   | { operation: OperationView; drvm: DrvmView }
   | { waiting: WaitingView };
 
-/** What a creation may answer, whatever its request was made of. */
+/** The responses of a creation, for any kind of request. */
 export const CREATION_RESPONSES = {
   status: 202,
   response: DrvmOperationView,

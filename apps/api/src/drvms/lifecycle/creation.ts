@@ -12,7 +12,7 @@ import type { PlannedSlice } from '../../operations/operation-plan.js';
 import { acceptedView, type OperationRows } from '../../operations/operation-view.js';
 import { newId } from '../../platform/database/new-id.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
-import type { SealedNode } from '../placement/cluster-snapshot.js';
+import type { ChecksummedNode } from '../placement/cluster-snapshot.js';
 import { chargeOf } from '../placement/on-demand.js';
 import type { Affinities } from '../placement/placement-terms.js';
 import { ceilingColumns } from '../placement/placement-writes.js';
@@ -20,7 +20,7 @@ import { type DrvmViewRow, drvmViewOf, INITIAL_COLUMNS } from '../state/drvm.rep
 import { noImage } from '../state/drvm-image.js';
 import type { PlacedMember } from './drvm-batch.js';
 
-/** The statement that writes planned DRVMs down: the function of the database says what it looks at before. */
+/** The statement that stores planned DRVMs; the database function documents its checks. */
 export const LEDGER_CREATE = {
   name: 'ledger-create',
   text: 'SELECT ledger_create($1::jsonb) AS answer',
@@ -29,14 +29,14 @@ export const LEDGER_CREATE = {
 /** The plan was overtaken: what it counted on has been given to somebody else meanwhile. */
 export class PlanOvertaken extends Error {}
 
-type SliceAnswer = Omit<DrvmViewRow['slices'][number], 'node' | 'isInStep'> & { nodeId: string };
+type CreatedSlice = Omit<DrvmViewRow['slices'][number], 'node' | 'isInStep'> & { nodeId: string };
 type Quota = Record<keyof ResourceAmounts, number | null>;
 export type LedgerResult =
   | { refused: 'tenant' }
   | { refused: 'name' | 'image'; name: string }
   | { refused: 'quota'; tenant: string; quota: Quota; used: ResourceAmounts }
   | { refused: 'overtaken'; name: string }
-  | { refused?: undefined; slices: SliceAnswer[]; createdAtMs: number };
+  | { refused?: undefined; slices: CreatedSlice[]; createdAtMs: number };
 
 export interface CreationTenant {
   id: string;
@@ -112,7 +112,7 @@ export class Creation {
 
   /** The argument of `ledger_create`. @param seen the nodes as they were when the places were chosen */
   toJson(
-    seen: readonly SealedNode[],
+    seen: readonly ChecksummedNode[],
     seenSinceMs: number,
     affinities: Affinities,
     { label, action, object, details }: CreatorNames,
@@ -168,22 +168,22 @@ export class Creation {
    * What was made, as it is shown.
    * @throws PlanOvertaken; DrvsError AlreadyExists, QuotaExceeded, NotFound when the ledger did not take it
    */
-  made(answer: LedgerResult): { operation: OperationView; drvm: DrvmView }[] {
-    switch (answer.refused) {
+  made(response: LedgerResult): { operation: OperationView; drvm: DrvmView }[] {
+    switch (response.refused) {
       case 'tenant':
         throw new DrvsError('NotFound', 'the tenant was removed meanwhile', { field: 'tenant' });
       case 'name':
-        throw nameTaken(this.tenant, answer.name);
+        throw nameTaken(this.tenant, response.name);
       case 'image':
-        throw noImage(this.tenant.name, answer.name);
+        throw noImage(this.tenant.name, response.name);
       case 'quota':
-        requireQuota(answer.tenant, answer.quota, answer.used, this.#total);
+        requireQuota(response.tenant, response.quota, response.used, this.#total);
         throw new Error('the ledger refused what the quota allows');
       case 'overtaken':
-        throw new PlanOvertaken(`node ${answer.name} has changed since the placement was planned`);
+        throw new PlanOvertaken(`node ${response.name} has changed since the placement was planned`);
     }
-    const createdAt = new Date(answer.createdAtMs);
-    const slicesOf = Map.groupBy(answer.slices, ({ drvmId }) => drvmId);
+    const createdAt = new Date(response.createdAtMs);
+    const slicesOf = Map.groupBy(response.slices, ({ drvmId }) => drvmId);
     return this.drvms.map(
       ({
         id,
@@ -229,7 +229,11 @@ export class Creation {
 }
 
 /** @throws PlanOvertaken if the nodes are not alike: a claimed candidate may have been listed for another kind */
-function nodeGroupOf(host: HostNeeds, slices: readonly ChosenSlice[], seen: readonly SealedNode[]): string[] {
+function nodeGroupOf(
+  host: HostNeeds,
+  slices: readonly ChosenSlice[],
+  seen: readonly ChecksummedNode[],
+): string[] {
   const nodes = seen.filter(({ id }) => slices.some(({ nodeId }) => nodeId === id));
   const [first, ...others] = nodes.map((node) => alikeTraitsOf(node, host));
   if (first && others.every((traits) => traits?.join() === first.join())) return first;

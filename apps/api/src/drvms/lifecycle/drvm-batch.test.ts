@@ -85,9 +85,11 @@ describe('DRVMs created together', () => {
     await exclusively(api.app.get(Database), (tx) => tx.drvm.deleteMany());
     (await api.admin.patch('/tenants/fisica', { quota: { cpu: null } })).expect(200);
     // Three nodes of 1 vCPU and 1024 MiB hold fifteen of these.
-    const answers = await Promise.all(Array.from({ length: 6 }, (_, n) => batch(named(4, {}, 100 + n * 4))));
-    expect(answers.filter(({ status }) => status === 202)).toHaveLength(3);
-    expect(answers.filter(({ status }) => status === 422)).toHaveLength(3);
+    const responses = await Promise.all(
+      Array.from({ length: 6 }, (_, n) => batch(named(4, {}, 100 + n * 4))),
+    );
+    expect(responses.filter(({ status }) => status === 202)).toHaveLength(3);
+    expect(responses.filter(({ status }) => status === 422)).toHaveLength(3);
     const rows = await api.app.get(Database).unrestricted.inventory.findMany();
     expect(rows.every(({ used, total }) => used <= total)).toBe(true);
     expect(await count()).toBe(12);

@@ -8,7 +8,7 @@ import { chargeOf } from '../placement/on-demand.js';
 import type { BackupWork } from '../state/backup-work.js';
 
 /** DRVMs created together at most: about half a second of the ledger. */
-export const BATCH_MAX = 500;
+export const MAX_BATCH_SIZE = 500;
 
 /** Several DRVMs of one tenant, all or none: for instance one for each student of a course. */
 export const NewDrvms = z.strictObject({
@@ -27,7 +27,7 @@ export const NewDrvms = z.strictObject({
       }),
     )
     .min(1)
-    .max(BATCH_MAX)
+    .max(MAX_BATCH_SIZE)
     .refine((all) => new Set(all.map(({ name }) => name)).size === all.length, 'two have the same name'),
 });
 export type NewDrvms = z.infer<typeof NewDrvms>;

@@ -43,7 +43,7 @@ import { isId } from '../../platform/http/reference.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { claimedPlan } from '../placement/candidate-store.js';
-import { clusterSnapshot, type SealedNode } from '../placement/cluster-snapshot.js';
+import { type ChecksummedNode, clusterSnapshot } from '../placement/cluster-snapshot.js';
 import {
   NewDrvm,
   placementRequestOf,
@@ -130,7 +130,7 @@ interface Restore {
 }
 
 /** The nodes as they were seen, what the DRVMs are bound to, and what the audit says. */
-type WhatWasSeen = [seen: readonly SealedNode[], affinities: Affinities, names: CreatorNames];
+type WhatWasSeen = [seen: readonly ChecksummedNode[], affinities: Affinities, names: CreatorNames];
 
 /** A DRVM of a batch, and the operation that builds it. */
 export interface CreatedDrvm {
@@ -270,7 +270,7 @@ export class DrvmsService {
     underLock: boolean,
   ): Promise<Created> {
     const { input, request } = member;
-    let seen: SealedNode[] = [];
+    let seen: ChecksummedNode[] = [];
     let planned: PlacementPlan | null = null;
     if (input.candidate !== undefined) {
       planned = await claimedPlan(this.database, tenant.id, input, request);
@@ -577,7 +577,7 @@ export class DrvmsService {
     request: PlacementRequest,
     affinities: Affinities,
     isOfAll = false,
-  ): Promise<SealedNode[]> {
+  ): Promise<ChecksummedNode[]> {
     const only =
       Array.isArray(request.nodes) && !isOfAll ? { names: request.nodes as readonly string[] } : undefined;
     const about = [...affinities.together, ...affinities.apart];
@@ -606,7 +606,7 @@ function jsonOf(creation: Creation, [seen, affinities, names]: WhatWasSeen): str
   return creation.toJson(seen, Date.now() - NODE_DOWN_AFTER_MS, affinities, names);
 }
 
-/** Plans for the actor: a refusal tells a tenant nothing about nodes that it may not see. */
+/** Plans for the actor: a refusal reveals to a tenant nothing about nodes that it may not see. */
 function place(
   actor: Actor,
   { input, request }: BatchMember,
@@ -624,12 +624,12 @@ function inNodeOrder(plan: PlacementPlan): PlacementPlan['slices'] {
   return [...plan.slices].sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
 }
 
-/** Locks the inventories of the plan's nodes and looks again. @returns them as they are now. @throws PlanOvertaken */
+/** Locks the inventories of the plan's nodes and reads them again. @returns them as they are now. @throws PlanOvertaken */
 async function requireStillFree(
   tx: Transaction,
   plan: PlacementPlan,
   { input, request }: BatchMember,
-): Promise<SealedNode[]> {
+): Promise<ChecksummedNode[]> {
   const ids = inNodeOrder(plan).map(({ nodeId }) => nodeId);
   await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ANY(${ids}::uuid[]) ORDER BY node_id, class FOR UPDATE`;
   const nodes = await clusterSnapshot(tx, ids);

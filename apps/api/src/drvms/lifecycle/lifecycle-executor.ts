@@ -68,12 +68,12 @@ import { isLasting, programsLost, resumeError, saveWithinMs } from './suspension
 
 /** Guests get this long to end on SIGTERM. */
 const STOP_GRACE_MS = 5_000;
-/** A stop or deletion does not wait for a node that is down: the node is told when it comes back. */
+/** A stop or deletion does not wait for a node that is down: the node is reconciled when it comes back. */
 const AWAY_GRACE_MS = 3_000;
 /** How often the containers of a starting DRVM are asked. */
 const STATUS_EVERY_MS = 200;
 const STATUS_TIMEOUT_MS = 2_000;
-/** An agent that does not answer is not waited for longer: what is left there it is told to remove with its next report. */
+/** An agent that does not respond is not waited for longer: what is left there is removed at its next report. */
 const UNDO_MS = 10_000;
 
 const LEFT_BEHIND = 'the node is down; what is left there is removed when it comes back';
@@ -213,7 +213,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
           await whileUp(this.database, slice.nodeId, options, work, AWAY_GRACE_MS);
         } catch (error) {
           if (signal.aborted) throw error;
-          // Nothing is lost: what a node still holds against the ledger it is told to remove at its next heartbeat.
+          // Nothing is lost: what a node still holds against the ledger is removed at its next heartbeat.
           this.#logger.warn(`rolling back on ${slice.nodeName}: ${(error as Error).message}`);
           context.log(
             `${slice.nodeName} did not roll back its part (${(error as Error).message}); it is reconciled at its next report`,
@@ -281,14 +281,14 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     slice: PlannedSlice,
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
-    const answer = await unlessLeftOut(this.database, context, slice, options, (own) =>
+    const response = await unlessLeftOut(this.database, context, slice, options, (own) =>
       this.#run(slice, 'drvm.prepare', { ...ids(context), index: slice.index }, own),
     );
-    if (answer === null) {
+    if (response === null) {
       requireImageNode(await this.#drvm(context.drvmId));
       return { skipped: STARTED_LATER };
     }
-    const prepared = AgentMethods['drvm.prepare'].result.parse(answer);
+    const prepared = AgentMethods['drvm.prepare'].result.parse(response);
     const { host, port } = prepared;
     return {
       output: prepared,
@@ -347,8 +347,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     // Replicas of release 0.2.0 do not wait for a primary that has an image.
     if (primary && primary.index !== slice.index && isReplicated(drvm) && isImageOnPrimary(drvm))
       await start(primary, { ...options, key: `${options.key}.primary` });
-    const answer = await start(slice, options);
-    const state = AgentMethods['drvm.start'].result.parse(answer);
+    const response = await start(slice, options);
+    const state = AgentMethods['drvm.start'].result.parse(response);
     return {
       settle: async (tx) => {
         await sliceRepository.setContainer(tx, slice.sliceId, stateColumns(state));
@@ -479,8 +479,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const primary = primarySliceOf({ name, homeIndex, slices: await this.#slicesNow(context) });
     const params = { ...ids(context), timeoutMs: saveWithinMs(memoryBytes) };
     const work = (own: NodeJobOptions) => this.#run(primary, 'drvm.suspend', params, own, null);
-    const answer = await whileUp(this.database, primary.nodeId, options, work, AWAY_GRACE_MS);
-    return AgentMethods['drvm.suspend'].result.parse(answer);
+    const response = await whileUp(this.database, primary.nodeId, options, work, AWAY_GRACE_MS);
+    return AgentMethods['drvm.suspend'].result.parse(response);
   }
 
   async #settleStopped(context: OperationContext): Promise<StepOutcome> {
@@ -549,7 +549,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
     const { name, homeIndex } = await this.#drvm(context.drvmId);
-    const home = primarySliceOf({ name, homeIndex, slices: context.slices });
+    const primary = primarySliceOf({ name, homeIndex, slices: context.slices });
     const { pid, from, to, mode } = context.params as {
       pid: number;
       from?: string;
@@ -557,9 +557,9 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       mode?: MigrationMode;
     };
     const deadline = new Deadline(options.withinMs);
-    const isOverdue = () => deadline.hasPassed && this.links.get(home.nodeId) !== undefined;
-    const answer = await this.#run(
-      home,
+    const isOverdue = () => deadline.hasPassed && this.links.get(primary.nodeId) !== undefined;
+    const response = await this.#run(
+      primary,
       'process.migrate',
       { ...ids(context), pid, to, mode, bytes },
       options,
@@ -569,7 +569,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         ? stillMigrating(name, pid)
         : error;
     });
-    const result = MigrationResult.parse(answer);
+    const result = MigrationResult.parse(response);
     return {
       result,
       event: {
@@ -599,7 +599,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     }
   }
 
-  /** For what is done without a node that is down, and made good when it comes back. */
+  /** For what is done without a node that is down, and reconciled when it comes back. */
   async #unlessDown(
     slice: PlannedSlice,
     options: NodeJobOptions,

@@ -24,10 +24,10 @@ async function fresh(nodes: number): Promise<void> {
 }
 
 describe('fifty creations at once for the last free resources', () => {
-  it('succeed exactly as often as they fit, and the others are told what is short', async () => {
+  it('succeed exactly as often as they fit, and the others learn what is short', async () => {
     await fresh(3);
     // Three nodes of 1 vCPU hold twelve DRVMs of a quarter each.
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 50 }, (_, n) =>
         api.admin.post<Problem>('/drvms', {
           name: `d${n}`,
@@ -38,9 +38,9 @@ describe('fifty creations at once for the last free resources', () => {
         }),
       ),
     );
-    const count = (status: number) => answers.filter((answer) => answer.status === status).length;
+    const count = (status: number) => responses.filter((response) => response.status === status).length;
     expect([count(202), count(422)]).toEqual([12, 38]);
-    for (const { body } of answers.filter(({ status }) => status === 422)) {
+    for (const { body } of responses.filter(({ status }) => status === 422)) {
       expect(body.code).toBe('InsufficientResources');
       expect(body.detail).toContain('none of 3 nodes qualifies');
     }
@@ -52,7 +52,7 @@ describe('fifty creations at once for the last free resources', () => {
   it('holds for DRVMs over several nodes, for exclusive ones, and for competing tenants', async () => {
     await fresh(4);
     for (const name of ['t0', 't1', 't2', 't3']) (await api.admin.post('/tenants', { name })).expect(201);
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 40 }, (_, n) =>
         api.admin.post<Problem>('/drvms', {
           name: `d${n}`,
@@ -64,7 +64,7 @@ describe('fifty creations at once for the last free resources', () => {
         }),
       ),
     );
-    expect(new Set(answers.map(({ status }) => status))).toEqual(new Set([202, 422]));
+    expect(new Set(responses.map(({ status }) => status))).toEqual(new Set([202, 422]));
     await ledgerAddsUp();
     const allocations = (await api.admin.get<Page<AllocationView>>('/allocations?limit=500')).expect(
       200,
@@ -73,7 +73,7 @@ describe('fifty creations at once for the last free resources', () => {
       expect(allocations.filter((other) => other.node === node)).toHaveLength(1);
     }
     const drvms = (await api.admin.get<Page<DrvmView>>('/drvms?limit=500')).expect(200).items;
-    expect(drvms).toHaveLength(answers.filter(({ status }) => status === 202).length);
+    expect(drvms).toHaveLength(responses.filter(({ status }) => status === 202).length);
   });
 
   it('stands together with deletions that take the same locks in another order', async () => {
@@ -100,10 +100,10 @@ describe('fifty creations at once for the last free resources', () => {
         await tx.drvm.deleteMany({ where: { id: drvm.id } });
       });
     };
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 24 }, (_, n) => (n % 3 === 2 ? remove() : make(n))),
     );
-    const statuses = answers.flatMap((answer) => (answer ? [answer.status] : []));
+    const statuses = responses.flatMap((response) => (response ? [response.status] : []));
     expect(statuses.every((status) => status === 202 || status === 422)).toBe(true);
     await ledgerAddsUp();
   });
@@ -111,7 +111,7 @@ describe('fifty creations at once for the last free resources', () => {
   it('respects the quota of the tenant in the same transaction', async () => {
     await fresh(3);
     (await api.admin.patch('/tenants/fisica', { quota: { cpu: 1 } })).expect(200);
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 12 }, (_, n) =>
         api.admin.post<Problem>('/drvms', {
           name: `d${n}`,
@@ -122,8 +122,8 @@ describe('fifty creations at once for the last free resources', () => {
         }),
       ),
     );
-    expect(answers.filter(({ status }) => status === 202)).toHaveLength(4);
-    const refused = answers.find(({ status }) => status === 422)?.body;
+    expect(responses.filter(({ status }) => status === 202)).toHaveLength(4);
+    const refused = responses.find(({ status }) => status === 422)?.body;
     expect(refused?.code).toBe('QuotaExceeded');
     expect(refused?.detail).toBe(
       'the quota of fisica is insufficient: 0.25 vCPU requested, 1 vCPU of 1 vCPU allocated',

@@ -1,24 +1,24 @@
 import { describe, expect, it } from '@jest/globals';
 import { afterRefusal, HOLD_MS, isDue, isHolding, MAX_PASSED_OVER, type WaitingTurn } from './queue-rule.js';
 
-const fresh: WaitingTurn = { attempts: 0, passedOver: 0, nextLookAtMs: 0, holdUntilMs: null };
+const fresh: WaitingTurn = { attempts: 0, passedOver: 0, nextCheckAtMs: 0, holdUntilMs: null };
 
 describe('the rule of the queue', () => {
-  it('looks less and less often at what does not fit, and at once when the ledger has changed', () => {
+  it('checks less and less often what does not fit, and at once when the ledger has changed', () => {
     let turn = fresh;
     const pauses: number[] = [];
-    for (let time = 0; pauses.length < 12; time = turn.nextLookAtMs) {
+    for (let time = 0; pauses.length < 12; time = turn.nextCheckAtMs) {
       turn = afterRefusal(turn, 0, time);
-      pauses.push(turn.nextLookAtMs - time);
+      pauses.push(turn.nextCheckAtMs - time);
     }
     expect(pauses.slice(0, 4)).toEqual([2_000, 4_000, 8_000, 16_000]);
     expect(pauses.at(-1)).toBe(300_000);
-    expect(isDue(turn, turn.nextLookAtMs - 1, false)).toBe(false);
-    expect(isDue(turn, turn.nextLookAtMs - 1, true)).toBe(true);
-    expect(isDue(turn, turn.nextLookAtMs, false)).toBe(true);
+    expect(isDue(turn, turn.nextCheckAtMs - 1, false)).toBe(false);
+    expect(isDue(turn, turn.nextCheckAtMs - 1, true)).toBe(true);
+    expect(isDue(turn, turn.nextCheckAtMs, false)).toBe(true);
   });
 
-  it('lets what was passed over often enough hold the door for a while, and no longer', () => {
+  it('lets what was passed over often enough block the queue for a while, and no longer', () => {
     let turn = fresh;
     for (let passed = 0; passed < MAX_PASSED_OVER; passed++) {
       expect(isHolding(turn, passed)).toBe(false);

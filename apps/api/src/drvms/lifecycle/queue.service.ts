@@ -31,9 +31,9 @@ import { devicesAsked } from '../placement/placement-terms.js';
 import { DrvmsService } from './drvms.service.js';
 import { afterRefusal, isDue, isHolding, type WaitingTurn } from './queue-rule.js';
 
-const LOOK_EVERY_MS = 2_000;
-/** Requests looked at in one pass; the rest is looked at in the next. */
-const LOOKS_PER_PASS = 50;
+const POLL_INTERVAL_MS = 2_000;
+/** Requests checked in one pass; the rest wait for the next. */
+const MAX_CHECKS_PER_PASS = 50;
 const MAX_WAITING_PER_TENANT = 200;
 /** Requests that no longer wait are shown for so long. */
 const ENDED_SHOWN_MS = 7 * 86_400_000;
@@ -43,12 +43,12 @@ type Created = { operation: OperationView; drvm: DrvmView };
 
 /**
  * Creations that wait for room, let in by dominant-resource fairness (`fairOrder`) and by the rule in `queue-rule.ts`.
- * Durable: one API process at a time looks at them, and another goes on where it died.
+ * Durable: one API process at a time checks them, and another goes on where it died.
  */
 @Injectable()
 export class QueueService extends RecurringService {
   readonly #logger = new Logger('Queue');
-  protected readonly rounds = new Recurring(LOOK_EVERY_MS, () => this.look(), this.#logger);
+  protected readonly rounds = new Recurring(POLL_INTERVAL_MS, () => this.check(), this.#logger);
   #ledgerSeen = '';
 
   constructor(
@@ -202,7 +202,7 @@ export class QueueService extends RecurringService {
   }
 
   /** One pass, in this process while in no other. */
-  async look(): Promise<void> {
+  async check(): Promise<void> {
     const now = new Date();
     const some = await this.database.unrestricted.waitingRequest.count({
       where: { state: 'waiting', OR: [{ notBefore: null }, { notBefore: { lte: now } }] },
@@ -219,12 +219,12 @@ export class QueueService extends RecurringService {
     );
     const refused: WaitingRequest[] = [];
     const letInAfter = new Map<string, number>();
-    let looks = 0;
+    let checks = 0;
     for (const row of await this.#inOrder(due)) {
       const turn = turnOf(row);
-      if (looks >= LOOKS_PER_PASS || !isDue(turn, now, hasChanged)) continue;
+      if (checks >= MAX_CHECKS_PER_PASS || !isDue(turn, now, hasChanged)) continue;
       held.throwIfAborted();
-      looks++;
+      checks++;
       const wasLetIn = await this.#tryOne(row);
       if (wasLetIn) for (const { id } of refused) letInAfter.set(id, (letInAfter.get(id) ?? 0) + 1);
       else {
@@ -239,13 +239,13 @@ export class QueueService extends RecurringService {
         data: {
           attempts: turn.attempts,
           passedOver: turn.passedOver,
-          nextLookAt: new Date(turn.nextLookAtMs),
+          nextLookAt: new Date(turn.nextCheckAtMs),
           holdUntil: turn.holdUntilMs === null ? null : new Date(turn.holdUntilMs),
         },
       });
     }
-    // A pass that was broken off, or did not come to all of them, has answered nothing for the rest.
-    if (looks < LOOKS_PER_PASS) this.#ledgerSeen = ledger;
+    // A pass that was interrupted, or did not reach all of them, has decided nothing for the rest.
+    if (checks < MAX_CHECKS_PER_PASS) this.#ledgerSeen = ledger;
   }
 
   /** Whether it no longer waits for room: it was let in, or can never be. */
@@ -408,7 +408,7 @@ function turnOf(row: WaitingRequest): WaitingTurn {
   return {
     attempts: row.attempts,
     passedOver: row.passedOver,
-    nextLookAtMs: row.nextLookAt.getTime(),
+    nextCheckAtMs: row.nextLookAt.getTime(),
     holdUntilMs: row.holdUntil?.getTime() ?? null,
   };
 }

@@ -124,7 +124,7 @@ async function requireQuotaFor(tx: Transaction, drvm: SpecifiedDrvm, released: S
   }
 }
 
-/** Tells the power planner of a start that a node which is off could make room for. Other errors are ignored. */
+/** Notifies the power planner of a start that a node which is off could make room for. Other errors are ignored. */
 export async function noteRefusedStart(database: Database, drvmId: string, error: unknown): Promise<void> {
   if (!(error instanceof DrvsError) || error.details?.waitsForNode !== true) return;
   await drvmRepository.setStartRefused(database.unrestricted, drvmId);

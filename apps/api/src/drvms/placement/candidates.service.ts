@@ -114,9 +114,9 @@ export class CandidatesService {
     const isNever = quota.some((each) => each.requested > each.quota);
     const base = {
       verdict: overQuota ? (isNever ? ('never' as const) : ('not-now' as const)) : ('now' as const),
-      quota: quota.map(({ class: name, quota: most, used, requested }) => ({
+      quota: quota.map(({ class: name, quota: limit, used, requested }) => ({
         class: name,
-        quota: most,
+        quota: limit,
         used,
         requested,
       })),
@@ -125,13 +125,13 @@ export class CandidatesService {
       nearest: null,
       best: null,
     };
-    const said = overQuota ? [overQuota.message] : [];
+    const summary = overQuota ? [overQuota.message] : [];
     try {
       const [set] = listCandidates(request, snapshot, { seed: 0, wanted: 1 }).candidates;
       const { id: _, ...best } = candidateViewOf('', 1, set as CandidateSet);
       return {
         ...base,
-        message: said[0] ?? `it fits now, on ${best.slices.map(({ node }) => node).join(', ')}`,
+        message: summary[0] ?? `it fits now, on ${best.slices.map(({ node }) => node).join(', ')}`,
         hint: overQuota?.hint ?? null,
         best,
       };
@@ -141,7 +141,7 @@ export class CandidatesService {
       return {
         ...base,
         verdict: isNever || refusal.verdict === 'never' ? 'never' : 'not-now',
-        message: [...said, error.message].join('; '),
+        message: [...summary, error.message].join('; '),
         hint: [overQuota?.hint, error.hint].filter((hint) => hint !== undefined).join(' ') || null,
         short: [
           ...refusal.short.map(({ class: name, requested, available }) => ({

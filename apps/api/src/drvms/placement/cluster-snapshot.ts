@@ -35,8 +35,8 @@ type Found = Pick<
   heldOut: string | null;
 };
 
-/** A node as it was found, with what tells whether it has changed since, its inventory and slices aside. */
-export type SealedNode = NodeSnapshot & { seal: string };
+/** A node as it was found, with a checksum that shows whether it has changed since, its inventory and slices aside. */
+export type ChecksummedNode = NodeSnapshot & { seal: string };
 
 /**
  * The ledger as the planner sees it, of these nodes or of all. To be read outside any tenant's walls.
@@ -54,7 +54,7 @@ export async function clusterSnapshot(
   now = Date.now(),
   deviceTypes: readonly string[] = [],
   drvmIds: readonly string[] | null = null,
-): Promise<SealedNode[]> {
+): Promise<ChecksummedNode[]> {
   const isByName = only !== undefined && 'names' in only;
   const ids = isByName || only === undefined ? null : [...only];
   const names = isByName ? [...only.names] : null;

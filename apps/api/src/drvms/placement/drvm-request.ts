@@ -51,7 +51,7 @@ export const NewDrvm = z.strictObject({
     .union([z.int().min(1).max(MAX_SLICES), z.array(z.string().max(100)).min(1).max(MAX_SLICES)])
     .optional(),
   exclusive: z.boolean().default(false),
-  /** On so many nodes its home is kept, so that it survives the loss of any; more than 1 takes three nodes at least. */
+  /** The number of nodes with a replica of its primary, so that it survives the loss of any; more than 1 takes three nodes at least. */
   replicas: z.int().min(1).max(MAX_REPLICAS).default(1),
   replicate: z
     .boolean()
@@ -64,7 +64,7 @@ export const NewDrvm = z.strictObject({
     .optional()
     .describe('It is created stopped, starts when it is used, and holds CPU and memory only while it runs'),
   ...PLACEMENT_TERMS,
-  /** Only plan: nothing is changed, and the plan is answered. */
+  /** Only plan: nothing is changed, and the plan is returned. */
   dryRun: z.boolean().default(false),
 });
 export type NewDrvm = z.infer<typeof NewDrvm>;
@@ -121,7 +121,7 @@ function nodesFor({ nodes, replicas }: NewDrvm): NonNullable<NewDrvm['nodes']> |
 }
 
 /**
- * The plan as people and scripts read it. Who sees a tenant only is told where its slices go and why, and of all other
+ * The plan as people and scripts read it. A caller limited to a tenant sees where its slices go and why, and of all other
  * nodes how many were left out for which reason.
  */
 export function planViewOf(

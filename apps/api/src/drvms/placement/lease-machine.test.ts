@@ -2,9 +2,9 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import {
   type DrvmFacts,
+  evaluateLease,
   type LeaseClock,
   type LeaseFacts,
-  lookAtLease,
   readLeaseClock,
   WARNINGS_S,
 } from './lease-machine.js';
@@ -23,50 +23,50 @@ const lease = (more: Partial<LeaseFacts> = {}): LeaseFacts => ({
   ...more,
 });
 const running: DrvmFacts = { isRunning: true, isIdle: false, isBusy: false };
-const look = (facts: LeaseFacts, nowMs: number, drvm = running, isSure = true) =>
-  lookAtLease(facts, drvm, nowMs, isSure).map((effect) => effect.do);
+const evaluate = (facts: LeaseFacts, nowMs: number, drvm = running, isSure = true) =>
+  evaluateLease(facts, drvm, nowMs, isSure).map((effect) => effect.do);
 
 describe('a lease', () => {
-  it('warns once at each mark, and a late look tells the last one that is due only', () => {
-    const told: number[] = [];
+  it('warns once at each mark, and a late check sends only the last one that is due', () => {
+    const reported: number[] = [];
     let facts = lease();
     for (let now = 0; now < facts.endsAtMs; now += 60_000) {
-      for (const effect of lookAtLease(facts, running, now, true)) {
+      for (const effect of evaluateLease(facts, running, now, true)) {
         if (effect.do !== 'warn') throw new Error(effect.do);
-        told.push(effect.seconds);
+        reported.push(effect.seconds);
         facts = { ...facts, warnedSeconds: effect.seconds };
       }
     }
-    expect(told).toEqual(WARNINGS_S);
-    expect(lookAtLease(lease(), running, 30 * DAY - 1_000, true)).toEqual([{ do: 'warn', seconds: 300 }]);
+    expect(reported).toEqual(WARNINGS_S);
+    expect(evaluateLease(lease(), running, 30 * DAY - 1_000, true)).toEqual([{ do: 'warn', seconds: 300 }]);
   });
 
   it('ends, is stopped, keeps its files as long as it says, and is deleted then', () => {
-    expect(look(lease(), 30 * DAY)).toEqual(['end', 'stop']);
+    expect(evaluate(lease(), 30 * DAY)).toEqual(['end', 'stop']);
     const ended = lease({ state: 'ended', endedAtMs: 30 * DAY });
-    expect(look(ended, 31 * DAY)).toEqual(['stop']);
+    expect(evaluate(ended, 31 * DAY)).toEqual(['stop']);
     const stopped = { ...running, isRunning: false };
-    expect(look(ended, 31 * DAY, stopped)).toEqual([]);
-    expect(look(ended, 37 * DAY, stopped)).toEqual(['delete']);
+    expect(evaluate(ended, 31 * DAY, stopped)).toEqual([]);
+    expect(evaluate(ended, 37 * DAY, stopped)).toEqual(['delete']);
     // An operation is under way: it is left alone until that has ended.
-    expect(look(ended, 37 * DAY, { ...stopped, isBusy: true })).toEqual([]);
-    expect(look(lease(), 30 * DAY, { ...running, isBusy: true })).toEqual(['end']);
+    expect(evaluate(ended, 37 * DAY, { ...stopped, isBusy: true })).toEqual([]);
+    expect(evaluate(lease(), 30 * DAY, { ...running, isBusy: true })).toEqual(['end']);
   });
 
   it('does its idle action once for each time that the DRVM falls idle', () => {
     const idle = { ...running, isIdle: true };
     const terms = { idleAction: 'notify' as const, idleAfterMs: 3_600_000, warnedSeconds: 300 };
-    expect(lookAtLease(lease(terms), idle, 1_000, true)).toEqual([{ do: 'idle-since', atMs: 1_000 }]);
+    expect(evaluateLease(lease(terms), idle, 1_000, true)).toEqual([{ do: 'idle-since', atMs: 1_000 }]);
     const since = lease({ ...terms, idleSinceMs: 1_000 });
-    expect(look(since, 3_600_999, idle)).toEqual([]);
-    expect(look(since, 3_601_000, idle)).toEqual(['idle']);
-    expect(look({ ...since, idleActedAtMs: 3_601_000 }, 9_999_999, idle)).toEqual([]);
-    expect(lookAtLease(since, running, 5_000, true)).toEqual([{ do: 'idle-since', atMs: null }]);
+    expect(evaluate(since, 3_600_999, idle)).toEqual([]);
+    expect(evaluate(since, 3_601_000, idle)).toEqual(['idle']);
+    expect(evaluate({ ...since, idleActedAtMs: 3_601_000 }, 9_999_999, idle)).toEqual([]);
+    expect(evaluateLease(since, running, 5_000, true)).toEqual([{ do: 'idle-since', atMs: null }]);
   });
 
   it('takes nothing away while the time is not sure', () => {
-    expect(look(lease(), 31 * DAY, running, false)).toEqual([]);
-    expect(look(lease({ state: 'ended', endedAtMs: 0 }), 31 * DAY, running, false)).toEqual([]);
+    expect(evaluate(lease(), 31 * DAY, running, false)).toEqual([]);
+    expect(evaluate(lease({ state: 'ended', endedAtMs: 0 }), 31 * DAY, running, false)).toEqual([]);
   });
 });
 
@@ -106,7 +106,7 @@ describe('the clock of leases', () => {
     ]);
   });
 
-  it('whatever the clock does, no end is sure before two looks have agreed, and sure time only grows', () => {
+  it('whatever the clock does, no end is sure before two checks have agreed, and sure time only grows', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 40 * DAY }), { maxLength: 60 }), (times) => {
         let clock: LeaseClock | null = null;

@@ -5,7 +5,7 @@
  *       ▲               │
  *       └──extended─────┘
  *
- * Warnings are told once each; a late look tells the last one that is due only. At the end the DRVM is stopped, and its
+ * Warnings are sent once each; a late check sends only the last one that is due. At the end the DRVM is stopped, and its
  * files stay for as long as the lease says. The idle action is done once for each time that it falls idle.
  */
 import type { IdleAction } from '@drvs/contracts';
@@ -19,7 +19,7 @@ export interface LeaseFacts {
   idleAfterMs: number | null;
   idleSinceMs: number | null;
   idleActedAtMs: number | null;
-  /** Seconds before the end of the last warning that was told; null for none. */
+  /** Seconds before the end of the last warning that was sent; null for none. */
   warnedSeconds: number | null;
 }
 
@@ -43,13 +43,13 @@ export type LeaseEffect =
 export const WARNINGS_S = [7 * 86_400, 86_400, 3_600, 300] as const;
 
 /** @param isSure false right after the clock has jumped forward, and for a lease on hold: then nothing is stopped, ended or deleted yet */
-export function lookAtLease(
+export function evaluateLease(
   lease: LeaseFacts,
   drvm: DrvmFacts,
   nowMs: number,
   isSure: boolean,
 ): LeaseEffect[] {
-  if (lease.state === 'ended') return lookAtEnded(lease, drvm, nowMs, isSure);
+  if (lease.state === 'ended') return evaluateEnded(lease, drvm, nowMs, isSure);
   if (nowMs >= lease.endsAtMs)
     return isSure ? [{ do: 'end' }, ...(drvm.isRunning && !drvm.isBusy ? [STOP] : [])] : [];
   return [...warning(lease, nowMs), ...idleness(lease, drvm, nowMs, isSure)];
@@ -57,7 +57,7 @@ export function lookAtLease(
 
 const STOP: LeaseEffect = { do: 'stop' };
 
-function lookAtEnded(
+function evaluateEnded(
   { endedAtMs, endsAtMs, keepMs }: LeaseFacts,
   { isRunning, isBusy }: DrvmFacts,
   nowMs: number,
@@ -91,7 +91,7 @@ function idleness(lease: LeaseFacts, drvm: DrvmFacts, nowMs: number, isSure: boo
 
 /**
  * The time that leases go by. It never runs backwards: what has been seen stands. A jump forward that is longer than
- * looks are apart is not believed at once: until the new time has held for CONFIRM_MS, warnings are told and nothing
+ * checks are apart is not believed at once: until the new time has held for CONFIRM_MS, warnings are sent and nothing
  * is stopped or deleted, so that a clock set wrong for a moment ends no lease.
  */
 export interface LeaseClock {
@@ -100,7 +100,7 @@ export interface LeaseClock {
   jumpedToMs: number | null;
 }
 
-/** Looks are seconds apart; after a longer pause, such as a restart, it costs a minute. */
+/** Checks are seconds apart; after a longer pause, such as a restart, it costs a minute. */
 const JUMP_MS = 5 * 60_000;
 const CONFIRM_MS = 60_000;
 

@@ -4,12 +4,12 @@ import { marksBehind } from './lease-machine.js';
 
 const MINUTE_S = 60;
 const DAY_S = 86_400;
-export const LEASE_LEAST_S = 5 * MINUTE_S;
+export const MIN_LEASE_S = 5 * MINUTE_S;
 const MAX_LEASE_S = 5 * 366 * DAY_S;
 const MAX_KEEP_S = 5 * 366 * DAY_S;
 const KEEP_DEFAULT_S = 7 * DAY_S;
 
-const seconds = z.int().min(LEASE_LEAST_S).max(MAX_LEASE_S);
+const seconds = z.int().min(MIN_LEASE_S).max(MAX_LEASE_S);
 
 /** How long a DRVM may be had: until a time, or for so long from its start. */
 export const LeaseTerms = z.strictObject({
@@ -73,10 +73,10 @@ export function leaseColumns(terms: LeaseTerms, now: Date): LeaseColumns {
       ? new Date(startsAt.getTime() + (terms.forSeconds ?? 0) * 1000)
       : new Date(terms.endsAt);
   const lasts = (endsAt.getTime() - startsAt.getTime()) / 1000;
-  if (lasts < LEASE_LEAST_S || lasts > MAX_LEASE_S) {
+  if (lasts < MIN_LEASE_S || lasts > MAX_LEASE_S) {
     throw wrong(
       'lease.endsAt',
-      `a lease lasts from ${LEASE_LEAST_S / MINUTE_S} minutes to 5 years; this one lasts ${Math.round(lasts)} s`,
+      `a lease lasts from ${MIN_LEASE_S / MINUTE_S} minutes to 5 years; this one lasts ${Math.round(lasts)} s`,
       'Times are compared in UTC; give the offset, for instance 2026-12-01T08:00:00-03:00.',
     );
   }

@@ -64,11 +64,11 @@ export class PortSession {
   end(error: DrvsError, code = INTERNAL_ERROR): void {
     if (this.#stop.signal.aborted) return;
     this.#stop.abort();
-    this.#say({ problem: toProblem(error) });
+    this.#sendControl({ problem: toProblem(error) });
     this.socket.close(code, error.code);
   }
 
-  #say(message: object): void {
+  #sendControl(message: object): void {
     this.socket.send(JSON.stringify(message));
   }
 
@@ -95,9 +95,9 @@ export class PortSession {
     const { pid, isEnd } = PortChunk.parse(params);
     if (pid !== undefined) {
       this.#drvm = drvm;
-      return this.#say({ connected: { pid } });
+      return this.#sendControl({ connected: { pid } });
     }
-    if (isEnd) return this.#say({ end: true });
+    if (isEnd) return this.#sendControl({ end: true });
     for (let rest = bytes; rest.length > 0 && !this.#stop.signal.aborted; ) {
       const part = rest.subarray(0, PORT_FORWARD_WINDOW_BYTES - this.#unacknowledgedOut);
       rest = rest.subarray(part.length);
@@ -137,7 +137,7 @@ export class PortSession {
       await this.primary.call(drvm, 'port.write', params, { ...this.#untilStopped, body });
       if (params.isEnd) return;
       this.#unacknowledgedIn -= body.length;
-      this.#say({ ack: body.length });
+      this.#sendControl({ ack: body.length });
     }
     this.#isWriting = false;
   }

@@ -14,7 +14,7 @@ export class AttachmentService implements OnModuleDestroy {
   readonly #detachTimers = new Map<string, NodeJS.Timeout>();
   #isClosing = false;
 
-  constructor(private readonly home: PrimaryService) {}
+  constructor(private readonly primary: PrimaryService) {}
 
   /** Connections that close because the API stops say nothing about their clients. */
   onModuleDestroy(): void {
@@ -28,7 +28,7 @@ export class AttachmentService implements OnModuleDestroy {
     request: { pid: number; offset: number; close: boolean },
   ): Promise<void> {
     requirePermission(actor, 'process:write');
-    await this.home.call(await this.home.find(actor, drvm, 'use'), 'process.acknowledge', request);
+    await this.primary.call(await this.primary.find(actor, drvm, 'use'), 'process.acknowledge', request);
   }
 
   /** When nothing fits, waits some seconds for the process to read. */
@@ -40,10 +40,10 @@ export class AttachmentService implements OnModuleDestroy {
     signal: AbortSignal,
   ): Promise<InputStatus> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm, 'use');
+    const found = await this.primary.find(actor, drvm, 'use');
     if (body.length > 0)
-      await this.home.call(found, 'process.awaitInputRoom', { pid: request.pid }, { signal });
-    return (await this.home.call(found, 'process.input', request, { body, signal })).result;
+      await this.primary.call(found, 'process.awaitInputRoom', { pid: request.pid }, { signal });
+    return (await this.primary.call(found, 'process.input', request, { body, signal })).result;
   }
 
   /** Runs an attached reader. The process is detached when that has all the output, or hangs up for good. */
@@ -55,7 +55,7 @@ export class AttachmentService implements OnModuleDestroy {
     read: () => Promise<T>,
   ): Promise<T> {
     requirePermission(actor, 'process:write');
-    const { id } = await this.home.find(actor, drvm, 'use');
+    const { id } = await this.primary.find(actor, drvm, 'use');
     try {
       const result = await read();
       this.#detachLater(actor, id, pid, 0);
@@ -72,7 +72,7 @@ export class AttachmentService implements OnModuleDestroy {
     const detach = async (): Promise<void> => {
       this.#detachTimers.delete(key);
       try {
-        await this.home.call(await this.home.find(actor, id, 'use'), 'process.detach', { pid });
+        await this.primary.call(await this.primary.find(actor, id, 'use'), 'process.detach', { pid });
       } catch (error) {
         // The container has a timeout of its own.
         this.#logger.debug(`${key} was not detached: ${DrvsError.from(error).message}`);

@@ -2,7 +2,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import type { OutputPiece, ProcessesService } from './processes.service.js';
 import type { Output, OutputChunk } from './processes.types.js';
 
-/** Text of one answer at most; a page that wants more asks on from `nextOffset`. */
+/** The most text in one response; a client that wants more continues from `nextOffset`. */
 const MAX_TEXT_BYTES = 1_048_576;
 
 /** The output as text. Bytes that are not UTF-8 become U+FFFD; a character cut by the end of what there is waits. */

@@ -20,10 +20,10 @@ import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 /** The container was not reached, or went while it was asked. */
 const LOST: ReadonlySet<ErrorCode> = new Set(['NodeUnreachable', 'ContainerUnreachable']);
 
-/** Calls about a whole DRVM (its processes, its files) go to its home container. */
+/** Calls about a whole DRVM (its processes, its files) go to its primary. */
 @Injectable()
 export class PrimaryService {
-  /** Calls under way to replicated DRVMs: each is told when a container of its DRVM takes over as home. */
+  /** Calls under way to replicated DRVMs: each is notified when a container of its DRVM takes over as primary. */
   readonly #takeovers = new EventEmitter<Record<string, [index: number]>>().setMaxListeners(0);
 
   constructor(
@@ -32,7 +32,7 @@ export class PrimaryService {
     private readonly firstUse: FirstUse,
     ledger: LedgerSession,
   ) {
-    ledger.onTold('drvs_takeover', (notice) => {
+    ledger.onNotice('drvs_takeover', (notice) => {
       const [id, index] = notice.split('/');
       this.#takeovers.emit(id!, Number(index));
     });
@@ -82,18 +82,18 @@ export class PrimaryService {
   }
 
   /**
-   * Asks home; when that is lost, the others in turn, any of which passes the call on to the next home. A home without power
-   * never answers and never refuses, so its call is aborted (`replaced`) as soon as another container has taken over.
+   * Calls the primary; when that is lost, the others in turn, any of which passes the call on to the next primary. A primary without power
+   * never responds and never refuses, so its call is aborted (`replaced`) as soon as another container has taken over.
    */
   async #withFailover<T>(
     { id, homeIndex, slices }: DrvmRow,
     ask: (index: number, replaced: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    let home: number | undefined;
+    let primaryIndex: number | undefined;
     let asked: { index: number; abort: AbortController } | undefined;
     const onTakeover = (index: number) => {
-      if (asked !== undefined && asked.index === home && index !== home) asked.abort.abort();
-      home = index;
+      if (asked !== undefined && asked.index === primaryIndex && index !== primaryIndex) asked.abort.abort();
+      primaryIndex = index;
     };
     this.#takeovers.on(id, onTakeover);
     try {
@@ -102,9 +102,9 @@ export class PrimaryService {
         where: { id },
         select: { homeIndex: true },
       });
-      home ??= row?.homeIndex ?? homeIndex;
+      primaryIndex ??= row?.homeIndex ?? homeIndex;
       const lost = new Set<number>();
-      for (let index: number | undefined = home; ; ) {
+      for (let index: number | undefined = primaryIndex; ; ) {
         asked = { index, abort: new AbortController() };
         try {
           return await ask(index, asked.abort.signal);
@@ -112,7 +112,7 @@ export class PrimaryService {
           if (asked.abort.signal.aborted) lost.clear();
           else if (!LOST.has(DrvsError.from(error).code)) throw error;
           lost.add(index);
-          index = [home, ...slices.map((slice) => slice.index)].find((each) => !lost.has(each));
+          index = [primaryIndex, ...slices.map((slice) => slice.index)].find((each) => !lost.has(each));
           if (index === undefined) throw error;
         }
       }

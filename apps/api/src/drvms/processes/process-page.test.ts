@@ -41,6 +41,6 @@ describe('A page of processes', () => {
   it('has first who uses most, and those alike by their pids', () =>
     expect(ask({ order: 'cpu' }).processes).toEqual([100, 200, 300]));
 
-  it('tells of the one that is looked at wherever it stands', () =>
+  it('includes the selected process wherever it sorts', () =>
     expect(ask({ words: 'crowd', pid: 9_000 })).toMatchObject({ processes: [1], chosen: 9_000 }));
 });

@@ -10,7 +10,7 @@ export interface ProcessSearch {
   /** So many of those found are passed over. */
   after: number;
   first: number;
-  /** This one is told of whatever is looked for. */
+  /** This one is included whatever the search. */
   pid: number | null;
 }
 
@@ -33,7 +33,7 @@ const COMPARE: Record<ProcessOrder, (a: Row, b: Row) => number> = {
   command: (a, b) => (a.command < b.command ? -1 : a.command > b.command ? 1 : byPid(a, b)),
 };
 
-/** Of all processes of a DRVM those that somebody looks at. */
+/** The requested page of a DRVM's processes. */
 export function processPage<Of extends Row>(rows: readonly Of[], search: ProcessSearch): ProcessPage<Of> {
   const words = search.words.trim().toLowerCase();
   const found = rows.filter(

@@ -23,7 +23,7 @@ import { ProcessesService } from './processes.service.js';
 /** A request may wait this long at most; a client that wants to wait longer asks again. */
 export const MAX_WAIT_SECONDS = 300;
 const NDJSON = 'application/x-ndjson';
-/** Without any output for this long the head of the answer is sent, so that the client knows it is being served. */
+/** Without any output for this long the response headers are sent, so that the client knows it is being served. */
 const HEAD_AFTER_MS = 300;
 /** An empty line this often keeps proxies from closing an attached stream, and lets TCP notice a dead client. */
 const KEEP_ALIVE_MS = 15_000;

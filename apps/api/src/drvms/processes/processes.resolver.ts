@@ -37,8 +37,8 @@ import {
   RunProgramInput,
 } from './processes.types.js';
 
-const ROWS_MAX = 500;
-const ProcessSearch = foundPage({ wordsLength: 200, first: 100, firstMax: ROWS_MAX }).extend({
+const MAX_ROWS = 500;
+const ProcessSearch = foundPage({ wordsLength: 200, first: 100, maxFirst: MAX_ROWS }).extend({
   order: orElse(z.enum(PROCESS_ORDERS), 'pid'),
   pid: orElse(z.int(), null),
 });
@@ -51,7 +51,7 @@ class ProcessSearchArgs {
   order?: string;
   @Field(() => Int, { nullable: true, description: 'The number of matches to skip' })
   after?: number;
-  @Field(() => Int, { nullable: true, description: `At most ${ROWS_MAX}; default 100` })
+  @Field(() => Int, { nullable: true, description: `At most ${MAX_ROWS}; default 100` })
   first?: number;
   @Field(() => Int, {
     nullable: true,
@@ -103,7 +103,7 @@ export class ProcessesResolver {
     @Args('pids', { type: () => [Int] }) pids: number[],
     @Args('to') to: string,
   ): Promise<MigrationPreview> {
-    return this.service.previewMigration(actor, drvm, pids.slice(0, ROWS_MAX), to);
+    return this.service.previewMigration(actor, drvm, pids.slice(0, MAX_ROWS), to);
   }
 
   @Mutation(() => Process)
@@ -154,8 +154,9 @@ export class ProcessesResolver {
     @Context() context: GraphqlContext,
     @IdArg('drvm') drvm: string,
   ): AsyncIterableIterator<Process[]> {
-    const look = async (actor: Actor) => this.#processesOf(actor, await this.reads.requireDrvm(actor, drvm));
-    return live(context, (actor, signal) => changes(() => look(actor), signal));
+    const sample = async (actor: Actor) =>
+      this.#processesOf(actor, await this.reads.requireDrvm(actor, drvm));
+    return live(context, (actor, signal) => changes(() => sample(actor), signal));
   }
 
   @Subscription(() => ProcessPage, {
@@ -169,9 +170,9 @@ export class ProcessesResolver {
     @Args() search: ProcessSearchArgs,
   ): AsyncIterableIterator<ProcessPage> {
     const asked = ProcessSearch.parse(search);
-    const look = async (actor: Actor) =>
+    const sample = async (actor: Actor) =>
       processPage(await this.#processesOf(actor, await this.reads.requireDrvm(actor, drvm)), asked);
-    return live(context, (actor, signal) => changes(() => look(actor), signal));
+    return live(context, (actor, signal) => changes(() => sample(actor), signal));
   }
 
   @Subscription(() => OutputChunk, {

@@ -52,7 +52,7 @@ const MAX_ENDED_LISTED = 20;
 export class ProcessesService {
   constructor(
     private readonly database: Database,
-    private readonly home: PrimaryService,
+    private readonly primary: PrimaryService,
     private readonly operations: OperationsService,
     private readonly audit: AuditService,
     private readonly runs: RunRecorder,
@@ -60,22 +60,22 @@ export class ProcessesService {
 
   async list(actor: Actor, drvm: string): Promise<ProcessRow[]> {
     requirePermission(actor, 'process:read');
-    return this.#list(await this.home.find(actor, drvm, 'view'));
+    return this.#list(await this.primary.find(actor, drvm, 'view'));
   }
 
   async listEnded(actor: Actor, drvm: string): Promise<ProcessRow[]> {
     requirePermission(actor, 'process:read');
-    const found = await this.home.find(actor, drvm, 'view');
-    return (await this.home.call(found, 'process.listEnded', { limit: MAX_ENDED_LISTED })).result;
+    const found = await this.primary.find(actor, drvm, 'view');
+    return (await this.primary.call(found, 'process.listEnded', { limit: MAX_ENDED_LISTED })).result;
   }
 
   async show(actor: Actor, drvm: string, pid: number): Promise<ProcessRow> {
     requirePermission(actor, 'process:read');
-    return this.#show(await this.home.find(actor, drvm, 'view'), pid);
+    return this.#show(await this.primary.find(actor, drvm, 'view'), pid);
   }
 
   async #list(found: DrvmRow): Promise<ProcessRow[]> {
-    return (await this.home.call(found, 'process.list', {})).result;
+    return (await this.primary.call(found, 'process.list', {})).result;
   }
 
   async #show(found: DrvmRow, pid: number): Promise<ProcessRow> {
@@ -88,7 +88,7 @@ export class ProcessesService {
 
   async start(actor: Actor, drvm: string, request: StartProcess): Promise<{ pid: number; node: string }> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.use(actor, drvm, 'use');
+    const found = await this.primary.use(actor, drvm, 'use');
     checkStart(request, found.dvos);
     const replicate = request.replicate ?? found.replicate;
     if (replicate) {
@@ -104,7 +104,7 @@ export class ProcessesService {
       `drvm/${found.name}`,
       found.tenantId,
       { program: request.program },
-      () => this.home.call(found, 'process.start', params, { timeoutMs: START_TIMEOUT_MS }),
+      () => this.primary.call(found, 'process.start', params, { timeoutMs: START_TIMEOUT_MS }),
       (reply) => reply.result,
     );
     await this.runs.started(actor, found, request, result.pid);
@@ -118,14 +118,14 @@ export class ProcessesService {
     signal: string,
   ): Promise<{ pid: number; signal: string }> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm, 'use');
+    const found = await this.primary.find(actor, drvm, 'use');
     const { result } = await this.audit.around(
       actor,
       'process.kill',
       `drvm/${found.name}`,
       found.tenantId,
       { pid, signal },
-      () => this.home.call(found, 'process.kill', { pid, signal }),
+      () => this.primary.call(found, 'process.kill', { pid, signal }),
       (reply) => reply.result,
     );
     return result;
@@ -134,7 +134,7 @@ export class ProcessesService {
   /** What moving these processes would take, and what speaks against it; nothing moves. */
   async previewMigration(actor: Actor, drvm: string, pids: number[], to: string): Promise<MigrationPreview> {
     requirePermission(actor, 'process:read');
-    const found = await this.home.find(actor, drvm, 'view');
+    const found = await this.primary.find(actor, drvm, 'view');
     const slice = sliceOn(found, to);
     const processes = await this.#list(found);
     const mismatches = new Map<string, string>();
@@ -166,7 +166,7 @@ export class ProcessesService {
     mode?: MigrationMode,
   ): Promise<OperationView> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm, 'use');
+    const found = await this.primary.find(actor, drvm, 'use');
     sliceOn(found, to);
     requireOpen(closedNodes(found), to, 'to');
     requireMode(found.dvos, mode);
@@ -196,7 +196,7 @@ export class ProcessesService {
     });
   }
 
-  /** Starts a program and answers its process, also when that has ended by then and is no longer listed. */
+  /** Starts a program and returns its process, also when that has ended by then and is no longer listed. */
   async startAndShow(actor: Actor, drvm: string, request: StartProcess): Promise<ProcessRow> {
     const startedAt = new Date().toISOString();
     const { pid, node } = await this.start(actor, drvm, request);
@@ -227,13 +227,13 @@ export class ProcessesService {
     signal: AbortSignal,
   ): Promise<ExitStatus | null> {
     requirePermission(actor, 'process:read');
-    const found = await this.home.find(actor, drvm, 'view');
-    const patience = AbortSignal.timeout(timeoutMs);
+    const found = await this.primary.find(actor, drvm, 'view');
+    const timeout = AbortSignal.timeout(timeoutMs);
     try {
-      const options = { timeoutMs: Number.POSITIVE_INFINITY, signal: AbortSignal.any([signal, patience]) };
-      return (await this.home.call(found, 'process.wait', { pid }, options)).result;
+      const options = { timeoutMs: Number.POSITIVE_INFINITY, signal: AbortSignal.any([signal, timeout]) };
+      return (await this.primary.call(found, 'process.wait', { pid }, options)).result;
     } catch (error) {
-      if (patience.aborted && !signal.aborted) return null;
+      if (timeout.aborted && !signal.aborted) return null;
       throw error;
     }
   }
@@ -250,8 +250,8 @@ export class ProcessesService {
     signal: AbortSignal,
   ): Promise<OutputEnd> {
     requirePermission(actor, 'process:read');
-    const found = await this.home.find(actor, drvm, request.attached ? 'use' : 'view');
-    const { result } = await this.home.call(found, 'process.output', request, {
+    const found = await this.primary.find(actor, drvm, request.attached ? 'use' : 'view');
+    const { result } = await this.primary.call(found, 'process.output', request, {
       signal,
       timeoutMs: request.follow ? Number.POSITIVE_INFINITY : undefined,
       onChunk: (params, bytes) => take({ ...PieceHeader.parse(params), bytes }),

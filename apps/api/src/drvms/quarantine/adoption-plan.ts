@@ -48,10 +48,10 @@ export function planAdoption(
 ): AdoptionPlan {
   const newestFirst = copies.toSorted((a, b) => b.spec.generation - a.spec.generation);
   const latest = newestFirst.find(({ reason }) => !recorded || reason === 'newer')?.spec ?? null;
-  const homes = newestFirst.flatMap(({ home }) => home ?? []);
-  if (recorded) homes.push({ index: recorded.homeIndex, epoch: recorded.homeEpoch });
+  const places = newestFirst.flatMap(({ home }) => home ?? []);
+  if (recorded) places.push({ index: recorded.homeIndex, epoch: recorded.homeEpoch });
   // A primary outside the latest spec was started from the restored database, in ignorance of the real one.
-  const [home] = homes
+  const [home] = places
     .filter(({ index }) => latest?.peers.some((peer) => peer.index === index) ?? true)
     .sort((a, b) => b.epoch - a.epoch);
   const slices =
@@ -68,7 +68,7 @@ export function planAdoption(
       },
     );
   }
-  // Without a current copy, an outdated one is worth having: the containers serve it only when told to accept it.
+  // Without a current copy, an outdated one is worth having: the containers serve it only when asked to accept it.
   const isLost =
     !latest &&
     (recorded?.slices.some(({ isStorageLost }) => isStorageLost) ||

@@ -5,7 +5,7 @@ import { Database } from '../../platform/database/database.js';
 const MAX_GENERATION = 2 ** 52;
 
 /**
- * Tells the spec generations that this database issued from those of a history that a restore discarded. A restored
+ * Distinguishes the spec generations that this database issued from those of a history that a restore discarded. A restored
  * sequence would issue the same numbers again, so every API start skips ahead and records the gap.
  */
 @Injectable()

@@ -12,7 +12,7 @@ import { SettingsService } from '../../platform/settings/settings.service.js';
 import { SliceChanges } from '../containers/slice-changes.js';
 import { SpecPush } from '../state/spec-push.js';
 
-const LOOK_EVERY_MS = 500;
+const POLL_INTERVAL_MS = 500;
 const ORPHANS_EVERY_MS = 10_000;
 const ORPHAN_MS = 60_000;
 const LOCK = 'drvs.lending';
@@ -41,8 +41,8 @@ interface LendingRow {
 class Overtaken extends Error {}
 
 /**
- * Lends what idle DRVMs do not use of their CPU to those that want more, and gives it back: one API process of all looks
- * at what is used every LOOK_EVERY_MS and changes what slices hold in the ledger, where the database refuses that more is
+ * Lends what idle DRVMs do not use of their CPU to those that want more, and returns it: one API process checks
+ * at what is used every POLL_INTERVAL_MS and changes what slices hold in the ledger, where the database refuses that more is
  * held of a node than it has. The containers get their new limits at once, by whichever process holds the channel of
  * their node; those that cannot be reached get them with the next report (Reconciliation).
  *
@@ -53,7 +53,7 @@ class Overtaken extends Error {}
 export class Lending extends RecurringService {
   readonly #logger = new Logger('Lending');
   readonly #idleSince = new Map<string, number>();
-  protected readonly rounds = new Recurring(LOOK_EVERY_MS, (signal) => this.#look(signal), this.#logger);
+  protected readonly rounds = new Recurring(POLL_INTERVAL_MS, (signal) => this.#check(signal), this.#logger);
   #orphansAt = 0;
   #isMarked = false;
 
@@ -72,7 +72,7 @@ export class Lending extends RecurringService {
     await this.session.unlock(LOCK);
   }
 
-  async #look(stop: AbortSignal): Promise<void> {
+  async #check(stop: AbortSignal): Promise<void> {
     if (!(await this.session.lead(LOCK))) return;
     const signal = this.session.whileHeld(LOCK, stop);
     const now = Date.now();
@@ -157,7 +157,7 @@ export class Lending extends RecurringService {
     for (const id of this.#idleSince.keys()) if (!seen.has(id)) this.#idleSince.delete(id);
   }
 
-  /** False when the ledger has changed meanwhile: the next look plans anew. */
+  /** False when the ledger has changed meanwhile: the next check plans again. */
   async #write(
     nodeId: string,
     changes: readonly CpuChange[],
@@ -166,7 +166,7 @@ export class Lending extends RecurringService {
     try {
       await this.database.system(async (tx) => {
         await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ${nodeId}::uuid ORDER BY class FOR UPDATE`;
-        // What is given back first makes room for what is given.
+        // What is returned first makes room for what is lent.
         for (const change of [...changes].sort((a, b) => a.to - a.from - (b.to - b.from))) {
           const row = rows.get(change.id)!;
           const { count } = await sliceRepository.setHeldCpu(
@@ -176,7 +176,7 @@ export class Lending extends RecurringService {
             change.to,
           );
           if (count === 0) throw new Overtaken();
-          await tell(tx, row, change);
+          await announce(tx, row, change);
         }
       });
       return true;
@@ -220,8 +220,8 @@ function sliceOf(row: LendingRow, isOn: boolean, idleSinceMs: number | null): Cp
 
 const vcpus = (milli: number): string => `${milli / 1000} vCPU`;
 
-/** Told where a loan begins and ends, of each side by itself: one tenant learns nothing about the other. */
-async function tell(tx: Transaction, row: LendingRow, { from, to }: CpuChange): Promise<void> {
+/** Events for the start and end of a loan, separately for each side: one tenant learns nothing about the other. */
+async function announce(tx: Transaction, row: LendingRow, { from, to }: CpuChange): Promise<void> {
   const { guaranteed, drvm, node } = row;
   const side = (held: number): number => Math.sign(held - guaranteed);
   if (side(from) === side(to)) return;

@@ -60,18 +60,18 @@ export class MemoryShifts implements BeforeApplicationShutdown {
     const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
     const asking = drvm?.slices.find(({ nodeId }) => nodeId === askingNodeId);
     if (asking === undefined) return;
-    const answer = async (state: MemoryShiftState): Promise<boolean> => {
+    const respond = async (state: MemoryShiftState): Promise<boolean> => {
       const node = { id: askingNodeId, name: asking.node.name };
       return (await this.links.callContainer(node, drvmId, 'memory.answer', { id, state }, CALL)).result
         .isAwaited;
     };
     // An agent delivers the events that it has kept, however old.
-    if (!(await answer('working'))) return;
+    if (!(await respond('working'))) return;
     let isGranted = false;
     try {
       isGranted = await this.#shiftWhenFree(request);
     } finally {
-      await answer(isGranted ? 'granted' : 'refused');
+      await respond(isGranted ? 'granted' : 'refused');
     }
   }
 

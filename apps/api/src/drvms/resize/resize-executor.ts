@@ -74,7 +74,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     }
   }
 
-  /** What was shrunk, and what has gone, becomes free: only now, so that until here everything can be given back. */
+  /** What was shrunk, and what has gone, becomes free: only now, so that until here everything can be rolled back. */
   async #settle({ drvmId, params }: OperationContext, signal: AbortSignal): Promise<StepOutcome> {
     const { database, links } = this;
     const before = PrimaryLife.safeParse(params.primary).data;
@@ -123,7 +123,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     });
     await this.slices.rollBackOpen(own('open')).catch((error: unknown) => {
       signal.throwIfAborted();
-      // It stays open, and is given back once this operation has ended.
+      // It stays open, and is rolled back once this operation has ended.
       this.#logger.warn(`rolling back: ${(error as Error).message}`);
     });
     const done = await this.#done(operationId);
@@ -133,7 +133,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
         await this.#reverse(change, drvmId, own(change.nodeId));
       } catch (error) {
         if (signal.aborted) throw error;
-        // The ledger is right all the same; the container is told at the node's next report.
+        // The ledger is right all the same; the container is updated at the node's next report.
         this.#logger.warn(`rolling back on ${change.node}: ${(error as Error).message}`);
       }
     }

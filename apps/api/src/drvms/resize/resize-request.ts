@@ -27,7 +27,7 @@ export const ResizeDrvm = z.strictObject({
   ceiling: z.strictObject(TOTALS).optional(),
   /** How many nodes, or which come and which go. */
   nodes: z.union([z.int().min(1).max(MAX_SLICES), z.strictObject({ add: Nodes, remove: Nodes })]).optional(),
-  /** Only plan: nothing is changed, and the plan is answered. */
+  /** Only plan: nothing is changed, and the plan is returned. */
   dryRun: z.boolean().default(false),
 });
 export type ResizeDrvm = z.infer<typeof ResizeDrvm>;

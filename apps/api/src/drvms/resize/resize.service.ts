@@ -76,7 +76,7 @@ export class ResizeService {
   ): Promise<PlanView> {
     const { id } = await this.#resolve(actor, reference);
     const use = await this.#use(id);
-    await this.#requireRoomForHome(id, input);
+    await this.#requireRoomForFiles(id, input);
     return this.database.system(async (tx) => {
       const { drvm, plan, nodes } = await this.#prepare(tx, actor, id, input, generation, use);
       return planViewOf(drvm, plan, nodes, seesWholeCluster(actor));
@@ -95,7 +95,7 @@ export class ResizeService {
   ): Promise<OperationView> {
     const { id } = await this.#resolve(actor, reference);
     const use = await this.#use(id);
-    await this.#requireRoomForHome(id, input);
+    await this.#requireRoomForFiles(id, input);
     const hasPrograms = [...(use?.values() ?? [])].some(({ processes }) => processes > 0);
     const primary =
       hasPrograms && (await primaryLifeOf(this.links, await specifiedDrvm(this.database.unrestricted, id)));
@@ -173,7 +173,7 @@ export class ResizeService {
   }
 
   /** Pooled files are limited by the disk of all slices together, so no single container can refuse its share. */
-  async #requireRoomForHome(drvmId: string, input: ResizeDrvm): Promise<void> {
+  async #requireRoomForFiles(drvmId: string, input: ResizeDrvm): Promise<void> {
     const { diskGiB } = totalsOf(input);
     if (diskGiB === undefined) return;
     const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
@@ -199,9 +199,9 @@ export class ResizeService {
   async #use(drvmId: string): Promise<Use> {
     const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
     if (drvm?.wantedState !== 'running' || drvm.authorityCertificate === null) return null;
-    const home = primarySliceOf(drvm);
+    const primary = primarySliceOf(drvm);
     const { result } = await this.links.callContainer(
-      { id: home.nodeId, name: home.node.name },
+      { id: primary.nodeId, name: primary.node.name },
       drvmId,
       'process.list',
       {},
@@ -274,7 +274,7 @@ function slicesOf(drvm: DrvmRow, use: Use): ResizableSlice[] {
   });
 }
 
-/** How much its files take is known only while it runs: its home refuses a disk that is too small for them. */
+/** How much its files take is known only while it runs: its primary refuses a disk that is too small for them. */
 function requireKnownDisk(drvm: DrvmRow, diskGiB: number | undefined, use: Use): void {
   const now = drvm.slices.reduce((sum, slice) => sum + slice.diskGiB, 0);
   if (use !== null || diskGiB === undefined || diskGiB >= now) return;
@@ -341,7 +341,7 @@ export async function takeGrowth(tx: Transaction, drvmId: string, plan: ResizePl
   return changes.sort((a, b) => rank(a) - rank(b));
 }
 
-/** A tenant is not told what nodes that it may not see have free. */
+/** A tenant does not learn the free capacity of nodes that it may not see. */
 function planFor(actor: Actor, work: () => ResizePlan): ResizePlan {
   try {
     return work();

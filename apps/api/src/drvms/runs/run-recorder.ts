@@ -15,7 +15,7 @@ import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Run } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
-import { eachAtMost } from '../../platform/jobs/each-at-most.js';
+import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
@@ -84,7 +84,7 @@ export class RunRecorder extends RecurringService {
     if ((drvm.state !== 'running' && drvm.state !== 'degraded') || drvm.suspendedAt !== null) return;
     const signal = AbortSignal.timeout(REFRESH_MS);
     const runs = await runRepository.open(this.database.unrestricted, { drvmId: drvm.id, number });
-    await eachAtMost(CALLS_AT_ONCE, runs, async (run) => {
+    await forEachConcurrently(CALLS_AT_ONCE, runs, async (run) => {
       if (signal.aborted) return;
       await this.#logged(async () => {
         if (number !== undefined || (await this.#mayHaveEnded(drvm, run, signal)))
@@ -136,7 +136,7 @@ export class RunRecorder extends RecurringService {
   }
 
   #checkAll(runs: readonly Run[], signal: AbortSignal): Promise<void> {
-    return eachAtMost(CALLS_AT_ONCE, runs, async (run) => {
+    return forEachConcurrently(CALLS_AT_ONCE, runs, async (run) => {
       if (signal.aborted) return;
       await this.#logged(async () =>
         this.#check(await findDrvm(this.database.unrestricted, run.drvmId), run, signal),

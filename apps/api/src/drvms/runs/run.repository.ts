@@ -25,7 +25,7 @@ const keyOf = ({ drvmId, number }: Run) => ({ drvmId, number });
 const OPEN = { checkAt: { not: null } };
 const nextCheck = (): Date => new Date(Date.now() + CHECK_EVERY_MS);
 
-/** A run is open while its DRVM may still have something to tell about it. */
+/** A run is open while its DRVM may still have something to report about it. */
 export const runRepository = {
   /** @returns null for a repeated request, which has started nothing */
   async add(tx: Transaction, run: NewRun): Promise<Run | null> {

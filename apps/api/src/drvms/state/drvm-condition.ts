@@ -43,7 +43,7 @@ export function drvmCondition(wanted: 'running' | 'stopped', slices: readonly Sl
   );
   const detail = off.map(describe).join('; ');
   if (wanted === 'stopped') {
-    // A node that is down and comes back is told to stop then; until then nothing of the DRVM can be used.
+    // A node that is down and comes back is made to stop then; until then nothing of the DRVM can be used.
     const up = off.some(({ condition }) => condition !== 'lost' && condition !== 'failed');
     return { state: up ? 'degraded' : 'stopped', detail };
   }

@@ -8,7 +8,7 @@ import { isEvicted, specifiedDrvm } from './container-spec.js';
 import { drvmRepository } from './drvm.repository.js';
 import { notFenced, replaceFencedPrimary } from './pool-failover.js';
 
-/** What the DRVMs had on the node is gone: they are told, and those that lost their home have failed. */
+/** What the DRVMs had on the node is gone: they get an event, and those that lost their primary have failed. */
 export async function loseSlices(tx: Transaction, node: NodeRow, by: string): Promise<void> {
   for (const { drvmId } of node.slices) await requireSurvives(tx, drvmId, node);
   await sliceRepository.remove(tx, { nodeId: node.id });
@@ -18,10 +18,10 @@ export async function loseSlices(tx: Transaction, node: NodeRow, by: string): Pr
       include: { slices: { select: { index: true } }, tenant: { select: { name: true } } },
     });
     if (!drvm) continue;
-    const hasHome = drvm.slices.some(({ index }) => index === drvm.homeIndex);
-    const what = hasHome ? 'a slice' : 'its primary, with its servers and files,';
+    const hasPrimary = drvm.slices.some(({ index }) => index === drvm.homeIndex);
+    const what = hasPrimary ? 'a slice' : 'its primary, with its servers and files,';
     await drvmRepository.revise(tx, drvmId, {
-      ...(hasHome ? {} : { state: 'failed' as const }),
+      ...(hasPrimary ? {} : { state: 'failed' as const }),
       detail: `${what} was lost with the node ${node.name}`,
     });
     await recordEvent(tx, {

@@ -6,7 +6,7 @@ import { z } from 'zod';
 export interface MemoryRequest {
   id: string;
   drvmId: string;
-  /** Of the primary that asks, and waits for the answer. */
+  /** Of the primary that asks, and waits for the response. */
   askingNodeId: string;
   node: string;
   pid: number;

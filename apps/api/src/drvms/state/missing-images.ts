@@ -4,7 +4,7 @@ import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 /** To read or write an image of the largest size on a slow pool. */
 export const IMAGE_TRANSFER_MS = 3_600_000;
 
-/** The digests that a node's pool lacks, or with `verify` has damaged. An agent of 0.2.0 cannot tell, and reports none. */
+/** The digests that a node's pool lacks, or with `verify` has damaged. An agent of 0.2.0 cannot check, and reports none. */
 export async function missingImages(
   agent: AgentCalls,
   digests: string[],

@@ -1,13 +1,13 @@
 import { DrvsError } from '@drvs/contracts';
 
-/** The slice whose container runs the DRVM's servers (PM, VFS, TTY) and answers for the whole DRVM. */
+/** The slice whose container runs the DRVM's servers (PM, VFS, TTY) and serves calls about the whole DRVM. */
 export function primarySliceOf<S extends { index: number }>(drvm: {
   name: string;
   homeIndex: number;
   slices: readonly S[];
 }): S {
-  const home = drvm.slices.find(({ index }) => index === drvm.homeIndex);
-  if (home) return home;
+  const primary = drvm.slices.find(({ index }) => index === drvm.homeIndex);
+  if (primary) return primary;
   throw new DrvsError('StateConflict', `the DRVM ${drvm.name} has no primary slice`, {
     hint: `Its primary was lost; see \`drvs events\`, then rebuild it or restore a snapshot of it.`,
   });

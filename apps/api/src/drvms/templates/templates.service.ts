@@ -138,7 +138,7 @@ export class TemplatesService {
     reference: string,
     over: Readonly<Record<string, unknown>>,
   ): Promise<NewDrvm> {
-    return requestFrom(await this.#saidBy(actor, reference), over);
+    return requestFrom(await this.#requestOf(actor, reference), over);
   }
 
   /** A member's creation: a template of the department as it is, with a name. */
@@ -165,7 +165,7 @@ export class TemplatesService {
   }
 
   /** What a template says; one of a department also says for whom, to who belongs to none. */
-  async #saidBy(actor: Actor, reference: string): Promise<Record<string, unknown>> {
+  async #requestOf(actor: Actor, reference: string): Promise<Record<string, unknown>> {
     const { body, tenant } = await this.show(actor, reference);
     return { ...(tenant !== null && actor.tenantId === null ? { tenant } : {}), ...body };
   }
@@ -177,7 +177,7 @@ export class TemplatesService {
     { rows: given = [], file, dryRun }: Import,
   ): Promise<ImportView> {
     requirePermission(actor, 'drvm:write');
-    const template = await this.#saidBy(actor, reference);
+    const template = await this.#requestOf(actor, reference);
     const { rows, notices } =
       file === undefined
         ? {

@@ -121,7 +121,7 @@ const SESSIONS = {
 };
 
 /**
- * Signs in, and tells who a request comes from. Credentials are looked up anew for every request (those of requests
+ * Signs in, and authenticates requests. Credentials are looked up anew for every request (those of requests
  * that arrive together in one query): what was revoked a moment ago does not hold any more.
  */
 @Injectable()
@@ -257,7 +257,7 @@ export class AuthService {
   /**
    * A supra-administrator sees what a department sees, or one person with the rights that this one has, for a while, and
    * changes nothing meanwhile. The department finds it in its audit.
-   * @throws DrvsError StateConflict for an API token, which has no session, and while one looks at another already
+   * @throws DrvsError StateConflict for an API token, which has no session, and while already viewing as another user
    */
   async viewAs(authenticated: Authenticated, { tenant, user }: ViewedAs): Promise<ViewerView> {
     const { actor, sessionHash: hash, viewUntil } = authenticated;

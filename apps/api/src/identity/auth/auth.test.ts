@@ -24,9 +24,9 @@ interface Login {
 }
 
 async function login(name: string, password: string) {
-  const answer = await new ApiClient(api.url, null).post<Login>('/auth/login', { name, password });
-  const cookie = answer.headers.get('set-cookie') ?? '';
-  return { answer, cookie: cookie.split(';', 1)[0] ?? '', attributes: cookie };
+  const response = await new ApiClient(api.url, null).post<Login>('/auth/login', { name, password });
+  const cookie = response.headers.get('set-cookie') ?? '';
+  return { answer: response, cookie: cookie.split(';', 1)[0] ?? '', attributes: cookie };
 }
 
 describe('the first start', () => {
@@ -41,8 +41,8 @@ describe('the first start', () => {
 
 describe('signing in', () => {
   it('gives an HttpOnly cookie, and a CSRF token without which nothing is changed', async () => {
-    const { answer, cookie, attributes } = await login('admin', api.bootstrap.password);
-    const { csrfToken } = answer.expect(200);
+    const { answer: response, cookie, attributes } = await login('admin', api.bootstrap.password);
+    const { csrfToken } = response.expect(200);
     expect(attributes).toMatch(/HttpOnly/);
     expect(attributes).toMatch(/SameSite=Lax/);
     const browser = new ApiClient(api.url, null);
@@ -62,7 +62,7 @@ describe('signing in', () => {
     expect((await browser.get('/auth/me', { cookie })).status).toBe(401);
   });
 
-  it('does not tell a wrong name from a wrong password', async () => {
+  it('does not distinguish a wrong name from a wrong password', async () => {
     const wrongName = (await login('nobody', 'wrong password')).answer as { body: unknown };
     const wrongPassword = (await login('admin', 'wrong password')).answer as { body: unknown };
     expect(wrongName.body).toEqual(wrongPassword.body);
@@ -71,9 +71,9 @@ describe('signing in', () => {
 
   it('is slowed down after too many failures, and says for how long', async () => {
     for (let n = 0; n < MAX_FAILURES_PER_ACCOUNT; n++) await login('guessed', 'wrong password');
-    const { answer } = await login('guessed', 'wrong password');
-    expect(answer.status).toBe(429);
-    expect(Number(answer.headers.get('retry-after'))).toBeGreaterThan(200);
+    const { answer: response } = await login('guessed', 'wrong password');
+    expect(response.status).toBe(429);
+    expect(Number(response.headers.get('retry-after'))).toBeGreaterThan(200);
   });
 
   it('keeps passwords as argon2id and secrets only as hashes', async () => {
@@ -93,8 +93,8 @@ describe('signing in', () => {
 
 describe('a supra-administrator', () => {
   it('sees what a department sees for a while, changes nothing, and is found in its audit', async () => {
-    const { answer, cookie } = await login(api.bootstrap.user, api.bootstrap.password);
-    const headers = { cookie, 'x-csrf-token': answer.expect(200).csrfToken };
+    const { answer: response, cookie } = await login(api.bootstrap.user, api.bootstrap.password);
+    const headers = { cookie, 'x-csrf-token': response.expect(200).csrfToken };
     const browser = new ApiClient(api.url, null);
     const me = async () => (await browser.get<ViewerView>('/auth/me', headers)).expect(200);
     (await browser.post('/auth/view-as', { tenant: 'nobody' }, headers)).expect(404);
@@ -127,8 +127,8 @@ describe('a supra-administrator', () => {
 
   it('sees the menus and rights of one person, with which nothing can be done', async () => {
     (await api.admin.post('/users', { name: 'nora', tenant: 'fisica', role: 'member' })).expect(201);
-    const { answer, cookie } = await login(api.bootstrap.user, api.bootstrap.password);
-    const headers = { cookie, 'x-csrf-token': answer.expect(200).csrfToken };
+    const { answer: response, cookie } = await login(api.bootstrap.user, api.bootstrap.password);
+    const headers = { cookie, 'x-csrf-token': response.expect(200).csrfToken };
     const browser = new ApiClient(api.url, null);
     (await browser.post('/auth/view-as', { user: 'nobody' }, headers)).expect(404);
     const viewer = (await browser.post<ViewerView>('/auth/view-as', { user: 'nora' }, headers)).expect(200);
@@ -142,8 +142,8 @@ describe('a supra-administrator', () => {
     expect((await browser.get<ViewerView>('/auth/me', headers)).expect(200).role).toBe('tenant-admin');
     (await browser.delete('/auth/view-as', headers)).expect(204);
     const audit = (await api.admin.get<Page<{ action: string; object: string }>>('/audit')).expect(200);
-    const told = audit.items.filter(({ object }) => object === 'user/nora').map(({ action }) => action);
-    expect(told.slice(0, 3)).toEqual(['auth.view-as-end', 'user.change', 'auth.view-as']);
+    const reported = audit.items.filter(({ object }) => object === 'user/nora').map(({ action }) => action);
+    expect(reported.slice(0, 3)).toEqual(['auth.view-as-end', 'user.change', 'auth.view-as']);
   });
 });
 

@@ -22,7 +22,7 @@ export class GraphqlSession {
     readonly socket: WebSocket | null = null,
   ) {}
 
-  /** Credentials that do not hold are told when something is asked that needs them: one can still sign in anew. */
+  /** Invalid credentials are reported only by a field that needs them, so signing in again still works. */
   async authenticate(authorization = this.request.headers.authorization): Promise<void> {
     this.credentials = { authorization, sessionCookie: this.request.cookies?.[SESSION_COOKIE] };
     try {

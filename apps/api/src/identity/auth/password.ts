@@ -48,7 +48,7 @@ export async function hashChosenPassword(password: string, userName: string): Pr
 
 let nobody: Promise<string> | null = null;
 
-/** With a null hash (no such user) or NO_PASSWORD it takes as long as with one, and answers false. */
+/** With a null hash (no such user) or NO_PASSWORD it takes as long as with one, and returns false. */
 export async function verifyPassword(passwordHash: string | null, password: string): Promise<boolean> {
   nobody ??= hashPassword('no such user');
   const matches = await verify(passwordHash || (await nobody), password);

@@ -23,7 +23,7 @@ import { AMOUNT_TEXT } from '../tenants/quota.js';
 import { MAX_AMOUNT, tenantRepository } from '../tenants/tenant.repository.js';
 import { findTenant, quotaOf } from '../tenants/tenants.service.js';
 
-/** Of one department that wait for an answer; more would bury what matters. */
+/** Open requests of one department; more would bury what matters. */
 const MAX_OPEN = 10;
 
 const amount = z.int().min(0).max(MAX_AMOUNT).default(0);
@@ -123,7 +123,7 @@ export class QuotaRequestsService {
         },
         include: { tenant: true },
       });
-      await this.#tell(tx, actor, made, 'requested', `requested ${sentence(asked)} more for ${row.name}`, {
+      await this.#record(tx, actor, made, 'requested', `requested ${sentence(asked)} more for ${row.name}`, {
         more,
         reason,
       });
@@ -152,7 +152,7 @@ export class QuotaRequestsService {
       const isWhole = RESOURCE_CLASSES.every((name) => given[name] === asked[name]);
       return {
         data: { state: 'approved', granted: { ...toAmounts(given) }, answer },
-        said: `granted ${request.tenant.name} ${sentence(given)} more${isWhole ? '' : `, of ${sentence(asked)} requested`}`,
+        summary: `granted ${request.tenant.name} ${sentence(given)} more${isWhole ? '' : `, of ${sentence(asked)} requested`}`,
       };
     });
   }
@@ -161,7 +161,7 @@ export class QuotaRequestsService {
     requirePermission(actor, 'quota:decide');
     return this.#decide(actor, id, async (_, request) => ({
       data: { state: 'refused', answer: reason },
-      said: `refused ${request.tenant.name} ${sentence(moreOf(request))} more`,
+      summary: `refused ${request.tenant.name} ${sentence(moreOf(request))} more`,
     }));
   }
 
@@ -169,7 +169,7 @@ export class QuotaRequestsService {
     requirePermission(actor, 'quota:request');
     return this.#decide(actor, id, async (_, request) => ({
       data: { state: 'withdrawn' },
-      said: `withdrew the request for ${sentence(moreOf(request))} more for ${request.tenant.name}`,
+      summary: `withdrew the request for ${sentence(moreOf(request))} more for ${request.tenant.name}`,
     }));
   }
 
@@ -181,7 +181,7 @@ export class QuotaRequestsService {
       request: Row,
     ) => Promise<{
       data: { state: Exclude<QuotaRequestState, 'open'>; granted?: Prisma.InputJsonObject; answer?: string };
-      said: string;
+      summary: string;
     }>,
   ): Promise<QuotaRequestView> {
     return this.database.as(actor, async (tx) => {
@@ -198,13 +198,13 @@ export class QuotaRequestsService {
             details: { state: request.state },
           },
         );
-      const { data, said } = await decision(tx, request);
+      const { data, summary } = await decision(tx, request);
       const decided = await tx.quotaRequest.update({
         where: { id },
         data: { ...data, decidedBy: actorLabel(actor), decidedAt: new Date() },
         include: { tenant: true },
       });
-      await this.#tell(tx, actor, decided, data.state, said, {
+      await this.#record(tx, actor, decided, data.state, summary, {
         ...(data.granted ? { granted: data.granted } : {}),
         answer: data.answer ?? '',
       });
@@ -213,12 +213,12 @@ export class QuotaRequestsService {
   }
 
   /** The department and the supra-administrators read of it alike. */
-  async #tell(
+  async #record(
     tx: Transaction,
     actor: Actor,
     { id, tenant, reason, answer }: Row,
     what: 'requested' | Exclude<QuotaRequestState, 'open'>,
-    said: string,
+    summary: string,
     details: Prisma.InputJsonObject,
   ): Promise<void> {
     const why = what === 'requested' ? reason : answer;
@@ -226,7 +226,7 @@ export class QuotaRequestsService {
       kind: `quota.${what}`,
       tenantId: tenant.id,
       tenant: tenant.name,
-      text: `${actorLabel(actor)} ${said}${why === '' ? '' : `: ${why}`}`,
+      text: `${actorLabel(actor)} ${summary}${why === '' ? '' : `: ${why}`}`,
       data: { by: actorLabel(actor) },
     });
     await this.audit.append(tx, actor, `quota.${what}`, `quota-request/${id}`, tenant.id, details);

@@ -88,7 +88,7 @@ export class SingleSignOnController {
     }
   }
 
-  /** Told on the sign-in page; what went wrong between the two servers is for the log. */
+  /** Shown on the sign-in page; what went wrong between the two servers is for the log. */
   async #refuse(request: FastifyRequest, reply: FastifyReply, error: unknown): Promise<void> {
     const { details, message } = DrvsError.from(error);
     const why = typeof details?.refused === 'string' ? details.refused : 'failed';

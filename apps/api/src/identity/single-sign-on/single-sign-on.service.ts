@@ -17,7 +17,7 @@ const PROVIDER = systemActor('(identity provider)');
 const SEALED_FOR = 'sign-in';
 /** Who takes longer to type a password begins again. */
 export const BEGUN_FOR_MS = 15 * 60_000;
-const ANSWER_WITHIN_S = 10;
+const RESPONSE_TIMEOUT_S = 10;
 
 /** What the browser keeps, sealed, while its person is with the provider. */
 const Begun = z.object({
@@ -142,7 +142,7 @@ export class SingleSignOn {
 function discover(provider: IdentityProvider): Promise<oidc.Configuration> {
   const url = new URL(provider.issuer);
   return oidc.discovery(url, provider.clientId, provider.clientSecret, clientAuthentication(provider), {
-    timeout: ANSWER_WITHIN_S,
+    timeout: RESPONSE_TIMEOUT_S,
     // The setting takes it for this very machine only.
     execute: url.protocol === 'http:' ? [oidc.allowInsecureRequests] : [],
   });

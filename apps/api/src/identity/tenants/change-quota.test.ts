@@ -36,10 +36,10 @@ describe('a change of a quota', () => {
 
   it('made by many at once is made one after another, each with its entry in the audit', async () => {
     const { generation } = (await api.admin.get<TenantView>('/tenants/fisica')).expect(200);
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 20 }, (_, n) => change({ quota: { networkMbps: n } })),
     );
-    expect(answers.map(({ body }) => body.generation).sort((a, b) => a - b)).toEqual(
+    expect(responses.map(({ body }) => body.generation).sort((a, b) => a - b)).toEqual(
       Array.from({ length: 20 }, (_, n) => generation + 1 + n),
     );
     const entries = (await api.admin.get<Page<{ action: string }>>('/audit?limit=20')).expect(200).items;

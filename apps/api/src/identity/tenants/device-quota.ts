@@ -44,18 +44,18 @@ export async function requireDeviceQuota(
   const quota = deviceQuotaOf(tenant);
   const used = (await devicesByTenant(tx, [tenantId])).get(tenantId) ?? {};
   const over = Object.entries(asked).flatMap(([type, requested]) => {
-    const most = quota[type];
+    const limit = quota[type];
     const held = used[type] ?? 0;
-    return most === undefined || held + requested <= most
+    return limit === undefined || held + requested <= limit
       ? []
-      : [{ class: type, quota: most, used: held, requested, left: Math.max(0, most - held) }];
+      : [{ class: type, quota: limit, used: held, requested, left: Math.max(0, limit - held) }];
   });
   if (over.length === 0) return;
-  const said = over.map(
-    ({ class: type, quota: most, used: held, requested }) =>
-      `${requested} ${type} requested, ${held} of ${most} allocated`,
+  const summary = over.map(
+    ({ class: type, quota: limit, used: held, requested }) =>
+      `${requested} ${type} requested, ${held} of ${limit} allocated`,
   );
-  throw new DrvsError('QuotaExceeded', `the quota of ${tenant.name} is insufficient: ${said.join('; ')}`, {
+  throw new DrvsError('QuotaExceeded', `the quota of ${tenant.name} is insufficient: ${summary.join('; ')}`, {
     hint: 'Ask for less, detach a device, or have the quota raised.',
     details: { over },
   });

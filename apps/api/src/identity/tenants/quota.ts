@@ -16,24 +16,24 @@ export function requireQuota(
   asked: ResourceAmounts,
 ): void {
   const over = RESOURCE_CLASSES.flatMap((name) => {
-    const most = quota[name];
-    if (most === null || used[name] + asked[name] <= most) return [];
+    const limit = quota[name];
+    if (limit === null || used[name] + asked[name] <= limit) return [];
     return [
       {
         class: name,
-        quota: most,
+        quota: limit,
         used: used[name],
         requested: asked[name],
-        left: Math.max(0, most - used[name]),
+        left: Math.max(0, limit - used[name]),
       },
     ];
   });
   if (over.length === 0) return;
-  const said = over.map(
-    ({ class: name, quota: most, used: held, requested }) =>
-      `${AMOUNT_TEXT[name](requested)} requested, ${AMOUNT_TEXT[name](held)} of ${AMOUNT_TEXT[name](most)} allocated`,
+  const summary = over.map(
+    ({ class: name, quota: limit, used: held, requested }) =>
+      `${AMOUNT_TEXT[name](requested)} requested, ${AMOUNT_TEXT[name](held)} of ${AMOUNT_TEXT[name](limit)} allocated`,
   );
-  throw new DrvsError('QuotaExceeded', `the quota of ${tenant} is insufficient: ${said.join('; ')}`, {
+  throw new DrvsError('QuotaExceeded', `the quota of ${tenant} is insufficient: ${summary.join('; ')}`, {
     hint: `${over.map(({ class: name, left }) => AMOUNT_TEXT[name](left)).join(', ')} left. Ask for less, delete a DRVM, or have the quota raised.`,
     details: { over },
   });

@@ -97,9 +97,9 @@ describe('a department', () => {
     ];
     const wrong: string[] = [];
     for (const [method, path, body] of requests) {
-      const answer = await fisica.send<Problem>(method, path, body);
-      if (answer.status !== 404 || answer.body.code !== 'NotFound')
-        wrong.push(`${method} ${path}: ${answer.status}`);
+      const response = await fisica.send<Problem>(method, path, body);
+      if (response.status !== 404 || response.body.code !== 'NotFound')
+        wrong.push(`${method} ${path}: ${response.status}`);
     }
     expect(wrong).toEqual([]);
   });
@@ -137,7 +137,7 @@ describe('a department', () => {
     expect(whole).toMatchObject({ capacity: { cpu: 1 }, reserved: { cpu: 0.5 }, allocated: { cpu: 0.5 } });
   });
 
-  it('is told nothing about other nodes by plans and refusals', async () => {
+  it('learns nothing about other nodes by plans and refusals', async () => {
     const input = { name: 'p', cpu: 0.1, memoryMiB: 200, nodes: ['node1'] };
     const plan = (await fisica.post<{ rejected: unknown }>('/drvms', { ...input, dryRun: true })).expect(200);
     expect(JSON.stringify(plan)).not.toMatch(/node[23]|stay free|FreeAfter/);

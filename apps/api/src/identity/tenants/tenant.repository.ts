@@ -74,7 +74,7 @@ export const tenantRepository = {
 
   /** A class without a limit keeps none. */
   async raiseQuota(tx: Transaction, tenantId: string, by: ResourceAmounts): Promise<void> {
-    const most = (name: keyof ResourceAmounts) => MAX_AMOUNT - by[name];
+    const limit = (name: keyof ResourceAmounts) => MAX_AMOUNT - by[name];
     const raised = await tx.$executeRaw`
       UPDATE tenant SET
         quota_cpu_milli = quota_cpu_milli + ${by.cpuMilli},
@@ -83,10 +83,10 @@ export const tenantRepository = {
         quota_network_mbps = quota_network_mbps + ${by.networkMbps},
         generation = generation + 1
       WHERE id = ${tenantId}::uuid
-        AND coalesce(quota_cpu_milli, 0) <= ${most('cpuMilli')}
-        AND coalesce(quota_memory_mib, 0) <= ${most('memoryMiB')}
-        AND coalesce(quota_disk_gib, 0) <= ${most('diskGiB')}
-        AND coalesce(quota_network_mbps, 0) <= ${most('networkMbps')}`;
+        AND coalesce(quota_cpu_milli, 0) <= ${limit('cpuMilli')}
+        AND coalesce(quota_memory_mib, 0) <= ${limit('memoryMiB')}
+        AND coalesce(quota_disk_gib, 0) <= ${limit('diskGiB')}
+        AND coalesce(quota_network_mbps, 0) <= ${limit('networkMbps')}`;
     if (raised === 0)
       throw new DrvsError('InvalidInput', 'the quota would exceed the maximum', { field: 'granted' });
   },

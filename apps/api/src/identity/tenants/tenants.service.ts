@@ -35,7 +35,7 @@ export const Name = z
 
 const MAX_AMOUNT = 2_000_000_000;
 const MAX_WEIGHT = 1_000;
-/** Shares are told of what the cluster had so long ago at most. */
+/** The longest that the cluster's totals are cached for computing shares. */
 const TOTALS_KEPT_MS = 2_000;
 const limit = z.int().min(0).max(MAX_AMOUNT).nullable().optional();
 /** A class that is left out stays as it was; null lifts its limit. */
@@ -350,9 +350,9 @@ function changedDeviceQuota(
   change: Readonly<Record<string, number | null>>,
 ): Record<string, number> {
   const after: Record<string, number> = { ...before };
-  for (const [type, most] of Object.entries(change)) {
-    if (most === null) delete after[type];
-    else after[type] = most;
+  for (const [type, limit] of Object.entries(change)) {
+    if (limit === null) delete after[type];
+    else after[type] = limit;
   }
   const parsed = DeviceQuota.safeParse(after);
   if (parsed.success && Object.keys(after).length <= MAX_DEVICE_TYPES) return after;

@@ -26,7 +26,7 @@ export const NewToken = z.strictObject({
   expiresInDays: z.number().positive().max(MAX_TOKEN_DAYS).nullable().optional(),
 });
 
-/** API tokens. Only the answer to its creation ever holds one. */
+/** API tokens. Only the response to its creation ever holds one. */
 @Injectable()
 export class TokensService {
   constructor(

@@ -37,7 +37,7 @@ export const NewUser = z.strictObject({
   /** By name or id; without it the actor's own. */
   tenant: z.string().max(100).nullable().optional(),
   role: z.enum(ROLES),
-  /** Without it a random one is made, and answered once. */
+  /** Without it a random one is made, and returned once. */
   password: Password.optional(),
   withoutPassword: z
     .boolean()

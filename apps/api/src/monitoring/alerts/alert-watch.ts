@@ -15,19 +15,19 @@ import { DEFAULT_RULES } from './default-rules.js';
 import { type AlertStep, evaluate, type OpenAlert } from './evaluate.js';
 import { type Measurement, measure } from './measurements.js';
 
-const LOOK_EVERY_MS = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 const LOCK = 'alerts';
 
 /**
- * Looks at what the rules watch, in one API process at a time. What a rule finds changes, is told and is sent in one
+ * Checks what the rules watch, in one API process at a time. What a rule finds changes, is recorded and is sent in one
  * transaction: an alert that fires has its event, its mail and its deliveries, or none of them.
  */
 @Injectable()
 export class AlertWatch extends RecurringService {
   readonly #logger = new Logger('Alerts');
   protected readonly rounds = new Recurring(
-    LOOK_EVERY_MS,
-    () => this.session.alone(LOCK, (held) => this.look(Date.now(), held)),
+    POLL_INTERVAL_MS,
+    () => this.session.alone(LOCK, (held) => this.check(Date.now(), held)),
     ({ message }) => this.#logger.warn(`alert rules were not evaluated: ${message}`),
   );
 
@@ -59,7 +59,7 @@ export class AlertWatch extends RecurringService {
   }
 
   /** @param now milliseconds since 1970 */
-  async look(now: number, held?: AbortSignal): Promise<void> {
+  async check(now: number, held?: AbortSignal): Promise<void> {
     const rules = await this.database.unrestricted.alertRule.findMany({
       where: { enabled: true },
       include: { tenant: { select: { name: true } } },
@@ -123,7 +123,7 @@ export class AlertWatch extends RecurringService {
       if (!alert) return;
       const at = new Date(Math.max(now, alert.since.getTime()));
       await alertRepository.update(tx, alert.id, { state: 'resolved', resolvedAt: at, value });
-      await tell(tx, rule, alert, subject, value, 'resolved', now);
+      await announce(tx, rule, alert, subject, value, 'resolved', now);
       return;
     }
     const data = {
@@ -151,7 +151,7 @@ export class AlertWatch extends RecurringService {
           tenantId,
           drvmId: measurement?.drvmId,
         });
-    if (step.to === 'firing' && step.isNew) await tell(tx, rule, row, subject, value, 'raised', now);
+    if (step.to === 'firing' && step.isNew) await announce(tx, rule, row, subject, value, 'raised', now);
   }
 }
 
@@ -164,7 +164,7 @@ function openAlert({ state, since, firedAt }: Alert): OpenAlert {
 }
 
 /** The event goes to webhooks that listen to alerts by itself; those of the rule get it whatever they listen to. */
-async function tell(
+async function announce(
   tx: Transaction,
   rule: RuleRow,
   alert: Alert,

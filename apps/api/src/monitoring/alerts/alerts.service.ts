@@ -21,7 +21,7 @@ import { alertRepository } from './alert.repository.js';
 import { alertView, ruleView, WITH_TENANT } from './alert-view.js';
 
 const MAX_RULES_PER_TENANT = 100;
-const LONGEST_SILENCE_SECONDS = 365 * 86_400;
+const MAX_SILENCE_SECONDS = 365 * 86_400;
 const Uuid = z.uuid();
 
 const RuleFields = {
@@ -55,7 +55,7 @@ export const AlertRuleChange = z.strictObject({
 export type AlertRuleChange = z.infer<typeof AlertRuleChange>;
 export const Silence = z.strictObject({
   /** 0 ends a silence. */
-  seconds: z.int().min(0).max(LONGEST_SILENCE_SECONDS),
+  seconds: z.int().min(0).max(MAX_SILENCE_SECONDS),
 });
 
 export const ALERT_STATES = ['pending', 'firing', 'resolved'] as const;
@@ -183,7 +183,7 @@ export class AlertsService {
     });
   }
 
-  /** Nobody is told of it until then; it goes on being watched. */
+  /** Nobody is notified until then; it goes on being watched. */
   async silence(actor: Actor, id: string, seconds: number, now = Date.now()): Promise<AlertView> {
     requirePermission(actor, 'alert:write');
     const silenced = await this.database.as(actor, async (tx) => {

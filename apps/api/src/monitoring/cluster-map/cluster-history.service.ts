@@ -8,7 +8,7 @@ import { Database } from '../../platform/database/database.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 
 const DAY_MS = 24 * 3_600_000;
-/** What was measured up to so long before a moment tells of it: some steps of the resolution, since one may be missing. */
+/** What was measured up to so long before a moment counts for it: some steps of the resolution, since one may be missing. */
 const FROM_STEPS = { telemetry_10s: '1 minute', telemetry_5min: '11 minutes' } as const;
 
 interface Span {

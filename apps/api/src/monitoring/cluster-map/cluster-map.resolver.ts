@@ -12,7 +12,7 @@ import { ClusterMaps, type MapSearch } from './cluster-map.service.js';
 import { ClusterMap } from './cluster-map.types.js';
 
 const NODES_SHOWN = 50;
-const NODES_SHOWN_MAX = 200;
+const MAX_NODES_SHOWN = 200;
 
 @ArgsType()
 class ClusterMapArgs {
@@ -21,7 +21,7 @@ class ClusterMapArgs {
   @Field(() => Int, { nullable: true, description: 'The number of matches to skip' }) after?: number;
   @Field(() => Int, {
     nullable: true,
-    description: `At most ${NODES_SHOWN_MAX}; default ${NODES_SHOWN}`,
+    description: `At most ${MAX_NODES_SHOWN}; default ${NODES_SHOWN}`,
   })
   first?: number;
 }
@@ -31,7 +31,7 @@ class ClusterAtArgs extends ClusterMapArgs {
   @Field(() => String, { description: 'ISO 8601' }) at!: string;
 }
 
-const MapSearchOf = foundPage({ wordsLength: 100, first: NODES_SHOWN, firstMax: NODES_SHOWN_MAX });
+const MapSearchOf = foundPage({ wordsLength: 100, first: NODES_SHOWN, maxFirst: MAX_NODES_SHOWN });
 
 /** Nodes, and what happens. */
 @Resolver()
@@ -43,14 +43,14 @@ export class ClusterMapResolver {
 
   @Query(() => ClusterMap)
   clusterMap(@Reader() actor: Actor, @Args() search: ClusterMapArgs): Promise<ClusterMap> {
-    return this.maps.look(actor, MapSearchOf.parse(search));
+    return this.maps.map(actor, MapSearchOf.parse(search));
   }
 
   @Query(() => ClusterMap, {
     description: 'The map at a past time, as far as telemetry recorded it',
   })
   clusterAt(@Reader() actor: Actor, @Args() { at, ...search }: ClusterAtArgs): Promise<ClusterMap> {
-    return this.maps.lookBack(actor, parseInstant(at), MapSearchOf.parse(search));
+    return this.maps.mapAt(actor, parseInstant(at), MapSearchOf.parse(search));
   }
 
   @Subscription(() => ClusterMap, {
@@ -63,7 +63,7 @@ export class ClusterMapResolver {
     @Args() search: ClusterMapArgs,
   ): AsyncIterableIterator<ClusterMap> {
     const asked: MapSearch = MapSearchOf.parse(search);
-    return live(context, (actor, signal) => changes(() => this.maps.look(actor, asked), signal));
+    return live(context, (actor, signal) => changes(() => this.maps.map(actor, asked), signal));
   }
 
   @Subscription(() => [Node], {

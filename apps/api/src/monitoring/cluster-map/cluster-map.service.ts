@@ -30,7 +30,7 @@ export class ClusterMaps {
     private readonly past: ClusterHistory,
   ) {}
 
-  async look(actor: Actor, search: MapSearch): Promise<ClusterMap> {
+  async map(actor: Actor, search: MapSearch): Promise<ClusterMap> {
     const [all, { drvms, serving }] = await Promise.all([
       this.nodes.sums(actor),
       this.#drvms(actor, wordsOf(search)),
@@ -42,7 +42,7 @@ export class ClusterMaps {
   }
 
   /** As it was, as far as it was measured. */
-  async lookBack(actor: Actor, at: Date, search: MapSearch): Promise<ClusterMap> {
+  async mapAt(actor: Actor, at: Date, search: MapSearch): Promise<ClusterMap> {
     const all = await this.past.at(actor, at);
     const wanted = wordsOf(search);
     const drvms = new Set(all.flatMap(({ slices }) => slices.map(({ drvmId }) => drvmId))).size;

@@ -6,7 +6,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
-import { eachAtMost } from '../../platform/jobs/each-at-most.js';
+import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } from './cluster-checks.js';
 import type { Verdict } from './findings.js';
 import { checkImages } from './image-check.js';
@@ -57,7 +57,7 @@ export class DiagnosisService {
     const up = nodes.filter((node) => nodeState(node, 0, Date.now()) !== 'down');
     const members = up.filter(({ member }) => member !== null);
     const found = new Map<CheckedNode, Finding[]>();
-    await eachAtMost(NODES_AT_ONCE, up, async (node) => {
+    await forEachConcurrently(NODES_AT_ONCE, up, async (node) => {
       const at = members.indexOf(node);
       const peers = [...members.slice(at + 1), ...members.slice(0, Math.max(0, at))].slice(0, PEERS_TRIED);
       const verdicts = await this.links.reach(node.id, node.name).then(

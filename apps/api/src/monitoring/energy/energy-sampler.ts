@@ -5,14 +5,14 @@ import { NodeDraws, type SeenHolder, type SeenNode } from '../../cluster/power/n
 import { powerRepository } from '../../cluster/power/power.repository.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import { Database } from '../../platform/database/database.js';
-import { eachAtMost } from '../../platform/jobs/each-at-most.js';
+import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 
 const SAMPLE_EVERY_MS = 10_000;
 /** After a longer pause (a machine that slept, a database that was away) nobody knows what was drawn. */
-const COUNTS_AT_MOST_MS = 60_000;
+const MAX_COUNTED_GAP_MS = 60_000;
 const METERS_EVERY_MS = 60_000;
 const METERS_AT_ONCE = 8;
 const WITH_METERS = ['ipmi', 'redfish', 'command'];
@@ -51,7 +51,7 @@ export class EnergySampler extends RecurringService {
       return;
     }
     const now = performance.now();
-    const passedMs = this.#sampledAt === null ? 0 : Math.min(COUNTS_AT_MOST_MS, now - this.#sampledAt);
+    const passedMs = this.#sampledAt === null ? 0 : Math.min(MAX_COUNTED_GAP_MS, now - this.#sampledAt);
     this.#sampledAt = now;
     await this.sample(passedMs);
     if (now - this.#metersAt < METERS_EVERY_MS) return;
@@ -61,7 +61,7 @@ export class EnergySampler extends RecurringService {
 
   /** Counts the time up to now at what is drawn now. */
   async sample(passedMs: number, nowMs = Date.now()): Promise<void> {
-    const { nodes, holders } = await this.draws.look(nowMs);
+    const { nodes, holders } = await this.draws.read(nowMs);
     for (const { hourMs, seconds } of byHour(nowMs - passedMs, nowMs)) {
       await this.#add(new Date(hourMs), seconds, nodes, holders);
     }
@@ -88,7 +88,7 @@ export class EnergySampler extends RecurringService {
       nodes.reduce((sum, node) => sum + node.holders.reduce((used, { usedMilli }) => used + usedMilli, 0), 0),
     );
     await this.database.system(async (tx) => {
-      // Nodes and departments may have gone since they were looked at.
+      // Nodes and departments may have gone since they were read.
       await tx.$executeRaw`
         INSERT INTO energy_hour (hour, node_id, joules, measured_joules, all_on_joules, on_seconds, off_seconds)
         SELECT ${hour}::timestamptz, r.node_id, r.joules, r."measuredJoules", r."allOnJoules", r."onSeconds", r."offSeconds"
@@ -115,13 +115,13 @@ export class EnergySampler extends RecurringService {
     });
   }
 
-  /** Asks the drivers that may have a meter; one that has none answers with no watts. */
+  /** Asks the drivers that may have a meter; one that has none returns no watts. */
   async #readMeters(signal: AbortSignal): Promise<void> {
     const rows = await this.database.unrestricted.nodePower.findMany({
       where: { driver: { in: WITH_METERS } },
       select: { nodeId: true },
     });
-    await eachAtMost(METERS_AT_ONCE, rows, ({ nodeId }) =>
+    await forEachConcurrently(METERS_AT_ONCE, rows, ({ nodeId }) =>
       this.#readMeter(nodeId, signal).catch((error: unknown) => {
         if (!signal.aborted) this.#logger.warn((error as Error).message);
       }),

@@ -13,7 +13,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { SettingsService } from '../../platform/settings/settings.service.js';
 
 const FORECAST_HOURS = 12;
-const DRVMS_MAX = 500;
+const MAX_DRVMS = 500;
 
 interface Sums {
   joules: number;
@@ -40,7 +40,7 @@ export class EnergyService {
     const day = new Date(Date.UTC(now.getUTCFullYear(), now.getUTCMonth(), now.getUTCDate()));
     const month = new Date(Date.UTC(now.getUTCFullYear(), now.getUTCMonth(), 1));
     const isWhole = seesWholeCluster(actor);
-    const { nodes } = isWhole ? await this.draws.look(nowMs) : { nodes: [] };
+    const { nodes } = isWhole ? await this.draws.read(nowMs) : { nodes: [] };
     const seen = await this.database.as(actor, async (tx) => ({
       today: await spanOf(tx, day, now, isWhole),
       month: await spanOf(tx, month, now, isWhole),
@@ -77,7 +77,7 @@ export class EnergyService {
           savedKWh: round(kWh((sums?.all_on ?? 0) - (sums?.month ?? 0))),
         };
       }),
-      drvms: seen.byDrvm.slice(0, DRVMS_MAX).map(({ drvm, tenant, today, month: whole }) => ({
+      drvms: seen.byDrvm.slice(0, MAX_DRVMS).map(({ drvm, tenant, today, month: whole }) => ({
         drvm,
         tenant,
         todayKWh: round(kWh(today)),
@@ -99,7 +99,7 @@ export class EnergyService {
     };
   }
 
-  /** The plan to consolidate as it would be made now, without keeping it. It looks at the running cluster for a second. */
+  /** The plan to consolidate as it would be made now, without keeping it. It samples the running cluster for a second. */
   async recommendations(actor: Actor): Promise<EnergyRecommendationsView> {
     requirePermission(actor, 'power:read');
     const policy = policyOf(await this.settings.kept());

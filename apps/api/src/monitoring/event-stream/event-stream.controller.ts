@@ -91,21 +91,21 @@ export class EventStreamController {
     const end = new AbortController();
     const signal = AbortSignal.any([hangUpSignal(reply), end.signal]);
     const headers = { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' };
-    const answer = new StreamedResponse(reply, headers, signal);
-    answer.begin();
+    const response = new StreamedResponse(reply, headers, signal);
+    response.begin();
     const comment = (text: string): boolean => reply.raw.write(`: ${text}\n\n`);
     comment('connected');
     const comments = setInterval(() => comment('alive'), COMMENT_EVERY_MS);
     request.onRevoked = () => end.abort();
     try {
       for await (const event of this.stream.follow(actor, since, signal)) {
-        await answer.write(`id: ${event.id}\nevent: ${event.kind}\ndata: ${JSON.stringify(event)}\n\n`);
+        await response.write(`id: ${event.id}\nevent: ${event.kind}\ndata: ${JSON.stringify(event)}\n\n`);
       }
     } catch (error) {
       if (!signal.aborted) request.log.warn({ err: error }, 'an event stream was interrupted');
     } finally {
       clearInterval(comments);
-      answer.end();
+      response.end();
     }
   }
 }

@@ -9,8 +9,8 @@ import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 
 /** Events read at once. */
 const BATCH = 200;
-/** It is looked this often, should a notice be lost, or an event not have been settled when it was told. */
-const LOOK_EVERY_MS = 1_000;
+/** In case a notification is lost, or an event was not yet settled when it was announced. */
+const POLL_INTERVAL_MS = 1_000;
 /** Several events that come close together are read together. */
 const GATHER_MS = 50;
 
@@ -57,7 +57,7 @@ export class EventStream {
 
   async #pollHorizon(): Promise<bigint> {
     try {
-      await this.notices.nextOf('drvs_event', LOOK_EVERY_MS, new AbortController().signal);
+      await this.notices.nextOf('drvs_event', POLL_INTERVAL_MS, new AbortController().signal);
       await delay(GATHER_MS);
     } finally {
       this.#poll = null;

@@ -14,15 +14,15 @@ afterAll(async () => {
 });
 
 describe('health', () => {
-  it('says that the process lives and that the database answers', async () => {
+  it('says that the process lives and that the database responds', async () => {
     expect(await (await fetch(`${api.url}/healthz`)).json()).toMatchObject({ status: 'ok' });
     expect(await (await fetch(`${api.url}/readyz`)).json()).toEqual({ status: 'ready', database: 'ok' });
   });
 
-  it('answers an unknown path of the API with a problem', async () => {
-    const answer = await fetch(`${api.url}/api/v1/nothing`);
-    expect(answer.status).toBe(404);
-    expect(answer.headers.get('content-type')).toContain('application/problem+json');
-    expect(await answer.json()).toMatchObject({ code: 'NotFound', status: 404 });
+  it('responds to an unknown path of the API with a problem', async () => {
+    const response = await fetch(`${api.url}/api/v1/nothing`);
+    expect(response.status).toBe(404);
+    expect(response.headers.get('content-type')).toContain('application/problem+json');
+    expect(await response.json()).toMatchObject({ code: 'NotFound', status: 404 });
   });
 });

@@ -8,8 +8,8 @@ import { COLUMNS, RESOLUTIONS, type Resolution } from './resolutions.js';
 const EVERY_MS = 5_000;
 /** Cuts are made and dropped this often; they are made ahead for longer. */
 const CUT_EVERY_MS = 60_000;
-/** So much is made up at once when nobody made it for long: then the next part, at the next look. */
-const MOST_STEPS_AT_ONCE = 720;
+/** A backlog is worked off in parts of this size, one per check. */
+const MAX_STEPS_AT_ONCE = 720;
 const LOCK = `SELECT pg_try_advisory_xact_lock(hashtext('drvs.telemetry')) AS taken`;
 
 /** Makes the coarser resolutions from the finer ones, in the database, and sees to the cuts of the tables. */
@@ -80,7 +80,7 @@ export class TelemetryRollup extends RecurringService {
         coarse.seconds,
         coarse.settleSeconds,
         fine.keptSeconds,
-        MOST_STEPS_AT_ONCE * coarse.seconds,
+        MAX_STEPS_AT_ONCE * coarse.seconds,
       ],
     );
     const range = rows[0]!;

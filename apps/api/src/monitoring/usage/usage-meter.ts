@@ -13,7 +13,7 @@ const MIB = 1_048_576;
 /** Processes of one container whose last readings wait to be written; one that restarts more often than that is ill. */
 const PROCESSES_WAITING = 8;
 
-/** Readings of two processes are told apart by their times, which the ledger keeps to the microsecond. */
+/** Readings of two processes are distinguished by their times, which the ledger keeps to the microsecond. */
 const APART_MS = 0.01;
 
 interface Reading {
@@ -24,7 +24,7 @@ interface Reading {
   incarnation: string | null;
   cpuMs: number;
   memoryMiB: number;
-  /** Null: not told. */
+  /** Null: not reported. */
   readBytes: number | null;
   writtenBytes: number | null;
   ioOperations: number | null;
@@ -39,7 +39,7 @@ const CPU_USED =
   'CASE WHEN r.cpu_ms >= coalesce(b.cpu_ms, 0) THEN r.cpu_ms - coalesce(b.cpu_ms, 0) ELSE r.cpu_ms END';
 /**
  * What a process counts begins with it: of another process all counts, also when it is more than was read of the one
- * before. Where it is not told which process it is, less than before means another one.
+ * before. Where the process is not identified, less than before means another one.
  */
 const usedOfProcess = (name: string): string => `CASE
   WHEN r.${name} IS NULL THEN 0
@@ -84,13 +84,13 @@ const ADD = {
       ${COUNTERS.map((name) => `${name} = usage_measured.${name} + EXCLUDED.${name}`).join(', ')}`,
 };
 /**
- * Of all API processes one adds at a time: the difference to the last reading is taken from the very last one. Answers
+ * Of all API processes one adds at a time: the difference to the last reading is taken from the very last one. Returns
  * the time by the ledger's clock.
  */
 const ALONE = `SELECT extract(epoch FROM clock_timestamp())::float8 * 1000 AS now_ms
   FROM (SELECT pg_advisory_xact_lock(hashtext('drvs.usage')) OFFSET 0) AS lock`;
 
-/** Adds up what containers use, as their agents tell it. */
+/** Adds up what containers use, as their agents report it. */
 @Injectable()
 export class UsageMeter extends RecurringService {
   readonly #logger = new Logger('Usage');

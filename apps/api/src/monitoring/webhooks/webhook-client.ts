@@ -4,12 +4,12 @@ import { request as requestHttps } from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
 import { isPublicAddress } from './public-address.js';
 
-/** From the first look at the name to the last byte of the answer's head. */
+/** From the DNS lookup to the last byte of the response headers. */
 export const REQUEST_TIMEOUT_MS = 10_000;
 
 export interface PostOutcome {
   isDelivered: boolean;
-  /** HTTP status, where there was an answer. */
+  /** HTTP status, where there was a response. */
   status: number | null;
   error: string | null;
 }
@@ -23,8 +23,8 @@ interface Posting {
 }
 
 /**
- * Posts once. The address that is checked is the one that is spoken to: the name is looked up here, within the
- * connection, and not again. Redirects are not followed. Nothing of the answer is read but its status.
+ * Posts once. The address that is checked is the one that is spoken to: the name is resolved here, within the
+ * connection, and not again. Redirects are not followed. Nothing of the response is read but its status.
  */
 export function post(url: URL, posting: Posting): Promise<PostOutcome> {
   const { body, headers, allowPrivate, timeoutMs = REQUEST_TIMEOUT_MS } = posting;

@@ -16,9 +16,9 @@ import { type Delivered, webhookRepository } from './webhook.repository.js';
 import { type PostOutcome, post } from './webhook-client.js';
 import { deliveryBody, deliveryHeaders, webhookSecretContext } from './webhooks.service.js';
 
-/** It is looked this often, should a notice be lost, or an event not have been settled when it was told. */
-const LOOK_EVERY_MS = 250;
-/** Several events that come close together are looked for together. */
+/** In case a notification is lost, or an event was not yet settled when it was announced. */
+const POLL_INTERVAL_MS = 250;
+/** Several events that come close together are fetched together. */
 const GATHER_MS = 20;
 /** Webhooks that this process serves at once; each is one request under way. */
 const WEBHOOKS_AT_ONCE = 32;
@@ -79,7 +79,7 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
   async #run(): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
-      const next = this.session.nextOf('drvs_event', LOOK_EVERY_MS, signal).catch(() => undefined);
+      const next = this.session.nextOf('drvs_event', POLL_INTERVAL_MS, signal).catch(() => undefined);
       try {
         for (const { id } of await this.#due()) this.#serve(id);
       } catch (error) {
@@ -183,7 +183,7 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
       await webhookRepository.recordFailure(tx, hook.id, { id: delivery.id, attempts }, outcome, retryAt);
       await this.#trim(tx, hook);
       if (!isDead || delivery.kind.startsWith('webhook.')) return;
-      await this.#tell(
+      await this.#record(
         tx,
         hook,
         `the event ${delivery.kind} could not be delivered to ${hook.url} in ${attempts} attempts (${outcome.error}); send it again with \`drvs webhook redeliver ${hook.id} ${delivery.id}\``,
@@ -195,7 +195,7 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
   async #trim(tx: Transaction, hook: Hook): Promise<void> {
     const dropped = await webhookRepository.trimBacklog(tx, hook.id, MAX_BACKLOG);
     if (dropped > 0) {
-      await this.#tell(
+      await this.#record(
         tx,
         hook,
         `${dropped} deliveries to ${hook.url} were dropped because more than ${MAX_BACKLOG} were pending; send them again with \`drvs webhook redeliver ${hook.id} all-dead\``,
@@ -203,7 +203,7 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
     }
   }
 
-  async #tell(tx: Transaction, { tenantId, tenantName, url }: Hook, text: string): Promise<void> {
+  async #record(tx: Transaction, { tenantId, tenantName, url }: Hook, text: string): Promise<void> {
     await recordEvent(tx, { kind: 'webhook.failed', tenantId, tenant: tenantName, text, data: { url } });
   }
 }

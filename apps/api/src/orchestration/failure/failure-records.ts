@@ -27,8 +27,12 @@ export async function fenceIfReadOff(tx: Transaction, node: NamedNode): Promise<
   await writeStep(tx, node, fencedBy(recordOf(failure), node.name, power!.reason, Date.now()));
 }
 
-/** Those whose servers and files were on it are told of it by name. */
-async function tellDrvms(tx: Transaction, node: NamedNode, kind: 'node.lost' | 'node.fenced'): Promise<void> {
+/** Each DRVM whose primary was on it gets an event of its own. */
+async function recordDrvmEvents(
+  tx: Transaction,
+  node: NamedNode,
+  kind: 'node.lost' | 'node.fenced',
+): Promise<void> {
   const slices = await tx.slice.findMany({
     where: { nodeId: node.id },
     select: {
@@ -89,8 +93,8 @@ export async function writeStep(tx: Transaction, node: NamedNode, step: FailureS
   if (isFenced({ failure: before }) !== isFenced({ failure: step.record })) await applyFence(tx, node.id);
   if (step.actions.includes('close')) await cordon(tx, node.id, 'the failure detector');
   if (step.actions.includes('open')) await uncordon(tx, node.id, 'the failure detector');
-  if (!step.told) return;
-  await recordEvent(tx, { ...step.told, nodeId: node.id, node: node.name });
-  if (step.told.kind === 'node.lost' || step.told.kind === 'node.fenced')
-    await tellDrvms(tx, node, step.told.kind);
+  if (!step.event) return;
+  await recordEvent(tx, { ...step.event, nodeId: node.id, node: node.name });
+  if (step.event.kind === 'node.lost' || step.event.kind === 'node.fenced')
+    await recordDrvmEvents(tx, node, step.event.kind);
 }

@@ -5,7 +5,7 @@ import type { FailureRecord } from './failure-state.js';
 
 const EvidenceColumn = z.array(z.object({ at: z.iso.datetime(), by: z.string(), says: z.string() }));
 const ReturnsColumn = z.array(z.iso.datetime());
-const TEXT_MAX = 500;
+const MAX_TEXT_LENGTH = 500;
 
 /** The record as the ledger keeps it. */
 export function recordOf(row: NodeFailure): FailureRecord {
@@ -33,11 +33,11 @@ export function columnsOf(record: FailureRecord): Prisma.NodeFailureUncheckedUpd
     lookedAt: new Date(record.lookedAtMs),
     leftMs: record.leftMs === null ? null : Math.round(record.leftMs),
     attempts: record.attempts,
-    reason: record.reason.slice(0, TEXT_MAX),
+    reason: record.reason.slice(0, MAX_TEXT_LENGTH),
     evidence: record.evidence.map(({ atMs, by, says }) => ({
       at: new Date(atMs).toISOString(),
       by,
-      says: says.slice(0, TEXT_MAX),
+      says: says.slice(0, MAX_TEXT_LENGTH),
     })),
     returns: record.returnsMs.map((at) => new Date(at).toISOString()),
     heldForMs: record.heldForMs,

@@ -1,13 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import {
+  advance,
   type FailureAction,
   type FailureMode,
   type FailureRecord,
   type FailureSight,
   fenceAsked,
   judge,
-  look,
   releasedBy,
   type Testimony,
   WELL,
@@ -31,7 +31,7 @@ const LOST = judge([
   { witness: 'c', marks: nobody },
 ]);
 
-/** Looks every two seconds with what `see` sees, as long as it says; gathers what is done and told. */
+/** Advances every two seconds with what `see` sees, as long as it says; gathers the actions and events. */
 function run(
   record: FailureRecord,
   rounds: number,
@@ -40,24 +40,24 @@ function run(
   startMs = 1_000_000,
 ) {
   const actions: FailureAction[] = [];
-  const told: string[] = [];
+  const event: string[] = [];
   let last: FailureAction[] = [];
   let now = startMs;
   for (let round = 0; round < rounds; round++, now += 2_000) {
-    const step = look(record, 'n1', see(record, last), now, mode);
+    const step = advance(record, 'n1', see(record, last), now, mode);
     record = step.record;
     last = step.actions;
     actions.push(...step.actions);
-    if (step.told) told.push(step.told.kind);
+    if (step.event) event.push(step.event.kind);
   }
-  return { record, actions, told, now };
+  return { record, actions, event, now };
 }
 const witnessed = (_: FailureRecord, last: FailureAction[]): FailureSight =>
   last.includes('ask-witnesses') ? { ...SILENT, verdict: LOST } : SILENT;
 
 describe('a node that fell silent', () => {
   it('is suspected, confirmed by others, fenced, and evacuated, each once', () => {
-    const { record, actions, told } = run(WELL, 40, (before, last) => {
+    const { record, actions, event } = run(WELL, 40, (before, last) => {
       const sight = witnessed(before, last);
       if (last.includes('fence')) return { ...sight, fence: { isOff: true, says: 'PowerState is Off' } };
       if (last.includes('evacuate') || (before.phase === 'evacuating' && before.attempts === 0)) {
@@ -68,7 +68,7 @@ describe('a node that fell silent', () => {
       return sight;
     });
     expect(record.phase).toBe('evacuated');
-    expect(told).toEqual([
+    expect(event).toEqual([
       'node.suspect',
       'node.suspect',
       'node.lost',
@@ -104,7 +104,7 @@ describe('a node that fell silent', () => {
       phase: 'confirmed',
       reason: expect.stringContaining('--confirmed'),
     });
-    expect(noDriver.told.filter((kind) => kind === 'node.fence-needed')).toHaveLength(1);
+    expect(noDriver.event.filter((kind) => kind === 'node.fence-needed')).toHaveLength(1);
     const manual = run(WELL, 60, witnessed, 'manual');
     expect(manual.record.phase).toBe('confirmed');
     expect(manual.actions).not.toContain('fence');
@@ -116,21 +116,21 @@ describe('a node that fell silent', () => {
   });
 
   it('whose power cannot be cut stays confirmed, and is never evacuated', () => {
-    const { record, actions, told } = run(WELL, 300, (before, last) => ({
+    const { record, actions, event } = run(WELL, 300, (before, last) => ({
       ...witnessed(before, last),
       fence: last.includes('fence') ? { isOff: false, says: 'no answer' } : null,
     }));
     expect(record.phase).toBe('confirmed');
     expect(actions.filter((action) => action === 'fence')).toHaveLength(3);
-    expect(told).toContain('node.fence-failed');
+    expect(event).toContain('node.fence-failed');
     expect(actions).not.toContain('evacuate');
   });
 
   it('is left alone when it is off on purpose, or the watch is switched off', () => {
     expect(run(WELL, 50, () => ({ ...SILENT, isExpectedAway: true })).record.phase).toBe('well');
     expect(run(WELL, 50, () => SILENT, 'off').record.phase).toBe('well');
-    const suspect = look(WELL, 'n1', SILENT, 1_000, 'automatic').record;
-    expect(look(suspect, 'n1', { ...SILENT, isExpectedAway: true }, 2_000, 'automatic').record.phase).toBe(
+    const suspect = advance(WELL, 'n1', SILENT, 1_000, 'automatic').record;
+    expect(advance(suspect, 'n1', { ...SILENT, isExpectedAway: true }, 2_000, 'automatic').record.phase).toBe(
       'well',
     );
   });
@@ -141,9 +141,9 @@ describe('a node that comes back', () => {
     let record = WELL;
     let now = 1_000_000;
     for (const phase of ['well', 'well', 'held-out'] as const) {
-      record = look(record, 'n1', SILENT, now, 'automatic').record;
+      record = advance(record, 'n1', SILENT, now, 'automatic').record;
       now += 10_000;
-      const step = look(record, 'n1', HEARD, now, 'automatic');
+      const step = advance(record, 'n1', HEARD, now, 'automatic');
       expect(step.record.phase).toBe(phase);
       record = step.record;
     }
@@ -151,8 +151,8 @@ describe('a node that comes back', () => {
     const after = run(record, 320, () => HEARD, 'automatic', now);
     expect(after.record.phase).toBe('well');
     expect(after.actions).toEqual(['open']);
-    record = look(after.record, 'n1', SILENT, after.now, 'automatic').record;
-    const again = look(record, 'n1', HEARD, after.now + 5_000, 'automatic').record;
+    record = advance(after.record, 'n1', SILENT, after.now, 'automatic').record;
+    const again = advance(record, 'n1', HEARD, after.now + 5_000, 'automatic').record;
     expect(again).toMatchObject({ phase: 'held-out', heldForMs: 1_200_000 });
     const released = releasedBy(again, 'n1', 'user/anna', after.now + 6_000);
     expect(released).toMatchObject({
@@ -163,7 +163,7 @@ describe('a node that comes back', () => {
 
   it('after it was fenced is held out: its containers may be those of DRVMs that live elsewhere', () => {
     for (const phase of ['fencing', 'fenced', 'evacuating', 'evacuated'] as const) {
-      const step = look({ ...WELL, phase }, 'n1', HEARD, 1_000, 'automatic');
+      const step = advance({ ...WELL, phase }, 'n1', HEARD, 1_000, 'automatic');
       expect(step).toMatchObject({ record: { phase: 'held-out' }, actions: ['close'] });
     }
   });
@@ -232,7 +232,7 @@ describe('whatever is seen, and however clocks jump', () => {
         for (const seen of rounds) {
           now += seen.pauseMs;
           const judged = seen.verdict === null ? null : judge(seen.verdict);
-          const step = look(
+          const step = advance(
             record,
             'n1',
             {
@@ -268,8 +268,8 @@ describe('whatever is seen, and however clocks jump', () => {
   });
 
   it('a single jump ahead confirms nothing', () => {
-    const suspect = look(WELL, 'n1', SILENT, 1_000, 'automatic').record;
-    const step = look(suspect, 'n1', { ...SILENT, verdict: LOST }, 1e12, 'automatic');
+    const suspect = advance(WELL, 'n1', SILENT, 1_000, 'automatic').record;
+    const step = advance(suspect, 'n1', { ...SILENT, verdict: LOST }, 1e12, 'automatic');
     expect(step.record.phase).toBe('suspect');
   });
 });

@@ -20,7 +20,7 @@ import type { EventWords, FailurePhase } from '@drvs/contracts';
  *    and then read that it is off, or an operator has said so. A node without such a driver waits for the operator.
  * 4. A node that was fenced comes back closed: its containers may be those of DRVMs that live elsewhere by now.
  *
- * Time in a phase counts only between two looks, at most LOOK_COUNTS_MS each: neither a clock that jumps nor a pause of
+ * Time in a phase counts only between two checks, at most MAX_COUNTED_GAP_MS each: neither a clock that jumps nor a pause of
  * the API makes a node lost.
  */
 export interface FailureRecord {
@@ -50,11 +50,11 @@ export interface FailureSight {
   isExpectedAway: boolean;
   /** The API hears so few nodes that it may itself be cut off. */
   isApiAlone: boolean;
-  /** What the witnesses said since the last look; null when they were not asked, or have not answered yet. */
+  /** What the witnesses reported since the last check; null when they were not asked, or have not responded yet. */
   verdict: Verdict | null;
   /** Its driver can cut its power and read that it is off. */
   canFence: boolean;
-  /** How the last attempt to fence ended; null when none has ended since the last look. */
+  /** How the last attempt to fence ended; null when none has ended since the last check. */
   fence: { isOff: boolean; says: string } | null;
   /** Of the operation that makes its slices anew; null when there is none. */
   evacuation: 'under-way' | 'succeeded' | 'failed' | null;
@@ -69,21 +69,21 @@ export type FailureAction = 'ask-witnesses' | 'fence' | 'evacuate' | 'close' | '
 export interface FailureStep {
   record: FailureRecord;
   actions: FailureAction[];
-  /** What people are told; null when nothing is new. */
-  told: EventWords | null;
+  /** The event to record; null when nothing is new. */
+  event: EventWords | null;
 }
 
-export const LOOK_COUNTS_MS = 5_000;
+export const MAX_COUNTED_GAP_MS = 5_000;
 /** Silent for so long (NODE_DOWN_AFTER_MS) it is suspect; then it has this long to be heard before witnesses count. */
 const SUSPECT_MS = 15_000;
 const ASK_AGAIN_MS = 10_000;
 const FENCE_TRIES = 3;
 const FENCE_MS = 60_000;
 const FLAP_WINDOW_MS = 3_600_000;
-const FLAPS_MAX = 3;
+const MAX_FLAPS = 3;
 const HELD_FIRST_MS = 600_000;
-const HELD_LONGEST_MS = 86_400_000;
-const EVIDENCE_MAX = 50;
+const MAX_HELD_MS = 86_400_000;
+const MAX_EVIDENCE = 50;
 
 export const WELL: FailureRecord = {
   phase: 'well',
@@ -99,14 +99,14 @@ export const WELL: FailureRecord = {
 
 const LOST: ReadonlySet<FailurePhase> = new Set(['fencing', 'fenced', 'evacuating', 'evacuated']);
 
-export function look(
+export function advance(
   before: FailureRecord,
   node: string,
   sight: FailureSight,
   nowMs: number,
   mode: FailureMode,
 ): FailureStep {
-  const passedMs = Math.min(LOOK_COUNTS_MS, Math.max(0, nowMs - before.lookedAtMs));
+  const passedMs = Math.min(MAX_COUNTED_GAP_MS, Math.max(0, nowMs - before.lookedAtMs));
   const record: FailureRecord = {
     ...before,
     lookedAtMs: nowMs,
@@ -125,15 +125,15 @@ export function look(
       }
       return stay(record);
     case 'suspect':
-      return lookSuspect(record, node, sight, nowMs, mode);
+      return advanceSuspect(record, node, sight, nowMs, mode);
     case 'confirmed':
-      return lookConfirmed(record, node, sight, nowMs, mode);
+      return advanceConfirmed(record, node, sight, nowMs, mode);
     case 'fencing':
-      return lookFencing(record, node, sight, nowMs);
+      return advanceFencing(record, node, sight, nowMs);
     case 'fenced':
-      return lookFenced(record, node, sight, nowMs, mode);
+      return advanceFenced(record, node, sight, nowMs, mode);
     case 'evacuating':
-      return lookEvacuating(record, node, sight, nowMs);
+      return advanceEvacuating(record, node, sight, nowMs);
     case 'evacuated':
       return stay(record);
   }
@@ -145,14 +145,14 @@ function suspect(record: FailureRecord, node: string, sight: FailureSight, nowMs
   return {
     record: prove(after, { atMs: nowMs, by: 'heartbeat', says: reason }),
     actions: ['ask-witnesses'],
-    told: {
+    event: {
       kind: 'node.suspect',
       text: `${node} is suspected to have failed: ${reason}; asking other nodes to probe it`,
     },
   };
 }
 
-function lookSuspect(
+function advanceSuspect(
   before: FailureRecord,
   node: string,
   sight: FailureSight,
@@ -177,7 +177,7 @@ function lookSuspect(
     return {
       record: enter(record, 'confirmed', verdict.reason, nowMs, null),
       actions: ['close'],
-      told: { kind: 'node.lost', text: `${node} is lost: ${verdict.reason}` },
+      event: { kind: 'node.lost', text: `${node} is lost: ${verdict.reason}` },
     };
   }
   if (verdict === null)
@@ -190,18 +190,18 @@ function lookSuspect(
   );
 }
 
-/** Still suspect, and the witnesses are asked again later. What is new is told, and only that. */
+/** Still suspect, and the witnesses are asked again later. Only what is new is reported. */
 function waits(record: FailureRecord, reason: string, node: string, nowMs: number): FailureStep {
   const isNew = record.reason !== reason;
   const leftMs = record.leftMs === 0 ? ASK_AGAIN_MS : record.leftMs;
   return {
     record: { ...record, reason, leftMs, lookedAtMs: nowMs },
     actions: record.leftMs === 0 ? ['ask-witnesses'] : [],
-    told: isNew ? { kind: 'node.suspect', text: `${node} is still only suspected: ${reason}` } : null,
+    event: isNew ? { kind: 'node.suspect', text: `${node} is still only suspected: ${reason}` } : null,
   };
 }
 
-function lookConfirmed(
+function advanceConfirmed(
   record: FailureRecord,
   node: string,
   sight: FailureSight,
@@ -214,7 +214,7 @@ function lookConfirmed(
     return {
       record: { ...enter(record, 'fencing', 'its power is being cut', nowMs, FENCE_MS), attempts: 1 },
       actions: ['fence'],
-      told: {
+      event: {
         kind: 'node.fencing',
         text: `fencing ${node}: its power is being cut, so that none of its containers runs twice`,
       },
@@ -225,11 +225,11 @@ function lookConfirmed(
   return {
     record: { ...record, reason },
     actions: [],
-    told: { kind: 'node.fence-needed', text: `${node} is lost, and ${reason}` },
+    event: { kind: 'node.fence-needed', text: `${node} is lost, and ${reason}` },
   };
 }
 
-function lookFencing(
+function advanceFencing(
   before: FailureRecord,
   node: string,
   { fence }: FailureSight,
@@ -246,7 +246,7 @@ function lookFencing(
         attempts: FENCE_TRIES,
       },
       actions: [],
-      told: {
+      event: {
         kind: 'node.fence-failed',
         text: `the power of ${node} could not be cut in ${record.attempts} attempts: ${says}; waiting for an operator`,
       },
@@ -255,7 +255,7 @@ function lookFencing(
   return {
     record: { ...record, attempts: record.attempts + 1, leftMs: FENCE_MS },
     actions: ['fence'],
-    told: null,
+    event: null,
   };
 }
 
@@ -263,7 +263,7 @@ export function fencedBy(record: FailureRecord, node: string, says: string, nowM
   return {
     record: enter(record, 'fenced', says, nowMs, null),
     actions: ['close'],
-    told: { kind: 'node.fenced', text: `${node} is confirmed to be off: ${says}` },
+    event: { kind: 'node.fenced', text: `${node} is confirmed to be off: ${says}` },
   };
 }
 
@@ -284,11 +284,11 @@ export function fenceAsked(
   return {
     record: { ...enter(asked, 'fencing', `requested by ${by}`, nowMs, FENCE_MS), attempts: 1 },
     actions: ['fence'],
-    told: { kind: 'node.fencing', text: `${by} asked to cut the power of ${node}` },
+    event: { kind: 'node.fencing', text: `${by} asked to cut the power of ${node}` },
   };
 }
 
-function lookFenced(
+function advanceFenced(
   record: FailureRecord,
   node: string,
   { isEmpty, evacuation }: FailureSight,
@@ -299,7 +299,7 @@ function lookFenced(
     return {
       record: enter(record, 'evacuated', 'it has no slices', nowMs, null),
       actions: [],
-      told: { kind: 'node.evacuated', text: `no slices remain on ${node}` },
+      event: { kind: 'node.evacuated', text: `no slices remain on ${node}` },
     };
   }
   if (evacuation === 'under-way')
@@ -309,11 +309,11 @@ function lookFenced(
   return {
     record: { ...record, leftMs: FENCE_MS, attempts: record.attempts + 1 },
     actions: ['evacuate'],
-    told: null,
+    event: null,
   };
 }
 
-function lookEvacuating(
+function advanceEvacuating(
   record: FailureRecord,
   node: string,
   { evacuation, isEmpty }: FailureSight,
@@ -324,7 +324,7 @@ function lookEvacuating(
     return {
       record: enter(record, 'evacuated', 'its slices were rebuilt on other nodes', nowMs, null),
       actions: [],
-      told: { kind: 'node.evacuated', text: `the slices of ${node} were rebuilt on other nodes` },
+      event: { kind: 'node.evacuated', text: `the slices of ${node} were rebuilt on other nodes` },
     };
   }
   const reason =
@@ -332,7 +332,7 @@ function lookEvacuating(
   return {
     record: enter(record, 'fenced', reason, nowMs, FENCE_MS),
     actions: [],
-    told: {
+    event: {
       kind: 'node.evacuation-incomplete',
       text: `${node}: ${reason}; wait for the retry, or restore the node`,
     },
@@ -342,25 +342,22 @@ function lookEvacuating(
 function comesBack(record: FailureRecord, node: string, nowMs: number): FailureStep {
   const returnsMs = [...record.returnsMs, nowMs].filter((at) => at <= nowMs && at > nowMs - FLAP_WINDOW_MS);
   const wasLost = LOST.has(record.phase);
-  if (!wasLost && returnsMs.length < FLAPS_MAX) {
+  if (!wasLost && returnsMs.length < MAX_FLAPS) {
     const wasClosed = record.phase === 'confirmed';
     return {
       record: { ...enter(record, 'well', 'its heartbeats have resumed', nowMs, null), returnsMs },
       actions: wasClosed ? ['open'] : [],
-      told: { kind: 'node.returned', text: `${node} is sending heartbeats again` },
+      event: { kind: 'node.returned', text: `${node} is sending heartbeats again` },
     };
   }
-  const heldForMs = Math.min(
-    HELD_LONGEST_MS,
-    record.heldForMs === null ? HELD_FIRST_MS : 2 * record.heldForMs,
-  );
+  const heldForMs = Math.min(MAX_HELD_MS, record.heldForMs === null ? HELD_FIRST_MS : 2 * record.heldForMs);
   const why = wasLost
     ? 'it came back after it was fenced'
     : `it came back ${returnsMs.length} times within an hour`;
   return {
     record: { ...enter(record, 'held-out', why, nowMs, heldForMs), returnsMs, heldForMs },
     actions: ['close'],
-    told: {
+    event: {
       kind: 'node.held-out',
       text: `${node} is cordoned for ${Math.round(heldForMs / 60_000)} minutes: ${why}; end this early with drvs node release ${node}`,
     },
@@ -372,7 +369,7 @@ export function letIn(record: FailureRecord, node: string, why: string, nowMs: n
   return {
     record: { ...enter(record, 'well', why, nowMs, null), evidence: [] },
     actions: ['open'],
-    told: { kind: 'node.released', text: `${node} accepts new work again: ${why}` },
+    event: { kind: 'node.released', text: `${node} accepts new work again: ${why}` },
   };
 }
 
@@ -382,7 +379,7 @@ export function releasedBy(record: FailureRecord, node: string, by: string, nowM
   return { ...step, record: { ...step.record, returnsMs: [], heldForMs: null } };
 }
 
-const stay = (record: FailureRecord): FailureStep => ({ record, actions: [], told: null });
+const stay = (record: FailureRecord): FailureStep => ({ record, actions: [], event: null });
 
 function enter(
   record: FailureRecord,
@@ -396,7 +393,7 @@ function enter(
 
 const prove = (record: FailureRecord, evidence: Evidence): FailureRecord => ({
   ...record,
-  evidence: [...record.evidence, evidence].slice(-EVIDENCE_MAX),
+  evidence: [...record.evidence, evidence].slice(-MAX_EVIDENCE),
 });
 
 export interface Verdict {
@@ -407,7 +404,7 @@ export interface Verdict {
 
 export interface Testimony {
   witness: string;
-  /** What it met at each address; null when the witness itself did not answer. */
+  /** What it met at each address; null when the witness itself did not respond. */
   marks:
     | readonly { host: string; port: number; met: 'connected' | 'refused' | 'timed-out' | 'unreachable' }[]
     | null;

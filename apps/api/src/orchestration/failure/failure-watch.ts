@@ -19,19 +19,19 @@ import {
 import { recordOf } from './failure-rows.js';
 import { FailureSettings } from './failure-settings.js';
 import {
+  advance,
   type FailureAction,
   type FailureMode,
   type FailureRecord,
   type FailureSight,
   type FailureStep,
-  look,
   type Verdict,
   WELL,
 } from './failure-state.js';
 import { Witnesses } from './witnesses.js';
 
-const LOOK_EVERY_MS = 2_000;
-/** A look that comes so late says that this API was away itself. */
+const POLL_INTERVAL_MS = 2_000;
+/** A check this late means that this API process was itself stalled. */
 const AWAY_AFTER_MS = 10_000;
 /** After it was away, agents get so long to connect again before their silence is theirs. */
 const RECONNECT_MS = 15_000;
@@ -56,15 +56,15 @@ const watched = {
 } satisfies Prisma.NodeSelect;
 type WatchedNode = Prisma.NodeGetPayload<{ select: typeof watched }>;
 
-/** What came of an action that takes time, until the next look takes it. */
+/** What came of an action that takes time, until the next check takes it. */
 interface Findings {
   verdict: Verdict | null;
   fence: FailureSight['fence'];
 }
 
 /**
- * Looks at all nodes every two seconds, and does what the state machine says about those that fell silent. Of several API
- * processes one does it. What takes time (asking others, cutting power) goes on beside the looks; what it found is taken
+ * Checks all nodes every two seconds, and does what the state machine says about those that fell silent. Of several API
+ * processes one does it. What takes time (asking others, cutting power) goes on beside the checks; what it found is taken
  * by the next one.
  */
 @Injectable()
@@ -73,11 +73,11 @@ export class FailureWatch extends RecurringService {
   readonly #findings = new Map<string, Findings>();
   readonly #underWay = new Map<string, Promise<void>>();
   protected readonly rounds = new Recurring(
-    LOOK_EVERY_MS,
-    () => this.#look(),
+    POLL_INTERVAL_MS,
+    () => this.#check(),
     (error) => this.#warn(error),
   );
-  #lookedAt: number | null = null;
+  #checkedAt: number | null = null;
   #judgesFrom = 0;
   #asked = 0;
 
@@ -99,7 +99,7 @@ export class FailureWatch extends RecurringService {
     await this.session.unlock(LOCK);
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     if (!(await this.session.lead(LOCK))) {
       // They would be stale by the time this process leads again.
       this.#findings.clear();
@@ -130,8 +130,8 @@ export class FailureWatch extends RecurringService {
    * was asleep, have not come back when it hears them, and are not held out for coming and going.
    */
   #wasHereBefore(now: number): boolean {
-    const wasAway = this.#lookedAt === null || now - this.#lookedAt > AWAY_AFTER_MS;
-    this.#lookedAt = now;
+    const wasAway = this.#checkedAt === null || now - this.#checkedAt > AWAY_AFTER_MS;
+    this.#checkedAt = now;
     if (wasAway) this.#judgesFrom = now + RECONNECT_MS;
     // A clock that was set back makes nobody wait for longer.
     this.#judgesFrom = Math.min(this.#judgesFrom, now + RECONNECT_MS);
@@ -154,7 +154,7 @@ export class FailureWatch extends RecurringService {
     const record = failure ? recordOf(failure) : { ...WELL, sinceMs: now, lookedAtMs: now };
     const findings = this.#findings.get(node.id);
     this.#findings.delete(node.id);
-    const step = look(
+    const step = advance(
       record,
       node.name,
       {

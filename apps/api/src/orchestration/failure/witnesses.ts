@@ -6,13 +6,13 @@ import { Database } from '../../platform/database/database.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
 import { judge, type Testimony, type Verdict } from './failure-state.js';
 
-const WITNESSES_MAX = 5;
-const TARGETS_MAX = 8;
-const ADDRESSES_MAX = 2;
-/** Where a machine that runs answers, if only by refusing. */
+const MAX_WITNESSES = 5;
+const MAX_TARGETS = 8;
+const MAX_ADDRESSES = 2;
+/** Where a machine that runs responds, if only by refusing. */
 const SSH_PORT = 22;
 const CONNECT_MS = 2_000;
-const ANSWER_WITHIN_MS = 8_000;
+const RESPONSE_TIMEOUT_MS = 8_000;
 /** What another agent heard so much later than the API did was not the node's last word. */
 const HEARD_LATER_MS = 3_000;
 
@@ -37,15 +37,15 @@ export class Witnesses {
     const others = await this.#others(nodeId);
     const testimonies = await Promise.all(
       others.map(async ({ id, name }): Promise<Testimony> => {
-        const options = { key: `${key}.${id}`, withinMs: ANSWER_WITHIN_MS, signal };
+        const options = { key: `${key}.${id}`, withinMs: RESPONSE_TIMEOUT_MS, signal };
         try {
-          const answer = await this.jobs.nodes.run(
+          const response = await this.jobs.nodes.run(
             id,
             'node.witness',
             { targets, timeoutMs: CONNECT_MS },
             options,
           );
-          return { witness: name, marks: AgentMethods['node.witness'].result.parse(answer) };
+          return { witness: name, marks: AgentMethods['node.witness'].result.parse(response) };
         } catch (error) {
           signal.throwIfAborted();
           void error; // It did not answer: it bears no witness, which counts.
@@ -56,7 +56,7 @@ export class Witnesses {
     return judge(testimonies);
   }
 
-  /** Those whose agents its own has answered after it last spoke to the API. */
+  /** The nodes whose agents heard from it after its last contact with the API. */
   async #heard(nodeId: string): Promise<Testimony[]> {
     const node = await this.database.unrestricted.node.findUnique({
       where: { id: nodeId },
@@ -86,12 +86,12 @@ export class Witnesses {
       .flatMap(({ addresses: all }) => all)
       .map((address) => address.split('/')[0]!)
       .filter((address) => /^\d+(\.\d+){3}$/.test(address) && !address.startsWith('127.'))
-      .slice(0, ADDRESSES_MAX)
+      .slice(0, MAX_ADDRESSES)
       .map((host) => ({ host, port: SSH_PORT }));
     const agent = node?.member ? [addressOf(node.member.address)] : [];
     // An agent on loopback shares its machine with the witnesses, so that machine's sshd says nothing about it.
     const isLocal = agent.some(({ host }) => host.startsWith('127.'));
-    return [...agent, ...containers.slice(0, TARGETS_MAX), ...(isLocal ? [] : addresses)];
+    return [...agent, ...containers.slice(0, MAX_TARGETS), ...(isLocal ? [] : addresses)];
   }
 
   /** Nodes that are heard; those that share a DRVM with it first: they know the way to it. */
@@ -103,6 +103,6 @@ export class Witnesses {
       ORDER BY EXISTS (
         SELECT FROM slice own JOIN slice theirs ON theirs.drvm_id = own.drvm_id
         WHERE own.node_id = ${nodeId}::uuid AND theirs.node_id = n.id
-      ) DESC, n.id LIMIT ${WITNESSES_MAX}`;
+      ) DESC, n.id LIMIT ${MAX_WITNESSES}`;
   }
 }

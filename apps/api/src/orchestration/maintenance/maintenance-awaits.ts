@@ -1,8 +1,8 @@
 import type { Operation, OperationStep } from '../../gen/client.js';
 import { maintenanceSteps } from './maintenance-steps.js';
-import { type MaintainedNode, maintenanceOf, WorkAnswers } from './maintenance-work.js';
+import { type MaintainedNode, maintenanceOf, WorkConfirmations } from './maintenance-work.js';
 
-/** The nodes of which an operation waits to be told that the work on them is done. */
+/** The nodes on which an operation waits for work to be confirmed. */
 export function awaitedOf(
   operation: Pick<Operation, 'kind' | 'state' | 'params' | 'answers'> & {
     steps: readonly Pick<OperationStep, 'position' | 'state'>[];
@@ -11,12 +11,12 @@ export function awaitedOf(
   if (operation.kind !== 'node.maintain' || operation.state !== 'running') return [];
   const maintenance = maintenanceOf(operation.params);
   if (maintenance?.work.kind !== 'wait') return [];
-  const answers = WorkAnswers.parse(operation.answers);
+  const confirmations = WorkConfirmations.parse(operation.answers);
   const underWay = new Set(
     operation.steps.filter(({ state }) => state === 'running').map(({ position }) => position),
   );
   return maintenanceSteps(maintenance)
     .filter(({ action, position }) => action === 'maintain-work' && underWay.has(position))
     .flatMap(({ nodes }) => nodes)
-    .filter(({ id }) => !(id in answers));
+    .filter(({ id }) => !(id in confirmations));
 }

@@ -32,11 +32,16 @@ import {
   type MaintenanceStep,
   maintenanceSteps,
 } from './maintenance-steps.js';
-import { type MaintainedNode, type MaintenanceWork, maintenanceOf, WorkAnswers } from './maintenance-work.js';
+import {
+  type MaintainedNode,
+  type MaintenanceWork,
+  maintenanceOf,
+  WorkConfirmations,
+} from './maintenance-work.js';
 import { UpgradeSteps } from './upgrade-steps.js';
 
-/** A plan or a node is looked at this often by itself, should a notice be lost. */
-const LOOK_EVERY_MS = 1_000;
+/** A plan or a node is polled this often, in case a notification is lost. */
+const POLL_INTERVAL_MS = 1_000;
 /** Another plan has what this one needs, or the cluster has just changed: asked for again after this. */
 const ASK_AGAIN_MS = 2_000;
 /** A DRVM that is being changed now keeps a node from being empty: drained again after this. */
@@ -57,7 +62,7 @@ type Child = Pick<Operation, 'id' | 'state' | 'result' | 'error' | 'lostProcesse
 /**
  * Carries out `node.maintain`. Each drain and restore is an operation of its own, with its plan; it bears the step that
  * wanted it as its `cause`, in the transaction in which it is accepted, so that a step that is taken up after a crash
- * finds the one that is under way instead of beginning a second. What goes wrong with one node is told at once, the
+ * finds the one that is under way instead of beginning a second. What goes wrong with one node is reported at once, the
  * others of its group are finished, and no further group is begun; the node stays as it is, and a retry goes on there.
  */
 @Injectable()
@@ -198,12 +203,12 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         throw notDone(`${node.name} could not be drained`, child);
       const { stays } = outcomeIn(child);
       if (stays.length === 0) return { output: childOutput(child) };
-      const isPassing = stays.every(({ rule }) => rule === 'busy');
-      if (upgrade && (!isPassing || attempt === UPGRADE_DRAIN_ATTEMPTS))
+      const isTransient = stays.every(({ rule }) => rule === 'busy');
+      if (upgrade && (!isTransient || attempt === UPGRADE_DRAIN_ATTEMPTS))
         return { output: childOutput(child) };
-      if (!isPassing || deadline.hasPassed) {
-        const told = stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
-        throw new DrvsError('StateConflict', `${node.name} is not empty: ${told}`, {
+      if (!isTransient || deadline.hasPassed) {
+        const summary = stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
+        throw new DrvsError('StateConflict', `${node.name} is not empty: ${summary}`, {
           hint: `See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
           details: { stays },
         });
@@ -237,24 +242,24 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       });
     });
     for (;;) {
-      const changed = this.session.next('drvs_operation', operationId, LOOK_EVERY_MS, signal);
+      const changed = this.session.next('drvs_operation', operationId, POLL_INTERVAL_MS, signal);
       changed.catch(() => undefined);
       const row = await this.database.unrestricted.operation.findUniqueOrThrow({
         where: { id: operationId },
         select: { answers: true },
       });
-      const answer = WorkAnswers.parse(row.answers)[node.id];
-      if (answer?.failure !== undefined) {
+      const confirmation = WorkConfirmations.parse(row.answers)[node.id];
+      if (confirmation?.failure !== undefined) {
         // It has been heard: when this is tried again, somebody is waited for again.
         await this.#forgetResponse(operationId, node.id);
-        throw new DrvsError('StateConflict', `the work on ${node.name} failed: ${answer.failure}`, {
+        throw new DrvsError('StateConflict', `the work on ${node.name} failed: ${confirmation.failure}`, {
           hint: upgrade
             ? 'It stays cordoned. To continue: drvs upgrade --apply'
             : `${node.name} stays drained, and no other group is started. When it is healthy: drvs op retry ${operationId}, or drvs node restore ${node.name}`,
         });
       }
       if (upgrade) {
-        const isConfirmed = answer !== undefined || !upgrade.confirmEach;
+        const isConfirmed = confirmation !== undefined || !upgrade.confirmEach;
         if (isConfirmed && (await this.upgrades.hasNewAgent(node.id, upgrade.version))) return {};
         if (Date.now() >= until) {
           await this.#forgetResponse(operationId, node.id);
@@ -264,9 +269,9 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
             { hint: 'It stays cordoned. To continue: drvs upgrade --apply' },
           );
         }
-      } else if (answer) {
-        log(`${answer.by} confirmed that the work on ${node.name} is done`);
-        return { output: { by: answer.by, at: answer.at } };
+      } else if (confirmation) {
+        log(`${confirmation.by} confirmed that the work on ${node.name} is done`);
+        return { output: { by: confirmation.by, at: confirmation.at } };
       } else if (Date.now() >= until) {
         throw new DrvsError(
           'StateConflict',
@@ -370,12 +375,12 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       });
       if (waiting.length === 0) return {};
       if (deadline.hasPassed) {
-        const told = waiting.map(({ drvm, containerState }) => `${drvm.name} is ${containerState}`);
-        throw new DrvsError('ContainerUnreachable', `${node.name} is not healthy: ${told.join(', ')}`, {
+        const summary = waiting.map(({ drvm, containerState }) => `${drvm.name} is ${containerState}`);
+        throw new DrvsError('ContainerUnreachable', `${node.name} is not healthy: ${summary.join(', ')}`, {
           hint: 'Look at the log of its agent.',
         });
       }
-      await delay(LOOK_EVERY_MS, undefined, { signal });
+      await delay(POLL_INTERVAL_MS, undefined, { signal });
     }
   }
 
@@ -391,7 +396,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
           hint: `Start its agent, or switch it on: drvs node power on ${name}`,
         });
       }
-      await delay(LOOK_EVERY_MS, undefined, { signal });
+      await delay(POLL_INTERVAL_MS, undefined, { signal });
     }
   }
 
@@ -489,7 +494,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     });
     const child = await this.database.unrestricted.operation.findFirst({
       where: {
-        // Ids rise with time: older operations need not be looked at.
+        // Ids rise with time: older operations need not be searched.
         id: { gt: operationId },
         kind: { in: ['plan.apply', 'drvm.start'] },
         params: { path: ['cause'], equals: cause },
@@ -523,7 +528,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
 
   async #ended(id: string, signal: AbortSignal): Promise<Child> {
     for (;;) {
-      const changed = this.session.next('drvs_operation', id, LOOK_EVERY_MS, signal);
+      const changed = this.session.next('drvs_operation', id, POLL_INTERVAL_MS, signal);
       changed.catch(() => undefined);
       const child = await this.database.unrestricted.operation.findUnique({
         where: { id },
@@ -568,7 +573,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   }
 
   async #forgetResponse(operationId: string, nodeId: string): Promise<void> {
-    await operationRepository.removeAnswer(this.database.unrestricted, operationId, nodeId);
+    await operationRepository.removeConfirmation(this.database.unrestricted, operationId, nodeId);
   }
 
   /** When this run of the step began, in milliseconds: a retry gives the whole time again, a crash does not. */

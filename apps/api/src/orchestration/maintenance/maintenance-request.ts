@@ -3,19 +3,19 @@ import { z } from 'zod';
 import { AllowUnprotected } from '../plans/plan-request.js';
 import { NodeWork, WithinSeconds } from './maintenance-work.js';
 
-const NODES_MAX = 100;
+const MAX_NODES = 100;
 /** Out of use at the same time: as many steps as an operation does side by side. */
-const AT_ONCE_MAX = 16;
-const FAILURE_MAX = 500;
-const RESTARTS_MAX = 10_000;
+const MAX_AT_ONCE = 16;
+const MAX_FAILURE_LENGTH = 500;
+const MAX_RESTARTS = 10_000;
 const NodeReference = z.string().min(1).max(100);
 
 export const MaintenanceRequest = z
   .strictObject({
     /** In the order in which they are maintained. */
-    nodes: z.array(NodeReference).min(1).max(NODES_MAX),
+    nodes: z.array(NodeReference).min(1).max(MAX_NODES),
     /** So many at a time: they are drained, then worked on side by side, then restored; then come the next. */
-    atOnce: z.int().min(1).max(AT_ONCE_MAX).default(1),
+    atOnce: z.int().min(1).max(MAX_AT_ONCE).default(1),
     /** What is done to each node that is empty; by default somebody is waited for, a day at most. */
     work: NodeWork.default({ kind: 'wait', withinSeconds: 86_400 }),
     mode: z.enum(RESTORE_MODES).default('return'),
@@ -33,7 +33,7 @@ export type UpgradePlanRequest = z.infer<typeof UpgradePlanRequest>;
 export const UpgradeRequest = UpgradePlanRequest.extend({
   restart: z
     .array(z.uuid())
-    .max(RESTARTS_MAX)
+    .max(MAX_RESTARTS)
     .optional()
     .describe(
       "The ids of those of the plan's `restarts` that may be restarted. Required if the plan has any",
@@ -47,9 +47,9 @@ export const UpgradeRequest = UpgradePlanRequest.extend({
 export type UpgradeRequest = z.infer<typeof UpgradeRequest>;
 
 export const ContinueRequest = z.strictObject({
-  /** By name; without it all of whom it is waiting to be told. */
-  nodes: z.array(NodeReference).min(1).max(NODES_MAX).optional(),
+  /** By name; without it all nodes that await confirmation. */
+  nodes: z.array(NodeReference).min(1).max(MAX_NODES).optional(),
   /** Why the work failed: the nodes stay drained then, and no other group is begun. */
-  failure: z.string().min(1).max(FAILURE_MAX).optional(),
+  failure: z.string().min(1).max(MAX_FAILURE_LENGTH).optional(),
 });
 export type ContinueRequest = z.infer<typeof ContinueRequest>;

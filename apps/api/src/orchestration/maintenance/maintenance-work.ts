@@ -43,9 +43,9 @@ export const MaintenanceWork = z.object({
 export type MaintenanceWork = z.infer<typeof MaintenanceWork>;
 export type MaintainedNode = MaintenanceWork['nodes'][number];
 
-/** What a person told of the work on a node. */
-export const WorkAnswer = z.object({ by: z.string(), at: z.string(), failure: z.string().optional() });
-export const WorkAnswers = z.record(z.string(), WorkAnswer);
+/** A person's report on the work on a node. */
+export const WorkConfirmation = z.object({ by: z.string(), at: z.string(), failure: z.string().optional() });
+export const WorkConfirmations = z.record(z.string(), WorkConfirmation);
 
 /** The maintenance among an operation's parameters; null where it is none. */
 export function maintenanceOf(params: unknown): MaintenanceWork | null {

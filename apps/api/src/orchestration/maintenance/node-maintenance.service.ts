@@ -15,7 +15,7 @@ import type { ContinueRequest, MaintenanceRequest } from './maintenance-request.
 import { type MaintenanceWork, maintenanceOf } from './maintenance-work.js';
 
 /** Each waits in a place of the queue for as long as people take. */
-const UNDER_WAY_MAX = 16;
+const MAX_IN_PROGRESS = 16;
 
 /** Has a list of nodes maintained, so many at a time, by an operation that lasts as long as that takes. */
 @Injectable()
@@ -48,8 +48,8 @@ export class NodeMaintenance {
       .map((node) => ({ name: node.name, state: nodeState(node, 0, now) }))
       .filter(({ state }) => state === 'down' || state === 'off');
     if (away.length > 0) {
-      const told = away.map(({ name, state }) => `${name} is ${state}`).join(', ');
-      throw new DrvsError('StateConflict', `${told}: only nodes that are up can be drained`, {
+      const summary = away.map(({ name, state }) => `${name} is ${state}`).join(', ');
+      throw new DrvsError('StateConflict', `${summary}: only nodes that are up can be drained`, {
         hint: 'Name the others only, or bring these back first.',
         details: { nodes: away },
       });
@@ -90,7 +90,7 @@ export class NodeMaintenance {
   }
 
   /**
-   * Tells that the work on nodes is done, or why it failed.
+   * Confirms that the work on nodes is done, or reports why it failed.
    * @throws DrvsError StateConflict when it does not wait for that
    */
   async proceed(actor: Actor, id: string, { nodes, failure }: ContinueRequest): Promise<OperationView> {
@@ -103,7 +103,7 @@ export class NodeMaintenance {
         include: { steps: { orderBy: { position: 'asc' } } },
       });
       const awaited = awaitedOf(row);
-      const told =
+      const summary =
         nodes === undefined
           ? awaited
           : nodes.map((reference) => {
@@ -120,7 +120,7 @@ export class NodeMaintenance {
                 },
               );
             });
-      if (told.length === 0) {
+      if (summary.length === 0) {
         throw new DrvsError(
           'StateConflict',
           `The operation is ${row.state} and is not waiting for any node`,
@@ -129,14 +129,18 @@ export class NodeMaintenance {
           },
         );
       }
-      const answer = {
+      const confirmation = {
         by: actorLabel(actor),
         at: new Date().toISOString(),
         ...(failure === undefined ? {} : { failure }),
       };
-      await operationRepository.addAnswers(tx, id, Object.fromEntries(told.map((node) => [node.id, answer])));
+      await operationRepository.addConfirmations(
+        tx,
+        id,
+        Object.fromEntries(summary.map((node) => [node.id, confirmation])),
+      );
       await this.audit.append(tx, actor, 'operation.continue', `operation/${id}`, null, {
-        nodes: told.map(({ name }) => name),
+        nodes: summary.map(({ name }) => name),
         ...(failure === undefined ? {} : { failure }),
       });
     });
@@ -176,7 +180,7 @@ async function requireNotMaintained(tx: Transaction, { nodes }: MaintenanceWork)
       details: { operation: id, node: common.name },
     });
   }
-  if (open.length < UNDER_WAY_MAX) return;
+  if (open.length < MAX_IN_PROGRESS) return;
   throw new DrvsError(
     'StateConflict',
     `${open.length} maintenance operations are in progress, which is the limit`,

@@ -213,21 +213,21 @@ function stepOf(seen: Observation, step: PlanStep, earlier: readonly PlanStep[])
 
 /** A step that was carried out, as the planners know it; none where its nodes are gone. */
 function policyStepOf(seen: Observation, step: ClusterPlanStep): PlanStep[] {
-  const told = { reason: step.reason, why: { code: 'taken-back' as const, data: {} } };
+  const cause = { reason: step.reason, why: { code: 'taken-back' as const, data: {} } };
   switch (step.action) {
     case 'cordon':
     case 'uncordon':
-      return [{ action: step.action, node: step.nodeId, ...told }];
+      return [{ action: step.action, node: step.nodeId, ...cause }];
     case 'power-off':
     case 'power-on':
-      return [{ action: step.action, node: step.nodeId, watts: step.watts, seconds: step.seconds, ...told }];
+      return [{ action: step.action, node: step.nodeId, watts: step.watts, seconds: step.seconds, ...cause }];
     case 'migrate-process': {
       const [from, to] = [step.from, step.to].map(
         (name) => seen.nodes.find((node) => node.name === name)?.id,
       );
       if (from === undefined || to === undefined) return [];
       const { action, drvmId: drvm, pid, bytes, pauseMs } = step;
-      return [{ action, drvm, pid, from, to, bytes, pauseMs, seconds: 0, ...told }];
+      return [{ action, drvm, pid, from, to, bytes, pauseMs, seconds: 0, ...cause }];
     }
     case 'move-slice':
     case 'rebuild-slice': {
@@ -248,13 +248,13 @@ function policyStepOf(seen: Observation, step: ClusterPlanStep): PlanStep[] {
           bytes,
           pauseMs,
           seconds,
-          ...told,
+          ...cause,
         },
       ];
     }
     case 'resize-slice': {
       const { action, drvmId: drvm, nodeId: node, before, after } = step;
-      return [{ action, drvm, node, before: fromAmounts(before), after: fromAmounts(after), ...told }];
+      return [{ action, drvm, node, before: fromAmounts(before), after: fromAmounts(after), ...cause }];
     }
     case 'remove-node':
       return [];

@@ -14,7 +14,7 @@ export async function noteMove(
   { drained, operationId, position }: { drained: string | null; operationId: string; position: number },
 ): Promise<void> {
   const { drvmId, fromId, toId } = move;
-  // It has come home, or that part of it which once left.
+  // It is back on its original node, or that part of it which once left.
   await tx.departure.deleteMany({ where: { drvmId, nodeId: toId, toNodeId: fromId } });
   // What was away, and here for the time being, has moved on.
   if (!move.isPart)

@@ -77,7 +77,7 @@ export interface LiveState {
   atMs: number;
   nodes: LiveNode[];
   drvms: LiveDrvm[];
-  /** By DRVM; those that were not running, or did not answer, are missing. */
+  /** By DRVM; those that were not running, or did not respond, are missing. */
   processes: ReadonlyMap<string, readonly MeasuredProcess[]>;
   /** When a process last moved, by `drvm/pid` with the DRVM's id; and a slice, by `drvm@node` with ids. */
   movedAtMs: ReadonlyMap<string, number>;

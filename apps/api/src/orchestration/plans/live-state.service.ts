@@ -8,11 +8,11 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { accessTo } from '../../platform/grants/drvm-access.js';
-import { eachAtMost } from '../../platform/jobs/each-at-most.js';
+import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import type { LiveDrvm, LiveNode, LiveState } from './live-snapshot.js';
 import { type MeasuredProcess, measuredLoad } from './measured-load.js';
 
-/** A DRVM that does not answer within this is left out, and the plan says so. */
+/** A DRVM that does not respond within this is left out, and the plan says so. */
 const LIST_TIMEOUT_MS = 20_000;
 /** In these it runs, or should. */
 const ASKED_IN: ReadonlySet<LiveDrvm['state']> = new Set(['running', 'degraded', 'failed']);
@@ -36,7 +36,7 @@ export function withoutPins(seen: Observation): Observation {
   return { ...seen, processes: new Map(processes) };
 }
 
-/** Looks at the ledger and at the processes of the running DRVMs, as far as the actor may see them. */
+/** Reads the ledger and the processes of the running DRVMs, as far as the actor may see them. */
 @Injectable()
 export class LiveStates {
   constructor(
@@ -53,9 +53,9 @@ export class LiveStates {
       changing: await readChanging(tx),
     }));
     const running = drvms.filter(({ state }) => ASKED_IN.has(state));
-    const before = await this.#look(running);
+    const before = await this.#check(running);
     await delay(this.config.measureMs);
-    const after = await this.#look(running.filter(({ id }) => !(before.get(id) instanceof DrvsError)));
+    const after = await this.#check(running.filter(({ id }) => !(before.get(id) instanceof DrvsError)));
     const processes = new Map<string, MeasuredProcess[]>();
     const silent = new Map<string, string>();
     for (const { id, dvos } of running) {
@@ -84,16 +84,16 @@ export class LiveStates {
     return { atMs: Date.now(), nodes, drvms, processes, silent, movedAtMs, busy, switchable };
   }
 
-  async #look(
+  async #check(
     drvms: readonly LiveDrvm[],
   ): Promise<Map<string, { rows: ProcessRow[]; atMs: number } | DrvsError>> {
     const seen = new Map<string, { rows: ProcessRow[]; atMs: number } | DrvsError>();
-    await eachAtMost(ASKED_AT_ONCE, drvms, async ({ id, homeIndex }) => {
-      const look = await this.agents
+    await forEachConcurrently(ASKED_AT_ONCE, drvms, async ({ id, homeIndex }) => {
+      const sample = await this.agents
         .containerCall(id, homeIndex, 'process.list', {}, { timeoutMs: LIST_TIMEOUT_MS })
         .then(({ result }) => ({ rows: result, atMs: Date.now() }))
         .catch((error: unknown) => DrvsError.from(error));
-      seen.set(id, look);
+      seen.set(id, sample);
     });
     return seen;
   }

@@ -12,7 +12,7 @@ import { Database } from '../../platform/database/database.js';
 export class LoadMarks {
   constructor(private readonly database: Database) {}
 
-  async look({ hotUtilisation, coldUtilisation, reallocate }: PlannerPolicy): Promise<void> {
+  async check({ hotUtilisation, coldUtilisation, reallocate }: PlannerPolicy): Promise<void> {
     await nodeRepository.markLoad(this.database.unrestricted, hotUtilisation, coldUtilisation);
     await sliceRepository.markIdle(this.database.unrestricted, reallocate);
   }

@@ -4,7 +4,7 @@ export interface MeasuredProcess {
   pid: number;
   /** The node's name. */
   node: string;
-  /** CPU that it used, or waited for, between the two looks; thousandths of a vCPU. */
+  /** CPU that it used, or waited for, between the two samples; thousandths of a vCPU. */
   cpuMilli: number;
   memoryBytes: number;
   command: string;
@@ -15,8 +15,8 @@ export interface MeasuredProcess {
 const ONE_VCPU = 1_000;
 
 /**
- * What the processes of a DRVM want of the CPU, from two looks at them. Measured use says too little where several
- * compete: a process that was ready to run at both looks wants at least its equal share of what the slice may have,
+ * What the processes of a DRVM want of the CPU, from two samples of them. Measured use says too little where several
+ * compete: a process that was ready to run in both samples wants at least its equal share of what the slice may have,
  * whether or not it got it (the host may be busy with other things). And it says too much of programs that have just
  * begun, which use up what their slice had saved: together they want no more than it may have for good, or the load
  * would seem to fit nowhere else.

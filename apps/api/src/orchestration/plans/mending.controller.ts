@@ -19,6 +19,6 @@ export class MendingController {
     problems: ['StateConflict', 'StaleGeneration', 'OperationUnderWay'],
   })
   mend(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<OperationView> {
-    return this.plans.mend(actor, reference);
+    return this.plans.repairRules(actor, reference);
   }
 }

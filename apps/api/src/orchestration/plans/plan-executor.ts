@@ -43,7 +43,7 @@ const LIST_TIMEOUT_MS = 10_000;
 export const CANCEL_GRACE_MS = 3_000;
 
 /**
- * Carries out the steps of plans. The cluster goes on while a plan is carried out, so each step looks again whether it
+ * Carries out the steps of plans. The cluster goes on while a plan is carried out, so each step checks again whether it
  * is still wanted: a process that has ended or gone elsewhere is left alone, and a node is switched off only when it is
  * empty. What cannot move stays where it is and does not keep the others from moving; at the end the operation says so.
  */
@@ -208,29 +208,29 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     });
     if (!drvm) return { skipped: `${move.drvm} was deleted meanwhile` };
     if (drvm.state === 'stopped') return { skipped: `${drvm.name} was stopped meanwhile` };
-    const home = drvm.slices.find(({ index }) => index === drvm.homeIndex)?.node;
+    const primary = drvm.slices.find(({ index }) => index === drvm.homeIndex)?.node;
     const target = drvm.slices.find(({ node }) => node.name === move.to)?.node;
-    if (!home || !target) return { skipped: `${drvm.name} is no longer on ${move.to}` };
+    if (!primary || !target) return { skipped: `${drvm.name} is no longer on ${move.to}` };
     if (target.wantedState !== 'active') return { skipped: `${move.to} was cordoned meanwhile` };
-    const needless = await this.#needless(move, home, options.signal);
+    const needless = await this.#needless(move, primary, options.signal);
     if (needless !== null) return { skipped: needless };
     try {
       const { drvmId, pid, to, bytes } = move;
-      const answer = await this.jobs.nodes.run(
-        home.id,
+      const response = await this.jobs.nodes.run(
+        primary.id,
         'process.migrate',
         { operationId, drvmId, pid, to, bytes, requestKey: options.key },
         options,
       );
-      const result = MigrationResult.parse(answer);
-      // The container tells of the move itself.
+      const result = MigrationResult.parse(response);
+      // The container reports the move itself.
       return { output: { ...result, drvm: drvm.name, drvmId } };
     } catch (thrown) {
       options.signal.throwIfAborted();
       const error = DrvsError.from(thrown);
       if (TRANSIENT_ERRORS.has(error.code)) throw error;
       if (error.code === 'MigrationUnderWay') throw busy(move);
-      const meanwhile = await this.#needless(move, home, options.signal);
+      const meanwhile = await this.#needless(move, primary, options.signal);
       if (meanwhile !== null) return { skipped: meanwhile };
       const { code, message, hint, details } = error;
       throw new DrvsError(code, `it stays on ${move.from}: ${message}`, { hint, details, cause: error });
@@ -243,11 +243,11 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
    */
   async #needless(
     move: Move,
-    home: { id: string; name: string },
+    primary: { id: string; name: string },
     signal: AbortSignal,
   ): Promise<string | null> {
     const options = { signal, timeoutMs: LIST_TIMEOUT_MS };
-    const { result } = await this.links.callContainer(home, move.drvmId, 'process.list', {}, options);
+    const { result } = await this.links.callContainer(primary, move.drvmId, 'process.list', {}, options);
     const row = result.find(({ pid }: ProcessRow) => pid === move.pid);
     if (!row || row.state === 'zombie') return `process ${move.pid} has ended`;
     if (row.state === 'migrating' || row.state === 'starting') throw busy(move);
@@ -305,8 +305,8 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     if (work.kind === 'drain') {
       outcome.stays = await this.#left(work, outcome);
       if (outcome.stays.length > 0) {
-        const told = outcome.stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
-        throw new DrvsError('NodeNotEmpty', `${work.node} is not empty: ${told}`, {
+        const summary = outcome.stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
+        throw new DrvsError('NodeNotEmpty', `${work.node} is not empty: ${summary}`, {
           hint: `It stays cordoned. See what to change with \`drvs plan drain ${work.node}\`, or uncordon it with \`drvs node restore ${work.node}\`.`,
         });
       }

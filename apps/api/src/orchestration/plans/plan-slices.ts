@@ -19,7 +19,7 @@ import { cancellable, compensating, type RetryPolicy, retry } from '../../operat
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
 import { Database } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { eachAtMost } from '../../platform/jobs/each-at-most.js';
+import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
@@ -66,7 +66,7 @@ type MovedSlice = z.infer<typeof MovedSlice>;
  * Carries out the steps of plans that change slices. A whole slice goes by SliceChanges alone. One that comes to where
  * its DRVM is already, or that goes in part, is made of such changes: first the target grows, then the processes go,
  * then the source shrinks or goes; so at no moment has the DRVM less than it is guaranteed, and what fails in between is
- * given back. Where a native task turns out to be unmovable, the others keep their new node and a part of the slice.
+ * rolled back. Where a native task turns out to be unmovable, the others keep their new node and a part of the slice.
  */
 @Injectable()
 export class PlanSlices {
@@ -213,7 +213,7 @@ export class PlanSlices {
         return tasks;
       }
       if (!step.isPart) {
-        const removal = { drvmId, nodeId: fromId, heirNodeId: toId };
+        const removal = { drvmId, nodeId: fromId, successorNodeId: toId };
         return together(tasks ?? NOTHING_MOVED, await this.changes.remove(removal, own));
       }
       const moved = tasks ?? (await this.#processes(step, own));
@@ -260,13 +260,13 @@ export class PlanSlices {
     const row = await this.#drvm(step.drvmId);
     const moved = { ...NOTHING_MOVED };
     if (!row) return moved;
-    const home = primarySliceOf(row);
-    await eachAtMost(MIGRATIONS_AT_ONCE, step.pids, async (pid) => {
+    const primary = primarySliceOf(row);
+    await forEachConcurrently(MIGRATIONS_AT_ONCE, step.pids, async (pid) => {
       const requestKey = `${options.operationId}.${step.toId}.${pid}`;
       try {
-        const answer = MigrationResult.parse(
+        const response = MigrationResult.parse(
           await this.jobs.nodes.run(
-            home.nodeId,
+            primary.nodeId,
             'process.migrate',
             {
               operationId: options.operationId,
@@ -280,8 +280,8 @@ export class PlanSlices {
           ),
         );
         moved.processes++;
-        moved.bytes += answer.bytes;
-        moved.pauseMs = Math.max(moved.pauseMs, answer.pauseMs);
+        moved.bytes += response.bytes;
+        moved.pauseMs = Math.max(moved.pauseMs, response.pauseMs);
       } catch (error) {
         options.signal.throwIfAborted();
         // One that has ended meanwhile, or is there already, needs no move.

@@ -11,8 +11,8 @@ import { PlannerSettings } from './planner-settings.service.js';
 import { quietBecause } from './planner-window.js';
 import { PlansService } from './plans.service.js';
 
-/** How often the load is looked at. */
-const LOOK_EVERY_MS = 15_000;
+/** How often the load is sampled. */
+const POLL_INTERVAL_MS = 15_000;
 /** How often each planner that acts by itself is asked. */
 const PLAN_EVERY_MS = 60_000;
 /** What is missing is helped first, and what is too much is put away last. */
@@ -30,7 +30,7 @@ export class PlannerLoop extends RecurringService {
   readonly #logger = new Logger('Planner');
   readonly #askedAt = new Map<PlannerKind, number>();
   protected readonly rounds = new Recurring(
-    LOOK_EVERY_MS,
+    POLL_INTERVAL_MS,
     (signal) => this.round(Date.now(), false, signal),
     this.#logger,
   );
@@ -45,14 +45,14 @@ export class PlannerLoop extends RecurringService {
     super();
   }
 
-  /** One look and, where it is time for it, one plan of each kind. @param force asks each planner now */
+  /** One check and, where it is time for it, one plan of each kind. @param force asks each planner now */
   async round(nowMs = Date.now(), force = false, signal?: AbortSignal): Promise<void> {
     await this.session.alone('planner', (held) => this.#roundAlone(nowMs, force, held), signal);
   }
 
   async #roundAlone(nowMs: number, force: boolean, signal?: AbortSignal): Promise<void> {
     const kept = await this.settings.kept();
-    await this.marks.look(policyOf(kept));
+    await this.marks.check(policyOf(kept));
     for (const kind of ORDER) {
       if (signal?.aborted) return;
       if (modeOf(kept, kind) !== 'automatic') continue;

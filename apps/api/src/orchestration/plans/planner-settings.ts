@@ -11,7 +11,7 @@ import { type PlannerPolicy, plannerPolicy } from '@drvs/policy';
 import { z } from 'zod';
 import { isTimeZone } from '../../platform/jobs/due-times.js';
 
-const WINDOWS_MAX = 50;
+const MAX_WINDOWS = 50;
 const Time = z.string().regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'a time is HH:MM');
 
 export const Window = z.strictObject({
@@ -36,7 +36,7 @@ export const PlannerChange = z.strictObject({
   modes: z.partialRecord(z.enum(PLANNER_KINDS), z.enum(PLANNER_MODES)).optional(),
   policy: PolicyValues.optional(),
   /** All of them anew. */
-  windows: z.array(Window).max(WINDOWS_MAX).optional(),
+  windows: z.array(Window).max(MAX_WINDOWS).optional(),
 });
 export type PlannerChange = z.infer<typeof PlannerChange>;
 

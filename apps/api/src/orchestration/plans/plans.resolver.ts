@@ -69,7 +69,7 @@ export class PlansResolver {
     description: "Moves a DRVM's slices that violate its placement rules; other DRVMs do not move",
   })
   async mendDrvmRules(@Changer() actor: Actor, @IdArg('drvm') drvm: string): Promise<Operation> {
-    return operationObject(await this.plans.mend(actor, drvm));
+    return operationObject(await this.plans.repairRules(actor, drvm));
   }
 
   @Mutation(() => Operation, {

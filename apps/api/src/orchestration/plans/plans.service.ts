@@ -126,9 +126,9 @@ export class PlansService {
   /**
    * Brings what a DRVM has on nodes that break its rules to nodes that keep them, at once. Whoever may set its rules may
    * ask for it: nothing of others moves, and their DRVMs are not named.
-   * @throws DrvsError StateConflict when it breaks none, or nothing of it can be mended now
+   * @throws DrvsError StateConflict when it breaks none, or nothing of it can be repaired now
    */
-  async mend(actor: Actor, reference: string): Promise<OperationView> {
+  async repairRules(actor: Actor, reference: string): Promise<OperationView> {
     requirePermission(actor, 'drvm:write');
     const { id, name, tenantId } = await this.database.as(actor, (tx) => findDrvm(tx, reference));
     const policy = policyOf(await this.settings.kept());
@@ -371,11 +371,11 @@ export class PlansService {
       case 'reallocate':
         return { kind: 'reallocate', lendsCpu: !(await this.clusterSettings.get('lending.enabled')) };
       case 'consolidate':
-        return { kind: 'consolidate', forecastCpuMilli: await this.forecast.mostExpected('consolidate') };
+        return { kind: 'consolidate', forecastCpuMilli: await this.forecast.peakExpected('consolidate') };
       case 'power':
         return {
           kind: 'power',
-          forecastCpuMilli: await this.forecast.mostExpected('power'),
+          forecastCpuMilli: await this.forecast.peakExpected('power'),
           waiting: await waitingSlices(this.database.unrestricted),
         };
       case 'drain':

@@ -22,7 +22,7 @@ import type { SpecifiedDrvm } from '../../drvms/state/container-spec.js';
 import { isHeard } from '../../drvms/state/pool-failover.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { Database } from '../../platform/database/database.js';
-import { eachAtMost } from '../../platform/jobs/each-at-most.js';
+import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { eachClass } from '../../platform/resources/amounts.js';
 
 type Step = Extract<ClusterPlanStep, { action: 'move-slice' | 'rebuild-slice' }>;
@@ -99,7 +99,7 @@ export class TaskMoves {
     if (primarySliceOf(drvm).nodeId !== nodeId) return;
     await this.database.system((tx) => requireNothingUnderWay(tx, drvmId, options.operationId));
     const target = openSlices(drvm).find((slice) => slice.nodeId !== nodeId);
-    if (target) await this.work.moveHome(drvm, target.index, `${options.key}.primary`, options);
+    if (target) await this.work.movePrimary(drvm, target.index, `${options.key}.primary`, options);
   }
 
   async #migrate(
@@ -110,7 +110,7 @@ export class TaskMoves {
     options: SliceChangeOptions,
   ): Promise<void> {
     const { nodeId } = primarySliceOf(await this.work.drvm(drvmId));
-    await eachAtMost(MIGRATIONS_AT_ONCE, targets, async ([pid, to]) => {
+    await forEachConcurrently(MIGRATIONS_AT_ONCE, targets, async ([pid, to]) => {
       const params = { pid, to, requestKey: `${options.key}.${pid}.${to}` };
       failures.delete(pid);
       try {

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { Database } from '../../platform/database/database.js';
 import { cpuToMilli } from '../../platform/resources/amounts.js';
 
-/** Requests that are looked at, those that have waited longest first. */
+/** Requests that are considered, those that have waited longest first. */
 const MAX_WAITING = 50;
 const MAX_NODES = 64;
 /** A refused start counts as waiting for so long: its user has time to repeat it. */

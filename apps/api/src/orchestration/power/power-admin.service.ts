@@ -96,7 +96,7 @@ export class PowerAdmin {
       if (change.secret) data.secret = this.#sealed(node.id, driver, change.secret);
       else if (change.secret === null || isOther) data.secret = null;
       await powerRepository.revise(tx, node.id, data);
-      const { secret, ...told } = change;
+      const { secret, ...visible } = change;
       await recordEvent(tx, {
         kind: 'node.power-set',
         nodeId: node.id,
@@ -105,7 +105,7 @@ export class PowerAdmin {
         data: { by: actorLabel(actor), driver },
       });
       await this.audit.append(tx, actor, 'node.power-set', `node/${node.name}`, null, {
-        ...(told as Prisma.InputJsonObject),
+        ...(visible as Prisma.InputJsonObject),
         ...(secret === undefined ? {} : { secret: secret === null ? 'removed' : 'set' }),
       });
     });
@@ -184,7 +184,7 @@ export class PowerAdmin {
   }
 
   async #drawn(): Promise<ReadonlyMap<string, SeenNode>> {
-    return new Map((await this.draws.look()).nodes.map((node) => [node.nodeId, node]));
+    return new Map((await this.draws.read()).nodes.map((node) => [node.nodeId, node]));
   }
 
   async #view(nodeId: string, draws?: ReadonlyMap<string, SeenNode>): Promise<NodePowerView> {

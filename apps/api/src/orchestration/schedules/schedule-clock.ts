@@ -3,14 +3,14 @@ import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { SchedulesService } from './schedules.service.js';
 
-/** How often it is looked whether something is due. */
-const LOOK_EVERY_MS = 5_000;
+/** How often the schedules are checked. */
+const POLL_INTERVAL_MS = 5_000;
 
-/** Looks at the schedules for as long as the process runs. */
+/** Checks the schedules for as long as the process runs. */
 @Injectable()
 export class ScheduleClock extends RecurringService {
   readonly #logger = new Logger('Schedules');
-  protected readonly rounds = new Recurring(LOOK_EVERY_MS, () => this.schedules.runDue(), this.#logger);
+  protected readonly rounds = new Recurring(POLL_INTERVAL_MS, () => this.schedules.runDue(), this.#logger);
 
   constructor(private readonly schedules: SchedulesService) {
     super();

@@ -21,11 +21,11 @@ const MAX_SCHEDULES = 500;
 const Name = z
   .string()
   .regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/, 'a name has at most 63 characters from a-z, 0-9 and -');
-const CRON_MAX = 200;
+const MAX_CRON_LENGTH = 200;
 
 export const NewSchedule = z.strictObject({
   name: Name,
-  cron: z.string().max(CRON_MAX),
+  cron: z.string().max(MAX_CRON_LENGTH),
   timeZone: z.string().max(64).default('UTC'),
   plan: PlanRequest,
   missed: z.enum(['skip', 'run-once']).default('skip'),
@@ -34,7 +34,7 @@ export const NewSchedule = z.strictObject({
 export type NewSchedule = z.infer<typeof NewSchedule>;
 
 export const ScheduleChange = z.strictObject({
-  cron: z.string().max(CRON_MAX).optional(),
+  cron: z.string().max(MAX_CRON_LENGTH).optional(),
   timeZone: z.string().max(64).optional(),
   plan: PlanRequest.optional(),
   missed: z.enum(['skip', 'run-once']).optional(),

@@ -31,7 +31,7 @@ export async function liveListeners(tx: Transaction): Promise<Listener[]> {
 }
 
 /**
- * The API processes that work on this ledger. Each tells every two seconds that it lives.
+ * The API processes that work on this ledger. Each writes a heartbeat every two seconds.
  *
  * The first one after a time without any (a restart, a crash) excuses the silence of the agents: a node that was heard
  * until then counts as heard until RECONNECT_MS from now, and what it was before it stays. Silence of before that was a

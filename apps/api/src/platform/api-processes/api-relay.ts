@@ -9,9 +9,9 @@ import { ApiProcesses } from './api-processes.js';
 const BATCH_FRAMES = 64;
 const BATCH_BYTES = 4 * 1024 * 1024;
 /** Bytes that wait to be written for one process; beyond it nobody reads there. */
-const WAITING_BYTES_MAX = 256 * 1024 * 1024;
+const MAX_WAITING_BYTES = 256 * 1024 * 1024;
 /** A notice may be lost with the session that brings it. */
-const LOOK_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 /** What nobody has taken for so long is for a process that is gone. */
 const KEPT_SECONDS = 120;
 
@@ -49,7 +49,7 @@ class FrameMail implements FramePipe {
     if (this.#isClosed) return;
     this.#waiting.push(frame);
     this.#waitingBytes += frame.length;
-    if (this.#waitingBytes > WAITING_BYTES_MAX) this.end('the other API process is not reading its messages');
+    if (this.#waitingBytes > MAX_WAITING_BYTES) this.end('the other API process is not reading its messages');
     else if (!this.#isWriting) void this.#work();
   }
 
@@ -95,7 +95,7 @@ export class ApiRelay implements OnApplicationBootstrap, OnApplicationShutdown {
   readonly #logger = new Logger('Relay');
   readonly #peers = new Map<string, { peer: RpcPeer; mail: FrameMail }>();
   readonly #handlers = new Map<string, RpcHandler>();
-  readonly #looks = new Recurring(LOOK_EVERY_MS, () => this.#take(), this.#logger);
+  readonly #polls = new Recurring(POLL_INTERVAL_MS, () => this.#take(), this.#logger);
   #isAskedAgain = false;
 
   constructor(
@@ -105,17 +105,17 @@ export class ApiRelay implements OnApplicationBootstrap, OnApplicationShutdown {
   ) {}
 
   onApplicationBootstrap(): void {
-    this.notices.onTold('drvs_frame', (id) => {
+    this.notices.onNotice('drvs_frame', (id) => {
       if (id !== this.processes.id) return;
       this.#isAskedAgain = true;
-      void this.#looks.now();
+      void this.#polls.now();
     });
     this.processes.onGone((id) => this.#peers.get(id)?.mail.end('that API process is gone'));
-    this.#looks.start();
+    this.#polls.start();
   }
 
   async onApplicationShutdown(): Promise<void> {
-    await this.#looks.stop();
+    await this.#polls.stop();
     for (const { mail } of [...this.#peers.values()]) mail.end('the API is shutting down');
   }
 

@@ -81,7 +81,7 @@ export class AuditService {
     return page.of(rows, viewOf);
   }
 
-  /** Computes every hash again, in the database. A tenant's administrator may ask too: the answer names nobody. */
+  /** Computes every hash again, in the database. A tenant's administrator may ask too: the result names nobody. */
   async verify(actor: Actor): Promise<AuditVerification> {
     requirePermission(actor, 'audit:read');
     const [row] = await this.database.unrestricted.$queryRaw<

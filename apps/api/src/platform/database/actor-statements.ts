@@ -5,9 +5,9 @@ import { BIND_ACTOR, bindingOf, requireBound } from './row-security.js';
 import { isDirect } from './session-settings.js';
 
 /** Connections at most: statements are short, and reads come gathered. */
-const CONNECTIONS_MAX = 8;
-/** A statement that has not been answered by then is given up with its connection: others wait behind it. */
-export const ANSWER_WITHIN_MS = 20_000;
+const MAX_CONNECTIONS = 8;
+/** A statement that has not completed by then is given up with its connection: others wait behind it. */
+export const RESPONSE_TIMEOUT_MS = 20_000;
 
 const SETTINGS = {
   'read-only': { default_transaction_read_only: 'on' },
@@ -37,7 +37,7 @@ export class ActorStatements {
   constructor(connectionString: string, access: keyof typeof SETTINGS) {
     this.#pool = openPool({
       connectionString,
-      max: CONNECTIONS_MAX,
+      max: MAX_CONNECTIONS,
       application_name: `drvs-${access}`,
       // The statements are few and simple: planned once, not for each set of values.
       session: { plan_cache_mode: 'force_generic_plan', ...SETTINGS[access] },
@@ -59,7 +59,7 @@ export class ActorStatements {
         requireBound((await client.query({ name: 'scope', text: BIND_ACTOR, values: binding })).rows);
         this.#scopes.set(client, scope);
       }
-      const query = { ...statement, values, query_timeout: ANSWER_WITHIN_MS };
+      const query = { ...statement, values, query_timeout: RESPONSE_TIMEOUT_MS };
       const { rows } = await client.query<Row>(query);
       if (isLocal) await client.query('COMMIT');
       client.release();

@@ -21,11 +21,11 @@ function gathering() {
 describe('reads gathered', () => {
   it('are one read for all that arrive together, each key once', async () => {
     const { batches, gathered } = gathering();
-    const answers = ['a', 'b', 'a'].map((key) => gathered.load('s', 's', key));
+    const responses = ['a', 'b', 'a'].map((key) => gathered.load('s', 's', key));
     await turn();
     expect(batches.map(({ keys }) => keys)).toEqual([['a', 'b']]);
     batches[0]?.end();
-    expect(await Promise.all(answers)).toEqual(['a of s', 'b of s', 'a of s']);
+    expect(await Promise.all(responses)).toEqual(['a of s', 'b of s', 'a of s']);
   });
 
   it('never join a read that has been sent, and are gathered while one is under way', async () => {
@@ -45,10 +45,10 @@ describe('reads gathered', () => {
 
   it('keep scopes apart', async () => {
     const { batches, gathered } = gathering();
-    const answers = [gathered.load('x', 'x', 'a'), gathered.load('y', 'y', 'a')];
+    const responses = [gathered.load('x', 'x', 'a'), gathered.load('y', 'y', 'a')];
     await turn();
     for (const batch of batches) batch.end();
-    expect(await Promise.all(answers)).toEqual(['a of x', 'a of y']);
+    expect(await Promise.all(responses)).toEqual(['a of x', 'a of y']);
   });
 
   it('hand an error to everybody who waits for it, and go on', async () => {
@@ -57,8 +57,8 @@ describe('reads gathered', () => {
       if (fails) throw new Error('away');
       return new Map(keys.map((key) => [key, 1]));
     });
-    const answers = await Promise.allSettled([gathered.load('', null, 'a'), gathered.load('', null, 'b')]);
-    expect(answers.map(({ status }) => status)).toEqual(['rejected', 'rejected']);
+    const responses = await Promise.allSettled([gathered.load('', null, 'a'), gathered.load('', null, 'b')]);
+    expect(responses.map(({ status }) => status)).toEqual(['rejected', 'rejected']);
     fails = false;
     expect(await gathered.load('', null, 'a')).toBe(1);
   });
@@ -69,10 +69,10 @@ describe('reads gathered', () => {
       sizes.push(keys.length);
       return new Map(keys.map((key) => [key, Number(key)]));
     });
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 600 }, (_, n) => gathered.load('', null, String(n))),
     );
-    expect(answers[599]).toBe(599);
+    expect(responses[599]).toBe(599);
     expect(sizes).toEqual([256, 256, 88]);
   });
 });

@@ -1,6 +1,6 @@
 import DataLoader from 'dataloader';
 
-/** An SQL list of this length is still planned and answered at once. */
+/** An SQL list of this length is still planned and executed at once. */
 const MAX_BATCH_SIZE = 256;
 
 /**

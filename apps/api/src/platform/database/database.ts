@@ -5,7 +5,7 @@ import type pg from 'pg';
 import { type Prisma, PrismaClient } from '../../gen/client.js';
 import type { Actor } from '../access/actor.js';
 import { CONFIG, type Config } from '../config/config.js';
-import { ActorStatements, ANSWER_WITHIN_MS, type Statement } from './actor-statements.js';
+import { ActorStatements, RESPONSE_TIMEOUT_MS, type Statement } from './actor-statements.js';
 import { BatchLoader } from './batch-loader.js';
 import { CONNECTION_WAIT_MS, openPool } from './pool.js';
 import { BIND_ACTOR, bindingOf, requireBound } from './row-security.js';
@@ -18,12 +18,12 @@ const TRANSACTION_TIMEOUT_MS = 20_000;
 const TRANSACTION_ATTEMPTS = 6;
 const RETRY_BASE_MS = 10;
 /** Changes of the system that are one statement, at once: they are short, and mostly wait for one another. */
-const SYSTEM_CHANGES_MAX = 8;
+const MAX_SYSTEM_CHANGES = 8;
 /** A transaction that writes nothing but a record of the log waits for the disk, and with it for all that came before. */
 const FLUSH = { name: 'flush', text: `SELECT pg_logical_emit_message(true, 'drvs', '')` };
 
 /**
- * The door to PostgreSQL.
+ * Access to PostgreSQL.
  * - `as(actor, work)`: a transaction bound by row-level security to what the actor may see and change.
  * - `system(work)`: a transaction of the system itself (jobs, agents, placement, sign-in), bound by nothing but the
  *   constraints; whoever calls it has checked the actor before.
@@ -56,7 +56,7 @@ export class Database implements OnApplicationShutdown {
     this.#changes = new ActorStatements(connectionString, 'read-write');
     this.#systemChanges = openPool({
       connectionString,
-      max: SYSTEM_CHANGES_MAX,
+      max: MAX_SYSTEM_CHANGES,
       application_name: 'drvs-changes',
       // Whoever changes something waits for the disk after the commit, with others.
       session: { synchronous_commit: 'off' },
@@ -99,7 +99,7 @@ export class Database implements OnApplicationShutdown {
 
   /** As `change`, by the system itself: bound by nothing but the constraints; done again after a deadlock. */
   async systemChange<Row extends pg.QueryResultRow>(statement: Statement, values: unknown[]): Promise<Row[]> {
-    const query = { ...statement, values, query_timeout: ANSWER_WITHIN_MS };
+    const query = { ...statement, values, query_timeout: RESPONSE_TIMEOUT_MS };
     const { rows } = await retried(() => this.#systemChanges.query<Row>(query));
     await this.#flushed.load('', null, '');
     return rows;
@@ -107,7 +107,7 @@ export class Database implements OnApplicationShutdown {
 
   /** One statement of the system itself, bound by nothing. */
   async readSystem<Row extends pg.QueryResultRow>(statement: Statement, values: unknown[]): Promise<Row[]> {
-    const query = { ...statement, values, query_timeout: ANSWER_WITHIN_MS };
+    const query = { ...statement, values, query_timeout: RESPONSE_TIMEOUT_MS };
     return (await this.pool.query<Row>(query)).rows;
   }
 

@@ -200,7 +200,7 @@ describe('what is held now', () => {
     expect(rows).toEqual([{ ceiling_cpu_milli: 500, held_cpu_milli: 500 }]);
   });
 
-  it('needs a newer specification whenever it changes, and the home is marked where it is', async () => {
+  it('needs a newer specification whenever it changes, and the primary is marked where it is', async () => {
     const drvm = await slice('a', 400);
     const now = async () =>
       (await db.query('SELECT spec_generation::int AS spec, is_home FROM slice')).rows[0];

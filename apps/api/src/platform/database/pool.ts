@@ -15,7 +15,7 @@ interface PoolSettings extends Omit<pg.PoolConfig, 'options' | 'onConnect'> {
   session?: SessionSettings;
 }
 
-/** A pool of connections. One that breaks while idle is replaced, and told to `onError`. */
+/** A pool of connections. One that breaks while idle is replaced, and reported to `onError`. */
 export function openPool(
   { session, ...settings }: PoolSettings,
   onError: (error: Error) => void = () => undefined,

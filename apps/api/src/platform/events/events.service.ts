@@ -66,6 +66,6 @@ export class EventsService {
 }
 
 function viewOf({ id, at, kind, tenant, drvm, node, text, data }: EventRow): EventView {
-  const told = data as EventView['data'];
-  return { id: String(id), at: at.toISOString(), kind, tenant, drvm, node, text, data: told };
+  const payload = data as EventView['data'];
+  return { id: String(id), at: at.toISOString(), kind, tenant, drvm, node, text, data: payload };
 }

@@ -9,7 +9,7 @@ const below = new WeakMap<IncomingMessage, string>();
 export const cookiePath = (request: IncomingMessage): string => below.get(request) ?? '/';
 
 /**
- * DRVS stands below `basePath` of its host, such as /drvs: that is taken off before any route is looked for, of WebSockets
+ * DRVS stands below `basePath` of its host, such as /drvs: that is taken off before any route is matched, of WebSockets
  * too. Some reverse proxies take it off themselves: what comes without it from a proxy that is trusted was asked for below
  * it all the same. The API responds without it as well, for agents and the command line on the same machine; pages are sent
  * to where they are.

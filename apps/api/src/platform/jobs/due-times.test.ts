@@ -32,7 +32,7 @@ describe('the times of a schedule', () => {
   });
 });
 
-describe('a look at a schedule', () => {
+describe('a check of a schedule', () => {
   test('before its time changes nothing', () => {
     expect(decide(due, daily, TODAY - 1)).toEqual({
       runMs: null,

@@ -64,7 +64,7 @@ export interface DueDecision {
 }
 
 /**
- * What is to be done at a look. The rule:
+ * What is to be done at a check. The rule:
  * - a time that was reached within the grace is run, once; where several were, the latest;
  * - where the latest is longer ago (nobody was there, or the clock was put forward) it was missed: with `skip` nothing is
  *   run, with `run-once` it is run once now, however many were missed;

@@ -16,7 +16,7 @@ export interface JobBackend {
 
 /** A job whose worker has not renewed its lock for this long is taken up by another. */
 export const LOCK_MS = 8_000;
-/** How often somebody looks for such jobs. */
+/** How often such jobs are polled for. */
 const STALLED_CHECK_MS = 3_000;
 /** A job is taken up again as often as it must: operations have deadlines of their own. */
 const MAX_TIMES_STALLED = 1_000;

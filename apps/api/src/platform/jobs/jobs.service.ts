@@ -32,8 +32,8 @@ export class JobsService implements OnModuleInit, OnApplicationShutdown {
       this.#logger.warn(error.message),
     );
     this.#nodes = new NodeJobs(this.#queues, {
-      tell: (key) => this.notices.tell('drvs_job', key),
-      onTold: (listener) => this.notices.onTold('drvs_job', listener),
+      notify: (key) => this.notices.notify('drvs_job', key),
+      onNotice: (listener) => this.notices.onNotice('drvs_job', listener),
     });
     this.#logger.log(`jobs are stored in ${this.#queues.kind}`);
   }

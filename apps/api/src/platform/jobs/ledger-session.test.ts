@@ -59,7 +59,7 @@ describe('after a lost connection', () => {
     expect(await one.lead('watch')).toBe(true);
   });
 
-  it('work is told to stop, and does not start again here until it has', async () => {
+  it('work is aborted, and does not start again here until it has', async () => {
     const session = await open();
     const [begun, finish] = [Promise.withResolvers<AbortSignal>(), Promise.withResolvers<void>()];
     const working = session.alone('job', (signal) => {
@@ -113,7 +113,7 @@ describe('the locks of a session', () => {
     expect(await other.tryLock('a')).toBe(true);
   });
 
-  it('are taken and given back hundreds at a time', async () => {
+  it('are taken and released hundreds at a time', async () => {
     const [one, other] = [await open(), await open()];
     const names = Array.from({ length: 300 }, (_, n) => `lock ${n}`);
     const all = (session: LedgerSession) => Promise.all(names.map((name) => session.tryLock(name)));

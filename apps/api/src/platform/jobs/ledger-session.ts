@@ -27,16 +27,16 @@ const eachOf = (call: string): string =>
   `SELECT name, ${call}(hashtext('drvs.session'), hashtext(name)) AS done FROM unnest($1::text[]) AS name`;
 const TRY_LOCKS = eachOf('pg_try_advisory_lock');
 const UNLOCKS = eachOf('pg_advisory_unlock');
-const TELL = 'SELECT pg_notify($1, $2)';
+const NOTIFY = 'SELECT pg_notify($1, $2)';
 const lockLost = (): Error => new Error('the lock was lost with the connection to the database');
 
 /**
  * One long connection to PostgreSQL, for what lives as long as this process:
- * - Notices: what any API process changed in the ledger is told (LISTEN), so that waiting requests and subscriptions
- *   wake at once. A notice is only a hint to look: while the connection is away none come, so whoever waits also looks
+ * - Notices: what any API process changed in the ledger is announced (LISTEN), so that waiting requests and subscriptions
+ *   wake at once. A notice is only a hint to check: while the connection is down none come, so whoever waits also polls
  *   by itself now and then.
  * - Locks: advisory locks of this session. PostgreSQL frees them when the process dies, however it dies. They also
- *   end with the connection, and the work done under them is told to stop.
+ *   end with the connection, and the work done under them is aborted.
  */
 @Injectable()
 export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, OnApplicationShutdown {
@@ -76,13 +76,13 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
     await this.#supervisor;
   }
 
-  /** Tells all API processes, this one too; nobody while the connection is away. */
-  async tell(channel: LedgerChannel, id: string): Promise<void> {
-    await this.#query(TELL, [channel, id]);
+  /** Notifies all API processes, this one too; nobody while the connection is down. */
+  async notify(channel: LedgerChannel, id: string): Promise<void> {
+    await this.#query(NOTIFY, [channel, id]);
   }
 
   /** Calls the listener with each notice of a channel. */
-  onTold(channel: LedgerChannel, listener: (id: string) => void): void {
+  onNotice(channel: LedgerChannel, listener: (id: string) => void): void {
     this.#emitter.on(channel, listener);
   }
 

@@ -15,16 +15,16 @@ import type { JobQueues } from './job-queues.js';
 
 export type AgentJobData<J extends AgentJob> = z.infer<(typeof AgentJobs)[J]>;
 
-/** What a node's worker answers: a job always completes, so that its outcome can be read by whoever asked. */
+/** What a node's worker returns: a job always completes, so that its outcome can be read by whoever asked. */
 export type NodeJobOutcome = { result: unknown } | { error: ErrorBody };
 
 /** `signal` aborts when whoever asked for it has given up. */
 export type NodeJobProcessor = (name: AgentJob, data: unknown, signal: AbortSignal) => Promise<unknown>;
 
-/** How one API process tells the others that nobody waits for a job any more. */
+/** How one API process notifies the others that nobody waits for a job any more. */
 export interface GivenUp {
-  tell(key: string): Promise<void>;
-  onTold(listener: (key: string) => void): void;
+  notify(key: string): Promise<void>;
+  onNotice(listener: (key: string) => void): void;
 }
 
 export interface NodeJobOptions {
@@ -34,8 +34,8 @@ export interface NodeJobOptions {
   withinMs: number;
   signal: AbortSignal;
   /**
-   * Aborts when what is done is no longer wanted, and what is half done is to be given back: that is still done under
-   * `signal`. Without it, only `signal` ends it, and giving back is another's.
+   * Aborts when what is done is no longer wanted, and what is half done is to be rolled back: that is still done under
+   * `signal`. Without it, only `signal` ends it, and the caller rolls back.
    */
   cancel?: AbortSignal;
 }
@@ -64,7 +64,7 @@ export class NodeJobs {
     private readonly queues: JobQueues,
     private readonly givenUp: GivenUp = NOBODY_ELSE,
   ) {
-    givenUp.onTold((key) => this.#endJob(key));
+    givenUp.onNotice((key) => this.#endJob(key));
   }
 
   /** Begins to serve a node's queue; `process` throws a DrvsError to say that it failed. */
@@ -101,7 +101,7 @@ export class NodeJobs {
   /**
    * Adds a job to a node's queue and waits for its outcome.
    *
-   * @throws DrvsError what the agent answered; NodeUnreachable when nobody did it in time
+   * @throws DrvsError the agent's error; NodeUnreachable when nobody did it in time
    */
   async run<J extends AgentJob>(
     nodeId: string,
@@ -170,7 +170,7 @@ export class NodeJobs {
       () => false,
     );
     if (isGone || this.#endJob(key)) return;
-    await this.givenUp.tell(key).catch(() => undefined);
+    await this.givenUp.notify(key).catch(() => undefined);
   }
 
   #endJob(key: string): boolean {
@@ -180,7 +180,7 @@ export class NodeJobs {
   }
 }
 
-/** @throws DrvsError what the agent answered */
+/** @throws DrvsError the agent's error */
 function resultOf({ returnvalue, failedReason }: Job): unknown {
   const outcome = returnvalue as NodeJobOutcome | null;
   if (outcome === null) throw new DrvsError('Internal', failedReason ?? 'the job failed');
@@ -189,6 +189,6 @@ function resultOf({ returnvalue, failedReason }: Job): unknown {
 }
 
 const NOBODY_ELSE: GivenUp = {
-  async tell() {},
-  onTold() {},
+  async notify() {},
+  onNotice() {},
 };

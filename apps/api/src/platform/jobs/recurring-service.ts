@@ -1,7 +1,7 @@
 import type { BeforeApplicationShutdown, OnApplicationBootstrap } from '@nestjs/common';
 import type { Recurring } from './recurring.js';
 
-/** Does its rounds from when the application is up until it goes down, or until it is told to stop. */
+/** Does its rounds from when the application is up until it goes down, or until it is stopped. */
 export abstract class RecurringService implements OnApplicationBootstrap, BeforeApplicationShutdown {
   protected abstract readonly rounds: Recurring;
 

@@ -7,7 +7,7 @@ const EVERY_MS = 1_000;
 /** A round that a test ends when it wants to. */
 class Rounds {
   begun = 0;
-  readonly told: string[] = [];
+  readonly reported: string[] = [];
   end: () => void = () => undefined;
   fail: (error: Error) => void = () => undefined;
   readonly recurring = new Recurring(
@@ -19,7 +19,7 @@ class Rounds {
         this.fail = reject;
       });
     },
-    ({ message }) => this.told.push(message),
+    ({ message }) => this.reported.push(message),
   );
 }
 
@@ -48,27 +48,27 @@ describe('what recurs', () => {
     expect(rounds.begun).toBe(2);
   });
 
-  it('tells why a round failed, and goes on', async () => {
+  it('reports why a round failed, and goes on', async () => {
     rounds.recurring.start();
     jest.advanceTimersByTime(EVERY_MS);
     rounds.fail(new Error('the database is away'));
     await turn();
-    expect(rounds.told).toEqual(['the database is away']);
+    expect(rounds.reported).toEqual(['the database is away']);
     jest.advanceTimersByTime(EVERY_MS);
     expect(rounds.begun).toBe(2);
   });
 
-  it('tells of an error that comes before anything was awaited', async () => {
-    const told: string[] = [];
+  it('reports an error that comes before anything was awaited', async () => {
+    const reported: string[] = [];
     const recurring = new Recurring(
       EVERY_MS,
       () => {
         throw new Error('at once');
       },
-      ({ message }) => told.push(message),
+      ({ message }) => reported.push(message),
     );
     await recurring.now();
-    expect(told).toEqual(['at once']);
+    expect(reported).toEqual(['at once']);
   });
 
   it('is done at once when asked, by one round for all who ask meanwhile', async () => {
@@ -92,7 +92,7 @@ describe('what recurs', () => {
     expect(hasStopped).toBe(false);
     rounds.fail(new Error('aborted'));
     await stopping;
-    expect(rounds.told).toEqual([]);
+    expect(rounds.reported).toEqual([]);
     rounds.recurring.start();
     jest.advanceTimersByTime(5 * EVERY_MS);
     await rounds.recurring.now();

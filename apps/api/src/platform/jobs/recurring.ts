@@ -2,7 +2,7 @@ import type { Logger } from '@nestjs/common';
 
 /**
  * What this process does every so often, one round at a time: a turn that comes while a round is under way is passed over.
- * A round that fails is told, and the next one comes all the same.
+ * A round that fails is reported, and the next one comes all the same.
  */
 export class Recurring {
   readonly #stop = new AbortController();
@@ -11,7 +11,7 @@ export class Recurring {
 
   /**
    * @param work what is done in a round; its signal aborts when it stops
-   * @param onError is told why a round failed, but not of one that was ended by `stop`; a logger gets a warning
+   * @param onError gets the error of a failed round, but not of one that was ended by `stop`; a logger gets a warning
    */
   constructor(
     private readonly everyMs: number,

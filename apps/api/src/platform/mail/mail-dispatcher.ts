@@ -9,7 +9,7 @@ import { RecurringService } from '../jobs/recurring-service.js';
 import type { Smtp } from '../settings/settings.js';
 import { SettingsService } from '../settings/settings.service.js';
 
-const LOOK_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 const BATCH = 20;
 const LOCK = 'mail';
 const SMTP_TIMEOUT_MS = 20_000;
@@ -31,7 +31,11 @@ interface MailRow {
 @Injectable()
 export class MailDispatcher extends RecurringService {
   readonly #logger = new Logger('Mail');
-  protected readonly rounds = new Recurring(LOOK_EVERY_MS, (signal) => this.#sendAlone(signal), this.#logger);
+  protected readonly rounds = new Recurring(
+    POLL_INTERVAL_MS,
+    (signal) => this.#sendAlone(signal),
+    this.#logger,
+  );
 
   constructor(
     private readonly database: Database,

@@ -27,7 +27,7 @@ export interface EndpointDescription {
   /** A response that is not JSON, or besides JSON: its media type, and the schema of a line or event of it. */
   media?: { type: string; schema?: z.ZodType };
   /**
-   * Error codes of its own, beside those that follow from what it takes (problems.ts). Tests refuse an answer with a
+   * Error codes of its own, beside those that follow from what it takes (problems.ts). Tests refuse a response with a
    * code that is neither.
    */
   problems?: readonly ErrorCode[];
@@ -143,7 +143,7 @@ function contentOf(
 
 /**
  * A schema and the type made of it share one name, and so the compiler's metadata names the schema where a class is
- * looked for. The schemas are described above; here they are plain objects.
+ * searched. The schemas are described above; here they are plain objects.
  */
 const plainParameterTypes: MethodDecorator = (prototype, method) => {
   const types = (Reflect.getMetadata('design:paramtypes', prototype, method) ?? []) as unknown[];

@@ -5,7 +5,7 @@ import type { JsonSchema } from './examples.js';
 import { tidy } from './whole-document.js';
 
 /** Two objects of one field may look alike and mean different things; they stay where they are. */
-const NAMED_PROPERTIES_MIN = 2;
+const MIN_NAMED_PROPERTIES = 2;
 /** Clients refer to these components by their full names. */
 const NAMED_WITH_SUFFIX = new Set([
   'AuditArchiveView',
@@ -26,7 +26,7 @@ export function namedSchemas(): Map<string, string> {
     const name = componentName(exported);
     for (const io of ['output', 'input'] as const) {
       const written = writtenSchema(value, io);
-      if (!written || Object.keys(written.properties ?? {}).length < NAMED_PROPERTIES_MIN) continue;
+      if (!written || Object.keys(written.properties ?? {}).length < MIN_NAMED_PROPERTIES) continue;
       const key = JSON.stringify(written);
       const own = io === 'output' || !taken.has(name) ? name : `${name}Input`;
       if (names.has(key) || taken.has(own)) continue;

@@ -1,6 +1,6 @@
 import { ERROR_CODES, type ErrorCode } from '@drvs/contracts';
 
-/** What a route takes, as far as it says which errors it can answer. */
+/** What a route takes, as far as it says which errors it can return. */
 export interface RouteTraits {
   isPublic: boolean;
   /** It takes path parameters, a query or a body. */

@@ -1,6 +1,6 @@
 /**
  * Makes of what Nest gathers from the decorators the document that is published: named components instead of
- * repetitions, every error that a route can answer by its status, headers, and an example of every body.
+ * repetitions, every error that a route can return by its status, headers, and an example of every body.
  */
 import { ERROR_CODES, type ErrorCode, type Problem } from '@drvs/contracts';
 import type { OpenAPIObject } from '@nestjs/swagger';
@@ -157,12 +157,12 @@ function route(
   const responses: Record<string, Response> = {};
   for (const [status, { description, content: given }] of Object.entries(operation.responses)) {
     if (status === 'default') continue;
-    const answer = given ? content(given, 'output') : undefined;
-    const headers = headersOf(status, answer, schemas);
+    const response = given ? content(given, 'output') : undefined;
+    const headers = headersOf(status, response, schemas);
     responses[status] = {
       description,
       ...(Object.keys(headers).length > 0 ? { headers } : {}),
-      ...(answer ? { content: answer } : {}),
+      ...(response ? { content: response } : {}),
     };
   }
   const body = operation.requestBody;
@@ -205,10 +205,10 @@ function parameter({ name, in: place, required, description, schema }: Parameter
 
 function headersOf(
   status: string,
-  answer: Record<string, MediaType> | undefined,
+  response: Record<string, MediaType> | undefined,
   schemas: ReadonlyMap<string, JsonSchema>,
 ): NonNullable<Response['headers']> {
-  const schema = answer?.['application/json']?.schema;
+  const schema = response?.['application/json']?.schema;
   const whole = schema?.$ref ? schemas.get(schema.$ref.split('/').at(-1) ?? '') : schema;
   const headers: NonNullable<Response['headers']> = {};
   if (whole?.properties?.generation) {
@@ -231,7 +231,7 @@ export function tidy(schema: JsonSchema, io: 'input' | 'output'): JsonSchema {
   if (rest.maximum === Number.MAX_SAFE_INTEGER) delete rest.maximum;
   // The format says it already, in one word instead of a line.
   if (rest.format === 'date-time') delete rest.pattern;
-  // Fields may be added to what is answered; a client has to bear them.
+  // Fields may be added to responses; a client must tolerate them.
   if (io === 'output' && rest.additionalProperties === false) delete rest.additionalProperties;
   const [value, nothing] = anyOf ?? [];
   const isNullable = anyOf?.length === 2 && nothing?.type === 'null' && Object.keys(nothing).length === 1;

@@ -56,15 +56,15 @@ export class RateLimits {
   #charge(limits: readonly Limit[], reply: FastifyReply | undefined): void {
     let tightest: { limit: Limit; remaining: number } | null = null;
     for (const limit of limits) {
-      const { remaining, retryAfterSeconds } = this.#buckets.look(limit.key, limit.rate);
+      const { remaining, retryAfterSeconds } = this.#buckets.peek(limit.key, limit.rate);
       if (retryAfterSeconds > 0) {
-        this.#tell(reply, limit, 0, retryAfterSeconds);
+        this.#setHeaders(reply, limit, 0, retryAfterSeconds);
         throw tooMany(limit, retryAfterSeconds);
       }
       if (tightest === null || remaining < tightest.remaining) tightest = { limit, remaining };
     }
     for (const limit of limits) this.#buckets.take(limit.key, limit.rate);
-    if (tightest) this.#tell(reply, tightest.limit, tightest.remaining - 1, 0);
+    if (tightest) this.#setHeaders(reply, tightest.limit, tightest.remaining - 1, 0);
   }
 
   async #read(): Promise<Rates> {
@@ -78,7 +78,12 @@ export class RateLimits {
     return rates;
   }
 
-  #tell(reply: FastifyReply | undefined, { kind, rate }: Limit, remaining: number, seconds: number): void {
+  #setHeaders(
+    reply: FastifyReply | undefined,
+    { kind, rate }: Limit,
+    remaining: number,
+    seconds: number,
+  ): void {
     if (!reply || reply.sent) return;
     let policy = this.#policies.get(rate);
     if (policy === undefined) {

@@ -31,7 +31,7 @@ export class TokenBuckets {
   ) {}
 
   /** Without taking anything. */
-  look(name: string, rate: BucketRate): BucketState {
+  peek(name: string, rate: BucketRate): BucketState {
     return stateOf(this.#fill(name, rate).tokens, rate);
   }
 
@@ -60,9 +60,9 @@ export class TokenBuckets {
 
   /** The order of the map is that of making, not of use: of a few of the first, the one that was not used for longest. */
   #dropOldest(): void {
-    const looked: [string, Bucket][] = [];
-    for (const entry of this.#buckets) if (looked.push(entry) >= 8) break;
-    const [name] = looked.reduce((a, b) => (a[1].at <= b[1].at ? a : b));
+    const checked: [string, Bucket][] = [];
+    for (const entry of this.#buckets) if (checked.push(entry) >= 8) break;
+    const [name] = checked.reduce((a, b) => (a[1].at <= b[1].at ? a : b));
     this.#buckets.delete(name);
   }
 }

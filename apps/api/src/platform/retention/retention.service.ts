@@ -20,7 +20,7 @@ const KEPT_DAYS = {
   usageCounters: 90,
   /** A year can be compared with the ones before. */
   energy: 1_100,
-  /** The forecast looks back four weeks. */
+  /** The forecast uses four weeks of history. */
   demand: 35,
   /** Longer than any of their samples. */
   telemetrySubjects: 410,

@@ -59,7 +59,7 @@ const IdentityProvider = z.strictObject({
 });
 export type IdentityProvider = z.infer<typeof IdentityProvider>;
 
-const days = (most: number) => z.int().min(1).max(most);
+const days = (limit: number) => z.int().min(1).max(limit);
 const places = z.int().min(1).max(10_000);
 
 interface SettingShape<S extends z.ZodType> {

@@ -57,7 +57,7 @@ export class ApiAuthority {
 }
 
 async function newRow(secrets: SecretBox): Promise<{ certificate: string; key: Uint8Array<ArrayBuffer> }> {
-  // Browsers tell the authorities of several clusters apart by name.
+  // Browsers distinguish the authorities of several clusters by name.
   const { certificate, privateKey } = await createAuthority(`api-${crypto.randomUUID().slice(0, 8)}`);
   return { certificate, key: secrets.seal(privateKey, API_AUTHORITY_CONTEXT) };
 }

@@ -55,7 +55,7 @@ interface Measure {
 }
 
 /**
- * @param mayIntrospect whether `__schema` and `__type` are answered
+ * @param mayIntrospect whether `__schema` and `__type` are served
  * @returns how many fields it has with its fragments expanded
  * @throws DrvsError InvalidInput
  */

@@ -47,7 +47,7 @@ describe('a route', () => {
   });
 });
 
-describe('an answer', () => {
+describe('a response', () => {
   test('may get properties and members; it may not lose them, nor become another type', () => {
     const old = answering(object({ id: text, count: { type: 'integer' }, state: { enum: ['up'] } }));
     const more = answering(
@@ -71,7 +71,7 @@ describe('an answer', () => {
     expect(breakingChanges(sometimes, always)).toEqual([]);
   });
 
-  test('is looked through: references, lists, and shapes told apart by a constant', () => {
+  test('is compared in depth: references, lists, and shapes distinguished by a constant', () => {
     const step = (action: string, properties: object): object =>
       object({ action: { type: 'string', const: action }, ...properties });
     const document = (steps: object[]): ComparedDocument =>
@@ -96,7 +96,7 @@ describe('an answer', () => {
   });
 });
 
-test('shapes without a constant are told apart by their properties', () => {
+test('shapes without a constant are distinguished by their properties', () => {
   const page = object({ items: { type: 'array' }, nextCursor: text });
   const file = object({ path: text, size: { type: 'integer' } });
   const old = answering({ anyOf: [page, file] });

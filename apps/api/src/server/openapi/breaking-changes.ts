@@ -2,8 +2,8 @@
  * What of an older description of REST a newer one no longer keeps: what a client that was written for the old one would
  * run into. Pure, and without imports, so that a script can run it as it stands.
  *
- * A client may count on every route and its parameters, on every property of an answer, and on every value of a
- * request. It has to bear properties that are added to answers, and members added to their enumerations.
+ * A client may count on every route and its parameters, on every property of a response, and on every value of a
+ * request. It has to tolerate properties that are added to responses, and members added to their enumerations.
  */
 
 interface Schema {
@@ -46,7 +46,7 @@ export interface ComparedDocument {
 }
 
 /** Schemas may refer to themselves; what lies deeper than this has been compared before. */
-const DEPTH_MAX = 24;
+const MAX_DEPTH = 24;
 
 /** @returns one sentence for each break, in the order of the old description; empty when there is none */
 export function breakingChanges(before: ComparedDocument, after: ComparedDocument): string[] {
@@ -123,11 +123,11 @@ class Comparison {
     this.broken = broken;
   }
 
-  /** Of an answer: what was promised is still there. */
+  /** Of a response: what was promised is still there. */
   given(at: string, was: Schema, is: Schema, depth = 0): void {
     const old = resolve(this.before, was);
     const now = resolve(this.after, is);
-    if (depth > DEPTH_MAX) return;
+    if (depth > MAX_DEPTH) return;
     const oldChoices = choicesOf(old);
     if (oldChoices) {
       const choices = choicesOf(now) ?? [now];
@@ -159,7 +159,7 @@ class Comparison {
   taken(at: string, was: Schema, is: Schema, depth = 0): void {
     const old = resolve(this.before, was);
     const now = resolve(this.after, is);
-    if (depth > DEPTH_MAX) return;
+    if (depth > MAX_DEPTH) return;
     const oldChoices = choicesOf(old) ?? [old];
     const choices = choicesOf(now) ?? [now];
     if (oldChoices.length > 1 || choices.length > 1) {
@@ -217,7 +217,7 @@ class Comparison {
     return fits;
   }
 
-  /** The choice that is told apart in the same way: by its constants or its type, and then by its properties. */
+  /** The choice that is distinguished in the same way: by its constants or its type, and then by its properties. */
   #likest(choice: Schema, among: readonly Schema[]): Schema | undefined {
     const old = resolve(this.before, choice);
     const mark = marksOf(old);

@@ -17,7 +17,7 @@ export type IpmiSettings = z.infer<typeof IpmiSettings>;
 export const IpmiSecret = z.strictObject({ password: z.string().min(1).max(20) });
 
 const CALL_MS = 20_000;
-/** Seconds that ipmitool waits for one answer, and how often it asks. */
+/** Seconds that ipmitool waits for one response, and its number of attempts. */
 const WAIT_S = 2;
 const TRIES = 3;
 
@@ -57,10 +57,10 @@ export function ipmi(settings: IpmiSettings, password: string | undefined): Powe
     async status(signal) {
       const outcome = await chassis(['chassis', 'power', 'status'], signal);
       if (outcome.code !== 0) return unread(`${wordsOf(outcome)} (${hintFor(outcome)})`);
-      const said = powerOf(outcome);
-      if (said !== 'on' && said !== 'off')
+      const reported = powerOf(outcome);
+      if (reported !== 'on' && reported !== 'off')
         return unread(`the controller responded: ${outcome.stdout.trim().slice(0, 200)}`);
-      return { power: said, watts: await watts(chassis, signal), detail: `chassis power is ${said}` };
+      return { power: reported, watts: await watts(chassis, signal), detail: `chassis power is ${reported}` };
     },
     on: (signal) => power('on', signal),
     off: (how, signal) => power(how === 'gently' ? 'soft' : 'off', signal),

@@ -2,12 +2,12 @@ import { connect } from 'node:net';
 import { LOCAL_POWER_LINE_MAX_BYTES, LocalPowerAnswer, type LocalPowerRequest } from '@drvs/contracts';
 import { CALL_WITHIN_MS, driverFailed, type PowerDriver, unread } from './power-driver.js';
 
-/** Containers get half a minute to end; the supervisor answers when they have. */
-const ANSWER_WITHIN_MS = 2 * CALL_WITHIN_MS;
+/** Containers get half a minute to end; the supervisor responds when they have. */
+const RESPONSE_TIMEOUT_MS = 2 * CALL_WITHIN_MS;
 
 /**
  * Asks the supervisor of a stack on this machine.
- * @throws Error when nobody listens, or what it answers is not understood
+ * @throws Error when nobody listens, or the response is malformed
  */
 export function askSupervisor(
   path: string,
@@ -17,7 +17,7 @@ export function askSupervisor(
   return new Promise((resolve, reject) => {
     const socket = connect({
       path,
-      signal: AbortSignal.any([signal, AbortSignal.timeout(ANSWER_WITHIN_MS)]),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(RESPONSE_TIMEOUT_MS)]),
     });
     let text = '';
     socket.setEncoding('utf8');
@@ -46,9 +46,9 @@ export function localSupervisor(path: string | null, node: string): PowerDriver 
         'no local supervisor is configured',
         'This driver is for nodes started by `drvs up`.',
       );
-    let answer: LocalPowerAnswer;
+    let response: LocalPowerAnswer;
     try {
-      answer = await askSupervisor(path, { do: what, node }, signal);
+      response = await askSupervisor(path, { do: what, node }, signal);
     } catch (error) {
       throw driverFailed(
         'local',
@@ -57,10 +57,10 @@ export function localSupervisor(path: string | null, node: string): PowerDriver 
         error,
       );
     }
-    if ('power' in answer) return answer;
+    if ('power' in response) return response;
     throw driverFailed(
       'local',
-      'error' in answer ? answer.error : 'the response does not match the request',
+      'error' in response ? response.error : 'the response does not match the request',
       'See `drvs status`.',
     );
   };

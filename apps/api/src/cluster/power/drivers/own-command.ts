@@ -39,8 +39,8 @@ export function ownCommand(
   const perform = async (what: string, argv: readonly string[], signal: AbortSignal): Promise<void> => {
     const { code, failure, stderr, stdout } = await run(argv, signal);
     if (code === 0) return;
-    const said = (stderr.trim() || stdout.trim()).split('\n').at(-1)?.slice(0, 300);
-    const why = failure ?? `exit code ${code}${said ? `: ${said}` : ''}`;
+    const reported = (stderr.trim() || stdout.trim()).split('\n').at(-1)?.slice(0, 300);
+    const why = failure ?? `exit code ${code}${reported ? `: ${reported}` : ''}`;
     throw driverFailed(
       'command',
       `${what} (${argv[0]}): ${why}`,

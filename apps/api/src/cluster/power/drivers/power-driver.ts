@@ -1,11 +1,11 @@
 import type { PowerDriverName, PowerReadingView } from '@drvs/contracts';
 import { DrvsError } from '@drvs/contracts';
 
-/** What a driver reads. `unknown`: it cannot read, or nobody answered. */
+/** What a driver reads. `unknown`: it cannot read, or there was no response. */
 export type PowerReading = Pick<PowerReadingView, 'power' | 'watts' | 'detail'>;
 
 /**
- * Switches one node. Each call ends within `CALL_WITHIN_MS`, also when nothing answers; done twice it has the effect
+ * Switches one node. Each call ends within `CALL_WITHIN_MS`, also when nothing responds; done twice it has the effect
  * of once.
  */
 export interface PowerDriver {

@@ -19,8 +19,8 @@ export interface RedfishResponse {
 }
 
 const CONNECT_MS = 10_000;
-const ANSWER_MS = 20_000;
-const BODY_MAX_BYTES = 4 * 1024 * 1024;
+const RESPONSE_TIMEOUT_MS = 20_000;
+const MAX_BODY_BYTES = 4 * 1024 * 1024;
 
 /** One request over a connection of its own, which is proven before a byte of it is sent. */
 export async function redfishRequest(
@@ -31,7 +31,7 @@ export async function redfishRequest(
   body: unknown,
   signal: AbortSignal,
 ): Promise<RedfishResponse> {
-  const either = AbortSignal.any([signal, AbortSignal.timeout(CONNECT_MS + ANSWER_MS)]);
+  const either = AbortSignal.any([signal, AbortSignal.timeout(CONNECT_MS + RESPONSE_TIMEOUT_MS)]);
   const socket = await proven(endpoint, either);
   const text = body === undefined ? '' : JSON.stringify(body);
   try {
@@ -58,7 +58,7 @@ export async function redfishRequest(
           let size = 0;
           incoming.on('data', (chunk: Buffer) => {
             size += chunk.length;
-            if (size > BODY_MAX_BYTES) incoming.destroy(new Error('the response is too large'));
+            if (size > MAX_BODY_BYTES) incoming.destroy(new Error('the response is too large'));
             else chunks.push(chunk);
           });
           incoming.on('error', reject);

@@ -7,7 +7,7 @@ export const RedfishSettings = z.strictObject({
   host: z.string().regex(/^[A-Za-z0-9:._-]{1,253}$/, 'must be a host name or an address'),
   port: z.int().min(1).max(65_535).default(443),
   user: z.string().min(1).max(128),
-  /** Id of the system in the service; needed where one controller looks after several. */
+  /** Id of the system in the service; needed where one controller manages several. */
   system: z.string().max(128).optional(),
   /** A session is opened and closed around each call; `basic` for services without sessions. */
   login: z.enum(['session', 'basic']).default('session'),
@@ -31,7 +31,7 @@ const ROOT = '/redfish/v1/';
 /** Without an ETag, with one, and with a newer one. */
 const RESET_TRIES = 3;
 const BUSY_TRIES = 3;
-const BUSY_WAIT_MAX_S = 10;
+const MAX_BUSY_WAIT_S = 10;
 
 type Resource = Record<string, unknown>;
 type ResetType =
@@ -118,8 +118,8 @@ class Service {
       return;
     }
     const sessions = linkOf(this.#root.Links, 'Sessions') ?? `${ROOT}SessionService/Sessions`;
-    const answer = await this.#ask('POST', sessions, { UserName: user, Password: this.password });
-    const token = answer.headers['x-auth-token'];
+    const response = await this.#ask('POST', sessions, { UserName: user, Password: this.password });
+    const token = response.headers['x-auth-token'];
     if (typeof token !== 'string') {
       throw driverFailed(
         'redfish',
@@ -128,7 +128,7 @@ class Service {
       );
     }
     this.#authorization = { 'x-auth-token': token };
-    this.#session = samePlace(answer.headers.location) ?? linkOf(answer.body) ?? null;
+    this.#session = samePlace(response.headers.location) ?? linkOf(response.body) ?? null;
   }
 
   /** Services have few sessions: one that is left open is missing for the next caller. */
@@ -146,9 +146,10 @@ class Service {
 
   async read(): Promise<PowerReading> {
     const { body } = await this.#system();
-    const said = String(body.PowerState ?? '');
-    const power = said === 'On' || said === 'PoweringOff' ? 'on' : said === 'Off' ? 'off' : 'unknown';
-    return { power, watts: await this.#watts(body), detail: `PowerState is ${said || 'not reported'}` };
+    const reported = String(body.PowerState ?? '');
+    const power =
+      reported === 'On' || reported === 'PoweringOff' ? 'on' : reported === 'Off' ? 'off' : 'unknown';
+    return { power, watts: await this.#watts(body), detail: `PowerState is ${reported || 'not reported'}` };
   }
 
   /**
@@ -162,14 +163,14 @@ class Service {
     if (REACHED[wish].includes(system.body.PowerState)) return;
     const { target, type } = await this.#resetAction(system.body, wish);
     for (let attempt = 1; ; attempt++) {
-      const answer = await this.#send('POST', target, { ResetType: type }, condition);
-      if (answer.status >= 200 && answer.status < 300) return;
-      const refusal = refused(answer, `Reset ${type}`);
+      const response = await this.#send('POST', target, { ResetType: type }, condition);
+      if (response.status >= 200 && response.status < 300) return;
+      const refusal = refused(response, `Reset ${type}`);
       system = await this.#system().catch(() => Promise.reject(refusal));
       if (REACHED[wish].includes(system.body.PowerState)) return;
       // iDRAC 10 refuses any If-Match on an action: only a service that asks for a precondition gets one.
       const etag = system.headers.etag ?? system.body['@odata.etag'];
-      if (![412, 428].includes(answer.status) || typeof etag !== 'string' || attempt >= RESET_TRIES)
+      if (![412, 428].includes(response.status) || typeof etag !== 'string' || attempt >= RESET_TRIES)
         throw refusal;
       condition = { 'if-match': etag };
     }
@@ -253,9 +254,9 @@ class Service {
   }
 
   async #ask(method: string, path: string, body?: unknown): Promise<RedfishResponse> {
-    const answer = await this.#send(method, path, body, {});
-    if (answer.status >= 200 && answer.status < 300) return answer;
-    throw refused(answer, `${method} ${path}`);
+    const response = await this.#send(method, path, body, {});
+    if (response.status >= 200 && response.status < 300) return response;
+    throw refused(response, `${method} ${path}`);
   }
 
   /** A service that is busy says when it may be asked again. */
@@ -267,9 +268,9 @@ class Service {
   ): Promise<RedfishResponse> {
     for (let attempt = 1; ; attempt++) {
       const all = { ...this.#authorization, ...headers };
-      const answer = await redfishRequest(this.endpoint, method, path, all, body, this.signal);
-      if (answer.status !== 503 || attempt >= BUSY_TRIES) return answer;
-      const seconds = Math.min(BUSY_WAIT_MAX_S, Math.max(1, Number(answer.headers['retry-after']) || 1));
+      const response = await redfishRequest(this.endpoint, method, path, all, body, this.signal);
+      if (response.status !== 503 || attempt >= BUSY_TRIES) return response;
+      const seconds = Math.min(MAX_BUSY_WAIT_S, Math.max(1, Number(response.headers['retry-after']) || 1));
       await delay(seconds * 1_000, undefined, { signal: this.signal });
     }
   }
@@ -295,12 +296,12 @@ function refused({ status, body }: RedfishResponse, what: string): Error {
   const more = (error?.['@Message.ExtendedInfo'] ?? []) as Resource[];
   // iLO sends a message's id and arguments without its text.
   const id = [more[0]?.MessageId ?? more[0]?.MessageID ?? [], more[0]?.MessageArgs ?? []].flat().join(' ');
-  const said = String(more[0]?.Message ?? (id || error?.message) ?? '').slice(0, 300);
+  const reported = String(more[0]?.Message ?? (id || error?.message) ?? '').slice(0, 300);
   const hint =
     status === 401
       ? 'Check the user and the password.'
       : status === 403
         ? 'The user may not do this: it needs the privilege ConfigureComponents.'
         : String(more[0]?.Resolution ?? 'See the log of the management controller.').slice(0, 300);
-  return driverFailed('redfish', `${what} returned status ${status}${said ? `: ${said}` : ''}`, hint);
+  return driverFailed('redfish', `${what} returned status ${status}${reported ? `: ${reported}` : ''}`, hint);
 }

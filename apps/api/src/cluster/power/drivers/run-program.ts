@@ -8,7 +8,7 @@ export interface ProgramOutcome {
   stderr: string;
 }
 
-const OUTPUT_MAX_BYTES = 64 * 1024;
+const MAX_OUTPUT_BYTES = 64 * 1024;
 const KILL_AFTER_MS = 2_000;
 
 /**
@@ -37,7 +37,7 @@ export function runProgram(
     const texts = { stdout: '', stderr: '' };
     for (const name of ['stdout', 'stderr'] as const) {
       child[name].setEncoding('utf8').on('data', (text: string) => {
-        texts[name] = (texts[name] + text).slice(0, OUTPUT_MAX_BYTES);
+        texts[name] = (texts[name] + text).slice(0, MAX_OUTPUT_BYTES);
       });
     }
     let kill: NodeJS.Timeout | undefined;
