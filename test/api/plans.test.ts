@@ -643,7 +643,9 @@ describe('carrying a plan out', () => {
       if (method === 'drvm.delete' && ++deletions === 1) throw new DrvsError('StateConflict', 'not now');
     };
     const done = await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
-    expect([done.state, deletions]).toEqual(['succeeded', 2]);
+    expect(done.state).toBe('succeeded');
+    // A heartbeat that still lists the container may cause one more.
+    expect(deletions).toBeGreaterThanOrEqual(2);
     expect(outcomeOf(done)).toMatchObject({ slices: [{ drvm: 'a1' }], notDone: [] });
   }, 120_000);
 
