@@ -260,14 +260,14 @@ const WAIT_MS = 100;
  */
 async function lock() {
   const path = `\0drvs-build-${createHash('sha256').update(root).digest('hex')}`;
-  for (let isTold = false; ; isTold = true) {
+  for (let hasWaited = false; ; hasWaited = true) {
     const server = createServer().unref();
     const error = await new Promise((resolve) => {
       server.once('error', resolve).listen(path, () => resolve(null));
     });
     if (error === null) return;
     if (error.code !== 'EADDRINUSE') throw error;
-    if (!isTold) say('waiting for another build of this folder …');
+    if (!hasWaited) say('waiting for another build of this folder …');
     await new Promise((resolve) => setTimeout(resolve, WAIT_MS));
   }
 }

@@ -217,7 +217,7 @@ describeAsRoot('the private network of a linux DRVM', () => {
     }
     await neighbour.kill();
     const status = await slices[2]('status');
-    expect(status.trouble).toBeNull();
+    expect(status.failure).toBeNull();
     expect(Math.min(status.sentBytes, status.receivedBytes)).toBeGreaterThan(4 * MIB);
   });
 

@@ -67,7 +67,7 @@ const Settings = z.object({
   DRVS_SHUTDOWN: Words.optional(),
   /** Words of a command that prints the watts drawn now. */
   DRVS_WATTS: Words.optional(),
-  /** Where the kernel tells of the processor's energy. */
+  /** Where the kernel reports the processor's energy use. */
   DRVS_POWERCAP: z.string().min(1).default('/sys/class/powercap'),
   /** Character devices, FIFOs, disks, images and folders that are offered besides those found: NAME=PATH, with spaces between. */
   DRVS_DEVICES: Words.transform((words, context): DeclaredDevice[] =>

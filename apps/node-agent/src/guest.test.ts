@@ -41,7 +41,7 @@ async function outputOf(pid: number): Promise<{ text: string; exitCode: number |
   return { text: Buffer.concat(pieces).toString('utf8'), exitCode: result.exit?.exitCode };
 }
 
-test('a program is made ready by the agent, runs in the container, and its output comes back', async () => {
+test('a program is instrumented by the agent, runs in the container, and its output comes back', async () => {
   world = await shared.get();
   await world.start('fisica');
   await put('/bin/hello.wasm', readFileSync(new URL('hello.wasm', PROGRAMS)));
@@ -55,7 +55,7 @@ test('a program is made ready by the agent, runs in the container, and its outpu
   const { text, exitCode } = await outputOf(result.pid);
   expect(text).toMatch(/hello/i);
   expect(exitCode).toBe(0);
-  await until('its end is told', () =>
+  await until('its exit is reported', () =>
     world.api.events.some((event) => event.kind === 'process.exited' && event.pid === result.pid),
   );
 });
@@ -77,7 +77,7 @@ test('files come back byte for byte, also after kill -9 of agent and container',
   const before = await world.start('fisica');
   const bytes = Buffer.from(Array.from({ length: 900_000 }, (_, at) => (at * 7) % 251));
   await put('/data/file', bytes);
-  // Writes reach the host without a sync. One flush takes all that are buffered, and no call is answered during it.
+  // Writes reach the host without a sync. One flush takes all that are buffered, and no call is served during it.
   await put('/data/last', Buffer.from('the last write'));
   const grep = ['-rqF', 'the last write', join(world.folder('fisica'), 'data')];
   await until('it is flushed', () => spawnSync('grep', grep).status === 0);

@@ -21,16 +21,16 @@ afterEach(async () => {
   worlds = [];
 });
 
-/** The node that is not home declares a FIFO as its device `sensor`. */
+/** The node that is not the primary declares a FIFO as its device `sensor`. */
 async function twoNodes(): Promise<[AgentWorld, AgentWorld]> {
-  const home = await AgentWorld.connected();
-  worlds.push(home);
+  const primary = await AgentWorld.connected();
+  worlds.push(primary);
   const other = await AgentWorld.create();
   worlds.push(other);
   execFileSync('mkfifo', ['-m', '600', sensorOf(other)]);
   other.spawn({ DRVS_DEVICES: `sensor=${sensorOf(other)}` });
   await other.api.connected();
-  const pair: [AgentWorld, AgentWorld] = [home, other];
+  const pair: [AgentWorld, AgentWorld] = [primary, other];
   const places = await Promise.all(
     pair.map(async ({ api }, index) => (await api.call('drvm.prepare', { drvmId: DRVM, index })).result),
   );
@@ -43,7 +43,7 @@ async function twoNodes(): Promise<[AgentWorld, AgentWorld]> {
   }));
   await Promise.all(
     pair.map(async ({ api }, index) => {
-      const { certificate } = await home.authority.sign(places[index]?.certificateRequest as string);
+      const { certificate } = await primary.authority.sign(places[index]?.certificateRequest as string);
       const spec: ContainerSpec = {
         drvmId: DRVM,
         drvmName: DRVM,
@@ -53,7 +53,7 @@ async function twoNodes(): Promise<[AgentWorld, AgentWorld]> {
         home: 0,
         limits: SMALL,
         peers,
-        authorityCertificate: home.authority.pem,
+        authorityCertificate: primary.authority.pem,
         certificate,
       };
       await api.call('drvm.start', spec, { timeoutMs: 60_000 });
@@ -71,7 +71,7 @@ async function twoNodes(): Promise<[AgentWorld, AgentWorld]> {
   return pair;
 }
 
-test('agents find each other with what the API gives them, and tell their loads and the end of one', async () => {
+test('agents find each other with what the API gives them, and report their loads and the end of one', async () => {
   const one = await AgentWorld.connected();
   worlds.push(one);
   const other = await AgentWorld.create();
@@ -105,7 +105,7 @@ test('agents find each other with what the API gives them, and tell their loads 
 }, 120_000);
 
 test('a device of one node is given to the running DRVM, read on the other node, and taken away', async () => {
-  const [home, other] = await twoNodes();
+  const [primary, other] = await twoNodes();
   const path = sensorOf(other);
   const before = statSync(path);
   const spec = JSON.parse(readFileSync(join(other.folder(DRVM), 'spec.json'), 'utf8')) as ContainerSpec;
@@ -114,18 +114,23 @@ test('a device of one node is given to the running DRVM, read on the other node,
   const secret = { key: 'character:secret', name: 'secret', path: '/dev/mem' };
   await give(2, [{ key: 'character:sensor', name: 'sensor', path }, secret]);
   const [program, file] = ['/bin/cat.wasm', '/dev/host/node2/sensor'];
-  await home.api.container(DRVM, 'file.write', { path: program, parents: true }, { body: readFileSync(CAT) });
+  await primary.api.container(
+    DRVM,
+    'file.write',
+    { path: program, parents: true },
+    { body: readFileSync(CAT) },
+  );
   await until('the device is there', async () => {
-    const { result } = await home.api.container(DRVM, 'file.list', { path: '/dev' });
+    const { result } = await primary.api.container(DRVM, 'file.list', { path: '/dev' });
     return result.some(({ path: each }) => each === '/dev/host');
   });
-  const { result } = await home.api.container(DRVM, 'file.list', { path: '/dev/host/node2' });
+  const { result } = await primary.api.container(DRVM, 'file.list', { path: '/dev/host/node2' });
   // What this agent has not found it does not give, whoever asks.
   expect(result.map(({ path: each }) => each)).toEqual([file]);
   const start = { program, args: [file], node: 'node1' };
-  const { pid } = (await home.api.container(DRVM, 'process.start', start, { timeoutMs: 60_000 })).result;
+  const { pid } = (await primary.api.container(DRVM, 'process.start', start, { timeoutMs: 60_000 })).result;
   const pieces: Buffer[] = [];
-  const output = home.api.container(
+  const output = primary.api.container(
     DRVM,
     'process.output',
     { pid, follow: true },
@@ -145,34 +150,39 @@ test('a device of one node is given to the running DRVM, read on the other node,
 }, 120_000);
 
 test('a process moves to the other node and ends as if it had not, though both agents are killed on the way', async () => {
-  const [home, other] = await twoNodes();
+  const [primary, other] = await twoNodes();
   const program = '/bin/copy';
-  await home.api.container(DRVM, 'file.write', { path: program, mode: 0o755 }, { body: readFileSync(CAT) });
+  await primary.api.container(
+    DRVM,
+    'file.write',
+    { path: program, mode: 0o755 },
+    { body: readFileSync(CAT) },
+  );
   const start = { program, node: 'node1', attach: { stdin: true } };
-  const { pid } = (await home.api.container(DRVM, 'process.start', start, { timeoutMs: 60_000 })).result;
-  await home.api.container(
+  const { pid } = (await primary.api.container(DRVM, 'process.start', start, { timeoutMs: 60_000 })).result;
+  await primary.api.container(
     DRVM,
     'process.input',
     { pid, offset: 0, end: false },
     { body: Buffer.from('before\n') },
   );
   const request = { pid, to: 'node2', requestKey: 'once' };
-  const moved = (await home.api.container(DRVM, 'process.migrate', request)).result;
+  const moved = (await primary.api.container(DRVM, 'process.migrate', request)).result;
   expect(moved).toMatchObject({ pid, from: 'node1', to: 'node2' });
   // The same request again is the same migration.
   const { bytes, pauseMs } = moved;
-  expect((await home.api.container(DRVM, 'process.migrate', request)).result).toMatchObject({
+  expect((await primary.api.container(DRVM, 'process.migrate', request)).result).toMatchObject({
     pid,
     bytes,
     pauseMs,
   });
-  await Promise.all([home.kill('SIGKILL'), other.kill('SIGKILL')]);
-  home.spawn();
+  await Promise.all([primary.kill('SIGKILL'), other.kill('SIGKILL')]);
+  primary.spawn();
   other.spawn();
-  await Promise.all([home.api.connected(), other.api.connected()]);
-  await until('home is taken up again', async () => (await home.state(DRVM)).state === 'running');
-  // Asked at the node that is not home, it is passed on.
-  await until('the other is taken up again', async () => (await other.state(DRVM)).state === 'running');
+  await Promise.all([primary.api.connected(), other.api.connected()]);
+  await until('the primary is adopted again', async () => (await primary.state(DRVM)).state === 'running');
+  // Asked at the node that is not the primary, it is passed on.
+  await until('the other is adopted again', async () => (await other.state(DRVM)).state === 'running');
   await other.api.container(
     DRVM,
     'process.input',
@@ -182,20 +192,20 @@ test('a process moves to the other node and ends as if it had not, though both a
   const { result: exit } = await other.api.container(DRVM, 'process.wait', { pid }, { timeoutMs: 60_000 });
   expect(exit).toMatchObject({ exitCode: 0, signal: null });
   const pieces: Buffer[] = [];
-  await home.api.container(
+  await primary.api.container(
     DRVM,
     'process.output',
     { pid },
     { onChunk: (_params, body) => void pieces.push(Buffer.from(body)) },
   );
   expect(Buffer.concat(pieces).toString('utf8')).toBe('before\nafter\n');
-  // What it took to get there is told by both, with the name of the process that counted it.
+  // What it took to get there is reported by both, with the name of the process that counted it.
   const size = readFileSync(CAT).length;
-  await until('their counters are told', async () => {
-    const [sender, receiver] = [await home.state(DRVM), await other.state(DRVM)];
+  await until('their counters are reported', async () => {
+    const [sender, receiver] = [await primary.state(DRVM), await other.state(DRVM)];
     return (sender.io?.writtenBytes ?? 0) >= size && (receiver.network?.receivedBytes ?? 0) > bytes;
   });
-  const [sender, receiver] = [await home.state(DRVM), await other.state(DRVM)];
+  const [sender, receiver] = [await primary.state(DRVM), await other.state(DRVM)];
   expect(sender.network?.sentBytes).toBeGreaterThan(bytes);
   expect(sender.io?.operations).toBeGreaterThan(0);
   expect(receiver.io).toEqual({ readBytes: 0, writtenBytes: 0, operations: 0 });
@@ -203,26 +213,26 @@ test('a process moves to the other node and ends as if it had not, though both a
 }, 120_000);
 
 test('a container that is lost takes its processes with it, says so, and is linked again when it is back', async () => {
-  const [home, other] = await twoNodes();
-  await home.api.container(
+  const [primary, other] = await twoNodes();
+  await primary.api.container(
     DRVM,
     'file.write',
     { path: '/bin/burn.wasm', parents: true, mode: 0o755 },
     { body: readFileSync(PROGRAM) },
   );
   const { pid } = (
-    await home.api.container(
+    await primary.api.container(
       DRVM,
       'process.start',
       { program: '/bin/burn.wasm', args: ['100000'], node: 'node2' },
       { timeoutMs: 60_000 },
     )
   ).result;
-  const homePid = (await home.state(DRVM)).osPid;
+  const primaryPid = (await primary.state(DRVM)).osPid;
   process.kill((await other.state(DRVM)).osPid as number, 'SIGKILL');
-  const { result: exit } = await home.api.container(DRVM, 'process.wait', { pid }, { timeoutMs: 60_000 });
+  const { result: exit } = await primary.api.container(DRVM, 'process.wait', { pid }, { timeoutMs: 60_000 });
   expect(exit).toMatchObject({ exitCode: 137, reason: expect.stringContaining('lost') });
-  await until('both are linked again', async () => (await home.state(DRVM)).state === 'running');
+  await until('both are linked again', async () => (await primary.state(DRVM)).state === 'running');
   await until('the other runs', async () => (await other.state(DRVM)).state === 'running');
-  expect(await home.state(DRVM)).toMatchObject({ osPid: homePid, restarts: 0 });
+  expect(await primary.state(DRVM)).toMatchObject({ osPid: primaryPid, restarts: 0 });
 }, 120_000);

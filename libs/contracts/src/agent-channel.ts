@@ -82,9 +82,9 @@ export const ContainerState = z.object({
   pressure: Pressure.nullish(),
   /** What the limits are enforced with, for instance `cpu: cgroup-v1 (500m), memory: cgroup-v1 (512 MiB), pid+mount namespaces`. */
   isolation: z.string(),
-  /** The DRVM's home as this container knows it; null while none runs here. */
+  /** The DRVM's primary as this container knows it; null while none runs here. */
   home: HomePlace.nullish(),
-  /** Said by the home of a DRVM that keeps several: the containers that could take its place now. */
+  /** Reported by the primary of a replicated DRVM: its in-sync replicas. */
   inStep: z.array(z.int()).nullish(),
   storage: StorageStatus.optional(),
   quorum: Quorum.optional(),
@@ -103,7 +103,7 @@ export const containerVersionOf = ({ version, osPid }: ContainerState): string |
 export const KnownNode = z.object({
   node: z.string().max(64),
   state: z.enum(['alive', 'suspect', 'dead']),
-  /** Since it answered this agent itself; null: it has not yet. */
+  /** Since it responded to this agent itself; null: it has not yet. */
   heardAgoMs: z.number().min(0).nullable(),
   roundTripMs: z.number().min(0).nullable(),
   /** What it said of itself of late, a decaying average; null: nothing recent has come round. */
@@ -112,8 +112,10 @@ export const KnownNode = z.object({
     .nullable(),
 });
 export type KnownNode = z.infer<typeof KnownNode>;
-/** Of a large cluster an agent tells of so many others: those that are missing, and those that it heard last. */
-export const KNOWN_NODES_TOLD = 16;
+/** Of a large cluster an agent reports this many others: those that are missing, and those that it heard last. */
+export const MAX_KNOWN_NODES = 16;
+/** @deprecated Use MAX_KNOWN_NODES. */
+export const KNOWN_NODES_TOLD = MAX_KNOWN_NODES;
 
 /** Who belongs to the cluster. Numbers are given once: one up to `lastNumber` that no member has was removed. */
 export const Roster = z.object({
@@ -153,7 +155,7 @@ export const Heartbeat = z.object({
    */
   energy: z.object({ source: z.enum(['rapl', 'command']), joules: z.number().min(0) }).nullish(),
   /** Each few seconds, once the agent is a member. */
-  known: z.array(KnownNode).max(KNOWN_NODES_TOLD).optional(),
+  known: z.array(KnownNode).max(MAX_KNOWN_NODES).optional(),
   /** Along with `known`. */
   roster: RosterReport.optional(),
   /** What the agent did not take at its port for other agents, since its process (`incarnation`) started. */
@@ -167,7 +169,7 @@ export const NODE_DOWN_AFTER_MS = 8_000;
 
 /**
  * What a witness met: `connected`: something listens there; `refused`: the host is up and nothing listens;
- * `timed-out` and `unreachable`: nobody answered, which is what a dead host and a cut wire look like.
+ * `timed-out` and `unreachable`: no response came, which is what a dead host and a cut wire look like.
  */
 export const WitnessMark = z.object({
   host: z.string(),
@@ -178,7 +180,7 @@ export type WitnessMark = z.infer<typeof WitnessMark>;
 
 /** API → agent. Each may be done twice with the effect of once. */
 export const AgentMethods = {
-  /** Makes key and port for this DRVM's container here (kept), answers the certificate request. */
+  /** Makes key and port for this DRVM's container here (kept), and returns the certificate request. */
   'drvm.prepare': {
     params: z.object({ drvmId: z.string(), index: z.int() }),
     result: z.object({ certificateRequest: z.string(), host: z.string(), port: z.int() }),
@@ -188,10 +190,10 @@ export const AgentMethods = {
     params: z.object({ drvmId: z.string() }),
     result: z.object({ certificateRequest: z.string() }),
   },
-  /** Keeps the spec and sees to it that the container runs under it; answers when it is up. */
+  /** Keeps the spec and sees to it that the container runs under it; returns when it is up. */
   'drvm.start': { params: ContainerSpec, result: ContainerState },
   /**
-   * Keeps a newer spec and gives it to the container as it runs: limits, peers, home, certificates. Nothing restarts; one that is
+   * Keeps a newer spec and gives it to the container as it runs: limits, peers, primary, certificates. Nothing restarts; one that is
    * stopped stays stopped and gets it at its next start. All of it or (with an error) nothing.
    */
   'drvm.update': { params: ContainerSpec, result: ContainerState },
@@ -238,7 +240,7 @@ export const AgentMethods = {
   },
   /** Makes the agent the first voter of a new Raft group of the agents. An epoch is given once. */
   'cluster.found': { params: z.object({ epoch: z.int32().min(1) }), result: z.object({}) },
-  /** For the leader of that group. Answers at once; heartbeats tell what was committed. */
+  /** For the leader of that group. Returns at once; heartbeats report what was committed. */
   'cluster.propose': { params: Roster, result: z.object({}) },
   /** Makes the agent a member among the agents of the cluster. All of it is kept, for a time without the API. */
   'cluster.join': {
@@ -267,7 +269,7 @@ export const AgentMethods = {
     result: z.unknown(),
   },
   /**
-   * Stops the containers and then the host, by the command that the node's owner has set. Answers once that is begun.
+   * Stops the containers and then the host, by the command that the node's owner has set. Returns once that is begun.
    * An agent without such a command refuses: one that shares its host with others must never switch it off.
    */
   'node.shutdown': { params: z.object({}), result: z.object({}) },

@@ -15,7 +15,7 @@ import { SHARE_ACCESS } from './views/enumerations.js';
  * What an agent and a container say to each other over the container's control socket (RpcPeer on a Unix socket,
  * frames prefixed with their u32 length). Calls from the API for a DRVM come this way too, by `container.call`.
  *
- * Where a call is about the whole DRVM (processes, files) it is made to the container on the DRVM's *home* node,
+ * Where a call is about the whole DRVM (processes, files) it is made to the container on the DRVM's *primary* node,
  * which holds PM, VFS and TTY.
  */
 
@@ -53,9 +53,9 @@ export const GivenDevice = z.object({
 });
 export type GivenDevice = z.infer<typeof GivenDevice>;
 
-/** Home is kept on several containers, so that the DRVM survives the loss of any node. */
+/** The primary's state is replicated, so that the DRVM survives the loss of any node. */
 export const Replication = z.object({
-  /** Containers that hold all that home has, home with them. */
+  /** Containers that hold all of the primary's state, including the primary. */
   replicas: z.int().min(2).max(5),
   /** Indexes of the containers that began the consensus group: the same in all specs, for ever. */
   founders: z.array(z.int().min(0).max(1023)).min(3).max(5),
@@ -133,13 +133,13 @@ export const ContainerSpec = z.object({
   /** Grows with each change of the spec; an older one never replaces a newer. */
   generation: z.int().min(1),
   index: z.int().min(0).max(1023),
-  /** The index of the container that holds PM, VFS and TTY. A container that knows of a later home goes by that. */
+  /** The index of the container that holds PM, VFS and TTY. A container that knows of a later primary goes by that. */
   home: z.int().min(0).max(1023).default(0),
-  /** Grows by one each time that home moves; where two containers are named as home, the higher one is it. */
+  /** Grows by one each time that the primary moves; where two containers are named as primary, the higher one is it. */
   homeEpoch: z.int().min(0).optional(),
-  /** Without it there is one home, and what is there is lost with it. It never changes. */
+  /** Without it the primary has no replicas, and its state is lost with it. It never changes. */
   replication: Replication.optional(),
-  /** Without it the DRVM is new, and its home may create empty storage. */
+  /** Without it the DRVM is new, and its primary may create empty storage. */
   storage: StorageSpec.optional(),
   storageOnly: z.boolean().optional(),
   /** How often the DRVM was stopped without being suspended. An image from before the latest stop is discarded. */
@@ -256,7 +256,7 @@ export const StartProcess = z.object({
 });
 export type StartProcess = z.infer<typeof StartProcess>;
 
-/** A terminal of the DRVM with what runs in it: `/dev/ttyN` there. It stays when nobody looks. */
+/** A terminal of the DRVM with what runs in it: `/dev/ttyN` there. It stays without viewers. */
 export const ConsoleRow = z.object({
   console: z.int(),
   /** Of the first process of its session: when that ends, so does the console. */
@@ -264,7 +264,7 @@ export const ConsoleRow = z.object({
   command: z.string(),
   rows: z.int(),
   columns: z.int(),
-  /** How many look at it now. */
+  /** Attached now. */
   viewers: z.int(),
   startedAt: z.string(),
 });
@@ -318,7 +318,7 @@ export const MigrationResult = z.object({
 });
 export type MigrationResult = z.infer<typeof MigrationResult>;
 
-/** The container that is home, with the epoch under which it is. */
+/** The container that is the primary, with its epoch. */
 export const HomePlace = z.object({ index: z.int().min(0).max(1023), epoch: z.int().min(0) });
 export type HomePlace = z.infer<typeof HomePlace>;
 
@@ -329,7 +329,7 @@ export const HomeMoveResult = z.object({
   /** Copied over the link, files and state together. */
   bytes: z.number(),
   files: z.int(),
-  /** For so long no system call was answered. */
+  /** For so long no system call was served. */
   pauseMs: z.number(),
   totalMs: z.number(),
   /** Copies made while everything ran, and the last one. */
@@ -348,7 +348,7 @@ export const FileStat = z.object({
 });
 export type FileStat = z.infer<typeof FileStat>;
 
-/** Reads and writes that went to a disk, those that were answered from memory left out. */
+/** Reads and writes that went to a disk, those that were served from memory left out. */
 export const DiskCounters = z.object({
   readBytes: z.number().min(0),
   writtenBytes: z.number().min(0),
@@ -369,9 +369,9 @@ export const Refused = z.object({
 export const MemoryShiftState = z.enum(['working', 'granted', 'refused']);
 export type MemoryShiftState = z.infer<typeof MemoryShiftState>;
 
-/** Methods of a container. Those marked (home) are served by the home container only. */
+/** Methods of a container. Those marked (primary) are served by the primary only. */
 export const ContainerMethods = {
-  /** Answers at once; also the liveness check. */
+  /** Returns at once; also the liveness check. */
   'container.status': {
     params: z.object({}),
     result: z.object({
@@ -388,7 +388,7 @@ export const ContainerMethods = {
       failingCheckpoints: z.int().optional(),
       /** Why this primary has started without the programs of its image. */
       resumeLoss: z.string().optional(),
-      /** Told by the primary of a DRVM whose files may use the disk of all slices. */
+      /** Reported by the primary of a DRVM whose files may use the disk of all slices. */
       extents: ExtentStatus.optional(),
       incarnation: z.string(),
       osPid: z.int(),
@@ -407,22 +407,22 @@ export const ContainerMethods = {
         })
         .default({ sentBytes: 0, receivedBytes: 0, heldTimes: 0, heldMs: 0 }),
       refused: Refused.default({ connections: 0, streams: 0, frames: 0 }),
-      /** Of the files of the DRVM, read from the disk and written to it since it started, while it was home. */
+      /** Of the files of the DRVM, read from the disk and written to it since it started, while it was the primary. */
       disk: DiskCounters.default({ readBytes: 0, writtenBytes: 0, operations: 0 }),
       /** For how long its disk rate has made programs wait. */
       diskHeldMs: z.number().optional(),
       /** Messages since it started, and the latency of its requests of late. */
       ipc: z.object({ messages: z.number(), latencyUs: z.number() }).optional(),
-      /** Home, as this container knows it. */
+      /** The primary, as this container knows it. */
       home: HomePlace.default({ index: 0, epoch: 0 }),
-      /** Told by home of a replicated DRVM: the containers that could take its place now, and how many there should be. */
+      /** Reported by the primary of a replicated DRVM: its in-sync replicas, and how many there should be. */
       followers: z
         .object({
           wanted: z.int(),
           indexes: z.array(z.int()),
           /** Why the latest attempt to have one more came to nothing. */
           detail: z.string(),
-          /** The latest one to come into step: what had to be sent to it, of all that home keeps. */
+          /** The latest one to catch up: how much of the primary's state had to be sent to it. */
           copied: z.object({ sentBytes: z.number(), usedBytes: z.number() }).nullable().default(null),
           quorum: Quorum.optional(),
         })
@@ -432,26 +432,26 @@ export const ContainerMethods = {
   /**
    * A newer spec: other peers or limits, at once and without a restart. An older one changes nothing. Refused as a whole
    * (StateConflict) when guests use more memory, or files more disk, than it allows, and when a node that it
-   * leaves out still has processes or is home.
+   * leaves out still has processes or is the primary.
    */
   'container.update': { params: ContainerSpec, result: z.object({}) },
-  /** Ends guests (SIGTERM, then SIGKILL after graceMs), flushes the file system, answers, exits. */
+  /** Ends guests (SIGTERM, then SIGKILL after graceMs), flushes the file system, responds, exits. */
   'container.stop': { params: z.object({ graceMs: z.number() }), result: z.object({}) },
-  /** (home) */
+  /** (primary) */
   'process.list': { params: z.object({}), result: z.array(ProcessRow) },
-  /** (home) The programs that users started and that ended last, newest first. */
+  /** (primary) The programs that users started and that ended last, newest first. */
   'process.listEnded': { params: z.object({ limit: z.int().min(1) }), result: z.array(ProcessRow) },
-  /** (home) Starts a program that is in the file system. */
+  /** (primary) Starts a program that is in the file system. */
   'process.start': { params: StartProcess, result: z.object({ pid: z.int(), node: z.string() }) },
-  /** (home) `signal` is a name (SIGTERM or TERM) or a number. */
+  /** (primary) `signal` is a name (SIGTERM or TERM) or a number. */
   'process.kill': {
     params: z.object({ pid: z.int(), signal: z.string().default('SIGTERM') }),
     result: z.object({ pid: z.int(), signal: z.string() }),
   },
-  /** (home) Answers when the process has ended. */
+  /** (primary) Returns when the process has ended. */
   'process.wait': { params: z.object({ pid: z.int() }), result: ExitStatus },
   /**
-   * (home) The output kept of a process, from a byte offset. Chunks: {stream: 'stdout'|'stderr', offset} + bytes.
+   * (primary) The output kept of a process, from a byte offset. Chunks: {stream: 'stdout'|'stderr', offset} + bytes.
    * With follow it goes on until the process has ended and all is sent. `lost`: bytes before the kept part.
    */
   'process.output': {
@@ -465,12 +465,12 @@ export const ContainerMethods = {
     result: z.object({ nextOffset: z.number(), lost: z.number(), exit: ExitStatus.nullable() }),
   },
   ...AttachmentMethods,
-  /** (home) A terminal, and a process whose standard streams it is. */
+  /** (primary) A terminal, and a process whose standard streams it is. */
   'console.open': { params: OpenConsole, result: ConsoleRow },
-  /** (home) */
+  /** (primary) */
   'console.list': { params: z.object({}), result: z.array(ConsoleRow) },
   /**
-   * (home) What the console shows, until it ends. Chunks: {offset} + bytes, the first one at once. `offset` null: from where
+   * (primary) What the console shows, until it ends. Chunks: {offset} + bytes, the first one at once. `offset` null: from where
    * the present screen begins. `lost`: bytes between `offset` and the part that is kept.
    */
   'console.attach': {
@@ -482,16 +482,16 @@ export const ContainerMethods = {
     }),
     result: z.object({ lost: z.number(), exit: ExitStatus.nullable() }),
   },
-  /** (home) The body is typed. Fewer bytes are taken when what runs there does not read: the rest is to be sent again. */
+  /** (primary) The body is typed. Fewer bytes are taken when what runs there does not read: the rest is to be sent again. */
   'console.input': { params: z.object({ console: z.int() }), result: z.object({ taken: z.int() }) },
-  /** (home) */
+  /** (primary) */
   'console.resize': {
     params: z.object({ console: z.int(), rows: TerminalSide, columns: TerminalSide }),
     result: z.object({}),
   },
-  /** (home) Hangs up: what runs there gets SIGHUP. */
+  /** (primary) Hangs up: what runs there gets SIGHUP. */
   'console.close': { params: z.object({ console: z.int() }), result: z.object({}) },
-  /** (home) The migration mechanism, with the place said by the caller; the same key twice gives the same answer. */
+  /** (primary) The migration mechanism, with the place said by the caller; the same key twice gives the same result. */
   'process.migrate': {
     params: z.object({
       pid: z.int(),
@@ -502,17 +502,17 @@ export const ContainerMethods = {
     result: MigrationResult,
   },
   /**
-   * (home) Makes container `to` home: the files, the process table, open files and output move there while programs run,
-   * with a short pause at the end. Refused or failed, all stays where it is. The same key twice gives the same answer;
-   * asked for the container that is home already, it does nothing.
+   * (primary) Makes container `to` the primary: the files, the process table, open files and output move there while programs run,
+   * with a short pause at the end. Refused or failed, all stays where it is. The same key twice gives the same result;
+   * asked for the container that is the primary already, it does nothing.
    */
   'home.move': {
     params: z.object({ to: z.int().min(0).max(1023), requestKey: z.string().max(200) }),
     result: HomeMoveResult,
   },
-  /** (home) What the files of a DRVM in a storage pool take, measured anew unless that takes long. */
+  /** (primary) What the files of a DRVM in a storage pool take, measured anew unless that takes long. */
   'pool.usage': { params: z.object({}), result: z.object({ usedBytes: z.number() }) },
-  /** (home) Writes the body at `offset`, making the file (and with `parents` its directories). `truncate` first. */
+  /** (primary) Writes the body at `offset`, making the file (and with `parents` its directories). `truncate` first. */
   'file.write': {
     params: z.object({
       path: z.string(),
@@ -523,7 +523,7 @@ export const ContainerMethods = {
     }),
     result: z.object({ size: z.number() }),
   },
-  /** (home) Result's body holds the bytes, at most 1 MiB. */
+  /** (primary) Result's body holds the bytes, at most 1 MiB. */
   'file.read': {
     params: z.object({
       path: z.string(),
@@ -533,7 +533,7 @@ export const ContainerMethods = {
     result: z.object({ size: z.number(), eof: z.boolean() }),
   },
   /**
-   * (home) Copies the disk `from` onto `to` (both NODE/NAME) while it is in use; when that is done, and it is asked again, who
+   * (primary) Copies the disk `from` onto `to` (both NODE/NAME) while it is in use; when that is done, and it is asked again, who
    * uses `from` goes on with the bytes at `to`, and `to` has the old ones. It goes on by itself; asked again it says how far it is.
    * Character devices are exchanged in the same way, without the copy.
    */
@@ -542,7 +542,7 @@ export const ContainerMethods = {
     result: z.object({ copiedBytes: z.number(), sizeBytes: z.number(), isDone: z.boolean() }),
   },
   ...SuspendMethods,
-  /** (home) Responds to the event `memory.wanted`, first with `working`. `isAwaited` false: the request is outdated. */
+  /** (primary) Responds to the event `memory.wanted`, first with `working`. `isAwaited` false: the request is outdated. */
   'memory.answer': {
     params: z.object({ id: z.string().max(100), state: MemoryShiftState }),
     result: z.object({ isAwaited: z.boolean() }),
@@ -575,7 +575,7 @@ export type ContainerMethod = keyof typeof ContainerMethods;
 /** What a container asks of its agent over the same socket. */
 export const AgentServices = {
   /**
-   * Body: a WebAssembly module. Result's body: the module made ready for migration (fuel, safe points, asyncify).
+   * Body: a WebAssembly module. Result's body: the module instrumented for migration (fuel, safe points, asyncify).
    * Runs in a process of its own with limits of its own. Errors: NotWebAssembly, UnsupportedModule, Timeout.
    */
   'loader.instrument': { params: z.object({ sha256: z.string() }), result: z.object({ sha256: z.string() }) },
@@ -615,11 +615,11 @@ export const ContainerEvent = z.object({
   pid: z.int().nullable(),
   node: z.string(),
   text: z.string(),
-  /** Of `home.moved`, when the former home was lost and will answer nothing more: the epoch of the new one. */
+  /** Of `home.moved`, when the former primary was lost and will not respond again: the epoch of the new one. */
   takeoverEpoch: z.int().optional(),
   /** Of `system.resume-failed`: the image is gone for good. */
   isImageLost: z.boolean().optional(),
-  /** Of `storage.closed`, which is for the API alone: no heartbeat tells the last version of a DRVM that stops. */
+  /** Of `storage.closed`, which is for the API alone: no heartbeat carries the last version of a DRVM that stops. */
   storageVersion: StorageVersion.optional(),
   /** What of `EVENT_DATA` its kind has besides the pid. */
   data: z.record(z.string(), z.union([z.string(), z.number()])).optional(),

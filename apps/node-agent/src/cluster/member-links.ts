@@ -11,11 +11,11 @@ const ROSTER_FRAME_BYTES = 2 * 1024 * 1024;
 /** Connections that nothing was sent over for so long are closed. */
 const IDLE_MS = 60_000;
 /** Opened by this side; the one that waited longest makes room. */
-const CONNECTIONS_MAX = 64;
-const ACCEPTED_MAX = 1_024;
+const MAX_CONNECTIONS = 64;
+const MAX_ACCEPTED_CONNECTIONS = 1_024;
 const HANDSHAKE_MS = 5_000;
 /** What waits for a connection, or for a peer that does not read, is worth nothing when it is old. */
-const WAITING_BYTES_MAX = 16 * (LENGTH_BYTES + MEMBERSHIP_FRAME_BYTES);
+const MAX_WAITING_BYTES = 16 * (LENGTH_BYTES + MEMBERSHIP_FRAME_BYTES);
 
 export interface MemberIdentity {
   /** All PEM. */
@@ -57,7 +57,7 @@ export class MemberLinks {
       handshakeTimeout: HANDSHAKE_MS,
       noDelay: true,
     });
-    server.maxConnections = ACCEPTED_MAX;
+    server.maxConnections = MAX_ACCEPTED_CONNECTIONS;
     server.on('secureConnection', (socket) => this.#read(socket));
     // Strangers and port scanners: refused by TLS.
     server.on('tlsClientError', (_error, socket) => {
@@ -79,7 +79,7 @@ export class MemberLinks {
   send(protocol: MemberProtocol, to: string, frame: Uint8Array): void {
     if (this.#isClosed) return;
     const socket = this.#opened.get(to) ?? this.#open(to);
-    if (socket === null || socket.writableLength > WAITING_BYTES_MAX) return;
+    if (socket === null || socket.writableLength > MAX_WAITING_BYTES) return;
     const start = protocol === 'swim' ? LENGTH_BYTES : ROSTER_HEADER_BYTES;
     const framed = Buffer.allocUnsafe(start + frame.length);
     framed.writeUInt16BE(protocol === 'swim' ? frame.length : ROSTER_MARK);
@@ -110,7 +110,7 @@ export class MemberLinks {
     const port = Number(to.slice(at + 1));
     if (at < 1 || !Number.isInteger(port) || port < 1 || port > 65_535) return null;
     const oldest = this.#opened.keys().next().value;
-    if (this.#opened.size >= CONNECTIONS_MAX && oldest !== undefined) this.#opened.get(oldest)!.destroy();
+    if (this.#opened.size >= MAX_CONNECTIONS && oldest !== undefined) this.#opened.get(oldest)!.destroy();
     const socket = connect({
       host: to.slice(0, at),
       port,

@@ -6,8 +6,8 @@ import {
   agentNumberOf,
   type ContainerLoad,
   type Heartbeat,
-  KNOWN_NODES_TOLD,
   type KnownNode,
+  MAX_KNOWN_NODES,
 } from '@drvs/contracts';
 import {
   DEFAULT_SWIM_TIMING,
@@ -65,8 +65,8 @@ const hasSameKey = (one: string, other: string): boolean =>
   new X509Certificate(one).publicKey.equals(new X509Certificate(other).publicKey);
 
 /**
- * This agent among the agents of the cluster: each probes another one every second, over connections of their own, and tells
- * how loaded it is (Swim, LoadBoard). The API gives it a certificate and the first addresses, and is not needed after that.
+ * This agent among the agents of the cluster: each probes another one every second, over connections of their own, and sends
+ * its load (Swim, LoadBoard). The API gives it a certificate and the first addresses, and is not needed after that.
  */
 export class Membership {
   #running: Running | null = null;
@@ -163,7 +163,7 @@ export class Membership {
     else this.#step({ kind: 'join', addresses: seeds });
   }
 
-  /** Says goodbye, so that nobody looks for this agent. */
+  /** Says goodbye, so that the others do not suspect this agent. */
   async leave(): Promise<void> {
     if (this.#running === null) return;
     this.#step({ kind: 'leave' });
@@ -203,7 +203,7 @@ export class Membership {
     return [...swim.members.values()]
       .filter(({ name, state }) => name !== swim.self.name && state !== MemberState.Left)
       .sort((a, b) => rank(a) - rank(b))
-      .slice(0, KNOWN_NODES_TOLD)
+      .slice(0, MAX_KNOWN_NODES)
       .map(({ name, state, heardMs, roundTripMs }) => {
         const known = loads.get(name);
         return {

@@ -3,6 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Roster, type RosterReport } from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import { ConsensusNode, groupOfRaftFrame, VOTERS_MOST } from '@drvs/drvmm-core/membership';
 import { readJson, writeDurably } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
@@ -50,7 +51,7 @@ export class RosterKeeper {
   #heard = new Set<number>();
   #node: ConsensusNode | null = null;
   /** Replicas are closed and opened one after another. */
-  #seating: Promise<void> = Promise.resolve();
+  readonly #seating = new SerialQueue();
   readonly #file: string;
 
   constructor(
@@ -191,8 +192,8 @@ export class RosterKeeper {
     const before = this.#node;
     const { seat } = this.#kept;
     this.#node = null;
-    this.#seating = this.#seating
-      .then(async () => {
+    this.#seating
+      .run(async () => {
         await before?.close();
         if (seat === null) return;
         const node = await this.#open(seat);

@@ -1,6 +1,5 @@
 import { chmodSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type ContainerEvent,
   type ContainerMethod,
@@ -11,12 +10,13 @@ import {
   RpcPeer,
   type RpcReply,
 } from '@drvs/contracts';
+import { poll } from '@drvs/drvmm-core/async';
 import { SocketPipe, withSocketPath } from '../pipes/unix-socket-pipe.js';
 
-/** An agent, the one that comes after it, and somebody who looks. */
-const CONNECTIONS_MAX = 8;
+/** An agent, its successor, and diagnostic tools. */
+const MAX_CONNECTIONS = 8;
 /** Events kept while no agent is there; the oldest go first. */
-const EVENTS_KEPT_MAX = 1_000;
+const MAX_BUFFERED_EVENTS = 1_000;
 /** An agent that is restarted is back within this time. */
 const AGENT_BACK_WITHIN_MS = 60_000;
 const WAIT_STEP_MS = 100;
@@ -36,7 +36,7 @@ export class AgentLink {
 
   constructor(private readonly serve: Serve) {
     this.#server = createServer((socket) => {
-      if (this.#agents.length >= CONNECTIONS_MAX) return socket.destroy();
+      if (this.#agents.length >= MAX_CONNECTIONS) return socket.destroy();
       const peer = new RpcPeer(new SocketPipe(socket), 'the agent');
       for (const method of Object.keys(ContainerMethods) as ContainerMethod[]) {
         peer.handle(method, (params, context) => this.serve(method, params, context));
@@ -77,7 +77,7 @@ export class AgentLink {
       return;
     }
     this.#kept.push(event);
-    if (this.#kept.length > EVENTS_KEPT_MAX) this.#kept.shift();
+    if (this.#kept.length > MAX_BUFFERED_EVENTS) this.#kept.shift();
   }
 
   /** Has the agent make a program ready to run. @returns the instrumented module. */
@@ -104,13 +104,12 @@ export class AgentLink {
   }
 
   async #agent(signal?: AbortSignal): Promise<RpcPeer> {
-    const deadline = performance.now() + AGENT_BACK_WITHIN_MS;
-    while (performance.now() < deadline) {
-      signal?.throwIfAborted();
-      const agent = this.#agents.at(-1);
-      if (agent) return agent;
-      await sleep(WAIT_STEP_MS);
-    }
+    const agent = await poll(() => this.#agents.at(-1), {
+      timeoutMs: AGENT_BACK_WITHIN_MS,
+      intervalMs: WAIT_STEP_MS,
+      signal,
+    });
+    if (agent) return agent;
     throw new DrvsError('NodeUnreachable', "this node's agent is not running, and new programs need it", {
       hint: 'Start the agent of this node. Programs that have run here before start without it.',
     });

@@ -20,7 +20,7 @@ import { AgentLink } from './agent-link.js';
  * Its memory is what every DRVM on the node costs, so it imports the DVOS, the transport and the contracts only.
  */
 
-/** Guests get this long to end by themselves when the process is told to end. */
+/** Guests get this long to end by themselves after SIGTERM or SIGINT. */
 const TERM_GRACE_MS = 5_000;
 /** After a failure the file system is still flushed, if that works at all. */
 const FAILED_FLUSH_MS = 3_000;
@@ -85,11 +85,11 @@ async function run(files: Files): Promise<void> {
     transport.rotate(identity);
   };
   const link: AgentLink = new AgentLink(async (method, params, context) => {
-    const answer = await container.call(method, params, context);
+    const result = await container.call(method, params, context);
     if (method === 'container.update') rotate(ContainerSpec.parse(params));
-    // Answered first, ended then: the agent's call must not end with the connection.
+    // Respond before exiting: the agent's call must not end with the connection.
     if (method === 'container.stop') setTimeout(() => end(CONTAINER_EXIT.done, 'stopped on request'), 50);
-    return answer;
+    return result;
   });
   const container = createContainer({
     spec,

@@ -46,12 +46,12 @@ describe("the processor's counters", () => {
       { path: 'a', rangeMicrojoules: 10 * MILLION },
       { path: 'b', rangeMicrojoules: 0 },
     ]);
-    const read = (a: number | null, b: number | null) => counter.look((path) => (path === 'a' ? a : b));
+    const read = (a: number | null, b: number | null) => counter.sample((path) => (path === 'a' ? a : b));
     expect(read(9 * MILLION, 5 * MILLION)).toBe(0);
     expect(read(9.5 * MILLION, 6 * MILLION)).toBe(1.5);
     expect(read(1 * MILLION, null)).toBe(3);
     expect(read(null, 8 * MILLION)).toBe(5);
-    // Where the range is not told, what was counted up to the wrap is not known, and nothing is made up.
+    // Where the range is not reported, what was counted up to the wrap is not known, and nothing is made up.
     expect(read(2 * MILLION, 1 * MILLION)).toBe(6);
     expect(read(Number.NaN, 3 * MILLION)).toBe(8);
   });

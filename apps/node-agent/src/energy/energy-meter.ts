@@ -6,9 +6,9 @@ import type { Log } from '../log.js';
 import { EnergyCounter, raplZones } from './rapl.js';
 
 const COMMAND_WITHIN_MS = 5_000;
-const WATTS_MAX = 100_000;
+const MAX_WATTS = 100_000;
 /** A pause longer than this (a machine that slept) is not counted at the last reading. */
-const COUNTS_AT_MOST_MS = 60_000;
+const MAX_INTERVAL_MS = 60_000;
 
 /** Integrates readings of watts over time: each stands for the time since the one before. */
 export class WattIntegral {
@@ -16,7 +16,7 @@ export class WattIntegral {
   #atMs: number | null = null;
 
   add(watts: number, nowMs: number): void {
-    const passedMs = this.#atMs === null ? 0 : Math.min(COUNTS_AT_MOST_MS, Math.max(0, nowMs - this.#atMs));
+    const passedMs = this.#atMs === null ? 0 : Math.min(MAX_INTERVAL_MS, Math.max(0, nowMs - this.#atMs));
     this.#joules += (watts * passedMs) / 1_000;
     this.#atMs = nowMs;
   }
@@ -52,7 +52,7 @@ export class EnergyMeter {
       return this.#hasRead ? { source: 'command', joules: this.#integral.joules } : null;
     }
     if (this.#counter === null) return null;
-    const joules = this.#counter.look((path) => {
+    const joules = this.#counter.sample((path) => {
       const text = readText(join(path, 'energy_uj'));
       return text === null ? null : Number(text);
     });
@@ -66,7 +66,7 @@ export class EnergyMeter {
     execFile(program, words, { timeout: COMMAND_WITHIN_MS, maxBuffer: 65_536 }, (error, stdout) => {
       this.#isAsking = false;
       const watts = Number(stdout.trim().split(/\s/, 1)[0] || Number.NaN);
-      if (error || !(watts >= 0 && watts <= WATTS_MAX)) {
+      if (error || !(watts >= 0 && watts <= MAX_WATTS)) {
         this.log.warn(
           { program, reason: error?.message ?? `it printed ${JSON.stringify(stdout.slice(0, 80))}` },
           'the meter returned no power reading',

@@ -45,9 +45,9 @@ export class EnergyCounter {
 
   /**
    * @param read the counter of a zone, or null when it cannot be read just now
-   * @returns joules since the first look; a zone that is missed for a while is made up for when it is seen again
+   * @returns joules since the first sample; a zone that is missed for a while is made up for when it is seen again
    */
-  look(read: (path: string) => number | null): number {
+  sample(read: (path: string) => number | null): number {
     for (const { path, rangeMicrojoules } of this.zones) {
       const now = read(path);
       if (now === null || !Number.isFinite(now) || now < 0) continue;

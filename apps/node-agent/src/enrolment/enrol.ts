@@ -10,7 +10,7 @@ import {
 } from '@drvs/contracts';
 import type { ApiAddress } from '../channel/api-address.js';
 
-const ANSWER_MAX_BYTES = 64 * 1024;
+const MAX_RESPONSE_BYTES = 64 * 1024;
 const TIMEOUT_MS = 15_000;
 
 /** Refused for good: another try would be refused too. */
@@ -32,7 +32,7 @@ export async function enrol(
   if (response.ok) return EnrolmentAnswer.parse(JSON.parse(text));
   const problem = parseProblem(text);
   const message = `the API refused to enrol node ${name} (${response.status}): ${problem.detail ?? text.slice(0, 300)}`;
-  // Overloaded or not up yet: not an answer to the question.
+  // Overloaded or not up yet: not a refusal.
   if (response.status >= 500 || response.status === 429) throw new Error(message);
   const code = problem.code && problem.code in ERROR_CODES ? (problem.code as ErrorCode) : 'NotAuthenticated';
   throw new EnrolmentRefused(code, message, {
@@ -71,7 +71,7 @@ async function post(
     if (!(error instanceof UntrustedApi)) throw error;
     throw new EnrolmentRefused(error.code, error.message, { hint: error.hint, field: 'DRVS_ENROL_TOKEN' });
   });
-  return { response, text: (await response.text()).slice(0, ANSWER_MAX_BYTES) };
+  return { response, text: (await response.text()).slice(0, MAX_RESPONSE_BYTES) };
 }
 
 function parseProblem(text: string): { detail?: string; hint?: string; code?: string } {

@@ -2,10 +2,12 @@
  * `drvs-agent join URL TOKEN`. Everything that can be checked is checked before the token is spent, and nothing is
  * written until then. After that the node has its credential, so running the command again completes what is left.
  */
+
 import { accessSync, constants, existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, type NodeInventory } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { writeDurably } from '@drvs/drvmm-core/storage';
 import type { SettingsFile } from '@drvs/input';
 import { type ApiAddress, apiAddress } from '../channel/api-address.js';
@@ -24,7 +26,7 @@ const FINISH_HINT = 'Its credential is saved: correct the cause, and run the sam
 
 /**
  * @param given by flags and environment variables, with the URL and the token
- * @returns what to tell the operator
+ * @returns the message for the operator
  */
 export async function joinCluster(given: GivenSettings, environment: NodeJS.ProcessEnv): Promise<string> {
   const file = readSettingsFile(environment);
@@ -128,8 +130,8 @@ async function enrolNode(
   inventory: NodeInventory,
 ): Promise<Credential> {
   const { enrolToken = '', nodeName } = config;
-  const answer = await reaching(api, enrol(api, enrolToken, nodeName, inventory));
-  return { ...answer, nodeName };
+  const response = await reaching(api, enrol(api, enrolToken, nodeName, inventory));
+  return { ...response, nodeName };
 }
 
 /** Gives a failure to reach the API its cause and a remedy. */
@@ -156,9 +158,9 @@ function save(credential: Credential, data: string, path: string, text: string):
 
 /** Waits for a heartbeat that is newer than the agent's start. */
 async function untilConnected(api: ApiAddress, { credential, nodeName }: Credential): Promise<void> {
-  const deadline = performance.now() + CONNECTED_WITHIN_MS;
+  const deadline = new Deadline(CONNECTED_WITHIN_MS);
   let before: string | null | undefined;
-  while (performance.now() < deadline && (await agentUnit.isActive())) {
+  while (!deadline.hasPassed && (await agentUnit.isActive())) {
     // The API may be restarting.
     const status = await enrolmentStatus(api, credential).catch(() => undefined);
     if (before === undefined) before = status?.lastSeenAt;

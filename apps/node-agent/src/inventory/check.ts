@@ -11,7 +11,7 @@ const MEMORY_BLOCKS = 32;
 const MEMORY_BLOCK_BYTES = 1 << 20;
 const DISK_BYTES = 8 << 20;
 /** The wall clock may run so much apart from the steady one during the check. */
-const CLOCK_APART_MAX_MS = 1_000;
+const MAX_CLOCK_DRIFT_MS = 1_000;
 /** SHA-256 of one round's pattern (the bytes 0 to 255, over and over), as every correct CPU computes it. */
 const PATTERN_SHA256 = 'fbbab289f7f94b25736c58be46a994c441fd02552cc6022352e3d86d2fab7c83';
 
@@ -23,7 +23,7 @@ const HOST_CLOCKS: Clocks = { wallMs: () => Date.now(), steadyMs: () => performa
 
 /**
  * The burn-in check of a node: computes, fills and reads back memory, writes and reads back a file on the disk that
- * will hold the DRVMs' files, and watches the clock meanwhile. What is wrong fails; what is slow is told in figures, and
+ * will hold the DRVMs' files, and watches the clock meanwhile. What is wrong fails; what is slow is reported in figures, and
  * judged by whoever reads them.
  *
  * @param folder is on that disk; nothing is left in it
@@ -108,7 +108,7 @@ function checkDisk(folder: string, clocks: Clocks): NodeCheckItem {
 
 function checkClock(wallMs: number, steadyMs: number): NodeCheckItem {
   const apartMs = Math.round(Math.abs(wallMs - steadyMs));
-  const passed = apartMs <= CLOCK_APART_MAX_MS;
+  const passed = apartMs <= MAX_CLOCK_DRIFT_MS;
   return {
     name: 'clock',
     passed,

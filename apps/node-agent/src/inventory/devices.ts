@@ -4,7 +4,7 @@ import type { Device } from '@drvs/contracts';
 import { listNames, readText } from '@drvs/dvos/host';
 
 /** A host with more devices than this reports the first ones of each kind. */
-const DEVICES_MAX_PER_KIND = 256;
+const MAX_DEVICES_PER_KIND = 256;
 const SECTOR_BYTES = 512;
 
 /** PCI base classes (PCI Code and ID Assignment Specification, 1.1). */
@@ -54,7 +54,7 @@ export function discoverDevices(
   const keys = new Set(named.map(({ id }) => id));
   const found = [blockDevices(sys, dev), pciDevices(sys), usbDevices(sys), characterDevices(sys, dev), named];
   return found.flatMap((devices) =>
-    devices.filter((device) => devices === named || !keys.has(device.id)).slice(0, DEVICES_MAX_PER_KIND),
+    devices.filter((device) => devices === named || !keys.has(device.id)).slice(0, MAX_DEVICES_PER_KIND),
   );
 }
 

@@ -77,7 +77,7 @@ test('network traffic is counted without the loopback', () => {
   expect(networkBytes(text)).toBe(1_500);
 });
 
-test('use of CPU is what was added between two looks; a container that is new or began anew adds nothing false', () => {
+test('use of CPU is what was added between two samples; a container that is new or began anew adds nothing false', () => {
   const meter = new UsageMeter();
   const container = {
     drvmId: 'fisica',

@@ -52,10 +52,10 @@ const instrument = async (service: InstrumentService, text: string): Promise<str
   Buffer.from(await service.instrument(sha256(text), Buffer.from(text))).toString();
 const runs = (): number => readFileSync(join(folder, 'runs'), 'utf8').length;
 
-test('a program is made ready once, however many ask for it, also after a restart', async () => {
+test('a program is instrumented once, however many ask for it, also after a restart', async () => {
   const service = await serviceOf();
-  const answers = await Promise.all(Array.from({ length: 5 }, () => instrument(service, 'program')));
-  expect(new Set(answers)).toEqual(new Set(['ready:program']));
+  const results = await Promise.all(Array.from({ length: 5 }, () => instrument(service, 'program')));
+  expect(new Set(results)).toEqual(new Set(['ready:program']));
   expect(await instrument(await serviceOf(), 'program')).toBe('ready:program');
   expect(runs()).toBe(1);
 });
@@ -67,7 +67,7 @@ test('another version of the loader does not use what an earlier one made', asyn
   expect(readdirSync(join(folder, 'modules'))).toEqual(['v2']);
 });
 
-test("the loader's refusal arrives as it was said, and its crash as an answer", async () => {
+test("the loader's refusal arrives unchanged, and its crash as an error", async () => {
   const service = await serviceOf();
   await expect(instrument(service, 'refuse')).rejects.toMatchObject({
     code: 'NotWebAssembly',

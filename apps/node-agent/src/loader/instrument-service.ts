@@ -8,24 +8,23 @@ import type { Log } from '../log.js';
 import type { ModuleCache } from './module-cache.js';
 
 /**
- * `loader.instrument`: makes a program ready to run, in a process of its own. The program comes from a tenant, so that
- * process has a host user without rights, a control group with memory and time limits, and one fate: its death is an
- * answer, never the agent's trouble.
+ * `loader.instrument`: instruments a program in a process of its own. The program comes from a tenant, so that process
+ * has an unprivileged host user and a control group with memory and time limits. Its crash fails only the call.
  */
 
 /** Programs larger than this are refused, as by the DVOS. The result must fit a frame of the control socket. */
-const MODULE_MAX_BYTES = 32 * 1024 * 1024;
-const RESULT_MAX_BYTES = 76 * 1024 * 1024;
+const MAX_MODULE_BYTES = 32 * 1024 * 1024;
+const MAX_RESULT_BYTES = 76 * 1024 * 1024;
 /** A branchy program of 1.3 MB takes up to 40 s of CPU time; the largest may take longer on a busy host. */
 const INSTRUMENT_TIMEOUT_MS = 240_000;
 const LOADER_MEMORY_MIB = 2_048;
-const LOADER_PIDS_MAX = 64;
+const MAX_LOADER_PIDS = 64;
 /** Below everything else on the node: tenants' running programs come first. */
 const LOADER_CPU_WEIGHT = 25;
-const ERROR_MAX_BYTES = 64 * 1024;
-const QUEUE_MAX = 256;
+const MAX_ERROR_BYTES = 64 * 1024;
+const MAX_QUEUED_PROGRAMS = 256;
 /** Programs that wait are held in the agent's memory. */
-const HELD_MAX_BYTES = 256 * 1024 * 1024;
+const MAX_QUEUED_BYTES = 256 * 1024 * 1024;
 
 export interface InstrumentSettings {
   cache: ModuleCache;
@@ -56,10 +55,10 @@ export class InstrumentService {
   };
 
   async instrument(sha256: string, module: Uint8Array): Promise<Uint8Array> {
-    if (module.length > MODULE_MAX_BYTES) {
+    if (module.length > MAX_MODULE_BYTES) {
       throw new DrvsError(
         'ProgramTooLarge',
-        `the program has ${module.length} bytes, more than ${MODULE_MAX_BYTES}`,
+        `the program has ${module.length} bytes, more than ${MAX_MODULE_BYTES}`,
         { hint: 'Build it without debugging information (wasm-strip, -s, -Oz).' },
       );
     }
@@ -77,7 +76,7 @@ export class InstrumentService {
   }
 
   async #runInSlot(sha256: string, module: Uint8Array): Promise<Uint8Array> {
-    if (this.#heldBytes + module.length > HELD_MAX_BYTES) throw this.#tooMany();
+    if (this.#heldBytes + module.length > MAX_QUEUED_BYTES) throw this.#tooMany();
     this.#heldBytes += module.length;
     try {
       return await this.#runWith(await this.#slot(), sha256, module);
@@ -104,7 +103,7 @@ export class InstrumentService {
   async #slot(): Promise<number> {
     const free = this.#freeSlots.pop();
     if (free !== undefined) return free;
-    if (this.#queue.length >= QUEUE_MAX) {
+    if (this.#queue.length >= MAX_QUEUED_PROGRAMS) {
       throw this.#tooMany();
     }
     return new Promise((resolve) => this.#queue.push(resolve));
@@ -125,7 +124,7 @@ export class InstrumentService {
     const { tree, privileges, loaderMain } = this.settings;
     const group = tree.isEmpty ? null : tree.group('loader', `slot${slot}`);
     group?.create();
-    group?.set({ memoryMiB: LOADER_MEMORY_MIB, pids: LOADER_PIDS_MAX, cpuWeight: LOADER_CPU_WEIGHT });
+    group?.set({ memoryMiB: LOADER_MEMORY_MIB, pids: MAX_LOADER_PIDS, cpuWeight: LOADER_CPU_WEIGHT });
     const killsBefore = group?.usage().memoryKills ?? 0;
     const uid = privileges.hasOwnUsers && privileges.users ? privileges.users.first : null;
     const [file, ...args] = commandInGroup(group, [
@@ -160,19 +159,19 @@ export class InstrumentService {
         }, INSTRUMENT_TIMEOUT_MS);
         child.stdout.on('data', (piece: Buffer) => {
           outputBytes += piece.length;
-          if (outputBytes <= RESULT_MAX_BYTES) output.push(piece);
+          if (outputBytes <= MAX_RESULT_BYTES) output.push(piece);
           else {
             reject(
               new DrvsError(
                 'ProgramTooLarge',
-                `the instrumented program is larger than ${RESULT_MAX_BYTES} bytes`,
+                `the instrumented program is larger than ${MAX_RESULT_BYTES} bytes`,
               ),
             );
           }
         });
         child.stderr.on('data', (piece: Buffer) => {
           errorBytes += piece.length;
-          if (errorBytes <= ERROR_MAX_BYTES) errors.push(piece);
+          if (errorBytes <= MAX_ERROR_BYTES) errors.push(piece);
         });
         child.stdin.on('error', () => {}); // It ended before it read all; its exit says why.
         child.stdin.end(module);

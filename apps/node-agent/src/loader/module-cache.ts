@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
-import { mkdir, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
+import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 
 /** Bytes of instrumented modules kept at most; the longest unused go first. */
-const CACHE_MAX_BYTES = 1024 * 1024 * 1024;
+const MAX_CACHE_BYTES = 1024 * 1024 * 1024;
 /** Enough of SHA-256 to notice a damaged file. */
 const CHECK_LENGTH = 16;
 
@@ -19,7 +20,7 @@ export class ModuleCache {
   constructor(
     private readonly root: string,
     version: string,
-    private readonly maxBytes = CACHE_MAX_BYTES,
+    private readonly maxBytes = MAX_CACHE_BYTES,
   ) {
     this.#folder = join(root, version.replaceAll(/[^A-Za-z0-9._-]/g, '_'));
   }
@@ -52,8 +53,7 @@ export class ModuleCache {
 
   async put(sha256: string, bytes: Uint8Array): Promise<void> {
     const path = join(this.#folder, this.#name(sha256, bytes));
-    await writeFile(`${path}.new`, bytes, { mode: 0o600, flush: true });
-    await rename(`${path}.new`, path);
+    await writeDurablyAsync(path, bytes);
     await this.#shrink();
   }
 

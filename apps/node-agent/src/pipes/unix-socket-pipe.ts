@@ -52,7 +52,7 @@ export class SocketPipe implements FramePipe {
   close(reason = 'closed here'): void {
     if (this.#reason !== null) return;
     this.#reason = reason;
-    // What was sent before the close (an answer to container.stop, say) still goes out; then the socket is gone.
+    // What was sent before the close (the response to container.stop, say) still goes out; then the socket is gone.
     this.socket.destroySoon();
     setTimeout(() => this.socket.destroy(), LINGER_MS).unref();
     this.onClose?.(reason);

@@ -3,9 +3,9 @@ import type { WebSocket } from 'ws';
 
 /** As for a container's socket: only a peer that has stopped reading gets here. */
 const MAX_UNSENT_BYTES = 2 * MAX_FRAME_BYTES;
-/** A link that has carried nothing for this long, not even the answer to a ping, is dead. */
+/** A link that has carried nothing for this long, not even a pong, is dead. */
 const PING_EVERY_MS = 5_000;
-const SILENCE_MAX_MS = 20_000;
+const MAX_SILENCE_MS = 20_000;
 
 /** RpcPeer's pipe over an open WebSocket, one binary message a frame. */
 export class WebSocketPipe implements FramePipe {
@@ -34,7 +34,7 @@ export class WebSocketPipe implements FramePipe {
       this.close(reason.toString() || `closed by the other end (${code})`),
     );
     this.#ping = setInterval(() => {
-      if (performance.now() - this.#heardAt > SILENCE_MAX_MS) this.close(`silent for ${SILENCE_MAX_MS} ms`);
+      if (performance.now() - this.#heardAt > MAX_SILENCE_MS) this.close(`silent for ${MAX_SILENCE_MS} ms`);
       else socket.ping();
     }, PING_EVERY_MS);
     this.#ping.unref();
@@ -53,7 +53,7 @@ export class WebSocketPipe implements FramePipe {
     if (this.#reason !== null) return;
     this.#reason = reason;
     clearInterval(this.#ping);
-    // 1000 is a normal end (RFC 6455, 7.4.1); a peer that does not answer it is cut off.
+    // 1000 is a normal end (RFC 6455, 7.4.1); a peer that does not acknowledge it is cut off.
     this.socket.close(1000, reason.slice(0, 100));
     setTimeout(() => this.socket.terminate(), 1_000).unref();
     this.onClose?.(reason);

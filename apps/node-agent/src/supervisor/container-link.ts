@@ -20,8 +20,8 @@ export class ContainerLink {
   ) {}
 
   /**
-   * The folder of the socket is the container's own, so what lies there is looked at twice: it must be a socket of the
-   * user that this container runs as, and whoever answers must be this DRVM. Else one that was taken over could lead
+   * The folder of the socket is the container's own, so what lies there is checked twice: it must be a socket of the
+   * user that this container runs as, and whoever responds must be this DRVM. Else one that was taken over could lead
    * its callers to another DRVM.
    *
    * @param uid null: the agent's own user. @throws Error when the container does not listen (yet).

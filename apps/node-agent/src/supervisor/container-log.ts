@@ -1,7 +1,7 @@
 /** The file that a container's standard output and error go to. */
 import { closeSync, existsSync, openSync, readSync, renameSync, statSync, truncateSync } from 'node:fs';
 
-const LOG_MAX_BYTES = 4 * 1024 * 1024;
+const MAX_LOG_BYTES = 4 * 1024 * 1024;
 const LOG_TAIL_BYTES = 600;
 
 /** The last line that the container wrote, which says why it ended. */
@@ -23,10 +23,10 @@ export function logTail(log: string): string {
 }
 
 export function rotateLog(log: string): void {
-  if (existsSync(log) && statSync(log).size > LOG_MAX_BYTES / 4) renameSync(log, `${log}.1`);
+  if (existsSync(log) && statSync(log).size > MAX_LOG_BYTES / 4) renameSync(log, `${log}.1`);
 }
 
 /** The container appends (O_APPEND), so cutting the file is safe while it runs. */
 export function trimLog(log: string): void {
-  if (existsSync(log) && statSync(log).size > LOG_MAX_BYTES) truncateSync(log, 0);
+  if (existsSync(log) && statSync(log).size > MAX_LOG_BYTES) truncateSync(log, 0);
 }

@@ -8,6 +8,7 @@ import {
   type SuspendParams,
   SuspendResult,
 } from '@drvs/contracts';
+import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { bootId, isAlive, type ProcessIdentity, signal } from '@drvs/dvos/host';
 import { AGENT_VERSION, installedVersion } from '../version.js';
 import type { Confinement } from './confinement.js';
@@ -62,23 +63,18 @@ export class ContainerProcess {
     private readonly spec: () => ContainerSpec,
   ) {}
 
+  /** The process that was last started since the host's boot, by any agent. It may have exited. */
+  recorded(): Running | null {
+    const runtime = this.store.exists ? this.store.runtime(bootId()) : null;
+    if (runtime === null) return null;
+    const startedAtMs = Date.parse(runtime.startedAt);
+    return { ...runtime, startedAtMs, link: null, status: null, applied: null, exit: null };
+  }
+
   /** A container that an earlier agent started and that still runs, or null. */
   async adopt(aborted: AbortSignal): Promise<Running | null> {
-    const runtime = this.store.runtime(bootId());
-    const place = this.store.place();
-    if (!runtime || !place || !isAlive(runtime.process)) return null;
-    const running: Running = {
-      process: runtime.process,
-      wrapper: runtime.wrapper,
-      uid: runtime.uid,
-      isolation: runtime.isolation,
-      version: runtime.version,
-      startedAtMs: Date.parse(runtime.startedAt),
-      link: null,
-      status: null,
-      applied: null,
-      exit: null,
-    };
+    const running = this.recorded();
+    if (!running || !this.store.place() || !isAlive(running.process)) return null;
     try {
       await this.confinement.slice()?.adopt(this.spec());
       await this.#connect(running, aborted);
@@ -170,7 +166,7 @@ export class ContainerProcess {
     exit: Exit,
   ): Promise<Running> {
     const isWrapped = this.settings.privileges.unshare.includes('--fork');
-    const deadline = performance.now() + START_TIMEOUT_MS;
+    const deadline = new Deadline(START_TIMEOUT_MS);
     for (;;) {
       aborted.throwIfAborted();
       if (exit.reason !== null) throw new Error(exit.reason);
@@ -194,17 +190,17 @@ export class ContainerProcess {
           exit,
         };
       }
-      if (performance.now() > deadline) throw new Error(`no process after ${START_TIMEOUT_MS} ms`);
+      if (deadline.hasPassed) throw new Error(`no process after ${START_TIMEOUT_MS} ms`);
       await sleep(POLL_MS);
     }
   }
 
   /** Opens the control socket and waits until the container says that it is up. */
   async #connect(running: Running, aborted: AbortSignal): Promise<void> {
-    const deadline = performance.now() + START_TIMEOUT_MS;
-    let trouble = 'it has not opened its control socket';
+    const deadline = new Deadline(START_TIMEOUT_MS);
+    let reason = 'it has not opened its control socket';
     let pauseMs = POLL_MS;
-    while (performance.now() < deadline) {
+    while (!deadline.hasPassed) {
       aborted.throwIfAborted();
       if (!isAlive(running.process)) throw new Error(await this.explainDeath(running, 0));
       try {
@@ -218,14 +214,14 @@ export class ContainerProcess {
           group?.set({ cpuMilli: this.spec().limits.cpuMilli });
           return;
         }
-        trouble = `it is still starting: ${running.status.detail}`;
+        reason = `it is still starting: ${running.status.detail}`;
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') trouble = (error as Error).message;
+        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') reason = (error as Error).message;
       }
       await sleep(pauseMs);
       pauseMs = Math.min(POLL_SLOW_MS, pauseMs * 1.5);
     }
-    throw new Error(`it was not up after ${START_TIMEOUT_MS / 1_000} s: ${trouble}`);
+    throw new Error(`it was not up after ${START_TIMEOUT_MS / 1_000} s: ${reason}`);
   }
 
   async suspend(running: Running, params: SuspendParams): Promise<SuspendResult> {
@@ -252,14 +248,14 @@ export class ContainerProcess {
       const asked = link !== null && !link.peer.isClosed;
       if (asked) {
         // Before it stops it says what it has counted. One that hangs is not waited for twice.
-        const told = link.status().then(onStatus, () => undefined);
+        const counted = link.status().then(onStatus, () => undefined);
         const stopped = link.peer
           .call('container.stop', { graceMs }, { timeoutMs: limitMs })
           .catch((error) => {
             this.settings.log.warn({ drvm: this.store.drvmId, err: error }, 'container.stop failed');
             signal(identity, 'SIGTERM');
           });
-        await Promise.all([told, stopped]);
+        await Promise.all([counted, stopped]);
       } else signal(identity, 'SIGTERM');
       await untilGone(identity, asked ? FLUSH_MS : limitMs);
     }
@@ -324,13 +320,7 @@ export class ContainerProcess {
 
   async explainDeath(running: Running, memoryKills: number): Promise<string> {
     // A child's exit event, which says more, is on its way.
-    for (
-      let waited = 0;
-      running.exit && running.exit.reason === null && waited < EXIT_EVENT_MS;
-      waited += POLL_MS
-    ) {
-      await sleep(POLL_MS);
-    }
+    await poll(() => running.exit?.reason !== null, { timeoutMs: EXIT_EVENT_MS, intervalMs: POLL_MS });
     if (running.exit?.reason) return running.exit.reason;
     if (this.#wasKilledForMemory(memoryKills)) return this.#memoryText();
     return `the container exited${logTail(this.store.folder.log)}`;
@@ -369,11 +359,5 @@ export class ContainerProcess {
   }
 }
 
-async function untilGone(identity: ProcessIdentity, withinMs: number): Promise<boolean> {
-  const deadline = performance.now() + withinMs;
-  while (isAlive(identity)) {
-    if (performance.now() > deadline) return false;
-    await sleep(POLL_MS);
-  }
-  return true;
-}
+const untilGone = (identity: ProcessIdentity, timeoutMs: number): Promise<boolean | undefined> =>
+  poll(() => !isAlive(identity), { timeoutMs, intervalMs: POLL_MS });

@@ -143,10 +143,10 @@ export class DrvmStore {
   /** Removes everything. The folder is renamed first: a removal that is cut short does not leave half a DRVM. */
   async remove(): Promise<void> {
     if (!this.exists) return;
-    const doomed = `${this.folder.root}${DOOMED}`;
-    await rm(doomed, { recursive: true, force: true });
-    await rename(this.folder.root, doomed);
-    await rm(doomed, { recursive: true, force: true });
+    const removed = `${this.folder.root}${REMOVED_SUFFIX}`;
+    await rm(removed, { recursive: true, force: true });
+    await rename(this.folder.root, removed);
+    await rm(removed, { recursive: true, force: true });
   }
 }
 
@@ -156,7 +156,7 @@ function checkKeyRing(ring: string): string {
 }
 
 /** Ends the name of a folder whose removal has begun. */
-export const DOOMED = '.removed';
+export const REMOVED_SUFFIX = '.removed';
 
 /** Every file under `root` and itself, without following links. */
 function chownTree(root: string, owner: number): void {
@@ -179,7 +179,7 @@ export async function diskBytes(root: string): Promise<number> {
       bytes += (stat.blocks * 512) / (stat.isFile() ? Math.max(1, stat.nlink) : 1);
       if (stat.isDirectory()) for (const name of await readdir(path)) waiting.push(join(path, name));
     } catch {
-      // It was removed while we looked.
+      // It was removed during the scan.
     }
   }
   return Math.round(bytes);

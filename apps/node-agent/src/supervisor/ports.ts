@@ -10,7 +10,7 @@ export interface PortRange {
   last: number;
 }
 
-const TRIES_MAX = 200;
+const MAX_TRIES = 200;
 
 /**
  * From its choice until its container listens itself, a port is held here by a listening socket: other agents of the
@@ -28,13 +28,13 @@ export class PortHolder {
   /** @param taken ports that this agent has given to DRVMs, also to stopped ones. */
   async choose(taken: ReadonlySet<number>): Promise<number> {
     const count = this.range.last - this.range.first + 1;
-    for (let tries = 0; tries < TRIES_MAX; tries++) {
+    for (let tries = 0; tries < MAX_TRIES; tries++) {
       const port = this.range.first + Math.floor(this.random() * count);
       if (!taken.has(port) && !this.#held.has(port) && (await this.hold(port))) return port;
     }
     throw new DrvsError(
       'InsufficientResources',
-      `no free port for a container among ${this.range.first}-${this.range.last} on ${this.host} in ${TRIES_MAX} tries`,
+      `no free port for a container among ${this.range.first}-${this.range.last} on ${this.host} in ${MAX_TRIES} tries`,
       { hint: 'Give the agent another range with DRVS_PORTS, for instance DRVS_PORTS=21000-29999.' },
     );
   }

@@ -1,7 +1,7 @@
 /** `drvs down` asks by a file that the DRVMs be suspended before their containers stop, and reads the outcome from another. */
+
 import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   capabilitiesOf,
   DrvsError,
@@ -11,6 +11,7 @@ import {
   SUSPEND_REQUEST_FILE,
   type SuspendReport,
 } from '@drvs/contracts';
+import { poll } from '@drvs/drvmm-core/async';
 import type { ContainerSupervisor } from './container-supervisor.js';
 
 /** `drvs down` may have been interrupted. */
@@ -64,7 +65,6 @@ async function announce(path: string, notice: SuspendReport): Promise<void> {
   } catch (error) {
     console.error(`the tasks that cannot be saved are not reported: ${(error as Error).message}`);
   }
-  const until = performance.now() + NOTICE_WAIT_MS;
-  while (existsSync(path) && performance.now() < until) await sleep(POLL_MS);
+  await poll(() => !existsSync(path), { timeoutMs: NOTICE_WAIT_MS, intervalMs: POLL_MS });
   rmSync(path, { force: true });
 }

@@ -1,7 +1,7 @@
 import { closeSync, constants, existsSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { EXTENTS_FOLDER, HomePlace, type StoredCopy } from '@drvs/contracts';
-import { DOOMED, type DrvmStore } from './drvm-store.js';
+import { type DrvmStore, REMOVED_SUFFIX } from './drvm-store.js';
 
 const MAX_RECORD_BYTES = 16_384;
 /** File systems lie in data/, or in folders at most this far below it. */
@@ -61,7 +61,7 @@ function holdsFileSystem(folder: string, depth: number): boolean {
         entry.name === 'vfs' ||
         (depth > 0 &&
           entry.isDirectory() &&
-          !entry.name.endsWith(DOOMED) &&
+          !entry.name.endsWith(REMOVED_SUFFIX) &&
           holdsFileSystem(join(folder, entry.name), depth - 1)),
     );
   } catch {

@@ -7,10 +7,11 @@ import {
   DrvsError,
   type StoredCopy,
 } from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import { checkDrvmId, signal, userFor } from '@drvs/dvos/host';
 import { certificateRequest, newKey } from './certificate-request.js';
 import { ContainerSupervisor } from './container-supervisor.js';
-import { DOOMED, DrvmStore, diskBytes } from './drvm-store.js';
+import { DrvmStore, diskBytes, REMOVED_SUFFIX } from './drvm-store.js';
 import { findContainers } from './find-containers.js';
 import { blameFullDisk, FREE_FOR_NEW_BYTES, FREE_TO_START_BYTES, requireFreeBytes } from './free-disk.js';
 import { newestKey } from './key-ring.js';
@@ -18,7 +19,7 @@ import type { SupervisorSettings } from './settings.js';
 import { describeStored } from './stored-copy.js';
 
 /** DRVMs on one node at most: each is a process, a port and a folder. */
-const DRVMS_MAX = 4_096;
+const MAX_DRVMS = 4_096;
 /** For a container that has to start again at another address. */
 const READDRESS_GRACE_MS = 5_000;
 
@@ -27,7 +28,7 @@ export class Supervisor {
   readonly #containers = new Map<string, ContainerSupervisor>();
   #diskBytes = 0;
   /** prepare, one after another: ports and host users are chosen from what is free. */
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #preparations = new SerialQueue();
 
   /**
    * @param root folder of the DRVMs' folders, absolute and resolved.
@@ -39,12 +40,12 @@ export class Supervisor {
     private readonly settings: SupervisorSettings,
   ) {}
 
-  /** Takes up what runs, starts what should run (unless `resumes` is false), and finishes removals that were cut short. */
+  /** Adopts what runs, starts what should run (unless `resumes` is false), and finishes removals that were cut short. */
   async open({ resumes = true } = {}): Promise<void> {
     mkdirSync(this.root, { recursive: true, mode: 0o711 });
     for (const entry of readdirSync(this.root, { withFileTypes: true })) {
       const path = join(this.root, entry.name);
-      if (entry.name.endsWith(DOOMED)) rmSync(path, { recursive: true, force: true });
+      if (entry.name.endsWith(REMOVED_SUFFIX)) rmSync(path, { recursive: true, force: true });
       else if (entry.isDirectory()) this.#open(entry.name);
     }
     await this.#removeOrphanGroups();
@@ -58,7 +59,7 @@ export class Supervisor {
     );
   }
 
-  /** The API learns of a new address from the next report, and tells the peers. */
+  /** The API learns of a new address from the next report, and notifies the peers. */
   async #resume(container: ContainerSupervisor): Promise<void> {
     const { store, drvmId, spec } = container;
     const { host } = this;
@@ -122,14 +123,12 @@ export class Supervisor {
     index: number,
   ): Promise<{ certificateRequest: string; host: string; port: number }> {
     checkDrvmId(drvmId);
-    const turn = this.#turn.then(() => this.#prepare(drvmId, index));
-    this.#turn = turn.catch(() => {});
-    return turn;
+    return this.#preparations.run(() => this.#prepare(drvmId, index));
   }
 
   async #prepare(drvmId: string, index: number) {
-    if (!this.#containers.has(drvmId) && this.#containers.size >= DRVMS_MAX) {
-      throw new DrvsError('InsufficientResources', `this node already has ${DRVMS_MAX} DRVMs`);
+    if (!this.#containers.has(drvmId) && this.#containers.size >= MAX_DRVMS) {
+      throw new DrvsError('InsufficientResources', `this node already has ${MAX_DRVMS} DRVMs`);
     }
     requireFreeBytes(
       this.root,

@@ -138,7 +138,7 @@ export class AgentWorld implements AsyncDisposable {
           try {
             process.kill(pid, 'SIGKILL');
           } catch {
-            // It ended between the look and the kill.
+            // It ended between the check and the kill.
           }
         }
         await new Promise((resolve) => setTimeout(resolve, 20));

@@ -13,6 +13,7 @@ import {
   RpcPeer,
   type RpcReply,
 } from '@drvs/contracts';
+import { poll } from '@drvs/drvmm-core/async';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { z } from 'zod';
 import { WebSocketPipe } from '../pipes/web-socket-pipe.js';
@@ -129,9 +130,6 @@ export async function until(
   isSo: () => boolean | Promise<boolean>,
   timeoutMs = 60_000,
 ): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
-  while (!(await isSo())) {
-    if (performance.now() > deadline) throw new Error(`not after ${timeoutMs} ms: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
+  if (!(await poll(async () => Boolean(await isSo()), { timeoutMs, intervalMs: 20 })))
+    throw new Error(`not after ${timeoutMs} ms: ${what}`);
 }

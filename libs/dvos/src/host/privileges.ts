@@ -27,12 +27,12 @@ export interface UserRange {
 
 const PROBE_TIMEOUT_MS = 10_000;
 
-const MOST = ['--pid', '--mount', '--ipc', '--uts', '--fork', '--kill-child', '--mount-proc'];
+const UNSHARE_FLAGS = ['--pid', '--mount', '--ipc', '--uts', '--fork', '--kill-child', '--mount-proc'];
 const CANDIDATES: readonly { namespaces: Namespace[]; unshare: string[] }[] = [
-  { namespaces: ['pid', 'mount', 'ipc', 'uts'], unshare: ['unshare', ...MOST] },
+  { namespaces: ['pid', 'mount', 'ipc', 'uts'], unshare: ['unshare', ...UNSHARE_FLAGS] },
   {
     namespaces: ['user', 'pid', 'mount', 'ipc', 'uts'],
-    unshare: ['unshare', '--user', '--map-current-user', ...MOST],
+    unshare: ['unshare', '--user', '--map-current-user', ...UNSHARE_FLAGS],
   },
   { namespaces: ['ipc', 'uts'], unshare: ['unshare', '--ipc', '--uts'] },
 ];

@@ -5,7 +5,7 @@ import type { Pressure } from '@drvs/contracts';
 import { groupPressure } from '../pressure.js';
 
 /**
- * Control groups, version 1 and 2 behind one door (Linux: admin-guide/cgroup-v1, admin-guide/cgroup-v2).
+ * Control groups, version 1 and 2 behind one interface (Linux: admin-guide/cgroup-v1, admin-guide/cgroup-v2).
  *
  *     <hierarchy>/drvs/<agent's scope>/drvms/<drvm>     one per container; `drvms` holds the node's share of CPU
  *     <hierarchy>/drvs/<agent's scope>/loader/<slot>    one per run of the loader

@@ -6,7 +6,7 @@ import { CgroupTree, type Controller, type ControllerPlace } from './cgroup-tree
 
 /**
  * Which control groups this agent can really use: each candidate is tried by making a group, limiting it, moving a
- * process into it and looking whether the kernel says that it is there. What a mount table or a version number
+ * process into it and checking that the kernel says that it is there. What a mount table or a version number
  * promises is not believed: in a container of somebody else's the files are often there and read-only.
  */
 

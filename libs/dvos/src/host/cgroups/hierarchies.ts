@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 
 import { join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import type { CgroupTree } from './cgroup-tree.js';
 import { parseCgroupMounts } from './detect.js';
 
@@ -34,13 +35,13 @@ export class Hierarchies {
 
   /** Kills all processes in a group and below it, and removes those groups. */
   async remove(...path: string[]): Promise<void> {
-    const deadline = performance.now() + EMPTY_WITHIN_MS;
+    const deadline = new Deadline(EMPTY_WITHIN_MS);
     for (let pauseMs = 1; ; pauseMs = Math.min(MAX_PAUSE_MS, pauseMs * 2)) {
       const busy = this.foldersOf(path)
         .flatMap(descendantsFirst)
         .filter((folder) => !tryRemove(folder));
       if (busy.length === 0) return;
-      if (performance.now() > deadline) {
+      if (deadline.hasPassed) {
         throw new DrvsError('Timeout', `the processes in ${busy[0]} cannot be killed`, {
           hint: "They are blocked in the host's kernel, perhaps on an unresponsive storage pool. Check the host.",
         });

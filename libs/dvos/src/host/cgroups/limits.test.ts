@@ -79,7 +79,7 @@ testOf('cpu')('limits can be raised and lowered again', async () => {
 });
 
 testOf('cpu')('removing a group ends what runs in it', async () => {
-  const group = findings.tree.group('doomed');
+  const group = findings.tree.group('removed');
   group.create();
   const [file, ...args] = commandInGroup(group, ['sleep', '60']);
   const child = spawn(file as string, args, { stdio: 'ignore' });
@@ -87,5 +87,5 @@ testOf('cpu')('removing a group ends what runs in it', async () => {
   while (group.pids().length === 0) await new Promise((resolve) => setTimeout(resolve, 5));
   await group.remove();
   expect(await ended).toBe('SIGKILL');
-  expect(findings.tree.children()).not.toContain('doomed');
+  expect(findings.tree.children()).not.toContain('removed');
 });

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { poll } from '@drvs/drvmm-core/async';
 import { AGENT_LEAF, parseOwnCgroups } from './detect.js';
 
 /** An idle unit that an administrator delegates to the agent's user (deploy/systemd). */
@@ -57,10 +57,8 @@ export async function enterContainerScope(scope: string): Promise<string[]> {
       () => false,
     );
     // A new scope is started by a job, after the call has returned.
-    for (let waitedMs = 0; isAccepted && waitedMs < TIMEOUT_MS; waitedMs += POLL_MS) {
-      if (ownGroup() !== before) return [];
-      await sleep(POLL_MS);
-    }
+    const hasMoved = () => ownGroup() !== before;
+    if (isAccepted && (await poll(hasMoved, { timeoutMs: TIMEOUT_MS, intervalMs: POLL_MS }))) return [];
   }
   if (!before.endsWith('.service')) return [];
   return [

@@ -2,13 +2,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { poll } from '@drvs/drvmm-core/async';
 import type { Cgroup } from '../cgroups/cgroup-tree.js';
 import { commandInGroup } from '../cgroups/command.js';
 import { bootId, isAlive, type ProcessIdentity, readStat } from '../processes.js';
 
-const TIMEOUT_MS = 60_000;
-const POLL_MS = 5;
+const WAIT = { timeoutMs: 60_000, intervalMs: 5 };
 const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /** Becomes the command, and leaves a watcher that kills the process group once the command or the folder is gone. */
@@ -45,16 +44,10 @@ export class Daemon {
   async start(key: string, command: string[], isReady: (pid: number) => Promise<boolean>): Promise<void> {
     await this.stop();
     const identity = await this.#spawn(command);
-    const deadline = performance.now() + TIMEOUT_MS;
     try {
-      while (!(isAlive(identity) && (await isReady(identity.pid)))) {
-        if (!isAlive(identity) || performance.now() > deadline) {
-          throw new Error(
-            `the ${this.name} process did not start: ${readFileSync(this.#log, 'utf8').trim()}`,
-          );
-        }
-        await sleep(POLL_MS);
-      }
+      const isSettled = await poll(() => !isAlive(identity) || isReady(identity.pid), WAIT);
+      if (!isSettled || !isAlive(identity))
+        throw new Error(`the ${this.name} process did not start: ${readFileSync(this.#log, 'utf8').trim()}`);
     } catch (error) {
       await this.stop();
       throw error;
@@ -66,11 +59,8 @@ export class Daemon {
     const stored = this.#alive();
     if (stored !== null) {
       process.kill(-stored.pid, 'SIGKILL');
-      const deadline = performance.now() + TIMEOUT_MS;
-      while (isAlive(stored)) {
-        if (performance.now() > deadline) throw new Error(`the ${this.name} process did not end`);
-        await sleep(POLL_MS);
-      }
+      if (!(await poll(() => !isAlive(stored), WAIT)))
+        throw new Error(`the ${this.name} process did not end`);
     }
     rmSync(this.#file, { force: true });
   }

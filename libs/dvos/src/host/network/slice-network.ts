@@ -65,7 +65,7 @@ export interface NetworkStatus {
   /** Through the tunnel and the uplink, with headers. */
   sentBytes: number;
   receivedBytes: number;
-  trouble: string | null;
+  failure: string | null;
 }
 
 export class SliceNetwork {
@@ -76,7 +76,7 @@ export class SliceNetwork {
   #tasks: readonly { slot: number; index: number }[] = [];
   /** The configuration that each part has now. */
   readonly #applied = new Map<string, string>();
-  #trouble: string | null = null;
+  #failure: string | null = null;
   readonly #queue = new SerialQueue();
   #timer: NodeJS.Timeout | undefined;
 
@@ -105,7 +105,7 @@ export class SliceNetwork {
     return this.#queue.run(() => this.#route());
   }
 
-  /** A task that is being restored must stay disconnected until its sockets exist, or it would answer with resets. */
+  /** A task that is being restored must stay disconnected until its sockets exist, or it would reply with resets. */
   hook(slot: number, { isConnected }: { isConnected: boolean }): OciHook {
     const { namespace, routes, ip } = this.#opened();
     routes.expect(slot, isConnected);
@@ -129,7 +129,7 @@ export class SliceNetwork {
     const devices = Namespace.heldBy(this.#holder)?.devices();
     const sum = (counter: 'sentBytes' | 'receivedBytes') =>
       (devices?.get(TUNNEL)?.[counter] ?? 0) + (devices?.get(UPLINK)?.[counter] ?? 0);
-    return { sentBytes: sum('sentBytes'), receivedBytes: sum('receivedBytes'), trouble: this.#trouble };
+    return { sentBytes: sum('sentBytes'), receivedBytes: sum('receivedBytes'), failure: this.#failure };
   }
 
   /** Also removes what a former agent left. */
@@ -165,10 +165,10 @@ export class SliceNetwork {
       await this.#ifChanged('rate', [spec.limits.networkMbps, exits], () =>
         setRateLimit(namespace, spec.limits.networkMbps),
       );
-      this.#trouble = null;
+      this.#failure = null;
     } catch (error) {
-      this.#trouble = `the private network cannot be set up: ${(error as Error).message}`;
-      throw new DrvsError('StateConflict', this.#trouble, {
+      this.#failure = `the private network cannot be set up: ${(error as Error).message}`;
+      throw new DrvsError('StateConflict', this.#failure, {
         hint: "The node needs iproute2, nftables and a kernel with VXLAN, and the slice's port must be free for UDP too.",
       });
     }
@@ -182,7 +182,7 @@ export class SliceNetwork {
         await this.#open.routes.expire();
       })
       .catch((error: Error) => {
-        this.#trouble = error.message;
+        this.#failure = error.message;
       });
   }
 

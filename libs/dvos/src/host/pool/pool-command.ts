@@ -1,7 +1,9 @@
 /** Programs that touch a storage pool. On a hung mount only the child blocks, where `node:fs` would hold one of our threads. */
+
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { DrvsError } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
 
 /** A pool that takes longer for one small operation counts as hung. */
 export const POOL_TIMEOUT_MS = 10_000;
@@ -51,9 +53,10 @@ export const poolHangs = (pool: string): DrvsError =>
 
 /** Stops waiting after `timeoutMs`. The work itself cannot be interrupted. */
 export async function unlessHung<T>(pool: string, work: Promise<T>, timeoutMs = POOL_TIMEOUT_MS): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(poolHangs(pool)), timeoutMs);
-  });
-  return Promise.race([work, timeout]).finally(() => clearTimeout(timer));
+  const done = await within(
+    timeoutMs,
+    work.then((value) => ({ value })),
+  );
+  if (done === undefined) throw poolHangs(pool);
+  return done.value;
 }

@@ -1,8 +1,9 @@
 /** Stops and continues tasks without their noticing. The state is the kernel's, so it outlives the agent. */
+
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
+import { poll } from '@drvs/drvmm-core/async';
 import { execute } from '../../host/programs.js';
 import { hostProgramFolder } from './init-program.js';
 
@@ -62,16 +63,12 @@ export async function freeze(pid: number, folders: readonly string[]): Promise<v
     });
   }
   const { folder, control, on, state, frozen } = freezer;
-  const deadline = performance.now() + FREEZE_TIMEOUT_MS;
   writeFileSync(join(folder, control), on);
-  while (existsSync(folder) && !frozen.test(read(join(folder, state)))) {
-    if (performance.now() > deadline) {
-      throw new DrvsError('Timeout', `task ${pid} cannot be frozen: it is blocked in its host's kernel`, {
-        hint: 'Check the storage pool, then try again.',
-      });
-    }
-    await sleep(POLL_MS);
-  }
+  const isFrozen = (): boolean => !existsSync(folder) || frozen.test(read(join(folder, state)));
+  if (await poll(isFrozen, { timeoutMs: FREEZE_TIMEOUT_MS, intervalMs: POLL_MS })) return;
+  throw new DrvsError('Timeout', `task ${pid} cannot be frozen: it is blocked in its host's kernel`, {
+    hint: 'Check the storage pool, then try again.',
+  });
 }
 
 /** Does nothing unless the task is frozen, or freezing. */

@@ -1,4 +1,5 @@
 /** Serves a supervisor's CheckpointServices. The requests about one checkpoint run one after another. */
+
 import { join } from 'node:path';
 import {
   type CheckpointFile,
@@ -7,6 +8,7 @@ import {
   type TaskIdentity,
   type TaskProfile,
 } from '@drvs/contracts';
+import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
 import type { Task } from '../task.js';
 import { type Bundle, type CheckpointFolder, STEPS, StepFailed } from './checkpoint-folder.js';
@@ -36,7 +38,7 @@ for pid; do find /proc/$pid/fd -lname '/home/*' -xtype f -exec sync {} + 2>/dev/
 sync -f "$home"`;
 
 export class Checkpoints {
-  readonly #turns = new Map<string, Promise<unknown>>();
+  readonly #queue = new KeyedQueue();
   /** By checkpoint, the task that is being restored from it. */
   readonly #restoring = new Map<string, number>();
   /** By checkpoint, the memory that its task will need here. */
@@ -46,7 +48,7 @@ export class Checkpoints {
   constructor(private readonly host: CheckpointHost) {}
 
   prepare(id: string, { pid }: TaskIdentity): Promise<{ folder: string; profile: TaskProfile }> {
-    return this.#inTurn(id, async () => {
+    return this.#queue.run(id, async () => {
       await this.host.requireMovable(pid);
       await this.host.requireReopenableHome();
       await this.host.runtime();
@@ -65,7 +67,7 @@ export class Checkpoints {
     purpose: Purpose,
     areOthersFrozen = false,
   ): Promise<{ files: CheckpointFile[] }> {
-    return this.#inTurn(id, async () => {
+    return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
       const [files, keepsRunning] = [new SavedFiles(this.host, folder), purpose === 'checkpoint'];
@@ -92,7 +94,7 @@ export class Checkpoints {
   }
 
   retire(id: string): Promise<void> {
-    return this.#inTurn(id, () => this.host.store.existing(id).release('dump').catch(failed('save')));
+    return this.#queue.run(id, () => this.host.store.existing(id).release('dump').catch(failed('save')));
   }
 
   /** Out of turn, as the request that has the turn may hang. */
@@ -110,7 +112,7 @@ export class Checkpoints {
   }
 
   revert(id: string, task: TaskIdentity): Promise<{ isRestored: boolean }> {
-    return this.#inTurn(id, async () => {
+    return this.#queue.run(id, async () => {
       const folder = this.host.store.folder(id);
       await new SavedFiles(this.host, folder).settle().catch(this.host.warn('socket files not settled'));
       await folder.stop('dump');
@@ -126,7 +128,7 @@ export class Checkpoints {
   }
 
   reserve(id: string, profile: TaskProfile): Promise<{ folder: string }> {
-    return this.#inTurn(id, async () => {
+    return this.#queue.run(id, async () => {
       await this.host.requireReopenableHome();
       await this.host.runtime();
       await requireCompatible(profile, await this.#nodeProfile());
@@ -139,11 +141,11 @@ export class Checkpoints {
   }
 
   allocate(id: string, file: CheckpointFile): Promise<{ bytes: number }> {
-    return this.#inTurn(id, async () => ({ bytes: await this.host.store.allocate(id, file) }));
+    return this.#queue.run(id, async () => ({ bytes: await this.host.store.allocate(id, file) }));
   }
 
   restore(id: string, task: TaskIdentity, stateBytes: number): Promise<void> {
-    return this.#inTurn(id, async () => {
+    return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       if (!folder.hasBegun('restore'))
         await unpackState(folder.images, await this.#readKey(), task, stateBytes);
@@ -153,7 +155,7 @@ export class Checkpoints {
   }
 
   release(id: string, task: TaskIdentity): Promise<void> {
-    return this.#inTurn(id, () => this.#release(id, this.host.store.existing(id), task));
+    return this.#queue.run(id, () => this.#release(id, this.host.store.existing(id), task));
   }
 
   /** A restore that waits for a file lock would not notice the abort, so it is killed out of turn. */
@@ -167,7 +169,7 @@ export class Checkpoints {
       for (const step of STEPS) await folder.stop(step);
     };
     await abort();
-    await this.#inTurn(id, async () => {
+    await this.#queue.run(id, async () => {
       await abort();
       await new SavedFiles(this.host, folder).settle().catch(this.host.warn('socket files not settled'));
       await this.host.store.remove(id);
@@ -190,7 +192,7 @@ export class Checkpoints {
   async removeAll(): Promise<void> {
     for (const id of this.host.store.ids) for (const step of STEPS) this.host.store.folder(id).kill(step);
     await this.host.store.removeAll();
-    await Promise.allSettled(this.#turns.values());
+    await this.#queue.settled();
     await this.host.store.removeAll();
     this.#restoring.clear();
     this.#arriving.clear();
@@ -283,16 +285,6 @@ export class Checkpoints {
     }
     this.#key = output;
     return output;
-  }
-
-  #inTurn<T>(id: string, work: () => Promise<T>): Promise<T> {
-    const result = (this.#turns.get(id) ?? Promise.resolve()).then(work, work);
-    const forget = (): void => {
-      if (this.#turns.get(id) === result) this.#turns.delete(id);
-    };
-    this.#turns.set(id, result);
-    result.then(forget, forget);
-    return result;
   }
 }
 

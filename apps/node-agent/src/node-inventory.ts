@@ -1,0 +1,31 @@
+import type { NodeInventory } from '@drvs/contracts';
+import { listedCpu } from '@drvs/dvos/host';
+import { discoverHost } from './inventory/discover.js';
+import type { AgentParts } from './parts.js';
+import { AGENT_VERSION } from './version.js';
+
+/** What the host has now, and what the agent can run and enforce there. */
+export function nodeInventory(parts: AgentParts): NodeInventory {
+  const { config, data, offered, cgroups, privileges, pool, drivers } = parts;
+  const { notes, diskFreeGiB: _free, ...facts } = discoverHost(data.path, config.devices);
+  const { tree } = cgroups;
+  const version = (controller: 'cpu' | 'memory') => {
+    const found = tree.versionOf(controller);
+    return found === null ? null : (`cgroup-v${found}` as const);
+  };
+  const kinds = drivers.fingerprint(facts.traits);
+  return {
+    ...facts,
+    traits: [...kinds.traits, ...pool.traits],
+    cpu: listedCpu(),
+    offered,
+    enforcement: {
+      cpu: version('cpu') ?? 'fuel-only',
+      memory: version('memory') ?? 'kernel-only',
+      namespaces: privileges.namespaces,
+      user: privileges.hasOwnUsers ? 'own-uid' : 'shared-uid',
+      notes: [...cgroups.notes, ...privileges.notes, ...kinds.notes, ...notes],
+    },
+    agentVersion: AGENT_VERSION,
+  };
+}

@@ -1,0 +1,175 @@
+import { existsSync, mkdirSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { type ContainerEvent, DrvsError, type RpcContext } from '@drvs/contracts';
+import { Semaphore } from '@drvs/drvmm-core/async';
+import { LOADER_VERSION } from '@drvs/dvos';
+import {
+  type CgroupFindings,
+  detectCgroups,
+  detectPrivileges,
+  enterContainerScope,
+  Hierarchies,
+  ImageJobs,
+  ImagePool,
+  ImageStore,
+  Pool,
+} from '@drvs/dvos/host';
+import { Membership } from './cluster/membership.js';
+import type { AgentConfig } from './config.js';
+import type { DataFolder } from './data-folder.js';
+import { discoverHost, offeredShare } from './inventory/discover.js';
+import { InstrumentService } from './loader/instrument-service.js';
+import { ModuleCache } from './loader/module-cache.js';
+import type { Log } from './log.js';
+import { DeviceAccess } from './supervisor/device-access.js';
+import { Drivers } from './supervisor/drivers.js';
+import { diskBytes } from './supervisor/drvm-store.js';
+import { PortHolder } from './supervisor/ports.js';
+import { Supervisor } from './supervisor/supervisor.js';
+
+/** Containers started at a time: enough that slow ones (with a small share of CPU) do not hold up the others. */
+const MIN_CONCURRENT_STARTS = 8;
+const STARTS_PER_CPU = 4;
+
+/** None is called before the agent runs. */
+interface AgentHooks {
+  /** @returns the device's path on the host */
+  findDevice(key: string): string | null;
+  onEvent(event: ContainerEvent): void;
+  onFingerprintChange(): void;
+}
+
+export type AgentParts = Awaited<ReturnType<typeof createParts>>;
+
+/** Probes the host and wires the agent's parts together. `offered` is fixed here, as the free disk space changes all the time. */
+export async function createParts(config: AgentConfig, data: DataFolder, log: Log, hooks: AgentHooks) {
+  const heldBytes =
+    config.offer.diskGiB === undefined && config.command !== 'stop-containers'
+      ? await diskBytes(data.drvms)
+      : 0;
+  const offered = offeredShare(discoverHost(data.path), config.offer, heldBytes);
+  const scope = data.scope(config.nodeName);
+  const scopeNotes = await enterContainerScope(scope);
+  const cgroups = await detectCgroups(scope);
+  cgroups.notes.push(...scopeNotes);
+  mkdirSync(data.drvms, { recursive: true, mode: 0o711 });
+  const containerMain = programBeside('container.js');
+  const loaderMain = programBeside('loader.js');
+  const privileges = detectPrivileges([containerMain, loaderMain], [data.path, data.drvms]);
+  limitNode(cgroups, offered.cpuMilli, log);
+  const loader = new LazyInstrumentService(async () => {
+    const cache = new ModuleCache(data.modules, LOADER_VERSION);
+    await cache.open();
+    return new InstrumentService({ cache, loaderMain, tree: cgroups.tree, privileges, log });
+  });
+  const pool = new Pool(config.pool, data.drvms, log);
+  const imagePool = new ImagePool(() => {
+    pool.requireUsable();
+    return config.pool as string;
+  });
+  const images = new ImageStore(join(data.path, 'images'), imagePool);
+  const apiHost = new URL(config.apiUrl).hostname;
+  const privateFolders = [data.path, config.pool ?? ''];
+  const hierarchies = new Hierarchies(cgroups.tree);
+  const drivers = new Drivers({
+    scope,
+    hierarchies,
+    privileges,
+    pool,
+    images,
+    apiHost,
+    privateFolders,
+    allowsAmx: config.allowsAmx === true,
+    onFingerprintChange: hooks.onFingerprintChange,
+    log,
+  });
+  const converterMain = programBeside('image-converter.js');
+  const imageJobs = new ImageJobs(
+    join(data.path, 'image-work'),
+    converterMain,
+    images,
+    drivers.buildImage,
+    offered.cpuMilli,
+  );
+  const ports = new PortHolder(config.host, config.ports);
+  const { nodeName, host } = config;
+  const membership: Membership = new Membership({
+    nodeName,
+    host,
+    file: data.cluster,
+    rosterFolder: data.roster,
+    ports,
+    taken: () => supervisor.ports(),
+    log,
+  });
+  const supervisor = new Supervisor(data.drvms, config.host, {
+    tree: cgroups.tree,
+    privileges,
+    ports,
+    starts: new Semaphore(Math.max(MIN_CONCURRENT_STARTS, STARTS_PER_CPU * availableParallelism())),
+    containerMain,
+    apiHost,
+    hierarchies,
+    drivers,
+    devices: new DeviceAccess(data.devices, hooks.findDevice, log),
+    log,
+    hooks: {
+      instrument: (params, context) => loader.handle(params, context),
+      onEvent: hooks.onEvent,
+    },
+  });
+  return {
+    config,
+    data,
+    log,
+    offered,
+    cgroups,
+    privileges,
+    pool,
+    drivers,
+    imageJobs,
+    membership,
+    supervisor,
+  };
+}
+
+/** Made when first asked: an idle agent need not hold the DVOS's code. */
+class LazyInstrumentService {
+  #service: Promise<InstrumentService> | null = null;
+
+  constructor(private readonly make: () => Promise<InstrumentService>) {}
+
+  async handle(params: unknown, context: RpcContext): Promise<unknown> {
+    this.#service ??= this.make().catch((error: unknown) => {
+      this.#service = null;
+      throw error;
+    });
+    return (await this.#service).handle(params, context);
+  }
+}
+
+/** Another program of the agent's, as scripts/bundle.mjs builds them. */
+function programBeside(name: string): string {
+  const path = fileURLToPath(new URL(name, import.meta.url));
+  if (!existsSync(path))
+    throw new DrvsError('Internal', `${path} is missing`, { hint: 'Run `npm run build`.' });
+  return path;
+}
+
+/** All containers together get the node's share of CPU and no more. */
+function limitNode(cgroups: CgroupFindings, cpuMilli: number, log: Log): void {
+  if (cgroups.tree.isEmpty) return;
+  const all = cgroups.tree.group('drvms');
+  all.create();
+  try {
+    all.set({ cpuMilli });
+  } catch (error) {
+    // Version 1 refuses a quota below that of a group inside: the share was made smaller than what was given away.
+    all.clearCpu();
+    const note = `The CPU share of the whole node is not enforced (${(error as Error).message}); that of each DRVM is.`;
+    cgroups.notes.push(note);
+    log.warn(note);
+  }
+}

@@ -1,0 +1,81 @@
+import { type AgentMethod, AgentMethods, DrvsError, type RpcContext, type RpcPeer } from '@drvs/contracts';
+import type { z } from 'zod';
+import { logCall } from './channel/call-log.js';
+import { checkNode } from './inventory/check.js';
+import type { AgentParts } from './parts.js';
+import { requireCommand, shutDownHost } from './power/shutdown.js';
+import { witness } from './power/witness.js';
+
+/** Before the host goes off, guests get this long to end by themselves. */
+const SHUTDOWN_GRACE_MS = 5_000;
+
+/** Serves AgentMethods on a new connection to the API. */
+export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
+  const { config, data, log, supervisor, membership, pool, imageJobs } = parts;
+  const serve = <M extends AgentMethod>(
+    method: M,
+    work: (params: z.output<(typeof AgentMethods)[M]['params']>, context: RpcContext) => unknown,
+  ) =>
+    peer.handle(method, (params, context) => {
+      const parsed = AgentMethods[method].params.safeParse(params);
+      if (!parsed.success) {
+        const issue = parsed.error.issues[0];
+        const field = issue?.path.join('.');
+        throw new DrvsError('InvalidInput', `${method}: ${field}: ${issue?.message}`, { field });
+      }
+      const checked = parsed.data as z.output<(typeof AgentMethods)[M]['params']>;
+      return logCall(log, checked, context, () => work(checked, context));
+    });
+  serve('drvm.prepare', ({ drvmId, index }) => supervisor.prepare(drvmId, index));
+  serve('drvm.rekey', async ({ drvmId }) => ({ certificateRequest: await supervisor.get(drvmId).rekey() }));
+  serve('drvm.start', (spec, { signal }) => supervisor.start(spec, signal));
+  serve('drvm.update', (spec) => supervisor.update(spec));
+  serve('drvm.stop', async ({ drvmId, graceMs }) => {
+    await supervisor.stop(drvmId, graceMs);
+    return {};
+  });
+  serve('drvm.suspend', ({ drvmId, timeoutMs }) => supervisor.get(drvmId).suspendAndStop(timeoutMs));
+  serve('drvm.delete', async ({ drvmId }) => {
+    await supervisor.remove(drvmId);
+    return {};
+  });
+  serve('pool.deleteFolder', async ({ drvmId }) => ({ wasFound: await pool.deleteFolder(drvmId) }));
+  serve('image.upload', ({ id, offset }, { body }) => imageJobs.upload(id, offset, body).then(() => ({})));
+  serve('image.create', (creation, context) => imageJobs.create(creation, context));
+  serve('image.delete', ({ id, heirs }, { signal }) => imageJobs.delete(id, signal, heirs).then(() => ({})));
+  serve('image.check', async ({ digests, verify }, { signal }) => ({
+    missing: await imageJobs.missing(digests, verify, signal),
+  }));
+  serve('image.read', ({ digest }, context) => imageJobs.read(digest, context).then(() => ({})));
+  serve('image.restore', (request, { signal }) => imageJobs.restore(request, signal).then(() => ({})));
+  serve('node.check', () => checkNode(data.path));
+  serve('drvm.describe', ({ drvmId }) => ({ copy: supervisor.describe(drvmId) }));
+  serve('drvm.list', () => supervisor.list());
+  serve('container.call', ({ drvmId, method, params }, context) =>
+    supervisor.get(drvmId).call(method, params, context),
+  );
+  serve('node.shutdown', async () => {
+    requireCommand(config.shutdown);
+    await supervisor.park(SHUTDOWN_GRACE_MS);
+    await shutDownHost(config.shutdown, log);
+    return {};
+  });
+  serve('cluster.prepare', ({ authorityCertificate, number, nowMs }) =>
+    membership.prepare(authorityCertificate, number, nowMs),
+  );
+  serve('cluster.found', ({ epoch }) => {
+    membership.roster?.found(epoch);
+    return {};
+  });
+  serve('cluster.propose', (roster) => {
+    membership.roster?.propose(roster);
+    return {};
+  });
+  serve('cluster.join', async ({ authorityCertificate, certificate, seeds }) => {
+    await membership.join(authorityCertificate, certificate, seeds);
+    return {};
+  });
+  serve('node.witness', ({ targets, timeoutMs }) =>
+    Promise.all(targets.map((target) => witness(target, timeoutMs))),
+  );
+}
