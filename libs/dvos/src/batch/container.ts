@@ -20,9 +20,11 @@ import {
   MAX_GENERATION,
   makeEndpoint,
 } from '@drvs/drvmm-core';
+import { poll } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 import { type Ending, EndingShape, endingOfSignal } from '../abi/ending.js';
 import { SIGKILL, SIGTERM, signalNamed } from '../abi/signals.js';
+import { ChangesByPid } from '../driver/changes.js';
 import {
   type ContainerOptions,
   type ContainerStatus,
@@ -41,6 +43,13 @@ import {
 } from '../driver/methods.js';
 import { commonStatus, type LifecycleState } from '../driver/status.js';
 import { heedBranchHints } from '../loader/engine.js';
+import { type OutputPiece, piecesFrom } from '../processes/segments.js';
+import {
+  type OutputRequest,
+  type OutputResult,
+  type OutputSource,
+  sendOutput,
+} from '../processes/streams.js';
 import { ColdStart, type ColdStartHost } from '../storage/durability/cold-start.js';
 import { PrimaryRecord } from '../storage/durability/primary-record.js';
 import { Scrubber } from '../storage/durability/scrubber.js';
@@ -67,7 +76,6 @@ const NO_TIMEOUT_MS = Number.POSITIVE_INFINITY;
 const OUTPUT_FOLDER = '/jobs';
 const REQUEST_KEYS_MOST = 10_000;
 const STOP_POLL_MS = 20;
-const CHUNK_BYTES = 64 * 1024;
 
 /** What the containers of a batch DRVM say to each other, besides ContainerMethods. */
 const Peer = {
@@ -114,7 +122,7 @@ export class BatchContainer implements DvosContainer {
   #temporaryFiles: TemporaryFiles | null = null;
   /** Several jobs may share a temporary file; the last one to end removes it. */
   readonly #temporaryPaths = new Set<string>();
-  readonly #waiters = new Map<number, Set<() => void>>();
+  readonly #changes = new ChangesByPid();
   /** Nodes that had no room for a job lately: they get none until one of theirs has ended. */
   readonly #full = new Set<number>();
   #isDispatchDue = false;
@@ -223,8 +231,8 @@ export class BatchContainer implements DvosContainer {
     this.#versions.opened(storage.files);
     storage.vfs.makeDirectory(OUTPUT_FOLDER, true);
     bindServer(this.#ipc, new ObjectServer(port(DS), storage.vfs));
-    const { journal, queue } = JobJournal.open(dataFolder);
-    this.#journal = journal;
+    const queue = new JobQueue();
+    this.#journal = new JobJournal(dataFolder, queue);
     this.#queue = queue;
     this.#temporaryFiles = new TemporaryFiles(storage.vfs, () => queue.present());
     for (const job of queue.present())
@@ -462,8 +470,7 @@ export class BatchContainer implements DvosContainer {
     const temporary = [job.program, job.stdinPath ?? ''].filter((path) => this.#temporaryPaths.has(path));
     if (temporary.length > 0)
       for (const path of this.#temporaryFiles!.release(temporary)) this.#temporaryPaths.delete(path);
-    for (const wake of this.#waiters.get(job.id) ?? []) wake();
-    this.#waiters.delete(job.id);
+    this.#changes.notify(job.id);
   }
 
   #removeOutput(id: number): void {
@@ -526,36 +533,30 @@ export class BatchContainer implements DvosContainer {
 
   async #wait(id: number, signal: AbortSignal): Promise<ExitStatus> {
     const job = this.#known(id);
-    if (job.ending === null) {
-      await new Promise<void>((resolve) => {
-        const waiters = this.#waiters.get(id) ?? new Set();
-        this.#waiters.set(id, waiters.add(resolve));
-        signal.addEventListener('abort', () => resolve(), { once: true });
-      });
-      signal.throwIfAborted();
-    }
+    await this.#changes.until(id, () => job.ending !== null, signal);
     return { ...job.ending! };
   }
 
   /** What a job has written is there when it has ended. */
-  async #output(
-    { pid, offset, follow }: { pid: number; offset: number; follow: boolean },
-    context: RpcContext,
-  ): Promise<{ nextOffset: number; lost: number; exit: ExitStatus | null }> {
+  async #output(request: OutputRequest, context: RpcContext): Promise<OutputResult> {
+    const { pid, follow } = request;
     if (follow) await this.#wait(pid, context.signal);
     const { ending, writtenBytes = 0 } = this.#known(pid);
-    let at = 0;
-    for (const [suffix, stream] of [
-      ['out', 'stdout'],
-      ['err', 'stderr'],
-    ] as const) {
-      const bytes = ending === null ? NO_BYTES : this.#kept(`${OUTPUT_FOLDER}/${pid}.${suffix}`);
-      for (let from = Math.max(0, offset - at); from < bytes.length; from += CHUNK_BYTES)
-        await context.chunk({ stream, offset: at + from }, bytes.subarray(from, from + CHUNK_BYTES));
-      at += bytes.length;
-    }
-    const nextOffset = Math.max(at, offset, writtenBytes);
-    return { nextOffset, lost: nextOffset - Math.max(at, offset), exit: ending && { ...ending } };
+    if (ending === null) return { nextOffset: request.offset, lost: 0, exit: null };
+    const stdout = this.#kept(`${OUTPUT_FOLDER}/${pid}.out`);
+    const stderr = this.#kept(`${OUTPUT_FOLDER}/${pid}.err`);
+    const pieces: OutputPiece[] = [
+      { stream: 'stdout', offset: 0, bytes: stdout },
+      { stream: 'stderr', offset: stdout.length, bytes: stderr },
+    ];
+    const source: OutputSource = {
+      end: () => Math.max(stdout.length + stderr.length, writtenBytes),
+      hasEnded: () => true,
+      exit: () => ({ ...ending }),
+      read: (offset) => piecesFrom(pieces, offset),
+      until: async () => {},
+    };
+    return sendOutput(source, request, context);
   }
 
   #kept(path: string): Uint8Array {
@@ -616,9 +617,7 @@ export class BatchContainer implements DvosContainer {
     this.#state = 'stopping';
     const { kernel } = this.#runner;
     for (const { endpoint } of kernel.counters()) kernel.signal(endpoint as Endpoint, SIGTERM);
-    const deadline = performance.now() + graceMs;
-    while (kernel.size > 0 && performance.now() < deadline)
-      await new Promise((resolve) => setTimeout(resolve, STOP_POLL_MS));
+    await poll(() => kernel.size === 0, { timeoutMs: graceMs, intervalMs: STOP_POLL_MS });
     this.#journal?.close();
     this.#journal = null;
     kernel.close();

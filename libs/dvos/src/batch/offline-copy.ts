@@ -7,13 +7,13 @@ import { z } from 'zod';
 import { keepAside } from '../storage/durability/remains.js';
 import { ArrivingFolder } from '../storage/transfer/arrival.js';
 import { hostFiles } from '../storage/vfs/host-files.js';
+import { JOURNAL_FILE } from './job-journal.js';
 
 /**
  * Copies the queue and files of a batch DRVM that runs no jobs into the data folder of another container. It changes nothing at
  * the source: the API then stops both and names the other as primary.
  */
 
-const JOURNAL = 'jobs.jsonl';
 const FILES = 'vfs';
 const PART_BYTES = 512 * 1024;
 const ZEROS = Buffer.alloc(PART_BYTES);
@@ -38,7 +38,7 @@ export async function sendCopy(
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => relative(dataFolder, join(parentPath, name)));
   let bytes = 0;
-  for (const path of [...paths, JOURNAL]) {
+  for (const path of [...paths, JOURNAL_FILE]) {
     const hash = createHash('sha256');
     let offset = 0;
     for await (const body of createReadStream(join(dataFolder, path), { highWaterMark: PART_BYTES })) {
@@ -99,8 +99,8 @@ export function receiveCopies(rpc: RpcPeer, dataFolder: string, diskBytes: () =>
     const { key } = Copy.parse(params);
     await folderOf(key).sync();
     folderOf(key).close();
-    keepAside(dataFolder, [join(dataFolder, FILES), join(dataFolder, JOURNAL)]);
-    for (const name of [JOURNAL, FILES]) renameSync(join(staging, name), join(dataFolder, name));
+    keepAside(dataFolder, [join(dataFolder, FILES), join(dataFolder, JOURNAL_FILE)]);
+    for (const name of [JOURNAL_FILE, FILES]) renameSync(join(staging, name), join(dataFolder, name));
     hostFiles.syncFolder(dataFolder);
     return {};
   });

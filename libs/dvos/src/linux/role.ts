@@ -5,13 +5,14 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type HomeMoveResult, type HomePlace } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
+import { Changes } from '../driver/changes.js';
 import { redirectTo } from '../driver/forwarded-call.js';
+import type { StateFolder } from '../processes/state-folder.js';
 import { Primary, type PrimaryOptions } from './primary/primary.js';
 import { Handover, readTable } from './primary/task-table.js';
 import { type Claim, callPeer, servePeers } from './slice/protocol.js';
 import { latestClaim, stakeClaim, successorOf } from './state/claims.js';
-import type { StateFolder } from './state/state-folder.js';
-import { Changes, within } from './waiting.js';
 
 const RETRY_MS = 2_000;
 /** How long a move waits for starts and migrations in progress. Other requests wait meanwhile. */

@@ -1,7 +1,7 @@
 /** The size of /home against its limit: read from the pool's directory quota if it has one, otherwise measured. */
 import { DrvsError } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
 import { POOL_TIMEOUT_MS, unlessHung } from '../../host/pool/pool-command.js';
-import { within } from '../waiting.js';
 import { MORE_DISK_HINT } from './file-errors.js';
 import type { PoolAccess } from './pool-access.js';
 

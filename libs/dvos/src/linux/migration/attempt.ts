@@ -1,10 +1,11 @@
 /** One attempt to move, save or resume a task, as the primary runs it. */
 import { randomUUID } from 'node:crypto';
 import { DrvsError, type TaskIdentity } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
+import { logFailure } from '../../driver/log-failure.js';
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
 import { callPeer, type Method, NO_TIMEOUT, type Params, type Result } from '../slice/protocol.js';
-import { logFailure, within } from '../waiting.js';
 import { POLL_MS, unlessStalled } from './stall-watch.js';
 
 /** An init closes its link at once, but its slice may have very little CPU. */

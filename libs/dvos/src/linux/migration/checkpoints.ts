@@ -2,10 +2,10 @@
 import { DrvsError } from '@drvs/contracts';
 import { endingOfSignal } from '../../abi/ending.js';
 import { SIGKILL } from '../../abi/signals.js';
+import { logFailure } from '../../driver/log-failure.js';
 import { leastLoaded, type NodeLoad } from '../primary/placement.js';
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
-import { logFailure } from '../waiting.js';
 import { Attempt, pinnedBy } from './attempt.js';
 import { StoredCheckpoints } from './stored-checkpoints.js';
 import type { Turns } from './turns.js';

@@ -3,10 +3,12 @@
  * tasks are frozen, no task starts, and no file is written through the API.
  */
 import { DrvsError } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
+import { Changes } from '../../driver/changes.js';
+import { logFailure } from '../../driver/log-failure.js';
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
 import { callPeer, NO_TIMEOUT } from '../slice/protocol.js';
-import { Changes, logFailure, within } from '../waiting.js';
 
 /** For the starts and writes in progress, and then for the slices. */
 const TIMEOUT_MS = 30_000;

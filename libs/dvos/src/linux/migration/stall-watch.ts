@@ -1,6 +1,6 @@
 /** Gives up a step that keeps a task paused without making progress. A slow one may take as long as it needs. */
 import { type CheckpointProgress, DrvsError } from '@drvs/contracts';
-import { within } from '../waiting.js';
+import { within } from '@drvs/drvmm-core/async';
 
 export const POLL_MS = 5_000;
 /** Longer than an agent's restart and than CRIU's own limit on freezing, and half of the API's deadline for a move. */

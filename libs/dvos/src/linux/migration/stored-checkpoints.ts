@@ -12,8 +12,8 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CheckpointFile, DrvsError, TaskProfile } from '@drvs/contracts';
 import { z } from 'zod';
+import { ifMissing, type StateFolder } from '../../processes/state-folder.js';
 import type { PoolShell } from '../files/pool-shell.js';
-import { ifMissing, type StateFolder } from '../state/state-folder.js';
 
 const Index = z.object({ profile: TaskProfile, files: z.array(CheckpointFile) });
 export type CheckpointIndex = z.infer<typeof Index>;

@@ -18,6 +18,8 @@ import {
   type SuspendResult,
   type UnsavedTask,
 } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
+import { logFailure } from '../../driver/log-failure.js';
 import type { DrvmMethod } from '../../driver/methods.js';
 import {
   AWAIT_NODES_MS,
@@ -33,7 +35,6 @@ import {
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
 import { DRVM_STOPPED } from '../primary/tasks.js';
-import { logFailure, within } from '../waiting.js';
 import { Attempt, pinnedBy } from './attempt.js';
 
 /** More would only slow each other down. */

@@ -3,11 +3,12 @@
 import { constants } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
 import { type Attach, DrvsError } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
+import { logFailure } from '../../driver/log-failure.js';
 import { type Command, encodeCommand } from '../init/command.js';
 import { GUEST_ENVIRONMENT } from '../init/settings.js';
 import { callPeer } from '../slice/protocol.js';
 import type { TaskRecord } from '../state/task-record.js';
-import { logFailure, within } from '../waiting.js';
 import { imageEnvironment } from './image-environment.js';
 import { leastLoaded } from './placement.js';
 import type { Primary } from './primary.js';

@@ -8,7 +8,7 @@ export const linuxMethods = (primary: Primary): Omit<DrvmMethods, 'home.move'> =
   ...primary.ports.methods,
   ...processMethods(primary),
   ...inputMethods(primary),
-  ...consoleMethods(primary),
+  ...primary.consoles.methods,
   'pool.usage': async () => ({ usedBytes: await primary.files.usedBytes() }),
   'system.suspend': (params) => primary.suspension.suspend(params),
   'process.migrate': ({ pid, to, requestKey }) => primary.migrations.migrate(pid, to, requestKey),
@@ -42,13 +42,4 @@ const processMethods = (primary: Primary): ProcessMethods => ({
 const inputMethods = ({ streams }: Primary): OptionalMethods['streamedInput'] => ({
   'process.input': (params, { body }) => streams.input(params, body),
   'process.awaitInputRoom': ({ pid }, { signal }) => streams.awaitInputRoom(pid, signal).then(done),
-});
-
-const consoleMethods = ({ consoles }: Primary): OptionalMethods['consoles'] => ({
-  'console.open': (params) => consoles.open(params),
-  'console.list': () => consoles.list(),
-  'console.attach': (params, context) => consoles.attach(params, context),
-  'console.input': (params, { body }) => consoles.input(params.console, body),
-  'console.resize': (params) => done(consoles.resize(params)),
-  'console.close': (params) => done(consoles.close(params.console)),
 });

@@ -1,9 +1,10 @@
 /** The primary's view of the slices. A slice gets tasks once it has joined and has proved that it sees the same pool. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
 import { elsewhere } from '../../driver/forwarded-call.js';
+import { logFailure } from '../../driver/log-failure.js';
 import { callPeer, NO_TIMEOUT, type SliceReport } from '../slice/protocol.js';
-import { logFailure, within } from '../waiting.js';
 import type { NodeLoad } from './placement.js';
 import type { Primary } from './primary.js';
 

@@ -1,6 +1,12 @@
 /** The primary for one term: it assembles the parts that manage the whole DRVM, and ends them together. */
+
 import { type ContainerEvent, type ContainerSpec, DrvsError, type ProcessRow } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
+import { Changes } from '../../driver/changes.js';
 import { redirectTo } from '../../driver/forwarded-call.js';
+import { logFailure } from '../../driver/log-failure.js';
+import type { ConsoleManager } from '../../processes/consoles.js';
+import type { StateFolder } from '../../processes/state-folder.js';
 import type { PoolFiles } from '../files/pool-files.js';
 import { serveGuestRequest } from '../guest-commands.js';
 import { Checkpoints } from '../migration/checkpoints.js';
@@ -12,16 +18,14 @@ import { TaskPorts } from '../network/task-ports.js';
 import type { Peers } from '../slice/peers.js';
 import type { Claim } from '../slice/protocol.js';
 import type { Slice } from '../slice/slice.js';
-import type { StateFolder } from '../state/state-folder.js';
-import { Changes, logFailure, within } from '../waiting.js';
-import { Consoles } from './consoles.js';
+import { taskConsoles } from './consoles.js';
 import { guestSystem } from './guest-system.js';
 import { Launcher } from './launcher.js';
 import { Links } from './links.js';
 import { Nodes } from './nodes.js';
 import { Recovery } from './recovery.js';
-import { Streams } from './streams.js';
 import type { Task, TaskHandlers } from './task.js';
+import { TaskStreams } from './task-streams.js';
 import { type Handover, TaskTable } from './task-table.js';
 import { DRVM_STOPPED, Tasks } from './tasks.js';
 
@@ -51,12 +55,12 @@ export class Primary {
   readonly nodes = new Nodes(this);
   readonly tasks = new Tasks(this);
   readonly launcher = new Launcher(this);
-  readonly consoles = new Consoles(this);
   readonly ports = new TaskPorts(() => this.table);
   readonly suspension: Suspension = new Suspension(this);
   readonly freeze: Freeze = new Freeze(this);
+  readonly consoles: ConsoleManager;
   readonly links: Links;
-  readonly streams: Streams;
+  readonly streams: TaskStreams;
   readonly recovery: Recovery;
   readonly migrations: Migrations;
   readonly checkpoints: Checkpoints;
@@ -75,8 +79,9 @@ export class Primary {
     this.files = o.slice.files;
     this.stateFolder = o.stateFolder;
     this.table = new TaskTable(o.stateFolder, (task) => this.#handlersOf(task), handover);
+    this.consoles = taskConsoles(this);
     this.links = new Links(o.peers, this.table);
-    this.streams = new Streams(this);
+    this.streams = new TaskStreams(this);
     this.recovery = new Recovery(this);
     const turns = new Turns(this.signal);
     this.migrations = new Migrations(this, turns);

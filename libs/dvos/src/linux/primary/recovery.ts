@@ -5,7 +5,7 @@
 import { DrvsError } from '@drvs/contracts';
 import { endingOfSignal } from '../../abi/ending.js';
 import { SIGKILL } from '../../abi/signals.js';
-import { logFailure } from '../waiting.js';
+import { logFailure } from '../../driver/log-failure.js';
 import { leastLoaded, type NodeLoad } from './placement.js';
 import type { Primary } from './primary.js';
 import type { Task } from './task.js';

@@ -1,11 +1,11 @@
 /** The tasks that are alive and the latest that have ended, with their journal. Pids are never reused. */
 import { DrvsError, MAX_TASKS } from '@drvs/contracts';
 import { z } from 'zod';
-import { listSegments, OutputLog } from '../state/output-log.js';
-import type { StateFolder } from '../state/state-folder.js';
+import { logFailure } from '../../driver/log-failure.js';
+import { listSegments, OutputLog } from '../../processes/output-log.js';
+import type { StateFolder } from '../../processes/state-folder.js';
 import { readTaskJournal, TaskJournal } from '../state/task-journal.js';
 import { TaskRecord } from '../state/task-record.js';
-import { logFailure } from '../waiting.js';
 import { LiveState, Task, type TaskHandlers } from './task.js';
 
 const MAX_ENDED_TASKS = 1_000;
@@ -109,7 +109,7 @@ export class TaskTable {
   /** Resolves when its record is durable. */
   save({ record, log }: Task): Promise<void> {
     record.outputEnd = log.end;
-    return this.#journal.save(record);
+    return this.#journal.append(record);
   }
 
   /** A failure is made up for by the next write. */

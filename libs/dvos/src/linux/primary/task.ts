@@ -1,11 +1,11 @@
 /** A task as the primary knows it: its stored record, the session with its init, and its streams. */
 import { OUTPUT_WINDOW_BYTES, type ProcessRow, type TaskUsage } from '@drvs/contracts';
 import { z } from 'zod';
+import { Changes } from '../../driver/changes.js';
+import type { OutputLog } from '../../processes/output-log.js';
 import { type InitHandlers, InitSession, InitSessionState } from '../init/session.js';
-import type { OutputLog } from '../state/output-log.js';
 import type { TaskRecord } from '../state/task-record.js';
-import { Changes } from '../waiting.js';
-import { Screen, ScreenState } from './screen.js';
+import { ScreenState, TaskScreen } from './task-screen.js';
 
 /** `lost`: it waits until no copy of it can be running, and then starts again. */
 export type TaskState = 'starting' | 'running' | 'migrating' | 'lost' | 'ended';
@@ -42,7 +42,7 @@ export class Task {
   readonly changes = new Changes();
   readonly streams: z.infer<typeof Streams>;
   /** Of a console, until nobody can attach to it any more. */
-  screen: Screen | null;
+  screen: TaskScreen | null;
   /** The latest from its present container. */
   usage: TaskUsage | null = null;
   /** CPUs in use; null until measured. */
@@ -75,7 +75,7 @@ export class Task {
       isInputStreamed: false,
       inputOffset: null,
     };
-    this.screen = record.console && (live?.screen || !record.ending) ? new Screen(live?.screen) : null;
+    this.screen = record.console && (live?.screen || !record.ending) ? new TaskScreen(live?.screen) : null;
     this.#isStopped = live?.isStopped ?? false;
     this.session = this.#newSession(live?.session);
     log.onFlushed = () => this.pace();
@@ -183,7 +183,7 @@ export class Task {
     const handlers: InitHandlers = {
       ...this.handlersOf(this),
       output: (stream, bytes) => {
-        if (this.record.console) this.screen?.log.append(bytes);
+        if (this.record.console) this.screen?.append(bytes);
         else this.log.append(stream, bytes);
         this.pace();
         this.changes.notify();

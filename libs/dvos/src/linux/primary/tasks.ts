@@ -6,10 +6,11 @@
  *         └─ lost ◀──┴──▶ ended
  */
 import { DrvsError, type ExitStatus, type TaskUsage } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
 import { type Ending, endingOfSignal } from '../../abi/ending.js';
 import { exitCodeOfSignal, SIGCONT, SIGHUP, SIGKILL, SIGTERM, signalNamed } from '../../abi/signals.js';
+import { logFailure } from '../../driver/log-failure.js';
 import { callPeer, NO_TIMEOUT } from '../slice/protocol.js';
-import { logFailure, within } from '../waiting.js';
 import type { TaskRequest } from './launcher.js';
 import type { Primary } from './primary.js';
 import type { Task } from './task.js';

@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { DrvsError, type SliceLayout, type TaskIdentity, type TaskUsage } from '@drvs/contracts';
-import { logFailure } from '../waiting.js';
+import { logFailure } from '../../driver/log-failure.js';
 import type { Agent } from './agent.js';
 import type { Relay } from './relay.js';
 

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { chmodSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
-import { logFailure } from '../waiting.js';
+import { logFailure } from '../../driver/log-failure.js';
 import type { Peers } from './peers.js';
 import { encodeLinkFrame, LinkFrame, type LinkMessage } from './protocol.js';
 

@@ -1,10 +1,12 @@
 /** What every supervisor does for its own node: it opens the slice, runs the tasks that the primary sends, and reports usage. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ContainerSpec, DrvsError, type SliceLayout, type TaskUsage } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
+import { Changes } from '../../driver/changes.js';
 import { guestMemoryBytes } from '../../driver/container.js';
+import { logFailure } from '../../driver/log-failure.js';
 import { PoolFiles } from '../files/pool-files.js';
 import { writeGuestSettings } from '../init/settings.js';
-import { Changes, logFailure, within } from '../waiting.js';
 import type { Agent } from './agent.js';
 import { LocalTasks } from './local-tasks.js';
 import type { Peers } from './peers.js';

@@ -4,8 +4,8 @@
  */
 import { mkdir, readdir, readlink, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing, type StateFolder } from '../../processes/state-folder.js';
 import { Claim } from '../slice/protocol.js';
-import { ifMissing, type StateFolder } from './state-folder.js';
 
 const folderOf = (state: StateFolder): string => join(state.path, 'primary');
 

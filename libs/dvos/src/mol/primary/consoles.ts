@@ -1,21 +1,12 @@
-import {
-  type ConsoleRow,
-  DrvsError,
-  type ExitStatus,
-  type OpenConsole,
-  type RpcContext,
-} from '@drvs/contracts';
+import { DrvsError } from '@drvs/contracts';
 import { plain } from '../../abi/termios.js';
-import type { Terminal, TerminalUsers } from '../../storage/tty/terminal.js';
+import { type Console, ConsoleManager, type ConsoleProvider } from '../../processes/consoles.js';
+import { TERMINAL_NUMBERS, type Terminal, type TerminalUsers } from '../../storage/tty/terminal.js';
 import type { Terminals } from '../../storage/tty/terminals.js';
 import type { VfsControl } from '../../storage/vfs/control.js';
 import type { ProcessEntry, ProcessTable } from '../servers/pm/table.js';
 
 const LOGIN_SHELL = ['/bin/sh', '-l'];
-/** What it shows, handed over at a time. */
-const CHUNK_BYTES = 32 * 1024;
-/** For so long after its opening, a console that has ended unseen waits for its first viewer. */
-const AWAITS_VIEWER_MS = 30_000;
 
 export interface ConsolesOptions {
   readonly table: ProcessTable;
@@ -24,9 +15,9 @@ export interface ConsolesOptions {
   /** Starts a program whose standard streams are the terminal. */
   start(request: ConsoleProgram, terminal: Terminal): Promise<ProcessEntry>;
   signalGroup(entries: readonly ProcessEntry[], signal: number): void;
-  /** Resolves when the terminals, as they are now, would survive the loss of home. */
+  /** Resolves when the terminals, as they are now, would survive the loss of the primary. */
   settled(): Promise<void>;
-  /** Aborted, with what to tell those who wait here, when another container becomes home. */
+  /** Aborted when another container becomes the primary. */
   readonly leaving: AbortSignal;
 }
 
@@ -40,33 +31,48 @@ export interface ConsoleProgram {
   readonly restart: boolean;
 }
 
-/** Consoles as users see them: terminals with a session of processes in each. */
-export class Consoles {
-  readonly #o: ConsolesOptions;
-  /** The latest console of each number: a short command is over before who opened it can attach. */
-  readonly #opened = new Map<number, { terminal: Terminal; until: number; isSeen: boolean }>();
-
+/** A console is a terminal with a session of processes. */
+export class Consoles extends ConsoleManager {
   constructor(options: ConsolesOptions) {
-    this.#o = options;
+    super(providerOf(options));
     options.terminals.join(usersOf(options));
   }
+}
 
-  list(): ConsoleRow[] {
-    return [...this.#o.terminals.all(), ...this.#endedUnseen()]
-      .filter(({ session }) => session !== 0)
-      .map((terminal) => this.#row(terminal));
-  }
-
-  async open({ command, user, env, node, avoid, rows, columns, echo }: OpenConsole): Promise<ConsoleRow> {
-    const { terminals, vfs, start } = this.#o;
-    const [program, ...args] = command.length === 0 ? LOGIN_SHELL : command;
-    const home = homeOf(user, vfs);
-    const reserved = this.#endedUnseen().map(({ number }) => number);
-    const terminal = terminals.open(command.join(' ') || 'sh', rows, columns, reserved);
-    const opened = { terminal, until: Number.POSITIVE_INFINITY, isSeen: false };
-    this.#opened.set(terminal.number, opened);
-    if (!echo) terminal.line.configure(plain(), false);
-    try {
+function providerOf({ table, terminals, vfs, start, settled, leaving }: ConsolesOptions): ConsoleProvider {
+  /** When this primary opened them. TTY forgets a terminal as soon as it is hung up. */
+  const opened = new Map<Terminal, number>();
+  const consoleOf = (terminal: Terminal): Console => ({
+    number: terminal.number,
+    openedAt: opened.get(terminal) ?? 0,
+    screen: terminal.screen,
+    changes: terminal.changes,
+    hasEnded: () => terminal.isHungUp,
+    exit() {
+      const ending = table.byPid(terminal.session)?.ending;
+      return ending ? { ...ending } : null;
+    },
+    describe() {
+      const { session: pid, name: command, rows, columns } = terminal;
+      const entry = table.byPid(pid);
+      return pid !== 0 && entry ? { pid, command, rows, columns, startedAt: entry.startedAt } : null;
+    },
+    input: (bytes) => (terminal.isHungUp ? bytes.length : terminals.input(terminal, bytes)),
+    resize: (rows, columns) => terminals.resize(terminal, rows, columns),
+    repaint: () => terminal.repaint(),
+    // The next primary must continue at the offset that the viewer has reached.
+    beforeShowing: settled,
+    hangUp: () => terminals.close(terminal),
+    forget: () => void opened.delete(terminal),
+  });
+  return {
+    maxConsoles: TERMINAL_NUMBERS - 1,
+    replaysToFirstViewer: false,
+    closed: leaving,
+    all: () => [...new Set([...terminals.all(), ...opened.keys()])].map(consoleOf),
+    async start({ command, user, env, node, avoid, rows, columns, echo }, number, restart) {
+      const [program, ...args] = command.length === 0 ? LOGIN_SHELL : command;
+      const home = homeOf(user, vfs);
       const environment = {
         HOME: home,
         USER: user,
@@ -74,120 +80,22 @@ export class Consoles {
         TERM: 'xterm-256color',
         PWD: home,
         LANG: 'C.UTF-8',
+        ...env,
       };
-      // A shell that is fed a script must not run the rest of it without the state that its beginning made.
-      const restart = command.length === 0 && echo;
-      await start(
-        { program: program!, args, env: { ...environment, ...env }, node, avoid, restart },
-        terminal,
-      );
-      opened.until = performance.now() + AWAITS_VIEWER_MS;
-      return this.#row(terminal);
-    } catch (error) {
-      this.#opened.delete(terminal.number);
-      terminals.close(terminal);
-      throw error;
-    }
-  }
-
-  /** Shows the console until it ends. The caller's window paces the reading: what it is too slow for is lost to it. */
-  async attach(
-    {
-      console,
-      offset,
-      rows,
-      columns,
-    }: { console: number; offset: number | null; rows?: number; columns?: number },
-    context: RpcContext,
-  ): Promise<{ lost: number; exit: ExitStatus | null }> {
-    const { terminals, table, leaving } = this.#o;
-    const terminal = this.#find(console);
-    const opened = this.#opened.get(console);
-    if (opened !== undefined) opened.isSeen = true;
-    const { session } = terminal;
-    let next = offset ?? terminal.screen.lastScreen(rows ?? terminal.rows);
-    let lost = 0;
-    let wake = () => {};
-    const onChange = () => wake();
-    const stopListening = terminal.onShown(onChange);
-    const signals = [context.signal, leaving];
-    for (const signal of signals) signal.addEventListener('abort', onChange);
-    terminal.viewers++;
-    if (rows !== undefined && columns !== undefined) terminals.resize(terminal, rows, columns);
-    // A program that fills the screen paints it anew for who has not seen it.
-    if (offset === null) terminal.repaint();
-    try {
-      for (let isFirst = true; ; isFirst = false) {
-        for (const signal of signals) signal.throwIfAborted();
-        const { isHungUp } = terminal;
-        const fresh = new Promise<void>((resolve) => {
-          wake = resolve;
-        });
-        const { offset: at, bytes } = terminal.screen.read(next, CHUNK_BYTES);
-        if (bytes.length > 0 || isFirst) {
-          lost += Math.max(0, at - next);
-          next = at + bytes.length;
-          // The next home must go on at the offset that the viewer has reached.
-          await this.#o.settled();
-          await context.chunk({ offset: at }, bytes);
-        } else if (isHungUp) {
-          const ending = table.byPid(session)?.ending;
-          return { lost, exit: ending ? { ...ending } : null };
-        } else await fresh;
+      const terminal = terminals.open(command.join(' ') || 'sh', number, rows, columns);
+      opened.set(terminal, Number.POSITIVE_INFINITY);
+      if (!echo) terminal.line.configure(plain(), false);
+      try {
+        await start({ program: program!, args, env: environment, node, avoid, restart }, terminal);
+      } catch (error) {
+        opened.delete(terminal);
+        terminals.close(terminal);
+        throw error;
       }
-    } finally {
-      terminal.viewers--;
-      stopListening();
-      for (const signal of signals) signal.removeEventListener('abort', onChange);
-    }
-  }
-
-  input(console: number, bytes: Uint8Array): { taken: number } {
-    const terminal = this.#find(console);
-    return { taken: terminal.isHungUp ? bytes.length : this.#o.terminals.input(terminal, bytes) };
-  }
-
-  resize({
-    console,
-    rows,
-    columns,
-  }: {
-    console: number;
-    rows: number;
-    columns: number;
-  }): Record<string, never> {
-    const { terminals } = this.#o;
-    terminals.resize(this.#find(console), rows, columns);
-    return {};
-  }
-
-  close(console: number): Record<string, never> {
-    const { terminals } = this.#o;
-    terminals.close(this.#find(console));
-    this.#opened.delete(console);
-    return {};
-  }
-
-  #endedUnseen(): Terminal[] {
-    const now = performance.now();
-    return [...this.#opened.values()]
-      .filter(({ terminal, until, isSeen }) => terminal.isHungUp && !isSeen && now < until)
-      .map(({ terminal }) => terminal)
-      .filter(({ session }) => this.#o.table.byPid(session) !== undefined);
-  }
-
-  /** @throws DrvsError NotFound */
-  #find(console: number): Terminal {
-    const opened = this.#opened.get(console);
-    return opened && performance.now() < opened.until ? opened.terminal : this.#o.terminals.find(console);
-  }
-
-  #row({ number, session, name, rows, columns, viewers }: Terminal): ConsoleRow {
-    const entry = this.#o.table.byPid(session);
-    if (entry === undefined) throw new DrvsError('NotFound', `console ${number} has ended`);
-    const startedAt = new Date(entry.startedAt).toISOString();
-    return { console: number, pid: session, command: name, rows, columns, viewers, startedAt };
-  }
+      if (opened.has(terminal)) opened.set(terminal, Date.now());
+      return consoleOf(terminal);
+    },
+  };
 }
 
 /** Made at the first time. On a full disk it is the root: who wants to make room needs a shell. */

@@ -1,4 +1,4 @@
-import type { DrvmMethods, OptionalMethods, ProcessMethods } from '../../driver/methods.js';
+import type { DrvmMethods, ProcessMethods } from '../../driver/methods.js';
 import { fileMethods } from '../../storage/files/file-methods.js';
 import type { SwitchoverSource } from '../switchover/source.js';
 import type { Primary } from './primary.js';
@@ -10,7 +10,7 @@ export const molMethods = (
   switchover: SwitchoverSource,
 ): Required<Omit<DrvmMethods, `port.${string}` | 'pool.usage' | 'system.suspend'>> => ({
   ...processMethods(primary),
-  ...consoleMethods(primary),
+  ...primary.consoles.methods,
   ...fileMethods(storage.vfs),
   ...storage.archives.methods(storage.vfs),
   'process.input': (params, { body }) => primary.streams.input(params, body),
@@ -37,13 +37,4 @@ const processMethods = (primary: Primary): ProcessMethods => ({
     primary.streams.detach(pid);
     return {};
   },
-});
-
-const consoleMethods = ({ consoles }: Primary): OptionalMethods['consoles'] => ({
-  'console.open': (params) => consoles.open(params),
-  'console.list': () => consoles.list(),
-  'console.attach': (params, context) => consoles.attach(params, context),
-  'console.input': (params, { body }) => consoles.input(params.console, body),
-  'console.resize': (params) => consoles.resize(params),
-  'console.close': (params) => consoles.close(params.console),
 });

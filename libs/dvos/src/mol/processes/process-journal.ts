@@ -1,19 +1,11 @@
-import {
-  closeSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs';
-import { dirname, join } from 'node:path';
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { StartProcess } from '@drvs/contracts';
 import type { Ending } from '../../abi/ending.js';
+import { LocalJournal } from '../../processes/journal.js';
 import type { LedgerStart } from '../slots/ledger.js';
 
-/** What is told of processes of a former life of the home container. */
+/** A process of an earlier run of the primary container. */
 export interface FormerProcess {
   readonly pid: number;
   readonly ppid: number;
@@ -50,28 +42,19 @@ const MAX_RESTARTS = 5;
 const RESTARTS_WITHIN_MS = 10 * 60_000;
 
 /** Former processes remembered over a restart. */
-const FORMER_MOST = 1_000;
-/** The journal is written anew when it has grown by so many lines. */
-const LINES_MOST = 20_000;
+const MAX_FORMER_PROCESSES = 1_000;
 
-/**
- * Which processes there were, in `processes.jsonl`: so that after a restart of the home container no pid is given
- * again, and who asks for a process of the former life hears how it ended. A line cut short by a crash is dropped.
- */
-export class ProcessJournal {
-  readonly #path: string;
-  #file = -1;
-  #lines = 0;
+/** Which processes there were, so that after a restart of the primary no pid is reused, and each one's end is still known. */
+export class ProcessJournal extends LocalJournal<Line> {
   readonly #former = new Map<number, FormerProcess>();
   readonly #restarts = new Map<number, Restart>();
   lastPid = 0;
   lastGeneration = 0;
 
   constructor(dataFolder: string) {
-    this.#path = join(dataFolder, 'processes.jsonl');
-    mkdirSync(dirname(this.#path), { recursive: true });
-    this.#read();
-    this.#rewrite();
+    super(join(dataFolder, 'processes.jsonl'), () => this.#snapshot());
+    mkdirSync(dataFolder, { recursive: true });
+    this.open((line) => this.#apply(line));
   }
 
   get former(): FormerProcess[] {
@@ -114,10 +97,6 @@ export class ProcessJournal {
     return this.#restarts.has(pid);
   }
 
-  sync(): void {
-    if (this.#file >= 0) fsyncSync(this.#file);
-  }
-
   /** The processes that begin again now; each such call counts against their limit. */
   takeRestarts(now: number): { process: FormerProcess; params: StartProcess }[] {
     return [...this.#restarts].flatMap(([pid, { params, times }]) => {
@@ -137,34 +116,10 @@ export class ProcessJournal {
     }
   }
 
-  close(): void {
-    if (this.#file < 0) return;
-    closeSync(this.#file);
-    this.#file = -1;
-  }
-
   #note(line: Line): void {
-    if (this.#file < 0) return;
+    if (!this.isOpen) return;
     this.#apply(line);
-    writeSync(this.#file, `${JSON.stringify(line)}\n`);
-    if (++this.#lines >= LINES_MOST) this.#rewrite();
-  }
-
-  #read(): void {
-    let text = '';
-    try {
-      text = readFileSync(this.#path, 'utf8');
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    }
-    for (const line of text.split('\n')) {
-      if (line === '') continue;
-      try {
-        this.#apply(JSON.parse(line) as Line);
-      } catch {
-        // The tail of a write that a crash cut short; what it said is lost, nothing else.
-      }
-    }
+    this.append(line);
   }
 
   #apply(line: Line): void {
@@ -174,7 +129,7 @@ export class ProcessJournal {
       const { pid, ppid, command, index, at } = line;
       this.#former.set(pid, { pid, ppid, command, index, startedAt: at, ending: null, endedAt: 0 });
       for (const [oldest, { ending }] of this.#former) {
-        if (this.#former.size <= FORMER_MOST) break;
+        if (this.#former.size <= MAX_FORMER_PROCESSES) break;
         if (ending !== null) this.#former.delete(oldest);
       }
     } else if (line.t === 'restart') {
@@ -187,8 +142,7 @@ export class ProcessJournal {
     }
   }
 
-  #rewrite(): void {
-    this.close();
+  #snapshot(): Line[] {
     const lines: Line[] = [];
     const { lastPid, lastGeneration: generation } = this;
     for (const { pid, ppid, command, index, startedAt, ending, endedAt } of this.#former.values()) {
@@ -196,13 +150,6 @@ export class ProcessJournal {
       if (ending) lines.push({ t: 'end', pid, ending, at: endedAt });
     }
     for (const [pid, restart] of this.#restarts) lines.push({ t: 'restart', pid, ...restart });
-    const half = `${this.#path}.half`;
-    writeFileSync(half, lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
-    const file = openSync(half, 'r+');
-    fsyncSync(file);
-    closeSync(file);
-    renameSync(half, this.#path);
-    this.#file = openSync(this.#path, 'a');
-    this.#lines = lines.length;
+    return lines;
   }
 }

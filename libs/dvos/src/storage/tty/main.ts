@@ -3,8 +3,9 @@ import { type Endpoint, isSystemEndpoint, type Message, NOTIFY_MESSAGE, TTY } fr
 import type { Server, ServerPort } from '../../abi/server.js';
 import { EBADCALL, EIO, EPERM, OK } from '../../abi/statuses.js';
 import { DEV_STATUS, DEV_WRITE, FD } from '../../abi/vfs-calls.js';
+import type { HostOutputStore } from '../../processes/host-output-store.js';
+import type { OutputPiece, StreamName } from '../../processes/segments.js';
 import type { TerminalDriver } from '../vfs/device.js';
-import type { OutputPiece, OutputStore, StreamName } from './output-store.js';
 import type { Terminal } from './terminal.js';
 import { Terminals } from './terminals.js';
 
@@ -48,12 +49,12 @@ export interface TtyControl {
 export class TtyServer implements Server, TerminalDriver {
   readonly endpoint: Endpoint = TTY;
   readonly #port: ServerPort;
-  readonly store: OutputStore;
+  readonly store: HostOutputStore;
   readonly #listeners = new Set<OutputListener>();
   readonly control: TtyControl;
   readonly #terminals = new Terminals();
 
-  constructor({ port, store }: { port: ServerPort; store: OutputStore }) {
+  constructor({ port, store }: { port: ServerPort; store: HostOutputStore }) {
     this.#port = port;
     this.store = store;
     this.control = {

@@ -2,9 +2,10 @@ import { EINVAL, EIO, type Endpoint, EPERM, OK, SUSPENDED } from '@drvs/drvmm-co
 import { z } from 'zod';
 import { SIGCONT, SIGHUP, SIGTTIN, SIGTTOU, SIGWINCH } from '../../abi/signals.js';
 import { packTermios, sane, type Termios, TOSTOP, unpackTermios } from '../../abi/termios.js';
+import { Changes } from '../../driver/changes.js';
+import { Screen } from '../../processes/screen.js';
 import type { OpenTerminal } from '../vfs/terminal-files.js';
 import { LineDiscipline } from './line-discipline.js';
-import { ScreenLog } from './screen-log.js';
 
 const ROWS_MOST = 1000;
 const COLUMNS_MOST = 1000;
@@ -46,14 +47,13 @@ export type TerminalSnapshot = z.infer<typeof TerminalSnapshot>;
  */
 export class Terminal implements OpenTerminal {
   readonly line: LineDiscipline;
-  readonly screen = new ScreenLog();
+  readonly screen = new Screen();
   /** Pid of the session's first process. 0: not yet taken. */
   session = 0;
   foreground = 0;
   isHungUp = false;
-  /** Viewers that are attached. */
-  viewers = 0;
-  readonly #viewers = new Set<() => void>();
+  /** Notified when there is something new to be seen. */
+  readonly changes = new Changes();
 
   constructor(
     /** By which its open files know it: a later terminal of the same number has another one. */
@@ -67,7 +67,7 @@ export class Terminal implements OpenTerminal {
     this.line = new LineDiscipline({
       show: (bytes) => {
         this.screen.append(bytes);
-        this.#tell();
+        this.changes.notify();
       },
       signal: (signal) => this.#signal(signal),
     });
@@ -76,16 +76,6 @@ export class Terminal implements OpenTerminal {
   /** /dev/ttyN. */
   get number(): number {
     return this.id % TERMINAL_NUMBERS;
-  }
-
-  /** Calls `listener` when there is something new to be seen. @returns how to stop that. */
-  onShown(listener: () => void): () => void {
-    this.#viewers.add(listener);
-    return () => this.#viewers.delete(listener);
-  }
-
-  #tell(): void {
-    for (const listener of this.#viewers) listener();
   }
 
   #signal(signal: number): void {
@@ -174,7 +164,7 @@ export class Terminal implements OpenTerminal {
       this.users.signalGroup(group, SIGHUP);
       this.users.signalGroup(group, SIGCONT);
     }
-    this.#tell();
+    this.changes.notify();
   }
 
   // ---- home moves

@@ -71,7 +71,7 @@ beforeEach(() => {
   terminals = new Terminals();
   system = new AskedVfs({ write: (_minor, bytes) => bytes.length, at: (id) => terminals.byId(id) });
   join();
-  terminal = terminals.open('sh');
+  terminal = terminals.open('sh', 1);
   terminal.take(10);
   for (const endpoint of [SHELL, JOB]) attach(endpoint, FIRST_TERMINAL_LINE + terminal.id);
   attach(STRANGER, 12);
@@ -168,7 +168,7 @@ describe('a terminal', () => {
       [10, SIGHUP],
       [10, SIGCONT],
     ]);
-    const next = terminals.open('another');
+    const next = terminals.open('another', 1);
     expect(next.number).toBe(terminal.number);
     expect(system.write(JOB, 1, 'x')).toMatchObject({ type: EIO });
     expect(next.screen.end).toBe(0);
@@ -185,7 +185,7 @@ describe('a terminal', () => {
     terminals = new Terminals();
     join();
     terminals.restore(packed);
-    terminal = terminals.find(1);
+    terminal = terminals.all()[0];
     type('ne\r');
     expect(system.poll(SHELL, 0, POLL_READ)).toBe(POLL_READY);
     expect(system.read(SHELL, 0)).toMatchObject({ text: 'half a line\n' });

@@ -3,8 +3,6 @@ import { type Endpoint, OK } from '@drvs/drvmm-core';
 import { z } from 'zod';
 import { TERMINAL_NUMBERS, Terminal, TerminalSnapshot, type TerminalUsers } from './terminal.js';
 
-/** Terminals of a DRVM at one time, as many as Linux has. */
-const TERMINALS_MOST = TERMINAL_NUMBERS - 1;
 /** Ids have 16 bits: so many terminals of one number are told apart. */
 const SERIALS = 65_536 / TERMINAL_NUMBERS;
 const ROWS = 24;
@@ -35,18 +33,8 @@ export class Terminals {
     this.#users = users;
   }
 
-  /**
-   * @param reserved numbers that it must not get
-   * @throws DrvsError InsufficientResources when there are as many as there may be.
-   */
-  open(name: string, rows = ROWS, columns = COLUMNS, reserved: readonly number[] = []): Terminal {
-    let number = 1;
-    while (this.#terminals.has(number) || reserved.includes(number)) number++;
-    if (number > TERMINALS_MOST) {
-      throw new DrvsError('InsufficientResources', `the DRVM has ${TERMINALS_MOST} consoles open`, {
-        hint: 'Attach to one of them, or stop its program: `drvs console DRVM --list` shows them.',
-      });
-    }
+  /** @param number one that is free, from 1 and below TERMINAL_NUMBERS */
+  open(name: string, number: number, rows = ROWS, columns = COLUMNS): Terminal {
     const terminal = new Terminal(
       this.#nextSerial() * TERMINAL_NUMBERS + number,
       name,
@@ -71,15 +59,6 @@ export class Terminals {
 
   all(): Terminal[] {
     return [...this.#terminals.values()];
-  }
-
-  /** @throws DrvsError NotFound */
-  find(number: number): Terminal {
-    const terminal = this.#terminals.get(number);
-    if (terminal !== undefined) return terminal;
-    throw new DrvsError('NotFound', `there is no console ${number}`, {
-      hint: 'It has ended. `drvs console DRVM --list` shows those that are open.',
-    });
   }
 
   /** What somebody types. @returns how much of it was taken. */

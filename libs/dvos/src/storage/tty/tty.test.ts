@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { HostOutputStore, SEGMENT_BYTES } from '../../processes/host-output-store.js';
+import type { OutputPiece } from '../../processes/segments.js';
 import { DirectSystem } from '../../wasm/wasi/testing/direct-guest.js';
-import { HostOutputStore, SEGMENT_BYTES } from './host-output-store.js';
 import { type TtyControl, TtyServer } from './main.js';
-import type { OutputPiece } from './output-store.js';
 
 let folder: string;
 const stores: HostOutputStore[] = [];
@@ -20,9 +20,9 @@ afterEach(() => {
 
 function open(
   dataFolder = folder,
-  linesMax?: number,
+  maxLines?: number,
 ): { tty: TtyServer; control: TtyControl; store: HostOutputStore } {
-  const store = new HostOutputStore({ dataFolder, linesMax });
+  const store = new HostOutputStore({ dataFolder, maxLines });
   stores.push(store);
   const tty = new TtyServer({ port: new DirectSystem().port, store });
   return { tty, control: tty.control, store };

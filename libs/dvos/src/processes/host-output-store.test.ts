@@ -6,7 +6,7 @@ import { HostOutputStore, SEGMENT_BYTES } from './host-output-store.js';
 
 test('unacknowledged output outlasts rotation and newer logs', () => {
   const dataFolder = mkdtempSync(join(tmpdir(), 'drvs-logs-'));
-  const store = new HostOutputStore({ dataFolder, linesMax: 1 });
+  const store = new HostOutputStore({ dataFolder, maxLines: 1 });
   try {
     store.create(1);
     store.retain(1, 0);

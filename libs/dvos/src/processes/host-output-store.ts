@@ -1,44 +1,43 @@
 /**
- * TTY's logs on the host: in the container's data folder `tty/<line>.<offset of its first byte>`, at most two files
- * ("segments") for each line. When the newer is full, the older goes and a new one begins, so between one and two
- * segments of output are kept, and more while an attached client has not acknowledged them.
- *
- *   record   u8 0xA1 stdout | 0xA2 stderr, u32 length, u32 CRC-32C of length and bytes, bytes
- *
- * A torn record at the end of a segment is cut off when it is read again after a crash. Output is gathered for
- * FLUSH_MS; records are found by a sparse index, so that memory does not grow with what is kept.
+ * The output of all processes on the node's own disk, in the data folder's `tty/`, in checksummed records (segments.ts). Its
+ * calls are synchronous, as a guest's write is served within its system call. Each process has a "line" of two segments, and
+ * more while an attached client has not acknowledged them. A sparse index finds records, so memory does not grow with them.
  */
 import {
   closeSync,
-  ftruncateSync,
   mkdirSync,
   openSync,
   readdirSync,
+  readFileSync,
   readSync,
   rmSync,
-  statSync,
+  truncateSync,
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { crc32c } from '@drvs/drvmm-core';
-import type { OutputPiece, OutputStore, StreamName } from './output-store.js';
+import {
+  decodeRecords,
+  encodeRecord,
+  HEADER_BYTES,
+  type OutputPiece,
+  piecesFrom,
+  type StreamName,
+  segmentName,
+  segmentsAmong,
+} from './segments.js';
 
 /** Two of them are the 8 MiB that a process's output may occupy. */
 export const SEGMENT_BYTES = 4 * 1024 * 1024;
-/** Gathered before it is written: followers see it at once, only a killed container loses it. */
+/** Gathered before it is written: readers see it at once, and only a killed container loses it. */
 const FLUSH_MS = 20;
-const PENDING_MAX_BYTES = 64 * 1024;
+const MAX_PENDING_BYTES = 64 * 1024;
 const INDEX_EVERY_BYTES = 64 * 1024;
-const RECORD_HEADER_BYTES = 9;
-const RECORD_MAX_BYTES = 64 * 1024;
 /** Of all processes together; the logs of those that ended first go first. */
-export const TOTAL_MAX_BYTES = 128 * 1024 * 1024;
-/** Lines kept: enough to look back, and each costs a file. */
-export const LINES_MAX = 2048;
+const MAX_TOTAL_BYTES = 128 * 1024 * 1024;
+/** Lines kept: each costs a file. */
+const MAX_LINES = 2048;
 /** Segment files kept open. */
-const OPEN_MAX = 64;
-
-const MARKS: Readonly<Record<StreamName, number>> = { stdout: 0xa1, stderr: 0xa2 };
+const MAX_OPEN_FILES = 64;
 
 interface Segment {
   path: string;
@@ -58,7 +57,7 @@ class Line {
   isFinished = false;
   retainedFrom: number | null = null;
   pendingStream: StreamName = 'stdout';
-  /** Grown to PENDING_MAX_BYTES only by those who write. */
+  /** Grown to MAX_PENDING_BYTES only by those who write. */
   pending = Buffer.alloc(0);
   pendingBytes = 0;
 
@@ -75,18 +74,18 @@ class Line {
   }
 }
 
-export interface HostOutputStoreOptions {
+interface HostOutputStoreOptions {
   /** The container's data folder. */
   dataFolder: string;
-  /** Told when output cannot be stored, and when it can again (null). */
+  /** Called when output cannot be stored, and when it can again (null). */
   onTrouble?: (trouble: string | null) => void;
   /** Lines of which output is kept. */
-  linesMax?: number;
+  maxLines?: number;
 }
 
-export class HostOutputStore implements OutputStore {
+export class HostOutputStore {
   readonly #folder: string;
-  readonly #linesMax: number;
+  readonly #maxLines: number;
   /** In the order of their making. */
   readonly #lines = new Map<number, Line>();
   readonly #unwritten = new Set<Line>();
@@ -98,8 +97,8 @@ export class HostOutputStore implements OutputStore {
   #timer: NodeJS.Timeout | null = null;
 
   constructor(options: HostOutputStoreOptions) {
-    const { dataFolder, onTrouble, linesMax = LINES_MAX } = options;
-    this.#linesMax = linesMax;
+    const { dataFolder, onTrouble, maxLines = MAX_LINES } = options;
+    this.#maxLines = maxLines;
     this.#folder = join(dataFolder, 'tty');
     this.#onTrouble = onTrouble ?? (() => {});
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
@@ -110,6 +109,7 @@ export class HostOutputStore implements OutputStore {
     return [...this.#lines.keys()];
   }
 
+  /** Starts a line's log anew. */
   create(number: number): void {
     this.remove(number);
     const line = new Line(number);
@@ -124,6 +124,7 @@ export class HostOutputStore implements OutputStore {
     this.#makeRoom();
   }
 
+  /** Copies the bytes. */
   append(number: number, stream: StreamName, bytes: Uint8Array): void {
     const line = this.#lines.get(number);
     if (!line) return;
@@ -133,10 +134,10 @@ export class HostOutputStore implements OutputStore {
         // What the host refused must not become part of the other stream.
         if (line.pendingBytes > 0) this.#lose(line, line.pendingBytes);
       }
-      const count = Math.min(bytes.length - done, PENDING_MAX_BYTES - line.pendingBytes);
+      const count = Math.min(bytes.length - done, MAX_PENDING_BYTES - line.pendingBytes);
       const needed = line.pendingBytes + count;
       if (needed > line.pending.length) {
-        const grown = Buffer.alloc(Math.min(PENDING_MAX_BYTES, Math.max(4096, needed * 2)));
+        const grown = Buffer.alloc(Math.min(MAX_PENDING_BYTES, Math.max(4096, needed * 2)));
         line.pending.copy(grown, 0, 0, line.pendingBytes);
         line.pending = grown;
       }
@@ -144,7 +145,7 @@ export class HostOutputStore implements OutputStore {
       line.pendingBytes += count;
       line.pendingStream = stream;
       done += count;
-      if (line.pendingBytes >= PENDING_MAX_BYTES) this.#flushLine(line);
+      if (line.pendingBytes >= MAX_PENDING_BYTES) this.#flushLine(line);
     }
     if (line.pendingBytes === 0) return;
     this.#unwritten.add(line);
@@ -154,6 +155,7 @@ export class HostOutputStore implements OutputStore {
     }, FLUSH_MS).unref();
   }
 
+  /** From `offset` on, or from the first byte kept when that is later. */
   read(number: number, offset: number, maxBytes: number): OutputPiece[] {
     const line = this.#lines.get(number);
     if (!line) return [];
@@ -161,21 +163,19 @@ export class HostOutputStore implements OutputStore {
     let left = maxBytes;
     for (const segment of line.segments) {
       if (left <= 0 || segment.end <= offset) continue;
-      left -= this.#readSegment(segment, Math.max(offset, segment.start), left, pieces);
+      for (const piece of this.#readSegment(segment, Math.max(offset, segment.start), left)) {
+        pieces.push(piece);
+        left -= piece.bytes.length;
+      }
     }
-    const end = line.segments.at(-1)?.end ?? 0;
-    if (left > 0 && line.pendingBytes > 0) {
-      const skip = Math.max(0, offset - end);
-      const bytes = Uint8Array.prototype.slice.call(
-        line.pending,
-        skip,
-        Math.min(line.pendingBytes, skip + left),
-      );
-      if (bytes.length > 0) pieces.push({ stream: line.pendingStream, offset: end + skip, bytes });
-    }
+    const bytes = line.pending.subarray(0, line.pendingBytes);
+    const pending = { stream: line.pendingStream, offset: line.segments.at(-1)?.end ?? 0, bytes };
+    const [rest] = piecesFrom([pending], Math.max(offset, pending.offset), left);
+    if (rest) pieces.push({ ...rest, bytes: new Uint8Array(rest.bytes) });
     return pieces;
   }
 
+  /** The offsets of the first byte kept and after the last; null when there is no such log. */
   extent(number: number): { start: number; end: number } | null {
     const line = this.#lines.get(number);
     if (!line) return null;
@@ -185,11 +185,13 @@ export class HostOutputStore implements OutputStore {
     };
   }
 
+  /** Output from `offset` on is not dropped to make room; null lifts that. */
   retain(number: number, offset: number | null): void {
     const line = this.#lines.get(number);
     if (line) line.retainedFrom = offset;
   }
 
+  /** Nothing more will come, so its files are closed. */
   finish(number: number): void {
     const line = this.#lines.get(number);
     if (!line) return;
@@ -200,6 +202,7 @@ export class HostOutputStore implements OutputStore {
     this.#makeRoom();
   }
 
+  /** More will come of a line that was found at the start: its process has a new primary. */
   reopen(number: number): void {
     const line = this.#lines.get(number);
     if (line) line.isFinished = false;
@@ -239,11 +242,7 @@ export class HostOutputStore implements OutputStore {
   #flushLine(line: Line): void {
     const count = line.pendingBytes;
     if (count === 0) return;
-    const record = Buffer.allocUnsafe(RECORD_HEADER_BYTES + count);
-    record.writeUInt8(MARKS[line.pendingStream], 0);
-    record.writeUInt32LE(count, 1);
-    line.pending.copy(record, RECORD_HEADER_BYTES, 0, count);
-    record.writeUInt32LE(crc32c(record, RECORD_HEADER_BYTES, record.length, crc32c(record, 1, 5)), 5);
+    const record = encodeRecord('checksummed', line.pendingStream, [line.pending.subarray(0, count)]);
     let segment = line.segments.at(-1);
     try {
       if (!segment || segment.length + record.length > SEGMENT_BYTES) {
@@ -258,7 +257,7 @@ export class HostOutputStore implements OutputStore {
       }
     } catch (error) {
       this.#trouble(`writing ${segment?.path ?? this.#folder}`, error);
-      if (count < PENDING_MAX_BYTES) this.#unwritten.add(line);
+      if (count < MAX_PENDING_BYTES) this.#unwritten.add(line);
       else this.#lose(line, count);
       return;
     }
@@ -266,13 +265,10 @@ export class HostOutputStore implements OutputStore {
       this.#isTroubled = false;
       this.#onTrouble(null);
     }
-    note(segment, segment.length);
-    segment.length += record.length;
-    segment.end += count;
-    this.#totalBytes += record.length;
+    this.#countRecord(segment, count);
     line.pendingBytes = 0;
     this.#unwritten.delete(line);
-    if (this.#totalBytes > TOTAL_MAX_BYTES) this.#makeRoom();
+    if (this.#totalBytes > MAX_TOTAL_BYTES) this.#makeRoom();
   }
 
   /**
@@ -289,12 +285,13 @@ export class HostOutputStore implements OutputStore {
   }
 
   #segment(line: number, start: number): Segment {
-    return { path: join(this.#folder, `${line}.${start}`), start, end: start, length: 0, fd: -1, index: [] };
+    const path = join(this.#folder, segmentName(line, start));
+    return { path, start, end: start, length: 0, fd: -1, index: [] };
   }
 
   #descriptor(segment: Segment): number {
     if (segment.fd < 0) {
-      if (this.#open.size >= OPEN_MAX) this.#shut(this.#open.values().next().value!);
+      if (this.#open.size >= MAX_OPEN_FILES) this.#shut(this.#open.values().next().value!);
       segment.fd = openSync(segment.path, segment.length === 0 ? 'w+' : 'r+', 0o600);
     }
     this.#open.delete(segment);
@@ -317,11 +314,11 @@ export class HostOutputStore implements OutputStore {
   /** Drops the logs of the processes that ended, oldest first, until the rest is within the bounds. */
   #makeRoom(): void {
     for (const line of this.#lines.values()) {
-      if (this.#totalBytes <= TOTAL_MAX_BYTES && this.#lines.size <= this.#linesMax) return;
+      if (this.#totalBytes <= MAX_TOTAL_BYTES && this.#lines.size <= this.#maxLines) return;
       if (line.isFinished && line.retainedFrom === null) this.remove(line.number);
     }
     // Only running processes are left: the longest log loses its older half.
-    while (this.#totalBytes > TOTAL_MAX_BYTES) {
+    while (this.#totalBytes > MAX_TOTAL_BYTES) {
       const candidates = [...this.#lines.values()].filter((line) => line.mayDropOldest);
       if (candidates.length === 0) return;
       const longest = candidates.reduce((a, b) => (a.length >= b.length ? a : b));
@@ -329,93 +326,53 @@ export class HostOutputStore implements OutputStore {
     }
   }
 
-  /** @returns bytes read. */
-  #readSegment(segment: Segment, offset: number, maxBytes: number, pieces: OutputPiece[]): number {
-    let { offset: at, at: place } = entryBefore(segment, offset);
-    let total = 0;
-    const head = Buffer.allocUnsafe(RECORD_HEADER_BYTES);
-    while (total < maxBytes && place < segment.length) {
-      this.#readAt(segment, head, place);
-      const length = head.readUInt32LE(1);
-      if (at + length > offset) {
-        const skip = Math.max(0, offset - at);
-        const bytes = new Uint8Array(Math.min(length - skip, maxBytes - total));
-        this.#readAt(segment, bytes, place + RECORD_HEADER_BYTES + skip);
-        const stream = head.readUInt8(0) === MARKS.stderr ? 'stderr' : 'stdout';
-        pieces.push({ stream, offset: at + skip, bytes });
-        total += bytes.length;
-      }
-      at += length;
-      place += RECORD_HEADER_BYTES + length;
-    }
-    return total;
-  }
-
-  #readAt(segment: Segment, target: Uint8Array, at: number): void {
-    const fd = this.#descriptor(segment);
-    for (let done = 0; done < target.length; ) {
-      const count = readSync(fd, target, done, target.length - done, at + done);
+  /** One read, of the records between two entries of the index. */
+  #readSegment(segment: Segment, offset: number, maxBytes: number): OutputPiece[] {
+    const { index, path } = segment;
+    const first = index.findLast((entry) => entry.offset <= offset) ?? { offset: segment.start, at: 0 };
+    const until = index.find((entry) => entry.offset >= offset + maxBytes)?.at ?? segment.length;
+    const records = Buffer.allocUnsafe(until - first.at);
+    for (let done = 0; done < records.length; ) {
+      const count = readSync(
+        this.#descriptor(segment),
+        records,
+        done,
+        records.length - done,
+        first.at + done,
+      );
       if (count === 0)
-        throw new Error(`${segment.path} ends at byte ${at + done}, before a record that it had`);
+        throw new Error(`${path} ends at byte ${first.at + done}, before a record that it had`);
       done += count;
     }
+    return piecesFrom(decodeRecords('checksummed', records, first.offset, false), offset, maxBytes);
   }
 
   /** What earlier containers left; nothing is dropped before it is known which lines are still in use. */
   #load(): void {
-    const found: Segment[] = [];
-    for (const name of readdirSync(this.#folder)) {
-      const match = /^(\d+)\.(\d+)$/.exec(name);
-      if (match) found.push(this.#segment(Number(match[1]), Number(match[2])));
-    }
-    const byLine = Map.groupBy(found, ({ path }) => Number(/(\d+)\.\d+$/.exec(path)![1]));
-    for (const number of [...byLine.keys()].sort((a, b) => a - b)) {
+    for (const [number, starts] of segmentsAmong(readdirSync(this.#folder))) {
       const line = new Line(number);
       line.isFinished = true;
-      line.segments = byLine.get(number)!.sort((a, b) => a.start - b.start);
+      line.segments = starts.map((start) => this.#segment(number, start));
       for (const segment of line.segments) this.#scan(segment);
       this.#lines.set(number, line);
     }
   }
 
-  /** Walks a segment's records, cuts off what is not whole, and makes the index. */
+  /** Builds a segment's index, and cuts off a record that a crash has torn. */
   #scan(segment: Segment): void {
-    const size = statSync(segment.path).size;
-    segment.length = size;
-    const head = Buffer.allocUnsafe(RECORD_HEADER_BYTES);
-    const body = Buffer.allocUnsafe(RECORD_MAX_BYTES);
-    let place = 0;
-    while (place + RECORD_HEADER_BYTES <= size) {
-      this.#readAt(segment, head, place);
-      const mark = head.readUInt8(0);
-      const length = head.readUInt32LE(1);
-      if ((mark !== MARKS.stdout && mark !== MARKS.stderr) || length === 0 || length > RECORD_MAX_BYTES)
-        break;
-      if (place + RECORD_HEADER_BYTES + length > size) break;
-      this.#readAt(segment, body.subarray(0, length), place + RECORD_HEADER_BYTES);
-      if (crc32c(body, 0, length, crc32c(head, 1, 5)) !== head.readUInt32LE(5)) break;
-      note(segment, place);
-      segment.end += length;
-      place += RECORD_HEADER_BYTES + length;
-    }
-    if (place < size) ftruncateSync(this.#descriptor(segment), place);
-    segment.length = place;
-    this.#totalBytes += place;
-    this.#shut(segment);
+    const file = readFileSync(segment.path);
+    for (const { bytes } of decodeRecords('checksummed', file, segment.start))
+      this.#countRecord(segment, bytes.length);
+    if (segment.length < file.length) truncateSync(segment.path, segment.length);
   }
-}
 
-/** A record begins at `at`: remembered when the last one remembered is far enough back. */
-function note(segment: Segment, at: number): void {
-  const last = segment.index.at(-1);
-  if (!last || at - last.at >= INDEX_EVERY_BYTES) segment.index.push({ offset: segment.end, at });
-}
-
-function entryBefore(segment: Segment, offset: number): { offset: number; at: number } {
-  let best = { offset: segment.start, at: 0 };
-  for (const entry of segment.index) {
-    if (entry.offset > offset) break;
-    best = entry;
+  /** The segment has one more record, with `count` bytes of output. */
+  #countRecord(segment: Segment, count: number): void {
+    const { index, length, end } = segment;
+    if (index.length === 0 || length - index.at(-1)!.at >= INDEX_EVERY_BYTES)
+      index.push({ offset: end, at: length });
+    segment.length += HEADER_BYTES.checksummed + count;
+    segment.end += count;
+    this.#totalBytes += HEADER_BYTES.checksummed + count;
   }
-  return best;
 }

@@ -1,9 +1,8 @@
 /**
  * `<pool folder>/state`, which only the primary writes. The pool may hang, so no access is synchronous.
  *
- *     primary/<term>          who has been the primary (claims.ts)
- *     tasks.jsonl             the task table (task-journal.ts)
- *     output/<pid>.<offset>   segments of the tasks' output (output-log.ts)
+ *     <name>.jsonl            the kind's process table (journal.ts)
+ *     output/<pid>.<offset>   segments of the processes' output (output-log.ts)
  */
 export interface StateFolder {
   readonly path: string;

@@ -1,11 +1,17 @@
-/**
- * One task's output on the pool, in segment files named `<pid>.<offset of the first byte>`. A segment is a series of records:
- * u8 stream, u32 length, bytes. The oldest segments are dropped, and a reader sees that as a gap in the offsets.
- */
+/** One process's output on the pool, in plain records (segments.ts). No call blocks the event loop. */
 import { appendFile, mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { OutputPiece, StreamName } from '../../storage/tty/output-store.js';
-import { logFailure } from '../waiting.js';
+import { logFailure } from '../driver/log-failure.js';
+import {
+  decodeRecords,
+  encodeRecord,
+  endOf,
+  type OutputPiece,
+  piecesFrom,
+  type StreamName,
+  segmentName,
+  segmentsAmong,
+} from './segments.js';
 import { ifMissing, type StateFolder } from './state-folder.js';
 
 /** A segment is read whole. */
@@ -14,11 +20,8 @@ const MAX_LOG_BYTES = 8 * SEGMENT_BYTES;
 /** Output is gathered for this long, or up to MAX_PENDING_BYTES. Readers see it at once. */
 const FLUSH_AFTER_MS = 50;
 const MAX_PENDING_BYTES = 256 * 1024;
-const HEADER_BYTES = 5;
-const MARKS: Readonly<Record<StreamName, number>> = { stdout: 0xa1, stderr: 0xa2 };
 
 const folderOf = (state: StateFolder): string => join(state.path, 'output');
-const endOf = ({ offset, bytes }: OutputPiece): number => offset + bytes.length;
 
 /** @returns by pid, the offsets at which its segments start */
 export async function listSegments(state: StateFolder): Promise<Map<number, number[]>> {
@@ -26,21 +29,13 @@ export async function listSegments(state: StateFolder): Promise<Map<number, numb
     await mkdir(folderOf(state), { recursive: true });
     return readdir(folderOf(state));
   });
-  const segments = new Map<number, number[]>();
-  for (const name of names.filter((each) => /^\d+\.\d+$/.test(each))) {
-    const [pid, start] = name.split('.').map(Number) as [number, number];
-    segments.set(
-      pid,
-      [...(segments.get(pid) ?? []), start].sort((a, b) => a - b),
-    );
-  }
-  return segments;
+  return segmentsAmong(names);
 }
 
 export class OutputLog {
   /** Called when pending output has left memory. */
   onFlushed: () => void = () => {};
-  /** Written by the task and not yet to the pool. */
+  /** Written by the process and not yet to the pool. */
   #pending: OutputPiece[] = [];
   /** What the pool refused and the attached client still needs. */
   #unsaved: OutputPiece[] = [];
@@ -72,7 +67,7 @@ export class OutputLog {
     return this.end - (this.starts[0] ?? this.end);
   }
 
-  /** The task should pause until `onFlushed`. */
+  /** The process should pause until `onFlushed`. */
   get isBehind(): boolean {
     return this.end - (this.#pending[0]?.offset ?? this.end) >= MAX_PENDING_BYTES;
   }
@@ -93,7 +88,7 @@ export class OutputLog {
   /** The next output from `offset` on, or the first that is kept after it. Empty if there is none. */
   async read(offset: number): Promise<OutputPiece[]> {
     const inMemory = [...this.#unsaved, ...this.#pending];
-    const from = (pieces: OutputPiece[]) => contiguousFrom(pieces, offset);
+    const from = (pieces: OutputPiece[]) => piecesFrom(pieces, offset);
     const remembered = from(inMemory);
     const limit = remembered[0]?.offset ?? Number.POSITIVE_INFINITY;
     if (limit === offset) return remembered;
@@ -146,7 +141,7 @@ export class OutputLog {
       this.#fileBytes += records.length;
     } catch (error) {
       if (this.#fileBytes > 0 || pieces[0]!.offset === 0)
-        logFailure(`storing the output of task ${this.pid}`)(error);
+        logFailure(`storing the output of process ${this.pid}`)(error);
       if (this.#fileBytes === 0) this.starts.pop();
       this.#fileBytes = Number.POSITIVE_INFINITY;
       this.#unsaved = this.#unsaved.concat(pieces);
@@ -158,57 +153,29 @@ export class OutputLog {
   }
 
   #pathOf(start: number): string {
-    return join(folderOf(this.state), `${this.pid}.${start}`);
+    return join(folderOf(this.state), segmentName(this.pid, start));
   }
 
   async #readSegment(start: number): Promise<OutputPiece[]> {
     const file = await this.state.guard(() =>
       readFile(this.#pathOf(start)).catch(ifMissing(Buffer.alloc(0))),
     );
-    return decodeRecords(file, start);
+    return decodeRecords('plain', file, start);
   }
 
   #removeSegment(start: number): Promise<void> {
     return this.state
       .guard(() => rm(this.#pathOf(start), { force: true }))
-      .catch(logFailure(`removing old output of task ${this.pid}`));
+      .catch(logFailure(`removing old output of process ${this.pid}`));
   }
-}
-
-/** The pieces from `offset` on, up to the first gap. */
-function contiguousFrom(pieces: readonly OutputPiece[], offset: number): OutputPiece[] {
-  const later = pieces.filter((piece) => endOf(piece) > offset);
-  const gap = later.findIndex((piece, at) => at > 0 && piece.offset !== endOf(later[at - 1]!));
-  return (gap < 0 ? later : later.slice(0, gap)).map((piece) =>
-    piece.offset >= offset ? piece : { ...piece, offset, bytes: piece.bytes.subarray(offset - piece.offset) },
-  );
 }
 
 /** Consecutive pieces of one stream share a record. */
 function encodeRecords(pieces: readonly OutputPiece[]): Buffer {
-  const parts: Uint8Array[] = [];
-  let header = Buffer.alloc(HEADER_BYTES);
+  const runs: { stream: StreamName; parts: Uint8Array[] }[] = [];
   for (const { stream, bytes } of pieces) {
-    if (header[0] !== MARKS[stream]) {
-      header = Buffer.from([MARKS[stream], 0, 0, 0, 0]);
-      parts.push(header);
-    }
-    header.writeUInt32BE(header.readUInt32BE(1) + bytes.length, 1);
-    parts.push(bytes);
+    if (runs.at(-1)?.stream !== stream) runs.push({ stream, parts: [] });
+    runs.at(-1)!.parts.push(bytes);
   }
-  return Buffer.concat(parts);
-}
-
-/** Stops at a record that is damaged or cut short. */
-function decodeRecords(file: Buffer, start: number): OutputPiece[] {
-  const pieces: OutputPiece[] = [];
-  for (let at = 0, offset = start; at + HEADER_BYTES <= file.length; ) {
-    const stream = (['stdout', 'stderr'] as const).find((name) => MARKS[name] === file[at]);
-    const next = at + HEADER_BYTES + file.readUInt32BE(at + 1);
-    if (stream === undefined || next > file.length) break;
-    pieces.push({ stream, offset, bytes: file.subarray(at + HEADER_BYTES, next) });
-    offset += next - at - HEADER_BYTES;
-    at = next;
-  }
-  return pieces;
+  return Buffer.concat(runs.map(({ stream, parts }) => encodeRecord('plain', stream, parts)));
 }

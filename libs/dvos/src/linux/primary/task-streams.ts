@@ -1,0 +1,85 @@
+/** The standard streams of tasks: their output is on the pool, and their input goes to their inits. */
+import { type Attach, DrvsError, type InputStatus } from '@drvs/contracts';
+import type { Params } from '../../driver/methods.js';
+import { AttachedStreams, type OutputRequest, type OutputSource } from '../../processes/streams.js';
+import type { Primary } from './primary.js';
+import type { Task } from './task.js';
+
+export class TaskStreams extends AttachedStreams {
+  constructor(private readonly primary: Primary) {
+    super(primary.signal);
+    for (const { pid } of primary.table.alive()) this.expectClient(pid);
+  }
+
+  /** From now on the task waits for a client to acknowledge its output. */
+  attach(task: Task, { stdin }: Attach): void {
+    Object.assign(task.streams, { acknowledged: 0, isInputStreamed: stdin });
+    task.pace();
+    this.expectClient(task.pid);
+  }
+
+  protected sourceOf({ pid, attached }: OutputRequest, signal: AbortSignal): OutputSource {
+    const task = this.primary.table.known(pid);
+    const { log, record, changes } = task;
+    return {
+      end: () => log.end,
+      hasEnded: () => record.ending !== undefined,
+      exit: () => this.primary.tasks.diagnosed(task, { isUrgent: attached === true }),
+      read: (offset) => {
+        this.closed.throwIfAborted();
+        return log.read(offset);
+      },
+      until: (isMet) => changes.until(isMet, signal, this.closed),
+    };
+  }
+
+  acknowledge({ pid, offset, close }: Params<'process.acknowledge'>): void {
+    const task = this.primary.table.known(pid);
+    const { streams, session, log } = task;
+    streams.acknowledged = Math.max(streams.acknowledged ?? 0, Math.min(offset, log.end));
+    if (close && !streams.isOutputClosed) {
+      streams.isOutputClosed = true;
+      session.closeOutput('stdout');
+      session.closeOutput('stderr');
+    }
+    // What is still in transit must pass, or the exit would never follow.
+    if (streams.isOutputClosed) streams.acknowledged = null;
+    task.pace();
+    this.expectClient(task.pid);
+  }
+
+  input({ pid, offset, end }: Params<'process.input'>, bytes: Uint8Array): InputStatus {
+    const { streams, session, state } = this.primary.table.known(pid);
+    const received = streams.inputOffset ?? 0;
+    if (state === 'ended') return { nextOffset: offset, closed: true };
+    if (!streams.isInputStreamed || session.isInputClosed) return { nextOffset: received, closed: true };
+    if (offset > received) {
+      throw new DrvsError('InvalidInput', `offset ${offset} leaves a gap in the input of process ${pid}`, {
+        field: 'offset',
+        hint: `Continue at offset ${received}.`,
+      });
+    }
+    const rest = bytes.subarray(received - offset);
+    const taken = session.write(rest);
+    streams.inputOffset = received + taken;
+    if (end && streams.inputOffset === offset + bytes.length) session.endInput();
+    return { nextOffset: streams.inputOffset, closed: session.isInputClosed };
+  }
+
+  protected untilInputRoom(pid: number, signal: AbortSignal): Promise<void> {
+    const task = this.primary.table.known(pid);
+    return task.changes.until(() => task.state === 'ended' || task.session.hasInputRoom, signal, this.closed);
+  }
+
+  /** Unfinished input stays open. */
+  protected release(pid: number): void {
+    const task = this.primary.table.find(pid);
+    if (task === undefined) return;
+    task.streams.acknowledged = null;
+    task.pace();
+  }
+
+  override expectClient(pid: number): void {
+    if (typeof this.primary.table.find(pid)?.streams.acknowledged === 'number') super.expectClient(pid);
+  }
+}
