@@ -1,14 +1,21 @@
 // What every kind of DVOS must do, and that it does exactly what its capabilities declare.
+
 import { randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { posix } from 'node:path';
 import { capabilitiesOf, DvosKind } from '@drvs/contracts';
 import { DVOS_DRIVERS, fingerprintHost } from '@drvs/dvos';
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { describeAsRoot } from '../support/requirements.js';
+import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
 import { Drvm } from './drvm.js';
 import { assemble } from './programs.js';
 
-/** By program format: `echo` copies four bytes from its input to its output and exits with 7; `spin` never ends. */
-const PROGRAMS = {
-  '.wasm': () => ({
+jest.setTimeout(SLOW_MS);
+
+const WASM = {
+  start: (dvos) => Drvm.start({ nodes: 2, dvos, lostAfterMs: 60_000 }),
+  programs: () => ({
     echo: assemble(`(module
       (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
       (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
@@ -23,33 +30,55 @@ const PROGRAMS = {
   }),
 };
 
-/** `linux` needs an agent that runs as root: see test/e2e/linux-cluster.test.ts. */
-const IN_PROCESS_KINDS = DvosKind.options.filter((kind) => kind !== 'linux');
+/**
+ * How each kind gets a DRVM of two nodes, and its two programs: `echo` copies four bytes from its input to its output and exits
+ * with 7; `spin` never ends. `echo` is run with `args`.
+ */
+const KINDS = {
+  mol: WASM,
+  batch: WASM,
+  linux: {
+    needsRoot: true,
+    start: () => AgentDrvm.linux(2),
+    programs: () => ({ echo: readFileSync('/bin/sh'), spin: Buffer.from('#!/bin/sh\nexec sleep 3000\n') }),
+    args: ['-c', 'head -c 4; exit 7'],
+  },
+};
 
-describe.each(IN_PROCESS_KINDS)('the %s DVOS', (dvos) => {
+test('every kind is tested here', () => {
+  expect(Object.keys(KINDS).sort()).toEqual(DvosKind.options.toSorted());
+});
+
+for (const [dvos, kind] of Object.entries(KINDS))
+  (kind.needsRoot ? describeAsRoot : describe)(`the ${dvos} DVOS`, () => conformanceTests(dvos, kind));
+
+function conformanceTests(dvos, { start: startDrvm, programs: programsOf, args }) {
   const capabilities = capabilitiesOf(dvos);
-  const programs = PROGRAMS[capabilities.programFormat.extension]();
+  const pathOf = (path) => posix.join(capabilities.filesRoot, path);
+  const programs = programsOf();
   const unsupported = { code: 'StateConflict', hint: expect.stringContaining('--dvos') };
   let drvm: Drvm;
 
   beforeAll(async () => {
-    drvm = await Drvm.start({ nodes: 2, dvos, lostAfterMs: 60_000 });
-    await drvm.upload('/echo', programs.echo);
-    await drvm.upload('/spin', programs.spin);
-    await drvm.upload('/input', Buffer.from('ping'));
-  }, 60_000);
+    drvm = await startDrvm(dvos);
+    await drvm.upload(pathOf('echo'), programs.echo);
+    await drvm.upload(pathOf('spin'), programs.spin);
+    await drvm.upload(pathOf('input'), Buffer.from('ping'));
+  });
   afterAll(async () => drvm?.stop());
 
+  const processesOn = async (index) => (await drvm.call('container.status', {}, { at: index })).processes;
+
   async function spin(): Promise<number> {
-    const { pid } = await drvm.call('process.start', { program: '/spin', node: 'node2' });
-    await drvm.until(() => drvm.containers[1].status().processes === 1);
+    const { pid } = await drvm.call('process.start', { program: pathOf('spin'), node: 'node2' });
+    await drvm.until(async () => (await processesOn(1)) === 1);
     return pid;
   }
 
   async function kill(pid: number): Promise<void> {
     await drvm.call('process.kill', { pid, signal: 'KILL' });
     expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: 137, signal: 'SIGKILL' });
-    await drvm.until(() => drvm.containers.every((container) => container.status().processes === 0));
+    await drvm.until(async () => (await processesOn(0)) + (await processesOn(1)) === 0);
   }
 
   test('finds this host usable, and is launched with a heap within its slice', () => {
@@ -74,17 +103,27 @@ describe.each(IN_PROCESS_KINDS)('the %s DVOS', (dvos) => {
   });
 
   test('has the same files through every container', async () => {
-    await drvm.call('file.write', { path: '/a/one', parents: true }, { at: 1, body: Buffer.from('text') });
-    await drvm.call('file.rename', { from: '/a/one', to: '/a/two' });
-    expect(String(await drvm.read('/a/two', 1))).toBe('text');
-    await drvm.call('file.remove', { path: '/a', recursive: true }, { at: 1 });
-    await expect(drvm.call('file.stat', { path: '/a' })).rejects.toMatchObject({ code: 'NotFound' });
+    await drvm.call(
+      'file.write',
+      { path: pathOf('a/one'), parents: true },
+      { at: 1, body: Buffer.from('text') },
+    );
+    await drvm.call('file.rename', { from: pathOf('a/one'), to: pathOf('a/two') });
+    expect(String(await drvm.read(pathOf('a/two'), 1))).toBe('text');
+    await drvm.call('file.remove', { path: pathOf('a'), recursive: true }, { at: 1 });
+    await expect(drvm.call('file.stat', { path: pathOf('a') })).rejects.toMatchObject({ code: 'NotFound' });
   });
 
   test('exports its files', async () => {
     const session = randomUUID();
-    const { files } = await drvm.call('archive.beginExport', { session }, { at: 1 });
-    expect(files).toBeGreaterThanOrEqual(3);
+    const { files, isEstimate } = await drvm.call('archive.beginExport', { session }, { at: 1 });
+    if (!isEstimate) expect(files).toBeGreaterThanOrEqual(3);
+    const batches = [];
+    for (let sequence = 0; batches.at(-1)?.length !== 0; sequence++) {
+      const reply = await drvm.call('archive.read', { session, sequence });
+      batches.push((reply.result ?? reply).pieces);
+    }
+    for (const name of ['echo', 'spin', 'input']) expect(JSON.stringify(batches)).toContain(`${name}"`);
     await drvm.call('archive.endExport', { session });
   });
 
@@ -92,7 +131,13 @@ describe.each(IN_PROCESS_KINDS)('the %s DVOS', (dvos) => {
     expect(Buffer.from(programs.echo).toString('latin1').startsWith(capabilities.programFormat.magic)).toBe(
       true,
     );
-    const start = { program: '/echo', stdinPath: '/input', node: 'node2', requestKey: 'once' };
+    const start = {
+      program: pathOf('echo'),
+      args,
+      stdinPath: pathOf('input'),
+      node: 'node2',
+      requestKey: 'once',
+    };
     const { pid } = await drvm.call('process.start', start);
     expect(await drvm.call('process.start', start, { at: 1 })).toMatchObject({ pid });
     expect(await drvm.outputOf(pid, 1)).toMatchObject({ stdout: 'ping', exit: { exitCode: 7 } });
@@ -110,7 +155,11 @@ describe.each(IN_PROCESS_KINDS)('the %s DVOS', (dvos) => {
 
   test('streams input if it declares that', async () => {
     const { streamedInput } = capabilities;
-    const { pid } = await drvm.call('process.start', { program: '/echo', attach: { stdin: streamedInput } });
+    const { pid } = await drvm.call('process.start', {
+      program: pathOf('echo'),
+      args,
+      attach: { stdin: streamedInput },
+    });
     const sending = drvm.call('process.input', { pid, offset: 0, end: true }, { body: Buffer.from('pong') });
     if (!streamedInput) return expect(sending).rejects.toMatchObject(unsupported);
     await sending;
@@ -118,18 +167,41 @@ describe.each(IN_PROCESS_KINDS)('the %s DVOS', (dvos) => {
   });
 
   test('opens consoles if it declares them', async () => {
-    const opening = drvm.call('console.open', { command: ['/spin'] });
+    const opening = drvm.call('console.open', { command: [pathOf('spin')] });
     if (!capabilities.consoles) return expect(opening).rejects.toMatchObject(unsupported);
     const { pid } = await opening;
     expect(await drvm.call('console.list', {})).toMatchObject([{ pid }]);
     await kill(pid);
   });
 
+  if (capabilities.consoles)
+    test('keeps an ended console for its first viewer, and then frees its number', async () => {
+      const open = () =>
+        drvm.call('console.open', { command: [pathOf('echo'), ...(args ?? [])], echo: false });
+      const { console, pid } = await open();
+      await drvm.call('console.input', { console }, { body: Buffer.from('abc\n') });
+      await drvm.call('process.wait', { pid });
+      expect(await drvm.call('console.list', {})).toContainEqual(expect.objectContaining({ console, pid }));
+      let shown = '';
+      const onChunk = (_, body) => {
+        shown += Buffer.from(body);
+      };
+      const { exit } = await drvm.call('console.attach', { console, offset: 0 }, { at: 1, onChunk });
+      expect([shown, exit.exitCode]).toEqual(['abc\n', 7]);
+      const next = await open();
+      expect(next.console).toBeLessThanOrEqual(console);
+      await drvm.call('console.close', { console: next.console });
+      await drvm.call('process.wait', { pid: next.pid });
+      await expect(drvm.call('console.input', { console: next.console })).rejects.toMatchObject({
+        code: 'NotFound',
+      });
+    });
+
   test('takes snapshots if it declares them', async () => {
     const taking = drvm.call('file.makeDirectory', { path: '/.snapshots/first', parents: true });
     if (!capabilities.snapshots) return expect(taking).rejects.toThrow();
     await taking;
-    await drvm.upload('/input', Buffer.from('later'));
+    await drvm.upload(pathOf('input'), Buffer.from('later'));
     expect(String(await drvm.read('/.snapshots/first/input'))).toBe('ping');
   });
 
@@ -137,6 +209,6 @@ describe.each(IN_PROCESS_KINDS)('the %s DVOS', (dvos) => {
     const moving = drvm.call('home.move', { to: 1, requestKey: 'switchover' });
     if (capabilities.switchover) expect(await moving).toMatchObject({ home: 1 });
     else await expect(moving).rejects.toMatchObject({ code: 'StateConflict' });
-    expect(await drvm.read('/echo', 1)).toEqual(Buffer.from(programs.echo));
+    expect(await drvm.read(pathOf('echo'), 1)).toEqual(Buffer.from(programs.echo));
   });
-});
+}

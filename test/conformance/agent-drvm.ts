@@ -1,0 +1,83 @@
+import { randomInt, randomUUID } from 'node:crypto';
+import { chmod, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { MAX_LINUX_DRVMS } from '@drvs/contracts';
+import { initPool } from '@drvs/drvmm-core/storage';
+import { AgentWorld } from '../../apps/node-agent/src/testing/agent-process.js';
+import { Drvm } from './drvm.js';
+
+/** The first start and the first checkpoint may fetch programs. */
+export const SLOW_MS = 600_000;
+const LIMITS = { cpuMilli: 1000, memoryMiB: 512, diskGiB: 1, networkMbps: 0 };
+
+/** A DRVM on real agents that share a storage pool, with the calls of `Drvm`. It needs root. node1 is the primary. */
+export class AgentDrvm {
+  readonly id = randomUUID();
+  readonly #nodes: AgentWorld[] = [];
+  pool = '';
+  upload = Drvm.prototype.upload;
+  outputOf = Drvm.prototype.outputOf;
+  until = Drvm.prototype.until;
+
+  /** @param spec the kind, and what its specs need besides */
+  static async start(nodes: number, spec): Promise<AgentDrvm> {
+    const drvm = new AgentDrvm();
+    try {
+      await drvm.#start(nodes, spec);
+      return drvm;
+    } catch (error) {
+      await drvm.stop();
+      throw error;
+    }
+  }
+
+  /** Its number is far from those that a stack on this host gives out. */
+  static linux(nodes: number): Promise<AgentDrvm> {
+    const linux = { number: randomInt(MAX_LINUX_DRVMS / 2, MAX_LINUX_DRVMS), image: null, homeGiB: 1 };
+    return AgentDrvm.start(nodes, { dvos: 'linux', linux });
+  }
+
+  async #start(count, spec) {
+    const { id: drvmId } = this;
+    this.pool = await mkdtemp(join(tmpdir(), 'drvs-pool-'));
+    await chmod(this.pool, 0o711);
+    initPool(this.pool);
+    while (this.#nodes.length < count) {
+      const node = await AgentWorld.create();
+      node.spawn({ DRVS_NODE_NAME: `node${this.#nodes.push(node)}`, DRVS_POOL: this.pool });
+    }
+    const peers = [];
+    const requests = [];
+    for (const [index, { api }] of this.#nodes.entries()) {
+      const { host, port, certificateRequest } = (await api.call('drvm.prepare', { drvmId, index })).result;
+      peers.push({ index, nodeId: `id${index}`, nodeName: `node${index + 1}`, host, port });
+      requests.push(certificateRequest);
+    }
+    const { authority } = this.#nodes[0];
+    const common = { drvmId, drvmName: 'fisica', generation: 1, home: 0, limits: LIMITS, peers, ...spec };
+    await Promise.all(
+      this.#nodes.map(async ({ api }, index) => {
+        const { certificate } = await authority.sign(requests[index]);
+        const own = { ...common, index, certificate, authorityCertificate: authority.pem };
+        await api.call('drvm.start', own, { timeoutMs: SLOW_MS });
+      }),
+    );
+    for (const { index } of peers)
+      await this.until(async () => (await this.call('container.status', {}, { at: index })).isReady, SLOW_MS);
+  }
+
+  async call(method, params, { at = 0, ...options } = {}) {
+    const { api } = this.#nodes[at];
+    return (await api.container(this.id, method, params, { ...options, timeoutMs: SLOW_MS })).result;
+  }
+
+  async read(path: string, at = 0): Promise<Buffer> {
+    return Buffer.from((await this.#nodes[at].api.container(this.id, 'file.read', { path })).body);
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#nodes.map((node) => node[Symbol.asyncDispose]()));
+    await rm(this.pool, { recursive: true, force: true });
+  }
+}
