@@ -59,12 +59,12 @@ import { TemporaryFiles } from '../storage/files/temporary-files.js';
 import { openStorage, type Storage } from '../storage/storage.js';
 import { argumentsFor } from '../storage/vfs/program-file.js';
 import { Programs } from '../wasm/programs.js';
-import { answeringPort, bindServer } from './answering-server.js';
 import { JobJournal } from './job-journal.js';
-import { type Job, JobQueue, QUEUED_MOST } from './job-queue.js';
+import { type Job, JobQueue, MAX_QUEUED_JOBS } from './job-queue.js';
 import { type JobResult, JobRunner, type JobToRun } from './job-runner.js';
 import { ObjectServer } from './objects.js';
 import { receiveCopies, sendCopy } from './offline-copy.js';
+import { bindServer, replyPort } from './reply-port.js';
 
 const GIB = 1_024 * 1_048_576;
 /** Jobs of a node at a time, for each CPU of it: while one is being brought there, others run. */
@@ -74,10 +74,10 @@ const JOB_SLOTS = 16_384;
 /** A job may take as long as it takes. */
 const NO_TIMEOUT_MS = Number.POSITIVE_INFINITY;
 const OUTPUT_FOLDER = '/jobs';
-const REQUEST_KEYS_MOST = 10_000;
+const MAX_REQUEST_KEYS = 10_000;
 const STOP_POLL_MS = 20;
 
-/** What the containers of a batch DRVM say to each other, besides ContainerMethods. */
+/** What the containers of a batch DRVM send to each other, besides ContainerMethods. */
 const Peer = {
   'job.program': z.object({ hash: z.string() }),
   /** Body: standard input. Result: how it ended; its body is what it wrote, standard output first. */
@@ -102,7 +102,7 @@ const Ran = z.object({
  * write to standard output and error, and share objects by the calls of DS. There are no files, pipes, consoles, nor other
  * processes, so a job costs a machine and one message there and back.
  *
- *     process.start ──▶ JobQueue (home) ──job.run──▶ JobRunner (any node) ──▶ its end and output, kept at home
+ *     process.start ──▶ JobQueue (primary) ──job.run──▶ JobRunner (any node) ──▶ its end and output, kept by the primary
  */
 export class BatchContainer implements DvosContainer {
   readonly #o: ContainerOptions;
@@ -113,7 +113,7 @@ export class BatchContainer implements DvosContainer {
   readonly #scrubber: Scrubber;
   readonly #coldStart: ColdStart;
   /** Why files cannot be stored at present, if they cannot. */
-  #trouble: string | null = null;
+  #storageProblem: string | null = null;
   #spec: ContainerSpec;
   #state: LifecycleState = 'starting';
   #queue = new JobQueue();
@@ -162,7 +162,7 @@ export class BatchContainer implements DvosContainer {
     this.#coldStart = new ColdStart(host, this.#versions);
   }
 
-  /** There is one copy, in home's data folder (see `offline-copy.ts`). */
+  /** There is one copy, in the primary's data folder (see `offline-copy.ts`). */
   #storageHost(): ColdStartHost {
     const { dataFolder, transport, emit } = this.#o;
     return {
@@ -179,7 +179,7 @@ export class BatchContainer implements DvosContainer {
       askGroup: async () => null,
       endProcesses: () => {},
       resume: () => {
-        this.#openHome(dataFolder);
+        this.#openPrimary(dataFolder);
         this.#dispatch();
       },
       serves: () => {},
@@ -187,7 +187,7 @@ export class BatchContainer implements DvosContainer {
     };
   }
 
-  get #isHome(): boolean {
+  get #isPrimary(): boolean {
     return this.#spec.index === this.#spec.home;
   }
 
@@ -195,14 +195,14 @@ export class BatchContainer implements DvosContainer {
     const { dataFolder, transport } = this.#o;
     mkdirSync(dataFolder, { recursive: true, mode: 0o700 });
     await this.#programs.open();
-    if (this.#isHome && this.#coldStart.mayOpenAlone()) this.#openHome(dataFolder);
+    if (this.#isPrimary && this.#coldStart.mayOpenAlone()) this.#openPrimary(dataFolder);
     transport.events = {
       ipc: (peer, frame) => this.#ipc.deliver(peer, frame),
       peerUp: (peer, _incarnation, version) => {
         this.#ipc.peerUp(peer, version);
         this.#dispatch();
       },
-      // What ran there fails with its call, and is begun again elsewhere.
+      // What ran there fails with its call, and starts again elsewhere.
       peerLost: (peer) => {
         this.#ipc.peerLost(peer);
         if (peer === this.#spec.home)
@@ -213,18 +213,18 @@ export class BatchContainer implements DvosContainer {
     transport.setPeers(this.#spec.peers);
     await transport.start();
     this.#state = 'running';
-    if (this.#isHome && this.#storage === null) void this.#coldStart.run(true);
+    if (this.#isPrimary && this.#storage === null) void this.#coldStart.run(true);
     this.#dispatch();
   }
 
-  #openHome(dataFolder: string): void {
-    const port = (endpoint: Endpoint) => answeringPort(this.#ipc, endpoint);
+  #openPrimary(dataFolder: string): void {
+    const port = (endpoint: Endpoint) => replyPort(this.#ipc, endpoint);
     const storage = openStorage({
       dataFolder,
       diskBytes: this.#spec.limits.diskGiB * GIB,
       port,
-      onTrouble: (trouble) => {
-        this.#trouble = trouble;
+      onTrouble: (problem) => {
+        this.#storageProblem = problem;
       },
     });
     this.#storage = this.#scrubber.watch(storage);
@@ -244,7 +244,7 @@ export class BatchContainer implements DvosContainer {
     return {
       ...commonStatus(this.#o, this.#spec, this.#state, {
         blocking: [this.#coldStart.trouble],
-        other: [this.#trouble, this.#scrubber.trouble],
+        other: [this.#storageProblem, this.#scrubber.trouble],
       }),
       storage: { version: this.#versions.committed, isLost: this.#coldStart.isLost },
       processes: kernel.size,
@@ -261,7 +261,7 @@ export class BatchContainer implements DvosContainer {
   }
 
   async request<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
-    if (this.#isHome) return invoke('batch', this.#methods(), method, params, context);
+    if (this.#isPrimary) return invoke('batch', this.#methods(), method, params, context);
     const primary = this.#o.transport.control(this.#spec.home);
     if (primary !== undefined) return forward(primary, method, params, context);
     throw new DrvsError(
@@ -318,7 +318,7 @@ export class BatchContainer implements DvosContainer {
     return { home: to, homeEpoch, ...copied, pauseMs: 0, totalMs: performance.now() - beganMs, rounds: 1 };
   }
 
-  // ---- jobs, at home
+  // ---- jobs, on the primary
 
   /** The same key twice submits once. */
   #submit(params: StartProcess): { pid: number; node: string } {
@@ -346,7 +346,7 @@ export class BatchContainer implements DvosContainer {
     };
     const job = this.#queue.add(request, Date.now());
     if (job === null) {
-      throw new DrvsError('InsufficientResources', `${QUEUED_MOST} jobs are already queued`, {
+      throw new DrvsError('InsufficientResources', `${MAX_QUEUED_JOBS} jobs are already queued`, {
         hint: 'Submit more when some have finished.',
       });
     }
@@ -355,7 +355,7 @@ export class BatchContainer implements DvosContainer {
     this.#temporaryFiles!.sweep(Date.now());
     if (requestKey !== undefined) this.#byKey.set(requestKey, job.id);
     for (const oldest of this.#byKey.keys()) {
-      if (this.#byKey.size <= REQUEST_KEYS_MOST) break;
+      if (this.#byKey.size <= MAX_REQUEST_KEYS) break;
       this.#byKey.delete(oldest);
     }
     this.#dispatch();
@@ -364,7 +364,8 @@ export class BatchContainer implements DvosContainer {
 
   /** Soon, once for all that have come meanwhile. */
   #dispatch(): void {
-    if (!this.#isHome || this.#isDispatchDue || this.#state !== 'running' || this.#spec.storageOnly) return;
+    if (!this.#isPrimary || this.#isDispatchDue || this.#state !== 'running' || this.#spec.storageOnly)
+      return;
     this.#isDispatchDue = true;
     setImmediate(() => {
       this.#isDispatchDue = false;
@@ -420,18 +421,18 @@ export class BatchContainer implements DvosContainer {
   ): Promise<JobResult> {
     const rpc = this.#o.transport.control(index);
     if (rpc === undefined) throw new DrvsError('NodeUnreachable', `${this.#nameOf(index)} is not responding`);
-    const ask = () => rpc.call('job.run', job, { body: input, timeoutMs: NO_TIMEOUT_MS });
-    const answer = await ask().catch(async (error: unknown) => {
+    const run = () => rpc.call('job.run', job, { body: input, timeoutMs: NO_TIMEOUT_MS });
+    const reply = await run().catch(async (error: unknown) => {
       if (DrvsError.from(error).code !== 'NotFound') throw error;
       await rpc.call('job.program', { hash: job.hash }, { body: await program(), timeoutMs: NO_TIMEOUT_MS });
-      return ask();
+      return run();
     });
-    const { stdoutBytes, ...result } = Ran.parse(answer.result);
-    const output = Buffer.from(answer.body);
+    const { stdoutBytes, ...result } = Ran.parse(reply.result);
+    const output = Buffer.from(reply.body);
     return { ...result, stdout: output.subarray(0, stdoutBytes), stderr: output.subarray(stdoutBytes) };
   }
 
-  /** It could not be begun, or its node was lost with it. */
+  /** It could not start, or its node was lost with it. */
   #failed(job: Job, error: DrvsError): void {
     const isFull = error.code === 'InsufficientResources';
     const isLost = ['NodeUnreachable', 'ContainerUnreachable', 'Cancelled'].includes(error.code);
@@ -446,7 +447,7 @@ export class BatchContainer implements DvosContainer {
   }
 
   #end(job: Job, { ending, cpuMs, stdout, stderr, writtenBytes }: JobResult): void {
-    // What a stop has ended is begun again.
+    // A job that a stop has ended starts again.
     if (job.ending !== null || this.#state === 'stopping') return;
     const { vfs } = this.#storage!;
     for (const [suffix, bytes] of [
@@ -457,7 +458,7 @@ export class BatchContainer implements DvosContainer {
       try {
         vfs.writeFile(`${OUTPUT_FOLDER}/${job.id}.${suffix}`, bytes, { truncate: true });
       } catch (error) {
-        this.#say(
+        this.#emit(
           'process.limited',
           job,
           `job ${job.id}: its output was not saved: ${(error as Error).message}`,
@@ -571,7 +572,7 @@ export class BatchContainer implements DvosContainer {
 
   #serve(rpc: RpcPeer): void {
     for (const part of [this.#versions, this.#coldStart]) part.serve(rpc);
-    if (!this.#isHome) receiveCopies(rpc, this.#o.dataFolder, () => this.#spec.limits.diskGiB * GIB);
+    if (!this.#isPrimary) receiveCopies(rpc, this.#o.dataFolder, () => this.#spec.limits.diskGiB * GIB);
     rpc.handle('job.program', async (params, { body }) => {
       await this.#runner.kernel.modules.add(Peer['job.program'].parse(params).hash, body.slice());
       return {};
@@ -591,7 +592,7 @@ export class BatchContainer implements DvosContainer {
       return {};
     });
     serveForwarded(rpc, async (method, params, context) => {
-      if (!this.#isHome) throw new DrvsError('ContainerUnreachable', 'this container is not the primary');
+      if (!this.#isPrimary) throw new DrvsError('ContainerUnreachable', 'this container is not the primary');
       return this.request(method, params, context);
     });
   }
@@ -612,7 +613,7 @@ export class BatchContainer implements DvosContainer {
     this.#dispatch();
   }
 
-  /** What waits or runs is begun again when the DRVM is. */
+  /** Unfinished jobs start again with the DRVM. */
   async stop(graceMs: number): Promise<void> {
     this.#state = 'stopping';
     const { kernel } = this.#runner;
@@ -632,7 +633,7 @@ export class BatchContainer implements DvosContainer {
     return this.#spec.peers.find((peer) => peer.index === index)?.nodeName ?? `node ${index}`;
   }
 
-  #say(kind: ContainerEvent['kind'], { id, index }: Job, text: string): void {
+  #emit(kind: ContainerEvent['kind'], { id, index }: Job, text: string): void {
     const node = this.#nameOf(index);
     this.#o.emit({ kind, drvmId: this.#spec.drvmId, pid: id, node, text, at: new Date().toISOString() });
   }

@@ -20,7 +20,7 @@ export interface Job extends JobRequest {
   state: 'queued' | 'running' | 'ended';
   /** Where it runs or ran; -1: nowhere yet. */
   index: number;
-  /** Times that it was begun. */
+  /** How often it was started. */
   tries: number;
   readonly queuedAt: number;
   ending: Ending | null;
@@ -36,11 +36,11 @@ export interface JobNode {
   readonly places: number;
 }
 
-/** A job whose node is lost is begun again: jobs are short and independent. Whoever takes three nodes along is not. */
-const TRIES_MOST = 3;
-/** Jobs that have ended are remembered so long that whoever submitted thousands can ask for each. */
-const ENDED_KEPT = 10_000;
-export const QUEUED_MOST = 100_000;
+/** A job whose node is lost starts again, unless it has seen this many nodes fail: it may be the cause. */
+const MAX_TRIES = 3;
+/** Enough for a user who submitted thousands to ask for each. */
+const MAX_ENDED_JOBS = 10_000;
+export const MAX_QUEUED_JOBS = 100_000;
 
 /** The jobs of a DRVM, in the order in which they came. A state machine: it runs nothing itself. */
 export class JobQueue {
@@ -52,7 +52,7 @@ export class JobQueue {
 
   /** @returns null when as many wait as may */
   add(request: JobRequest, now: number, id = this.#lastId + 1): Job | null {
-    if (this.#queued.size >= QUEUED_MOST) return null;
+    if (this.#queued.size >= MAX_QUEUED_JOBS) return null;
     this.#lastId = Math.max(this.#lastId, id);
     const job: Job = {
       ...request,
@@ -125,7 +125,7 @@ export class JobQueue {
     this.#ended.add(job.id);
     const forgotten: Job[] = [];
     for (const id of this.#ended) {
-      if (this.#ended.size <= ENDED_KEPT) break;
+      if (this.#ended.size <= MAX_ENDED_JOBS) break;
       this.#ended.delete(id);
       forgotten.push(this.#jobs.get(id)!);
       this.#jobs.delete(id);
@@ -133,12 +133,12 @@ export class JobQueue {
     return forgotten;
   }
 
-  /** Its node had no room after all, or is lost. @returns false when it was begun too often: it is to end */
+  /** Its node had no room after all, or is lost. @returns false when it was started too often, and must end */
   putBack(job: Job, countsAsTry: boolean): boolean {
     if (job.ending !== null || job.state !== 'running') return true;
     this.#running.get(job.index)?.delete(job);
     if (!countsAsTry) job.tries--;
-    if (job.tries >= TRIES_MOST) return false;
+    if (job.tries >= MAX_TRIES) return false;
     job.state = 'queued';
     this.#queued.add(job);
     return true;

@@ -7,7 +7,7 @@ import { Kernel } from '../wasm/kernel/kernel.js';
 import { Modules } from '../wasm/kernel/modules.js';
 import { Processor } from '../wasm/kernel/processor.js';
 import { wasiCalls, wasiUnstableCalls } from '../wasm/wasi/index.js';
-import { answeringPort, bindServer } from './answering-server.js';
+import { bindServer, replyPort } from './reply-port.js';
 import { JobStreams, StreamsServer } from './streams.js';
 
 export interface JobToRun {
@@ -46,7 +46,7 @@ export class JobRunner {
       onEnded: ({ endpoint }, ending, cpuMs) => this.#ended.get(endpoint)?.(ending, cpuMs),
     });
     for (const endpoint of [VFS, PM] as const)
-      bindServer(ipc, new StreamsServer(endpoint, answeringPort(ipc, endpoint), this.#streams));
+      bindServer(ipc, new StreamsServer(endpoint, replyPort(ipc, endpoint), this.#streams));
   }
 
   has(hash: string): boolean {

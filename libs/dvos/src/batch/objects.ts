@@ -4,7 +4,7 @@ import { DS_DELETE, DS_PUBLISH, DS_RETRIEVE } from '../abi/ds-calls.js';
 import type { Server, ServerPort } from '../abi/server.js';
 import type { VfsControl } from '../storage/vfs/control.js';
 
-const VALUE_BYTES_MOST = 65_536;
+const MAX_VALUE_BYTES = 65_536;
 
 /**
  * The objects that all jobs share, by the calls of DS: a name is the path of a file, which users see too. What a job has
@@ -12,7 +12,7 @@ const VALUE_BYTES_MOST = 65_536;
  */
 export class ObjectServer implements Server {
   readonly endpoint = DS;
-  readonly #answer = new Message();
+  readonly #reply = new Message();
 
   constructor(
     private readonly port: ServerPort,
@@ -21,25 +21,25 @@ export class ObjectServer implements Server {
 
   onMessage({ source, type, words }: Message, data: Uint8Array): void {
     if (type === NOTIFY_MESSAGE) return;
-    this.#answer.clear();
+    this.#reply.clear();
     let ride: Uint8Array | undefined;
     const nameBytes = type === DS_PUBLISH ? words[2]! : data.length;
     const path = `/${Buffer.from(data.subarray(0, nameBytes)).toString().replace(/^\/+/, '')}`;
     try {
       if (type === DS_RETRIEVE) {
-        ride = this.files.readWhole(path, VALUE_BYTES_MOST);
-        this.#answer.type = ride.length;
+        ride = this.files.readWhole(path, MAX_VALUE_BYTES);
+        this.#reply.type = ride.length;
       } else if (type === DS_PUBLISH) {
         this.files.writeFile(path, data.subarray(nameBytes), { truncate: true, parents: true });
-        this.#answer.type = 1;
+        this.#reply.type = 1;
       } else if (type === DS_DELETE) {
         this.files.remove(path);
-        this.#answer.type = OK;
-      } else this.#answer.type = ENOSYS;
+        this.#reply.type = OK;
+      } else this.#reply.type = ENOSYS;
     } catch (error) {
       const { code } = DrvsError.from(error);
-      this.#answer.type = code === 'NotFound' ? ENOENT : code === 'InsufficientResources' ? ENOSPC : EINVAL;
+      this.#reply.type = code === 'NotFound' ? ENOENT : code === 'InsufficientResources' ? ENOSPC : EINVAL;
     }
-    this.port.reply(source, this.#answer, ride);
+    this.port.reply(source, this.#reply, ride);
   }
 }

@@ -17,7 +17,7 @@ import { JOURNAL_FILE } from './job-journal.js';
 const FILES = 'vfs';
 const PART_BYTES = 512 * 1024;
 const ZEROS = Buffer.alloc(PART_BYTES);
-/** A file may be of any size, and the link tells when the peer is gone. */
+/** A file may be of any size, and the link detects when the peer is gone. */
 const UNTIMED = { timeoutMs: Number.POSITIVE_INFINITY };
 
 const Path = z.string().regex(/^(jobs\.jsonl|vfs(\/\w[\w.-]*)+)$/);

@@ -30,14 +30,14 @@ import {
 } from '../abi/vfs-calls.js';
 
 /** Kept of what a job writes, both streams together. */
-const OUTPUT_BYTES_MOST = 1_048_576;
+const MAX_OUTPUT_BYTES = 1_048_576;
 
 /** What a job reads, and what it has written. */
 export class JobStreams {
   /** Including what was not kept. */
   writtenBytes = 0;
   #position = 0;
-  #room = OUTPUT_BYTES_MOST;
+  #room = MAX_OUTPUT_BYTES;
   readonly #written: [Uint8Array[], Uint8Array[]] = [[], []];
 
   constructor(private readonly input: Uint8Array) {}
@@ -48,7 +48,7 @@ export class JobStreams {
     return bytes;
   }
 
-  /** Beyond the limit, output is lost: readers are told, the job is not. */
+  /** Beyond the limit, output is lost: readers see a gap, and the job gets no error. */
   write(stream: 0 | 1, bytes: Uint8Array): void {
     this.writtenBytes += bytes.length;
     const kept = bytes.slice(0, this.#room);
@@ -62,11 +62,11 @@ export class JobStreams {
 }
 
 /**
- * All that a job of `batch` has of a file system: standard input, output and error, answered on its own node. It takes the
+ * All that a job of `batch` has of a file system: standard input, output and error, served on its own node. It takes the
  * place of VFS and, with refusals, of PM, so that the same system calls lead here.
  */
 export class StreamsServer implements Server {
-  readonly #answer = new Message();
+  readonly #reply = new Message();
 
   constructor(
     readonly endpoint: typeof VFS | typeof PM,
@@ -77,51 +77,51 @@ export class StreamsServer implements Server {
   onMessage(message: Message, data: Uint8Array): void {
     const { source, type } = message;
     if (type === NOTIFY_MESSAGE || type === INTERRUPT_MESSAGE) return;
-    this.#answer.clear();
+    this.#reply.clear();
     const streams = this.jobs.get(source);
     const isFile = this.endpoint === VFS && streams !== undefined;
     const ride = isFile ? this.#serve(streams, message, data) : undefined;
-    if (!isFile) this.#answer.type = ENOSYS;
-    this.port.reply(source, this.#answer, ride);
+    if (!isFile) this.#reply.type = ENOSYS;
+    this.port.reply(source, this.#reply, ride);
   }
 
   #serve(streams: JobStreams, { type, words, doubles }: Message, data: Uint8Array): Uint8Array | undefined {
-    const answer = this.#answer;
+    const reply = this.#reply;
     const fd = words[FD]!;
     const isStream = fd >= 0 && fd <= 2;
-    answer.type = isStream ? OK : EBADF;
+    reply.type = isStream ? OK : EBADF;
     if (!isStream) return undefined;
     switch (type) {
       case VFS_READ: {
         if (fd !== 0) break;
         const bytes = streams.read(Math.min(MAX_RIDING_BYTES, doubles[LENGTH]!));
-        answer.type = bytes.length;
+        reply.type = bytes.length;
         return bytes;
       }
       case VFS_WRITE:
         if (fd === 0) break;
         streams.write(fd === 1 ? 0 : 1, data);
-        answer.type = data.length;
+        reply.type = data.length;
         return undefined;
       case VFS_CLOSE:
         return undefined;
       case VFS_FDSTAT:
-        answer.words[FDSTAT_KIND] = FILE_PIPE;
-        answer.words[FDSTAT_RIGHTS] = RIGHTS_DEVICE;
+        reply.words[FDSTAT_KIND] = FILE_PIPE;
+        reply.words[FDSTAT_RIGHTS] = RIGHTS_DEVICE;
         return undefined;
       case VFS_FSTAT:
-        answer.words[STAT_KIND_MODE] = FILE_PIPE << 16;
+        reply.words[STAT_KIND_MODE] = FILE_PIPE << 16;
         return undefined;
       case VFS_LSEEK:
-        answer.type = ESPIPE;
+        reply.type = ESPIPE;
         return undefined;
       case VFS_PRESTAT:
         break;
       default:
-        answer.type = ENOSYS;
+        reply.type = ENOSYS;
         return undefined;
     }
-    answer.type = EBADF;
+    reply.type = EBADF;
     return undefined;
   }
 }

@@ -26,7 +26,7 @@ export class Changes {
 
   /** As `until`, with a time limit. @returns whether the condition was met */
   async within(timeoutMs: number, isMet: () => boolean, ...signals: AbortSignal[]): Promise<boolean> {
-    const timeout = AbortSignal.timeout(timeoutMs);
+    const timeout = AbortSignal.timeout(Math.ceil(timeoutMs));
     await this.until(isMet, ...signals, timeout).catch((error: unknown) => {
       if (error !== timeout.reason) throw error;
     });

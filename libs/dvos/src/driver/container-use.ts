@@ -22,7 +22,7 @@ export interface ContainerUse {
 
 /** @throws DrvsError StateConflict when the spec allows less than is in use, or leaves out a node that is in use. */
 export function checkUse(use: ContainerUse): void {
-  const { spec, before, home, nameOf } = use;
+  const { spec, before, home: primary, nameOf } = use;
   const { limits, peers } = spec;
   const allowed = guestMemoryBytes(spec);
   if (limits.memoryMiB < before.limits.memoryMiB && use.memoryBytes > allowed) {
@@ -38,11 +38,11 @@ export function checkUse(use: ContainerUse): void {
   if (limits.diskGiB < before.limits.diskGiB)
     requireDiskFor(use.fileBytes, use.usableBytes ?? limits.diskGiB * GIB);
   const stay = new Set(peers.map(({ index }) => index));
-  if (!stay.has(spec.index) || !stay.has(home)) {
+  if (!stay.has(spec.index) || !stay.has(primary)) {
     const isOwn = !stay.has(spec.index);
     throw new DrvsError(
       'StateConflict',
-      `the spec omits ${nameOf(isOwn ? spec.index : home)}, which is ${isOwn ? 'this container' : 'the primary'}`,
+      `the spec omits ${nameOf(isOwn ? spec.index : primary)}, which is ${isOwn ? 'this container' : 'the primary'}`,
       { hint: 'Move the primary to another node of the DRVM first.' },
     );
   }

@@ -1,7 +1,7 @@
 /** Calls about a whole DRVM, which are made to any of its containers and served by the primary. */
 import { type ContainerMethod, DrvsError, HomePlace, type RpcContext } from '@drvs/contracts';
 
-/** These wait for processes, and may take for ever: a switchover does not wait for them, and they are retried. */
+/** These wait for processes, and may take forever: a switchover does not wait for them, and they are retried. */
 export const WAITING_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'process.wait',
   'process.awaitInputRoom',
@@ -12,7 +12,7 @@ export const WAITING_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'home.move',
   'system.suspend',
 ]);
-/** Doing these a second time does no harm: they are retried when the former primary is gone before it answered. */
+/** Doing these a second time does no harm: they are retried when the former primary is gone before it responded. */
 const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'process.wait',
   'process.output',
@@ -78,16 +78,16 @@ export class ForwardedCall {
     };
   }
 
-  /** What was lost before the last asking is no longer in its answer. */
-  answer(answer: unknown): unknown {
-    if (!STREAMING_METHODS.has(this.context.method as ContainerMethod)) return answer;
-    const { nextOffset } = answer as { nextOffset?: number };
+  /** The last attempt's response does not count what was lost before it. */
+  answer(response: unknown): unknown {
+    if (!STREAMING_METHODS.has(this.context.method as ContainerMethod)) return response;
+    const { nextOffset } = response as { nextOffset?: number };
     const lostAtEnd = nextOffset === undefined ? 0 : nextOffset - (this.params as { offset: number }).offset;
-    return { ...(answer as object), lost: this.#lost + lostAtEnd };
+    return { ...(response as object), lost: this.#lost + lostAtEnd };
   }
 }
 
-/** Told to who asks a container that is not home (any more): ask that one. */
+/** The error of a container that is not the primary, or no longer. It names the one to call. */
 export function redirectTo(place: HomePlace, name: string): DrvsError {
   return new DrvsError('ContainerUnreachable', `the DRVM’s primary is now ${name}`, {
     hint: 'Try again.',
@@ -95,7 +95,7 @@ export function redirectTo(place: HomePlace, name: string): DrvsError {
   });
 }
 
-/** What `redirectTo` said; null for any other error. */
+/** The place that `redirectTo` named; null for any other error. */
 export function elsewhere(error: unknown): HomePlace | null {
   if (!(error instanceof DrvsError) || error.code !== 'ContainerUnreachable') return null;
   const { home: index, homeEpoch: epoch } = error.details ?? {};

@@ -1,4 +1,4 @@
-/** What the kinds that can be suspended have in common: which requests an image survives, and what users are told. */
+/** What the kinds that can be suspended have in common: which requests an image survives, and their messages. */
 import { DrvsError, type ResumeRefusal } from '@drvs/contracts';
 import type { DrvmMethod } from './methods.js';
 
@@ -79,14 +79,4 @@ export async function suspendWithin<T>(
   } finally {
     clearTimeout(timer);
   }
-}
-
-/** Stops waiting when `signal` aborts; `work` goes on. */
-export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  work.catch(() => undefined);
-  signal.throwIfAborted();
-  const { promise, reject } = Promise.withResolvers<never>();
-  const abort = (): void => reject(signal.reason);
-  signal.addEventListener('abort', abort);
-  return Promise.race([work, promise]).finally(() => signal.removeEventListener('abort', abort));
 }

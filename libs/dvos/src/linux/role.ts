@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type HomeMoveResult, type HomePlace } from '@drvs/contracts';
-import { within } from '@drvs/drvmm-core/async';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import { Changes } from '../driver/changes.js';
 import { redirectTo } from '../driver/forwarded-call.js';
 import type { StateFolder } from '../processes/state-folder.js';
@@ -32,7 +32,7 @@ export class Role {
   movingTo: number | null = null;
   /** The table with its sessions, while no primary has it; good for this term only. */
   #handover: { term: number; table: Handover } | null = null;
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #turns = new SerialQueue();
   #changing = 0;
   #isClosed = false;
   readonly #changes = new Changes();
@@ -53,12 +53,7 @@ export class Role {
 
   /** Resolves when no change is in progress, or after some time. */
   async settled(signal: AbortSignal): Promise<void> {
-    const over = new AbortController();
-    await within(
-      SETTLE_TIMEOUT_MS,
-      this.#changes.until(() => !this.isChanging, signal, over.signal),
-    );
-    over.abort();
+    await this.#changes.within(SETTLE_TIMEOUT_MS, () => !this.isChanging, signal);
   }
 
   redirect(): DrvsError {
@@ -292,11 +287,9 @@ export class Role {
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     this.#changing++;
-    const result = this.#turn.then(work).finally(() => {
+    return this.#turns.run(work).finally(() => {
       this.#changing--;
       this.#changes.notify();
     });
-    this.#turn = Promise.allSettled([result]);
-    return result;
   }
 }

@@ -78,7 +78,7 @@ interface HostOutputStoreOptions {
   /** The container's data folder. */
   dataFolder: string;
   /** Called when output cannot be stored, and when it can again (null). */
-  onTrouble?: (trouble: string | null) => void;
+  onTrouble?: (problem: string | null) => void;
   /** Lines of which output is kept. */
   maxLines?: number;
 }
@@ -91,8 +91,8 @@ export class HostOutputStore {
   readonly #unwritten = new Set<Line>();
   /** Segments with an open file, least recently used first. */
   readonly #open = new Set<Segment>();
-  readonly #onTrouble: (trouble: string | null) => void;
-  #isTroubled = false;
+  readonly #onTrouble: (problem: string | null) => void;
+  #isFailing = false;
   #totalBytes = 0;
   #timer: NodeJS.Timeout | null = null;
 
@@ -109,7 +109,7 @@ export class HostOutputStore {
     return [...this.#lines.keys()];
   }
 
-  /** Starts a line's log anew. */
+  /** Starts a line's log from empty. */
   create(number: number): void {
     this.remove(number);
     const line = new Line(number);
@@ -119,7 +119,7 @@ export class HostOutputStore {
       // Its file is there from the beginning, so that the line is known after a crash too.
       this.#descriptor(line.segments[0]!);
     } catch (error) {
-      this.#trouble(`creating ${line.segments[0]!.path}`, error);
+      this.#reportFailure(`creating ${line.segments[0]!.path}`, error);
     }
     this.#makeRoom();
   }
@@ -233,8 +233,8 @@ export class HostOutputStore {
     for (const segment of this.#open) this.#shut(segment);
   }
 
-  #trouble(what: string, error: unknown): void {
-    this.#isTroubled = true;
+  #reportFailure(what: string, error: unknown): void {
+    this.#isFailing = true;
     this.#onTrouble(`${what}: ${(error as Error).message}`);
   }
 
@@ -256,13 +256,13 @@ export class HostOutputStore {
         done += writeSync(fd, record, done, record.length - done, segment.length + done);
       }
     } catch (error) {
-      this.#trouble(`writing ${segment?.path ?? this.#folder}`, error);
+      this.#reportFailure(`writing ${segment?.path ?? this.#folder}`, error);
       if (count < MAX_PENDING_BYTES) this.#unwritten.add(line);
       else this.#lose(line, count);
       return;
     }
-    if (this.#isTroubled) {
-      this.#isTroubled = false;
+    if (this.#isFailing) {
+      this.#isFailing = false;
       this.#onTrouble(null);
     }
     this.#countRecord(segment, count);
@@ -272,7 +272,7 @@ export class HostOutputStore {
   }
 
   /**
-   * The host takes nothing: memory stays bounded, so these bytes are lost, and counted as such, since the log goes on
+   * The host takes nothing: memory stays bounded, so these bytes are lost, and counted as such, since the log continues
    * in a new segment after them.
    */
   #lose(line: Line, count: number): void {

@@ -49,7 +49,7 @@ export class Screen {
     return { offset: from, bytes: Buffer.concat([first, this.#ring.subarray(0, length - first.length)]) };
   }
 
-  /** Where to begin for a screen of so many rows to look as it did. */
+  /** The offset from which a replay reproduces the last screen of so many rows. */
   lastScreen(rows: number): number {
     const { offset, bytes } = this.read(0, this.#ring.length);
     const cleared = Math.max(...CLEARS.map((clear) => bytes.lastIndexOf(clear)));
@@ -59,7 +59,7 @@ export class Screen {
     return offset + Math.max(cleared, line);
   }
 
-  /** Goes on where another one was. */
+  /** Continues a saved screen. */
   restore(end: number, bytes: Uint8Array): void {
     this.#end = end - bytes.length;
     this.#start = this.#end;

@@ -1,6 +1,8 @@
 /** Serves backups and restores of /home, one of each at a time. */
+
 import { join } from 'node:path';
 import { DrvsError, withBody } from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import { checkImport, requireFreeBytes } from '../../driver/import-check.js';
 import type { ArchiveMethods, Reply } from '../../driver/methods.js';
 import { Directory, unless } from './directory.js';
@@ -23,7 +25,7 @@ const FREE_BLOCKS = `stat -f -c '%a %S' "$1/state"`;
 export class HomeArchives {
   #export: { session: string; tree: HomeExport; sequence: number; idle: NodeJS.Timeout } | null = null;
   #import: { session: string; tree: HomeImport } | null = null;
-  #discarding: Promise<unknown> = Promise.resolve();
+  readonly #discards = new SerialQueue();
 
   constructor(
     private readonly home: HomeFolder,
@@ -55,7 +57,7 @@ export class HomeArchives {
     'archive.beginImport': async ({ session }) => {
       this.#endImport();
       await this.recover();
-      await Promise.all([this.#discarding, this.usage.measure()]);
+      await Promise.all([this.#discards.settled(), this.usage.measure()]);
       const staging = await this.#withImports(async (imports) => {
         await imports.createDirectory(session);
         return imports.enter(session, 'write');
@@ -101,7 +103,7 @@ export class HomeArchives {
     current.sequence++;
     try {
       const { body, ...batch } = await this.access.run('files', () => {
-        // After a failure the walk is over, which must not look like the end of the tree.
+        // After a failure the walk is over, which must not pass for the end of the tree.
         if (this.#export !== current) throw restarted('backup');
         return current.tree.next().catch((error: unknown) => {
           if (this.#export === current) this.#endExport();
@@ -161,7 +163,7 @@ export class HomeArchives {
         this.access.cleanUp(() => imports[Symbol.asyncDispose]());
       }
     };
-    this.#discarding = this.#discarding.then(discard).catch((error: Error) => console.error(error.message));
+    this.#discards.run(discard).catch((error: Error) => console.error(error.message));
   }
 
   async #withImports<T>(work: (imports: Directory) => Promise<T>): Promise<T> {

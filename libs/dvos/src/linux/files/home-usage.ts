@@ -61,7 +61,7 @@ export class HomeUsage {
     return this.#measuring;
   }
 
-  /** Measures anew. If that takes long, the last result decides. @throws DrvsError Timeout when there is none */
+  /** Measures again. If that takes long, the last result decides. @throws DrvsError Timeout when there is none */
   async latest(): Promise<number> {
     // A measurement that is under way may have missed the latest changes.
     const measuring = Promise.resolve(this.#measuring).then(() => this.measure());

@@ -2,8 +2,10 @@
  * A supervisor's way to its pool. Work runs in two queues, one at a time each, so a hung mount holds at most two of
  * libuv's four threads. A child process probes the pool; while that hangs, all work is refused.
  */
+
 import { dirname } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import { poolHangs, unlessHung } from '../../host/pool/pool-command.js';
 import { PoolShell, type ScriptResult } from './pool-shell.js';
 
@@ -22,7 +24,7 @@ export class PoolAccess {
   readonly pool: string;
   /** By the latest probe. */
   isFull = false;
-  readonly #tails: Record<Queue, Promise<unknown>>;
+  readonly #queues = { files: new SerialQueue(), state: new SerialQueue() };
   readonly #busySince = new Map<Queue, number>();
   readonly #waiting = new Set<{ queue: Queue | null; refuse: (error: DrvsError) => void }>();
   readonly #timer = setInterval(() => void this.#watch(), PROBE_EVERY_MS).unref();
@@ -39,7 +41,7 @@ export class PoolAccess {
     this.pool = dirname(dirname(folder));
     // Nothing is written before the folder was seen.
     const firstProbe = this.#watch();
-    this.#tails = { files: firstProbe, state: firstProbe };
+    for (const queue of Object.values(this.#queues)) void queue.run(() => firstProbe);
   }
 
   get trouble(): string | null {
@@ -55,7 +57,7 @@ export class PoolAccess {
   async run<T>(queue: Queue, work: () => Promise<T>): Promise<T> {
     this.requireResponsive(queue);
     let isRefused = false;
-    const turn = this.#tails[queue].then(async () => {
+    const turn = this.#queues[queue].run(async () => {
       if (isRefused) throw poolHangs(this.pool);
       this.#busySince.set(queue, performance.now());
       try {
@@ -64,7 +66,6 @@ export class PoolAccess {
         this.#busySince.delete(queue);
       }
     });
-    this.#tails[queue] = turn.catch(() => {});
     return this.#wait(queue, turn).finally(() => {
       isRefused = true;
     });
@@ -72,7 +73,7 @@ export class PoolAccess {
 
   /** Never refused: it runs when the pool is back. For closing what earlier work has left open. */
   cleanUp(work: () => Promise<unknown>): void {
-    this.#tails.files = this.#tails.files.then(work).catch(() => {});
+    this.#queues.files.run(work).catch(() => {});
   }
 
   /** For long work, which needs no thread of ours. */

@@ -10,7 +10,7 @@ const MAX_CONNECTIONS = 64;
 const MAX_REQUESTS = 512;
 const MAX_REQUEST_BYTES = 16 * 1024;
 const MAX_UNREAD_RESPONSE_BYTES = 4 * 1024 * 1024;
-/** Past this rate, a request is closed unanswered, and the guest command repeats it later. */
+/** Past this rate, a request is closed without a response, and the guest command repeats it later. */
 const MAX_REQUESTS_PER_SECOND = 500;
 
 /** Returns the response. `signal` aborts when the guest command is gone. After a rejection, the command asks again. */

@@ -105,7 +105,7 @@ export class InitSession {
     this.#detaching = null;
   }
 
-  /** Tells the init to close its connection, and resolves at `disconnected()`. The caller sets the time limit. */
+  /** Asks the init to close its connection, and resolves at `disconnected()`. The caller sets the time limit. */
   detach(): Promise<void> {
     if (!this.#link.isConnected) return Promise.resolve();
     this.#detaching ??= Promise.withResolvers();

@@ -39,8 +39,7 @@ export class Freeze {
     const { peers, table, signal } = this.primary;
     const frozen = { except: pid, indexes: [] as number[] };
     this.#frozen = frozen;
-    const quiet = this.#changes.until(() => this.#underWay === 0, signal).then(() => true);
-    if (!(await within(TIMEOUT_MS, quiet)))
+    if (!(await this.#changes.within(TIMEOUT_MS, () => this.#underWay === 0, signal)))
       throw cannotFreeze('a task is still starting, or a file is being written');
     // A lost task may still run on a node that does not respond.
     const places = table

@@ -137,7 +137,7 @@ export class Migrations {
     };
   }
 
-  /** Leaves the task running, lost or ended. @returns what to tell the caller */
+  /** Leaves the task running, lost or ended. @returns the caller's error */
   #settleFailure(task: Task, attempt: Attempt, outcome: Exclude<MoveOutcome, { kind: 'moved' }>): DrvsError {
     const { pid, record } = task;
     const { tasks, signal } = this.primary;

@@ -1,4 +1,5 @@
 /** A slice's part in moves and checkpoints. An attempt lasts until it is discarded, or its task is removed from this node. */
+
 import { join } from 'node:path';
 import {
   type CheckpointFile,
@@ -8,6 +9,7 @@ import {
   type TaskIdentity,
   type TaskProfile,
 } from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { Agent } from '../slice/agent.js';
 import type { Peers } from '../slice/peers.js';
 import { callPeer, NO_TIMEOUT, servePeers } from '../slice/protocol.js';
@@ -51,19 +53,14 @@ export class SliceMigration {
   /** In order, also across a restart of the agent. */
   #serveFreezes(): void {
     const { peers, agent } = this;
-    let last: Promise<unknown> = Promise.resolve();
-    const inOrder = <T>(request: () => Promise<T>): Promise<T> => {
-      const result = last.then(request, request);
-      last = result;
-      return result;
-    };
+    const requests = new SerialQueue();
     servePeers(peers, 'slice.freeze', ({ except }) => {
       this.#frozenFor = except;
-      return inOrder(() => agent('slice.freeze', { except }));
+      return requests.run(() => agent('slice.freeze', { except }));
     });
     servePeers(peers, 'slice.thaw', ({ except }) => {
       this.#frozenFor = undefined;
-      return inOrder(() => untilAgentResponds(() => agent('slice.thaw', { except })));
+      return requests.run(() => untilAgentResponds(() => agent('slice.thaw', { except })));
     });
   }
 
@@ -71,7 +68,7 @@ export class SliceMigration {
     const { peers, agent } = this;
     servePeers(peers, 'migration.prepare', async ({ id, task }) => {
       const attempt = this.#begin(id, task);
-      const { folder, profile } = await this.#ask(attempt, () => agent('checkpoint.prepare', { id, task }));
+      const { folder, profile } = await this.#track(attempt, () => agent('checkpoint.prepare', { id, task }));
       Object.assign(attempt, { folder, profile });
       return profile;
     });
@@ -81,11 +78,11 @@ export class SliceMigration {
     servePeers(peers, 'migration.receive', ({ id, source }) => this.#receive(this.#known(id), source));
     servePeers(peers, 'migration.send', ({ id }, _from, context) => this.#send(this.#known(id), context));
     servePeers(peers, 'migration.retire', ({ id }) =>
-      this.#ask(this.#known(id), () => agent('checkpoint.retire', { id })),
+      this.#track(this.#known(id), () => agent('checkpoint.retire', { id })),
     );
     servePeers(peers, 'migration.release', ({ id }) => {
       const attempt = this.#known(id);
-      return this.#ask(attempt, () =>
+      return this.#track(attempt, () =>
         this.#persist(attempt, () => agent('checkpoint.release', { id, task: attempt.task })),
       );
     });
@@ -164,7 +161,7 @@ export class SliceMigration {
     return attempt;
   }
 
-  async #ask<T>({ calls, ended }: Attempt, request: () => Promise<T>): Promise<T> {
+  async #track<T>({ calls, ended }: Attempt, request: () => Promise<T>): Promise<T> {
     ended.signal.throwIfAborted();
     const call = request();
     calls.add(call);
@@ -182,7 +179,7 @@ export class SliceMigration {
     if (signal.aborted) await this.slice.tasks.remove(task.pid);
     const attempt = this.#begin(id, task);
     attempt.folder = (
-      await this.#ask(attempt, () => this.agent('checkpoint.reserve', { id, profile }))
+      await this.#track(attempt, () => this.agent('checkpoint.reserve', { id, profile }))
     ).folder;
     return {};
   }
@@ -190,7 +187,7 @@ export class SliceMigration {
   async #dump(attempt: Attempt, keepsRunning: boolean, keepsLocks = false): Promise<CheckpointFile[]> {
     const { id, task } = attempt;
     const params = { id, task, keepsRunning, keepsLocks, areOthersFrozen: this.#frozenFor === task.pid };
-    return (await this.#ask(attempt, () => this.agent('checkpoint.dump', params))).files;
+    return (await this.#track(attempt, () => this.agent('checkpoint.dump', params))).files;
   }
 
   #send(attempt: Attempt, context: RpcContext): Promise<CheckpointFile[]> {
@@ -214,14 +211,14 @@ export class SliceMigration {
   }
 
   async #allocate(attempt: Attempt, file: CheckpointFile): Promise<number> {
-    return (await this.#ask(attempt, () => this.agent('checkpoint.allocate', { id: attempt.id, ...file })))
+    return (await this.#track(attempt, () => this.agent('checkpoint.allocate', { id: attempt.id, ...file })))
       .bytes;
   }
 
   #restore(attempt: Attempt): Promise<Record<string, never>> {
     const { id, task, files } = attempt;
     const stateBytes = files.find(({ name }) => name === STATE_FILE)?.bytes ?? 0;
-    return this.#ask(attempt, () => this.agent('checkpoint.restore', { id, task, stateBytes }));
+    return this.#track(attempt, () => this.agent('checkpoint.restore', { id, task, stateBytes }));
   }
 
   /** The target's request for the dump may still be on its way, and must not end the task afterwards. */

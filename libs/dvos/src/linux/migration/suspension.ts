@@ -18,7 +18,7 @@ import {
   type SuspendResult,
   type UnsavedTask,
 } from '@drvs/contracts';
-import { within } from '@drvs/drvmm-core/async';
+import { Deadline, poll, unlessAborted, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { DrvmMethod } from '../../driver/methods.js';
 import {
@@ -30,7 +30,6 @@ import {
   refusalOf,
   suspendedError,
   suspendWithin,
-  unlessAborted,
 } from '../../driver/suspension.js';
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
@@ -142,7 +141,7 @@ export class Suspension {
       const { bytes, ...rest } = waiting === 0 ? await this.#save(tasks, signal) : { bytes: 0 };
       const processes = this.#waiting.length;
       this.result = { processes, bytes, totalMs: performance.now() - beganMs, ...rest };
-      this.#say('system.suspended', `${this.#name} is suspended with ${processes} processes`, {
+      this.#emit('system.suspended', `${this.#name} is suspended with ${processes} processes`, {
         processes,
         bytes,
       });
@@ -298,11 +297,11 @@ export class Suspension {
     for (const task of this.#waiting)
       if (task.record.suspended!.stops < (o.spec().stops ?? 0)) tasks.abort(task, DRVM_STOPPED);
     if (o.isStorageOnly) return;
-    const until = performance.now() + AWAIT_NODES_MS;
+    const deadline = new Deadline(AWAIT_NODES_MS);
     const isOver = (): boolean => signal.aborted || this.result !== null || this.#waiting.length === 0;
     const attempt = async (): Promise<void> => {
-      while (nodes.usable().length < peers.all().length && performance.now() < until && !isOver())
-        await sleep(POLL_MS);
+      const isReady = (): boolean => nodes.usable().length >= peers.all().length || isOver();
+      await poll(isReady, { timeoutMs: deadline.remainingMs, intervalMs: POLL_MS });
       if (!isOver()) await this.#restoreAll(signal);
     };
     while (!isOver()) {
@@ -312,7 +311,7 @@ export class Suspension {
         const refusal = refusalOf(this.#name, cause);
         if (cause.details?.pid !== undefined && this.#waiting.length > 1)
           refusal.hint += ` To resume the others: \`drvs drvm resume ${this.#name} --without ${cause.details.pid}\`, or \`drvs kill\` if the DRVM is degraded.`;
-        if (refusal.code !== this.refusal?.code) this.#say('system.resume-failed', refusal.message);
+        if (refusal.code !== this.refusal?.code) this.#emit('system.resume-failed', refusal.message);
         this.refusal = refusal;
       });
       await this.#resuming;
@@ -359,7 +358,7 @@ export class Suspension {
     await forEach(all, (each) => this.#release(each, forgotten));
     primary.checkpoints.collectGarbage();
     const data = { processes: all.length, totalMs: Math.round(performance.now() - beganMs) };
-    this.#say('system.resumed', `${this.#name} has resumed ${all.length} processes`, data);
+    this.#emit('system.resumed', `${this.#name} has resumed ${all.length} processes`, data);
   }
 
   /** On its own node if that takes it, else where most memory is free. */
@@ -417,11 +416,11 @@ export class Suspension {
     }
     checkpoints.collectGarbage();
     const lacking = this.#waiting.length > 0 ? 'one of its programs' : 'its programs';
-    this.#say('system.resume-failed', `${this.#name} starts without ${lacking}: ${reason}`);
+    this.#emit('system.resume-failed', `${this.#name} starts without ${lacking}: ${reason}`);
     await table.flush().catch(o.isStorageOnly ? undefined : logFailure('storing the task table'));
   }
 
-  #say(kind: `system.${'suspended' | 'resumed' | 'resume-failed'}`, text: string, data = {}): void {
+  #emit(kind: `system.${'suspended' | 'resumed' | 'resume-failed'}`, text: string, data = {}): void {
     const { peers, o } = this.primary;
     o.emit({ kind, pid: null, node: peers.nameOf(peers.self), text, data });
   }

@@ -5,7 +5,7 @@ import { PortChunk, type RpcContext } from '@drvs/contracts';
 import type { DvosContainer } from '../../driver/container.js';
 
 const NO_BYTES = new Uint8Array(0);
-/** A client that vanishes must not hold its connection for ever. */
+/** A client that vanishes must not hold its connection forever. */
 const KEEP_ALIVE_MS = 60_000;
 
 export async function servePublished(

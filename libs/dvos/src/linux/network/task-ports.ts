@@ -84,7 +84,7 @@ export class TaskPorts {
     throw new DrvsError('NotFound', `task ${pid} is not running`, { hint: '`drvs ps` lists the tasks.' });
   }
 
-  /** What is written to a connection that has closed is dropped: its `port.connect` tells how it ended. */
+  /** What is written to a connection that has closed is dropped: its `port.connect` reports how it ended. */
   async #write({ connection, isEnd }: Params<'port.write'>, body: Uint8Array): Promise<void> {
     const stream = this.#streams.get(connection);
     if (!stream?.writable) return;

@@ -3,7 +3,6 @@
 import { constants } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
 import { type Attach, DrvsError } from '@drvs/contracts';
-import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import { type Command, encodeCommand } from '../init/command.js';
 import { GUEST_ENVIRONMENT } from '../init/settings.js';
@@ -93,7 +92,7 @@ export class Launcher {
   async #requireExecuted(task: Task, program: string): Promise<void> {
     const hasTried = (): boolean =>
       task.execErrno !== null || task.state === 'ended' || task.state === 'lost';
-    await within(EXEC_TIMEOUT_MS, task.changes.until(hasTried, this.primary.signal));
+    await task.changes.within(EXEC_TIMEOUT_MS, hasTried, this.primary.signal);
     if (task.execErrno) throw execError(program, task.execErrno);
   }
 

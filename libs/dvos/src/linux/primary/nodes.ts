@@ -132,7 +132,7 @@ export class Nodes {
     await Promise.all(sends);
   }
 
-  /** Tells every slice where the tasks are. Resolves when all have applied it or failed. */
+  /** Sends the tasks' locations to every slice. Resolves when all have applied it or failed. */
   async route(): Promise<void> {
     clearTimeout(this.#routeTimer);
     this.#routeTimer = undefined;

@@ -1,7 +1,7 @@
 /** The primary for one term: it assembles the parts that manage the whole DRVM, and ends them together. */
 
 import { type ContainerEvent, type ContainerSpec, DrvsError, type ProcessRow } from '@drvs/contracts';
-import { within } from '@drvs/drvmm-core/async';
+import { Deadline, within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { redirectTo } from '../../driver/forwarded-call.js';
 import { logFailure } from '../../driver/log-failure.js';
@@ -165,10 +165,10 @@ export class Primary {
 
   /** Waits for the work in progress, then closes. @returns null, and stays open, if that takes longer than `timeoutMs` */
   async handOver(timeoutMs: number): Promise<Handover | null> {
-    const timeout = AbortSignal.timeout(timeoutMs);
+    const deadline = new Deadline(timeoutMs);
     this.#isOpen = false;
-    while (this.#underWay > 0 && !timeout.aborted)
-      await Promise.allSettled([this.#changes.until(() => this.#underWay === 0, timeout)]);
+    while (this.#underWay > 0 && !deadline.hasPassed)
+      await this.#changes.within(deadline.remainingMs, () => this.#underWay === 0);
     if (this.#underWay > 0) {
       this.#isOpen = true;
       return null;

@@ -32,7 +32,7 @@ export const LiveState = z.object({
 });
 export type LiveState = z.infer<typeof LiveState>;
 
-/** What the init tells that concerns more than the task itself. */
+/** The init's messages that concern more than the task itself. */
 export type TaskHandlers = Pick<InitHandlers, 'exit' | 'violation' | 'request' | 'joined'>;
 
 export class Task {
@@ -51,7 +51,7 @@ export class Task {
   missedReports = 0;
   /** While it is lost: by node, the pids of it and its descendants that may still run there. */
   readonly suspects = new Map<number, number[]>();
-  /** It was told to end, so it does not start again. */
+  /** It was asked to end, so it does not start again. */
   isTerminating = false;
   /** Why the DRVM is ending it, if a failure is the cause. */
   givenUpBecause: string | undefined;

@@ -196,7 +196,7 @@ export class Tasks {
     const inUse = new Set(this.primary.filesInUse());
     const unused = temporaryFiles.filter((path) => !inUse.has(path));
     if (unused.length > 0) void files.removeTemporary(unused);
-    // As for a shell's children, the exit of an `on` command is told to its caller only, unless the DRVM has ended it.
+    // As for a shell's children, the exit of an `on` command is reported to its caller only, unless the DRVM has ended it.
     if (record.ppid !== 0 && reason === null && !task.isTerminating) return;
     const text = `${command} ended: ${ending.signal ?? `exit code ${ending.exitCode}`}${ending.reason ? `, ${ending.reason}` : ''}`;
     const data = { command, ending: ending.signal ?? String(ending.exitCode), ...(lost && { lost }) };

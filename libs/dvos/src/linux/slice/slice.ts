@@ -1,7 +1,7 @@
 /** What every supervisor does for its own node: it opens the slice, runs the tasks that the primary sends, and reports usage. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ContainerSpec, DrvsError, type SliceLayout, type TaskUsage } from '@drvs/contracts';
-import { within } from '@drvs/drvmm-core/async';
+import { poll, within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { guestMemoryBytes } from '../../driver/container.js';
 import { logFailure } from '../../driver/log-failure.js';
@@ -115,8 +115,7 @@ export class Slice {
   async stop(graceMs: number): Promise<void> {
     this.#stopping.abort();
     this.#report();
-    const deadline = performance.now() + graceMs;
-    while (this.tasks.pids().length > 0 && performance.now() < deadline) await delay(STOP_POLL_MS);
+    await poll(() => this.tasks.pids().length === 0, { timeoutMs: graceMs, intervalMs: STOP_POLL_MS });
     clearInterval(this.#reporter);
     await within(REMOVE_AT_STOP_MS, this.tasks.removeAll()).catch(logFailure('removing the tasks'));
   }

@@ -27,7 +27,7 @@ export interface ConsoleProgram {
   readonly env: Record<string, string>;
   readonly node: string | null;
   readonly avoid: string[];
-  /** It begins again on another node when its own is lost. */
+  /** It restarts on another node when its own is lost. */
   readonly restart: boolean;
 }
 

@@ -33,7 +33,7 @@ type Line =
 
 interface Restart {
   readonly params: StartProcess;
-  /** When it began again after the latest crashes of the primary. */
+  /** When it restarted after the latest crashes of the primary. */
   readonly times: readonly number[];
 }
 
@@ -86,7 +86,7 @@ export class ProcessJournal extends LocalJournal<Line> {
     this.#note({ t: 'end', pid, ending: { ...ending }, at });
   }
 
-  /** The process is to begin again should the primary crash. Durable when this returns. */
+  /** The process is to restart should the primary crash. Durable when this returns. */
   restartable(pid: number, params: StartProcess): void {
     if (this.#restarts.has(pid) || this.living(pid) === undefined) return;
     this.#note({ t: 'restart', pid, params, times: [] });
@@ -97,7 +97,7 @@ export class ProcessJournal extends LocalJournal<Line> {
     return this.#restarts.has(pid);
   }
 
-  /** The processes that begin again now; each such call counts against their limit. */
+  /** The processes that restart now; each such call counts against their limit. */
   takeRestarts(now: number): { process: FormerProcess; params: StartProcess }[] {
     return [...this.#restarts].flatMap(([pid, { params, times }]) => {
       const recent = times.filter((at) => now - at < RESTARTS_WITHIN_MS);

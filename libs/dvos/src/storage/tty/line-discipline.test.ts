@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { SIGINT, SIGQUIT, SIGTSTP } from '../../abi/signals.js';
 import { ECHO, ICANON, ISIG, NOFLSH, OPOST, sane, type Termios, VMIN } from '../../abi/termios.js';
-import { INPUT_BYTES_MOST, LINE_BYTES_MOST, LineDiscipline } from './line-discipline.js';
+import { LineDiscipline, MAX_INPUT_BYTES, MAX_LINE_BYTES } from './line-discipline.js';
 
 let shown: string;
 let signals: number[];
@@ -22,8 +22,8 @@ const type = (text: string): number => line.input(Buffer.from(text));
 const seen = (): string => Buffer.from(shown, 'latin1').toString();
 
 /** What a read gives; null: it waits. */
-function read(most = 1000): string | null {
-  const target = Buffer.alloc(most);
+function read(maxBytes = 1000): string | null {
+  const target = Buffer.alloc(maxBytes);
   const count = line.read(target);
   return count === null ? null : target.subarray(0, count).toString();
 }
@@ -71,10 +71,10 @@ describe('lines', () => {
   });
 
   it('refuse by a bell what is too long, and can still be finished', () => {
-    type('x'.repeat(LINE_BYTES_MOST + 5));
+    type('x'.repeat(MAX_LINE_BYTES + 5));
     expect(shown.endsWith('\x07'.repeat(6))).toBe(true);
     type('\r');
-    expect(read(10_000)).toHaveLength(LINE_BYTES_MOST);
+    expect(read(10_000)).toHaveLength(MAX_LINE_BYTES);
   });
 });
 
@@ -144,8 +144,8 @@ describe('a terminal that nobody reads', () => {
     const lines = 'x'
       .repeat(1023)
       .concat('\r')
-      .repeat(INPUT_BYTES_MOST / 1024);
-    expect(type(`${lines}more`)).toBe(INPUT_BYTES_MOST);
+      .repeat(MAX_INPUT_BYTES / 1024);
+    expect(type(`${lines}more`)).toBe(MAX_INPUT_BYTES);
     expect(type('more\x03ls\r')).toBe(8);
     expect([signals, read()]).toEqual([[SIGINT], 'ls\n']);
   });

@@ -40,9 +40,9 @@ import {
 import { widthOf } from './character-width.js';
 
 /** A line that is being edited holds so many bytes; further ones are refused with a bell (POSIX MAX_CANON). */
-export const LINE_BYTES_MOST = 4096;
+export const MAX_LINE_BYTES = 4096;
 /** Input that nobody has read yet: more is not taken until some is. */
-export const INPUT_BYTES_MOST = 65_536;
+export const MAX_INPUT_BYTES = 65_536;
 
 const BELL = 0x07;
 const BACKSPACE = 0x08;
@@ -61,13 +61,13 @@ interface Typed {
 
 /** What a line discipline does to the world. */
 export interface LineEffects {
-  /** To whoever looks at the terminal. The bytes are valid only during the call. */
+  /** To the terminal's viewers. The bytes are valid only during the call. */
   show(bytes: Uint8Array): void;
   /** To the foreground group. */
   signal(number: number): void;
 }
 
-/** What a line discipline holds besides its settings, for another home to go on with. */
+/** What a line discipline holds besides its settings, for the next primary. */
 export interface LineState {
   /** Base64; an empty one is an end of file. */
   ready: string[];
@@ -90,7 +90,7 @@ export class LineDiscipline {
   #line: Typed[] = [];
   #lineBytes = 0;
   #isLiteral = false;
-  /** Of the cursor, as far as it can be told. */
+  /** Of the cursor, as far as it is known. */
   #column = 0;
   /** ^S has been typed: writers wait. */
   isStopped = false;
@@ -125,7 +125,7 @@ export class LineDiscipline {
   input(bytes: Uint8Array): number {
     let at = 0;
     while (at < bytes.length) {
-      if (this.#readyBytes >= INPUT_BYTES_MOST) {
+      if (this.#readyBytes >= MAX_INPUT_BYTES) {
         // What has been typed to end a program must reach it even when it does not read.
         const end = bytes.findIndex((byte, i) => i >= at && this.#signalOf(byte) !== 0);
         if (end < 0) break;
@@ -213,7 +213,7 @@ export class LineDiscipline {
       this.#append(byte);
       return;
     }
-    if (this.#lineBytes >= LINE_BYTES_MOST - 1) {
+    if (this.#lineBytes >= MAX_LINE_BYTES - 1) {
       this.#put(BELL);
       return;
     }
@@ -381,7 +381,7 @@ export class LineDiscipline {
     this.effects.show(bytes);
   }
 
-  // ---- home moves
+  // ---- switchover
 
   pack(): LineState {
     const base64 = (bytes: Iterable<number>) => Buffer.from([...bytes]).toString('base64');

@@ -9,15 +9,15 @@ import type { TerminalDriver } from '../vfs/device.js';
 import type { Terminal } from './terminal.js';
 import { Terminals } from './terminals.js';
 
-/** Told of every piece of output as it is written. The bytes are valid only during the call. */
+/** Called with every piece of output as it is written. The bytes are valid only during the call. */
 export type OutputListener = (pid: number, piece: OutputPiece) => void;
 
 /** Lines are numbered by the pid of the process that they belong to. */
-export const LINE_MAX = 2 ** 30 - 1;
+export const MAX_LINE_NUMBER = 2 ** 30 - 1;
 /** One `read` at most. */
-export const READ_OUTPUT_MAX_BYTES = 256 * 1024;
+export const MAX_READ_BYTES = 256 * 1024;
 
-/** TTY for its neighbours in the home container. */
+/** TTY for its neighbours in the primary container. */
 export interface TtyControl {
   /** Of those who work interactively. */
   readonly terminals: Terminals;
@@ -36,7 +36,7 @@ export interface TtyControl {
   onOutput(listener: OutputListener): () => void;
   /** The process has ended; its output stays readable. A terminal whose session it led is hung up. */
   close(pid: number): void;
-  /** The process goes on under another home, which is this one: more will come. */
+  /** The process continues under this new primary: more will come. */
   reopen(pid: number): void;
   /** Forgets the output. */
   remove(pid: number): void;
@@ -44,7 +44,7 @@ export interface TtyControl {
 
 /**
  * TTY: terminals (terminals.ts), and logs: each other process's standard output and standard error go to a line here, which keeps them in the order
- * of writing, counts their bytes as one stream, and tells whoever follows.
+ * of writing, counts their bytes as one stream, and notifies listeners.
  */
 export class TtyServer implements Server, TerminalDriver {
   readonly endpoint: Endpoint = TTY;
@@ -61,18 +61,18 @@ export class TtyServer implements Server, TerminalDriver {
       terminals: this.#terminals,
       pids: () => store.lines(),
       open: (pid) => {
-        if (!Number.isInteger(pid) || pid < 0 || pid > LINE_MAX) {
+        if (!Number.isInteger(pid) || pid < 0 || pid > MAX_LINE_NUMBER) {
           throw new DrvsError('InvalidInput', `${pid} cannot be the number of a terminal line`);
         }
         store.create(pid);
         return pid;
       },
-      read: (pid, offset, max = READ_OUTPUT_MAX_BYTES) => {
+      read: (pid, offset, max = MAX_READ_BYTES) => {
         this.#extent(pid);
         if (!Number.isSafeInteger(offset) || offset < 0) {
           throw new DrvsError('InvalidInput', `offset ${offset} is not a non-negative whole number`);
         }
-        return store.read(pid, offset, Math.min(max, READ_OUTPUT_MAX_BYTES));
+        return store.read(pid, offset, Math.min(max, MAX_READ_BYTES));
       },
       extent: (pid) => {
         const { start, end } = this.#extent(pid);

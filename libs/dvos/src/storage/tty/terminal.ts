@@ -7,10 +7,9 @@ import { Screen } from '../../processes/screen.js';
 import type { OpenTerminal } from '../vfs/terminal-files.js';
 import { LineDiscipline } from './line-discipline.js';
 
-const ROWS_MOST = 1000;
-const COLUMNS_MOST = 1000;
-const isSize = (value: number, most: number): boolean =>
-  Number.isInteger(value) && value > 0 && value <= most;
+const MAX_ROWS = 1000;
+const MAX_COLUMNS = 1000;
+const isSize = (value: number, max: number): boolean => Number.isInteger(value) && value > 0 && value <= max;
 
 /** What TTY knows of processes, and does to them. */
 export interface TerminalUsers {
@@ -24,7 +23,7 @@ export interface TerminalUsers {
 /** Numbers of terminals are below this. */
 export const TERMINAL_NUMBERS = 64;
 
-/** A terminal on its way from one home to the next. */
+/** A terminal on its way from one primary to the next. */
 export const TerminalSnapshot = z.object({
   id: z.int(),
   name: z.string(),
@@ -42,7 +41,7 @@ export const TerminalSnapshot = z.object({
 export type TerminalSnapshot = z.infer<typeof TerminalSnapshot>;
 
 /**
- * A terminal that programs have open, and that people look at, or do not: it outlives its viewers. It belongs to a
+ * A terminal that programs have open, and that outlives its viewers. It belongs to a
  * session; of that, the foreground group may read from it and gets what its keys say.
  */
 export class Terminal implements OpenTerminal {
@@ -88,7 +87,7 @@ export class Terminal implements OpenTerminal {
     this.foreground = pid;
   }
 
-  /** The session's first process begins again: its job in the foreground is hung up, and viewers are told why. */
+  /** The session's first process begins again: its job in the foreground is hung up, and viewers see why. */
   reset(notice: string): void {
     if (this.foreground !== this.session) this.#signal(SIGHUP);
     this.foreground = this.session;
@@ -142,7 +141,7 @@ export class Terminal implements OpenTerminal {
   }
 
   setSize(rows: number, columns: number): number {
-    if (!isSize(rows, ROWS_MOST) || !isSize(columns, COLUMNS_MOST)) return EINVAL;
+    if (!isSize(rows, MAX_ROWS) || !isSize(columns, MAX_COLUMNS)) return EINVAL;
     if (rows === this.rows && columns === this.columns) return OK;
     this.rows = rows;
     this.columns = columns;
@@ -150,12 +149,12 @@ export class Terminal implements OpenTerminal {
     return OK;
   }
 
-  /** Programs that fill the screen paint it anew. */
+  /** Programs that fill the screen paint it again. */
   repaint(): void {
     this.#signal(SIGWINCH);
   }
 
-  /** Nobody will type here again: programs are told, and read an end of file. */
+  /** Nobody will type here again: programs get SIGHUP, and read an end of file. */
   hangUp(): void {
     if (this.isHungUp) return;
     this.isHungUp = true;
@@ -167,7 +166,7 @@ export class Terminal implements OpenTerminal {
     this.changes.notify();
   }
 
-  // ---- home moves
+  // ---- switchover
 
   pack(): TerminalSnapshot {
     const { id, name, rows, columns, session, foreground, line, screen } = this;

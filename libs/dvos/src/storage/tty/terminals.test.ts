@@ -141,7 +141,7 @@ describe('a terminal', () => {
     expect(seen()).toBe('held');
   });
 
-  it('has a size, and tells the foreground when that changes', () => {
+  it('has a size, and signals the foreground when that changes', () => {
     const { message } = ioctl(SHELL, TTY_GET_SIZE);
     expect([message.words[IOCTL_VALUE], message.words[IOCTL_COLUMNS]]).toEqual([24, 80]);
     terminals.resize(terminal, 50, 132);

@@ -3,7 +3,7 @@ import { type Endpoint, OK } from '@drvs/drvmm-core';
 import { z } from 'zod';
 import { TERMINAL_NUMBERS, Terminal, TerminalSnapshot, type TerminalUsers } from './terminal.js';
 
-/** Ids have 16 bits: so many terminals of one number are told apart. */
+/** Ids have 16 bits: so many terminals of one number are distinct. */
 const SERIALS = 65_536 / TERMINAL_NUMBERS;
 const ROWS = 24;
 const COLUMNS = 80;
@@ -23,12 +23,12 @@ export class Terminals {
   readonly #terminals = new Map<number, Terminal>();
   #serial = 0;
   #users = NOBODY;
-  /** Told when a program that waits for the terminal may go on. */
+  /** Called when a program that waits for the terminal may go on. */
   onReady: (terminal: Terminal) => void = () => {};
-  /** Told when a terminal comes or goes. */
+  /** Called when a terminal comes or goes. */
   onChanged: (terminal: Terminal, isOpen: boolean) => void = () => {};
 
-  /** The processes of the DRVM, when its home begins. */
+  /** The processes of the DRVM, when its primary starts. */
   join(users: TerminalUsers): void {
     this.#users = users;
   }
@@ -107,7 +107,7 @@ export class Terminals {
     }
   }
 
-  /** Whoever has joined by the time of the call. */
+  /** Delegates to the users that have joined by the time of the call. */
   readonly #usersNow: TerminalUsers = {
     membershipOf: (endpoint: Endpoint) => this.#users.membershipOf(endpoint),
     hasGroup: (pgid, sid) => this.#users.hasGroup(pgid, sid),

@@ -1,8 +1,8 @@
 import { type Endpoint, type IpcKernel, SERVER_PRIVILEGES } from '@drvs/drvmm-core';
 import type { Server, ServerPort } from '../abi/server.js';
 
-/** The port of a server that does nothing but answer: nobody is told of anything, and nothing follows it. */
-export const answeringPort = (ipc: IpcKernel, endpoint: Endpoint): ServerPort => ({
+/** The port of a server that only replies: it sends no notifications, and has no replica. */
+export const replyPort = (ipc: IpcKernel, endpoint: Endpoint): ServerPort => ({
   reply: (to, message, data) => void ipc.reply(endpoint, to, message, data),
   notify: () => {},
   isOwn: () => {},
