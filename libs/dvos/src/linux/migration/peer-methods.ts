@@ -18,6 +18,8 @@ export const MigrationMethods = {
   'migration.send': { params: Attempt, result: z.array(CheckpointFile) },
   /** The source ends its frozen copy. */
   'migration.retire': { params: Attempt, result: Done },
+  /** The source restores the copy that it has ended, and holds it until `migration.revert`. */
+  'migration.restore': { params: Attempt, result: Done },
   'migration.release': { params: Attempt, result: Done },
   'migration.progress': { params: Attempt, result: CheckpointServices['checkpoint.progress'].result },
   'migration.revert': { params: Attempt, result: CheckpointServices['checkpoint.revert'].result },

@@ -80,6 +80,7 @@ export class SliceMigration {
     servePeers(peers, 'migration.retire', ({ id }) =>
       this.#track(this.#known(id), () => agent('checkpoint.retire', { id })),
     );
+    servePeers(peers, 'migration.restore', ({ id }) => this.#restore(this.#known(id)));
     servePeers(peers, 'migration.release', ({ id }) => {
       const attempt = this.#known(id);
       return this.#track(attempt, () =>

@@ -48,6 +48,8 @@ const FREEZE_SHARE = 0.75;
 const SHUTDOWN_OVERTIME_MS = 20_000;
 /** A task that is about to be ended gets this long to run again, so that it can handle SIGTERM. */
 const THAW_WAIT_MS = 3_000;
+/** After a failure, for a frozen task that was being ended. */
+const RETIRE_WAIT_MS = 10_000;
 
 interface Work {
   readonly task: Task;
@@ -56,6 +58,8 @@ interface Work {
   isTouched?: boolean;
   /** Of its checkpoint, once it is frozen. */
   bytes?: number;
+  /** The request that ends its frozen copy, and so frees its file locks. */
+  retiring?: Promise<object>;
   /** Why it cannot be saved. */
   failure?: DrvsError;
 }
@@ -171,10 +175,15 @@ export class Suspension {
       const store = ({ task, attempt }: Work) => attempt.call(task.index, 'checkpoint.store', {});
       await step(all, store, signal, this.#shutdown?.storeLimit);
       unsaved.push(...(await this.#endUnsaved(all, signal)));
-      await step(all, ({ task, attempt }) => attempt.call(task.index, 'migration.retire', {}), signal);
+      const retire = (each: Work) => {
+        each.retiring = each.attempt.call(each.task.index, 'migration.retire', {});
+        return each.retiring;
+      };
+      await step(all, retire, signal);
       unsaved.push(...(await this.#endUnsaved(all, signal)));
       await this.#record(all.filter(isBeingSaved));
     } catch (error) {
+      await forEach(all, restoreIfRetired);
       await forEach(all, (each) => this.#revert(each));
       primary.checkpoints.collectGarbage();
       throw error;
@@ -451,6 +460,16 @@ function shutdownWithin(timeoutMs: number): Shutdown {
     freezeLimit: after(timeoutMs * FREEZE_SHARE),
     storeLimit: after(timeoutMs),
   };
+}
+
+/** Restores a task and holds it. Before any task runs again, each must have its file locks back. `#revert` handles a failure. */
+async function restoreIfRetired({ task, attempt, retiring }: Work): Promise<void> {
+  try {
+    if (retiring && !attempt.isObsolete && (await within(RETIRE_WAIT_MS, retiring)))
+      await attempt.watch([task.index], attempt.call(task.index, 'migration.restore', {}));
+  } catch (error) {
+    logFailure(`restoring task ${task.pid} after a failed suspension`)(error);
+  }
 }
 
 /** A task that ends or is lost meanwhile is neither. */

@@ -1,0 +1,39 @@
+import { rm, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, expect, jest, test } from '@jest/globals';
+import { describeAsRoot } from '../support/requirements.js';
+import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
+
+jest.setTimeout(SLOW_MS);
+
+describeAsRoot('a suspension of a linux DRVM that fails after its tasks have ended', () => {
+  let drvm: AgentDrvm;
+  afterAll(() => drvm?.stop());
+
+  const start = async (...args) =>
+    (await drvm.call('process.start', { program: 'flock', args: ['lock', ...args] })).pid;
+
+  test('gives a task its file lock back before another can take it', async () => {
+    drvm = await AgentDrvm.linux(1);
+    const script = 'x=$(seq 1000000); echo held > state; sleep 3000; true';
+    const holder = await start('sh', '-c', script);
+    await drvm.until(async () => (await drvm.read('/home/state').catch(() => '')).length > 0);
+    // Tasks are restored four at a time, and the largest last.
+    const waiters = await Promise.all([1, 2, 3, 4].map(() => start('cat', 'state')));
+    await drvm.until(async () => {
+      const [largest] = (await drvm.call('process.list', {})).sort((a, b) => b.memoryBytes - a.memoryBytes);
+      return largest.pid === holder && largest.memoryBytes > 0;
+    });
+    // The next append fails, which is the one that records the checkpoints. The rewrite after it replaces the link.
+    const journal = join(drvm.pool, 'drvms', drvm.id, 'state/tasks.jsonl');
+    await rm(journal);
+    await symlink('missing/file', journal);
+
+    await expect(drvm.call('system.suspend', { timeoutMs: SLOW_MS })).rejects.toThrow('cannot be suspended');
+
+    await drvm.upload('/home/state', Buffer.from('free'));
+    await drvm.call('process.kill', { pid: holder, signal: 'KILL' });
+    for (const pid of waiters)
+      expect(await drvm.outputOf(pid)).toMatchObject({ stdout: 'free', exit: { exitCode: 0 } });
+  });
+});
