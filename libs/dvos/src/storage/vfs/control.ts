@@ -32,7 +32,10 @@ export interface AttachOptions {
 
 const encoder = new TextEncoder();
 
-/** VFS's interface to the other servers in its container: PM, TTY, replication. Failures throw DrvsError. */
+/**
+ * VFS's interface to the other servers in its container. Failures throw DrvsError. Replicas repeat its calls, and those
+ * of FileControl, by name: method names and arguments are part of the wire protocol.
+ */
 export class VfsControl extends FileControl {
   readonly system = new SystemFiles(this.vfs, this.paths, this);
 
