@@ -16,7 +16,7 @@ import {
 import { connectIfBusy, READ_COST_BYTES } from './direct-pipe.js';
 import { type Descriptor, Filp } from './filedes.js';
 import { Inode } from './inode.js';
-import { replyWithStream } from './socket-calls.js';
+import { replyWithStream } from './socket-table.js';
 import type { VfsCall, VfsState } from './state.js';
 
 /** `minor` of a pipe's two open files. */

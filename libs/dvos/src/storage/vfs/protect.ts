@@ -24,8 +24,7 @@ import { isOwner, mayAccess } from './access.js';
 import type { ProcessFiles } from './filedes.js';
 import type { Inode } from './inode.js';
 import { FOLLOW } from './path.js';
-import { replyWithStream } from './socket-calls.js';
-import { SocketInode } from './socket-table.js';
+import { replyWithStream, SocketInode } from './socket-table.js';
 import type { VfsCall, VfsState } from './state.js';
 import { visibleKind } from './terminal-files.js';
 

@@ -5,7 +5,6 @@ import {
   EAFNOSUPPORT,
   EAGAIN,
   ECONNREFUSED,
-  ECONNRESET,
   EINVAL,
   EISCONN,
   EMFILE,
@@ -24,7 +23,7 @@ import { NOWHERE } from '../../sockets/stream-end.js';
 import { BufferedEnd } from './buffered-connection.js';
 import { type Descriptor, Filp, type ProcessFiles } from './filedes.js';
 import { refuse } from './replicated-callers.js';
-import { type OpenEnd, Socket, SocketInode } from './socket-table.js';
+import { type OpenEnd, replyWithStream, Socket, SocketInode } from './socket-table.js';
 import type { VfsCall, VfsState } from './state.js';
 
 const KNOWN_FLAGS = calls.FD_NONBLOCK | calls.SOCKET_CLOEXEC;
@@ -178,15 +177,6 @@ function replyWithAddress({ reply }: VfsState, { address, port }: { address: num
 }
 
 // ── streams: their bytes are with the containers
-
-export function replyWithStream({ reply }: VfsState, { rights }: Descriptor, end: OpenEnd): number {
-  if (end.isLost) return ECONNRESET;
-  reply.doubles[calls.STREAM_CONNECTION] = end.connection;
-  reply.words[calls.STREAM_SIDE] = end.side;
-  reply.words[calls.STREAM_PLACE] = end.place;
-  reply.words[calls.STREAM_RIGHTS] = rights;
-  return calls.IS_STREAM;
-}
 
 export const stream: VfsCall = (vfs, process, request) => {
   const descriptor = find(process, request);

@@ -3,12 +3,14 @@ import { Message, SYSTASK } from '@drvs/drvmm-core';
 import { MAX_ALL_DATAGRAMS_BYTES, MAX_SOCKET_DATAGRAMS_BYTES } from '../../abi/file-limits.js';
 import * as inet from '../../abi/inet-protocol.js';
 import type { ServerPort } from '../../abi/server.js';
-import { EADDRINUSE, EADDRNOTAVAIL, EINVAL, OK } from '../../abi/statuses.js';
-import { FILE_DATAGRAM_SOCKET, FILE_STREAM_SOCKET } from '../../abi/vfs-calls.js';
+import { EADDRINUSE, EADDRNOTAVAIL, ECONNRESET, EINVAL, OK } from '../../abi/statuses.js';
+import * as calls from '../../abi/vfs-calls.js';
 import { ANY_ADDRESS, addressOfNode, isLoopback, LOOPBACK, nodeOfAddress } from '../../sockets/addresses.js';
 import { NOWHERE } from '../../sockets/stream-end.js';
 import type { BufferedEnd } from './buffered-connection.js';
+import type { Descriptor } from './filedes.js';
 import { Inode } from './inode.js';
+import type { VfsState } from './state.js';
 import type { WaitingCalls } from './waiting-calls.js';
 
 /** An IPv4 address and a port. */
@@ -81,7 +83,7 @@ export class Socket {
   }
 
   get isStream(): boolean {
-    return this.kind === FILE_STREAM_SOCKET;
+    return this.kind === calls.FILE_STREAM_SOCKET;
   }
 }
 
@@ -277,7 +279,7 @@ export class SocketTable {
   /** A host outside has connected to a published port. */
   #called(connection: number, place: number, from: SocketName, port: number): void {
     const to = addressOfNode(place);
-    const listener = this.find(FILE_STREAM_SOCKET, to, port);
+    const listener = this.find(calls.FILE_STREAM_SOCKET, to, port);
     const end: OpenEnd = { connection, side: 0, place, peer: NOWHERE, isDialled: false };
     // Repeated to a new primary.
     const isKnown = this.#ends.has(inet.keyOf(connection, 1));
@@ -329,4 +331,13 @@ function moved(end: OpenEnd, to: number): void {
 }
 
 const keyOfPort = (kind: number, port: number): string =>
-  `${kind === FILE_DATAGRAM_SOCKET ? 'udp' : 'tcp'}:${port}`;
+  `${kind === calls.FILE_DATAGRAM_SOCKET ? 'udp' : 'tcp'}:${port}`;
+
+export function replyWithStream({ reply }: VfsState, { rights }: Descriptor, end: OpenEnd): number {
+  if (end.isLost) return ECONNRESET;
+  reply.doubles[calls.STREAM_CONNECTION] = end.connection;
+  reply.words[calls.STREAM_SIDE] = end.side;
+  reply.words[calls.STREAM_PLACE] = end.place;
+  reply.words[calls.STREAM_RIGHTS] = rights;
+  return calls.IS_STREAM;
+}

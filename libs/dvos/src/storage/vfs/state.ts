@@ -32,7 +32,7 @@ import type { ContentStore, FileStore } from './store.js';
 import type { WaitingCalls } from './waiting-calls.js';
 
 /**
- * A call of the table: reads the request, writes `answer` and `ride`, returns the reply's type, or SUSPENDED when it
+ * A call of the table: reads the request, writes `reply` and `ride`, returns the reply's type, or SUSPENDED when it
  * has replied or will.
  */
 export type VfsCall = (vfs: VfsState, process: ProcessFiles, request: Message, data: Uint8Array) => number;

@@ -30,9 +30,9 @@ const grow = (process: GuestProcess, pages: number): number =>
 export interface ThreadEvents {
   /** It can take a process: it has started, or a turn is over. */
   idle(): void;
-  /** The process waits in an immediate call until `answer`. */
+  /** The process waits in an immediate call until `reply`. */
   called(process: GuestProcess, isGrowth: boolean): void;
-  /** It waits for that page until `answer`. */
+  /** It waits for that page until `reply`. */
   faulted?(page: number): void;
   /** The process is the kernel's again; `isPreempted`: and wants nothing of it but to go on computing. */
   returned(process: GuestProcess, isPreempted: boolean, ranMs: number): void;
