@@ -1,4 +1,7 @@
-/** The registration of the kinds of DVOS. There are two tables, so that the agent's bundle holds no container, and a container's no driver. */
+/**
+ * The registration of the kinds of DVOS. There are two tables, so that the agent's bundle holds no container, and a
+ * container's bundle no host half.
+ */
 import type { DvosKind } from '@drvs/contracts';
 import { BatchContainer } from './batch/container.js';
 import type { ContainerOptions, DvosContainer } from './driver/container.js';
