@@ -14,7 +14,6 @@ import {
 const VERSION = 1;
 /** Of one append message; the reader allows what the writer makes. */
 export const MAX_ENTRIES_PER_APPEND = 4_096;
-/** Of one piece of a snapshot. */
 export const MAX_SNAPSHOT_CHUNK_BYTES = 1024 * 1024;
 /** A whole snapshot is held in memory on both sides. */
 export const MAX_SNAPSHOT_BYTES = 1024 * 1024 * 1024;

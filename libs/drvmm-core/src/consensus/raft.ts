@@ -173,7 +173,6 @@ interface Progress {
   matchRound: number;
   /** Newest heartbeat round that it acknowledged. */
   round: number;
-  /** Newest round that it was sent. */
   sentRound: number;
   isPaused: boolean;
   inflight: { last: number; bytes: number }[];
@@ -464,8 +463,6 @@ export class Raft {
     return lastChange <= commit && termStart <= commit;
   }
 
-  // ── time ──────────────────────────────────────────────────────────────────────────────────────────────────────
-
   #tick(): void {
     this.#applyDeadlineMs = null;
     if (this.#role === RaftRole.Leader) {
@@ -496,8 +493,6 @@ export class Raft {
     const { voters } = this.configuration;
     return voters.length === 1 && voters[0] === this.id;
   }
-
-  // ── election ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   #campaign(isPre: boolean, isTransfer: boolean): void {
     this.#resetElectionDeadline();
@@ -629,8 +624,6 @@ export class Raft {
     this.#effects.push({ kind: 'role', role, term: this.#term, leader: this.#leader });
   }
 
-  // ── leadership transfer ───────────────────────────────────────────────────────────────────────────────────────
-
   #beginTransfer(to: ReplicaId): void {
     if (this.#role !== RaftRole.Leader || to === this.id || !this.configuration.voters.includes(to)) return;
     this.#transferTo = to;
@@ -654,8 +647,6 @@ export class Raft {
     if (best !== NO_REPLICA) this.#send(best, { kind: 'timeoutNow', term: this.#term });
     this.#becomeFollower(this.#term, NO_REPLICA);
   }
-
-  // ── messages ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   #receive(from: ReplicaId, message: RaftMessage): void {
     if (message.kind === 'voteRequest') {
@@ -705,8 +696,6 @@ export class Raft {
     this.#resetElectionDeadline(FIRST_ELECTION_SPREAD_MS);
     return true;
   }
-
-  // ── the follower's log ────────────────────────────────────────────────────────────────────────────────────────
 
   #receiveAppend(from: ReplicaId, message: RaftMessage & { kind: 'append' }): void {
     let { previousIndex, entries } = message;
@@ -859,8 +848,6 @@ export class Raft {
     this.#owesAck = true;
     this.#effects.push({ kind: 'restore', snapshot });
   }
-
-  // ── the leader's log ──────────────────────────────────────────────────────────────────────────────────────────
 
   #propose(id: number, data: Uint8Array): boolean {
     const reason = this.#reasonAgainst(data.length);
@@ -1056,7 +1043,6 @@ export class Raft {
     }
   }
 
-  /** The largest value that a quorum has reached. */
   #quorumValue(voters: readonly ReplicaId[], reachedBy: (id: ReplicaId) => number): number {
     const quorum = this.quorumSize(voters.length);
     let largest = 0;
@@ -1077,8 +1063,6 @@ export class Raft {
     while (this.#configurations.length > 1 && this.#configurations[1]!.index <= index)
       this.#configurations.shift();
   }
-
-  // ── membership ────────────────────────────────────────────────────────────────────────────────────────────────
 
   #configure(id: number, change: ConfigurationChange): void {
     const reason = this.#reasonAgainst(0);
@@ -1143,8 +1127,6 @@ export class Raft {
       });
     }
   }
-
-  // ── reads ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
   #read(id: number, isLeaseEnough: boolean): void {
     if (this.#role !== RaftRole.Leader || this.#reads.length >= MAX_WAITING_READS) {
@@ -1219,8 +1201,6 @@ export class Raft {
       if (this.isRoundAnswered(this.#reads[0]!.round, this.#quorumRound)) this.#serveReads();
     }
   }
-
-  // ── storage ───────────────────────────────────────────────────────────────────────────────────────────────────
 
   #compact(index: number, data: Uint8Array): void {
     const { index: configuredAt, configuration } = this.#configurations[0]!;

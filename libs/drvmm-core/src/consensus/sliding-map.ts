@@ -50,7 +50,6 @@ export class SlidingMap<Value> {
     this.#next = 0;
   }
 
-  /** The least key; undefined when there is none. */
   get firstKey(): number | undefined {
     if (this.#older.size > 0) return this.#older.keys().next().value;
     return this.#recentSize === 0 ? undefined : this.#firstRecent();

@@ -17,7 +17,6 @@ export interface MemberEvent {
   readonly kind: GroupEventKind;
   /** The endpoint of the sender, or of who has joined or left. */
   readonly member: number;
-  /** The number of the view that it belongs to. */
   readonly view: number;
   readonly data: Uint8Array;
 }

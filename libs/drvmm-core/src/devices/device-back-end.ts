@@ -154,8 +154,6 @@ export class DeviceBackEnd {
     }
   }
 
-  // ── requests
-
   #opened(device: Device, held: Held): void {
     // The caller has taken over: replies to its predecessor's requests are dropped.
     device.reading = null;
@@ -242,8 +240,6 @@ export class DeviceBackEnd {
     device.isOpen = false;
   }
 
-  // ── what the host has done
-
   /** @param status OK, or why it cannot be opened. */
   hasOpened(id: number, status: number): void {
     const device = this.#settled(id);
@@ -308,8 +304,6 @@ export class DeviceBackEnd {
     this.host.wakeLater(device.id, device.retryMs);
     device.retryMs = Math.min(device.retryMs * 2, MAX_RETRY_MS);
   }
-
-  // ── replies
 
   /** Replies to the held request of this kind, if any. */
   #end(device: Device, kind: number, status: number, data: Uint8Array = NOTHING): void {

@@ -260,8 +260,6 @@ export class DeviceRegistry {
     }
   }
 
-  // ── which there are
-
   /** The devices that container `index` announces. It repeats that whenever the primary changes. */
   announce(index: number, { life, devices }: DeviceAnnouncement): void {
     const fresh = new Map(devices.map((device) => [device.id, device]));
@@ -320,8 +318,6 @@ export class DeviceRegistry {
     this.host.changed(front.number);
   }
 
-  // ── users
-
   /** @returns OK: then `opened` is to be called; ENODEV, EBUSY, EIO, why the host cannot open it, or SUSPENDED. */
   open(number: number, isExclusive: boolean): number {
     const front = this.#fronts.get(number);
@@ -370,8 +366,6 @@ export class DeviceRegistry {
       }
     }
   }
-
-  // ── bytes
 
   /** @returns the bytes, valid until the next call; 0 at the end; a status; or SUSPENDED. */
   read(number: number, length: number): Uint8Array | number {
@@ -487,8 +481,6 @@ export class DeviceRegistry {
     else transfers.begin(caller, wanted, this.#ask(front, wanted.kind, wanted, data));
     return SUSPENDED;
   }
-
-  // ── back ends move
 
   /**
    * Exchanges the back ends of device `number` and of `to`, which nobody uses: who has the first one open goes on, on the
@@ -660,8 +652,6 @@ export class DeviceRegistry {
     }
   }
 
-  // ── the back end's replies
-
   /** Of container `index`, which the caller vouches for. */
   reply(index: number, reply: DeviceReply, data: Uint8Array): void {
     const front = [...this.#fronts.values()].find(
@@ -745,8 +735,6 @@ export class DeviceRegistry {
     this.host.changed(front.number);
     front.failure = null;
   }
-
-  // ── requests
 
   #open(front: Front): void {
     if (front.link !== 'closed' || front.contact !== 'heard') return;

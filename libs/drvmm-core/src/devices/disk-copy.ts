@@ -1,6 +1,5 @@
 import type { DiskRequest } from './disk-transfers.js';
 
-/** What is copied at a time. */
 export const COPIED_AT_ONCE = 65_536;
 
 const overlap = (a: DiskRequest, offset: number, length: number): boolean =>

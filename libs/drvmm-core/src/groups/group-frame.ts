@@ -252,7 +252,6 @@ function readCommit(reader: ByteReader): GroupBody {
   return { kind: 'commit', members, leavers, standings, components };
 }
 
-/** Bytes of a message in a frame. */
 export const groupMessageBytes = ({ after, data }: GroupMessage): number =>
   4 + 8 + 1 + 4 + 4 * after.length + 4 + data.length;
 

@@ -142,8 +142,6 @@ export class GroupMutex {
     reader.end();
   }
 
-  // ── the rules that it rests on ────────────────────────────────────────────────────────────────────────────────
-
   /** Parts that are not primary let nobody in: there is at most one part that does. */
   protected mayAdmit(isPrimary: boolean): boolean {
     return isPrimary;

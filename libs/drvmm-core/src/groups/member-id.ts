@@ -6,7 +6,6 @@ export type GroupMemberId = number;
 
 const MAX_INCARNATIONS = 2 ** 20;
 const MAX_PLACES = 2 ** 32;
-/** A group id is at most this. */
 export const MAX_MEMBER_ID = MAX_PLACES * MAX_INCARNATIONS - 1;
 
 /** `life`: larger with each start of the process at this place. */

@@ -52,7 +52,6 @@ export interface GroupTiming {
   readonly settleMs: number;
   /** Others wait so much longer, each for those before it. */
   readonly patienceMs: number;
-  /** For responses to a proposal. */
   readonly proposalMs: number;
 }
 
@@ -360,8 +359,6 @@ export class ProcessGroup {
     return !isDonor;
   }
 
-  // ── time ──────────────────────────────────────────────────────────────────────────────────────────────────────
-
   #tick(): void {
     if (this.#isUrgent) this.#transmit();
     if (this.#nowMs < this.#nextBeatMs) return;
@@ -465,8 +462,6 @@ export class ProcessGroup {
       this.#former = null;
   }
 
-  // ── which view there should be ────────────────────────────────────────────────────────────────────────────────
-
   #isHeard(id: GroupMemberId): boolean {
     const ms = this.#heard.get(id);
     return id === this.id || (ms !== undefined && this.#nowMs - ms <= this.#timing.silenceMs);
@@ -561,8 +556,6 @@ export class ProcessGroup {
     this.#queue = [];
     this.#effects.push({ kind: 'left' });
   }
-
-  // ── frames ────────────────────────────────────────────────────────────────────────────────────────────────────
 
   #receive(bytes: Uint8Array): void {
     let frame: GroupFrame;
@@ -702,8 +695,6 @@ export class ProcessGroup {
       this.#change = { ...this.#change, sinceMs: this.#nowMs - spentMs };
     }
   }
-
-  // ── from one view to the next ─────────────────────────────────────────────────────────────────────────────────
 
   #commitIfComplete(): void {
     const { id, members, leavers, states } = this.#proposal!;
@@ -902,8 +893,6 @@ export class ProcessGroup {
     this.#effects.push({ kind: 'view', view: { id, members, together, isPrimary } });
   }
 
-  // ── state ─────────────────────────────────────────────────────────────────────────────────────────────────────
-
   #give(view: ViewId, state: Uint8Array): void {
     if (compareViews(view, this.#view.id) !== 0 || this.#giverReceivers.length === 0) return;
     this.#giver = new StateGiver(state, this.#giverReceivers, this.#chunkBytes);
@@ -939,8 +928,6 @@ export class ProcessGroup {
     this.#giver?.confirmed(from, offset);
     this.#sendChunks(false);
   }
-
-  // ── multicasts ────────────────────────────────────────────────────────────────────────────────────────────────
 
   #multicast({ id, order, data }: GroupEvent & { kind: 'multicast' }): void {
     const isFull =
@@ -987,8 +974,6 @@ export class ProcessGroup {
     if (!this.#isPaused) this.#deliver(this.#view.traffic.deliver(), false);
     if (this.#queue.length > 0) this.#sendQueued();
   }
-
-  // ── sending ───────────────────────────────────────────────────────────────────────────────────────────────────
 
   #encode(body: GroupBody, view: ViewId = this.#view.id): Buffer {
     return encodeGroupFrame({ group: this.#group, from: this.id, view, body });

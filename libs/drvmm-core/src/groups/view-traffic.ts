@@ -96,8 +96,6 @@ export class ViewTraffic {
     return this.#stored.reduce((sum, { size }) => sum + size, 0);
   }
 
-  // ── sending ───────────────────────────────────────────────────────────────────────────────────────────────────
-
   /** Whether everyone keeps up. */
   get isWindowOpen(): boolean {
     let slowest = this.#sent;
@@ -136,12 +134,9 @@ export class ViewTraffic {
     return messages;
   }
 
-  /** How many of the own messages a member has. */
   hasOfOwn(member: number): number {
     return this.#reports[member]!.received[this.#self]!;
   }
-
-  // ── receiving ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** False: it is here already, or no honest sender would have sent it. */
   receive(sender: number, message: GroupMessage): boolean {
@@ -204,8 +199,6 @@ export class ViewTraffic {
     if (sent <= this.received[member]!) this.#past[member] = Math.max(this.#past[member]!, clock);
   }
 
-  // ── the rules, one method each ────────────────────────────────────────────────────────────────────────────────
-
   protected isNew(sender: number, sequence: number): boolean {
     return sequence > this.received[sender]! && !this.#stored[sender]!.has(sequence);
   }
@@ -228,8 +221,6 @@ export class ViewTraffic {
     return received[sender]! >= sequence && after.every((count, of) => received[of]! >= count);
   }
 
-  // ── giving ────────────────────────────────────────────────────────────────────────────────────────────────────
-
   /** All that may be given now, in the order in which it is to be given. */
   deliver(): Delivery[] {
     const given = this.#arrivals;
@@ -248,7 +239,6 @@ export class ViewTraffic {
     return given;
   }
 
-  /** The next ordered message of a sender. */
   #head(sender: number): GroupMessage | undefined {
     for (;;) {
       const next = this.delivered[sender]! + 1;
@@ -286,8 +276,6 @@ export class ViewTraffic {
     }
     return true;
   }
-
-  // ── the end of the view ───────────────────────────────────────────────────────────────────────────────────────
 
   /** Unordered messages that have come although something before them has not. */
   extras(): MessageName[] {

@@ -193,8 +193,6 @@ export class AsynchronousSends {
     }
   }
 
-  // ── what becomes of them ────────────────────────────────────────────────────────────────────────────────────────
-
   /** What the container `peer` says of the try `sequence`. */
   settled(
     target: number,

@@ -65,7 +65,6 @@ export class BindWaits {
     return SUSPENDED;
   }
 
-  /** The caller no longer waits. */
   forget(caller: number, sequence: number): void {
     if (this.#waits.get(caller)?.sequence === sequence) this.#waits.delete(caller);
   }

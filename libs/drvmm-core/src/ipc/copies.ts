@@ -33,13 +33,10 @@ import { UNREACHABLE } from './places.js';
 
 export type CopyDone = (status: number) => void;
 
-/** Bytes of one safecopy at most. */
 export const MAX_COPY_BYTES = 16 * 1024 * 1024;
-/** Bytes of a copy per frame. */
 const COPY_CHUNK_BYTES = 65_536;
 /** Chunks of one copy in progress at a time. */
 const COPY_WINDOW = 8;
-/** Copies that one process may have in progress. */
 const MAX_COPIES_PER_PROCESS = 64;
 /** A grant handed on by this many in a row leads nowhere (MINIX MAX_INDIRECT_DEPTH). */
 const MAX_INDIRECTIONS = 5;
@@ -66,7 +63,6 @@ interface Copy {
   flags: number;
 }
 
-/** One copy of a vector. */
 export interface CopyElement {
   readonly granter: Endpoint;
   readonly grant: number;

@@ -4,7 +4,6 @@ import type { LocalProcess } from './local-process.js';
 import { GRANT_READ, GRANT_WRITE, type GrantMemory } from './owner.js';
 import type { ProcessTable } from './process-table.js';
 
-/** Grants of one process. */
 const MAX_GRANTS_PER_PROCESS = 65_536;
 const LAST_ID = 0x7fff_ffff;
 

@@ -114,8 +114,6 @@ export class IpcKernel {
     this.#parts = parts;
   }
 
-  // ── binding ─────────────────────────────────────────────────────────────────────────────────────────────────────
-
   /**
    * Registers a process. On a container other than the primary, the primary must know its place (setLocation there) before the
    * process makes its first call: the primary rejects callers that it does not know.
@@ -169,8 +167,6 @@ export class IpcKernel {
     if (caller.isFrozen) return EMIGRATE;
     return caller.phase === Phase.Idle ? OK : EBADCALL;
   }
-
-  // ── calls ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
    * Sends a request and waits for the reply. OK: the reply is in `message`, its inline payload in lastReplyData.
@@ -396,8 +392,6 @@ export class IpcKernel {
     return watched === EDEADSRCDST ? OK : watched;
   }
 
-  // ── timed forms ─────────────────────────────────────────────────────────────────────────────────────────────────
-
   /**
    * Gives the present call of `from`, which returned SUSPENDED, this many milliseconds: then it ends with ETIMEDOUT. What
    * is left of them goes along when it moves. TIMEOUT_FOREVER takes the limit away.
@@ -466,8 +460,6 @@ export class IpcKernel {
   chaseDeadlocks(): void {
     chaseDeadlocks(this.#parts);
   }
-
-  // ── notifications and replies
 
   /**
    * Sets a bit at `to` that it receives as a message of type NOTIFY_MESSAGE. Never waits; notifications of one
@@ -606,8 +598,6 @@ export class IpcKernel {
     }
   }
 
-  // ── grants and copies ───────────────────────────────────────────────────────────────────────────────────────────
-
   /**
    * Opens a region of `owner`'s memory to `to`, to read (GRANT_READ), to write (GRANT_WRITE), or both.
    * @returns the grant's id (> 0), or a negative status.
@@ -678,8 +668,6 @@ export class IpcKernel {
     return this.#parts.copies.copy(by, granter, grant, offset, source, true, done);
   }
 
-  // ── places ──────────────────────────────────────────────────────────────────────────────────────────────────────
-
   /**
    * Says where an endpoint lives. On the primary this is authoritative, set before the process is bound on its container (so
    * that its first call is accepted) and by the commit of a migration. Elsewhere a hint that saves a question.
@@ -705,8 +693,6 @@ export class IpcKernel {
     return this.#parts.places.epochOf(endpoint);
   }
 
-  // ── frames and containers ───────────────────────────────────────────────────────────────────────────────────────
-
   /**
    * Takes a frame that arrived from `peer`. Garbage and lies are dropped and counted, and never throw.
    * @returns whether the bytes of the frame may be used again; else they may still be read
@@ -728,8 +714,6 @@ export class IpcKernel {
   peerLost(peer: number): void {
     this.#parts.losses.peerLost(peer);
   }
-
-  // ── migration ───────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
    * Stops all IPC of a process where it stands: its calls wait, senders queue, what ends is kept. DVK MIGR_START.
@@ -767,8 +751,6 @@ export class IpcKernel {
     this.#parts.migration.commitAway(endpoint, to, epoch);
   }
 
-  // ── recovery ────────────────────────────────────────────────────────────────────────────────────────────────────
-
   /**
    * (the primary) The process goes on at `index`, from a backup. Unlike after a migration, nothing from its former place is believed
    * any more, and its call is taken out of the servers' queues. @returns whether a server has taken that call and still holds it
@@ -789,8 +771,6 @@ export class IpcKernel {
   dropPostponed(caller: Endpoint): boolean {
     return this.#parts.primaryChange.dropPostponed(caller);
   }
-
-  // ── primary
 
   /** The primary's index. */
   get home(): number {

@@ -150,8 +150,6 @@ export class PrimaryChange {
     if (former !== this.#parts.index) this.#sendAgain(former);
   }
 
-  // ── barriers ────────────────────────────────────────────────────────────────────────────────────────────────────
-
   barrier(done: () => void): void {
     const id = this.#nextBarrier++ >>> 0;
     const waiting = new Set(this.#parts.places.up);
@@ -183,8 +181,6 @@ export class PrimaryChange {
     this.#barriers.delete(id);
     barrier.done();
   }
-
-  // ── parts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
   #servers(): LocalProcess[] {
     return [...this.#parts.table.processes].filter(

@@ -259,8 +259,6 @@ export class Swim {
     return this.#effects;
   }
 
-  // ── the rules, one method each ────────────────────────────────────────────────────────────────────────────────
-
   /** Whether what is said is newer than what is known: by incarnation, and within one the worse news. */
   protected isNews(update: MemberUpdate, known: Readonly<Member>): boolean {
     if (known.state === MemberState.Left || known.state === MemberState.Dead) {
@@ -286,8 +284,6 @@ export class Swim {
   protected notifiesSuspect(): boolean {
     return true;
   }
-
-  // ── time ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
   #tick(): void {
     for (const [name, suspicion] of this.#suspicions) {
@@ -445,8 +441,6 @@ export class Swim {
     return slice.length;
   }
 
-  // ── frames ────────────────────────────────────────────────────────────────────────────────────────────────────
-
   #receive(bytes: Uint8Array): void {
     let frame: MembershipFrame;
     try {
@@ -546,8 +540,6 @@ export class Swim {
       frame: encodeMembershipFrame({ from: name, fromAddress: address, message, updates, rider }),
     });
   }
-
-  // ── what is known ─────────────────────────────────────────────────────────────────────────────────────────────
 
   #learn(update: MemberUpdate): void {
     if (update.name === this.#self.name) {
@@ -672,8 +664,6 @@ export class Swim {
   #updateOf({ name, address, incarnation, state, metadata }: Readonly<Member>): MemberUpdate {
     return { name, address, incarnation, state, metadata, witness: this.#self.name };
   }
-
-  // ── whom to probe ─────────────────────────────────────────────────────────────────────────────────────────────
 
   #intoOrder(name: string): void {
     // Anywhere in what is still to come or has been: else all would probe a newcomer at the same time.

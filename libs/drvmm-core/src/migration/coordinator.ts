@@ -137,7 +137,6 @@ export class MigrationCoordinator {
     return [...this.#inFlight.values()].map(({ id, request }) => ({ id, request }));
   }
 
-  /** The id that the next migration gets. */
   get nextId(): number {
     return this.#nextId;
   }

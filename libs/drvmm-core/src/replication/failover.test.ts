@@ -84,8 +84,6 @@ class World {
     });
   }
 
-  // ── links
-
   #link(a: Container, b: Container) {
     const name = [a.index, b.index].sort().join('-');
     const link = this.#links.get(name) ?? { session: 0, isUp: true, lastMs: 0 };
@@ -180,8 +178,6 @@ class World {
     for (const entry of this.answered) if (!entries.has(entry)) throw new Error(`${entry} is lost`);
   }
 
-  // ── the group
-
   /** Takes place once, or twice, whenever a majority is heard. */
   #ask(from: Container, command: ReplicaSetCommand, take: (config: ReplicaSetConfig | null) => void): void {
     this.#later(from, this.random.between(0.1, MAX_DELAY_MS), () => {
@@ -215,8 +211,6 @@ class World {
       else container.following = null;
     }
   }
-
-  // ── what primaries and followers do
 
   #work(container: Container): void {
     this.#later(container, this.random.between(1, 10), () => {

@@ -104,8 +104,6 @@ export class Failover {
     return this.#sent - (this.#followers.get(life)?.acked ?? this.#sent);
   }
 
-  // ── primary
-
   /** This container is the primary; `config` says so too, or there is none yet. */
   serve(epoch: number, config: ReplicaSetConfig | null): void {
     this.#role = 'home';
@@ -140,8 +138,6 @@ export class Failover {
     return this.#goOn();
   }
 
-  // ── followers
-
   /**
    * This container holds all that the primary of this epoch has done up to a batch, and takes every one from then on. (What it
    * may have asked before still gets its response.)
@@ -170,8 +166,6 @@ export class Failover {
   homeLost(): FailoverEffect[] {
     return this.primaryLost();
   }
-
-  // ── the group
 
   answered(config: ReplicaSetConfig | null): FailoverEffect[] {
     const asked = this.#asked;

@@ -208,8 +208,6 @@ export class IpcWorld {
     return this.thawing === guest;
   }
 
-  // ── what must hold ───────────────────────────────────────────────────────────────────────────────────────────
-
   nextNumber(from: Endpoint, to: Endpoint): number {
     const key = `${from}>${to}`;
     const number = (this.sent.get(key) ?? 0) + 1;
@@ -307,8 +305,6 @@ export class IpcWorld {
     this.checkData(message, data);
     if (message.words[3] === 1) guest.owes.set(source, message.words[2]!);
   }
-
-  // ── what happens ─────────────────────────────────────────────────────────────────────────────────────────────
 
   act(guest: Guest): void {
     if (!guest.isAlive || guest.isMoving || guest.doing !== 'nothing') return;
@@ -497,8 +493,6 @@ export class IpcWorld {
       this.kernels[guest.node]!.cancel(guest.endpoint);
   }
 
-  // ── moves and deaths ─────────────────────────────────────────────────────────────────────────────────────────
-
   startMigration(): void {
     const guest = this.guests[this.below(this.guests.length)]!;
     if (!guest.isAlive || guest.isMoving) return;
@@ -683,8 +677,6 @@ export class IpcWorld {
       if (at >= 0) this.migrations.splice(at, 1);
     }
   }
-
-  // ── the run ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   run(steps: number, faults: { deaths: boolean; cuts: boolean; crashes: boolean; chases?: boolean }): void {
     let generation = 1;

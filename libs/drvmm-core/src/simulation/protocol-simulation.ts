@@ -171,8 +171,6 @@ class ProtocolSimulation {
     }
   }
 
-  // ── faults ────────────────────────────────────────────────────────────────────────────────────────────────────
-
   #has(kind: FaultKind): boolean {
     return this.#options.faults.includes(kind);
   }
@@ -323,8 +321,6 @@ class ProtocolSimulation {
     }
     world.after(random.between(200, 2_500), () => world.unblockAll());
   }
-
-  // ── the end ───────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** All faults end; within HEAL_MS everyone is served again and of one mind. */
   #heal(): void {

@@ -25,7 +25,6 @@ export class SeededRandom {
   /** In [0, 1). */
   readonly next = (): number => this.u32() / 4_294_967_296;
 
-  /** An integer in [0, below). */
   below(below: number): number {
     return Math.floor(this.next() * below);
   }

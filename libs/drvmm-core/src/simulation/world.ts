@@ -146,8 +146,6 @@ export class World {
     }
   }
 
-  // ── network ───────────────────────────────────────────────────────────────────────────────────────────────────
-
   block(from: number, to: number): void {
     this.#blocked.add(from * this.nodes.length + to);
   }

@@ -177,8 +177,6 @@ export class SyncClient {
     this.#send(call);
   }
 
-  // ── asking, and asking again ──────────────────────────────────────────────────────────────────────────────────
-
   #sendDue(): void {
     this.#nextDueMs = Number.POSITIVE_INFINITY;
     if (this.#keeper === null && (this.#session === 0 || this.#nowMs >= this.#renewDueMs))
@@ -255,8 +253,6 @@ export class SyncClient {
     }
     return { acknowledged, awaited };
   }
-
-  // ── responses
 
   #receive(bytes: Uint8Array): void {
     let frame: SyncFrame;

@@ -46,7 +46,6 @@ export function encodeSyncFrame(frame: SyncFrame): Buffer {
   return checksumFrame(FrameProtocol.Synchronization, VERSION, KINDS.indexOf(frame.kind), writer);
 }
 
-/** A response frame of a result that is encoded already. */
 export const encodeResponse = (request: number, result: Uint8Array): Buffer =>
   checksumFrame(
     FrameProtocol.Synchronization,

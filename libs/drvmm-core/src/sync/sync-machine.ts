@@ -159,8 +159,6 @@ export class SyncMachine implements StateMachine {
     return encodeResult(syncResult(SyncStatus.Done, first?.token ?? 0, first?.value ?? EMPTY));
   }
 
-  // ── the rules, one method each ────────────────────────────────────────────────────────────────────────────────
-
   /** The result of an operation done before. */
   protected resultOf(results: ReadonlyMap<number, SyncResult>, sequence: number): SyncResult | undefined {
     return results.get(sequence);
@@ -197,8 +195,6 @@ export class SyncMachine implements StateMachine {
   protected leavesBehind(_session: SessionId): boolean {
     return false;
   }
-
-  // ── sessions ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   #advance(stampMs: number): void {
     this.#timeMs = this.timeAfter(this.#timeMs, stampMs);
@@ -322,8 +318,6 @@ export class SyncMachine implements StateMachine {
     this.#sessions.get(sessionId)?.results.set(sequence, result);
     this.#notices.push({ session: sessionId, sequence, result });
   }
-
-  // ── operations ────────────────────────────────────────────────────────────────────────────────────────────────
 
   #operate(session: Session, sequence: number, operation: SyncOperation): SyncResult {
     switch (operation.kind) {
@@ -493,8 +487,6 @@ export class SyncMachine implements StateMachine {
       }
     }
   }
-
-  // ── snapshots ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   snapshot(): Uint8Array {
     const w = new ByteWriter(4_096).u8(SNAPSHOT_VERSION).u64(this.#timeMs).u64(this.#lastToken);

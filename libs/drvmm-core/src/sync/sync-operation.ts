@@ -27,7 +27,6 @@ export type SyncOperation =
       value: Uint8Array;
     }
   | { kind: 'release'; name: string; token: number }
-  /** Waits until as many as `parties` have entered. */
   | { kind: 'enter'; name: string; parties: number }
   /** Gives the exclusive lock up and waits for a signal; done when the lock is held again, with a new token. */
   | { kind: 'wait'; name: string; lock: string; token: number }

@@ -1,6 +1,5 @@
 import { performance } from 'node:perf_hooks';
 
-/** The longest that a Node timer waits. */
 const LONGEST_MS = 2_147_483_647;
 
 /** Ticks a core without I/O at its deadline: to be called after each of its steps, which costs a comparison. */

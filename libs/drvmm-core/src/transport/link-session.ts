@@ -173,8 +173,6 @@ export class LinkSession {
     return this.#isUp && this.#nowMs - this.#lastHeardMs > this.#options.lostAfterMs / 4;
   }
 
-  // ── events of the shell ──────────────────────────────────────────────────────────────────────────────────────
-
   /** A connection whose other end has proved to be the peer. An earlier one must be gone. */
   connected(nowMs: number): void {
     if (this.#connection !== Connection.None) throw new Error('the session has a connection already');
@@ -258,8 +256,6 @@ export class LinkSession {
     this.#isFull = false;
     if (this.#connection === Connection.Open) this.flush();
   }
-
-  // ── sending ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** False: taken, but the peer is behind (or not up: dropped). */
   sendIpc(frame: Uint8Array): boolean {
@@ -363,8 +359,6 @@ export class LinkSession {
     this.#lastWrittenMs = this.#nowMs;
     if (!this.#port.write(bytes)) this.#isFull = true;
   }
-
-  // ── receiving ────────────────────────────────────────────────────────────────────────────────────────────────
 
   #take(kind: LinkKind, flags: number, sequence: number, ack: number, body: Uint8Array): boolean {
     if (kind === LinkKind.Ipc && this.#connection === Connection.Open) {
@@ -507,8 +501,6 @@ export class LinkSession {
     }
     this.#port.wantsFlush();
   }
-
-  // ── the end ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Gives the session up; the next connection begins a new one. */
   lose(reason: string): void {

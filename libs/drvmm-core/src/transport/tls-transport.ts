@@ -328,8 +328,6 @@ class TlsTransport implements Transport {
     peer.session.goodbye(reason);
   }
 
-  // ── connections ──────────────────────────────────────────────────────────────────────────────────────────────
-
   #accepted(socket: TLSSocket): void {
     const index = peerIndexOf(socket, this.#options.drvmId);
     // TLS has checked the signature; the name says which container it is. Lower ones are dialled, not awaited.

@@ -64,8 +64,6 @@ export class Overflow {
     this.#holder = new FolderHolder(parts.options.dataFolder);
   }
 
-  // ── sizes
-
   #diskOf(spec: ContainerSpec, index: number): number {
     const reported = spec.peers.find((peer) => peer.index === index)?.diskGiB;
     const own = index === spec.index ? spec.limits.diskGiB : undefined;
@@ -92,8 +90,6 @@ export class Overflow {
       Math.min(this.#spreadBytes(spec), own + MAX_OVERFLOW_GIB * this.parts.diskUnitBytes),
     );
   }
-
-  // ── the primary
 
   get #active() {
     return this.#attached !== null && this.#attached.storage === this.parts.seat?.storage
@@ -264,8 +260,6 @@ export class Overflow {
     return Math.max(0, neededBytes - this.#stagingBytes - GEOMETRY.extentBytes - this.#replacedBytes);
   }
 
-  // ── calls that wait
-
   /** @returns whether the call of a process will be served again */
   postpone(message: Message, data: Uint8Array): boolean {
     this.#hasPostponed = true;
@@ -344,8 +338,6 @@ export class Overflow {
       details: { class: 'diskGiB' },
     });
   }
-
-  // ── peers and specs
 
   serve(peer: number, rpc: RpcPeer): void {
     serveHolder(rpc, this.#holder, () => {

@@ -5,7 +5,6 @@ export const PRIMARY_RESTARTED = 'the DRVM’s home container was restarted';
 
 /** The sessions with the other containers, and what follows when one begins or ends. */
 export class PeerSessions {
-  /** Of the sessions with the peers that are up. */
   readonly incarnations = new Map<number, string>();
   primaryIncarnation: string | null = null;
   /** The session with the primary has ended, and no successor is known. */

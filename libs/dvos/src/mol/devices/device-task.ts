@@ -40,7 +40,6 @@ const PRIVILEGES: Privileges = {
   kernelCalls: new Set([...BETWEEN_TASKS, ...BATCH_MESSAGES]),
 };
 
-/** Checks for hung devices in each timeout. */
 const CHECKS_PER_TIMEOUT = 8;
 export const DEVICE_TIMEOUT_MS = 60_000;
 const FAILURES_WITHIN_MS = 60_000;

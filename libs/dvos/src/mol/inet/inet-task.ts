@@ -110,8 +110,6 @@ export class InetTask {
     );
   }
 
-  // ── supervision
-
   #makeStreams(): Streams {
     const host = this.#host;
     const { ipc } = host;
@@ -176,8 +174,6 @@ export class InetTask {
     for (const process of processes) this.#host.rouse(process);
   }
 
-  // ── from the container
-
   setGrants(grants: NetworkGrants = NO_GRANTS): void {
     this.#gateway.setGrants(grants);
   }
@@ -226,8 +222,6 @@ export class InetTask {
     return true;
   }
 
-  // ── to VFS
-
   #notifyPrimary(type: number, { connection, side }: StreamEnd, data?: Uint8Array): void {
     const message = this.#message;
     message.type = type;
@@ -262,8 +256,6 @@ export class InetTask {
     this.#message.type = INET_ENDS;
     this.#host.ipc.post(SYSTASK(this.#host.ipc.index), VFS, this.#message, new Uint8Array(data.buffer));
   }
-
-  // ── containers
 
   /** The link to the container has more than enough to do. */
   behind(place: number): void {

@@ -1,7 +1,6 @@
 import { type ContainerPeer, DrvsError } from '@drvs/contracts';
 import type { SystaskPort } from './systask.js';
 
-/** A node of the DRVM as the primary sees it. */
 export interface DrvmNode {
   readonly index: number;
   readonly name: string;

@@ -206,7 +206,6 @@ export type SystaskPort = <M extends Method>(
   options?: { body?: Uint8Array; timeoutMs?: number },
 ) => Promise<Result<M>>;
 
-/** Parts in progress at most. */
 const MAX_PARTS_IN_FLIGHT = 32;
 /** Their bytes: they fill the window of the control lane. What came beyond it would be copied once more, to wait. */
 const MAX_BYTES_IN_FLIGHT = 7 * PART_BYTES;

@@ -101,8 +101,6 @@ export class BackupStream {
     this.#dropShadow();
   }
 
-  // ── the log
-
   number(value: number): void {
     if (!this.window.isRecording) return;
     this.#writer.number(value);
@@ -194,8 +192,6 @@ export class BackupStream {
       cpuMs: cpuMsUsed + host.processor.msOfTurn(this.process),
     };
   }
-
-  // ── checkpoints
 
   /** The process has become another program. */
   replaced(): void {

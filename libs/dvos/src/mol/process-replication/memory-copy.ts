@@ -5,7 +5,6 @@ const BLOCKS_PER_PIECE = PART_BYTES / BLOCK_BYTES;
 /** For an estimate of what has changed. */
 const SAMPLED_BLOCKS = 256;
 
-/** The blocks of one piece of a memory that have changed. */
 export interface ChangedPiece {
   readonly piece: number;
   readonly blocks: readonly number[];

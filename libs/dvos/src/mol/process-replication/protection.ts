@@ -126,8 +126,6 @@ export class Protection {
     };
   }
 
-  // ── births and ends
-
   /** Before the process is launched. Resolves when a failover would know of it, and so could undo its start. */
   enter(entry: ProcessEntry): Promise<void> {
     this.forget(entry);
@@ -255,8 +253,6 @@ export class Protection {
       if (entry.ending === null) this.#o.signalled(entry, each.signal, each.change);
   }
 
-  // ── nodes
-
   /** Whether a report about the process comes from a copy that has been replaced. */
   isStale(endpoint: Endpoint, peer: number): boolean {
     const entry = this.#o.table.byEndpoint(endpoint);
@@ -331,8 +327,6 @@ export class Protection {
     this.refresh(entry);
     return true;
   }
-
-  // ── the work
 
   /** Brings the process to where it should be: running, with its signals, and with a backup. Ends work that is in progress. */
   refresh(entry: ProcessEntry): void {

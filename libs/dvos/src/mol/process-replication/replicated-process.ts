@@ -112,8 +112,6 @@ export class ReplicatedProcess implements InputLog {
     for (const { reject } of this.#waiters.splice(0)) reject(gone(this.process));
   }
 
-  // ── inputs
-
   clock(ms: number): number {
     if (!this.isInCall) return ms;
     if (this.#replay !== null) return this.#replayed(this.#replay.log.number()) ?? ms;
@@ -159,8 +157,6 @@ export class ReplicatedProcess implements InputLog {
   replaced(): void {
     this.#stream?.replaced();
   }
-
-  // ── calls
 
   sendrec(to: Endpoint, data: Uint8Array): number {
     const { process } = this;
@@ -258,8 +254,6 @@ export class ReplicatedProcess implements InputLog {
     return isSettled;
   }
 
-  // ── the primary's orders
-
   get isHeld(): boolean {
     return this.#isHeld && !this.#isClosed;
   }
@@ -343,8 +337,6 @@ export class ReplicatedProcess implements InputLog {
     for (const { reject } of copies) reject(error);
     return copies.length > 0;
   }
-
-  // ── recovery
 
   get isReplaying(): boolean {
     return this.#replay !== null;

@@ -35,7 +35,6 @@ export interface LauncherOptions {
 /** What it has seen of the nodes that come into question. */
 export type NodesSeen = readonly { readonly node: DrvmNode; readonly counters: NodeCounters }[];
 
-/** What a program needs to begin. */
 export interface ProgramNeeds {
   /** Of its first memory. */
   readonly bytes: number;

@@ -210,7 +210,6 @@ export class Recorder {
     this.#during(at, () => server.onCancelled?.(caller));
   }
 
-  /** A server's reply. */
   reply(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array = NO_BYTES): void {
     const { ipc, calls } = this.#host;
     // A recovered process may still be repeating earlier calls than this one.

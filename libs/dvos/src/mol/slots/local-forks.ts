@@ -115,7 +115,6 @@ export class LocalForks {
     return this.#stock.withOffspring(endpoints);
   }
 
-  /** The primary has changed or reconnected. */
   primaryChanged(): void {
     this.#stock.primaryChanged();
     this.#sendSoon();

@@ -44,8 +44,6 @@ export class ImageFolder {
     this.#manifestPath = join(this.path, 'manifest.json');
   }
 
-  // ── reading
-
   /** @returns null when there is no image. @throws DrvsError StorageDamaged */
   head(): z.infer<typeof ManifestHead> | null {
     const bytes = readIfThere(this.#manifestPath);
@@ -73,8 +71,6 @@ export class ImageFolder {
   openMemory(index: number): Promise<FileHandle> {
     return open(join(this.path, `memory.${index}`), 'r').catch(missing('the memory of a node'));
   }
-
-  // ── writing
 
   async begin(): Promise<void> {
     await this.remove();

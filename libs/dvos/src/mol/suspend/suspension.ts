@@ -147,8 +147,6 @@ export class Suspension {
       node.call('image.abort', {}).catch(() => undefined);
   }
 
-  // ── suspending
-
   /** At the primary. */
   suspend({ timeoutMs, unlessIdle }: Params<'system.suspend'>): Promise<SuspendResult> {
     const { parts } = this;
@@ -232,8 +230,6 @@ export class Suspension {
     const reason = 'it was suspended and then not stopped';
     this.#timer = setTimeout(() => this.parts.restart(reason), STOPPED_WITHIN_MS).unref();
   }
-
-  // ── waiting
 
   /** Opens the files of a primary that has no predecessor in this incarnation: dormant, if an image fits them. */
   open(primaryFolder: string): PrimarySeat {
@@ -345,8 +341,6 @@ export class Suspension {
   get isGuarding(): boolean {
     return this.#busy !== null || this.#image !== null || this.result !== null;
   }
-
-  // ── resuming
 
   /** Begins to resume, if an image waits for that. */
   resume(): void {

@@ -199,7 +199,6 @@ export class PrimaryRecord {
     this.#doom(FORMER);
   }
 
-  /** Of the folders that there are. */
   #epochs(): number[] {
     const epochs = hostFiles
       .list(this.dataFolder)

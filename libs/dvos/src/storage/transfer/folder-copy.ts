@@ -67,8 +67,6 @@ export class FolderCopy implements FileChanges {
     return this.#copied.size;
   }
 
-  // ── FileChanges
-
   written(path: string, from: number, to: number): void {
     this.#touched.add(path);
     const copied = this.#copied.get(path);
@@ -90,8 +88,6 @@ export class FolderCopy implements FileChanges {
     this.#touched.delete(path);
     if (this.#copied.delete(path)) this.#gone.add(path);
   }
-
-  // ── rounds
 
   /** @returns bytes sent. */
   async round(): Promise<number> {

@@ -100,8 +100,6 @@ class Simulation {
     return NODES.map((index) => ({ ...peer(index), isClosed: index === this.#closed }));
   }
 
-  // ── time
-
   async #until(isTrue: () => boolean): Promise<void> {
     const { world } = this;
     const deadlineMs = world.nowMs + HANG_MS;
@@ -145,8 +143,6 @@ class Simulation {
       );
     });
   }
-
-  // ── faults
 
   async #episode(): Promise<void> {
     const { random } = this.world;

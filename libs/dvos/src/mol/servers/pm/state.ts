@@ -33,7 +33,6 @@ export interface PmActions {
   signalGroup(entries: readonly ProcessEntry[], signal: number): Promise<void>;
   /** Moves a process; `done` gets the status for the one who asked. */
   migrate(entry: ProcessEntry, index: number, done: (status: number) => void): void;
-  /** Whether there is a node of this index. */
   hasNode(index: number): boolean;
   /** Indexes of all nodes. */
   nodes(): number[];
