@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs';
 
-/** Imports go one way: apps -> libs/dvos -> libs/drvmm-core -> libs/contracts; libs/policy and libs/client -> libs/contracts; libs/input imports no library; apps never import each other. */
+/** Imports go one way: apps -> libs/dvos -> libs/drvmm-core -> libs/contracts; libs/policy, libs/client and libs/input -> libs/contracts; apps never import each other. */
 const mayImport = {
   'libs/contracts': [],
-  'libs/input': [],
+  'libs/input': ['contracts'],
   'libs/policy': ['contracts'],
   'libs/client': ['contracts'],
   'libs/drvmm-core': ['contracts'],
@@ -157,7 +157,7 @@ export default {
         path: '^libs/([^/]+)/(src|dist)/',
         pathNot: [
           '^libs/$2/',
-          '/(src|dist)/((async|loader|graphql|host|membership|node|storage|tables)/)?index\\.(ts|js)$',
+          '/(src|dist)/((async|loader|localizable|graphql|host|membership|node|storage|tables)/)?index\\.(ts|js)$',
         ],
       },
     },

@@ -242,6 +242,7 @@ async function buildAll() {
     const reads = [
       'apps/portal',
       'libs/input',
+      'libs/contracts/src/localizable',
       'apps/api/schema.graphql',
       'node_modules/next/package.json',
       'package-lock.json',

@@ -8,7 +8,7 @@ const config: CodegenConfig = {
     './src/gen/': {
       preset: 'client',
       presetConfig: { fragmentMasking: false },
-      config: { useTypeImports: true, scalars: { JSON: 'unknown' } },
+      config: { useTypeImports: true, scalars: { Localizable: '@drvs/contracts/localizable#Localizable' } },
     },
   },
   ignoreNoDocuments: true,

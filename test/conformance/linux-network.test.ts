@@ -325,7 +325,7 @@ describeAsRoot('the private network of a linux DRVM', () => {
     expect(await connectionObstacle(mover.pid)).toBeUndefined();
     expect(await reaches(mover, PUBLIC)).toBe(true);
     // A drain would end it with the slice where it was opened, so the agent keeps such a task there.
-    expect(await connectionObstacle(mover.pid)).toContain(`${PUBLIC}:${ECHO_PORT}`);
+    expect(String(await connectionObstacle(mover.pid))).toContain(`${PUBLIC}:${ECHO_PORT}`);
     for (const [from, to] of [
       [0, 2],
       [2, 1],

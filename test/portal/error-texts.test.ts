@@ -1,22 +1,37 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DrvsError, ERROR_CODES } from '@drvs/contracts';
-import { parseMemoryMiB } from '@drvs/input';
+import { DrvsError, ERROR_CODES, joinMessages, localize, msg, replaceValue } from '@drvs/contracts';
+import { parseInstant, parseMemoryMiB } from '@drvs/input';
+import { readTable } from '@drvs/input/tables';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { NewDrvm } from '../../apps/api/src/drvms/placement/drvm-request.js';
-import { fromZod } from '../../apps/api/src/platform/http/problem.filter.js';
-import { Catalog } from '../../apps/portal/src/i18n/catalog.js';
+import { z } from 'zod';
+import { fromZod, toDrvsError, toProblem } from '../../apps/api/src/platform/http/problem.filter.js';
 import { errorTexts } from '../support/error-texts.js';
 
 const read = (path: string) =>
   JSON.parse(readFileSync(join(import.meta.dirname, '../../apps/portal/src', path), 'utf8'));
 const { errors, parts } = read('i18n/errors.es.json') as Record<'errors' | 'parts', Record<string, string>>;
-const catalog = new Catalog({ ...parts, ...errors });
-const filled = (template: string) => template.replace(/\{(\d)\*?\}/g, 'value$1');
+const catalog = new Map(Object.entries({ ...parts, ...errors }));
+const sent = (value) => JSON.parse(JSON.stringify(value));
+
+/** From a container through the API to the browser. */
+function inSpanish(error) {
+  const { texts, detail } = sent(toProblem(DrvsError.fromBody(sent(error.toBody()))));
+  expect(detail).toBe(error.message);
+  return localize(texts?.message ?? detail, catalog);
+}
+
+function thrownBy(parse, text) {
+  try {
+    parse(text);
+  } catch (error) {
+    return toDrvsError(error);
+  }
+}
 
 describe('Errors in Spanish', () => {
-  const inSource = errorTexts();
+  const { ids, untagged } = errorTexts();
 
   it('have a title for each code', () => {
     expect(Object.keys(read('messages/es.json').apiTexts.errors).sort()).toEqual(
@@ -25,41 +40,79 @@ describe('Errors in Spanish', () => {
   });
 
   it('have a translation of each message and hint in the source, and of no other', () => {
-    expect(inSource.size).toBeGreaterThan(900);
-    expect([...inSource].filter(([text]) => !(text in errors))).toEqual([]);
-    expect(Object.keys(errors).filter((text) => !inSource.has(text))).toEqual([]);
+    expect(ids.size).toBeGreaterThan(900);
+    expect([...untagged]).toEqual([]);
+    expect([...ids].filter(([id]) => /[a-z]{2}/i.test(id) && !catalog.has(id))).toEqual([]);
+    const fromZodItself = /^(Too|Invalid|Unrecognized) /;
+    const withValues = Object.keys(parts).filter((id) => id.includes('{0}') && !fromZodItself.test(id));
+    expect([...Object.keys(errors), ...withValues].filter((id) => !ids.has(id))).toEqual([]);
   });
 
-  it('are each found by their own text, with their values in place', () => {
-    const wrong = Object.entries({ ...parts, ...errors }).filter(
-      // Where two values touch, their boundary cannot be seen.
-      ([text, spanish]) => !text.includes('}{') && catalog.translate(filled(text)) !== filled(spanish),
+  it('use no value that their message lacks', () => {
+    const isWrong = ([id, spanish]) =>
+      [...spanish.matchAll(/\{(\d+)/g)].some(([, nth]) => !id.includes(`{${nth}}`));
+    expect([...catalog].filter(isWrong)).toEqual([]);
+  });
+
+  it.each([
+    [z.number().min(192), 1, 'debe ser al menos 192'],
+    [z.string(), undefined, parts['Invalid input: expected {0}, received undefined']],
+    [
+      z.string(),
+      1,
+      localize({ id: 'Invalid input: expected {0}, received {1}', values: ['string', 'number'] }, catalog),
+    ],
+    [z.enum(['on', 'off']), 'up', parts['Invalid option: expected one of {0}'].replace('{0}', '"on"|"off"')],
+  ])('translate what a validation reports (%#)', (schema, size, spanish) => {
+    expect(inSpanish(fromZod(z.object({ size: schema }).safeParse({ size }).error))).toBe(`size: ${spanish}`);
+  });
+
+  it('translate what a parser reports, also inside another message', () => {
+    const cause = thrownBy(parseMemoryMiB, '512').texts.message;
+    const error = new DrvsError('InvalidInput', msg`${'ana'} (${3} of ${30}): ${cause}`);
+    expect(error.message).toBe('ana (3 of 30): 512 has no unit');
+    expect(inSpanish(error)).toBe('ana (3 de 30): a 512 le falta la unidad');
+    expect(inSpanish(thrownBy(parseInstant, 'soon'))).toBe('"soon" no es una fecha ni una hora');
+  });
+
+  it('translate the notices of an import', () => {
+    const { noticeTexts } = readTable(Buffer.from('name,up\nana,1'), {
+      headers: { name: ['name'] },
+      required: ['name'],
+    });
+    expect(sent(noticeTexts).map((text) => localize(text, catalog))).toEqual(['no se usa la columna "up"']);
+  });
+
+  it('translate each item of a list, and the name of a state', () => {
+    const list = joinMessages(
+      [
+        replaceValue(msg`${'draft'} is not a directory`, 'draft', '/a'),
+        'its node failed',
+        msg`${'up'} is ${'up'}`,
+      ],
+      '; ',
     );
-    expect(wrong).toEqual([]);
+    expect(inSpanish(new DrvsError('StateConflict', list))).toBe(
+      `/a no es una carpeta; ${parts['its node failed']}; up está ${parts.up}`,
+    );
   });
 
-  it('translate what a validation or a parser says, also inside another message', () => {
-    const invalid = NewDrvm.safeParse({ name: 'aula', cpu: 1, memoryMiB: 1 }).error!;
-    expect(catalog.translate(fromZod(invalid).message)).toBe('memoryMiB: debe ser al menos 192');
-    let message = '';
-    try {
-      parseMemoryMiB('512');
-    } catch (error) {
-      ({ message } = DrvsError.from(error));
-    }
-    expect(catalog.translate(`ana (3 of 30): ${message}`)).toBe('ana (3 de 30): a 512 le falta la unidad');
-  });
-
-  it('leave an unknown sentence alone', () => {
-    for (const text of ['the fan is out of order', 'cats have no lease and are not stopped'])
-      expect(catalog.translate(text)).toBeUndefined();
+  it('stay in English if they come without their values, or with those of another message', () => {
+    const body = new DrvsError('NotFound', msg`there is no DRVM ${'a'}`).toBody();
+    expect(inSpanish(DrvsError.fromBody({ ...body, texts: undefined }))).toBe('there is no DRVM a');
+    expect(inSpanish(DrvsError.fromBody({ ...body, message: 'it is gone' }))).toBe('it is gone');
   });
 
   it("keep users' text as it is", () => {
     fc.assert(
-      fc.property(fc.oneof(fc.string(), fc.constantFrom('running', '$& {0*}')), (name) => {
-        expect(catalog.translate(`there is no DRVM ${name}`)).toBe(`no existe la DRVM ${name}`);
-      }),
+      fc.property(
+        fc.oneof(fc.string(), fc.constantFrom('running', '$& {0*}', 'there is no DRVM {0}')),
+        (name) => {
+          const error = new DrvsError('NotFound', msg`there is no DRVM ${name}`);
+          expect(error.message).toBe(`there is no DRVM ${name}`);
+          expect(inSpanish(error)).toBe(`no existe la DRVM ${name}`);
+        },
+      ),
     );
   });
 });

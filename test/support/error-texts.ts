@@ -5,54 +5,61 @@ import { join } from 'node:path';
 import ts from 'typescript';
 
 const ROOT = join(import.meta.dirname, '../..');
-const SOURCES = ['apps/api/src/**/*.ts', 'libs/{contracts,dvos,input,policy}/src/**/*.ts'];
+const SOURCES = [
+  'apps/{api,node-agent}/src/**/*.ts',
+  'libs/{contracts,drvmm-core,dvos,input,policy}/src/**/*.ts',
+];
 const NOT_SOURCE = /\.test\.ts$|\/gen\/|\/testing\//;
-/** Start-up, commands on the API's host, and the protocols themselves: only operators and programmers read these. */
+/** Start-up, commands on the API's host, agents and the protocols themselves: only tagged texts need a translation. */
 const NOT_IN_THE_PORTAL =
-  /src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|dvos\/src\/(linux\/)?host\/(?!pool\/pool-command)|policy\/src\/(simulation\/trace|snapshot)\//;
-/** One entry of a catalog serves all of these. */
-const POINTER = /^See `[^`]+`\.$/;
+  /node-agent|drvmm-core|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|dvos\/src\/(linux\/)?host\/(?!pool\/pool-command)|policy\/src\/(simulation\/trace|snapshot)\//;
 
-function templatesOf(node: ts.Node | undefined): string[] {
+/** The literals that an argument can evaluate to. Tagged ones are found on their own. */
+function literalsOf(node: ts.Node | undefined): (ts.StringLiteralLike | ts.TemplateExpression)[] {
   if (node === undefined) return [];
-  if (ts.isStringLiteralLike(node)) return [node.text];
-  if (ts.isTemplateExpression(node))
-    return [
-      node.head.text + node.templateSpans.map(({ literal }, nth) => `{${nth}}${literal.text}`).join(''),
-    ];
-  if (ts.isConditionalExpression(node)) return [node.whenTrue, node.whenFalse].flatMap(templatesOf);
-  if (ts.isParenthesizedExpression(node)) return templatesOf(node.expression);
+  if (ts.isStringLiteralLike(node) || ts.isTemplateExpression(node)) return [node];
+  if (ts.isConditionalExpression(node)) return [node.whenTrue, node.whenFalse].flatMap(literalsOf);
+  if (ts.isParenthesizedExpression(node)) return literalsOf(node.expression);
   if (!ts.isObjectLiteralExpression(node)) return [];
   return node.properties.flatMap((property) =>
     ts.isPropertyAssignment(property) && ['hint', 'message', 'error'].includes(property.name.getText())
-      ? templatesOf(property.initializer)
+      ? literalsOf(property.initializer)
       : [],
   );
 }
 
-function textsOf(node: ts.Node): string[] {
+function argumentsOf(node: ts.Node): ReturnType<typeof literalsOf> {
   if (ts.isNewExpression(node) && /^(Drvs|Input)Error$/.test(node.expression.getText())) {
     const [code, ...texts] = node.arguments ?? [];
     // The API replaces these by a reference to its log.
-    return code?.getText() === "'Internal'" ? [] : texts.flatMap(templatesOf);
+    return code?.getText() === "'Internal'" ? [] : texts.flatMap(literalsOf);
   }
   const isCheck =
     ts.isCallExpression(node) &&
     ts.isPropertyAccessExpression(node.expression) &&
     ['refine', 'regex'].includes(node.expression.name.text);
-  return isCheck ? templatesOf(node.arguments[1]) : [];
+  // zod takes strings only, so a text with constants in it is listed whole under `parts`.
+  return isCheck ? literalsOf(node.arguments[1]).filter(ts.isStringLiteralLike) : [];
 }
 
-/** @returns each text that has words of its own, with a file in which it stands */
-export function errorTexts(): Map<string, string> {
-  const found = new Map<string, string>();
+const idOf = (node: ts.StringLiteralLike | ts.TemplateExpression): string =>
+  ts.isTemplateExpression(node)
+    ? node.head.text + node.templateSpans.map(({ literal }, nth) => `{${nth}}${literal.text}`).join('')
+    : node.text;
+
+/** @returns the id of each text, and those that have values but no `msg` tag; each with a file in which it stands */
+export function errorTexts(): Record<'ids' | 'untagged', Map<string, string>> {
+  const found = { ids: new Map<string, string>(), untagged: new Map<string, string>() };
   for (const path of globSync(SOURCES, { cwd: ROOT }).sort()) {
-    if (NOT_SOURCE.test(path) || NOT_IN_THE_PORTAL.test(path)) continue;
+    if (NOT_SOURCE.test(path)) continue;
     const source = readFileSync(join(ROOT, path), 'utf8');
-    if (!/Error\(|\.(refine|regex)\(/.test(source)) continue;
+    const isInPortal = !NOT_IN_THE_PORTAL.test(path);
+    if (!source.includes('msg`') && !(isInPortal && /Error\(|\.(refine|regex)\(/.test(source))) continue;
     const visit = (node: ts.Node): void => {
-      for (const text of textsOf(node))
-        if (/[a-z]{2}/i.test(text) && !POINTER.test(text) && !found.has(text)) found.set(text, path);
+      if (ts.isTaggedTemplateExpression(node) && node.tag.getText() === 'msg')
+        found.ids.set(idOf(node.template), path);
+      for (const literal of isInPortal ? argumentsOf(node) : [])
+        found[ts.isTemplateExpression(literal) ? 'untagged' : 'ids'].set(idOf(literal), path);
       ts.forEachChild(node, visit);
     };
     visit(ts.createSourceFile(path, source, ts.ScriptTarget.Latest, true));

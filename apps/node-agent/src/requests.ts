@@ -1,4 +1,11 @@
-import { type AgentMethod, AgentMethods, DrvsError, type RpcContext, type RpcPeer } from '@drvs/contracts';
+import {
+  type AgentMethod,
+  AgentMethods,
+  DrvsError,
+  msg,
+  type RpcContext,
+  type RpcPeer,
+} from '@drvs/contracts';
 import type { z } from 'zod';
 import { logCall } from './channel/call-log.js';
 import { checkNode } from './inventory/check.js';
@@ -21,7 +28,7 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
       if (!parsed.success) {
         const issue = parsed.error.issues[0];
         const field = issue?.path.join('.');
-        throw new DrvsError('InvalidInput', `${method}: ${field}: ${issue?.message}`, { field });
+        throw new DrvsError('InvalidInput', msg`${method}: ${field}: ${issue?.message}`, { field });
       }
       const checked = parsed.data as z.output<(typeof AgentMethods)[M]['params']>;
       return logCall(log, checked, context, () => work(checked, context));

@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { UPLOAD_FOLDER } from './attachment.js';
 import { DrvsError, type ErrorCode } from './errors.js';
+import { msg } from './localizable/index.js';
 import { DVOS_MEMORY_MIB } from './resources.js';
 
 /** Enough for a client to reject a wrong file before it uploads it. */
@@ -161,9 +162,9 @@ export const DEFAULT_DVOS = 'mol' satisfies DvosKind;
 /** @throws DrvsError InvalidInput for a kind that this version does not know */
 export function capabilitiesOf(kind: string = DEFAULT_DVOS): DvosCapabilities {
   if (Object.hasOwn(DVOS_CAPABILITIES, kind)) return DVOS_CAPABILITIES[kind as DvosKind];
-  throw new DrvsError('InvalidInput', `there is no DVOS named ${kind}`, {
+  throw new DrvsError('InvalidInput', msg`there is no DVOS named ${kind}`, {
     field: 'dvos',
-    hint: `This version has ${DvosKind.options.join(', ')}.`,
+    hint: msg`This version has ${DvosKind.options.join(', ')}.`,
   });
 }
 
@@ -189,7 +190,7 @@ export function requireFeature(kind: string, feature: DvosFeature, field?: strin
   const create = `a DRVM with ${others.map((other) => `\`--dvos ${other}\``).join(' or ')}`;
   throw new DrvsError(
     field === undefined ? 'StateConflict' : 'InvalidInput',
-    `a ${kind} DRVM does not support ${FEATURE_NAMES[feature]}`,
-    { field, hint: field === undefined ? `Create ${create}.` : `Omit ${field}, or create ${create}.` },
+    msg`a ${kind} DRVM does not support ${FEATURE_NAMES[feature]}`,
+    { field, hint: field === undefined ? msg`Create ${create}.` : msg`Omit ${field}, or create ${create}.` },
   );
 }

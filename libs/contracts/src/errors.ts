@@ -1,3 +1,5 @@
+import { type ErrorTexts, type Localizable, reviveMessage } from './localizable/index.js';
+
 /**
  * The one table of error codes that users and their scripts see: code, HTTP status, and a title.
  * The message says what happened with the values that prove it; the hint says what to do.
@@ -49,24 +51,33 @@ export interface ErrorBody {
   hint?: string;
   field?: string;
   details?: Record<string, unknown>;
+  /** The message and hint as ids and values. Omitted if neither has values, and by releases before 0.3. */
+  texts?: ErrorTexts;
 }
 
-/** The error every part throws when a user or a peer must be told; anything else thrown becomes `Internal`. */
+/** The error every part throws when a user or a peer must know why; anything else thrown becomes `Internal`. */
 export class DrvsError extends Error {
   readonly hint?: string;
   readonly field?: string;
   readonly details?: Record<string, unknown>;
+  readonly #texts: ErrorTexts;
 
   constructor(
     readonly code: ErrorCode,
-    message: string,
-    more: { hint?: string; field?: string; details?: Record<string, unknown>; cause?: unknown } = {},
+    message: Localizable,
+    more: { hint?: Localizable; field?: string; details?: Record<string, unknown>; cause?: unknown } = {},
   ) {
-    super(message, { cause: more.cause });
+    super(String(message), { cause: more.cause });
     this.name = code;
-    this.hint = more.hint;
+    this.#texts = more.hint ? { message, hint: more.hint } : { message };
+    this.hint = typeof more.hint === 'object' ? more.hint?.toString() : more.hint;
     this.field = more.field;
     this.details = more.details;
+  }
+
+  /** Use these, not `message` and `hint`, in another error: they can still be translated. */
+  get texts(): ErrorTexts {
+    return this.#texts;
   }
 
   get status(): number {
@@ -74,13 +85,15 @@ export class DrvsError extends Error {
   }
 
   toBody(): ErrorBody {
-    const { code, message, hint, field, details } = this;
-    return { code, message, hint, field, details };
+    const { code, message, hint, field, details, texts } = this;
+    const hasValues = typeof texts.message === 'object' || typeof texts.hint === 'object';
+    return { code, message, hint, field, details, ...(hasValues && { texts }) };
   }
 
   static fromBody(body: ErrorBody): DrvsError {
     const code = body.code in ERROR_CODES ? body.code : 'Internal';
-    return new DrvsError(code, body.message, body);
+    const hint = body.hint && reviveMessage(body.hint, body.texts?.hint);
+    return new DrvsError(code, reviveMessage(body.message, body.texts?.message), { ...body, hint });
   }
 
   /** Any thrown value as a DrvsError; foreign ones become `Internal` and keep their cause. */

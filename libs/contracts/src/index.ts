@@ -15,6 +15,7 @@ export * from './linux.js';
 export * from './linux-checkpoint.js';
 export * from './linux-cpu.js';
 export * from './local-power.js';
+export * from './localizable/index.js';
 export * from './migration-preview.js';
 export * from './node-check.js';
 export * from './port-forward.js';

@@ -1,4 +1,6 @@
 /** Units are those of Kubernetes, in any letter case: Ki, Mi, Gi, Ti are powers of 1024; k, M, G, T powers of 1000. */
+
+import { msg } from '@drvs/contracts/localizable';
 import { InputError, MAX_VALUE_LENGTH, quoted } from './input-error.js';
 import { magnitude, splitUnit } from './numbers.js';
 import { plain } from './spelling.js';
@@ -27,11 +29,11 @@ export function parseCpu(text: string, options: AmountOptions = {}): number {
   const milli = Math.round(exact);
   if (!isAmount(milli, options.allowsZero && exact === 0) || (isMilli && milli !== exact)) {
     const hint = 'Write vCPUs such as 2, 0.5 or 500m (thousandths).';
-    throw new InputError('NotCpu', `${quoted(text)} is not an amount of CPU`, hint);
+    throw new InputError('NotCpu', msg`${quoted(text)} is not an amount of CPU`, hint);
   }
   if (Math.abs(exact - milli) > 1e-6 * milli) {
-    const message = `${quoted(text)} is not a whole number of thousandths of a vCPU`;
-    throw new InputError('CpuTooFine', message, `${milli}m is the nearest valid amount.`);
+    const message = msg`${quoted(text)} is not a whole number of thousandths of a vCPU`;
+    throw new InputError('CpuTooFine', message, msg`${milli}m is the nearest valid amount.`);
   }
   return milli / 1000;
 }
@@ -49,12 +51,12 @@ function parseSize(text: string, options: AmountOptions, stepBytes: number, what
   const unit = typed || options.unit;
   const factor = unit ? bytesPer(unit) : 1;
   const bytes = magnitude(digits, factor <= stepBytes) * factor;
-  if (Number.isNaN(bytes)) throw new InputError('NotASize', `${quoted(text)} is not a size`, hint);
+  if (Number.isNaN(bytes)) throw new InputError('NotASize', msg`${quoted(text)} is not a size`, hint);
   if (bytes === 0 && options.allowsZero) return 0;
-  if (!unit) throw new InputError('NoUnit', `${digits} has no unit`, hint);
+  if (!unit) throw new InputError('NoUnit', msg`${digits} has no unit`, hint);
   const steps = Math.ceil(bytes / stepBytes - EPSILON);
   if (isAmount(steps)) return steps;
-  throw new InputError('NotASize', `${quoted(text)} is not an amount of ${what}`, hint);
+  throw new InputError('NotASize', msg`${quoted(text)} is not an amount of ${what}`, hint);
 }
 
 /** Whole MiB, rounded up: `512Mi`, `1,5 GiB`, `4g`. @throws InputError */
@@ -73,7 +75,7 @@ export function parseNetworkMbps(text: string, options: AmountOptions = {}): num
   const exact = prefix ? magnitude(digits, factor === 1) * factor : Number.NaN;
   if (isAmount(Math.round(exact), options.allowsZero && exact === 0)) return Math.round(exact);
   const hint = 'Write Mbit/s, such as 100, 100M or 1G.';
-  throw new InputError('NotABandwidth', `${quoted(text)} is not a bandwidth`, hint);
+  throw new InputError('NotABandwidth', msg`${quoted(text)} is not a bandwidth`, hint);
 }
 
 /** Months and years have no fixed length, and `6M` may mean months: neither is here. */
@@ -97,5 +99,5 @@ export function parseDurationSeconds(text: string): number {
   });
   if (rest === '' && isAmount(Math.round(seconds))) return Math.round(seconds);
   const hint = 'Write a number and s, m (minutes), h, d or w, such as 30d.';
-  throw new InputError('NotADuration', `${quoted(text)} is not a duration`, hint);
+  throw new InputError('NotADuration', msg`${quoted(text)} is not a duration`, hint);
 }

@@ -1,4 +1,6 @@
 /** `Date.parse` guesses the month first and rolls 30 February over into March; this refuses both. */
+
+import { type Localizable, msg } from '@drvs/contracts/localizable';
 import { InputError, MAX_VALUE_LENGTH, quoted } from './input-error.js';
 import { plain } from './spelling.js';
 
@@ -47,8 +49,12 @@ const CLOCK = new RegExp(
     String.raw`(?: ?(?<sign>[+-])(?<hours>\d{1,2}?)(?::?(?<minutes>\d\d))?)?(?= |$)`,
 );
 
-const refused = (fault: InputError['fault'], text: string, why: string, hint = HINT): InputError =>
-  new InputError(fault, `${quoted(text)} ${why}`, hint);
+const refused = (
+  fault: InputError['fault'],
+  text: string,
+  why: Localizable,
+  hint: Localizable = HINT,
+): InputError => new InputError(fault, msg`${quoted(text)} ${why}`, hint);
 
 /**
  * The instant that a date or time names. Without a zone it is in the local time of this process, and a date is its
@@ -101,7 +107,7 @@ function dayOf(date: string, text: string): Day {
   throw refused(
     'AmbiguousTime',
     text,
-    `is ambiguous: it can mean ${inWords(first, second)} or ${inWords(second, first)}`,
+    msg`is ambiguous: it can mean ${inWords(first, second)} or ${inWords(second, first)}`,
     `Write ${year}-${two(second)}-${two(first)} or ${year}-${two(first)}-${two(second)}.`,
   );
 }

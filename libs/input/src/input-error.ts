@@ -1,3 +1,5 @@
+import type { Localizable } from '@drvs/contracts/localizable';
+
 export type InputFault =
   | 'NotANumber'
   | 'AmbiguousNumber'
@@ -17,13 +19,17 @@ export type InputFault =
 /** Input that cannot be understood, or only by guessing. The portal translates `fault`; the CLI and API show the texts. */
 export class InputError extends Error {
   override readonly name = 'InputError';
+  readonly hint: string;
+  readonly texts: { message: Localizable; hint: Localizable };
 
   constructor(
     readonly fault: InputFault,
-    message: string,
-    readonly hint: string,
+    message: Localizable,
+    hint: Localizable,
   ) {
-    super(message);
+    super(String(message));
+    this.hint = String(hint);
+    this.texts = { message, hint };
   }
 }
 

@@ -1,3 +1,4 @@
+import { msg } from '@drvs/contracts/localizable';
 import { InputError, MAX_VALUE_LENGTH, quoted } from './input-error.js';
 import { plain } from './spelling.js';
 
@@ -17,8 +18,8 @@ export function magnitude(digits: string, isWholeUnit: boolean): number {
     const [whole, decimal] = [digits.replace(separator, ''), Number(digits.replace(',', '.'))];
     throw new InputError(
       'AmbiguousNumber',
-      `${digits} is ambiguous: it can mean ${whole} or ${decimal}`,
-      isWholeUnit ? `Write ${whole}, without a separator.` : `Write ${whole} or ${decimal}.`,
+      msg`${digits} is ambiguous: it can mean ${whole} or ${decimal}`,
+      isWholeUnit ? msg`Write ${whole}, without a separator.` : msg`Write ${whole} or ${decimal}.`,
     );
   }
   if (DECIMAL.test(digits)) return Number(digits.replace(',', '.'));
@@ -38,7 +39,7 @@ function signed(text: string, isWholeUnit: boolean): number {
   const size = magnitude(digits, isWholeUnit);
   const value = exponent === undefined ? size : Number(`${size}${exponent}`);
   if (!Number.isFinite(value))
-    throw new InputError('NotANumber', `${quoted(text)} is not a number`, 'Write one such as 2 or 0.5.');
+    throw new InputError('NotANumber', msg`${quoted(text)} is not a number`, 'Write one such as 2 or 0.5.');
   return sign === '-' && value !== 0 ? -value : value;
 }
 
@@ -49,7 +50,7 @@ export const parseNumber = (text: string): number => signed(text, false);
 export function parseWholeNumber(text: string): number {
   const value = signed(text, true);
   if (Number.isSafeInteger(value) && value >= 0) return value;
-  throw new InputError('NotWhole', `${quoted(text)} is not a whole number`, 'Write one such as 3.');
+  throw new InputError('NotWhole', msg`${quoted(text)} is not a whole number`, 'Write one such as 3.');
 }
 
 /** `150`, `150%` or `12,5 %`, in per cent. @throws InputError */

@@ -1,3 +1,4 @@
+import { msg } from '@drvs/contracts/localizable';
 import { InputError } from './input-error.js';
 
 const LINE_FEED = 0x0a;
@@ -51,7 +52,7 @@ export function parseJsonFile(bytes: Uint8Array): unknown {
   } catch (error) {
     throw new InputError(
       'UnreadableFile',
-      `the file is not JSON: ${(error as Error).message}`,
+      msg`the file is not JSON: ${(error as Error).message}`,
       'JSON has double quotes, no comments and no comma after the last item.',
     );
   }

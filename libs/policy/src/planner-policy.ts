@@ -1,4 +1,4 @@
-import { DEFAULT_DVOS, DrvsError, DVOS_CAPABILITIES } from '@drvs/contracts';
+import { DEFAULT_DVOS, DrvsError, DVOS_CAPABILITIES, msg } from '@drvs/contracts';
 
 /**
  * All that the planners let an administrator decide. Shares are of the capacity, 0 to 1. The thresholds are tuned
@@ -132,7 +132,7 @@ export function plannerPolicy(changes: Partial2<PlannerPolicy> = {}): PlannerPol
   if (changes.coldUtilisation === undefined)
     policy.coldUtilisation = thresholdBetween(0, policy.coldUtilisation, policy.targetUtilisation);
   const contradiction = (field: string, message: string): DrvsError =>
-    new DrvsError('InvalidInput', `the policy contradicts itself: ${message}`, {
+    new DrvsError('InvalidInput', msg`the policy contradicts itself: ${message}`, {
       field,
       hint: 'Change these values together, or reset one to its default (`drvs policy set NAME=`).',
     });
@@ -175,7 +175,7 @@ interface Tree {
 
 function merge(defaults: Tree, changes: Tree, path: string): Tree {
   if (typeof changes !== 'object' || changes === null || Array.isArray(changes)) {
-    throw new DrvsError('InvalidInput', `${path === '' ? 'a policy' : path} must be an object`, {
+    throw new DrvsError('InvalidInput', msg`${path === '' ? msg`a policy` : path} must be an object`, {
       ...(path === '' ? {} : { field: path }),
     });
   }
@@ -184,9 +184,9 @@ function merge(defaults: Tree, changes: Tree, path: string): Tree {
     const field = path === '' ? name : `${path}.${name}`;
     const usual = Object.hasOwn(defaults, name) ? defaults[name] : undefined;
     if (usual === undefined) {
-      throw new DrvsError('InvalidInput', `a policy has no ${field}`, {
+      throw new DrvsError('InvalidInput', msg`a policy has no ${field}`, {
         field,
-        hint: `Valid names are ${Object.keys(defaults).join(', ')}.`,
+        hint: msg`Valid names are ${Object.keys(defaults).join(', ')}.`,
       });
     }
     if (value === undefined) continue;
@@ -198,14 +198,14 @@ function merge(defaults: Tree, changes: Tree, path: string): Tree {
     if (typeof value !== 'number' || !(value >= 0 && value <= max)) {
       throw new DrvsError(
         'InvalidInput',
-        `${field} must be a number from 0 to ${max}, not ${JSON.stringify(value)}`,
-        { field, hint: `The default is ${usual}.` },
+        msg`${field} must be a number from 0 to ${max}, not ${JSON.stringify(value)}`,
+        { field, hint: msg`The default is ${usual}.` },
       );
     }
     if (WHOLE.has(name) && !Number.isInteger(value)) {
-      throw new DrvsError('InvalidInput', `${field} must be a whole number, not ${value}`, {
+      throw new DrvsError('InvalidInput', msg`${field} must be a whole number, not ${value}`, {
         field,
-        hint: `Use ${Math.floor(value)} or ${Math.ceil(value)}.`,
+        hint: msg`Use ${Math.floor(value)} or ${Math.ceil(value)}.`,
       });
     }
     merged[name] = value;

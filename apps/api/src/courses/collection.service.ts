@@ -1,6 +1,14 @@
 import { posix } from 'node:path';
 import { Readable } from 'node:stream';
-import { type CollectionView, DrvsError, splitContents, type TreeEntry } from '@drvs/contracts';
+import {
+  type CollectionView,
+  DrvsError,
+  joinMessages,
+  type Localizable,
+  reviveMessage,
+  splitContents,
+  type TreeEntry,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { type ZipEntry, zipStream } from '../drvms/files/zip.js';
 import type { Actor } from '../platform/access/actor.js';
@@ -21,7 +29,7 @@ const MAX_ENTRIES = { perDrvm: 20_000, inAll: 500_000 };
 interface Tally {
   files: number;
   /** What was left out, and why. */
-  problems: string[];
+  problems: Localizable[];
 }
 
 /** A zip stream to which several writers add, one entry at a time. */
@@ -109,7 +117,7 @@ export class CollectionService {
       } catch (error) {
         archive.signal.throwIfAborted();
         isReadable = false;
-        tally.problems.unshift(DrvsError.from(error).message);
+        tally.problems.unshift(DrvsError.from(error).texts.message);
       }
       results.set(seatId, collectionOf(path, tally, isReadable));
     });
@@ -132,10 +140,13 @@ export class CollectionService {
 }
 
 function collectionOf(path: string, { files, problems }: Tally, isReadable: boolean): CollectionView {
-  const named = problems.slice(0, MAX_DETAILS).map((text) => text.slice(0, MAX_DETAIL_LENGTH).toWellFormed());
+  const named = problems
+    .slice(0, MAX_DETAILS)
+    .map((text) => reviveMessage(String(text).slice(0, MAX_DETAIL_LENGTH).toWellFormed(), text));
   const more = problems.length > MAX_DETAILS ? [`${problems.length - MAX_DETAILS} more`] : [];
-  const detail = [...named, ...more].join('; ');
-  const result = { path, at: new Date().toISOString(), files };
+  const detailText = joinMessages([...named, ...more], '; ');
+  const detail = String(detailText);
+  const result = { path, at: new Date().toISOString(), files, ...(detail && { detailText }) };
   if (files > 0) return { ...result, outcome: problems.length === 0 ? 'collected' : 'partial', detail };
   return {
     ...result,

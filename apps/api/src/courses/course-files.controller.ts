@@ -1,4 +1,4 @@
-import { DrvsError, HandOutView, MAX_HAND_OUT_BYTES, splitContents } from '@drvs/contracts';
+import { DrvsError, HandOutView, MAX_HAND_OUT_BYTES, msg, splitContents } from '@drvs/contracts';
 import { Controller, Get, HttpCode, Param, Post, Query, Req, Res } from '@nestjs/common';
 import { ApiConsumes, ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -110,13 +110,17 @@ async function filesOf(request: FastifyRequest): Promise<HandOutRequest['files']
   const { entries, body } = await readBatch(request, MAX_BODY_BYTES);
   const contents = splitContents(entries, body);
   if (contents === null)
-    throw new DrvsError('InvalidInput', `the inline files do not add up to the ${body.length} bytes sent`, {
-      hint: BATCH_FORMAT,
-    });
+    throw new DrvsError(
+      'InvalidInput',
+      msg`the inline files do not add up to the ${body.length} bytes sent`,
+      {
+        hint: BATCH_FORMAT,
+      },
+    );
   return contents.flatMap(([{ path, kind, mode }, content]) => {
     if (kind === 'directory') return [];
     if (kind !== 'file' || content === null)
-      throw new DrvsError('InvalidInput', `${path} is not an inline file`, { hint: BATCH_FORMAT });
+      throw new DrvsError('InvalidInput', msg`${path} is not an inline file`, { hint: BATCH_FORMAT });
     return [{ path, mode, content }];
   });
 }

@@ -1,4 +1,4 @@
-import { DrvsError, type TemplateView } from '@drvs/contracts';
+import { DrvsError, msg, type TemplateView } from '@drvs/contracts';
 import { NewDrvm } from '../drvms/placement/drvm-request.js';
 import {
   changedTerms,
@@ -28,13 +28,13 @@ export function termsOf(
   if (unsupported)
     throw new DrvsError(
       'InvalidInput',
-      `the template ${template} sets ${unsupported}, which a course cannot have`,
+      msg`the template ${template} sets ${unsupported}, which a course cannot have`,
       { field: 'template', hint: 'Use a template without it.' },
     );
   if (body.cpu === undefined || body.memoryMiB === undefined)
-    throw new DrvsError('InvalidInput', `the template ${template} must set CPU and memory for a course`, {
+    throw new DrvsError('InvalidInput', msg`the template ${template} must set CPU and memory for a course`, {
       field: 'template',
-      hint: `Add them: \`drvs template change ${template} --cpu 500m --memory 512Mi\`.`,
+      hint: msg`Add them: \`drvs template change ${template} --cpu 500m --memory 512Mi\`.`,
     });
   const { name, perTeam, endsAt, keepSeconds } = input;
   const lease = changedTerms(LeaseTerms.parse(body.lease ?? {}), { endsAt, keepSeconds });
@@ -42,7 +42,7 @@ export function termsOf(
   if (lease.startsAt !== undefined && Date.parse(lease.startsAt) > now.getTime())
     throw new DrvsError(
       'InvalidInput',
-      `the lease of the template ${template} starts in the future, but a course starts now`,
+      msg`the lease of the template ${template} starts in the future, but a course starts now`,
       { field: 'template', hint: 'Use a template whose lease has no start.' },
     );
   return {
@@ -67,10 +67,10 @@ export function requireSameTerms(course: Course, input: NewCourse, template: Tem
   if (isSame) return course;
   throw new DrvsError(
     'AlreadyExists',
-    `there is a course named ${course.name}, with another template, end, keep period or choice of teams`,
+    msg`there is a course named ${course.name}, with another template, end, keep period or choice of teams`,
     {
       field: 'name',
-      hint: `Choose another name, or add people to it: \`drvs course sync ${course.name} --roster FILE\`.`,
+      hint: msg`Choose another name, or add people to it: \`drvs course sync ${course.name} --roster FILE\`.`,
     },
   );
 }

@@ -1,4 +1,4 @@
-import { type CollectionView, type CourseMemberView, type CourseView, DrvsError } from '@drvs/contracts';
+import { type CollectionView, type CourseMemberView, type CourseView, DrvsError, msg } from '@drvs/contracts';
 import type { Prisma } from '../gen/client.js';
 import type { Transaction } from '../platform/database/database.js';
 import { byReference } from '../platform/http/reference.js';
@@ -32,11 +32,13 @@ export async function findCourse(tx: Transaction, reference: string): Promise<Co
     take: 2,
   });
   if (!row)
-    throw new DrvsError('NotFound', `there is no course ${reference}`, { hint: 'See `drvs course list`.' });
+    throw new DrvsError('NotFound', msg`there is no course ${reference}`, {
+      hint: 'See `drvs course list`.',
+    });
   if (!other) return row;
-  throw new DrvsError('InvalidInput', `several tenants have a course named ${reference}`, {
+  throw new DrvsError('InvalidInput', msg`several tenants have a course named ${reference}`, {
     field: 'course',
-    hint: `Name it with its tenant, for instance ${row.tenant.name}~${row.name}.`,
+    hint: msg`Name it with its tenant, for instance ${row.tenant.name}~${row.name}.`,
   });
 }
 
@@ -49,8 +51,8 @@ export function requireNotOver(course: Pick<CourseRow, 'name' | 'endsAt'>): void
 }
 
 export const hasEnded = ({ name }: Pick<CourseRow, 'name'>): DrvsError =>
-  new DrvsError('StateConflict', `the course ${name} has ended`, {
-    hint: `Extend it first: \`drvs course extend ${name} --by 7d\`.`,
+  new DrvsError('StateConflict', msg`the course ${name} has ended`, {
+    hint: msg`Extend it first: \`drvs course extend ${name} --by 7d\`.`,
   });
 
 export function membersOf(tx: Transaction, courseId: string): Promise<Member[]> {

@@ -3,6 +3,7 @@ import {
   type CourseMemberView,
   type CourseView,
   DrvsError,
+  msg,
   type Page,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
@@ -89,9 +90,9 @@ export class CoursesService {
         const found = members.filter(({ user }) => named.has(user));
         const stranger = [...named].find((name) => !found.some(({ user }) => user === name));
         if (stranger === undefined) return found;
-        throw new DrvsError('NotFound', `the course ${course.name} has no member ${stranger}`, {
+        throw new DrvsError('NotFound', msg`the course ${course.name} has no member ${stranger}`, {
           field: 'users',
-          hint: `See \`drvs course show ${course.name}\`.`,
+          hint: msg`See \`drvs course show ${course.name}\`.`,
         });
       }),
     );
@@ -144,17 +145,17 @@ export class CoursesService {
       const now = new Date();
       const from = Math.max(before?.getTime() ?? 0, now.getTime());
       if (before === null && asked === undefined) {
-        throw new DrvsError('StateConflict', `the course ${name} has no end to extend`, {
-          hint: `Give it one: \`drvs course extend ${name} --until DATE\`.`,
+        throw new DrvsError('StateConflict', msg`the course ${name} has no end to extend`, {
+          hint: msg`Give it one: \`drvs course extend ${name} --until DATE\`.`,
         });
       }
       if (asked !== undefined && Date.parse(asked) < from) {
         throw new DrvsError(
           'InvalidInput',
-          `an extension cannot end before ${new Date(from).toISOString()}`,
+          msg`an extension cannot end before ${new Date(from).toISOString()}`,
           {
             field: 'endsAt',
-            hint: `Give a later time, or end the course now: \`drvs course end ${name}\`.`,
+            hint: msg`Give a later time, or end the course now: \`drvs course end ${name}\`.`,
           },
         );
       }
@@ -190,8 +191,8 @@ export class CoursesService {
       const { id, name, tenantId } = course;
       const { length } = await drvmIdsOf(tx, course);
       if (length > 0) {
-        throw new DrvsError('StateConflict', `the course ${name} still has DRVMs (${length})`, {
-          hint: `End it with \`drvs course end ${name}\`, and delete it after the keep period.`,
+        throw new DrvsError('StateConflict', msg`the course ${name} still has DRVMs (${length})`, {
+          hint: msg`End it with \`drvs course end ${name}\`, and delete it after the keep period.`,
         });
       }
       await courseRepository.remove(tx, id);
@@ -209,7 +210,7 @@ export class CoursesService {
       result = await work();
     });
     if (isDone) return result;
-    throw new DrvsError('OperationUnderWay', `another change of the course ${name} is in progress`, {
+    throw new DrvsError('OperationUnderWay', msg`another change of the course ${name} is in progress`, {
       hint: 'Try again in a moment.',
       details: { retryAfterSeconds: 1 },
     });

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ContainerMethod, DrvsError, type ErrorBody, type FileStat } from '@drvs/contracts';
+import { type ContainerMethod, DrvsError, type ErrorBody, type FileStat, msg } from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult, Reply } from '../cluster/agents/agent-link.js';
@@ -142,7 +142,7 @@ export class DrvmVisits {
   }
 
   async #awaitOpen({ name }: DrvmRow, id: string, signal: AbortSignal): Promise<void> {
-    const hint = `See \`drvs op show ${id}\`.`;
+    const hint = msg`See \`drvs op show ${id}\`.`;
     const late = AbortSignal.timeout(MAX_WAIT_MS);
     try {
       for await (const { error, steps } of this.operations.follow(
@@ -156,7 +156,7 @@ export class DrvmVisits {
     } catch (error) {
       if (!late.aborted) throw error;
     }
-    throw new DrvsError('Timeout', `the files of ${name} were not opened`, { hint });
+    throw new DrvsError('Timeout', msg`the files of ${name} were not opened`, { hint });
   }
 }
 
@@ -164,7 +164,7 @@ export class DrvmVisits {
 function requireNodesUp({ name, slices }: DrvmRow): void {
   const down = slices.find(({ node }) => ['down', 'off'].includes(nodeState(node, 1, Date.now())));
   if (down === undefined) return;
-  throw new DrvsError('NodeUnreachable', `${name} is stopped, and its node ${down.node.name} is down`, {
+  throw new DrvsError('NodeUnreachable', msg`${name} is stopped, and its node ${down.node.name} is down`, {
     hint: 'Try again when the node is up.',
   });
 }

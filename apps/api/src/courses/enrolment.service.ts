@@ -5,7 +5,7 @@
  *
  * The plan is made from what exists, so an import that was cut off anywhere is finished by repeating it.
  */
-import { type CourseImportView, type CourseRowView, DrvsError } from '@drvs/contracts';
+import { type CourseImportView, type CourseRowView, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { MAX_BATCH_SIZE } from '../drvms/lifecycle/drvm-batch.js';
 import { DrvmsService } from '../drvms/lifecycle/drvms.service.js';
@@ -24,7 +24,7 @@ import { requirePermission } from '../platform/access/permissions.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { sqlState, UNIQUE_VIOLATION } from '../platform/database/sql-state.js';
-import { errorSummary } from '../platform/http/error-summary.js';
+import { errorSummary, noticeFields } from '../platform/http/error-summary.js';
 import {
   type CourseRow,
   courseRepository,
@@ -76,7 +76,7 @@ export class EnrolmentService {
     const found = await this.courses.find(actor, reference, 'write');
     return this.#import(actor, found, input, origin, (course) => {
       if (course) return course;
-      throw new DrvsError('NotFound', `the course ${found.name} was deleted meanwhile`);
+      throw new DrvsError('NotFound', msg`the course ${found.name} was deleted meanwhile`);
     });
   }
 
@@ -118,7 +118,7 @@ export class EnrolmentService {
         course: course && (await courseViewOf(unrestricted, course)),
         rows: plan.rows.map((row) => rowViewOf(row, dryRun)),
         absent: plan.absent,
-        notices: plan.notices,
+        ...noticeFields(plan.notices),
         each: { cpu, memoryMiB, diskGiB },
         endsAt: terms.endsAt?.toISOString() ?? null,
         invitations,
@@ -281,10 +281,14 @@ async function stateOf(
 /** Joining a group that exists would give the course's people its shares. */
 async function requireFreeGroupName(tx: Transaction, { tenantId, name }: CourseTerms): Promise<void> {
   if ((await tx.userGroup.count({ where: { tenantId, name } })) === 0) return;
-  throw new DrvsError('AlreadyExists', `there is a group named ${name}, and a course needs one of its own`, {
-    field: 'name',
-    hint: `Choose another name, or delete the group: \`drvs group delete ${name}\`.`,
-  });
+  throw new DrvsError(
+    'AlreadyExists',
+    msg`there is a group named ${name}, and a course needs one of its own`,
+    {
+      field: 'name',
+      hint: msg`Choose another name, or delete the group: \`drvs group delete ${name}\`.`,
+    },
+  );
 }
 
 function rowViewOf({ entry, place }: PlannedRow, isDryRun: boolean): CourseRowView {

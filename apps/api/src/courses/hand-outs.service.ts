@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
-import { DrvsError, type HandOutView, MAX_HAND_OUT_BYTES } from '@drvs/contracts';
+import { DrvsError, type HandOutView, MAX_HAND_OUT_BYTES, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { type Actor, actorLabel } from '../platform/access/actor.js';
 import { AuditService } from '../platform/audit/audit.service.js';
@@ -105,8 +105,8 @@ export class HandOutsService {
     const [view] = isId(id) ? await this.#views(course, id) : [];
     const { name } = course;
     if (view) return view;
-    throw new DrvsError('NotFound', `the course ${name} has no hand-out ${id}`, {
-      hint: `See \`drvs course hand-outs ${name}\`.`,
+    throw new DrvsError('NotFound', msg`the course ${name} has no hand-out ${id}`, {
+      hint: msg`See \`drvs course hand-outs ${name}\`.`,
     });
   }
 
@@ -154,7 +154,7 @@ function requireDistinctPaths(paths: readonly string[]): void {
     (path, index) => paths.indexOf(path) !== index || paths.some((other) => other.startsWith(`${path}/`)),
   );
   if (clash !== undefined)
-    throw new DrvsError('InvalidInput', `the hand-out has two entries named ${clash}`, {
+    throw new DrvsError('InvalidInput', msg`the hand-out has two entries named ${clash}`, {
       field: 'files',
       hint: 'Rename one of them.',
     });
@@ -162,14 +162,14 @@ function requireDistinctPaths(paths: readonly string[]): void {
 
 function requireWithinLimits(number: number, bytes: number, courseBytes: number): void {
   if (bytes > MAX_HAND_OUT_BYTES) {
-    throw new DrvsError('PayloadTooLarge', `a hand-out has at most ${MAX_HAND_OUT_BYTES / MIB} MiB`, {
+    throw new DrvsError('PayloadTooLarge', msg`a hand-out has at most ${MAX_HAND_OUT_BYTES / MIB} MiB`, {
       hint: 'Split it into several.',
     });
   }
   if (number <= MAX_PER_COURSE.handOuts && courseBytes <= MAX_PER_COURSE.bytes) return;
   throw new DrvsError(
     'PayloadTooLarge',
-    `a course has at most ${MAX_PER_COURSE.handOuts} hand-outs, of ${MAX_PER_COURSE.bytes / MIB} MiB in all`,
+    msg`a course has at most ${MAX_PER_COURSE.handOuts} hand-outs, of ${MAX_PER_COURSE.bytes / MIB} MiB in all`,
     { hint: 'Copy further files with `drvs cp`.' },
   );
 }

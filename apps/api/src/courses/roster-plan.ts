@@ -1,5 +1,5 @@
 /** What a roster adds to a course, without I/O. A preview shows this plan, and an import carries it out. */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import { suggestName } from '@drvs/input';
 import { MAX_SHARES } from '../drvms/sharing/sharing.service.js';
 import type { RosterMatch } from '../identity/users/roster-match.js';
@@ -34,7 +34,7 @@ export interface RosterPlan {
   rows: PlannedRow[];
   seats: PlannedSeat[];
   absent: string[];
-  notices: string[];
+  notices: Localizable[];
 }
 
 const teamKey = (team: string): string => team.toLowerCase();
@@ -53,7 +53,7 @@ export function planRoster(
   const drvms = new Map(course.drvms.map((drvm) => [drvm.name, drvm]));
   const taken = new Set([...drvms.keys(), ...course.seats.map(({ drvmName }) => drvmName)]);
   const planned = new Map<string, PlannedSeat>();
-  const notices: string[] = [];
+  const notices: Localizable[] = [];
   let people = course.members.length;
 
   function planSeat(seat: Seat | undefined, { name, team }: RosterMatch): PlannedSeat {
@@ -81,7 +81,7 @@ export function planRoster(
     if (!before) people++;
     else if (before.id !== seat.id)
       notices.push(
-        `line ${entry.line}: ${entry.name} joins ${seat.team}, and keeps access to ${before.drvmName}`,
+        msg`line ${entry.line}: ${entry.name} joins ${seat.team}, and keeps access to ${before.drvmName}`,
       );
     return { userId, seat, isJoining: before?.id !== seat.id };
   }
@@ -110,11 +110,11 @@ function freeName(course: string, who: string, taken: ReadonlySet<string>): stri
 }
 
 const courseIsFull = (): DrvsError =>
-  new DrvsError('InvalidInput', `a course has at most ${MAX_COURSE_PEOPLE} people`, {
+  new DrvsError('InvalidInput', msg`a course has at most ${MAX_COURSE_PEOPLE} people`, {
     hint: 'Put this person in another course.',
   });
 
 const teamIsFull = (): DrvsError =>
-  new DrvsError('InvalidInput', `a team has at most ${MAX_SHARES} people`, {
+  new DrvsError('InvalidInput', msg`a team has at most ${MAX_SHARES} people`, {
     hint: 'Put this person in another team.',
   });

@@ -1,4 +1,4 @@
-import { type ContainerEvent, DrvsError, type LostProcess } from '@drvs/contracts';
+import { type ContainerEvent, DrvsError, type LostProcess, msg } from '@drvs/contracts';
 import type { Transaction } from '../platform/database/database.js';
 import { MAX_LOST_PROCESSES, operationRepository } from './operation.repository.js';
 
@@ -43,7 +43,9 @@ export async function lossOf(tx: Transaction, operationId: string): Promise<Drvs
   const named = lost.slice(0, MAX_NAMED).map(({ drvm, pid, node }) => `${drvm}/${pid} on ${node}`);
   return new DrvsError(
     'ProcessesLost',
-    `${count} lost during the operation: ${named.join(', ')}${lost.length > MAX_NAMED ? ', …' : ''}`,
-    { hint: `All its steps are done. \`drvs op show ${operationId}\` lists the processes to start again.` },
+    msg`${count} lost during the operation: ${named.join(', ')}${lost.length > MAX_NAMED ? ', …' : ''}`,
+    {
+      hint: msg`All its steps are done. \`drvs op show ${operationId}\` lists the processes to start again.`,
+    },
   );
 }

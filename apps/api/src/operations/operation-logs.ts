@@ -1,4 +1,4 @@
-import { DrvsError, type OperationLogPage } from '@drvs/contracts';
+import { DrvsError, msg, type OperationLogPage } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
@@ -72,7 +72,7 @@ export class OperationLogs {
           })
         : null;
       if (!operation) {
-        throw new DrvsError('NotFound', `There is no operation ${id.slice(0, 64)}`, {
+        throw new DrvsError('NotFound', msg`There is no operation ${id.slice(0, 64)}`, {
           hint: 'See `drvs op list`.',
         });
       }

@@ -1,9 +1,10 @@
-import { DrvsError, type ErrorBody, type OperationKind, type OperationState } from '@drvs/contracts';
+import { DrvsError, type ErrorBody, msg, type OperationKind, type OperationState } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { type DrvmWantedState, Prisma } from '../gen/client.js';
 import { withRequestId } from '../platform/access/request-id.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { type EventAbout, recordEvent } from '../platform/events/record-event.js';
+import { errorSummary } from '../platform/http/error-summary.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { deadlinePassed } from './deadline.js';
 import { lossOf } from './lost-processes.js';
@@ -109,7 +110,7 @@ export class OperationRunner {
       );
       if (error.code === 'Internal')
         this.#logger.error(error.cause instanceof Error ? error.cause.stack : error.stack);
-      await operationRepository.setError(this.database.unrestricted, run.row.id, errorColumn(error));
+      await operationRepository.setError(this.database.unrestricted, run.row.id, errorSummary(error));
       return error;
     }
   }
@@ -130,8 +131,10 @@ export class OperationRunner {
       const loss = await lossOf(tx, run.row.id);
       const ended = await operationRepository.transition(tx, run.row.id, state, {
         endedAt: new Date(),
-        error: errorColumn(
-          loss ? new DrvsError(error.code, `${error.message}; ${loss.message}`, error) : error,
+        error: errorSummary(
+          loss
+            ? new DrvsError(error.code, msg`${error.texts.message}; ${loss.texts.message}`, error.texts)
+            : error,
         ),
         ...(closing === null ? {} : { result: closing.result }),
       });
@@ -286,14 +289,14 @@ class OperationRun {
 
   async forward(): Promise<void> {
     if (!this.row.drvm && /^(drvm|process)\./.test(this.kind)) {
-      throw new DrvsError('NotFound', `${this.row.subject} no longer exists`, {
+      throw new DrvsError('NotFound', msg`${this.row.subject} no longer exists`, {
         hint: 'It was deleted meanwhile.',
       });
     }
     if (this.plan.length !== this.row.steps.length) {
       throw new DrvsError(
         'StateConflict',
-        `The nodes of ${this.row.subject} have changed since this was requested`,
+        msg`The nodes of ${this.row.subject} have changed since this was requested`,
         {
           hint: 'Request it again.',
         },
@@ -434,7 +437,7 @@ class OperationRun {
       progress: 1,
       endedAt: new Date(),
       result: (result ?? Prisma.DbNull) as Prisma.InputJsonValue,
-      ...(loss && { error: errorColumn(loss) }),
+      ...(loss && { error: errorSummary(loss) }),
     });
     if (event) await recordEvent(tx, { ...this.about, ...event });
     if (!loss) return;
@@ -499,9 +502,4 @@ function slicesOf(row: OperationRow): OperationContext['slices'] {
     nodeName: node.name,
     index,
   }));
-}
-
-function errorColumn(error: DrvsError): Prisma.InputJsonValue {
-  const { code, message, hint } = error.toBody();
-  return { code, message, ...(hint === undefined ? {} : { hint }) };
 }

@@ -1,5 +1,6 @@
 import {
   DrvsError,
+  msg,
   type OperationKind,
   type OperationState,
   type OperationView,
@@ -287,7 +288,7 @@ export class OperationsService {
         await requireUseOfAll(tx, actor, operation.drvmIds);
       });
     }
-    throw new DrvsError('NotAllowed', `The role ${actor.role} may not change this operation`, {
+    throw new DrvsError('NotAllowed', msg`The role ${actor.role} may not change this operation`, {
       hint: 'Ask an administrator of the department.',
     });
   }
@@ -342,7 +343,7 @@ function aboutDrvm(reference: string): Prisma.OperationWhereInput {
 }
 
 const notFound = (id: string) =>
-  new DrvsError('NotFound', `There is no operation ${id.slice(0, 64)}`, { hint: 'See `drvs op list`.' });
+  new DrvsError('NotFound', msg`There is no operation ${id.slice(0, 64)}`, { hint: 'See `drvs op list`.' });
 
 const conflict = ({ kind, subject, state }: OperationView, hint: string) =>
-  new DrvsError('StateConflict', `The operation ${kind} of ${subject} is ${state}`, { hint });
+  new DrvsError('StateConflict', msg`The operation ${kind} of ${subject} is ${state}`, { hint });

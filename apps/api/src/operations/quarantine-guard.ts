@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Transaction } from '../platform/database/database.js';
 
 /**
@@ -15,10 +15,10 @@ export async function requireNotQuarantined(tx: Transaction, drvmId: string, nod
   throw new DrvsError(
     'StateConflict',
     copy.reason === 'newer'
-      ? `${name} is quarantined: its nodes have a later configuration than the database`
-      : `the node holds a quarantined copy of ${name}`,
+      ? msg`${name} is quarantined: its nodes have a later configuration than the database`
+      : msg`the node holds a quarantined copy of ${name}`,
     {
-      hint: `A supra-administrator resolves it: \`drvs quarantine list\`, \`drvs quarantine adopt ${name}\`.`,
+      hint: msg`A supra-administrator resolves it: \`drvs quarantine list\`, \`drvs quarantine adopt ${name}\`.`,
     },
   );
 }

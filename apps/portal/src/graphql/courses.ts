@@ -51,10 +51,14 @@ graphql(`
         code
         message
         hint
+        texts {
+          message
+          hint
+        }
       }
     }
     absent
-    notices
+    noticeTexts
     each {
       cpu
       memoryMiB
@@ -101,6 +105,7 @@ export const CourseQuery = graphql(`
         outcome
         files
         detail
+        detailText
       }
     }
   }
@@ -125,6 +130,10 @@ export const HandOutsQuery = graphql(`
           code
           message
           hint
+          texts {
+            message
+            hint
+          }
         }
       }
     }

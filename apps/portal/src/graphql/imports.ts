@@ -3,7 +3,7 @@ import { graphql } from './document';
 export const ImportPeopleMutation = graphql(`
   mutation ImportPeople($input: RosterInput!) {
     importUsers(input: $input) {
-      notices
+      noticeTexts
       rows {
         line
         name
@@ -15,6 +15,10 @@ export const ImportPeopleMutation = graphql(`
         column
         error
         hint
+        texts {
+          message
+          hint
+        }
       }
     }
   }
@@ -23,7 +27,7 @@ export const ImportPeopleMutation = graphql(`
 export const ImportDrvmsMutation = graphql(`
   mutation ImportDrvms($template: String!, $file: String!, $dryRun: Boolean!) {
     importDrvmFile(template: $template, file: $file, dryRun: $dryRun) {
-      notices
+      noticeTexts
       rows {
         line
         name
@@ -32,6 +36,10 @@ export const ImportDrvmsMutation = graphql(`
         column
         error
         hint
+        texts {
+          message
+          hint
+        }
         values {
           tenant
           owner

@@ -24,6 +24,10 @@ graphql(`
       code
       message
       hint
+      texts {
+        message
+        hint
+      }
     }
   }
 `);

@@ -1,26 +1,23 @@
+import { type Localizable, localize } from '@drvs/contracts/localizable';
 import { useLocale } from 'next-intl';
 import { useEffect, useState } from 'react';
-import type { Catalog } from './catalog';
 
-let spanish: Catalog | undefined;
+let spanish: ReadonlyMap<string, string> | undefined;
 
 /** It is larger than all other messages, so it is fetched once the page works. */
-async function loadSpanish(): Promise<Catalog> {
-  const [{ Catalog }, { default: texts }] = await Promise.all([
-    import('./catalog'),
-    import('./errors.es.json'),
-  ]);
-  spanish ??= new Catalog({ ...texts.parts, ...texts.errors });
+async function loadSpanish(): Promise<ReadonlyMap<string, string>> {
+  const { default: texts } = await import('./errors.es.json');
+  spanish ??= new Map(Object.entries({ ...texts.parts, ...texts.errors }));
   return spanish;
 }
 
 /** Translates a message, hint or notice of the API. It stays in English where the catalog has no entry, or cannot be fetched. */
-export function useErrorText(): (english: string) => string {
+export function useErrorText(): (text: Localizable) => string {
   const isSpanish = useLocale() === 'es';
   const [catalog, setCatalog] = useState(spanish);
   useEffect(() => {
     // Without a connection the English text is still of use; the next component tries again.
     if (isSpanish && !catalog) loadSpanish().then(setCatalog, () => undefined);
   }, [isSpanish, catalog]);
-  return (english) => (isSpanish ? catalog?.translate(english) : undefined) ?? english;
+  return (text) => localize(text, isSpanish ? catalog : undefined);
 }

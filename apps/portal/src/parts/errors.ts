@@ -1,11 +1,23 @@
+import type { Localizable } from '@drvs/contracts/localizable';
 import type { CombinedError } from 'urql';
 import type { Locale } from '@/i18n/locales';
 
-/** An error from the API: a stable code, what happened, what to do. */
-export interface ApiError {
-  code: string;
+/** An error's message and hint in English, and for translation if either has values. */
+export interface ErrorMessage {
   message: string;
   hint?: string | null;
+  texts?: { message: Localizable; hint?: Localizable | null } | null;
+}
+
+/** The message, then the hint if there is one. */
+export function textsOf(error: ErrorMessage): Localizable[] {
+  const { message, hint } = error.texts ?? error;
+  return hint ? [message, hint] : [message];
+}
+
+/** An error from the API: a stable code, what happened, what to do. */
+export interface ApiError extends ErrorMessage {
+  code: string;
   /** The part of the request that was refused. */
   field?: string;
   details?: object;
@@ -30,9 +42,9 @@ export function toApiError(error: CombinedError | ApiError): ApiError {
   if (!('graphQLErrors' in error)) return error;
   const first = error.graphQLErrors[0];
   if (first) {
-    const { code, hint, field, details } = first.extensions as Partial<ApiError>;
+    const { code, hint, texts, field, details } = first.extensions as Partial<ApiError>;
     const requestId = (error.response as Partial<Response> | undefined)?.headers?.get('x-request-id');
-    return { code: code ?? 'Internal', message: first.message, hint, field, details, requestId };
+    return { code: code ?? 'Internal', message: first.message, hint, texts, field, details, requestId };
   }
   const status = (error.response as Response | undefined)?.status;
   if (status === 401) return { code: 'NotAuthenticated', message: error.message };

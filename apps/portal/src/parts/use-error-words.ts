@@ -1,8 +1,9 @@
+import type { Localizable } from '@drvs/contracts/localizable';
 import { useTranslations } from 'next-intl';
 import type { CombinedError } from 'urql';
 import { useErrorText } from '@/i18n/use-error-text';
 import { type Metric, useAmounts } from './amounts';
-import { type ApiError, toApiError } from './errors';
+import { type ApiError, textsOf, toApiError } from './errors';
 
 /** By class of resources, as a refusal reports it: thousandths of a vCPU, MiB, GiB. */
 interface Short {
@@ -18,7 +19,7 @@ interface Over {
 }
 interface Details {
   reason?: string;
-  faults?: { field: string; message: string }[];
+  faults?: { text: Localizable }[];
   short?: Short[];
   over?: Over[];
   nearest?: { cpuMilli: number; memoryMiB: number; diskGiB: number; nodes: number } | null;
@@ -69,11 +70,12 @@ export function useErrorWords(): (error: CombinedError | ApiError) => ErrorWords
       : []),
   ];
 
-  const inWords = ({ code, message, hint, details: known }: ApiError): ErrorWords => {
-    const details = (known ?? {}) as Details;
-    const texts = (hint ? [message, hint] : [message]).map(translate);
+  const inWords = (error: ApiError): ErrorWords => {
+    const { code, message } = error;
+    const details = (error.details ?? {}) as Details;
+    const texts = textsOf(error).map(translate);
     // The hint of a failed validation is for programmers, and its message repeats the name of the field.
-    const fault = details.faults?.[0]?.message;
+    const fault = details.faults?.[0]?.text;
     const inOneLine = (all: string[]): string => (fault ? translate(fault) : all.map(sentence).join(' '));
     if (!t.has(`errors.${code}`))
       return { code, title: message, more: texts.slice(1), atField: inOneLine(texts) };

@@ -10,7 +10,20 @@ export const Amounts = z.object({
 });
 export type Amounts = z.infer<typeof Amounts>;
 
-export const ErrorSummary = z.object({ code: z.string(), message: z.string(), hint: z.string().optional() });
+export const LocalizableView = z
+  .union([z.string(), z.object({ id: z.string(), values: z.array(z.unknown()) })])
+  .describe('A text, or its id (the English text with {0}, {1}, …) and values, which have the same form');
+
+export const ErrorTextsView = z
+  .object({ message: LocalizableView, hint: LocalizableView.optional() })
+  .describe('The message and hint, for translation; omitted if neither has values');
+
+export const ErrorSummary = z.object({
+  code: z.string(),
+  message: z.string(),
+  hint: z.string().optional(),
+  texts: ErrorTextsView.optional(),
+});
 
 /** application/problem+json (RFC 9457). */
 export const Problem = z.object({
@@ -22,6 +35,7 @@ export const Problem = z.object({
   hint: z.string().optional(),
   field: z.string().optional(),
   details: z.record(z.string(), z.unknown()).optional(),
+  texts: ErrorTextsView.optional(),
 });
 export type Problem = z.infer<typeof Problem>;
 

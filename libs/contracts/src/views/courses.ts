@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { ErrorSummary, Timestamp } from './common.js';
+import { ErrorSummary, LocalizableView, Timestamp } from './common.js';
 import { DrvmView } from './drvms.js';
 import { RosterRowView } from './roster.js';
 
@@ -35,6 +35,7 @@ export const CollectionView = z.object({
   outcome: z.enum(['collected', 'partial', 'missing', 'failed']),
   files: z.int(),
   detail: z.string().describe('What was left out, and why'),
+  detailText: LocalizableView.optional().describe('The detail, for translation'),
 });
 export type CollectionView = z.infer<typeof CollectionView>;
 
@@ -85,6 +86,7 @@ export const CourseImportView = z.object({
   rows: z.array(CourseRowView),
   absent: z.array(z.string()).describe('People of the course who are not in this file; they stay'),
   notices: z.array(z.string()),
+  noticeTexts: z.array(LocalizableView).optional().describe('The notices, for translation'),
   each: z.object({ cpu: z.number(), memoryMiB: z.int(), diskGiB: z.int() }).describe('The size of each DRVM'),
   endsAt: CourseView.shape.endsAt,
   invitations: CourseInvitationsView,

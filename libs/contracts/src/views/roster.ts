@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { ErrorSummary } from './common.js';
+import { ErrorSummary, LocalizableView } from './common.js';
 import { ROLES } from './enumerations.js';
 
 export const RosterRowView = z.object({
@@ -20,5 +20,6 @@ export type RosterRowView = z.infer<typeof RosterRowView>;
 export const RosterView = z.object({
   rows: z.array(RosterRowView),
   notices: z.array(z.string()).describe('What the file has that was not read'),
+  noticeTexts: z.array(LocalizableView).optional().describe('The notices, for translation'),
 });
 export type RosterView = z.infer<typeof RosterView>;

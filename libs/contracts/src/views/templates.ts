@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { ErrorSummary, Timestamp } from './common.js';
+import { ErrorSummary, LocalizableView, Timestamp } from './common.js';
 
 export const TemplateView = z.object({
   id: z.string(),
@@ -42,5 +42,6 @@ export type ImportRowView = z.infer<typeof ImportRowView>;
 export const ImportView = z.object({
   rows: z.array(ImportRowView),
   notices: z.array(z.string()).describe('What the file has that was not read'),
+  noticeTexts: z.array(LocalizableView).optional().describe('The notices, for translation'),
 });
 export type ImportView = z.infer<typeof ImportView>;

@@ -1,4 +1,4 @@
-import { DrvsError, type ErrorBody } from '@drvs/contracts';
+import { DrvsError, type ErrorBody, msg } from '@drvs/contracts';
 import { type Endpoint, formatEndpoint } from '../ipc/endpoint.js';
 
 /**
@@ -171,7 +171,7 @@ export class MigrationCoordinator {
       if (endpoint !== request.endpoint || to !== request.to) {
         throw new DrvsError(
           'StateConflict',
-          `the request key ${request.requestKey} was used for another migration`,
+          msg`the request key ${request.requestKey} was used for another migration`,
           {
             hint: 'Use a different key for each migration.',
           },
@@ -207,7 +207,7 @@ export class MigrationCoordinator {
 
   #check({ endpoint, pid, from, to }: MigrationRequest): void {
     if (from === to) {
-      throw new DrvsError('InvalidInput', `process ${pid} is already on that node`, { field: 'to' });
+      throw new DrvsError('InvalidInput', msg`process ${pid} is already on that node`, { field: 'to' });
     }
     if (this.#byEndpoint.has(endpoint)) {
       throw new DrvsError(
@@ -334,11 +334,9 @@ export class MigrationCoordinator {
     const { pid } = migration.request;
     migration.state = MigrationState.Restoring;
     migration.deadlineMs = Number.POSITIVE_INFINITY;
-    migration.failure = {
-      code,
-      message: `process ${pid} was not migrated: ${reason}`,
+    migration.failure = new DrvsError(code, msg`process ${pid} was not migrated: ${reason}`, {
       hint: 'It keeps running on its original node.',
-    };
+    }).toBody();
     this.#carryOn(migration, nowMs, effects);
   }
 

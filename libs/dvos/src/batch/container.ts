@@ -6,6 +6,7 @@ import {
   DrvsError,
   type ExitStatus,
   type HomeMoveResult,
+  msg,
   type ProcessRow,
   type RpcContext,
   type RpcPeer,
@@ -266,7 +267,7 @@ export class BatchContainer implements DvosContainer {
     if (primary !== undefined) return forward(primary, method, params, context);
     throw new DrvsError(
       'ContainerUnreachable',
-      `the DRVM’s primary node ${this.#nameOf(this.#spec.home)} is not responding`,
+      msg`the DRVM’s primary node ${this.#nameOf(this.#spec.home)} is not responding`,
       { hint: 'Check `drvs node list`; jobs and objects are managed on that node.' },
     );
   }
@@ -276,7 +277,7 @@ export class BatchContainer implements DvosContainer {
     if (this.#storage === null)
       throw new DrvsError(
         'ContainerUnreachable',
-        `the DRVM has not opened its files: ${this.#coldStart.trouble}`,
+        msg`the DRVM has not opened its files: ${this.#coldStart.trouble}`,
       );
     const { vfs, archives } = this.#storage;
     return {
@@ -308,7 +309,7 @@ export class BatchContainer implements DvosContainer {
       });
     const rpc = this.#o.transport.control(to);
     if (rpc === undefined)
-      throw new DrvsError('ContainerUnreachable', `${this.#nameOf(to)} is not responding`);
+      throw new DrvsError('ContainerUnreachable', msg`${this.#nameOf(to)} is not responding`);
     // From here on nothing writes to the files.
     this.#scrubber.close();
     await this.#versions.close();
@@ -333,7 +334,7 @@ export class BatchContainer implements DvosContainer {
     const indexOf = (wanted: string): number => {
       const peer = this.#spec.peers.find(({ nodeName }) => nodeName === wanted);
       if (peer !== undefined) return peer.index;
-      throw new DrvsError('NotFound', `the DRVM has no node named ${wanted}`);
+      throw new DrvsError('NotFound', msg`the DRVM has no node named ${wanted}`);
     };
     const request = {
       program,
@@ -346,7 +347,7 @@ export class BatchContainer implements DvosContainer {
     };
     const job = this.#queue.add(request, Date.now());
     if (job === null) {
-      throw new DrvsError('InsufficientResources', `${MAX_QUEUED_JOBS} jobs are already queued`, {
+      throw new DrvsError('InsufficientResources', msg`${MAX_QUEUED_JOBS} jobs are already queued`, {
         hint: 'Submit more when some have finished.',
       });
     }
@@ -420,7 +421,8 @@ export class BatchContainer implements DvosContainer {
     program: () => Promise<Uint8Array>,
   ): Promise<JobResult> {
     const rpc = this.#o.transport.control(index);
-    if (rpc === undefined) throw new DrvsError('NodeUnreachable', `${this.#nameOf(index)} is not responding`);
+    if (rpc === undefined)
+      throw new DrvsError('NodeUnreachable', msg`${this.#nameOf(index)} is not responding`);
     const run = () => rpc.call('job.run', job, { body: input, timeoutMs: NO_TIMEOUT_MS });
     const reply = await run().catch(async (error: unknown) => {
       if (DrvsError.from(error).code !== 'NotFound') throw error;
@@ -503,7 +505,7 @@ export class BatchContainer implements DvosContainer {
   #known(id: number): Job {
     const job = this.#queue.find(id);
     if (job !== undefined) return job;
-    throw new DrvsError('NotFound', `the DRVM has no job ${id}`, {
+    throw new DrvsError('NotFound', msg`the DRVM has no job ${id}`, {
       hint: '`drvs ps` lists queued and running jobs; the last 10,000 finished jobs are retained.',
     });
   }
@@ -511,9 +513,9 @@ export class BatchContainer implements DvosContainer {
   async #kill(id: number, text: string): Promise<{ pid: number; signal: string }> {
     const signal = signalNamed(text);
     if (signal === undefined)
-      throw new DrvsError('InvalidInput', `there is no signal ${text}`, { field: 'signal' });
+      throw new DrvsError('InvalidInput', msg`there is no signal ${text}`, { field: 'signal' });
     const job = this.#known(id);
-    if (job.ending !== null) throw new DrvsError('NotFound', `job ${id} has already finished`);
+    if (job.ending !== null) throw new DrvsError('NotFound', msg`job ${id} has already finished`);
     // Jobs have no handlers to speak of: whatever would end a program ends the job.
     if (signal.action === 'terminate') {
       const ending = endingOfSignal(signal.number);

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { type Endpoint, type IpcKernel, PM, VFS } from '@drvs/drvmm-core';
 import type { Ending } from '../abi/ending.js';
 import { noNetwork } from '../sockets/no-network.js';
@@ -56,7 +56,8 @@ export class JobRunner {
   /** @throws DrvsError as Kernel.start, and NotFound when the program is not here (any more). */
   run({ id, endpoint, hash, args, env }: JobToRun, input: Uint8Array): Promise<JobResult> {
     const module = this.kernel.modules.get(hash);
-    if (module === undefined) throw new DrvsError('NotFound', `the program ${hash.slice(0, 12)} is not here`);
+    if (module === undefined)
+      throw new DrvsError('NotFound', msg`the program ${hash.slice(0, 12)} is not here`);
     const streams = new JobStreams(input);
     this.#streams.set(endpoint, streams);
     const { promise, resolve } = Promise.withResolvers<JobResult>();

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { createReadStream, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, relative } from 'node:path';
-import { DrvsError, type RpcPeer } from '@drvs/contracts';
+import { DrvsError, msg, type RpcPeer } from '@drvs/contracts';
 import { z } from 'zod';
 import { keepAside } from '../storage/durability/remains.js';
 import { ArrivingFolder } from '../storage/transfer/arrival.js';
@@ -68,7 +68,7 @@ export function receiveCopies(rpc: RpcPeer, dataFolder: string, diskBytes: () =>
     if (usedBytes > diskBytes()) {
       throw new DrvsError(
         'InsufficientResources',
-        `the files of the DRVM take ${usedBytes} bytes; the target slice has ${diskBytes()}`,
+        msg`the files of the DRVM take ${usedBytes} bytes; the target slice has ${diskBytes()}`,
         {
           hint: 'Give the DRVM more disk, or remove files.',
         },
@@ -91,7 +91,7 @@ export function receiveCopies(rpc: RpcPeer, dataFolder: string, diskBytes: () =>
     const hash = createHash('sha256');
     for await (const bytes of createReadStream(join(staging, path))) hash.update(bytes);
     if (hash.digest('hex') === sha256) return {};
-    throw new DrvsError('StorageDamaged', `the copy of ${path} differs from its source`, {
+    throw new DrvsError('StorageDamaged', msg`the copy of ${path} differs from its source`, {
       hint: 'Check the disk of the target node.',
     });
   });

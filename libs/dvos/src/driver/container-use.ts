@@ -1,4 +1,4 @@
-import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, msg } from '@drvs/contracts';
 import { guestMemoryBytes } from './container.js';
 
 const MIB = 1_048_576;
@@ -42,14 +42,17 @@ export function checkUse(use: ContainerUse): void {
     const isOwn = !stay.has(spec.index);
     throw new DrvsError(
       'StateConflict',
-      `the spec omits ${nameOf(isOwn ? spec.index : primary)}, which is ${isOwn ? 'this container' : 'the primary'}`,
+      msg`the spec omits ${nameOf(isOwn ? spec.index : primary)}, which is ${isOwn ? 'this container' : 'the primary'}`,
       { hint: 'Move the primary to another node of the DRVM first.' },
     );
   }
   for (const { index, nodeName } of before.peers) {
     if (stay.has(index)) continue;
     if (use.isGoingTo(index))
-      throw new DrvsError('OperationUnderWay', `the primary is moving to ${nodeName}, which the spec omits`);
+      throw new DrvsError(
+        'OperationUnderWay',
+        msg`the primary is moving to ${nodeName}, which the spec omits`,
+      );
     const count = use.processesOn(index);
     if (count === 0) continue;
     throw inUse(

@@ -1,5 +1,5 @@
 /** Calls about a whole DRVM, which are made to any of its containers and served by the primary. */
-import { type ContainerMethod, DrvsError, HomePlace, type RpcContext } from '@drvs/contracts';
+import { type ContainerMethod, DrvsError, HomePlace, msg, type RpcContext } from '@drvs/contracts';
 
 /** These wait for processes, and may take forever: a switchover does not wait for them, and they are retried. */
 export const WAITING_METHODS: ReadonlySet<ContainerMethod> = new Set([
@@ -41,7 +41,7 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
 /** There is no link to the primary: the call was not made. */
 export class PrimaryUnreachable extends DrvsError {
   constructor(name: string) {
-    super('ContainerUnreachable', `the DRVM’s primary node ${name} is not responding`, {
+    super('ContainerUnreachable', msg`the DRVM’s primary node ${name} is not responding`, {
       hint: 'Check `drvs node list`; files and processes are managed on that node.',
     });
   }
@@ -89,7 +89,7 @@ export class ForwardedCall {
 
 /** The error of a container that is not the primary, or no longer. It names the one to call. */
 export function redirectTo(place: HomePlace, name: string): DrvsError {
-  return new DrvsError('ContainerUnreachable', `the DRVM’s primary is now ${name}`, {
+  return new DrvsError('ContainerUnreachable', msg`the DRVM’s primary is now ${name}`, {
     hint: 'Try again.',
     details: { home: place.index, homeEpoch: place.epoch },
   });

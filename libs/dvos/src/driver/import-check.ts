@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Reply } from './methods.js';
 
 const MIB = 2 ** 20;
@@ -24,7 +24,7 @@ export function requireFreeBytes(place: string, freeBytes: number, bytes: number
   if (needed <= freeBytes) return;
   throw new DrvsError(
     'InsufficientResources',
-    `the disk of ${place} is too full: the restore needs ${Math.ceil(needed / MIB)} MiB beside the present files, and ${Math.floor(freeBytes / MIB)} MiB are free`,
+    msg`the disk of ${place} is too full: the restore needs ${Math.ceil(needed / MIB)} MiB beside the present files, and ${Math.floor(freeBytes / MIB)} MiB are free`,
     { hint: 'Free space there, or restore the backup elsewhere as a new DRVM (--as NAME --nodes NODES).' },
   );
 }

@@ -8,6 +8,7 @@ import {
   DrvsError,
   type DvosFeature,
   type DvosKind,
+  msg,
   type RpcContext,
   type RpcPeer,
   requireFeature,
@@ -113,10 +114,12 @@ export function serveForwarded(
 /** @throws DrvsError InvalidInput */
 export function parseParameters<M extends ContainerMethod>(method: M, params: unknown): Params<M> {
   const shape = ContainerMethods[method];
-  if (shape === undefined) throw new DrvsError('NotFound', `a container has no method ${String(method)}`);
+  if (shape === undefined) throw new DrvsError('NotFound', msg`a container has no method ${String(method)}`);
   const parsed = (shape.params as z.ZodType).safeParse(params ?? {});
   if (parsed.success) return parsed.data as Params<M>;
   const [issue] = parsed.error.issues;
   const field = issue?.path.join('.');
-  throw new DrvsError('InvalidInput', `${method}: ${field ? `${field}: ` : ''}${issue?.message}`, { field });
+  throw new DrvsError('InvalidInput', msg`${method}: ${field ? `${field}: ` : ''}${issue?.message}`, {
+    field,
+  });
 }

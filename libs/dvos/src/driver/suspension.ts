@@ -1,5 +1,5 @@
 /** What the kinds that can be suspended have in common: which requests an image survives, and their messages. */
-import { DrvsError, type ResumeRefusal } from '@drvs/contracts';
+import { DrvsError, msg, type ResumeRefusal } from '@drvs/contracts';
 import type { DrvmMethod } from './methods.js';
 
 /** Nodes do not all boot at once. The programs of one that is still absent then resume on the others. */
@@ -25,8 +25,8 @@ const READING: ReadonlySet<DrvmMethod> = new Set([
 const LISTING: ReadonlySet<DrvmMethod> = new Set(['process.list', 'process.listEnded', 'console.list']);
 
 export const suspendedError = (drvm: string): DrvsError =>
-  new DrvsError('StateConflict', `${drvm} is suspended`, {
-    hint: `Resume it with \`drvs drvm resume ${drvm}\`.`,
+  new DrvsError('StateConflict', msg`${drvm} is suspended`, {
+    hint: msg`Resume it with \`drvs drvm resume ${drvm}\`.`,
   });
 
 /**
@@ -43,7 +43,7 @@ export function discardsImage(
   if (!isStorageOnly) {
     if (refusal !== null)
       throw new DrvsError(refusal.code as DrvsError['code'], refusal.message, { hint: refusal.hint });
-    throw new DrvsError('OperationUnderWay', `${drvm} is resuming its programs`, {
+    throw new DrvsError('OperationUnderWay', msg`${drvm} is resuming its programs`, {
       hint: 'Try again in a moment.',
     });
   }
@@ -66,7 +66,7 @@ export async function suspendWithin<T>(
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const overdue = new AbortController();
-  const late = new DrvsError('Timeout', `it was not saved within ${Math.ceil(timeoutMs / 1000)} s`, {
+  const late = new DrvsError('Timeout', msg`it was not saved within ${Math.ceil(timeoutMs / 1000)} s`, {
     hint: 'Try again when the DRVM is less busy, or stop it instead.',
   });
   const timer = setTimeout(() => overdue.abort(late), timeoutMs);
@@ -74,8 +74,11 @@ export async function suspendWithin<T>(
   try {
     return await work(signal);
   } catch (cause) {
-    const { code, message, hint } = DrvsError.from(signal.aborted ? signal.reason : cause);
-    throw new DrvsError(code, `${drvm} cannot be suspended: ${message}`, { hint, cause });
+    const {
+      code,
+      texts: { message, hint },
+    } = DrvsError.from(signal.aborted ? signal.reason : cause);
+    throw new DrvsError(code, msg`${drvm} cannot be suspended: ${message}`, { hint, cause });
   } finally {
     clearTimeout(timer);
   }

@@ -3,6 +3,7 @@ import {
   type ContainerMethod,
   type ContainerSpec,
   DrvsError,
+  msg,
   type RpcContext,
 } from '@drvs/contracts';
 import { LEFT_DRVM } from '@drvs/drvmm-core';
@@ -139,7 +140,7 @@ export class LinuxContainer implements DvosContainer {
 
   async update(spec: ContainerSpec): Promise<void> {
     if (spec.drvmId !== this.#spec.drvmId || spec.index !== this.#spec.index || spec.linux === undefined)
-      throw new DrvsError('InvalidInput', `the spec is of container ${spec.index} of DRVM ${spec.drvmId}`);
+      throw new DrvsError('InvalidInput', msg`the spec is of container ${spec.index} of DRVM ${spec.drvmId}`);
     if (spec.generation < this.#spec.generation) return;
     this.#checkUse(spec);
     this.#spec = spec;

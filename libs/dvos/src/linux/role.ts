@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, type HomeMoveResult, type HomePlace } from '@drvs/contracts';
+import { DrvsError, type HomeMoveResult, type HomePlace, msg } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { Changes } from '../driver/changes.js';
 import { redirectTo } from '../driver/forwarded-call.js';
@@ -185,7 +185,7 @@ export class Role {
     const { epoch, term } = primary.claim;
     const result = { home: to, homeEpoch: epoch, bytes: 0, files: 0, pauseMs: 0, totalMs: 0, rounds: 0 };
     if (to === peers.self) return result;
-    if (!peers.has(to)) throw new DrvsError('NotFound', `the DRVM has no container ${to}`);
+    if (!peers.has(to)) throw new DrvsError('NotFound', msg`the DRVM has no container ${to}`);
     primary.nodes.require(to);
     const needed = primary.table.alive().flatMap(({ state, index }) => (state === 'lost' ? [] : [index]));
     await callPeer(peers, to, 'primary.prepare', { needed: [...new Set(needed)] });
@@ -221,7 +221,7 @@ export class Role {
     if (missing === undefined) return {};
     throw new DrvsError(
       'NodeUnreachable',
-      `${peers.nameOf(peers.self)} has no link to ${peers.nameOf(missing)}`,
+      msg`${peers.nameOf(peers.self)} has no link to ${peers.nameOf(missing)}`,
       {
         hint: 'See `drvs node list`, then try again.',
       },

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { CompileCost } from './compile-cost.js';
 import type { ImportKind, ImportModule, ValueType } from './imports.js';
 
@@ -58,7 +58,7 @@ export function readMeta(module: Uint8Array): ModuleMeta {
   if (meta.loaderVersion !== LOADER_VERSION)
     throw new DrvsError(
       'UnsupportedModule',
-      `The module was instrumented by ${meta.loaderVersion}, this is ${LOADER_VERSION}`,
+      msg`The module was instrumented by ${meta.loaderVersion}, this is ${LOADER_VERSION}`,
       { hint: 'After an upgrade, stop and start the DRVM.' },
     );
   return meta;

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import { BinaryReader, MalformedModule } from './binary.js';
 import { FUEL, IMPORT_MODULES, type KnownImport, knownImport } from './imports.js';
 import { requireNumber, UnsupportedInstruction } from './instructions.js';
@@ -75,7 +75,7 @@ export function refusal(error: unknown): DrvsError {
 const damaged = (reason: string): DrvsError =>
   new DrvsError(
     'NotWebAssembly',
-    `The file begins like a WebAssembly module but is not a valid one: ${reason}`,
+    msg`The file begins like a WebAssembly module but is not a valid one: ${reason}`,
     {
       hint: 'The file may be truncated or corrupted; compile or copy it again.',
     },
@@ -84,7 +84,7 @@ const damaged = (reason: string): DrvsError =>
 function checkHeader(bytes: Uint8Array): void {
   const isWasm = bytes[0] === 0 && bytes[1] === 0x61 && bytes[2] === 0x73 && bytes[3] === 0x6d;
   if (!isWasm)
-    throw new DrvsError('NotWebAssembly', `The program is not a WebAssembly module: ${describe(bytes)}`, {
+    throw new DrvsError('NotWebAssembly', msg`The program is not a WebAssembly module: ${describe(bytes)}`, {
       hint: TARGET_HINT,
     });
   if (bytes.length < 8) throw damaged(`it has only ${bytes.length} bytes`);
@@ -94,7 +94,7 @@ function checkHeader(bytes: Uint8Array): void {
     throw damaged(`its version is ${bytes[4]}, and only version 1 is known`);
 }
 
-function describe(bytes: Uint8Array): string {
+function describe(bytes: Uint8Array): Localizable {
   if (bytes.length === 0) return 'the file is empty';
   const text = new TextDecoder('latin1').decode(bytes.subarray(0, 4));
   if (text === '\x7fELF') return 'it is a native Linux program (ELF)';
@@ -102,7 +102,7 @@ function describe(bytes: Uint8Array): string {
   if (text.startsWith('#!')) return 'it is a script';
   if (text.trimStart().startsWith('(')) return 'it looks like WebAssembly text (convert it with wat2wasm)';
   if (text.startsWith('\x1f\x8b')) return 'it is compressed (gzip)';
-  return `it begins with the bytes ${[...bytes.subarray(0, 4)].map((byte) => byte.toString(16).padStart(2, '0')).join(' ')}`;
+  return msg`it begins with the bytes ${[...bytes.subarray(0, 4)].map((byte) => byte.toString(16).padStart(2, '0')).join(' ')}`;
 }
 
 function checkValid(bytes: Uint8Array): void {

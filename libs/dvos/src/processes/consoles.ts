@@ -3,6 +3,7 @@ import {
   type ConsoleRow,
   DrvsError,
   type ExitStatus,
+  msg,
   type OpenConsole,
   type RpcContext,
 } from '@drvs/contracts';
@@ -78,7 +79,7 @@ export class ConsoleManager {
     const restart = request.command.length === 0 && request.echo;
     const opened = await this.provider.start(request, this.#freeNumber(), restart);
     const row = rowOf(opened);
-    if (row === null) throw new DrvsError('NotFound', `console ${opened.number} has ended`);
+    if (row === null) throw new DrvsError('NotFound', msg`console ${opened.number} has ended`);
     return row;
   }
 
@@ -137,7 +138,7 @@ export class ConsoleManager {
     let number = 1;
     while (taken.has(number)) number++;
     if (number > maxConsoles) {
-      throw new DrvsError('InsufficientResources', `the DRVM has ${maxConsoles} consoles open`, {
+      throw new DrvsError('InsufficientResources', msg`the DRVM has ${maxConsoles} consoles open`, {
         hint: 'Attach to one of them, or stop its program: `drvs console DRVM --list` shows them.',
       });
     }
@@ -148,7 +149,7 @@ export class ConsoleManager {
   #find(console: number): Console {
     const found = this.#all().find(({ number }) => number === console);
     if (found !== undefined) return found;
-    throw new DrvsError('NotFound', `there is no console ${console}`, {
+    throw new DrvsError('NotFound', msg`there is no console ${console}`, {
       hint: 'It has ended. `drvs console DRVM --list` shows those that are open.',
     });
   }

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Instrument } from '../driver/container.js';
 import { LOADER_VERSION } from '../loader/meta.js';
 import { giveMemoryBack } from './kernel/give-memory-back.js';
@@ -69,9 +69,13 @@ export class Programs {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
     if (program === null) {
-      throw new DrvsError('NotFound', `the instrumented program ${hash.slice(0, 12)} is no longer cached`, {
-        hint: 'Start the program again from its file.',
-      });
+      throw new DrvsError(
+        'NotFound',
+        msg`the instrumented program ${hash.slice(0, 12)} is no longer cached`,
+        {
+          hint: 'Start the program again from its file.',
+        },
+      );
     }
     const bytes = await this.#instrumentInTurn(hash, typeof program === 'function' ? program : () => program);
     await this.#write(hash, bytes);

@@ -1,3 +1,4 @@
+import { msg } from '@drvs/contracts/localizable';
 import { CsvError, parse } from 'csv-parse/sync';
 import { InputError } from '../input-error.js';
 import { MAX_COLUMNS, MAX_LINES, type SheetRow, tooLarge } from './sheet.js';
@@ -8,7 +9,7 @@ export const DELIMITERS = [',', ';', '\t', '|'] as const;
 export function csvLines(text: string): string[] {
   const lines = text.replaceAll('\x1a', '').split(/\r\n|\n|\r/);
   lines.length = lines.findLastIndex((line) => /[^\s,;|]/.test(line)) + 1;
-  if (lines.length > MAX_LINES) throw tooLarge(`${MAX_LINES} lines`);
+  if (lines.length > MAX_LINES) throw tooLarge(msg`${MAX_LINES} lines`);
   return lines;
 }
 
@@ -20,7 +21,8 @@ export function parseCsv(
   const rows: SheetRow[] = [];
   let line = 1;
   const take = (cells: string[]): null => {
-    if (cells.findLastIndex((cell) => cell !== '') >= MAX_COLUMNS) throw tooLarge(`${MAX_COLUMNS} columns`);
+    if (cells.findLastIndex((cell) => cell !== '') >= MAX_COLUMNS)
+      throw tooLarge(msg`${MAX_COLUMNS} columns`);
     if (cells.some((cell) => cell.trim() !== ''))
       rows.push({ line, cells: cells.map((cell) => cell.trim()) });
     line += cells.join('').split('\n').length;
@@ -42,6 +44,9 @@ export function parseCsv(
     const what =
       error.code === 'CSV_QUOTE_NOT_CLOSED' ? 'without a closing quote' : 'with text after its end';
     const hint = 'Put the whole cell in double quotes, and write a quote inside it twice.';
-    return { rows, fault: new InputError('UnreadableFile', `line ${line} has a quoted cell ${what}`, hint) };
+    return {
+      rows,
+      fault: new InputError('UnreadableFile', msg`line ${line} has a quoted cell ${what}`, hint),
+    };
   }
 }

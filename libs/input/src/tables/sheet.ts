@@ -1,3 +1,4 @@
+import { type Localizable, msg } from '@drvs/contracts/localizable';
 import { InputError } from '../input-error.js';
 
 /** A row that is not empty. `line` is where it begins in the file, from 1. */
@@ -10,8 +11,12 @@ export interface SheetRow {
 export const MAX_LINES = 10_000;
 export const MAX_COLUMNS = 256;
 
-export const tooLarge = (what: string): InputError =>
-  new InputError('FileTooLarge', `the file has more than ${what}`, 'Split it, or remove what is not needed.');
+export const tooLarge = (what: Localizable): InputError =>
+  new InputError(
+    'FileTooLarge',
+    msg`the file has more than ${what}`,
+    'Split it, or remove what is not needed.',
+  );
 
 /** The column's letters in a spreadsheet: A for 0, AA for 26. */
 export const columnLetters = (index: number): string =>

@@ -1,3 +1,4 @@
+import { type Localizable, msg } from '@drvs/contracts/localizable';
 import { InputError, MAX_VALUE_LENGTH, quoted } from '../input-error.js';
 import { plain } from '../spelling.js';
 import { decodeText } from '../text-files.js';
@@ -32,6 +33,8 @@ export interface Table<Key extends string> {
   rows: TableRow<Key>[];
   /** What the file has that is not read. */
   notices: string[];
+  /** The notices, for translation. */
+  noticeTexts: Localizable[];
 }
 
 interface Header<Key> {
@@ -61,11 +64,11 @@ function fromWorkbook<Key extends string>(bytes: Uint8Array, columns: Columns<Ke
   const sheets = readSheets(bytes).map((sheet) => ({ ...sheet, header: findHeader(sheet.rows, columns) }));
   const [best, ...others] = sheets.toSorted((a, b) => (b.header?.known ?? 0) - (a.header?.known ?? 0));
   if (!best?.header) throw noHeader(columns);
-  const table = tableOf(best.rows, best.header);
-  for (const { name, rows } of others)
-    if (rows.length > 0)
-      table.notices.push(`the sheet ${quoted(name)} is not read, only ${quoted(best.name)}`);
-  return table;
+
+  const unread = others
+    .filter(({ rows }) => rows.length > 0)
+    .map(({ name }) => msg`the sheet ${quoted(name)} is not read, only ${quoted(best.name)}`);
+  return tableOf(best.rows, best.header, unread);
 }
 
 function fromText<Key extends string>(text: string, columns: Columns<Key>): Table<Key> {
@@ -85,8 +88,8 @@ function noHeader<Key extends string>({ headers, required }: Columns<Key>): Inpu
   const first = (key: string): string | undefined => headers[key as Key][0];
   return new InputError(
     'UnreadableFile',
-    `the file has no header row with a column ${required.map(first).join(' or ')}`,
-    `Start it with a row of column names. The known ones are ${Object.keys(headers).map(first).join(', ')}.`,
+    msg`the file has no header row with a column ${required.map((key): Localizable => `${first(key)}`).reduce((a, b) => msg`${a} or ${b}`)}`,
+    msg`Start it with a row of column names. The known ones are ${Object.keys(headers).map(first).join(', ')}.`,
   );
 }
 
@@ -123,12 +126,16 @@ function findHeader<Key extends string>(
   return best;
 }
 
-function tableOf<Key extends string>(all: readonly SheetRow[], header: Header<Key>): Table<Key> {
+function tableOf<Key extends string>(
+  all: readonly SheetRow[],
+  header: Header<Key>,
+  more: Localizable[] = [],
+): Table<Key> {
   const { line, cells: names } = header.row;
   for (const [at, column] of header.columns.entries()) {
     const first = header.columns.findIndex((other) => other?.key === column?.key);
     if (column === null || first === at) continue;
-    const message = `line ${line}: the columns ${quoted(names[first]!)} and ${quoted(names[at]!)} mean the same`;
+    const message = msg`line ${line}: the columns ${quoted(names[first]!)} and ${quoted(names[at]!)} mean the same`;
     throw new InputError('UnreadableFile', message, 'Remove or rename one of them.');
   }
   const isHeaderAgain = ({ cells }: SheetRow): boolean =>
@@ -136,13 +143,14 @@ function tableOf<Key extends string>(all: readonly SheetRow[], header: Header<Ke
   const rows = all.filter((row) => row.line > line && !isHeaderAgain(row));
   const notices = names.slice(0, widthOf(names)).flatMap((name, at) => {
     if (header.columns[at] || (name === '' && !rows.some(({ cells }) => cells[at]))) return [];
-    return [
-      `the column ${name === '' ? `${columnLetters(at)}, which has no header,` : quoted(name)} is not used`,
-    ];
+    return name === ''
+      ? msg`the column ${columnLetters(at)}, which has no header, is not used`
+      : msg`the column ${quoted(name)} is not used`;
   });
   if (all.some((row) => row.line < line))
-    notices.unshift(`the lines above the header, line ${line}, are not read`);
-  return { rows: rows.map((row) => rowOf(row, header)), notices };
+    notices.unshift(msg`the lines above the header, line ${line}, are not read`);
+  notices.push(...more);
+  return { rows: rows.map((row) => rowOf(row, header)), notices: notices.map(String), noticeTexts: notices };
 }
 
 const widthOf = (cells: readonly string[]): number => cells.findLastIndex((cell) => cell !== '') + 1;
@@ -156,7 +164,7 @@ function rowOf<Key extends string>({ line, cells: texts }: SheetRow, header: Hea
     if (text.length <= MAX_CELL_LENGTH) {
       row.cells[column.key] = { text: text.toWellFormed(), column: names[at]!, unit: column.unit };
     } else {
-      const message = `its cell under ${quoted(names[at]!)} has more than ${MAX_CELL_LENGTH} characters`;
+      const message = msg`its cell under ${quoted(names[at]!)} has more than ${MAX_CELL_LENGTH} characters`;
       row.fault = new InputError(
         'UnreadableFile',
         message,
@@ -175,7 +183,7 @@ function rowOf<Key extends string>({ line, cells: texts }: SheetRow, header: Hea
   if (widthOf(texts) > widthOf(names) || isShifted) {
     row.fault = new InputError(
       'UnreadableFile',
-      `it has more cells than the header (${texts.length}, not ${widthOf(names)})`,
+      msg`it has more cells than the header (${texts.length}, not ${widthOf(names)})`,
       'Put a value that contains the separator in double quotes, such as "1,5", or name the column.',
     );
   }

@@ -1,4 +1,6 @@
 /** The container of a workbook: a zip archive of XML parts. */
+
+import { msg } from '@drvs/contracts/localizable';
 import { Unzip, UnzipInflate } from 'fflate';
 import { Parser } from 'saxen';
 import { decodeText } from '../text-files.js';
@@ -19,7 +21,8 @@ export function unpackParts(bytes: Uint8Array): Map<string, Uint8Array> {
     file.ondata = (error, chunk, isLast) => {
       if (error) throw error;
       unpacked += chunk.length;
-      if (unpacked > MAX_UNPACKED_BYTES) throw tooLarge(`${MAX_UNPACKED_BYTES / 2 ** 20} MiB when unpacked`);
+      if (unpacked > MAX_UNPACKED_BYTES)
+        throw tooLarge(msg`${MAX_UNPACKED_BYTES / 2 ** 20} MiB when unpacked`);
       chunks.push(chunk);
       if (isLast) parts.set(file.name.toLowerCase(), Buffer.concat(chunks));
     };

@@ -2,6 +2,8 @@
  * The cells of a workbook (ECMA-376) as text. Ready-made readers allocate every row and column up to the last cell named,
  * and turn `#REF!` into an empty cell, which here would silently stand for a default.
  */
+
+import { msg } from '@drvs/contracts/localizable';
 import { InputError } from '../input-error.js';
 import { MAX_COLUMNS, MAX_LINES, type SheetRow, tooLarge } from './sheet.js';
 import { type Attributes, unpackParts, visitXml } from './xlsx-parts.js';
@@ -63,7 +65,7 @@ function sheetsOf(parts: ReadonlyMap<string, Uint8Array>): Sheet[] {
     },
   });
   if (visible.size === 0) throw new Error('no sheet');
-  if (visible.size > MAX_SHEETS) throw tooLarge(`${MAX_SHEETS} sheets`);
+  if (visible.size > MAX_SHEETS) throw tooLarge(msg`${MAX_SHEETS} sheets`);
   return [...visible].map(([content, name]) => ({ name, rows: rowsOf(content, book) }));
 }
 
@@ -117,7 +119,7 @@ function addressOf(reference: string): { line: number; column: number } {
 
 function count(book: Workbook, cells: number): void {
   book.cells += Math.max(cells, 1);
-  if (book.cells > MAX_CELLS) throw tooLarge(`${MAX_CELLS} cells`);
+  if (book.cells > MAX_CELLS) throw tooLarge(msg`${MAX_CELLS} cells`);
 }
 
 function rowsOf(part: Uint8Array, book: Workbook): SheetRow[] {
@@ -127,8 +129,8 @@ function rowsOf(part: Uint8Array, book: Workbook): SheetRow[] {
   let cell: { attributes: Attributes; value?: string; formula?: string } = { attributes: {} };
   const put = (text: string): void => {
     if (text === '') return;
-    if (!(at.line <= MAX_LINES)) throw tooLarge(`${MAX_LINES} lines`);
-    if (at.column >= MAX_COLUMNS) throw tooLarge(`${MAX_COLUMNS} columns`);
+    if (!(at.line <= MAX_LINES)) throw tooLarge(msg`${MAX_LINES} lines`);
+    if (at.column >= MAX_COLUMNS) throw tooLarge(msg`${MAX_COLUMNS} columns`);
     const cells = rows.get(at.line) ?? [];
     count(book, at.column + 1 - cells.length);
     cells[at.column] = text;

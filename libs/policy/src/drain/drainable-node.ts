@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { PlanStep } from '../plan/plan.js';
 import type { ClusterSnapshot } from '../snapshot/cluster-snapshot.js';
 
@@ -12,10 +12,10 @@ export interface DrainableNode {
 /** @throws DrvsError NotFound, or StateConflict when the node is not up */
 export function drainableNode(snapshot: ClusterSnapshot, nodeId: string): DrainableNode {
   const node = snapshot.nodes.findIndex(({ id }) => id === nodeId);
-  if (node < 0) throw new DrvsError('NotFound', `there is no node ${nodeId}`, { field: 'node' });
+  if (node < 0) throw new DrvsError('NotFound', msg`there is no node ${nodeId}`, { field: 'node' });
   const { name, state, isCordoned } = snapshot.nodes[node];
   if (state !== 'up') {
-    throw new DrvsError('StateConflict', `${name} is ${state}, only a node that is up can be drained`, {
+    throw new DrvsError('StateConflict', msg`${name} is ${state}, only a node that is up can be drained`, {
       hint:
         state === 'down'
           ? 'Fence it, then evacuate it to rebuild its slices elsewhere.'

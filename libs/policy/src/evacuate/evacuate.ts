@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { MAX_PARTS_PER_PLAN, moveAllAnyway, moveAnyway } from '../drain/move-anyway.js';
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
 import type { Plan } from '../plan/plan.js';
@@ -15,12 +15,12 @@ import { bySizeDescending, sliceName } from '../snapshot/order.js';
 export function planEvacuation(input: PlanInput, nodeId: string): Plan {
   const { snapshot, policy, seed } = input;
   const node = snapshot.nodes.findIndex(({ id }) => id === nodeId);
-  if (node < 0) throw new DrvsError('NotFound', `there is no node ${nodeId}`, { field: 'node' });
+  if (node < 0) throw new DrvsError('NotFound', msg`there is no node ${nodeId}`, { field: 'node' });
   const { name, state, isFenced } = snapshot.nodes[node];
   if (state !== 'down' && state !== 'off') {
     throw new DrvsError(
       'StateConflict',
-      `${name} is ${state}, only a node that is down or off can be evacuated`,
+      msg`${name} is ${state}, only a node that is down or off can be evacuated`,
       {
         hint: 'Drain a node that is up; nothing is lost that way.',
       },

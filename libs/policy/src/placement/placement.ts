@@ -1,4 +1,4 @@
-import { DrvsError, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, msg, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import { searchSets } from './candidate-search.js';
 import { reject } from './eligibility.js';
 import { chooseNodes, compareNames, coversAll } from './node-choice.js';
@@ -86,7 +86,7 @@ function chooseAndSplit(request: PlacementRequest, eligible: readonly NodeSnapsh
 export function requireSound({ total, nodes, ceiling }: PlacementRequest): void {
   const count = typeof nodes === 'number' ? nodes : (nodes?.length ?? 1);
   if (!Number.isInteger(count) || count < 1 || count > MAX_SLICES) {
-    throw new DrvsError('InvalidInput', `a DRVM must span 1 to ${MAX_SLICES} nodes, not ${count}`, {
+    throw new DrvsError('InvalidInput', msg`a DRVM must span 1 to ${MAX_SLICES} nodes, not ${count}`, {
       field: 'nodes',
     });
   }
@@ -99,10 +99,11 @@ export function requireSound({ total, nodes, ceiling }: PlacementRequest): void 
     const max = Math.floor(total[name] / MIN_SLICE[name]);
     throw new DrvsError(
       'InvalidInput',
-      `${count === 1 ? 'a DRVM needs' : `${count} nodes need`} at least ${min} ${unit}; ${total[name]} were requested`,
+      msg`${count === 1 ? 'a DRVM needs' : msg`${count} nodes need`} at least ${min} ${unit}; ${total[name]} were requested`,
       {
         field,
-        hint: max >= 1 ? `Request more, or use at most ${max} node${max === 1 ? '' : 's'}.` : 'Request more.',
+        hint:
+          max >= 1 ? msg`Request more, or use at most ${max} node${max === 1 ? '' : 's'}.` : 'Request more.',
         details: { class: name, requested: total[name], minimum: min },
       },
     );
@@ -111,7 +112,7 @@ export function requireSound({ total, nodes, ceiling }: PlacementRequest): void 
   if (ceiling && low) {
     throw new DrvsError(
       'InvalidInput',
-      `the ceiling of ${low}, ${ceiling[low]}, is below the ${total[low]} guaranteed`,
+      msg`the ceiling of ${low}, ${ceiling[low]}, is below the ${total[low]} guaranteed`,
       {
         field: 'ceiling',
         hint: 'The ceiling must be at least the guarantee.',
@@ -137,7 +138,7 @@ export function namedNodes(
   return nodes.map((name) => {
     const node = byName.get(name);
     if (node) return node;
-    throw new DrvsError('NotFound', `there is no node named ${name}`, {
+    throw new DrvsError('NotFound', msg`there is no node named ${name}`, {
       field: 'nodes',
       hint: snapshot.length === 0 ? 'No node has joined yet.' : `See \`drvs node list\`.`,
     });

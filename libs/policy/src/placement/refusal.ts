@@ -1,4 +1,12 @@
-import { DrvsError, RESOURCE_CLASSES, type ResourceAmounts, type ResourceClass } from '@drvs/contracts';
+import {
+  DrvsError,
+  joinMessages,
+  type Localizable,
+  msg,
+  RESOURCE_CLASSES,
+  type ResourceAmounts,
+  type ResourceClass,
+} from '@drvs/contracts';
 import { searchSets } from './candidate-search.js';
 import { matchDevices } from './device-match.js';
 import { reject } from './eligibility.js';
@@ -51,10 +59,10 @@ export interface PlacementRefusal extends Record<string, unknown> {
   nearest: NearestRequest | null;
 }
 
-const UNITS: Record<ResourceClass, (amount: number) => string> = {
+const UNITS: Record<ResourceClass, (amount: number) => Localizable> = {
   cpuMilli: (amount) => `${amount / 1000} vCPU`,
-  memoryMiB: (amount) => `${amount} MiB of memory`,
-  diskGiB: (amount) => `${amount} GiB of disk`,
+  memoryMiB: (amount) => msg`${amount} MiB of memory`,
+  diskGiB: (amount) => msg`${amount} GiB of disk`,
   networkMbps: (amount) => `${amount} Mbit/s of network`,
 };
 
@@ -135,8 +143,8 @@ function messageOf(
   { short, shortDevices, nodes, rules }: PlacementRefusal,
   eligible: readonly NodeSnapshot[],
   tried: number,
-): string {
-  const parts: string[] = [];
+): Localizable {
+  const parts: Localizable[] = [];
   if (nodes.wanted !== null && nodes.qualify < nodes.wanted) {
     parts.push(`${nodes.wanted} nodes were requested and ${nodes.qualify} of ${nodes.total} qualify`);
   } else if (nodes.qualify === 0) {
@@ -146,7 +154,7 @@ function messageOf(
   }
   for (const { class: name, requested, available, missing } of short) {
     parts.push(
-      `short by ${UNITS[name](missing)}: ${UNITS[name](requested)} requested, ${UNITS[name](available)} free on ${tried} node${tried === 1 ? '' : 's'}`,
+      msg`short by ${UNITS[name](missing)}: ${UNITS[name](requested)} requested, ${UNITS[name](available)} free on ${tried} node${tried === 1 ? '' : 's'}`,
     );
   }
   for (const { type, traits, requested, available } of shortDevices) {
@@ -161,22 +169,22 @@ function messageOf(
   }
   for (const { nodes: count, words } of rules)
     parts.push(`${count} node${count === 1 ? ' is' : 's are'} ${words}`);
-  return parts.join('; ') || 'no set of nodes was found that satisfies all the constraints';
+  return joinMessages(parts, '; ') || 'no set of nodes was found that satisfies all the constraints';
 }
 
-function hintOf({ nearest, verdict, rules }: PlacementRefusal): string {
+function hintOf({ nearest, verdict, rules }: PlacementRefusal): Localizable {
   const never = verdict === 'never' ? 'It would not fit even if the cluster were empty. ' : '';
   const changes = rules.map(({ change }) => change).filter((change) => change !== 'nothing');
   if (nearest === null) {
     const first = changes[0] === undefined ? '' : ` Or: ${[...new Set(changes)].slice(0, 3).join('; ')}.`;
-    return `${never}No smaller request fits now: free resources (\`drvs drvm list\`), or add a node.${first}`;
+    return msg`${never}No smaller request fits now: free resources (\`drvs drvm list\`), or add a node.${first}`;
   }
   const { nodes, devices = [], ...amounts } = nearest;
   const listed = RESOURCE_CLASSES.filter((name) => amounts[name] > 0).map((name) =>
     UNITS[name](amounts[name]),
   );
   for (const { type, count } of devices) if (count > 0) listed.push(`${count} ${type}`);
-  return `${never}This would fit: ${listed.join(', ')} on ${nodes} node${nodes === 1 ? '' : 's'}. Or free resources, or add a node.`;
+  return msg`${never}This would fit: ${joinMessages(listed, ', ')} on ${nodes} node${nodes === 1 ? '' : 's'}. Or free resources, or add a node.`;
 }
 
 function shortDevices(

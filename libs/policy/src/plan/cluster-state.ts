@@ -1,4 +1,4 @@
-import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, type ResourceAmounts } from '@drvs/contracts';
 import { addAmounts, amountsFit, capacityOf, mapAmounts, subtractAmounts } from '../snapshot/amounts.js';
 import type {
   ClusterSnapshot,
@@ -314,30 +314,30 @@ export class ClusterState {
 
   #node(id: string): NodeRecord {
     const node = this.nodes.get(id);
-    if (!node) throw conflict(`there is no node ${id}`);
+    if (!node) throw conflict(msg`there is no node ${id}`);
     return node;
   }
 
   #drvm(id: string): DrvmRecord {
     const drvm = this.drvms.get(id);
-    if (!drvm) throw conflict(`there is no DRVM ${id}`);
+    if (!drvm) throw conflict(msg`there is no DRVM ${id}`);
     return drvm;
   }
 
   #on(nodeId: string): Map<string, SliceRecord> {
     const slices = this.#slices.get(nodeId);
-    if (!slices) throw conflict(`there is no node ${nodeId}`);
+    if (!slices) throw conflict(msg`there is no node ${nodeId}`);
     return slices;
   }
 
   #of(drvmId: string): Map<number, ProcessRecord> {
     const processes = this.#processes.get(drvmId);
-    if (!processes) throw conflict(`there is no DRVM ${drvmId}`);
+    if (!processes) throw conflict(msg`there is no DRVM ${drvmId}`);
     return processes;
   }
 }
 
-const conflict = (message: string): DrvsError => new DrvsError('StateConflict', message);
+const conflict = (message: Localizable): DrvsError => new DrvsError('StateConflict', message);
 
 /** What goes with the processes when only a part of a slice moves: their memory and CPU, and no more. */
 function partOf(

@@ -1,13 +1,15 @@
 import {
   DrvsError,
+  joinMessages,
   MIN_SLICE_CPU_MILLI,
   MIN_SLICE_MEMORY_MIB,
+  msg,
   RESOURCE_CLASSES,
   type ResourceAmounts,
   type ResourceClass,
 } from '@drvs/contracts';
 import { MAX_SLICES, type RejectedNode, type RejectionRule } from '../placement/placement-request.js';
-import { describeAmounts, mapAmounts } from '../snapshot/amounts.js';
+import { amountsText, describeAmounts, mapAmounts } from '../snapshot/amounts.js';
 import { minNodesFor } from '../snapshot/replication.js';
 import { distribute } from './distribute.js';
 
@@ -192,10 +194,10 @@ function chooseNodes(
   if (candidates.length < missing) {
     throw new DrvsError(
       'InsufficientResources',
-      `${missing} more node${missing === 1 ? '' : 's'} requested, ${candidates.length} of ${rejected.length + candidates.length} others can take a slice`,
+      msg`${missing} more node${missing === 1 ? '' : 's'} requested, ${candidates.length} of ${rejected.length + candidates.length} others can take a slice`,
       {
         field: 'nodes',
-        hint: `Request at most ${slices.length + candidates.length} nodes, or bring more up.`,
+        hint: msg`Request at most ${slices.length + candidates.length} nodes, or bring more up.`,
         details: { rejected, fits: { nodes: slices.length + candidates.length } },
       },
     );
@@ -238,27 +240,27 @@ function distributeClass(
   const isEven = isReplicaDisk || shares.every(({ weight }) => weight === 0);
   const parts = distribute(total, isEven ? shares.map((share) => ({ ...share, weight: 1 })) : shares);
   if (parts !== null) return parts;
-  const words = describeAmounts({ ...NOTHING, [name]: total });
-  const fits = describeAmounts({ ...NOTHING, [name]: total < min ? min : max });
+  const words = amountsText({ ...NOTHING, [name]: total });
+  const fits = amountsText({ ...NOTHING, [name]: total < min ? min : max });
   const details = { class: name, requested: total, fits: total < min ? min : max };
   if (total < min) {
     const used = stays
       .filter(({ inUse }) => inUse[name] > MIN_AMOUNTS[name])
-      .map(({ node, inUse }) => `${describeAmounts({ ...NOTHING, [name]: inUse[name] })} on ${node}`);
+      .map(({ node, inUse }) => msg`${amountsText({ ...NOTHING, [name]: inUse[name] })} on ${node}`);
     if (used.length === 0) {
       throw new DrvsError(
         'InvalidInput',
-        `${words} is less than ${shares.length} slices of the minimum size`,
+        msg`${words} is less than ${shares.length} slices of the minimum size`,
         {
           field: name,
-          hint: `Request at least ${fits}, or fewer nodes.`,
+          hint: msg`Request at least ${fits}, or fewer nodes.`,
           details,
         },
       );
     }
-    throw new DrvsError('StateConflict', `${words} is less than is in use: ${used.join(', ')}`, {
+    throw new DrvsError('StateConflict', msg`${words} is less than is in use: ${joinMessages(used, ', ')}`, {
       field: name,
-      hint: `${fits} would fit now. End or move some of its processes to go below that.`,
+      hint: msg`${fits} would fit now. End or move some of its processes to go below that.`,
       details: {
         ...details,
         inUse: Object.fromEntries(stays.map(({ node, inUse }) => [node, inUse[name]])),
@@ -268,11 +270,11 @@ function distributeClass(
   throw new DrvsError(
     'InsufficientResources',
     asked === undefined
-      ? `the ${words} of the removed slices do not fit on the remaining nodes`
-      : `${words} requested, and its nodes have room for ${fits}`,
+      ? msg`the ${words} of the removed slices do not fit on the remaining nodes`
+      : msg`${words} requested, and its nodes have room for ${fits}`,
     {
       field: name,
-      hint: `Request at most ${fits}, or more nodes (nodes=+NAME).`,
+      hint: msg`Request at most ${fits}, or more nodes (nodes=+NAME).`,
       details: {
         ...details,
         free: Object.fromEntries(
@@ -311,7 +313,7 @@ function ceilingsOf(
     if (asked < total) {
       throw new DrvsError(
         'InvalidInput',
-        `a ceiling of ${describeAmounts({ ...NOTHING, [name]: asked })} is below the guarantee of ${describeAmounts({ ...NOTHING, [name]: total })}`,
+        msg`a ceiling of ${amountsText({ ...NOTHING, [name]: asked })} is below the guarantee of ${amountsText({ ...NOTHING, [name]: total })}`,
         { field: `ceiling.${name}`, hint: 'The ceiling must be at least the guarantee.' },
       );
     }
@@ -325,10 +327,10 @@ function ceilingsOf(
     if (distributed === null) {
       throw new DrvsError(
         'InvalidInput',
-        `a ceiling of ${describeAmounts({ ...NOTHING, [name]: asked })} exceeds the total capacity of its nodes`,
+        msg`a ceiling of ${amountsText({ ...NOTHING, [name]: asked })} exceeds the total capacity of its nodes`,
         {
           field: `ceiling.${name}`,
-          hint: `Request at most ${describeAmounts({ ...NOTHING, [name]: max })}.`,
+          hint: msg`Request at most ${amountsText({ ...NOTHING, [name]: max })}.`,
           details: { class: name, requested: asked, fits: max },
         },
       );
@@ -371,7 +373,7 @@ function requireQuorum({ replicas = 1 }: ResizeRequest, count: number): void {
   if (replicas === 1 || count >= needed) return;
   throw new DrvsError(
     'InvalidInput',
-    `a DRVM with ${replicas} replicas needs ${needed} nodes that are up to fail over, and it would have ${count}`,
+    msg`a DRVM with ${replicas} replicas needs ${needed} nodes that are up to fail over, and it would have ${count}`,
     {
       field: 'nodes',
       hint: 'Add a node for each one removed: nodes=+NEW,-OLD.',
@@ -391,10 +393,10 @@ function requireReplicaDisks(
   if (replicas === 1 || count >= Math.min(replicas, countBefore)) return;
   throw new DrvsError(
     'InvalidInput',
-    `${replicas} replicas need disk on ${replicas} nodes, and ${count} would have any`,
+    msg`${replicas} replicas need disk on ${replicas} nodes, and ${count} would have any`,
     {
       field: 'diskGiB',
-      hint: `Request at least ${after.length} GiB, on nodes that have free disk.`,
+      hint: msg`Request at least ${after.length} GiB, on nodes that have free disk.`,
     },
   );
 }
@@ -408,7 +410,7 @@ const invalid = (message: string): DrvsError =>
   new DrvsError('InvalidInput', message, { field: 'nodes', hint: 'See `drvs drvm show`.' });
 
 const closed = (node: string, why: string): DrvsError =>
-  new DrvsError('InsufficientResources', `${node} accepts no new work: ${why}`, {
+  new DrvsError('InsufficientResources', msg`${node} accepts no new work: ${why}`, {
     field: 'nodes',
     hint: 'Choose another node; see `drvs node list`.',
   });

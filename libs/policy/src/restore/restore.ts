@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { planBalance } from '../balance/balance.js';
 import { ClusterState } from '../plan/cluster-state.js';
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
@@ -23,12 +23,12 @@ export function planRestore(
 ): Plan {
   const { snapshot, policy } = input;
   const node = snapshot.nodes.find(({ id }) => id === nodeId);
-  if (!node) throw new DrvsError('NotFound', `there is no node ${nodeId}`, { field: 'node' });
+  if (!node) throw new DrvsError('NotFound', msg`there is no node ${nodeId}`, { field: 'node' });
   const { name, power } = node;
   if (node.state === 'down' || node.state === 'powering-on') {
     throw new DrvsError(
       'StateConflict',
-      `${name} is ${node.state}, only a node that is responding can be uncordoned`,
+      msg`${name} is ${node.state}, only a node that is responding can be uncordoned`,
       {
         hint: node.state === 'down' ? 'Start its agent.' : 'Wait until it is up.',
       },

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { PlannerPolicy } from '../planner-policy.js';
 import { CONTENDERS, type Contender, type ContenderName } from './contenders.js';
 import { dayModel } from './day-model.js';
@@ -77,7 +77,11 @@ export function simulateDay(options: DayOptions): DayReport {
 
 function requireWhole(field: string, value: number, min: number, max: number): void {
   if (Number.isInteger(value) && value >= min && value <= max) return;
-  throw new DrvsError('InvalidInput', `${field} must be a whole number from ${min} to ${max}, not ${value}`, {
-    field,
-  });
+  throw new DrvsError(
+    'InvalidInput',
+    msg`${field} must be a whole number from ${min} to ${max}, not ${value}`,
+    {
+      field,
+    },
+  );
 }

@@ -1,4 +1,4 @@
-import { RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
+import { joinMessages, type Localizable, msg, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import type { NodeRecord } from './cluster-snapshot.js';
 
 /** Places of the classes in the flat arrays of the ledger: those of RESOURCE_CLASSES. */
@@ -29,20 +29,22 @@ export const subtractAmounts = (a: ResourceAmounts, b: ResourceAmounts): Resourc
 export const amountsFit = (a: ResourceAmounts, within: ResourceAmounts): boolean =>
   RESOURCE_CLASSES.every((name) => a[name] <= within[name]);
 
-const UNITS: Record<(typeof RESOURCE_CLASSES)[number], (amount: number) => string> = {
+const UNITS: Record<(typeof RESOURCE_CLASSES)[number], (amount: number) => Localizable> = {
   cpuMilli: (amount) => `${amount / 1000} vCPU`,
-  memoryMiB: (amount) => `${amount} MiB of memory`,
-  diskGiB: (amount) => `${amount} GiB of disk`,
+  memoryMiB: (amount) => msg`${amount} MiB of memory`,
+  diskGiB: (amount) => msg`${amount} GiB of disk`,
   networkMbps: (amount) => `${amount} Mbit/s`,
 };
 
 /** The classes that are not zero, for people. */
-export function describeAmounts(amounts: ResourceAmounts): string {
+export function amountsText(amounts: ResourceAmounts): Localizable {
   const parts = RESOURCE_CLASSES.filter((name) => amounts[name] !== 0).map((name) =>
     UNITS[name](amounts[name]),
   );
-  return parts.length === 0 ? 'nothing' : parts.join(', ');
+  return parts.length === 0 ? 'nothing' : joinMessages(parts, ', ');
 }
+
+export const describeAmounts = (amounts: ResourceAmounts): string => String(amountsText(amounts));
 
 /**
  * What a slice cannot do without: its guarantee, and what is in use of that which cannot be taken away while used

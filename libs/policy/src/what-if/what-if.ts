@@ -1,4 +1,4 @@
-import { DrvsError, type ResourceAmounts, type WhatIfView } from '@drvs/contracts';
+import { DrvsError, msg, type ResourceAmounts, type WhatIfView } from '@drvs/contracts';
 import { planBalance } from '../balance/balance.js';
 import { planConsolidation } from '../consolidate/consolidate.js';
 import { planDrain } from '../drain/drain.js';
@@ -121,7 +121,7 @@ const SEED = 1;
 function nodeOf({ nodes }: ClusterSnapshot, id: string): NodeRecord {
   const node = nodes.find((each) => each.id === id);
   if (node) return node;
-  throw new DrvsError('NotFound', `there is no node ${id}`, { field: 'nodes' });
+  throw new DrvsError('NotFound', msg`there is no node ${id}`, { field: 'nodes' });
 }
 
 /** Nothing has moved lately, and every node has been as hot or as cold as it is for long. */

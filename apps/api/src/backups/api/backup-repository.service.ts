@@ -1,4 +1,4 @@
-import { type BackupRepositoryView, DrvsError } from '@drvs/contracts';
+import { type BackupRepositoryView, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { BACKUP_KINDS } from '../../drvms/state/backup-work.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -44,7 +44,7 @@ export class BackupRepositoryService {
     });
     if (busy) {
       throw new DrvsError('OperationUnderWay', 'a backup is being written to the current repository', {
-        hint: `Wait for it (\`drvs op wait ${busy.id}\`), or cancel it (\`drvs op cancel ${busy.id}\`).`,
+        hint: msg`Wait for it (\`drvs op wait ${busy.id}\`), or cancel it (\`drvs op cancel ${busy.id}\`).`,
       });
     }
     await this.audit.record(actor, 'setting.set.requested', 'setting/backup.repository', null, {});

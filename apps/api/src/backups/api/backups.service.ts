@@ -1,4 +1,4 @@
-import { type BackupView, DrvsError, type OperationView, type Page } from '@drvs/contracts';
+import { type BackupView, DrvsError, msg, type OperationView, type Page } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
@@ -103,7 +103,7 @@ export class BackupsService {
     const { drvm: original } = manifest;
     if (original === null) {
       throw new DrvsError('StateConflict', 'the control plane cannot be restored while it runs', {
-        hint: `Restore it into a new data folder: \`./drvs up --data DIR --restore REPOSITORY --backup ${id}\`.`,
+        hint: msg`Restore it into a new data folder: \`./drvs up --data DIR --restore REPOSITORY --backup ${id}\`.`,
       });
     }
     if (ifNewest && !ifLost) await this.catalog.requireNewest(manifest, requestTimeout());
@@ -159,7 +159,7 @@ export class BackupsService {
   async #find(actor: Actor, id: string): Promise<Backup> {
     const [row] = isId(id) ? await this.#rows(actor, { id }, 1) : [];
     if (row) return row;
-    throw new DrvsError('NotFound', `there is no backup ${id.slice(0, 64)}`, {
+    throw new DrvsError('NotFound', msg`there is no backup ${id.slice(0, 64)}`, {
       hint: 'See `drvs backup list`.',
     });
   }
@@ -195,8 +195,8 @@ async function refuseSecondBackup(tx: Transaction, drvmId: string | null): Promi
     where: { drvmId, kind: { in: BACKUP_KINDS }, state: { in: ['queued', 'running'] } },
   });
   if (other === null) return;
-  throw new DrvsError('OperationUnderWay', `a backup of ${other.subject} is in progress`, {
-    hint: `Wait for it: \`drvs op wait ${other.id}\`.`,
+  throw new DrvsError('OperationUnderWay', msg`a backup of ${other.subject} is in progress`, {
+    hint: msg`Wait for it: \`drvs op wait ${other.id}\`.`,
     details: { operation: other.id },
   });
 }

@@ -1,4 +1,4 @@
-import { DrvsError, type SnapshotView } from '@drvs/contracts';
+import { DrvsError, msg, type SnapshotView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { FilesService } from '../../drvms/files/files.service.js';
@@ -49,8 +49,8 @@ export class SnapshotsService {
 
   async #pathOf(actor: Actor, drvm: string, name: string): Promise<string> {
     if ((await this.list(actor, drvm)).some((each) => each.name === name)) return `${FOLDER}/${name}`;
-    throw new DrvsError('NotFound', `${drvm} has no snapshot ${name.slice(0, 255)}`, {
-      hint: `See \`drvs drvm snapshots ${drvm}\`.`,
+    throw new DrvsError('NotFound', msg`${drvm} has no snapshot ${name.slice(0, 255)}`, {
+      hint: msg`See \`drvs drvm snapshots ${drvm}\`.`,
     });
   }
 }

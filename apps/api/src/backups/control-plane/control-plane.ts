@@ -2,7 +2,7 @@
 import { createReadStream, existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ARCHIVE_BATCH_BYTES, type ArchiveBatch, type ArchiveEntry, DrvsError } from '@drvs/contracts';
+import { ARCHIVE_BATCH_BYTES, type ArchiveBatch, type ArchiveEntry, DrvsError, msg } from '@drvs/contracts';
 import type { Config } from '../../platform/config/config.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import type { ArchiveSource } from '../repository/stored-backup.js';
@@ -70,10 +70,14 @@ async function readSecretInUse(path: string, secrets: SecretBox): Promise<Buffer
     new SecretBox(secret).open(secrets.seal(new Uint8Array(0), 'backup'), 'backup');
     return secret;
   } catch (cause) {
-    throw new DrvsError('BackupFailed', `${path} is missing, or is not the secret that the API runs with`, {
-      hint: 'Put the secret file back before the API restarts; an earlier backup of the control plane has it.',
-      cause,
-    });
+    throw new DrvsError(
+      'BackupFailed',
+      msg`${path} is missing, or is not the secret that the API runs with`,
+      {
+        hint: 'Put the secret file back before the API restarts; an earlier backup of the control plane has it.',
+        cause,
+      },
+    );
   }
 }
 

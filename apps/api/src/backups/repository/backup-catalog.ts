@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { type ArchiveBatch, type BackupView, DrvsError } from '@drvs/contracts';
+import { type ArchiveBatch, type BackupView, DrvsError, msg } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import type { Backup, BackupState, Prisma } from '../../gen/client.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
@@ -143,7 +143,7 @@ export class BackupCatalog {
     if (newer) {
       throw new DrvsError(
         'StateConflict',
-        `the repository has a newer backup, ${newer.id} of ${newer.createdAt}`,
+        msg`the repository has a newer backup, ${newer.id} of ${newer.createdAt}`,
         {
           hint: 'The list of backups was out of date, and has been reloaded. Try again.',
         },
@@ -152,9 +152,9 @@ export class BackupCatalog {
     if (!mayHideNewer(listing, known, chosen)) return;
     throw new DrvsError(
       'BackupFailed',
-      `a newer backup than ${chosen.id} of ${chosen.createdAt} may be in the snapshots that restic cannot read`,
+      msg`a newer backup than ${chosen.id} of ${chosen.createdAt} may be in the snapshots that restic cannot read`,
       {
-        hint: `A supra-administrator sees how to repair them with \`drvs backup repository scan\`. To accept this backup, name it: \`drvs backup restore ${chosen.id}\`.`,
+        hint: msg`A supra-administrator sees how to repair them with \`drvs backup repository scan\`. To accept this backup, name it: \`drvs backup restore ${chosen.id}\`.`,
       },
     );
   }
@@ -177,7 +177,7 @@ export class BackupCatalog {
   async manifest(id: string): Promise<Manifest> {
     const row = await this.database.unrestricted.backup.findUnique({ where: { id } });
     if (row) return Manifest.parse(row.manifest);
-    throw new DrvsError('NotFound', `the backup ${id} is no longer in the repository`, {
+    throw new DrvsError('NotFound', msg`the backup ${id} is no longer in the repository`, {
       hint: 'See `drvs backup list`.',
     });
   }
@@ -225,7 +225,7 @@ export class BackupCatalog {
       data: { verifiedAt: new Date(), damage },
     });
     if (damage === null) return dataBytes;
-    throw new DrvsError('BackupDamaged', `the backup ${id} is damaged: ${damage}`, {
+    throw new DrvsError('BackupDamaged', msg`the backup ${id} is damaged: ${damage}`, {
       hint: 'Use another backup (`drvs backup list`), and repair the repository as docs/operating/backups.md describes.',
     });
   }
@@ -294,9 +294,9 @@ export class BackupCatalog {
     if (count === 0) return;
     throw new DrvsError(
       'BackupFailed',
-      `the backup repository ${location} is missing; it held ${count} backups`,
+      msg`the backup repository ${location} is missing; it held ${count} backups`,
       {
-        hint: `Mount its disk. To begin an empty repository there: \`drvs backup repository set ${location}\`.`,
+        hint: msg`Mount its disk. To begin an empty repository there: \`drvs backup repository set ${location}\`.`,
       },
     );
   }

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 
 /** The end of a program's standard error that is kept for the message. */
 const MAX_STDERR_LENGTH = 4_000;
@@ -43,7 +43,9 @@ export async function runProgram<T>(
   const ended = new Promise<DrvsError | null>((resolve) => {
     child.on('error', ({ message }) => {
       hungUp();
-      resolve(new DrvsError('BackupFailed', `${command} cannot be run: ${message}`, { hint: installHint }));
+      resolve(
+        new DrvsError('BackupFailed', msg`${command} cannot be run: ${message}`, { hint: installHint }),
+      );
     });
     child.on('close', (code, by) =>
       resolve(code === 0 ? null : errorOf(stderr.trim() || `ended with ${code ?? by}`)),

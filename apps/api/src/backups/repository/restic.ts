@@ -4,7 +4,7 @@ import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { runProgram } from './child-program.js';
@@ -144,7 +144,7 @@ export class Restic {
     if (kept === undefined) return;
     throw new DrvsError(
       'BackupFailed',
-      `the snapshot ${kept.id} could not be removed from ${this.location}`,
+      msg`the snapshot ${kept.id} could not be removed from ${this.location}`,
       {
         hint: 'Check that the API may delete files in the repository, and try again.',
       },
@@ -222,7 +222,7 @@ export class Restic {
       });
     const lines = stderr.split('\n').flatMap((line) => plainText(line).split('\n'));
     const cause = (lines.find((line) => line.startsWith('Fatal: ')) ?? lines[0]!).replace(/^(Fatal: )+/, '');
-    return new DrvsError('BackupFailed', `backup repository ${this.location}: ${cause}`, {
+    return new DrvsError('BackupFailed', msg`backup repository ${this.location}: ${cause}`, {
       hint: 'Check its location, password, credentials and free space: `drvs backup repository show`.',
     });
   }
@@ -231,7 +231,7 @@ export class Restic {
 export const unreadableSnapshots = (location: string, ids: readonly string[]): DrvsError =>
   new DrvsError(
     'BackupFailed',
-    `restic cannot read ${ids.length} of the snapshots in the backup repository ${location}: ${ids.slice(0, 5).join(', ')}`,
+    msg`restic cannot read ${ids.length} of the snapshots in the backup repository ${location}: ${ids.slice(0, 5).join(', ')}`,
     {
       hint: 'Fix the permissions of these files in its folder snapshots/, or put back good copies. If there are none, move them out of the repository. Then run `drvs backup repository scan`.',
     },

@@ -4,7 +4,7 @@
  * The manifest is a tag as well, so that one `restic snapshots` lists all backups. It may name a third snapshot, of the DRVM's
  * image, which backups share (stored-image.ts).
  */
-import { type ArchiveBatch, type ArchiveTotals, DrvsError, ImageFacts } from '@drvs/contracts';
+import { type ArchiveBatch, type ArchiveTotals, DrvsError, ImageFacts, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import type { Listing, Restic, ResticSnapshot } from './restic.js';
 import { fromTar, toTar } from './tar.js';
@@ -165,6 +165,6 @@ async function* counted(
   if (totals.isEstimate || (count.files === totals.files && count.bytes === totals.bytes)) return;
   throw new DrvsError(
     'BackupFailed',
-    `the archive has ${count.files} files of ${count.bytes} bytes instead of ${totals.files} of ${totals.bytes}`,
+    msg`the archive has ${count.files} files of ${count.bytes} bytes instead of ${totals.files} of ${totals.bytes}`,
   );
 }

@@ -3,7 +3,7 @@
  * image name the same snapshot, so a class of hundreds stores and verifies it once.
  */
 import { createHash } from 'node:crypto';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Restic, ResticSnapshot } from './restic.js';
 import { isDataOf, isManifest, manifestsIn, type StoredImage, tagOf } from './stored-backup.js';
 
@@ -36,7 +36,7 @@ export function readImage(
       })(),
     );
     if (`sha256:${hash.digest('hex')}` !== digest)
-      throw new DrvsError('BackupDamaged', `the copy of the image ${name} does not match its digest`);
+      throw new DrvsError('BackupDamaged', msg`the copy of the image ${name} does not match its digest`);
   });
 }
 

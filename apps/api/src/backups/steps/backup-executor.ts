@@ -1,4 +1,4 @@
-import { DrvsError, type OperationKind } from '@drvs/contracts';
+import { DrvsError, msg, type OperationKind } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { LifecycleExecutor } from '../../drvms/lifecycle/lifecycle-executor.js';
@@ -132,8 +132,8 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       const image = await this.images.store(step, restic, warn);
       if (isStopped) await step.start({ storageOnly: true });
       else if (drvm.wantedState === 'stopped')
-        throw new DrvsError('StateConflict', `${drvm.name} was stopped during its backup`, {
-          hint: `Run \`drvs backup create ${drvm.name}\` again.`,
+        throw new DrvsError('StateConflict', msg`${drvm.name} was stopped during its backup`, {
+          hint: msg`Run \`drvs backup create ${drvm.name}\` again.`,
         });
       const definition = {
         ...definitionOf(drvm),
@@ -179,7 +179,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       WHERE state IN ('queued', 'running') AND kind IN ('drvm.restore', 'drvm.import', 'backup.verify')`;
     const isFree = (id: string): boolean => !inUse.some((each) => each.id === id);
     if (work.backup !== undefined && !isFree(work.backup))
-      throw new DrvsError('OperationUnderWay', `the backup ${work.backup} is being read`, {
+      throw new DrvsError('OperationUnderWay', msg`the backup ${work.backup} is being read`, {
         hint: 'See `drvs op list`.',
       });
     const removed = await this.catalog.remove(await this.catalog.repository(signal), (backups) => {

@@ -80,7 +80,11 @@ export class BackupStep {
       try {
         return await attempt();
       } catch (thrown) {
-        const { code, message, hint, details } = DrvsError.from(thrown);
+        const {
+          code,
+          details,
+          texts: { message, hint },
+        } = DrvsError.from(thrown);
         // The read that met the damage has started its repair from a replica.
         const isRepairable = code === 'StorageDamaged' && (await this.drvm()).replicas > 1;
         if (!(TRANSIENT_ERRORS.has(code) || isRepairable) || details?.isLocked) throw thrown;

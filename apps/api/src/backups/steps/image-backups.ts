@@ -1,5 +1,5 @@
 import { PassThrough } from 'node:stream';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import { inPieces } from '../../drvms/files/files.service.js';
@@ -25,10 +25,10 @@ const MAX_DESCRIPTION_BYTES = 32_768;
 const noCopy = (image: string, drvm: string, backup: string): DrvsError =>
   new DrvsError(
     'NotFound',
-    `the image ${image} of ${drvm} is not in the storage pool, and no backup holds it`,
+    msg`the image ${image} of ${drvm} is not in the storage pool, and no backup holds it`,
     {
       field: 'image',
-      hint: `Backups of DRVS 0.2.0 hold no images. Import the same archive under another name, or copy images/ back from the old pool, and restore again. Or get the files with another image: \`drvs backup restore ${backup} --as NAME --image OTHER\`.`,
+      hint: msg`Backups of DRVS 0.2.0 hold no images. Import the same archive under another name, or copy images/ back from the old pool, and restore again. Or get the files with another image: \`drvs backup restore ${backup} --as NAME --image OTHER\`.`,
     },
   );
 

@@ -1,5 +1,5 @@
 /** What makes a restore fail, and can be known before a DRVM is stopped or created for it. */
-import { capabilitiesOf, DrvsError, NODE_DOWN_AFTER_MS, usableDiskGiB } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, msg, NODE_DOWN_AFTER_MS, usableDiskGiB } from '@drvs/contracts';
 import type { DrvmRow } from '../../drvms/state/drvm-view.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import type { Manifest } from '../repository/stored-backup.js';
@@ -15,7 +15,7 @@ export function requireFit({ drvm, bytes }: Manifest, target: DrvmRow): void {
   if (!capabilitiesOf(kind).filesRoot.startsWith(filesRoot)) {
     throw new DrvsError(
       'InvalidInput',
-      `a backup of a ${kind} DRVM cannot be restored into the ${target.dvos} DRVM ${target.name}`,
+      msg`a backup of a ${kind} DRVM cannot be restored into the ${target.dvos} DRVM ${target.name}`,
       {
         field: 'into',
         hint: 'It is a backup of another kind of DRVM. Restore it as a new one (--as NAME), and copy the files.',
@@ -27,7 +27,7 @@ export function requireFit({ drvm, bytes }: Manifest, target: DrvmRow): void {
   if (pooledFiles || bytes <= limit) return;
   throw new DrvsError(
     'InsufficientResources',
-    `the backup has ${bytes} bytes, which do not fit on the disk of ${target.name}`,
+    msg`the backup has ${bytes} bytes, which do not fit on the disk of ${target.name}`,
     {
       hint: 'Give the DRVM more disk (`drvs drvm resize`), or restore it as a new one (--as NAME --disk SIZE).',
     },
@@ -40,9 +40,9 @@ export function requireAllNodes({ name, slices }: DrvmRow): void {
   if (down === undefined) return;
   throw new DrvsError(
     'StateConflict',
-    `${name} cannot be restored in place while its node ${down.node.name} is down`,
+    msg`${name} cannot be restored in place while its node ${down.node.name} is down`,
     {
-      hint: `Bring the node back, or restore on other nodes: \`drvs backup restore ${name} --as NAME\`.`,
+      hint: msg`Bring the node back, or restore on other nodes: \`drvs backup restore ${name} --as NAME\`.`,
     },
   );
 }

@@ -1,5 +1,5 @@
 /** Finds out whether a DRVM has its files, without disturbing it. */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { ContainerResult } from '../../cluster/agents/agent-link.js';
 import type { BackupStep } from './backup-step.js';
 
@@ -39,9 +39,9 @@ export async function probeStorage(step: BackupStep): Promise<StorageProbe> {
   if (isLost || isIdle) return { storage: isLost ? 'lost' : 'unknown', trouble: '' };
   throw new DrvsError(
     'StateConflict',
-    `${name} has running programs, and its primary does not say whether it has its files`,
+    msg`${name} has running programs, and its primary does not say whether it has its files`,
     {
-      hint: `It was left as it is. See \`drvs drvm show ${name}\`; to restore it anyway, leave out --lost.`,
+      hint: msg`It was left as it is. See \`drvs drvm show ${name}\`; to restore it anyway, leave out --lost.`,
     },
   );
 }

@@ -7,6 +7,7 @@ import {
   DrvsError,
   describeCall,
   HEARTBEAT_MS,
+  msg,
   type RpcCallOptions,
   RpcPeer,
   type RpcReply,
@@ -132,7 +133,7 @@ function explainUnknownCall(error: unknown, method: AgentMethod, node: string): 
     // Callers that can do without a call of the agent itself recognize NotFound.
     return new DrvsError(
       code === 'NotFound' ? code : 'StateConflict',
-      `the agent of ${node} is too old for this`,
+      msg`the agent of ${node} is too old for this`,
       {
         hint: 'Finish the upgrade: drvs upgrade',
         cause: error,

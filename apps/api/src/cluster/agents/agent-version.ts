@@ -1,4 +1,4 @@
-import { areNeighbours, canUpgrade, compareReleases, DrvsError, FIRST_RELEASE } from '@drvs/contracts';
+import { areNeighbours, canUpgrade, compareReleases, DrvsError, FIRST_RELEASE, msg } from '@drvs/contracts';
 import { z } from 'zod';
 
 const Reported = z.object({ agentVersion: z.string() });
@@ -18,22 +18,22 @@ export function versionRefusal(
   if (agent === FIRST_RELEASE && before !== undefined && compareReleases(agent, before) < 0) {
     return new DrvsError(
       'StateConflict',
-      `the agent of ${node} has version ${agent}, which cannot read the data that ${before} has written there`,
-      { hint: `Install ${before} again. The files are intact, even if the old agent calls them damaged.` },
+      msg`the agent of ${node} has version ${agent}, which cannot read the data that ${before} has written there`,
+      { hint: msg`Install ${before} again. The files are intact, even if the old agent calls them damaged.` },
     );
   }
   if (canUpgrade(agent, api) || areNeighbours(agent, api)) return null;
   return compareReleases(agent, api) < 0
     ? new DrvsError(
         'StateConflict',
-        `the agent of ${node} has version ${agent}, too old for the API's ${api}`,
+        msg`the agent of ${node} has version ${agent}, too old for the API's ${api}`,
         {
           hint: 'Upgrade the agent, one release at a time. Its containers keep running meanwhile.',
         },
       )
     : new DrvsError(
         'StateConflict',
-        `the agent of ${node} has version ${agent}, too new for the API's ${api}`,
+        msg`the agent of ${node} has version ${agent}, too new for the API's ${api}`,
         {
           hint: 'Upgrade the API first, one release at a time. The containers of the node keep running meanwhile.',
         },

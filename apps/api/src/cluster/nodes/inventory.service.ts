@@ -1,6 +1,7 @@
 import {
   DrvsError,
   type InventoryView,
+  msg,
   type NodeCheckItem,
   type NodeInventoryView,
   type NodeRulesView,
@@ -100,8 +101,8 @@ export class InventoryService {
         const isFound = node.foundTraits.includes(missing);
         throw new DrvsError(
           isFound ? 'StateConflict' : 'NotFound',
-          `${node.name} ${isFound ? `has ${missing} as a trait detected by its agent` : `has no trait ${missing}`}`,
-          { field: 'remove', hint: `See \`drvs node show ${node.name}\`.` },
+          msg`${node.name} ${isFound ? `has ${missing} as a trait detected by its agent` : `has no trait ${missing}`}`,
+          { field: 'remove', hint: msg`See \`drvs node show ${node.name}\`.` },
         );
       }
       const single = (trait: string) => /^(rack|site)=/.exec(trait)?.[0];
@@ -109,7 +110,7 @@ export class InventoryService {
       const kept = node.traits.filter((each) => !remove.includes(each) && !taken.has(single(each) ?? 'none'));
       const traits = [...new Set([...kept, ...add])].sort();
       if (traits.length > MAX_TRAITS) {
-        throw new DrvsError('InvalidInput', `a node has at most ${MAX_TRAITS} traits set by hand`, {
+        throw new DrvsError('InvalidInput', msg`a node has at most ${MAX_TRAITS} traits set by hand`, {
           field: 'add',
         });
       }
@@ -133,15 +134,15 @@ export class InventoryService {
         taint === word || taint.replace(/(=.*)?:NoSchedule$/, '') === word;
       const missing = remove.find((word) => !node.taints.some((taint) => matches(taint, word)));
       if (missing !== undefined) {
-        throw new DrvsError('NotFound', `${node.name} has no taint ${missing}`, {
+        throw new DrvsError('NotFound', msg`${node.name} has no taint ${missing}`, {
           field: 'remove',
-          hint: node.taints.length > 0 ? `It has ${node.taints.join(', ')}.` : 'It has none.',
+          hint: node.taints.length > 0 ? msg`It has ${node.taints.join(', ')}.` : 'It has none.',
         });
       }
       const kept = node.taints.filter((taint) => !remove.some((word) => matches(taint, word)));
       const taints = [...new Set([...kept, ...add])].sort();
       if (taints.length > MAX_TAINTS) {
-        throw new DrvsError('InvalidInput', `a node has at most ${MAX_TAINTS} taints`, { field: 'add' });
+        throw new DrvsError('InvalidInput', msg`a node has at most ${MAX_TAINTS} taints`, { field: 'add' });
       }
       return {
         data: { taints },
@@ -156,7 +157,10 @@ export class InventoryService {
     return this.#change(actor, reference, generation, 'node.accept', (node) => {
       const probation = probationOf(node);
       if (probation === 'passed' || probation === 'accepted') {
-        throw new DrvsError('StateConflict', `${node.name} is not on probation: its check is ${probation}`);
+        throw new DrvsError(
+          'StateConflict',
+          msg`${node.name} is not on probation: its check is ${probation}`,
+        );
       }
       return {
         data: { probation: 'accepted' },
@@ -193,8 +197,8 @@ export class InventoryService {
     requirePermission(actor, 'node:write');
     const { id, name, wantedState } = await this.database.as(actor, (tx) => findNode(tx, reference));
     if (wantedState === 'off') {
-      throw new DrvsError('StateConflict', `${name} is set to be powered off`, {
-        hint: `Switch it on first: \`drvs node power ${name} on\`.`,
+      throw new DrvsError('StateConflict', msg`${name} is set to be powered off`, {
+        hint: msg`Switch it on first: \`drvs node power ${name} on\`.`,
       });
     }
     return this.database.system(async (tx) => {
@@ -298,7 +302,7 @@ function requireNotWorse(node: string, before: Inventory, after: Inventory): voi
   if (after.reserved > after.total && after.reserved > before.reserved) {
     throw new DrvsError(
       'InvalidInput',
-      `cannot reserve ${after.reserved} of ${after.class}: the total is ${after.total}`,
+      msg`cannot reserve ${after.reserved} of ${after.class}: the total is ${after.total}`,
       {
         field: `${after.class}.reserved`,
         hint: 'Reserve at most the total.',
@@ -308,7 +312,7 @@ function requireNotWorse(node: string, before: Inventory, after: Inventory): voi
   if (capacity >= after.used || capacity >= capacityOf(before)) return;
   throw new DrvsError(
     'StateConflict',
-    `${node} has allocated ${after.used} of ${after.class}; with this change its capacity would be ${Math.max(0, capacity)}`,
+    msg`${node} has allocated ${after.used} of ${after.class}; with this change its capacity would be ${Math.max(0, capacity)}`,
     {
       field: after.class,
       hint: 'Move something off the node first (`drvs plan drain`), or make a smaller change.',

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { type NodeRow, nodeState, occupies } from './node-view.js';
 
@@ -25,15 +25,15 @@ export function requireLost(
   }
   const state = nodeState(node, node.slices.filter(occupies).length, Date.now());
   if (state !== 'down' && state !== 'off') {
-    throw new DrvsError('StateConflict', `${held}, and it is ${state}`, {
+    throw new DrvsError('StateConflict', msg`${held}, and it is ${state}`, {
       hint: 'Only a node that is down or off can be removed by force: stop its agent first.',
       details,
     });
   }
   if (confirm === node.name) return;
-  throw new DrvsError('InvalidInput', `${held}, which would be lost`, {
+  throw new DrvsError('InvalidInput', msg`${held}, which would be lost`, {
     field: 'confirm',
-    hint: `Confirm by repeating the name of the node: confirm=${node.name}.`,
+    hint: msg`Confirm by repeating the name of the node: confirm=${node.name}.`,
     details,
   });
 }

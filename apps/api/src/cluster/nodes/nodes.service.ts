@@ -1,4 +1,4 @@
-import { DrvsError, joinToken, type NodeDetailView, type NodeView, type Page } from '@drvs/contracts';
+import { DrvsError, joinToken, msg, type NodeDetailView, type NodeView, type Page } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { credentialRepository } from '../../identity/auth/credential.repository.js';
@@ -122,7 +122,9 @@ export class NodesService {
         else after[key] = value;
       }
       if (Object.keys(after).length > MAX_LABELS) {
-        throw new DrvsError('InvalidInput', `a node has at most ${MAX_LABELS} labels`, { field: 'labels' });
+        throw new DrvsError('InvalidInput', msg`a node has at most ${MAX_LABELS} labels`, {
+          field: 'labels',
+        });
       }
       await nodeRepository.revise(tx, id, { labels: after });
       await this.audit.append(tx, actor, 'node.label', `node/${before.name}`, null, { labels });
@@ -175,5 +177,5 @@ export class NodesService {
 export async function findNode(tx: Transaction, reference: string): Promise<NodeRow> {
   const row = await tx.node.findFirst({ where: byReference(reference), include: WITH_LEDGER });
   if (row) return row;
-  throw new DrvsError('NotFound', `there is no node ${reference}`, { hint: 'See `drvs node list`.' });
+  throw new DrvsError('NotFound', msg`there is no node ${reference}`, { hint: 'See `drvs node list`.' });
 }

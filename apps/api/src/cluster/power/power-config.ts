@@ -1,4 +1,4 @@
-import { DrvsError, type PowerDriverName } from '@drvs/contracts';
+import { DrvsError, msg, type PowerDriverName } from '@drvs/contracts';
 import { z } from 'zod';
 import type { NodePower } from '../../gen/client.js';
 import type { SecretBox } from '../../platform/config/secret-box.js';
@@ -86,7 +86,7 @@ function noDriver(node: string): PowerDriver {
   const cannot = async (): Promise<never> => {
     throw driverFailed(
       'none',
-      `no power driver is set for ${node}`,
+      msg`no power driver is set for ${node}`,
       `Set it: drvs node power set ${node} --driver …`,
     );
   };
@@ -101,6 +101,6 @@ function noDriver(node: string): PowerDriver {
 }
 
 export const noDriverError = (node: string): DrvsError =>
-  new DrvsError('StateConflict', `no power driver is set for ${node}`, {
-    hint: `Set it: drvs node power set ${node} --driver wol|ipmi|redfish|command …`,
+  new DrvsError('StateConflict', msg`no power driver is set for ${node}`, {
+    hint: msg`Set it: drvs node power set ${node} --driver wol|ipmi|redfish|command …`,
   });

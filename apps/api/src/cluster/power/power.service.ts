@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, type PowerState } from '@drvs/contracts';
+import { DrvsError, msg, type PowerState } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Inject, Injectable, Logger } from '@nestjs/common';
 import type { NodePower, Prisma } from '../../gen/client.js';
@@ -185,14 +185,14 @@ export class PowerService {
       if (!IN_TRANSIT.has(state) || (to === 'off') !== (state === 'powering-off')) {
         throw new DrvsError(
           'StateConflict',
-          `The power state of the node was changed by someone else: it is ${state}`,
+          msg`The power state of the node was changed by someone else: it is ${state}`,
           {
             hint: 'See `drvs events`.',
           },
         );
       }
       if (deadline.hasPassed) {
-        throw new DrvsError('Timeout', `The node is still ${state}`, {
+        throw new DrvsError('Timeout', msg`The node is still ${state}`, {
           hint: 'See `drvs node power status`.',
         });
       }
@@ -202,8 +202,8 @@ export class PowerService {
 
   async #failed({ nodeId, state, reason }: NodePower): Promise<DrvsError> {
     const { name } = await this.node(this.database.unrestricted, nodeId);
-    return new DrvsError('PowerFailed', `${name} is ${state}: ${reason}`, {
-      hint: `Test the driver: drvs node power test ${name}${state === 'quarantined' ? `; then: drvs node release ${name}` : ''}`,
+    return new DrvsError('PowerFailed', msg`${name} is ${state}: ${reason}`, {
+      hint: msg`Test the driver: drvs node power test ${name}${state === 'quarantined' ? `; then: drvs node release ${name}` : ''}`,
     });
   }
 
@@ -309,7 +309,7 @@ export class PowerService {
   async #shutDown(node: PoweredNode, signal: AbortSignal): Promise<void> {
     const row = await this.database.unrestricted.nodePower.findUnique({ where: { nodeId: node.id } });
     if (!row?.operationId)
-      throw new DrvsError('StateConflict', `no operation requested the shutdown of ${node.name}`);
+      throw new DrvsError('StateConflict', msg`no operation requested the shutdown of ${node.name}`);
     const key = `${row.operationId}.shutdown.${node.id}.${row.attempts}.${row.since.getTime()}`;
     const options = { key, signal, withinMs: CALL_WITHIN_MS };
     await this.jobs.nodes.run(node.id, 'node.shutdown', { operationId: row.operationId }, options);
@@ -375,7 +375,7 @@ export function requireMayGoOff(node: PoweredNode, isForced: boolean): void {
   if (copy) {
     throw new DrvsError(
       'StateConflict',
-      `${node.name} runs a quarantined copy of ${copy.name ?? copy.drvmId}`,
+      msg`${node.name} runs a quarantined copy of ${copy.name ?? copy.drvmId}`,
       {
         hint: 'See `drvs quarantine list`.',
       },
@@ -387,17 +387,17 @@ export function requireMayGoOff(node: PoweredNode, isForced: boolean): void {
   throw new DrvsError(
     'StateConflict',
     node.wantedState === 'active'
-      ? `${node.name} accepts new work: only a drained node can be switched off`
-      : `${node.name} is not empty: ${names.join(', ')} ${names.length === 1 ? 'has' : 'have'} slices there`,
-    { hint: `Drain it first: drvs node drain ${node.name}`, details: { drvms: names } },
+      ? msg`${node.name} accepts new work: only a drained node can be switched off`
+      : msg`${node.name} is not empty: ${names.join(', ')} ${names.length === 1 ? 'has' : 'have'} slices there`,
+    { hint: msg`Drain it first: drvs node drain ${node.name}`, details: { drvms: names } },
   );
 }
 
 const refusedIn = (name: string, { state, reason }: PowerRecord): DrvsError =>
-  new DrvsError('StateConflict', `${name} is ${state}: ${reason}`, {
+  new DrvsError('StateConflict', msg`${name} is ${state}: ${reason}`, {
     hint:
       state === 'quarantined'
-        ? `When it is repaired: drvs node release ${name}`
+        ? msg`When it is repaired: drvs node release ${name}`
         : 'See `drvs node power status`.',
   });
 

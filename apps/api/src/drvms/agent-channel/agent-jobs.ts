@@ -1,4 +1,4 @@
-import { type AgentJob, AgentJobs, DrvsError } from '@drvs/contracts';
+import { type AgentJob, AgentJobs, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { transferTimeMs } from '../../operations/transfer-time.js';
@@ -118,7 +118,7 @@ export class AgentJobProcessor {
     if (change) return;
     throw new DrvsError(
       'StateConflict',
-      `operation ${operationId} is not in progress: its job arrived too late`,
+      msg`operation ${operationId} is not in progress: its job arrived too late`,
     );
   }
 

@@ -11,6 +11,7 @@ import {
   FIRST_RELEASE,
   isVersion,
   MAX_FRAME_BYTES,
+  msg,
   NODE_DOWN_AFTER_MS,
   type RpcCallOptions,
   RpcPeer,
@@ -135,7 +136,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
       where: { drvmId_index: { drvmId, index } },
       select: { node: { select: { id: true, name: true } } },
     });
-    if (!slice) throw new DrvsError('NotFound', `The DRVM has no container ${index}`);
+    if (!slice) throw new DrvsError('NotFound', msg`The DRVM has no container ${index}`);
     return this.links.callContainer(slice.node, drvmId, method, params, options);
   }
 

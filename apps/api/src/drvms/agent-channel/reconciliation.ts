@@ -1,4 +1,4 @@
-import { type ContainerState, DrvsError, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { type ContainerState, DrvsError, msg, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import type { AgentLink } from '../../cluster/agents/agent-link.js';
 import { NodeSlices } from '../../cluster/agents/node-slices.js';
@@ -48,7 +48,7 @@ export class Reconciliation {
   async untilReviewed(link: AgentLink): Promise<void> {
     await this.#firstReview(link).promise;
     if (link.peer.isClosed)
-      throw new DrvsError('NodeUnreachable', `The agent of ${link.nodeName} has disconnected`);
+      throw new DrvsError('NodeUnreachable', msg`The agent of ${link.nodeName} has disconnected`);
   }
 
   #firstReview(link: AgentLink): PromiseWithResolvers<void> {

@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { DrvsError, pemBlocks } from '@drvs/contracts';
+import { DrvsError, msg, pemBlocks } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -93,7 +93,7 @@ export class DrvmKeys {
       if (row?.busy !== false || certificatesOf(await read()) !== certificatesOf(seen)) {
         throw new DrvsError(
           'StateConflict',
-          `the keys of ${name} cannot be rotated while something else changes it`,
+          msg`the keys of ${name} cannot be rotated while something else changes it`,
           {
             hint: 'The DRVM is not affected. Try again when its operation has ended.',
           },

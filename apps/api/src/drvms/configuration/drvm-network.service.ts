@@ -1,4 +1,4 @@
-import { type DrvmNetworkView, DrvsError, OutboundRange, PORTS_PER_CONTAINER } from '@drvs/contracts';
+import { type DrvmNetworkView, DrvsError, msg, OutboundRange, PORTS_PER_CONTAINER } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
@@ -95,9 +95,9 @@ export class DrvmNetwork {
 function nodeOf(drvm: DrvmRow, name: string): string {
   const slice = drvm.slices.find(({ node, nodeId }) => node.name === name || nodeId === name);
   if (slice !== undefined) return slice.nodeId;
-  throw new DrvsError('StateConflict', `${drvm.name} has no slice on ${name}`, {
+  throw new DrvsError('StateConflict', msg`${drvm.name} has no slice on ${name}`, {
     field: 'publish',
-    hint: `Ports are published on its own nodes: ${drvm.slices.map(({ node }) => node.name).join(', ')}.`,
+    hint: msg`Ports are published on its own nodes: ${drvm.slices.map(({ node }) => node.name).join(', ')}.`,
   });
 }
 

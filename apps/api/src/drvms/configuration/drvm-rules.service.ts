@@ -1,4 +1,4 @@
-import { type DrvmRulesView, DrvsError } from '@drvs/contracts';
+import { type DrvmRulesView, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Prisma } from '../../gen/client.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
@@ -154,9 +154,13 @@ async function writeAffinities(
   const together = affinity === undefined ? kept('together') : named.together;
   const apart = antiAffinity === undefined ? kept('apart') : named.apart;
   if ([...together, ...apart].includes(drvm.id)) {
-    throw new DrvsError('InvalidInput', `${drvm.name} cannot have an affinity or anti-affinity to itself`, {
-      field: together.includes(drvm.id) ? 'affinity' : 'antiAffinity',
-    });
+    throw new DrvsError(
+      'InvalidInput',
+      msg`${drvm.name} cannot have an affinity or anti-affinity to itself`,
+      {
+        field: together.includes(drvm.id) ? 'affinity' : 'antiAffinity',
+      },
+    );
   }
   if (together.some((id) => apart.includes(id))) {
     throw new DrvsError('InvalidInput', 'a DRVM is named in both affinity and antiAffinity', {

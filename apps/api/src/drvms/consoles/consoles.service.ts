@@ -1,4 +1,4 @@
-import { type ConsoleRow, type ConsoleTicket, DrvsError, type OpenConsole } from '@drvs/contracts';
+import { type ConsoleRow, type ConsoleTicket, DrvsError, msg, type OpenConsole } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -60,8 +60,8 @@ export class ConsolesService {
     const found = await this.primary.find(actor, drvm, 'use');
     const { result } = await this.primary.call(found, 'console.list', {});
     if (!result.some((row) => row.console === console)) {
-      throw new DrvsError('NotFound', `There is no console ${console} in ${found.name}`, {
-        hint: `It has ended. See \`drvs console ${found.name} --list\`.`,
+      throw new DrvsError('NotFound', msg`There is no console ${console} in ${found.name}`, {
+        hint: msg`It has ended. See \`drvs console ${found.name} --list\`.`,
       });
     }
     const ticket = newSecret();

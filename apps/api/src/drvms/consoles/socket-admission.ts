@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { DrvsError, ERROR_CODES } from '@drvs/contracts';
+import { DrvsError, ERROR_CODES, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
 import type { FastifyInstance } from 'fastify';
@@ -62,7 +62,7 @@ export class SocketAdmission {
 
   async #authenticate({ headers }: IncomingMessage, what: string) {
     if (!isOwnOrigin(headers)) {
-      throw new DrvsError('NotAllowed', `a page of another origin cannot open ${what}`);
+      throw new DrvsError('NotAllowed', msg`a page of another origin cannot open ${what}`);
     }
     const fastify = this.adapter.httpAdapter.getInstance<FastifyInstance>();
     const cookies = fastify.parseCookie(headers.cookie ?? '');

@@ -1,4 +1,4 @@
-import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
@@ -188,7 +188,7 @@ export class ChangeRecords {
       if (count === 1) return settle?.(tx);
       const now = await tx.sliceChange.findUnique({ where: { id: change.id }, select: { outcome: true } });
       if (outcome === 'given-back' || now?.outcome === 'done') return;
-      throw new DrvsError('StateConflict', `the ${change.kind} of a slice was rolled back meanwhile`, {
+      throw new DrvsError('StateConflict', msg`the ${change.kind} of a slice was rolled back meanwhile`, {
         hint: 'Its operation had ended. Request the change again.',
       });
     });
@@ -214,8 +214,12 @@ export async function requireNothingUnderWay(
   });
   const id = operation?.id ?? change?.operationId;
   if (id === undefined) return;
-  throw new DrvsError('OperationUnderWay', `${operation?.kind ?? 'a change'} of this DRVM is in progress`, {
-    hint: `Wait for it (\`drvs op show ${id}\`), or cancel it (\`drvs op cancel ${id}\`).`,
-    details: { operation: id, kind: operation?.kind ?? change?.kind },
-  });
+  throw new DrvsError(
+    'OperationUnderWay',
+    msg`${operation?.kind ?? 'a change'} of this DRVM is in progress`,
+    {
+      hint: msg`Wait for it (\`drvs op show ${id}\`), or cancel it (\`drvs op cancel ${id}\`).`,
+      details: { operation: id, kind: operation?.kind ?? change?.kind },
+    },
+  );
 }

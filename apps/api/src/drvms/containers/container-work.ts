@@ -7,6 +7,7 @@ import {
   capabilitiesOf,
   containerVersionOf,
   DrvsError,
+  msg,
   type ProcessRow,
   type ResourceAmounts,
   type StoredCopy,
@@ -228,7 +229,7 @@ export class ContainerWork {
         throw new DrvsError('StorageLost', detail, { hint: storageLostHint(drvm.name, drvm.dvos) });
       if (state === 'degraded' && (await this.#missesOnlyWhoIsDown(drvm, status))) break;
       if (deadline.hasPassed) {
-        throw new DrvsError('Timeout', `the container on ${slice.node.name} is ${state}: ${detail}`, {
+        throw new DrvsError('Timeout', msg`the container on ${slice.node.name} is ${state}: ${detail}`, {
           hint: 'Look at the log of its agent; then try again.',
         });
       }
@@ -322,7 +323,7 @@ export class ContainerWork {
   async #slice(drvmId: string, sliceId: string) {
     const drvm = await this.drvm(drvmId);
     const slice = drvm.slices.find(({ id }) => id === sliceId);
-    if (!slice) throw new DrvsError('NotFound', `${drvm.name} has no such slice any more`);
+    if (!slice) throw new DrvsError('NotFound', msg`${drvm.name} has no such slice any more`);
     return { drvm, slice };
   }
 

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { capabilitiesOf, DrvsError, type ExtentStatus } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, type ExtentStatus, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import type { SpecifiedDrvm } from '../state/container-spec.js';
 import { primarySliceOf } from '../state/primary-slice.js';
@@ -74,7 +74,7 @@ export class ExtentHandover {
       stuck = extents?.isMoving ? 0 : stuck + 1;
       if (stuck > MAX_STUCK_POLLS) throw notMoved(drvm, slice, extents);
       if (deadline.hasPassed)
-        throw new DrvsError('Timeout', `file data of ${drvm.name} is still leaving ${slice.node.name}`);
+        throw new DrvsError('Timeout', msg`file data of ${drvm.name} is still leaving ${slice.node.name}`);
     }
   }
 }
@@ -83,7 +83,7 @@ function requireOtherCopies({ name }: SpecifiedDrvm, { node }: Slice, { soleFile
   if (soleFiles.length === 0) return true;
   throw new DrvsError(
     'StateConflict',
-    `${node.name}, which is not responding, has the only copy of data of files in ${name}, such as ${soleFiles.join(', ')}`,
+    msg`${node.name}, which is not responding, has the only copy of data of files in ${name}, such as ${soleFiles.join(', ')}`,
     {
       hint: 'Bring the node back. To go on without it, remove the files that `fsck` lists in a console, repeat this, and then restore a backup.',
     },
@@ -98,7 +98,7 @@ function tooLarge(
   const [used, usable] = [usedBytes / GIB, usableBytes / GIB];
   return new DrvsError(
     'StateConflict',
-    `the files of ${name} take ${used.toFixed(3)} GiB, and without ${node.name} it has room for ${usable.toFixed(3)} GiB`,
+    msg`the files of ${name} take ${used.toFixed(3)} GiB, and without ${node.name} it has room for ${usable.toFixed(3)} GiB`,
     {
       hint: 'Remove files, or give the DRVM more disk.',
       details: { class: 'diskGiB', used, wanted: usable },
@@ -108,7 +108,7 @@ function tooLarge(
 
 function notMoved({ name }: SpecifiedDrvm, { node }: Slice, status: ExtentStatus | undefined): DrvsError {
   const cause = status ? status.failure || 'no node that responds has room for it' : 'it has no primary';
-  return new DrvsError('StateConflict', `file data of ${name} cannot leave ${node.name}: ${cause}`, {
-    hint: `The slice stays as it is. See \`drvs drvm show ${name}\`, then try again.`,
+  return new DrvsError('StateConflict', msg`file data of ${name} cannot leave ${node.name}: ${cause}`, {
+    hint: msg`The slice stays as it is. See \`drvs drvm show ${name}\`, then try again.`,
   });
 }

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import type { ContainerResult } from '../../cluster/agents/agent-link.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
@@ -39,9 +39,9 @@ export class ReplicaHandover {
     throw new DrvsError(
       'StateConflict',
       left.hasQuorum
-        ? `no other node of ${name} has taken over the replica: ${left.error || 'the copy did not finish'}`
-        : `the other nodes of ${name} would have no quorum`,
-      { hint: `The slice stays where it is. See \`drvs drvm show ${name}\`, then try again.` },
+        ? msg`no other node of ${name} has taken over the replica: ${left.error || 'the copy did not finish'}`
+        : msg`the other nodes of ${name} would have no quorum`,
+      { hint: msg`The slice stays where it is. See \`drvs drvm show ${name}\`, then try again.` },
     );
   }
 

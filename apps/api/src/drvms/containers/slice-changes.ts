@@ -1,4 +1,4 @@
-import { capabilitiesOf, DrvsError, type ResourceAmounts } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { isFenced } from '../../cluster/nodes/fenced.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
@@ -171,7 +171,7 @@ export class SliceChanges {
           const drvm = await specifiedDrvm(tx, drvmId);
           const taken = drvm.slices.find((slice) => slice.nodeId === nodeId);
           if (taken && taken.certificate !== null && !taken.leaving) {
-            throw new DrvsError('StateConflict', `${drvm.name} is on ${taken.node.name} already`);
+            throw new DrvsError('StateConflict', msg`${drvm.name} is on ${taken.node.name} already`);
           }
           const sliceId = taken?.id ?? (await insertSlice(tx, drvm, nodeId, { guaranteed, ceiling }));
           await replaceFencedPrimary(tx, drvmId);
@@ -202,7 +202,7 @@ export class SliceChanges {
         const drvm = await specifiedDrvm(tx, drvmId);
         const slice = sliceOn(drvm, nodeId);
         if (drvm.slices.filter(({ leaving }) => !leaving).length < 2) {
-          throw new DrvsError('StateConflict', `${drvm.name} is on ${slice.node.name} only`, {
+          throw new DrvsError('StateConflict', msg`${drvm.name} is on ${slice.node.name} only`, {
             hint: 'Add another node to it first, or delete it.',
           });
         }
@@ -336,7 +336,7 @@ export class SliceChanges {
           const drvm = await specifiedDrvm(tx, drvmId);
           const source = sliceOn(drvm, from);
           if (drvm.slices.some(({ nodeId }) => nodeId === to)) {
-            throw new DrvsError('StateConflict', `${drvm.name} has a slice on the target already`, {
+            throw new DrvsError('StateConflict', msg`${drvm.name} has a slice on the target already`, {
               hint: 'Move its processes there, then take the node out of it.',
             });
           }
@@ -349,7 +349,7 @@ export class SliceChanges {
           ) {
             throw new DrvsError(
               'StateConflict',
-              `the primary of ${drvm.name}, with its files, was on ${source.node.name}, which is lost`,
+              msg`the primary of ${drvm.name}, with its files, was on ${source.node.name}, which is lost`,
               { hint: 'Bring the node back, or restore a snapshot of the DRVM.' },
             );
           }
@@ -517,8 +517,8 @@ export class SliceChanges {
 function sliceOn(drvm: SpecifiedDrvm, nodeId: string): SpecifiedDrvm['slices'][number] {
   const slice = drvm.slices.find((candidate) => candidate.nodeId === nodeId);
   if (slice) return slice;
-  throw new DrvsError('NotFound', `${drvm.name} no longer has a slice on that node`, {
-    hint: `See \`drvs drvm show ${drvm.name}\`.`,
+  throw new DrvsError('NotFound', msg`${drvm.name} no longer has a slice on that node`, {
+    hint: msg`See \`drvs drvm show ${drvm.name}\`.`,
   });
 }
 
@@ -537,9 +537,9 @@ function needsOf(
   if (movesFiles && !capabilitiesOf(drvm.dvos).switchover && drvm.wantedState === 'running') {
     throw new DrvsError(
       'StateConflict',
-      `the queue and files of the ${drvm.dvos} DRVM ${drvm.name} cannot move while it runs`,
+      msg`the queue and files of the ${drvm.dvos} DRVM ${drvm.name} cannot move while it runs`,
       {
-        hint: `Stop it first (\`drvs drvm stop ${drvm.name}\`); its jobs stay queued.`,
+        hint: msg`Stop it first (\`drvs drvm stop ${drvm.name}\`); its jobs stay queued.`,
       },
     );
   }
@@ -565,7 +565,7 @@ function requireFilesMoved({ name, homeIndex, slices }: SpecifiedDrvm, sliceId: 
   if (slice?.index !== homeIndex) return;
   throw new DrvsError(
     'StateConflict',
-    `no other node has taken the files of ${name} from ${slice.node.name}`,
+    msg`no other node has taken the files of ${name} from ${slice.node.name}`,
     {
       hint: 'They stay where they are. See `drvs node list`, then try again.',
     },

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { capabilitiesOf, DrvsError, MigrationResult, type ProcessRow } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, MigrationResult, msg, type ProcessRow } from '@drvs/contracts';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { isEvicted, type SpecifiedDrvm } from '../state/container-spec.js';
 import { primarySliceOf } from '../state/primary-slice.js';
@@ -72,7 +72,7 @@ export class SliceDrain {
       if (round > DRAIN_ROUNDS) {
         throw new DrvsError(
           'MigrationFailed',
-          `${leaving.length} processes remain on ${source.node.name} after ${DRAIN_ROUNDS} rounds of migration`,
+          msg`${leaving.length} processes remain on ${source.node.name} after ${DRAIN_ROUNDS} rounds of migration`,
           { hint: 'A process there keeps starting new ones; stop it, then try again.' },
         );
       }
@@ -213,7 +213,11 @@ export class SliceDrain {
 function requireNonePinned(processes: readonly ProcessRow[]): void {
   const first = processes.find(({ pinned }) => pinned !== undefined);
   if (!first) return;
-  throw new DrvsError('MigrationFailed', `process ${first.pid} cannot leave ${first.node}: ${first.pinned}`, {
-    hint: 'Wait until it has exited, or stop it (`drvs kill`).',
-  });
+  throw new DrvsError(
+    'MigrationFailed',
+    msg`process ${first.pid} cannot leave ${first.node}: ${first.pinned}`,
+    {
+      hint: 'Wait until it has exited, or stop it (`drvs kill`).',
+    },
+  );
 }

@@ -1,4 +1,4 @@
-import { DrvsError, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, msg, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, EXCLUSIVITY_VIOLATED, sqlState } from '../../platform/database/sql-state.js';
@@ -39,7 +39,7 @@ export async function takeIndex(tx: Transaction, drvm: SpecifiedDrvm): Promise<n
   if (index > MAX_INDEX) {
     throw new DrvsError(
       'StateConflict',
-      `${drvm.name} has had ${MAX_INDEX + 1} slices, and can get no more`,
+      msg`${drvm.name} has had ${MAX_INDEX + 1} slices, and can get no more`,
       {
         hint: 'Create a new DRVM and copy its files.',
       },
@@ -91,7 +91,7 @@ export function requireSound({ guaranteed, ceiling, held }: SliceTerms): void {
       continue;
     throw new DrvsError(
       'InvalidInput',
-      `${name}: guaranteed ${guaranteed[name]}, held ${held[name]}, ceiling ${ceiling[name]} are not in ascending order`,
+      msg`${name}: guaranteed ${guaranteed[name]}, held ${held[name]}, ceiling ${ceiling[name]} are not in ascending order`,
       {
         field: name,
       },

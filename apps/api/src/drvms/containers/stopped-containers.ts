@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { ChangeRecord } from './change-records.js';
 import type { ContainerWork, SliceChangeOptions } from './container-work.js';
 
@@ -58,10 +58,13 @@ export class StoppedContainers {
       try {
         return await this.work.awaitRunning(drvmId, sliceId, options);
       } catch (error) {
-        const { code, message, hint } = DrvsError.from(error);
+        const {
+          code,
+          texts: { message, hint },
+        } = DrvsError.from(error);
         if (code !== 'Timeout') throw error;
         if (waits === MAX_WAITS)
-          throw new DrvsError('StateConflict', `the files of ${name} cannot be opened: ${message}`, {
+          throw new DrvsError('StateConflict', msg`the files of ${name} cannot be opened: ${message}`, {
             hint,
             cause: error,
           });

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type DeviceMoveView, type DeviceView, DrvsError } from '@drvs/contracts';
+import { type DeviceMoveView, type DeviceView, DrvsError, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
@@ -100,8 +100,8 @@ export class DevicesService {
         const device = await requireDevice(tx, reference);
         if (device.allocation?.drvmId === drvm.id) return deviceViewOf(device);
         if (!drvm.slices.some(({ nodeId }) => nodeId === device.nodeId)) {
-          throw new DrvsError('StateConflict', `${drvm.name} has no slice on ${device.node.name}`, {
-            hint: `A device serves the slice on its own node: ${drvm.slices.map(({ node }) => node.name).join(', ')}.`,
+          throw new DrvsError('StateConflict', msg`${drvm.name} has no slice on ${device.node.name}`, {
+            hint: msg`A device serves the slice on its own node: ${drvm.slices.map(({ node }) => node.name).join(', ')}.`,
           });
         }
         await requireDeviceQuota(tx, drvm.tenantId, { [device.type]: 1 });
@@ -117,7 +117,7 @@ export class DevicesService {
       if (state !== UNIQUE_VIOLATION && state !== DEVICE_NOT_TO_BE_HAD) throw error;
       const why =
         state === UNIQUE_VIOLATION ? 'attached to another DRVM' : 'out of service, or no longer found';
-      throw new DrvsError('StateConflict', `the device ${reference} is ${why}`, {
+      throw new DrvsError('StateConflict', msg`the device ${reference} is ${why}`, {
         hint: 'See `drvs device list`; detach it there first, or put it into service.',
         cause: error,
       });
@@ -131,8 +131,8 @@ export class DevicesService {
       const drvm = await findDrvm(tx, id);
       const device = await requireDevice(tx, reference);
       if (!(await deviceRepository.detach(tx, { deviceId: device.id, drvmId: drvm.id }))) {
-        throw new DrvsError('NotFound', `${drvm.name} does not have the device ${reference}`, {
-          hint: `See \`drvs device list --drvm ${drvm.name}\`.`,
+        throw new DrvsError('NotFound', msg`${drvm.name} does not have the device ${reference}`, {
+          hint: msg`See \`drvs device list --drvm ${drvm.name}\`.`,
         });
       }
       await this.#record(tx, actor, 'device.detached', drvm, device, 'detached', 'from');
@@ -155,21 +155,21 @@ export class DevicesService {
       onto: await requireDevice(tx, to),
     }));
     if (from.allocation?.drvmId !== id) {
-      throw new DrvsError('NotFound', `${drvm.name} does not have the device ${reference}`, {
-        hint: `See \`drvs device list --drvm ${drvm.name}\`.`,
+      throw new DrvsError('NotFound', msg`${drvm.name} does not have the device ${reference}`, {
+        hint: msg`See \`drvs device list --drvm ${drvm.name}\`.`,
       });
     }
     const [source, target] = [movableOf(from), movableOf(onto)];
     if (from.type !== onto.type) {
-      throw new DrvsError('InvalidInput', `${to} is of another type than ${reference}`, {
+      throw new DrvsError('InvalidInput', msg`${to} is of another type than ${reference}`, {
         field: 'to',
-        hint: `Choose a device of type ${from.type}.`,
+        hint: msg`Choose a device of type ${from.type}.`,
       });
     }
     if (target.sizeBytes < source.sizeBytes) {
-      throw new DrvsError('InvalidInput', `${to} is smaller than ${reference}`, {
+      throw new DrvsError('InvalidInput', msg`${to} is smaller than ${reference}`, {
         field: 'to',
-        hint: `Choose one of ${source.sizeBytes} bytes at least.`,
+        hint: msg`Choose one of ${source.sizeBytes} bytes at least.`,
       });
     }
     const device = await this.attach(actor, id, onto.id);
@@ -217,7 +217,7 @@ function movableOf(row: DeviceRow): { name: string; sizeBytes: number } {
   const [given] = givenOf(row);
   if (given !== undefined && !given.isFolder)
     return { name: `${row.node.name}/${given.name}`, sizeBytes: given.diskBytes ?? 0 };
-  throw new DrvsError('InvalidInput', `${row.node.name}/${row.key} cannot be moved`, {
+  throw new DrvsError('InvalidInput', msg`${row.node.name}/${row.key} cannot be moved`, {
     hint: 'Only block and character devices that are present can be moved.',
   });
 }
@@ -236,7 +236,7 @@ function findDevice(tx: Transaction, reference: string) {
 async function requireDevice(tx: Transaction, reference: string): Promise<DeviceRow> {
   const device = await findDevice(tx, reference);
   if (device) return device;
-  throw new DrvsError('NotFound', `there is no device ${reference}`, {
+  throw new DrvsError('NotFound', msg`there is no device ${reference}`, {
     field: 'device',
     hint: 'Name it by its id, or as NODE/KEY; see `drvs device list`.',
   });

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { DrvsError, type FileStat, splitContents, type TreeEntry, type TreePage } from '@drvs/contracts';
+import { DrvsError, type FileStat, msg, splitContents, type TreeEntry, type TreePage } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Reply } from '../../cluster/agents/agent-link.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -43,7 +43,7 @@ export class FileTreeService {
   ): Promise<AsyncIterable<ZipEntry>> {
     const { kind, mode, modifiedAt } = await this.files.stat(actor, drvm, path);
     if (kind !== 'directory')
-      throw new DrvsError('InvalidInput', `${path} is not a directory`, { field: 'path' });
+      throw new DrvsError('InvalidInput', msg`${path} is not a directory`, { field: 'path' });
     const first = await this.read(actor, drvm, path, null);
     const below = this.#below(await this.primary.find(actor, drvm, 'view'), path, first, signal);
     return (async function* (): AsyncGenerator<ZipEntry> {

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { Readable } from 'node:stream';
-import { DrvsError, FileStat, TextFileView } from '@drvs/contracts';
+import { DrvsError, FileStat, msg, TextFileView } from '@drvs/contracts';
 import {
   Body,
   Controller,
@@ -134,8 +134,8 @@ export class FilesController implements OnModuleInit {
   ): Promise<FileStat> {
     const type = request.headers['content-type']?.split(';', 1)[0]?.trim();
     if (type !== STREAM) {
-      throw new DrvsError('InvalidInput', `The content type is ${type ?? 'missing'}`, {
-        hint: `Send the bytes as they are, with Content-Type: ${STREAM}.`,
+      throw new DrvsError('InvalidInput', msg`The content type is ${type ?? msg`missing`}`, {
+        hint: msg`Send the bytes as they are, with Content-Type: ${STREAM}.`,
         field: 'Content-Type',
       });
     }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { posix } from 'node:path';
-import { DrvsError, type FileStat, usableDiskGiB } from '@drvs/contracts';
+import { DrvsError, type FileStat, msg, usableDiskGiB } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -193,7 +193,7 @@ function requireFits(bytes: number, limit: number, drvm: string): void {
   if (bytes <= limit) return;
   throw new DrvsError(
     'PayloadTooLarge',
-    `${drvm} has ${limit} bytes of disk, the file needs ${bytes} or more`,
+    msg`${drvm} has ${limit} bytes of disk, the file needs ${bytes} or more`,
     {
       hint: 'Give the DRVM more disk, or a smaller file.',
       details: { limit },

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { DrvsError, type TextFileView } from '@drvs/contracts';
+import { DrvsError, msg, type TextFileView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { MAX_EDITED_BYTES, type SaveText } from './file-requests.js';
@@ -17,7 +17,7 @@ export class TextFilesService {
   async read(actor: Actor, drvm: string, path: string): Promise<TextFileView> {
     const { kind } = await this.files.stat(actor, drvm, path);
     if (kind === 'device' || kind === 'directory')
-      throw new DrvsError('InvalidInput', `${path} is a ${kind}, not a text file`, { field: 'path' });
+      throw new DrvsError('InvalidInput', msg`${path} is a ${kind}, not a text file`, { field: 'path' });
     const { bytes, size } = await this.files.readStart(actor, drvm, path);
     const view = textFileOf(path, bytes, size);
     // Saving would replace the link, and leave its target as it is.
@@ -45,7 +45,7 @@ export class TextFilesService {
       const current = (await this.read(actor, drvm, path)).version;
       // The same text again is a repeated request.
       if (current !== null && (current === version || current === saved.version)) return;
-      throw new DrvsError('StaleGeneration', `${path} has changed since it was opened`, {
+      throw new DrvsError('StaleGeneration', msg`${path} has changed since it was opened`, {
         hint: 'Nothing was saved. Open the file again, and repeat your changes.',
       });
     };

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
 
 const MIB = 2 ** 20;
@@ -19,14 +19,14 @@ export async function roomFor(tx: Transaction, tenantId: string, maxMiB: number)
   const used = (slices._sum.diskGiB ?? 0) * GIB + Number(images._sum.sizeBytes ?? 0);
   const left = Math.max(0, (quotaDiskGiB ?? Number.POSITIVE_INFINITY) * GIB - used);
   if (left < maxMiB * MIB) {
-    const message = `the image needs more than the ${Math.floor(left / MIB)} MiB that are left of the disk quota of ${name}`;
+    const message = msg`the image needs more than the ${Math.floor(left / MIB)} MiB that are left of the disk quota of ${name}`;
     const hint = 'Delete an image or a DRVM, or have the quota raised.';
     return { bytes: left, exceeded: () => new DrvsError('QuotaExceeded', message, { hint }) };
   }
   return {
     bytes: maxMiB * MIB,
     exceeded: () =>
-      new DrvsError('PayloadTooLarge', `the image needs more than the limit of ${maxMiB} MiB`, {
+      new DrvsError('PayloadTooLarge', msg`the image needs more than the limit of ${maxMiB} MiB`, {
         hint: 'Make it smaller, or ask a supra-administrator to raise the setting images.maxMiB.',
       }),
   };

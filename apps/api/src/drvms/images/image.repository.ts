@@ -1,4 +1,4 @@
-import { DrvsError, type ImageView } from '@drvs/contracts';
+import { DrvsError, type ImageView, msg } from '@drvs/contracts';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
@@ -21,11 +21,11 @@ export async function findImage(tx: Transaction, reference: string, tenantId?: s
     take: 2,
   });
   if (!row)
-    throw new DrvsError('NotFound', `there is no image ${reference}`, { hint: 'See `drvs image list`.' });
+    throw new DrvsError('NotFound', msg`there is no image ${reference}`, { hint: 'See `drvs image list`.' });
   if (!other) return row;
-  throw new DrvsError('InvalidInput', `several departments have an image named ${reference}`, {
+  throw new DrvsError('InvalidInput', msg`several departments have an image named ${reference}`, {
     field: 'image',
-    hint: `Name it with its department, for instance ${row.tenant.name}~${row.name}.`,
+    hint: msg`Name it with its department, for instance ${row.tenant.name}~${row.name}.`,
   });
 }
 
@@ -47,7 +47,7 @@ export async function imageViews(tx: Transaction, rows: readonly ImageRow[]): Pr
 }
 
 export const nameTaken = (tenant: string, name: string): DrvsError =>
-  new DrvsError('AlreadyExists', `the department ${tenant} has an image named ${name}`, {
+  new DrvsError('AlreadyExists', msg`the department ${tenant} has an image named ${name}`, {
     field: 'name',
     hint: 'Choose another name. The same archive under another name also repairs an image whose files are missing.',
   });

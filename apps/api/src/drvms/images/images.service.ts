@@ -3,6 +3,7 @@ import {
   HOST_IMAGE,
   type ImageSource,
   type ImageView,
+  msg,
   type OperationView,
   type Page,
 } from '@drvs/contracts';
@@ -113,7 +114,7 @@ export class ImagesService {
     if (from === HOST_IMAGE) {
       throw new DrvsError(
         'InvalidInput',
-        `${HOST_IMAGE} cannot be a base: it is each node's own /usr, not a stored image`,
+        msg`${HOST_IMAGE} cannot be a base: it is each node's own /usr, not a stored image`,
         {
           field: 'from',
           hint: 'Import or pull a base image first. With the host image, install software in /home instead.',
@@ -125,7 +126,7 @@ export class ImagesService {
       drvm: networkOf === undefined ? null : await findDrvm(tx, networkOf),
     }));
     if (drvm && drvm.tenantId !== tenant.id)
-      throw new DrvsError('InvalidInput', `${drvm.name} belongs to another department`, {
+      throw new DrvsError('InvalidInput', msg`${drvm.name} belongs to another department`, {
         field: 'networkOf',
       });
     const source: ImageSource = {
@@ -152,7 +153,7 @@ export class ImagesService {
       if (drvms.length > 0) {
         throw new DrvsError(
           'StateConflict',
-          `the image ${name} is used by ${drvms.slice(0, 10).join(', ')}`,
+          msg`the image ${name} is used by ${drvms.slice(0, 10).join(', ')}`,
           {
             hint: 'It stays while they exist. If its files are missing, it need not be deleted: see `drvs doctor`.',
             details: { drvms },
@@ -241,8 +242,8 @@ async function requireFree(tx: Transaction, tenant: Owner, name: string): Promis
   throw new DrvsError(
     'OperationUnderWay',
     same
-      ? `an image named ${name} is being created`
-      : `${tenant.name} is already creating ${others.length} images, which is the limit`,
-    { hint: `Wait for it: \`drvs op wait ${id}\`.`, details: { operation: id } },
+      ? msg`an image named ${name} is being created`
+      : msg`${tenant.name} is already creating ${others.length} images, which is the limit`,
+    { hint: msg`Wait for it: \`drvs op wait ${id}\`.`, details: { operation: id } },
   );
 }

@@ -1,4 +1,4 @@
-import { DrvsError, type ImageSource } from '@drvs/contracts';
+import { DrvsError, type ImageSource, msg } from '@drvs/contracts';
 
 const PLAIN_HTTP = 'http://';
 const COMPONENT = '[a-z0-9]+(?:(?:\\.|_|__|-+)[a-z0-9]+)*';
@@ -12,7 +12,7 @@ export function pullSourceOf(reference: string, allowed: readonly string[]): Ima
   const { host, path, tag, digest } = REFERENCE.exec(reference)?.groups ?? {};
   // Container tools read a first part without a dot or a port as a name on their default registry.
   if (host === undefined || !/^localhost(:\d+)?$|^(?=.*[.:])[\w.-]+(:\d+)?$/.test(host)) {
-    throw new DrvsError('InvalidInput', `${JSON.stringify(reference)} is not a full image reference`, {
+    throw new DrvsError('InvalidInput', msg`${JSON.stringify(reference)} is not a full image reference`, {
       field: 'reference',
       hint: 'Write HOST[:PORT]/PATH:TAG. There is no default registry.',
     });
@@ -21,9 +21,9 @@ export function pullSourceOf(reference: string, allowed: readonly string[]): Ima
   const isPlainHttp = !allowed.includes(registry);
   if (isPlainHttp && !allowed.includes(PLAIN_HTTP + registry)) {
     const others = allowed.map((entry) => entry.replace(PLAIN_HTTP, '')).join(', ');
-    throw new DrvsError('NotAllowed', `images may not be pulled from ${registry}`, {
+    throw new DrvsError('NotAllowed', msg`images may not be pulled from ${registry}`, {
       field: 'reference',
-      hint: `${others && `Allowed: ${others}. `}A supra-administrator lists registries in the setting images.registries.`,
+      hint: msg`${others && `Allowed: ${others}. `}A supra-administrator lists registries in the setting images.registries.`,
     });
   }
   return {

@@ -1,5 +1,4 @@
-import type { EventWords } from '@drvs/contracts';
-import { DrvsError, type LeaseView } from '@drvs/contracts';
+import { DrvsError, type EventWords, type LeaseView, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Lease } from '../../gen/client.js';
@@ -48,7 +47,7 @@ export class LeasesService {
       const now = new Date();
       const terms = before ? changedTerms(keptTermsOf(before), change) : change;
       if (terms.startsAt !== undefined && Date.parse(terms.startsAt) > now.getTime()) {
-        throw new DrvsError('InvalidInput', `${drvm.name} already exists: its lease begins now`, {
+        throw new DrvsError('InvalidInput', msg`${drvm.name} already exists: its lease begins now`, {
           field: 'startsAt',
           hint: 'Leave startsAt out.',
         });
@@ -89,7 +88,7 @@ export class LeasesService {
       if (before.extensions >= MAX_EXTENSIONS) {
         throw new DrvsError(
           'StateConflict',
-          `the lease of ${drvm.name} was extended ${before.extensions} times`,
+          msg`the lease of ${drvm.name} was extended ${before.extensions} times`,
           {
             hint: 'Give it a new lease.',
           },
@@ -177,7 +176,7 @@ function leaseViewOf(lease: Lease, drvm: { id: string; name: string; tenant: { n
 }
 
 function noLease(name: string): DrvsError {
-  return new DrvsError('NotFound', `${name} has no lease: it does not expire`, {
-    hint: `Give it one: \`drvs drvm lease ${name} --for 30d\`.`,
+  return new DrvsError('NotFound', msg`${name} has no lease: it does not expire`, {
+    hint: msg`Give it one: \`drvs drvm lease ${name} --for 30d\`.`,
   });
 }

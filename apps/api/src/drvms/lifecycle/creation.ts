@@ -2,6 +2,7 @@ import {
   type DrvmView,
   DrvsError,
   type EventWords,
+  msg,
   type OperationView,
   type ResourceAmounts,
 } from '@drvs/contracts';
@@ -241,7 +242,7 @@ function nodeGroupOf(
 }
 
 export function nameTaken(tenant: CreationTenant, name: string): DrvsError {
-  return new DrvsError('AlreadyExists', `the tenant ${tenant.name} has a DRVM named ${name}`, {
+  return new DrvsError('AlreadyExists', msg`the tenant ${tenant.name} has a DRVM named ${name}`, {
     field: 'name',
     hint: 'Choose another name, or delete that one first.',
   });

@@ -1,4 +1,4 @@
-import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
 import type { NodeSnapshot, PlacementPlan, PlacementRequest } from '@drvs/policy';
 import { z } from 'zod';
 import { type Named } from '../../identity/users/department-users.js';
@@ -58,8 +58,12 @@ export function placeAll(
     try {
       plan = place(member, nodes);
     } catch (error) {
-      const { code, message, hint, details } = DrvsError.from(error);
-      throw new DrvsError(code, `${member.input.name} (${nth + 1} of ${members.length}): ${message}`, {
+      const {
+        code,
+        details,
+        texts: { message, hint },
+      } = DrvsError.from(error);
+      throw new DrvsError(code, msg`${member.input.name} (${nth + 1} of ${members.length}): ${message}`, {
         field: `drvms.${nth}`,
         hint: hint ?? undefined,
         details,

@@ -1,6 +1,7 @@
 import {
   type DrvmView,
   DrvsError,
+  msg,
   NODE_DOWN_AFTER_MS,
   type OperationView,
   type Page,
@@ -484,13 +485,13 @@ export class DrvmsService {
       if (kind === 'drvm.start' && !request.fresh) refuseUnfinishedRestore(drvm);
       if (kind === 'drvm.start') await refuseWhenLeaseEnded(tx, drvm);
       if (kind === 'drvm.start' && drvm.state === 'running') {
-        throw new DrvsError('StateConflict', `${drvm.name} is running already`, {
-          hint: `See \`drvs drvm show ${drvm.name}\`.`,
+        throw new DrvsError('StateConflict', msg`${drvm.name} is running already`, {
+          hint: msg`See \`drvs drvm show ${drvm.name}\`.`,
         });
       }
       if (kind === 'drvm.stop' && drvm.state === 'stopped' && drvm.suspendedAt === null) {
-        throw new DrvsError('StateConflict', `${drvm.name} is stopped already`, {
-          hint: `Start it with \`drvs drvm start ${drvm.name}\`.`,
+        throw new DrvsError('StateConflict', msg`${drvm.name} is stopped already`, {
+          hint: msg`Start it with \`drvs drvm start ${drvm.name}\`.`,
         });
       }
       const { discardPrograms = false } = request;
@@ -656,7 +657,7 @@ async function refuseTakenName(tx: Transaction, tenant: CreationTenant, name: st
 async function refuseWhenLeaseEnded(tx: Transaction, { id, name }: DrvmRow): Promise<void> {
   const lease = await tx.lease.findUnique({ where: { drvmId: id }, select: { state: true } });
   if (lease?.state !== 'ended') return;
-  throw new DrvsError('StateConflict', `the lease of ${name} has ended`, {
-    hint: `Extend it first: \`drvs drvm lease ${name} --extend 7d\`.`,
+  throw new DrvsError('StateConflict', msg`the lease of ${name} has ended`, {
+    hint: msg`Extend it first: \`drvs drvm lease ${name} --extend 7d\`.`,
   });
 }

@@ -1,4 +1,4 @@
-import { DrvsError, type ErrorBody } from '@drvs/contracts';
+import { DrvsError, type ErrorBody, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { OperationsService } from '../../operations/operations.service.js';
@@ -38,8 +38,8 @@ export class FirstUse {
         new AbortController().signal,
       );
       if (state === 'queued' || state === 'running') {
-        throw new DrvsError('OperationUnderWay', `${drvm.name} is not running yet`, {
-          hint: `Try again in a moment, or follow it: \`drvs op show ${id}\`.`,
+        throw new DrvsError('OperationUnderWay', msg`${drvm.name} is not running yet`, {
+          hint: msg`Try again in a moment, or follow it: \`drvs op show ${id}\`.`,
           details: { operation: id },
         });
       }

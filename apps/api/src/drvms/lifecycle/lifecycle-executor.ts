@@ -9,8 +9,11 @@ import {
   containerVersionOf,
   DrvsError,
   DvosKind,
+  joinMessages,
+  type Localizable,
   type MigrationMode,
   MigrationResult,
+  msg,
   type OperationKind,
   type ProcessRow,
   StorageReset,
@@ -376,9 +379,13 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         return {};
       }
       if (deadline.hasPassed) {
-        throw new DrvsError('ContainerUnreachable', `Not all containers are running: ${waiting.join('; ')}`, {
-          hint: 'Look at `drvs node list` and at the logs of the agents; then try again.',
-        });
+        throw new DrvsError(
+          'ContainerUnreachable',
+          msg`Not all containers are running: ${joinMessages(waiting, '; ')}`,
+          {
+            hint: 'Look at `drvs node list` and at the logs of the agents; then try again.',
+          },
+        );
       }
       const withinMs = Math.ceil(deadline.remainingMs);
       context = await includeReturned(this.containers, context, { ...options, withinMs });
@@ -392,7 +399,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     slice: PlannedSlice,
     losses: string[],
     signal: AbortSignal,
-  ): Promise<string | null> {
+  ): Promise<Localizable | null> {
     const { drvmId } = context;
     if (isLeftOut(context, slice.index)) return null;
     try {
@@ -405,21 +412,21 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       );
       if (result.storage?.isLost) {
         const { name, dvos } = await this.#drvm(drvmId);
-        throw new DrvsError('StorageLost', `${name} cannot start: ${result.detail}`, {
+        throw new DrvsError('StorageLost', msg`${name} cannot start: ${result.detail}`, {
           hint: storageLostHint(name, dvos),
         });
       }
       if (result.resumeLoss !== undefined) losses.push(result.resumeLoss);
       if (result.resumeRefusal && isLasting(result.resumeRefusal)) throw resumeError(result.resumeRefusal);
       if (result.state !== 'running' && !result.isReady && !servesWithoutThem(context, result))
-        return `${slice.nodeName}: ${result.detail || result.state}`;
+        return msg`${slice.nodeName}: ${result.detail || result.state}`;
       this.links.get(slice.nodeId)?.sawRunning(drvmId);
       return null;
     } catch (error) {
       const { code, details } = DrvsError.from(error);
       if (code === 'StorageLost' || details?.reason === 'resume') throw error;
       signal.throwIfAborted();
-      return `${slice.nodeName}: ${(error as Error).message}`;
+      return msg`${slice.nodeName}: ${DrvsError.from(error).texts.message}`;
     }
   }
 
@@ -592,10 +599,15 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       return await this.jobs.nodes.run(slice.nodeId, job, data, options);
     } catch (error) {
       if (!(error instanceof DrvsError) || options.signal.aborted) throw error;
-      const { code, message, hint, field, details } = error;
+      const {
+        code,
+        field,
+        details,
+        texts: { message, hint },
+      } = error;
       const node = TRANSIENT_ERRORS.has(code) ? slice.nodeName : about;
       if (node === null) throw error;
-      throw new DrvsError(code, `${node}: ${message}`, { hint, field, details, cause: error });
+      throw new DrvsError(code, msg`${node}: ${message}`, { hint, field, details, cause: error });
     }
   }
 
@@ -638,8 +650,8 @@ export function stateColumns(state: ContainerState) {
 const stillMigrating = (drvm: string, pid: number): DrvsError =>
   new DrvsError(
     'Timeout',
-    `the migration of process ${pid} did not finish in time, and may still be under way`,
+    msg`the migration of process ${pid} did not finish in time, and may still be under way`,
     {
-      hint: `\`drvs ps ${drvm}\` shows where it is, and \`drvs events\` how the migration ends.`,
+      hint: msg`\`drvs ps ${drvm}\` shows where it is, and \`drvs events\` how the migration ends.`,
     },
   );

@@ -1,6 +1,7 @@
 import {
   type DrvmView,
   DrvsError,
+  msg,
   type OperationView,
   requireFeature,
   type WaitingView,
@@ -123,9 +124,11 @@ export class QueueService extends RecurringService {
     if (count === 0) {
       throw new DrvsError(
         'StateConflict',
-        `the request for ${before.name} is ${before.state}: it is no longer queued`,
+        msg`the request for ${before.name} is ${before.state}: it is no longer queued`,
         {
-          hint: before.drvm ? `The DRVM exists: \`drvs drvm show ${before.drvm}\`.` : 'Submit a new request.',
+          hint: before.drvm
+            ? msg`The DRVM exists: \`drvs drvm show ${before.drvm}\`.`
+            : 'Submit a new request.',
         },
       );
     }
@@ -149,9 +152,13 @@ export class QueueService extends RecurringService {
       const id = await this.database.as(actor, async (tx) => {
         const waiting = await tx.waitingRequest.count({ where: { tenantId: tenant.id, state: 'waiting' } });
         if (waiting >= MAX_WAITING_PER_TENANT) {
-          throw new DrvsError('StateConflict', `${waiting} requests of ${tenant.name} are already queued`, {
-            hint: 'Cancel some: `drvs queue list`.',
-          });
+          throw new DrvsError(
+            'StateConflict',
+            msg`${waiting} requests of ${tenant.name} are already queued`,
+            {
+              hint: 'Cancel some: `drvs queue list`.',
+            },
+          );
         }
         const taken = await tx.drvm.findUnique({
           where: { tenantId_name: { tenantId: tenant.id, name: input.name } },
@@ -329,7 +336,7 @@ export class QueueService extends RecurringService {
       (actor.tokenId !== null &&
         (!token || token.revokedAt !== null || (token.expiresAt !== null && token.expiresAt <= now)));
     if (!isGone) return actor;
-    throw new DrvsError('NotAllowed', `${row.requestedBy} may no longer create it`, {
+    throw new DrvsError('NotAllowed', msg`${row.requestedBy} may no longer create it`, {
       hint: 'Submit a new request.',
     });
   }
@@ -414,14 +421,18 @@ function turnOf(row: WaitingRequest): WaitingTurn {
 }
 
 function nameWaits(tenant: string, name: string): DrvsError {
-  return new DrvsError('AlreadyExists', `${tenant} has a DRVM named ${name}, or a queued request for one`, {
-    field: 'name',
-    hint: 'Choose another name; see `drvs drvm list` and `drvs queue list`.',
-  });
+  return new DrvsError(
+    'AlreadyExists',
+    msg`${tenant} has a DRVM named ${name}, or a queued request for one`,
+    {
+      field: 'name',
+      hint: 'Choose another name; see `drvs drvm list` and `drvs queue list`.',
+    },
+  );
 }
 
 function noSuch(id: string): DrvsError {
-  return new DrvsError('NotFound', `there is no request ${id.slice(0, 64)} in the queue`, {
+  return new DrvsError('NotFound', msg`there is no request ${id.slice(0, 64)} in the queue`, {
     hint: 'See `drvs queue list`.',
   });
 }

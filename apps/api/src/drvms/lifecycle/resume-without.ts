@@ -1,6 +1,6 @@
 /** A task that cannot be restored keeps all others of its DRVM suspended, until the user gives it up by its pid. */
 
-import { capabilitiesOf, DrvsError, MAX_TASKS } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, MAX_TASKS, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { retry } from '../../operations/retry.js';
 import type { OperationContext } from '../../operations/step-executor.js';
@@ -23,7 +23,9 @@ export type ResumeDrvm = z.infer<typeof ResumeDrvm>;
 export function withoutParams({ without = [] }: ResumeDrvm, { dvos }: { dvos: string }): ResumeDrvm {
   if (without.length === 0) return {};
   if (capabilitiesOf(dvos).migration?.unit === 'task') return { without };
-  throw new DrvsError('InvalidInput', `the programs of a ${dvos} DRVM resume together`, { field: 'without' });
+  throw new DrvsError('InvalidInput', msg`the programs of a ${dvos} DRVM resume together`, {
+    field: 'without',
+  });
 }
 
 /** Once the containers have been started. */

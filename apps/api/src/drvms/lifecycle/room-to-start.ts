@@ -1,6 +1,6 @@
 /** A DRVM that released its CPU and memory claims them again when it starts: on its own nodes, or on others with room. */
 
-import { DrvsError, NO_RESOURCES } from '@drvs/contracts';
+import { DrvsError, msg, NO_RESOURCES } from '@drvs/contracts';
 import { isEligible, type NodeSnapshot } from '@drvs/policy';
 import { z } from 'zod';
 import { cpuMismatches } from '../../cluster/nodes/node-cpu.js';
@@ -116,8 +116,12 @@ async function requireQuotaFor(tx: Transaction, drvm: SpecifiedDrvm, released: S
   try {
     requireQuota(tenant.name, quota, used, { ...NO_RESOURCES, cpuMilli, memoryMiB });
   } catch (error) {
-    const { code, message, details } = DrvsError.from(error);
-    throw new DrvsError(code, `${drvm.name} cannot start now: ${message}`, {
+    const {
+      code,
+      details,
+      texts: { message },
+    } = DrvsError.from(error);
+    throw new DrvsError(code, msg`${drvm.name} cannot start now: ${message}`, {
       hint: 'Try again when another DRVM of the department has stopped, or have the quota raised.',
       details: { ...details, reason: 'start', drvm: drvm.name },
     });
@@ -137,8 +141,8 @@ function noRoom(drvm: SpecifiedDrvm, slice: Slice, nodes: readonly NodeSnapshot[
   return new DrvsError(
     'InsufficientResources',
     isBound
-      ? `${drvm.name} cannot start now: the node that it is bound to lacks ${cpu} vCPU and ${memoryMiB} MiB of free memory`
-      : `${drvm.name} cannot start now: no node has ${cpu} vCPU and ${memoryMiB} MiB of free memory`,
+      ? msg`${drvm.name} cannot start now: the node that it is bound to lacks ${cpu} vCPU and ${memoryMiB} MiB of free memory`
+      : msg`${drvm.name} cannot start now: no node has ${cpu} vCPU and ${memoryMiB} MiB of free memory`,
     {
       hint: waitsForNode
         ? 'Its files are safe. Some nodes are off, and DRVS starts one if power is managed automatically: try again in a few minutes.'

@@ -1,4 +1,11 @@
-import { capabilitiesOf, DrvsError, type StorageReset, StorageVersion, UNVERSIONED } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DrvsError,
+  msg,
+  type StorageReset,
+  StorageVersion,
+  UNVERSIONED,
+} from '@drvs/contracts';
 import { z } from 'zod';
 
 export const StartDrvm = z
@@ -31,7 +38,7 @@ export function resetParams(
   if (acceptStale && capabilitiesOf(drvm.dvos).pooledFiles) {
     throw new DrvsError(
       'InvalidInput',
-      `a ${drvm.dvos} DRVM has no outdated copy: its files are only in the storage pool`,
+      msg`a ${drvm.dvos} DRVM has no outdated copy: its files are only in the storage pool`,
       {
         field: 'acceptStale',
         hint: 'Bring its folder back, restore a backup, or start it empty with `--fresh`.',
@@ -49,10 +56,10 @@ export function requireDiscardable({ name, dvos }: { name: string; dvos: string 
   if (!capabilitiesOf(dvos).pooledFiles) return;
   throw new DrvsError(
     'InvalidInput',
-    `the programs of a ${dvos} DRVM are saved in the storage pool, and resume on any node`,
+    msg`the programs of a ${dvos} DRVM are saved in the storage pool, and resume on any node`,
     {
       field: 'discardPrograms',
-      hint: `To end them: \`drvs drvm stop ${name}\`.`,
+      hint: msg`To end them: \`drvs drvm stop ${name}\`.`,
     },
   );
 }
@@ -66,7 +73,7 @@ export function refuseUnfinishedRestore({
   awaitsRestore: boolean;
 }): void {
   if (!awaitsRestore) return;
-  throw new DrvsError('StorageLost', `the storage of ${name} was lost, and its restore did not finish`, {
-    hint: `Restore it again (\`drvs backup restore ${name}\`), or start it empty (\`drvs drvm start ${name} --fresh\`).`,
+  throw new DrvsError('StorageLost', msg`the storage of ${name} was lost, and its restore did not finish`, {
+    hint: msg`Restore it again (\`drvs backup restore ${name}\`), or start it empty (\`drvs drvm start ${name} --fresh\`).`,
   });
 }

@@ -1,5 +1,5 @@
 /** The rules of suspending a DRVM. Resuming is a start: the containers find the image by themselves. */
-import { DrvsError, type ResumeRefusal, requireFeature } from '@drvs/contracts';
+import { DrvsError, msg, type ResumeRefusal, requireFeature } from '@drvs/contracts';
 import { transferTimeMs } from '../../operations/transfer-time.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 
@@ -16,27 +16,29 @@ export function requireSuspendable({ name, dvos, state, suspendedAt }: DrvmRow):
   requireFeature(dvos, 'suspension');
   if (state === 'running' || state === 'degraded') return;
   if (state === 'stopped' && suspendedAt !== null) {
-    throw new DrvsError('StateConflict', `${name} is suspended already`, {
-      hint: `Resume it with \`drvs drvm resume ${name}\`.`,
+    throw new DrvsError('StateConflict', msg`${name} is suspended already`, {
+      hint: msg`Resume it with \`drvs drvm resume ${name}\`.`,
     });
   }
-  throw new DrvsError('StateConflict', `${name} is not running, so it has no programs to suspend`, {
-    hint: `See \`drvs drvm show ${name}\`.`,
+  throw new DrvsError('StateConflict', msg`${name} is not running, so it has no programs to suspend`, {
+    hint: msg`See \`drvs drvm show ${name}\`.`,
   });
 }
 
 export function requireSuspended({ name, state, suspendedAt }: DrvmRow): void {
   if (state === 'stopped' && suspendedAt !== null) return;
-  throw new DrvsError('StateConflict', `${name} is not suspended`, {
+  throw new DrvsError('StateConflict', msg`${name} is not suspended`, {
     hint:
-      state === 'stopped' ? `Start it with \`drvs drvm start ${name}\`.` : `See \`drvs drvm show ${name}\`.`,
+      state === 'stopped'
+        ? msg`Start it with \`drvs drvm start ${name}\`.`
+        : msg`See \`drvs drvm show ${name}\`.`,
   });
 }
 
 export function refuseSuspended({ name, state, suspendedAt }: DrvmRow): void {
   if (state !== 'stopped' || suspendedAt === null) return;
-  throw new DrvsError('StateConflict', `${name} is suspended`, {
-    hint: `Resume it with \`drvs drvm resume ${name}\`.`,
+  throw new DrvsError('StateConflict', msg`${name} is suspended`, {
+    hint: msg`Resume it with \`drvs drvm resume ${name}\`.`,
   });
 }
 
@@ -45,7 +47,7 @@ export const isLasting = ({ code }: ResumeRefusal): boolean =>
   code === 'InsufficientResources' || code === 'StateConflict';
 
 export const programsLost = (drvm: string, reason: string): DrvsError =>
-  new DrvsError('ProcessesLost', `${drvm} runs, but its programs could not be resumed: ${reason}`, {
+  new DrvsError('ProcessesLost', msg`${drvm} runs, but its programs could not be resumed: ${reason}`, {
     hint: `Its files are intact. \`drvs events\` names the programs that ended or restarted.`,
   });
 

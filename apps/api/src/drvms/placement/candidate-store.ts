@@ -1,4 +1,4 @@
-import { DrvsError, RESOURCE_CLASSES } from '@drvs/contracts';
+import { DrvsError, msg, RESOURCE_CLASSES } from '@drvs/contracts';
 import type { CandidateSet, PlacementPlan, PlacementRequest, PlannedSlice } from '@drvs/policy';
 import type { Candidate } from '../../gen/client.js';
 import type { Database } from '../../platform/database/database.js';
@@ -25,7 +25,7 @@ export async function claimedPlan(
 ): Promise<PlacementPlan> {
   const row = await database.unrestricted.candidate.findUnique({ where: { id: candidate ?? '' } });
   if (!row || row.tenantId !== tenantId || row.expiresAt.getTime() <= Date.now()) {
-    throw new DrvsError('NotFound', `there is no candidate ${candidate}, or it has expired`, {
+    throw new DrvsError('NotFound', msg`there is no candidate ${candidate}, or it has expired`, {
       field: 'candidate',
       hint: 'List them again: `drvs drvm candidates`.',
     });
@@ -36,7 +36,7 @@ export async function claimedPlan(
     if (offered !== request.total[name]) {
       throw new DrvsError(
         'InvalidInput',
-        `the candidate offers ${offered} ${name}, but the request is for ${request.total[name]}`,
+        msg`the candidate offers ${offered} ${name}, but the request is for ${request.total[name]}`,
         {
           field: 'candidate',
           hint: 'Use the request that the candidate was listed for.',

@@ -1,4 +1,10 @@
-import { type CandidatesView, type CandidateView, DrvsError, type ExplanationView } from '@drvs/contracts';
+import {
+  type CandidatesView,
+  type CandidateView,
+  DrvsError,
+  type ExplanationView,
+  msg,
+} from '@drvs/contracts';
 import {
   type CandidateSet,
   listCandidates,
@@ -95,7 +101,7 @@ export class CandidatesService {
         )
       : null;
     if (!row) {
-      throw new DrvsError('NotFound', `there is no candidate ${id.slice(0, 64)}, or it has expired`, {
+      throw new DrvsError('NotFound', msg`there is no candidate ${id.slice(0, 64)}, or it has expired`, {
         hint: 'List them again: `drvs drvm candidates`.',
       });
     }

@@ -5,6 +5,7 @@ import {
   DvosKind,
   MIN_SLICE_CPU_MILLI,
   MIN_SLICE_MEMORY_MIB,
+  msg,
   type PlanView,
   requireFeature,
   usableDiskGiB,
@@ -114,7 +115,7 @@ function nodesFor({ nodes, replicas }: NewDrvm): NonNullable<NewDrvm['nodes']> |
   const least = minNodesFor(replicas);
   if (nodes === undefined) return least;
   if ((typeof nodes === 'number' ? nodes : nodes.length) >= least) return nodes;
-  throw new DrvsError('InvalidInput', `a DRVM that keeps ${replicas} replicas needs ${least} nodes`, {
+  throw new DrvsError('InvalidInput', msg`a DRVM that keeps ${replicas} replicas needs ${least} nodes`, {
     field: 'nodes',
     hint: 'Two nodes cannot tell whether the other one is lost or cut off; a third, however small its slice, can.',
   });
@@ -189,5 +190,10 @@ function countByRule(rejected: readonly RejectedNode[]): [RejectionRule, number]
 export function withoutNodes(error: DrvsError): DrvsError {
   if (error.code !== 'InsufficientResources' || !error.details) return error;
   const { rejected: _, ...details } = error.details;
-  return new DrvsError(error.code, error.message, { ...error, details, cause: error });
+  return new DrvsError(error.code, error.texts.message, {
+    ...error,
+    hint: error.texts.hint,
+    details,
+    cause: error,
+  });
 }

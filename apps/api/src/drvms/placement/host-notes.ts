@@ -1,4 +1,4 @@
-import { DrvsError, NodeInventory } from '@drvs/contracts';
+import { DrvsError, msg, NodeInventory } from '@drvs/contracts';
 import type { PlacementRefusal } from '@drvs/policy';
 import type { Transaction } from '../../platform/database/database.js';
 
@@ -27,5 +27,9 @@ export async function withHostNotes(
     const notes = inventory?.enforcement.notes.filter((note) => note.startsWith(prefix)) ?? [];
     return `${node}: ${notes.map((note) => note.slice(prefix.length)).join(', ') || reason}`;
   });
-  return new DrvsError(error.code, `${error.message} (${causes.join('; ')})`, { ...error, cause: error });
+  return new DrvsError(error.code, msg`${error.texts.message} (${causes.join('; ')})`, {
+    ...error,
+    hint: error.texts.hint,
+    cause: error,
+  });
 }

@@ -1,11 +1,11 @@
-import { capabilitiesOf, DrvsError, requireFeature, type StartProcess } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, msg, requireFeature, type StartProcess } from '@drvs/contracts';
 
 /** @throws DrvsError InvalidInput for options of a start that contradict each other */
 export function checkStart(request: StartProcess, dvos: string): void {
   const { program, stdinPath, restart, attach, temporaryFiles = [] } = request;
   if (attach?.stdin) requireFeature(dvos, 'streamedInput', 'attach.stdin');
   if (request.directories !== undefined && capabilitiesOf(dvos).nativePrograms) {
-    throw new DrvsError('InvalidInput', `a ${dvos} DRVM has no WASI preopens`, {
+    throw new DrvsError('InvalidInput', msg`a ${dvos} DRVM has no WASI preopens`, {
       field: 'directories',
       hint: 'Omit directories (`--dir`): its programs see all its files.',
     });
@@ -26,7 +26,7 @@ export function checkStart(request: StartProcess, dvos: string): void {
 
 function checkCheckpoints({ attach }: StartProcess, dvos: string): void {
   if (capabilitiesOf(dvos).migration?.unit !== 'task') {
-    throw new DrvsError('InvalidInput', `a ${dvos} DRVM does not support periodic checkpoints`, {
+    throw new DrvsError('InvalidInput', msg`a ${dvos} DRVM does not support periodic checkpoints`, {
       field: 'checkpointEverySeconds',
       hint: 'Omit checkpointEverySeconds (`--checkpoint-every`), or create a DRVM with `--dvos linux`.',
     });

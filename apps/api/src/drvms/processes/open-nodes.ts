@@ -1,4 +1,4 @@
-import { DrvsError, hasOldProcessFormat } from '@drvs/contracts';
+import { DrvsError, hasOldProcessFormat, msg } from '@drvs/contracts';
 import type { DrvmRow } from '../state/drvm-view.js';
 
 /** Names of the nodes of a DRVM that take nothing new. */
@@ -14,7 +14,7 @@ export function requireCurrentContainers({ name, slices }: DrvmRow): void {
     return;
   throw new DrvsError(
     'StateConflict',
-    `${name} still runs a version of DRVS that cannot replicate processes`,
+    msg`${name} still runs a version of DRVS that cannot replicate processes`,
     {
       hint: 'Finish the upgrade: drvs upgrade',
       field: 'replicate',
@@ -25,8 +25,8 @@ export function requireCurrentContainers({ name, slices }: DrvmRow): void {
 /** @throws DrvsError StateConflict */
 export function requireOpen(closed: readonly string[], node: string, field: string): void {
   if (!closed.includes(node)) return;
-  throw new DrvsError('StateConflict', `${node} is being drained and accepts no new work`, {
-    hint: `Choose another node, or restore it first: drvs node restore ${node}`,
+  throw new DrvsError('StateConflict', msg`${node} is being drained and accepts no new work`, {
+    hint: msg`Choose another node, or restore it first: drvs node restore ${node}`,
     field,
   });
 }

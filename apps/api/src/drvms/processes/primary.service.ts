@@ -4,6 +4,7 @@ import {
   DrvsError,
   type ErrorCode,
   includesAccess,
+  msg,
   type RpcCallOptions,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
@@ -126,12 +127,12 @@ function requireUp(drvm: DrvmRow): void {
   refuseSuspended(drvm);
   const { name, state } = drvm;
   if (state === 'stopped') {
-    throw new DrvsError('StateConflict', `The DRVM ${name} is stopped`, {
-      hint: `Start it first: drvs drvm start ${name}`,
+    throw new DrvsError('StateConflict', msg`The DRVM ${name} is stopped`, {
+      hint: msg`Start it first: drvs drvm start ${name}`,
     });
   }
   if (state === 'creating') {
-    throw new DrvsError('StateConflict', `The DRVM ${name} is still being created`, {
+    throw new DrvsError('StateConflict', msg`The DRVM ${name} is still being created`, {
       hint: 'Wait for its creation to end: drvs op list',
     });
   }

@@ -4,6 +4,7 @@ import {
   type ExitStatus,
   type MigrationMode,
   type MigrationPreview,
+  msg,
   NO_PRE_COPY,
   type OperationView,
   type ProcessRow,
@@ -81,8 +82,8 @@ export class ProcessesService {
   async #show(found: DrvmRow, pid: number): Promise<ProcessRow> {
     const row = (await this.#list(found)).find((process) => process.pid === pid);
     if (row) return row;
-    throw new DrvsError('NotFound', `There is no process ${pid} in ${found.name}`, {
-      hint: `It may have ended. See \`drvs ps ${found.name}\`; its output: \`drvs logs ${found.name} ${pid}\`.`,
+    throw new DrvsError('NotFound', msg`There is no process ${pid} in ${found.name}`, {
+      hint: msg`It may have ended. See \`drvs ps ${found.name}\`; its output: \`drvs logs ${found.name} ${pid}\`.`,
     });
   }
 
@@ -191,7 +192,7 @@ export class ProcessesService {
   async #alive(found: DrvmRow, pid: number): Promise<ProcessRow> {
     const row = await this.#show(found, pid);
     if (row.state !== 'zombie') return row;
-    throw new DrvsError('StateConflict', `Process ${pid} has ended`, {
+    throw new DrvsError('StateConflict', msg`Process ${pid} has ended`, {
       hint: 'Only a process that has not exited can be migrated.',
     });
   }
@@ -262,7 +263,7 @@ export class ProcessesService {
 
 function requireMode(dvos: string, mode: MigrationMode = 'stop-and-copy'): void {
   if (mode === 'stop-and-copy' || capabilitiesOf(dvos).migration?.cost.preCopyFromMiB !== NO_PRE_COPY) return;
-  throw new DrvsError('InvalidInput', `a ${dvos} DRVM does not support ${mode} migration`, {
+  throw new DrvsError('InvalidInput', msg`a ${dvos} DRVM does not support ${mode} migration`, {
     field: 'mode',
     hint: 'Omit mode, or use stop-and-copy.',
   });
@@ -272,8 +273,8 @@ function requireMode(dvos: string, mode: MigrationMode = 'stop-and-copy'): void 
 function sliceOn({ name, slices }: DrvmRow, to: string): DrvmRow['slices'][number] {
   const slice = slices.find(({ node }) => node.name === to);
   if (slice) return slice;
-  throw new DrvsError('InvalidInput', `${name} has no slice on a node named ${to}`, {
-    hint: `It is on ${slices.map(({ node }) => node.name).join(', ')}.`,
+  throw new DrvsError('InvalidInput', msg`${name} has no slice on a node named ${to}`, {
+    hint: msg`It is on ${slices.map(({ node }) => node.name).join(', ')}.`,
     field: 'to',
   });
 }

@@ -3,6 +3,8 @@ import {
   capabilitiesOf,
   DrvsError,
   type HomePlace,
+  type Localizable,
+  msg,
   type StoredCopy,
 } from '@drvs/contracts';
 
@@ -62,9 +64,9 @@ export function planAdoption(
   if (primaries.length > 1) {
     throw new DrvsError(
       'StateConflict',
-      `${primaries.map(({ node }) => node).join(' and ')} both hold a primary copy of ${name}`,
+      msg`${primaries.map(({ node }): Localizable => node).reduce((a, b) => msg`${a} and ${b}`)} both hold a primary copy of ${name}`,
       {
-        hint: `Move the folder of the wrong one aside and restart its agent, or erase it: \`drvs quarantine purge ${name} --node NODE\`.`,
+        hint: msg`Move the folder of the wrong one aside and restart its agent, or erase it: \`drvs quarantine purge ${name} --node NODE\`.`,
       },
     );
   }
@@ -93,9 +95,9 @@ export function planAdoption(
     const node = slices.find(({ index }) => index === home?.index)?.node ?? 'its node';
     throw new DrvsError(
       'StateConflict',
-      `no connected node has the current files of ${name} with a readable spec`,
+      msg`no connected node has the current files of ${name} with a readable spec`,
       {
-        hint: `Start or upgrade the agent of ${node}, or enrol it again with its data folder (\`drvs node enroll-token\`). Nothing was changed.`,
+        hint: msg`Start or upgrade the agent of ${node}, or enrol it again with its data folder (\`drvs node enroll-token\`). Nothing was changed.`,
       },
     );
   }
@@ -111,9 +113,9 @@ export function planAdoption(
   if (members.every(({ reason }) => reason === null) && !latest) {
     throw new DrvsError(
       'StateConflict',
-      `the quarantined copies of ${name} are older than the one on ${primary.node}`,
+      msg`the quarantined copies of ${name} are older than the one on ${primary.node}`,
       {
-        hint: `Check its files, then erase the old copies with \`drvs quarantine purge ${name}\`.`,
+        hint: msg`Check its files, then erase the old copies with \`drvs quarantine purge ${name}\`.`,
       },
     );
   }

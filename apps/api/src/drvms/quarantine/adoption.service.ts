@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { type AdoptedDrvm, DrvsError } from '@drvs/contracts';
+import { type AdoptedDrvm, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -63,9 +63,9 @@ export class AdoptionService {
     if (away.length > 0 && !request.partial) {
       throw new DrvsError(
         'NodeUnreachable',
-        `${reference} also has slices on ${away.join(', ')}, which cannot be reached`,
+        msg`${reference} also has slices on ${away.join(', ')}, which cannot be reached`,
         {
-          hint: `Start or enrol those agents; or go without them: \`drvs quarantine adopt ${reference} --partial\`.`,
+          hint: msg`Start or enrol those agents; or go without them: \`drvs quarantine adopt ${reference} --partial\`.`,
         },
       );
     }
@@ -83,7 +83,7 @@ export class AdoptionService {
         if (sqlState(error) !== CAPACITY_EXCEEDED && sqlState(error) !== EXCLUSIVITY_VIOLATED) throw error;
         throw new DrvsError(
           'InsufficientResources',
-          `the database gives the resources of ${name} on ${plan.members.map(({ node }) => node).join(', ')} to other DRVMs`,
+          msg`the database gives the resources of ${name} on ${plan.members.map(({ node }) => node).join(', ')} to other DRVMs`,
           {
             hint: 'First adopt the DRVMs that have moved, and delete those that no longer exist (`drvs drvm list`).',
             cause: error,
@@ -162,16 +162,16 @@ export class AdoptionService {
       throw new DrvsError(
         'InvalidInput',
         former
-          ? `${name} belonged to the tenant ${former}, which the database does not have`
-          : `the nodes do not know the tenant of ${name}`,
+          ? msg`${name} belonged to the tenant ${former}, which the database does not have`
+          : msg`the nodes do not know the tenant of ${name}`,
         {
           field: 'tenant',
-          hint: `Create it (\`drvs tenant create\`), or name one: \`drvs quarantine adopt ${name} --tenant TENANT\`.`,
+          hint: msg`Create it (\`drvs tenant create\`), or name one: \`drvs quarantine adopt ${name} --tenant TENANT\`.`,
         },
       );
     }
     if (!recorded || recorded.tenantId === tenant.id) return tenant;
-    throw new DrvsError('InvalidInput', `${name} belongs to ${recorded.tenant.name}`, {
+    throw new DrvsError('InvalidInput', msg`${name} belongs to ${recorded.tenant.name}`, {
       field: 'tenant',
       hint: 'Leave the tenant out.',
     });
@@ -185,11 +185,11 @@ export class AdoptionService {
     >`SELECT generation FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
     await requireNothingUnderWay(tx, drvmId, null);
     if (now?.generation !== recorded?.generation)
-      throw new DrvsError('StateConflict', `${name} was changed meanwhile`, { hint: 'Try again.' });
+      throw new DrvsError('StateConflict', msg`${name} was changed meanwhile`, { hint: 'Try again.' });
     if (await tx.drvm.count({ where: { tenantId, name, id: { not: drvmId } } })) {
-      throw new DrvsError('AlreadyExists', `the tenant has another DRVM named ${name}`, {
+      throw new DrvsError('AlreadyExists', msg`the tenant has another DRVM named ${name}`, {
         field: 'name',
-        hint: `Choose a name: \`drvs quarantine adopt ${drvmId} --name NAME\`.`,
+        hint: msg`Choose a name: \`drvs quarantine adopt ${drvmId} --name NAME\`.`,
       });
     }
     await requireFreeNumber(tx, adoption);
@@ -226,7 +226,7 @@ async function requireFreeNumber(tx: Transaction, { drvmId, name, latest }: Adop
   });
   if (!other) return;
   const reference = `${other.tenant.name}~${other.name}`;
-  throw new DrvsError('StateConflict', `${reference} has the same host uids as ${name}`, {
-    hint: `Back up ${reference} and delete it, adopt ${name}, then restore the backup. Nothing was changed.`,
+  throw new DrvsError('StateConflict', msg`${reference} has the same host uids as ${name}`, {
+    hint: msg`Back up ${reference} and delete it, adopt ${name}, then restore the backup. Nothing was changed.`,
   });
 }

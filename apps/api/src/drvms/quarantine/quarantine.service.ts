@@ -1,4 +1,4 @@
-import { DrvsError, QuarantinedCopy } from '@drvs/contracts';
+import { DrvsError, msg, QuarantinedCopy } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -76,7 +76,7 @@ export class QuarantineService {
       'current'
     )
       return;
-    throw new DrvsError('StateConflict', `the copy on ${node.name} is in use again`, {
+    throw new DrvsError('StateConflict', msg`the copy on ${node.name} is in use again`, {
       hint: 'See `drvs quarantine list`.',
     });
   }
@@ -93,13 +93,13 @@ export async function findQuarantined(tx: Transaction, reference: string, node?:
   if (ids.length === 0) {
     throw new DrvsError(
       'NotFound',
-      `no copy of ${reference} is quarantined${node === undefined ? '' : ` on ${node}`}`,
+      msg`no copy of ${reference} is quarantined${node === undefined ? '' : msg` on ${node}`}`,
       { hint: 'See `drvs quarantine list`.' },
     );
   }
-  throw new DrvsError('InvalidInput', `several quarantined DRVMs are named ${reference}`, {
+  throw new DrvsError('InvalidInput', msg`several quarantined DRVMs are named ${reference}`, {
     field: 'drvm',
-    hint: `Use its id: ${ids.join(', ')}.`,
+    hint: msg`Use its id: ${ids.join(', ')}.`,
   });
 }
 

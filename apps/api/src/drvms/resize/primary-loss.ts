@@ -1,7 +1,7 @@
 /** A lost primary reports its processes only when it is back or replaced, which may be after the resize has ended. */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -47,9 +47,9 @@ export async function primaryLossSince(
     if (now !== null && (!hasRestarted || isReplicated(drvm))) return undefined;
     return new DrvsError(
       'ProcessesLost',
-      `the primary of ${drvm.name} on ${primarySliceOf(drvm).node.name} was lost during the operation`,
+      msg`the primary of ${drvm.name} on ${primarySliceOf(drvm).node.name} was lost during the operation`,
       {
-        hint: `All its steps are done. See \`drvs drvm show ${drvm.name}\`; \`drvs events\` names the processes that are lost.`,
+        hint: msg`All its steps are done. See \`drvs drvm show ${drvm.name}\`; \`drvs events\` names the processes that are lost.`,
       },
     );
   }

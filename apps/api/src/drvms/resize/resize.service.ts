@@ -1,6 +1,7 @@
 import {
   capabilitiesOf,
   DrvsError,
+  msg,
   NO_RESOURCES,
   type OperationView,
   type PlanView,
@@ -147,7 +148,7 @@ export class ResizeService {
     requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
     await requireNothingUnderWay(tx, id, null);
     if (drvm.authorityCertificate === null) {
-      throw new DrvsError('StateConflict', `the creation of ${drvm.name} did not finish`, {
+      throw new DrvsError('StateConflict', msg`the creation of ${drvm.name} did not finish`, {
         hint: 'Delete it and create it again.',
       });
     }
@@ -164,8 +165,8 @@ export class ResizeService {
     requireKnownDisk(drvm, request.total.diskGiB, use);
     const plan = planFor(actor, () => planResize(request, slicesOf(drvm, use), nodes));
     if (plan.slices.length === 0) {
-      throw new DrvsError('StateConflict', `${drvm.name} already has the requested size`, {
-        hint: `See \`drvs drvm show ${drvm.name}\`.`,
+      throw new DrvsError('StateConflict', msg`${drvm.name} already has the requested size`, {
+        hint: msg`See \`drvs drvm show ${drvm.name}\`.`,
       });
     }
     await requireQuotaFor(tx, drvm, plan);
@@ -186,10 +187,10 @@ export class ResizeService {
     const fits = Math.ceil(result.usedBytes / GIB);
     throw new DrvsError(
       'StateConflict',
-      `/home of ${drvm.name} uses ${Math.ceil(result.usedBytes / MIB)} MiB, more than the requested ${diskGiB} GiB`,
+      msg`/home of ${drvm.name} uses ${Math.ceil(result.usedBytes / MIB)} MiB, more than the requested ${diskGiB} GiB`,
       {
         field: 'diskGiB',
-        hint: `${fits} GiB would fit now. Remove some files to go below that.`,
+        hint: msg`${fits} GiB would fit now. Remove some files to go below that.`,
         details: { class: 'diskGiB', requested: diskGiB, fits },
       },
     );
@@ -251,7 +252,7 @@ function nodesOf({ nodes: wish }: ResizeDrvm, nodes: readonly ResizeNode[]) {
   const idOf = (reference: string): string => {
     const node = nodes.find(({ id, name }) => id === reference || name === reference);
     if (node) return node.id;
-    throw new DrvsError('InvalidInput', `there is no node ${reference}`, {
+    throw new DrvsError('InvalidInput', msg`there is no node ${reference}`, {
       field: 'nodes',
       hint: 'See `drvs node list`.',
     });
@@ -278,9 +279,9 @@ function slicesOf(drvm: DrvmRow, use: Use): ResizableSlice[] {
 function requireKnownDisk(drvm: DrvmRow, diskGiB: number | undefined, use: Use): void {
   const now = drvm.slices.reduce((sum, slice) => sum + slice.diskGiB, 0);
   if (use !== null || diskGiB === undefined || diskGiB >= now) return;
-  throw new DrvsError('StateConflict', `${drvm.name} is stopped: its disk usage is unknown`, {
+  throw new DrvsError('StateConflict', msg`${drvm.name} is stopped: its disk usage is unknown`, {
     field: 'diskGiB',
-    hint: `Start it first, then shrink its disk. ${now} GiB or more fit now.`,
+    hint: msg`Start it first, then shrink its disk. ${now} GiB or more fit now.`,
     details: { class: 'diskGiB', requested: diskGiB, fits: now },
   });
 }
@@ -348,7 +349,12 @@ function planFor(actor: Actor, work: () => ResizePlan): ResizePlan {
   } catch (error) {
     if (!(error instanceof DrvsError) || seesWholeCluster(actor) || !error.details) throw error;
     const { free: _free, rejected: _rejected, ...details } = error.details;
-    throw new DrvsError(error.code, error.message, { ...error, details, cause: error });
+    throw new DrvsError(error.code, error.texts.message, {
+      ...error,
+      hint: error.texts.hint,
+      details,
+      cause: error,
+    });
   }
 }
 

@@ -1,4 +1,4 @@
-import { DrvsError, type Page, type RunView } from '@drvs/contracts';
+import { DrvsError, msg, type Page, type RunView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -56,8 +56,8 @@ export class RunsService {
       tx.run.findUnique({ where: { drvmId_number: { drvmId: drvm.id, number } } }),
     );
     if (run) return runViewOf(run, drvm);
-    throw new DrvsError('NotFound', `${drvm.name} has no run ${number}`, {
-      hint: `It may have expired. See \`drvs runs ${drvm.name}\`.`,
+    throw new DrvsError('NotFound', msg`${drvm.name} has no run ${number}`, {
+      hint: msg`It may have expired. See \`drvs runs ${drvm.name}\`.`,
     });
   }
 

@@ -1,6 +1,7 @@
 import {
   DrvsError,
   type EventWords,
+  msg,
   SHARE_ACCESS,
   type ShareAccess,
   type SharingView,
@@ -87,16 +88,16 @@ export class SharingService {
       if (!drvm.isPrivate) {
         throw new DrvsError(
           'StateConflict',
-          `${drvm.name} has no owner, so the whole department can use it`,
+          msg`${drvm.name} has no owner, so the whole department can use it`,
           {
-            hint: `Give it an owner first: \`drvs drvm owner ${drvm.name} USER\`.`,
+            hint: msg`Give it an owner first: \`drvs drvm owner ${drvm.name} USER\`.`,
           },
         );
       }
       const { name, share } = await findGrantee(tx, drvm, grantee);
       await shareRepository.remove(tx, share);
       if ((await tx.drvmShare.count({ where: { drvmId: drvm.id } })) >= MAX_SHARES) {
-        throw new DrvsError('StateConflict', `${drvm.name} has ${MAX_SHARES} shares, which is the limit`, {
+        throw new DrvsError('StateConflict', msg`${drvm.name} has ${MAX_SHARES} shares, which is the limit`, {
           hint: 'Share it with a group instead.',
         });
       }
@@ -111,8 +112,8 @@ export class SharingService {
     return this.#change(actor, reference, generation, async (tx, drvm) => {
       const { name, share } = await findGrantee(tx, drvm, grantee);
       if ((await shareRepository.remove(tx, share)) === 0) {
-        throw new DrvsError('NotFound', `${drvm.name} is not shared with ${name}`, {
-          hint: `See \`drvs drvm shares ${drvm.name}\`: the access may come from a group.`,
+        throw new DrvsError('NotFound', msg`${drvm.name} is not shared with ${name}`, {
+          hint: msg`See \`drvs drvm shares ${drvm.name}\`: the access may come from a group.`,
         });
       }
       const text = `${by} stopped sharing ${drvm.name} with ${name}`;

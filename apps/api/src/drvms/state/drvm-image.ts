@@ -1,5 +1,5 @@
 /** A DRVM names its image as `name@digest`, so that a backup or an adoption never gets other files under the same name. */
-import { capabilitiesOf, DrvsError, HOST_IMAGE } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, HOST_IMAGE, msg } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
 
 export const pinnedName = ({ name, digest }: { name: string; digest: string }): string => `${name}@${digest}`;
@@ -7,7 +7,7 @@ export const pinnedName = ({ name, digest }: { name: string; digest: string }): 
 export const digestOf = (image: string | null): string | null => image?.split('@')[1] ?? null;
 
 export const noImage = (tenant: string, image: string): DrvsError =>
-  new DrvsError('NotFound', `the department ${tenant} has no image ${image}`, {
+  new DrvsError('NotFound', msg`the department ${tenant} has no image ${image}`, {
     field: 'image',
     hint: image.includes('@')
       ? 'Import the same archive again, under any name, or choose another image with --image.'
@@ -26,7 +26,7 @@ export async function withPinnedImage<Request extends { dvos: string; image?: st
   const { dvos, image } = request;
   if (image === undefined) return request;
   if (!capabilitiesOf(dvos).nativePrograms) {
-    throw new DrvsError('InvalidInput', `a ${dvos} DRVM has no image`, {
+    throw new DrvsError('InvalidInput', msg`a ${dvos} DRVM has no image`, {
       field: 'image',
       hint: 'Add --dvos linux.',
     });

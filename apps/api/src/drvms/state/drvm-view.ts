@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Drvm, Node, Slice, Tenant } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
@@ -37,9 +37,9 @@ export async function findDrvm(tx: Transaction, reference: string): Promise<Drvm
   const [row, other] = rows;
   if (!row) throw await notFound(tx, reference);
   if (other) {
-    throw new DrvsError('InvalidInput', `several tenants have a DRVM named ${reference}`, {
+    throw new DrvsError('InvalidInput', msg`several tenants have a DRVM named ${reference}`, {
       field: 'drvm',
-      hint: `Name it with its tenant, for instance ${row.tenant.name}~${row.name}.`,
+      hint: msg`Name it with its tenant, for instance ${row.tenant.name}~${row.name}.`,
     });
   }
   return row;
@@ -50,8 +50,8 @@ async function notFound(tx: Transaction, reference: string): Promise<DrvsError> 
     { name: string | null }[]
   >`SELECT closed_drvm_name(${reference}) AS name`;
   if (!closed?.name)
-    return new DrvsError('NotFound', `there is no DRVM ${reference}`, { hint: 'See `drvs drvm list`.' });
-  return new DrvsError('NotAllowed', `${closed.name} is closed after a restore of the database`, {
+    return new DrvsError('NotFound', msg`there is no DRVM ${reference}`, { hint: 'See `drvs drvm list`.' });
+  return new DrvsError('NotAllowed', msg`${closed.name} is closed after a restore of the database`, {
     hint: 'Its files are kept. A supra-administrator opens it: `drvs quarantine list`, `drvs recovery status`.',
   });
 }

@@ -1,4 +1,4 @@
-import { capabilitiesOf, DrvsError } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, msg } from '@drvs/contracts';
 import { nodeState } from '../../cluster/nodes/node-view.js';
 import { primarySliceOf } from './primary-slice.js';
 import { isReplicated } from './protection.js';
@@ -25,9 +25,13 @@ export function requireImageNode(drvm: SuspendableDrvm): void {
   const { name } = drvm;
   const { node } = primarySliceOf(drvm);
   if (!['down', 'off'].includes(nodeState(node, 0, Date.now()))) return;
-  throw new DrvsError('StateConflict', `the programs of ${name} are saved on ${node.name}, which is not up`, {
-    hint: isReplicated(drvm)
-      ? `Resume it when that node is back, or give its programs up: \`drvs drvm start ${name} --discard-programs\`.`
-      : 'Bring that node back: it also has the only copy of the files.',
-  });
+  throw new DrvsError(
+    'StateConflict',
+    msg`the programs of ${name} are saved on ${node.name}, which is not up`,
+    {
+      hint: isReplicated(drvm)
+        ? msg`Resume it when that node is back, or give its programs up: \`drvs drvm start ${name} --discard-programs\`.`
+        : 'Bring that node back: it also has the only copy of the files.',
+    },
+  );
 }

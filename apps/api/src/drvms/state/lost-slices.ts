@@ -1,4 +1,4 @@
-import { capabilitiesOf, DrvsError } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, msg } from '@drvs/contracts';
 import type { NodeRow } from '../../cluster/nodes/node-view.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -43,7 +43,7 @@ async function requireSurvives(tx: Transaction, drvmId: string, { id, name }: No
   if (!slice || !capabilitiesOf(drvm.dvos).pooledFiles) return;
   if (!isEvicted(drvm, slice)) throw notFenced(drvm, slice);
   if (slice.index !== drvm.homeIndex) return;
-  throw new DrvsError('StateConflict', `no other node can take over ${drvm.name} from ${name}`, {
-    hint: `Its files are in the storage pool. Rebuild it first: \`drvs plan evacuate ${name} --apply\`.`,
+  throw new DrvsError('StateConflict', msg`no other node can take over ${drvm.name} from ${name}`, {
+    hint: msg`Its files are in the storage pool. Rebuild it first: \`drvs plan evacuate ${name} --apply\`.`,
   });
 }

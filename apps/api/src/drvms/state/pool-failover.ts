@@ -1,5 +1,5 @@
 /** Any slice of a DRVM with pooled files can become its primary, once the former one is known to have stopped. */
-import { capabilitiesOf, DrvsError, DvosKind, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, DvosKind, msg, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
@@ -73,8 +73,8 @@ export async function appointPrimary(
 export const notFenced = ({ name }: SpecifiedDrvm, { node }: SpecifiedSlice): DrvsError =>
   new DrvsError(
     'StateConflict',
-    `${node.name} is down but not fenced, so programs of ${name} may still run there`,
+    msg`${node.name} is down but not fenced, so programs of ${name} may still run there`,
     {
-      hint: `Bring it back, or fence it: \`drvs node fence ${node.name}\`.`,
+      hint: msg`Bring it back, or fence it: \`drvs node fence ${node.name}\`.`,
     },
   );

@@ -1,5 +1,5 @@
 /** The only place from which the files of a DRVM in a storage pool are deleted. */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -56,9 +56,12 @@ async function deleteThrough(agents: readonly AgentCalls[], drvmId: string): Pro
   if (outcomes.some((outcome) => outcome.status === 'fulfilled' && outcome.value.result.wasFound)) return;
   for (const [at, outcome] of outcomes.entries()) {
     if (outcome.status === 'fulfilled') continue;
-    const { code, message, hint = '' } = DrvsError.from(outcome.reason);
-    throw new DrvsError(code, `${agents[at]!.nodeName}: ${message}`, {
-      hint: `${hint} Then delete the DRVM again.`.trim(),
+    const {
+      code,
+      texts: { message, hint },
+    } = DrvsError.from(outcome.reason);
+    throw new DrvsError(code, msg`${agents[at]!.nodeName}: ${message}`, {
+      hint: hint ? msg`${hint} Then delete the DRVM again.` : 'Then delete the DRVM again.',
     });
   }
 }

@@ -1,5 +1,5 @@
 /** The rows of a CSV or xlsx file as requests; the columns are named as the options of `drvs drvm create`. */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable } from '@drvs/contracts';
 import {
   InputError,
   parseCpu,
@@ -58,13 +58,13 @@ const PARSERS: Record<Field, (cell: Cell) => unknown> = {
   tolerate: listOf,
 };
 
-export async function readImportFile(file: string): Promise<{ rows: ImportRow[]; notices: string[] }> {
-  const { rows, notices } = await readTableFile(file, { headers: HEADERS, required: ['name'] });
+export async function readImportFile(file: string): Promise<{ rows: ImportRow[]; notices: Localizable[] }> {
+  const { rows, noticeTexts: notices } = await readTableFile(file, { headers: HEADERS, required: ['name'] });
   return { rows: rows.map(rowOf), notices };
 }
 
 function rowOf({ line, cells, fault }: TableRow<Field>): ImportRow {
-  const refusal = ({ message, hint }: InputError, field?: Field): DrvsError =>
+  const refusal = ({ texts: { message, hint } }: InputError, field?: Field): DrvsError =>
     new DrvsError('InvalidInput', message, { field, hint });
   const row: ImportRow = { fields: {}, line, columns: {}, fault: fault && refusal(fault) };
   for (const [field, cell] of Object.entries(cells) as [Field, Cell][]) {

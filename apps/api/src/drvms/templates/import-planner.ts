@@ -1,4 +1,4 @@
-import { DrvsError, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, msg, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import { type NodeSnapshot, type PlacementPlan } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
@@ -50,9 +50,13 @@ export class ImportPlanner {
         if (request.owner !== undefined) await findUsersOf(tx, tenant, [request.owner], 'owner');
         const exists = await tx.drvm.count({ where: { tenantId: tenant.id, name: request.name } });
         if (exists > 0) {
-          throw new DrvsError('AlreadyExists', `the tenant ${tenant.name} has a DRVM named ${request.name}`, {
-            field: 'name',
-          });
+          throw new DrvsError(
+            'AlreadyExists',
+            msg`the tenant ${tenant.name} has a DRVM named ${request.name}`,
+            {
+              field: 'name',
+            },
+          );
         }
         const before = taken.get(tenant.id) ?? {
           amounts: await usedBy(tx, tenant.id),

@@ -1,4 +1,4 @@
-import { ImportRowView, ImportView, TemplateView } from '@drvs/contracts';
+import { ErrorTextsView, ImportRowView, ImportView, TemplateView } from '@drvs/contracts';
 import { Args, Field, Float, ID, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import { operationObject } from '../../operations/operations.types.js';
@@ -20,7 +20,11 @@ type Template = InstanceType<typeof Template>;
 
 const ImportRow = objectType(
   'ImportRow',
-  ImportRowView.extend({ error: z.string().nullable(), hint: z.string().nullable() }),
+  ImportRowView.extend({
+    error: z.string().nullable(),
+    hint: z.string().nullable(),
+    texts: ErrorTextsView.optional(),
+  }),
   {
     operation: ID,
   },
@@ -134,13 +138,13 @@ export class TemplatesResolver {
     @Args('file', { description: 'In base64' }) file: string,
     @Args('dryRun', { type: () => Boolean, defaultValue: false }) dryRun: boolean,
   ): Promise<ImportResult> {
-    const { rows, notices } = await this.templates.import(actor, template, Import.parse({ file, dryRun }));
-    return { rows: rows.map(rowObject), notices };
+    const { rows, ...notices } = await this.templates.import(actor, template, Import.parse({ file, dryRun }));
+    return { rows: rows.map(rowObject), ...notices };
   }
 }
 
 function rowObject({ error, ...row }: ImportRowView): ImportRow {
-  return { ...row, error: error?.message ?? null, hint: error?.hint ?? null };
+  return { ...row, error: error?.message ?? null, hint: error?.hint ?? null, texts: error?.texts };
 }
 
 function templateObject({ body, ...view }: TemplateView): Template {

@@ -1,4 +1,4 @@
-import { DrvsError, type ImportRowView, type ImportView, type TemplateView } from '@drvs/contracts';
+import { DrvsError, type ImportRowView, type ImportView, msg, type TemplateView } from '@drvs/contracts';
 import { suggestName } from '@drvs/input';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
@@ -10,6 +10,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
+import { errorSummary, noticeFields } from '../../platform/http/error-summary.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { toDrvsError } from '../../platform/http/problem.filter.js';
 import { isId } from '../../platform/http/reference.js';
@@ -80,7 +81,7 @@ export class TemplatesService {
       });
     } catch (error) {
       if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
-      throw new DrvsError('AlreadyExists', `there is a template named ${name}`, {
+      throw new DrvsError('AlreadyExists', msg`there is a template named ${name}`, {
         field: 'name',
         hint: 'Choose another name, or delete that one first.',
         cause: error,
@@ -104,7 +105,7 @@ export class TemplatesService {
         data: { description, generation: { increment: 1 } },
       });
       if (!row) {
-        throw new DrvsError('NotAllowed', `the template ${name} is for all departments`, {
+        throw new DrvsError('NotAllowed', msg`the template ${name} is for all departments`, {
           hint: 'Only a supra-administrator changes it.',
         });
       }
@@ -124,7 +125,7 @@ export class TemplatesService {
       requireGeneration(`the template ${row.name}`, generation, row.generation);
       const { count } = await tx.template.deleteMany({ where: { id: row.id } });
       if (count === 0) {
-        throw new DrvsError('NotAllowed', `the template ${row.name} is for all departments`, {
+        throw new DrvsError('NotAllowed', msg`the template ${row.name} is for all departments`, {
           hint: 'Only a supra-administrator deletes it.',
         });
       }
@@ -150,16 +151,20 @@ export class TemplatesService {
     const { body, tenant } = await this.show(actor, reference);
     if ((await personalQuotaOf(this.database.unrestricted, actor.tenantId!)) === null) throw noSelfService();
     if (tenant === null) {
-      throw new DrvsError('NotAllowed', `the template ${reference} does not belong to your department`, {
+      throw new DrvsError('NotAllowed', msg`the template ${reference} does not belong to your department`, {
         hint: '`drvs home` lists the templates that you can use.',
       });
     }
     const [field] = Object.keys(others);
     if (field !== undefined) {
-      throw new DrvsError('NotAllowed', `only an administrator can set ${field} for a DRVM from a template`, {
-        field,
-        hint: 'Give only a name.',
-      });
+      throw new DrvsError(
+        'NotAllowed',
+        msg`only an administrator can set ${field} for a DRVM from a template`,
+        {
+          field,
+          hint: 'Give only a name.',
+        },
+      );
     }
     return requestFrom(body, { name, dryRun, tenant: asked });
   }
@@ -208,7 +213,7 @@ export class TemplatesService {
         view.values = valuesOf(request);
         const key = `${request.tenant ?? ''}/${name}`;
         if (firstLines.has(key)) {
-          throw new DrvsError('AlreadyExists', `${name} is also named on line ${firstLines.get(key)}`, {
+          throw new DrvsError('AlreadyExists', msg`${name} is also named on line ${firstLines.get(key)}`, {
             field: 'name',
             hint: 'Remove or rename one of the two.',
           });
@@ -216,13 +221,14 @@ export class TemplatesService {
         firstLines.set(key, line ?? view.row);
         views.push({ ...view, ...(await this.#place(actor, request, plan)) });
       } catch (thrown) {
-        const { code, message, hint, field } = toDrvsError(thrown);
+        const error = toDrvsError(thrown);
+        const { code, field } = error;
         if (code === 'Internal') throw thrown;
         const column = Object.entries(columns).find(([key]) => key === field?.split('.')[0])?.[1] ?? null;
-        views.push({ ...view, column, error: { code, message, ...(hint ? { hint } : {}) } });
+        views.push({ ...view, column, error: errorSummary(error) });
       }
     }
-    return { rows: views, notices };
+    return { rows: views, ...noticeFields(notices) };
   }
 
   async #place(actor: Actor, request: NewDrvm, plan: ForkedLedger | null): Promise<Partial<ImportRowView>> {
@@ -246,10 +252,10 @@ function requireName(name: string): void {
   const suggestion = suggestName(name);
   throw new DrvsError(
     'InvalidInput',
-    name === '' ? 'the name is missing' : `"${name}" is not a valid DRVM name`,
+    name === '' ? 'the name is missing' : msg`"${name}" is not a valid DRVM name`,
     {
       field: 'name',
-      hint: suggestion === '' ? rule : `Write ${suggestion}. ${rule}`,
+      hint: suggestion === '' ? rule : msg`Write ${suggestion}. ${rule}`,
     },
   );
 }
@@ -283,7 +289,9 @@ async function findTemplate(tx: Transaction, actor: Actor, reference: string): P
   const own = rows.find(({ tenantId }) => tenantId === actor.tenantId);
   const row = own ?? (rows.length === 1 ? rows[0] : rows.find(({ tenantId }) => tenantId === null));
   if (row) return row;
-  throw new DrvsError('NotFound', `there is no template ${reference}`, { hint: 'See `drvs template list`.' });
+  throw new DrvsError('NotFound', msg`there is no template ${reference}`, {
+    hint: 'See `drvs template list`.',
+  });
 }
 
 async function tenantNames(tx: Transaction, rows: readonly Template[]): Promise<ReadonlyMap<string, string>> {

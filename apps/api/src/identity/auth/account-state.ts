@@ -1,4 +1,4 @@
-import { DrvsError, type UserView } from '@drvs/contracts';
+import { DrvsError, msg, type UserView } from '@drvs/contracts';
 
 export interface AccountTerms {
   disabled: boolean;
@@ -17,8 +17,8 @@ export function requireActive(user: AccountTerms & { name: string }): void {
   const state = accountState(user);
   if (state === 'active') return;
   const [fact, remedy] = state === 'disabled' ? ['is disabled', 'enable'] : ['has expired', 'extend'];
-  throw new DrvsError('AccountInactive', `the account ${user.name} ${fact}`, {
-    hint: `An administrator can ${remedy} it.`,
+  throw new DrvsError('AccountInactive', msg`the account ${user.name} ${fact}`, {
+    hint: msg`An administrator can ${remedy} it.`,
     details: { state },
   });
 }

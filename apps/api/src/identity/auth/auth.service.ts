@@ -1,4 +1,4 @@
-import { DrvsError, ROLES, type Role, type SessionView, type ViewerView } from '@drvs/contracts';
+import { DrvsError, msg, ROLES, type Role, type SessionView, type ViewerView } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import type { FastifyRequest } from 'fastify';
 import type pg from 'pg';
@@ -148,7 +148,7 @@ export class AuthService {
   requireCsrf(authenticated: Authenticated, header: string | undefined): void {
     if (authenticated.csrfToken === null) return;
     if (header !== undefined && sameSecret(header, authenticated.csrfToken)) return;
-    throw new DrvsError('NotAllowed', `the header ${CSRF_HEADER} is missing or wrong`, {
+    throw new DrvsError('NotAllowed', msg`the header ${CSRF_HEADER} is missing or wrong`, {
       hint: 'Send the csrfToken from the sign-in (or auth/me) response; programs should use an API token instead.',
       field: CSRF_HEADER,
     });
@@ -282,9 +282,9 @@ export class AuthService {
       const department = user === undefined ? await tx.tenant.findFirst({ where }) : null;
       const found = person ?? department;
       if (!found)
-        throw new DrvsError('NotFound', `there is no ${field} ${user ?? tenant}`, {
+        throw new DrvsError('NotFound', msg`there is no ${field} ${user ?? tenant}`, {
           field,
-          hint: `See \`drvs ${field} list\`.`,
+          hint: msg`See \`drvs ${field} list\`.`,
         });
       const viewAsTenantId = person === null ? found.id : person.tenantId;
       await credentialRepository.setSessionView(tx, hash, {
@@ -420,7 +420,7 @@ export function roleOf(text: string): Role {
 }
 
 function staleToken(why: string): DrvsError {
-  return new DrvsError('NotAuthenticated', `the API token ${why}`, {
+  return new DrvsError('NotAuthenticated', msg`the API token ${why}`, {
     hint: 'Create a new one with `drvs token create`, or sign in again with `drvs login URL`.',
   });
 }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 
 /** From one address. */
 export const MAX_FAILURES_PER_ACCOUNT = 8;
@@ -93,7 +93,7 @@ export class LoginThrottle {
 function tooMany(message: string, waitMs: number): DrvsError {
   const retryAfterSeconds = Math.ceil(waitMs / 1000);
   return new DrvsError('TooManyRequests', message, {
-    hint: `Wait ${retryAfterSeconds} s and try again; an administrator can set a new password.`,
+    hint: msg`Wait ${retryAfterSeconds} s and try again; an administrator can set a new password.`,
     details: { retryAfterSeconds },
   });
 }

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Prisma, Tenant, User } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { byReference } from '../../platform/http/reference.js';
@@ -15,7 +15,7 @@ export const hasTotp = ({ totpStep }: Pick<User, 'totpStep'>): boolean => totpSt
 export async function findUser(tx: Transaction, reference: string): Promise<UserRow> {
   const row = await tx.user.findFirst({ where: byReference(reference), include: WITH_TENANT });
   if (row) return row;
-  throw new DrvsError('NotFound', `there is no user ${reference}`, { hint: 'See `drvs user list`.' });
+  throw new DrvsError('NotFound', msg`there is no user ${reference}`, { hint: 'See `drvs user list`.' });
 }
 
 /** The writes to the table `app_user`. The caller owns the transaction. */

@@ -1,4 +1,4 @@
-import { DrvsError, type GroupView, type Page } from '@drvs/contracts';
+import { DrvsError, type GroupView, msg, type Page } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Prisma } from '../../gen/client.js';
@@ -74,9 +74,9 @@ export class GroupsService {
       });
     } catch (error) {
       if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
-      throw new DrvsError('AlreadyExists', `${tenant.name} has a group named ${name}`, {
+      throw new DrvsError('AlreadyExists', msg`${tenant.name} has a group named ${name}`, {
         field: 'name',
-        hint: `Choose another name, or add people to it: \`drvs group add ${name} USER\`.`,
+        hint: msg`Choose another name, or add people to it: \`drvs group add ${name} USER\`.`,
         cause: error,
       });
     }
@@ -132,11 +132,11 @@ export async function findGroup(tx: Transaction, reference: string): Promise<Gro
     take: 2,
   });
   if (!row)
-    throw new DrvsError('NotFound', `there is no group ${reference}`, { hint: 'See `drvs group list`.' });
+    throw new DrvsError('NotFound', msg`there is no group ${reference}`, { hint: 'See `drvs group list`.' });
   if (!other) return row;
-  throw new DrvsError('InvalidInput', `several tenants have a group named ${reference}`, {
+  throw new DrvsError('InvalidInput', msg`several tenants have a group named ${reference}`, {
     field: 'group',
-    hint: `Name it with its tenant, for instance ${row.tenant.name}~${row.name}.`,
+    hint: msg`Name it with its tenant, for instance ${row.tenant.name}~${row.name}.`,
   });
 }
 

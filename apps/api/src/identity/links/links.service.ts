@@ -1,4 +1,4 @@
-import { AccountLinkView, DrvsError, type NewAccountLinkView } from '@drvs/contracts';
+import { AccountLinkView, DrvsError, msg, type NewAccountLinkView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { User } from '../../gen/client.js';
@@ -219,5 +219,5 @@ function refusal(reason: keyof typeof REFUSALS): DrvsError {
 const cannotMail = (message: string, remedy: string): DrvsError =>
   new DrvsError('StateConflict', message, {
     field: 'mail',
-    hint: `${remedy}, or hand the link over yourself.`,
+    hint: msg`${remedy}, or hand the link over yourself.`,
   });

@@ -1,6 +1,9 @@
 import {
   type Amounts,
   DrvsError,
+  joinMessages,
+  type Localizable,
+  msg,
   type Page,
   QUOTA_REQUEST_STATES,
   type QuotaRequestState,
@@ -102,13 +105,13 @@ export class QuotaRequestsService {
       const quota = quotaOf(row);
       const unlimited = RESOURCE_CLASSES.filter((name) => asked[name] > 0 && quota[name] === null);
       if (unlimited.length > 0)
-        throw new DrvsError('StateConflict', `${row.name} has no limit on ${unlimited.join(', ')}`, {
+        throw new DrvsError('StateConflict', msg`${row.name} has no limit on ${unlimited.join(', ')}`, {
           field: 'more',
           hint: 'A shortage of these comes from the capacity of the cluster, not from the quota.',
         });
       const open = await tx.quotaRequest.count({ where: { tenantId: row.id, state: 'open' } });
       if (open >= MAX_OPEN)
-        throw new DrvsError('StateConflict', `${open} requests of ${row.name} are already pending`, {
+        throw new DrvsError('StateConflict', msg`${open} requests of ${row.name} are already pending`, {
           hint: 'Withdraw those that are no longer needed.',
         });
       const made = await tx.quotaRequest.create({
@@ -139,9 +142,9 @@ export class QuotaRequestsService {
       const given = granted === undefined ? asked : columnsOf(granted);
       const above = RESOURCE_CLASSES.filter((name) => given[name] > asked[name]);
       if (above.length > 0)
-        throw new DrvsError('InvalidInput', `more ${above.join(', ')} than was requested`, {
+        throw new DrvsError('InvalidInput', msg`more ${above.join(', ')} than was requested`, {
           field: 'granted',
-          hint: `The request is for ${sentence(asked)}. To set any other quota, use \`drvs tenant quota\`.`,
+          hint: msg`The request is for ${sentence(asked)}. To set any other quota, use \`drvs tenant quota\`.`,
         });
       if (RESOURCE_CLASSES.every((name) => given[name] === 0))
         throw new DrvsError('InvalidInput', 'nothing is granted', {
@@ -192,7 +195,7 @@ export class QuotaRequestsService {
       if (request.state !== 'open')
         throw new DrvsError(
           'StateConflict',
-          `${request.decidedBy} has ${request.state} the request already`,
+          msg`${request.decidedBy} has ${request.state} the request already`,
           {
             hint: 'A new request can be made.',
             details: { state: request.state },
@@ -238,7 +241,7 @@ async function find(tx: Transaction, id: string): Promise<Row> {
     ? await tx.quotaRequest.findUnique({ where: { id }, include: { tenant: true } })
     : null;
   if (row) return row;
-  throw new DrvsError('NotFound', `there is no request ${id}`, { hint: 'See `drvs quota list`.' });
+  throw new DrvsError('NotFound', msg`there is no request ${id}`, { hint: 'See `drvs quota list`.' });
 }
 
 const columnsOf = ({ cpu, ...rest }: Amounts): ResourceAmounts => ({ cpuMilli: cpuToMilli(cpu), ...rest });
@@ -250,10 +253,11 @@ const moreOf = (row: QuotaRequest): ResourceAmounts => ({
   networkMbps: row.moreNetworkMbps,
 });
 
-const sentence = (amounts: ResourceAmounts): string =>
-  RESOURCE_CLASSES.filter((name) => amounts[name] > 0)
-    .map((name) => AMOUNT_TEXT[name](amounts[name]))
-    .join(', ');
+const sentence = (amounts: ResourceAmounts): Localizable =>
+  joinMessages(
+    RESOURCE_CLASSES.filter((name) => amounts[name] > 0).map((name) => AMOUNT_TEXT[name](amounts[name])),
+    ', ',
+  );
 
 function viewOf(row: Row): QuotaRequestView {
   return {

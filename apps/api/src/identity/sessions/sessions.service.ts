@@ -1,4 +1,4 @@
-import { DrvsError, SessionView } from '@drvs/contracts';
+import { DrvsError, msg, SessionView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { type Permission, requirePermission } from '../../platform/access/permissions.js';
@@ -50,7 +50,7 @@ export class SessionsService {
     const user = await this.#user(actor, reference, 'user:write');
     await this.database.system(async (tx) => {
       if (!isId(id) || (await credentialRepository.endSessions(tx, { userId: user.id, id })) === 0)
-        throw new DrvsError('NotFound', `${user.name} has no session ${id}`, {
+        throw new DrvsError('NotFound', msg`${user.name} has no session ${id}`, {
           hint: 'See `drvs session list`.',
         });
       await this.audit.append(tx, actor, 'session.end', `user/${user.name}`, user.tenantId, { id });

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { IdentityProvider } from '../../platform/settings/settings.js';
 import { DisplayName, Email } from '../users/user-input.js';
 
@@ -28,7 +28,7 @@ export function personOf(
 ): ProvenPerson {
   const name = claimOf(claims, claim);
   if (typeof name !== 'string')
-    throw new DrvsError('NotAllowed', `the identity provider returned no ${claim} claim`, {
+    throw new DrvsError('NotAllowed', msg`the identity provider returned no ${claim} claim`, {
       hint: 'A supra-administrator can choose another claim in the setting signIn.provider.',
     });
   // Some providers send it as a string.

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
 import type { GroupRule } from '../../platform/settings/settings.js';
 import { isActive } from '../auth/account-state.js';
@@ -47,7 +47,7 @@ export async function knownPerson(
     (await tx.user.findUnique({ where: { oidcSubject } })) ?? (await tx.user.findUnique({ where: { name } }));
   if (!found) {
     const given = await rights();
-    if (given === null) throw refused('unknown', `there is no user ${name}`);
+    if (given === null) throw refused('unknown', msg`there is no user ${name}`);
     if (!UserName.safeParse(name).success || person.isNameUnverified)
       throw refused('unnameable', `${name} is not a valid user name, or is not verified`);
     const profile = { name, displayName, email, oidcSubject, passwordHash: NO_PASSWORD };
@@ -106,7 +106,7 @@ async function obstacle(
     : undefined;
 }
 
-const refused = (why: string, message: string): DrvsError =>
+const refused = (why: string, message: Localizable): DrvsError =>
   new DrvsError('NotAllowed', message, {
     details: { refused: why },
     hint: 'Ask an administrator of your department.',

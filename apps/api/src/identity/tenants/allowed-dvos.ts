@@ -1,4 +1,4 @@
-import { capabilitiesOf, DrvsError, DvosKind } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, DvosKind, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { mayDo } from '../../platform/access/permissions.js';
@@ -23,8 +23,8 @@ export async function requireAllowedDvos(
 ): Promise<void> {
   if (!capabilitiesOf(dvos).nativePrograms || mayDo(actor, 'tenant:write')) return;
   if (await tx.tenant.count({ where: { id: tenant.id, allowedDvos: { has: dvos } } })) return;
-  throw new DrvsError('NotAllowed', `the department ${tenant.name} may not create ${dvos} DRVMs`, {
+  throw new DrvsError('NotAllowed', msg`the department ${tenant.name} may not create ${dvos} DRVMs`, {
     field: 'dvos',
-    hint: `Their programs share the host's kernel. Ask a supra-administrator to run \`drvs tenant allow ${tenant.name} ${dvos}\`.`,
+    hint: msg`Their programs share the host's kernel. Ask a supra-administrator to run \`drvs tenant allow ${tenant.name} ${dvos}\`.`,
   });
 }

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import type { Transaction } from '../../platform/database/database.js';
 
@@ -55,8 +55,12 @@ export async function requireDeviceQuota(
     ({ class: type, quota: limit, used: held, requested }) =>
       `${requested} ${type} requested, ${held} of ${limit} allocated`,
   );
-  throw new DrvsError('QuotaExceeded', `the quota of ${tenant.name} is insufficient: ${summary.join('; ')}`, {
-    hint: 'Ask for less, detach a device, or have the quota raised.',
-    details: { over },
-  });
+  throw new DrvsError(
+    'QuotaExceeded',
+    msg`the quota of ${tenant.name} is insufficient: ${summary.join('; ')}`,
+    {
+      hint: 'Ask for less, detach a device, or have the quota raised.',
+      details: { over },
+    },
+  );
 }

@@ -1,4 +1,4 @@
-import { DrvsError, type HomeView, type PersonalQuotaView, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, type HomeView, msg, type PersonalQuotaView, type ResourceAmounts } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
 
 /** Null when the department does not let its members create DRVMs. */
@@ -59,7 +59,7 @@ export async function requirePersonalQuota(
     if (limit === null || Math.round((owned[name] + asked[name] - limit) * 1000) <= 0) continue;
     throw new DrvsError(
       'QuotaExceeded',
-      `your personal quota of ${UNITS[name]} is ${limit}: you have ${owned[name]}, and this needs ${asked[name]} more`,
+      msg`your personal quota of ${UNITS[name]} is ${limit}: you have ${owned[name]}, and this needs ${asked[name]} more`,
       {
         hint: 'Delete a DRVM that you no longer need, or ask an administrator of the department.',
         details: { personal: name, limit, owned: owned[name], asked: asked[name] },

@@ -1,10 +1,18 @@
-import { DrvsError, RESOURCE_CLASSES, type ResourceAmounts, type ResourceClass } from '@drvs/contracts';
+import {
+  DrvsError,
+  joinMessages,
+  type Localizable,
+  msg,
+  RESOURCE_CLASSES,
+  type ResourceAmounts,
+  type ResourceClass,
+} from '@drvs/contracts';
 
 /** An amount of a class, as a sentence has it. */
-export const AMOUNT_TEXT: Record<ResourceClass, (amount: number) => string> = {
+export const AMOUNT_TEXT: Record<ResourceClass, (amount: number) => Localizable> = {
   cpuMilli: (amount) => `${amount / 1000} vCPU`,
-  memoryMiB: (amount) => `${amount} MiB of memory`,
-  diskGiB: (amount) => `${amount} GiB of disk`,
+  memoryMiB: (amount) => msg`${amount} MiB of memory`,
+  diskGiB: (amount) => msg`${amount} GiB of disk`,
   networkMbps: (amount) => `${amount} Mbit/s`,
 };
 
@@ -31,10 +39,17 @@ export function requireQuota(
   if (over.length === 0) return;
   const summary = over.map(
     ({ class: name, quota: limit, used: held, requested }) =>
-      `${AMOUNT_TEXT[name](requested)} requested, ${AMOUNT_TEXT[name](held)} of ${AMOUNT_TEXT[name](limit)} allocated`,
+      msg`${AMOUNT_TEXT[name](requested)} requested, ${AMOUNT_TEXT[name](held)} of ${AMOUNT_TEXT[name](limit)} allocated`,
   );
-  throw new DrvsError('QuotaExceeded', `the quota of ${tenant} is insufficient: ${summary.join('; ')}`, {
-    hint: `${over.map(({ class: name, left }) => AMOUNT_TEXT[name](left)).join(', ')} left. Ask for less, delete a DRVM, or have the quota raised.`,
-    details: { over },
-  });
+  throw new DrvsError(
+    'QuotaExceeded',
+    msg`the quota of ${tenant} is insufficient: ${joinMessages(summary, '; ')}`,
+    {
+      hint: msg`${joinMessages(
+        over.map(({ class: name, left }) => AMOUNT_TEXT[name](left)),
+        ', ',
+      )} left. Ask for less, delete a DRVM, or have the quota raised.`,
+      details: { over },
+    },
+  );
 }

@@ -1,6 +1,7 @@
 import {
   type Amounts,
   DrvsError,
+  msg,
   NO_RESOURCES,
   type Page,
   type ResourceAmounts,
@@ -112,7 +113,7 @@ export class TenantsService {
       });
     } catch (error) {
       if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
-      throw new DrvsError('AlreadyExists', `there is already a tenant named ${name}`, {
+      throw new DrvsError('AlreadyExists', msg`there is already a tenant named ${name}`, {
         field: 'name',
         cause: error,
       });
@@ -220,7 +221,7 @@ export class TenantsService {
       if (drvms > 0 || users > 0) {
         throw new DrvsError(
           'StateConflict',
-          `the tenant ${row.name} still has ${drvms} DRVMs and ${users} users`,
+          msg`the tenant ${row.name} still has ${drvms} DRVMs and ${users} users`,
           {
             hint: 'Delete or move them first.',
             details: { drvms, users },
@@ -228,8 +229,8 @@ export class TenantsService {
         );
       }
       if (await tx.image.count({ where: { tenantId: row.id } })) {
-        throw new DrvsError('StateConflict', `the tenant ${row.name} still has images`, {
-          hint: `Delete them first; see \`drvs image list --tenant ${row.name}\`.`,
+        throw new DrvsError('StateConflict', msg`the tenant ${row.name} still has images`, {
+          hint: msg`Delete them first; see \`drvs image list --tenant ${row.name}\`.`,
         });
       }
       await tenantRepository.remove(tx, row.id);
@@ -261,7 +262,7 @@ export async function readTenant(
 }
 
 const noTenant = (reference: string): DrvsError =>
-  new DrvsError('NotFound', `there is no tenant ${reference}`, {
+  new DrvsError('NotFound', msg`there is no tenant ${reference}`, {
     field: 'tenant',
     hint: 'See `drvs tenant list`.',
   });
@@ -358,7 +359,7 @@ function changedDeviceQuota(
   if (parsed.success && Object.keys(after).length <= MAX_DEVICE_TYPES) return after;
   throw new DrvsError(
     'InvalidInput',
-    `a quota names at most ${MAX_DEVICE_TYPES} types of device, such as gpu`,
+    msg`a quota names at most ${MAX_DEVICE_TYPES} types of device, such as gpu`,
     {
       field: 'devices',
     },

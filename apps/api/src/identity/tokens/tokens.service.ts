@@ -1,4 +1,4 @@
-import { DrvsError, type NewTokenView, type Page, ROLES, type TokenView } from '@drvs/contracts';
+import { DrvsError, msg, type NewTokenView, type Page, ROLES, type TokenView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { ApiToken, Prisma, Tenant } from '../../gen/client.js';
@@ -67,7 +67,7 @@ export class TokensService {
         where: { createdById: actor.userId, role: input.role, tenantId, revokedAt: null },
       });
       if (actor.userId !== null && made >= MAX_TOKENS_PER_MAKER) {
-        throw new DrvsError('StateConflict', `${actor.name} has ${made} tokens already`, {
+        throw new DrvsError('StateConflict', msg`${actor.name} has ${made} tokens already`, {
           hint: 'Revoke those that are not used: `drvs token list`, `drvs token revoke ID`.',
         });
       }
@@ -96,7 +96,7 @@ export class TokensService {
         where: { id, revokedAt: null, AND: await visibleTo(tx, actor) },
       });
       if (!row)
-        throw new DrvsError('NotFound', `there is no token ${id}`, { hint: 'See `drvs token list`.' });
+        throw new DrvsError('NotFound', msg`there is no token ${id}`, { hint: 'See `drvs token list`.' });
       if (actor.role === 'auditor') requirePermission(actor, 'token:write');
       await lockCredentials(tx, row.createdById);
       const descendants = await revokeLineage(tx, id);

@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import type { User } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -40,7 +40,7 @@ export class AccountProof {
     }
     throw new DrvsError('NotAllowed', 'the current password is missing or wrong', {
       field: 'currentPassword',
-      hint: `If it is forgotten, ask another administrator, or run \`drvs user password ${user.name} --secret-file FILE\` with the API's secret file.`,
+      hint: msg`If it is forgotten, ask another administrator, or run \`drvs user password ${user.name} --secret-file FILE\` with the API's secret file.`,
     });
   }
 

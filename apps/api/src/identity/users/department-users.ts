@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
 
@@ -31,7 +31,7 @@ export async function findUsersOf(
   const users = new Map(rows.flatMap((user) => [[user.name, user] as const, [user.id, user] as const]));
   const missing = references.filter((reference) => !users.has(reference));
   if (missing.length === 0) return users;
-  throw new DrvsError('NotFound', `${tenant.name} has no user ${missing.slice(0, MAX_NAMED).join(', ')}`, {
+  throw new DrvsError('NotFound', msg`${tenant.name} has no user ${missing.slice(0, MAX_NAMED).join(', ')}`, {
     field,
     hint: 'Check the spelling. An administrator lists the users with `drvs user list`.',
   });
@@ -47,8 +47,8 @@ export async function requireOwnsNothing(tx: Transaction, { id, name }: Named): 
   if (rows.length === 0) return;
   const drvms = rows.slice(0, MAX_NAMED).map((drvm) => drvm.name);
   const more = rows.length > MAX_NAMED ? ` and ${rows.length - MAX_NAMED} more` : '';
-  throw new DrvsError('StateConflict', `${name} owns ${drvms.join(', ')}${more}`, {
-    hint: `Give each DRVM to someone else (\`drvs drvm owner ${drvms[0]} USER\`) or delete it, then try again.`,
+  throw new DrvsError('StateConflict', msg`${name} owns ${drvms.join(', ')}${more}`, {
+    hint: msg`Give each DRVM to someone else (\`drvs drvm owner ${drvms[0]} USER\`) or delete it, then try again.`,
     details: { drvms },
   });
 }

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { newPassword } from '../../platform/access/secrets.js';
 import type { Config } from '../../platform/config/config.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
@@ -34,7 +34,7 @@ async function create(tx: Transaction, name: string, passwordHash: string): Prom
   const fault = UserName.safeParse(name).error?.issues[0];
   if (fault) throw new DrvsError('InvalidInput', fault.message, { field: 'name' });
   if (await tx.user.findUnique({ where: { name } }))
-    throw new DrvsError('AlreadyExists', `the user name ${name} is taken`, {
+    throw new DrvsError('AlreadyExists', msg`the user name ${name} is taken`, {
       hint: 'Choose another name, or omit --create.',
     });
   await userRepository.create(tx, { name, role: 'supra-admin', passwordHash });
@@ -44,8 +44,8 @@ async function restore(tx: Transaction, name: string, passwordHash: string): Pro
   const all = await tx.user.findMany({ where: { role: 'supra-admin' }, orderBy: { name: 'asc' } });
   const user = all.find((each) => each.name === name);
   if (!user)
-    throw new DrvsError('NotFound', `there is no supra-administrator ${name}`, {
-      hint: `There are: ${all.map((each) => each.name).join(', ') || 'none'}. --create adds a new one.`,
+    throw new DrvsError('NotFound', msg`there is no supra-administrator ${name}`, {
+      hint: msg`There are: ${all.map((each) => each.name).join(', ') || msg`none`}. --create adds a new one.`,
     });
   await userRepository.lock(tx, user.id);
   await userRepository.revise(tx, user.id, {

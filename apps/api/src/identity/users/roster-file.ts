@@ -1,8 +1,9 @@
 /** The people in a CSV or xlsx file, such as Moodle's exports of participants and grades. */
-import { DrvsError, type Role } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, type Role } from '@drvs/contracts';
 import { suggestName } from '@drvs/input';
 import type { Columns, TableRow } from '@drvs/input/tables';
 import { z } from 'zod';
+import { issueText } from '../../platform/http/issue-text.js';
 import { readTableFile } from '../../platform/http/table-file.js';
 import { DisplayName, Email, UserName } from './user-input.js';
 
@@ -62,23 +63,27 @@ const ROLE_WORDS = new Map<string, Role>([
 export async function readRoster(
   file: string,
   { hasTeams = false, maxRows }: { hasTeams?: boolean; maxRows?: number } = {},
-): Promise<{ entries: RosterEntry[]; notices: string[] }> {
+): Promise<{ entries: RosterEntry[]; notices: Localizable[] }> {
   const headers = { ...HEADERS, ...(hasTeams && { team: TEAM_HEADERS }) } as Columns<Column>['headers'];
-  const { rows, notices } = await readTableFile(file, { headers, required: ['username', 'email'] }, maxRows);
+  const { rows, noticeTexts: notices } = await readTableFile(
+    file,
+    { headers, required: ['username', 'email'] },
+    maxRows,
+  );
   return { entries: rows.map(entryOf), notices };
 }
 
 function entryOf({ line, cells, fault: rowFault }: TableRow<Column>): RosterEntry {
   let fault: RosterEntry['fault'] = null;
-  const refuse = (column: Column | null, message: string, hint?: string): void => {
+  const refuse = (column: Column | null, message: Localizable, hint?: string): void => {
     const error = new DrvsError('InvalidInput', message, { hint });
     fault ??= { error, column: (column && cells[column]?.column) ?? null };
   };
   const check = (column: Column, schema: z.ZodType, text: string | null, hint?: string): void => {
     const issue = text === null ? undefined : schema.safeParse(text).error?.issues[0];
-    if (issue) refuse(column, `"${text}" is not valid: ${issue.message}`, hint);
+    if (issue) refuse(column, msg`"${text}" is not valid: ${issueText(issue)}`, hint);
   };
-  if (rowFault) refuse(null, rowFault.message, rowFault.hint);
+  if (rowFault) refuse(null, rowFault.texts.message, rowFault.hint);
 
   const names = cells.fullName ? [cells.fullName] : [cells.givenName, cells.surname];
   const displayName =
@@ -103,7 +108,7 @@ function entryOf({ line, cells, fault: rowFault }: TableRow<Column>): RosterEntr
   );
   check(cells.fullName ? 'fullName' : 'givenName', DisplayName, displayName);
   if (role === null)
-    refuse('role', `"${cells.role?.text}" is not a role`, 'Write member, auditor or tenant-admin.');
+    refuse('role', msg`"${cells.role?.text}" is not a role`, 'Write member, auditor or tenant-admin.');
   const team = cells.team?.text.replace(/\s+/g, ' ').normalize() ?? null;
   check('team', TeamName, team);
   return { line, name, displayName, email, role, team, fault };

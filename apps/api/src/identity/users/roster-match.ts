@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { User } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import type { RosterEntry } from './roster-file.js';
@@ -42,7 +42,7 @@ export async function matchRoster(
     const repeated = keys.find((key) => firstLines.has(key));
     if (repeated !== undefined)
       return refused(
-        new DrvsError('AlreadyExists', `${repeated} is also on line ${firstLines.get(repeated)}`, {
+        new DrvsError('AlreadyExists', msg`${repeated} is also on line ${firstLines.get(repeated)}`, {
           hint: 'Remove or correct one of the two.',
         }),
       );
@@ -50,7 +50,7 @@ export async function matchRoster(
     if (user) return { ...entry, name: user.name, userId: user.id };
     if (named === undefined) return { ...entry, userId: null };
     return refused(
-      new DrvsError('AlreadyExists', `the user name ${name} is taken`, {
+      new DrvsError('AlreadyExists', msg`the user name ${name} is taken`, {
         hint: 'Its user has another department or e-mail address. Give another in a column `username`.',
       }),
     );

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
-import { errorSummary } from '../../platform/http/error-summary.js';
+import { errorSummary, noticeFields } from '../../platform/http/error-summary.js';
 import { TableFile } from '../../platform/http/table-file.js';
 import { findTenant } from '../tenants/tenants.service.js';
 import { readRoster } from './roster-file.js';
@@ -59,7 +59,7 @@ export class RosterService {
         rows.push({ ...row, error: errorSummary(error) });
       }
     }
-    return { rows, notices };
+    return { rows, ...noticeFields(notices) };
   }
 
   async #add(

@@ -1,4 +1,4 @@
-import { RosterRowView, RosterView, UserView } from '@drvs/contracts';
+import { ErrorTextsView, RosterRowView, RosterView, UserView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -26,7 +26,11 @@ const UserConnection = connectionOf(User);
 const UserChangeInput = inputType('UserChangeInput', UserChange.describe('Omitted fields are unchanged'));
 type UserChangeInput = InstanceType<typeof UserChangeInput>;
 
-const RosterRow = RosterRowView.extend({ error: z.string().nullable(), hint: z.string().nullable() });
+const RosterRow = RosterRowView.extend({
+  error: z.string().nullable(),
+  hint: z.string().nullable(),
+  texts: ErrorTextsView.optional(),
+});
 const Roster = objectType('Roster', RosterView.extend({ rows: z.array(RosterRow) }), { rows: 'RosterRow' });
 type Roster = InstanceType<typeof Roster>;
 
@@ -63,14 +67,15 @@ export class UsersResolver {
     @Changer() actor: Actor,
     @Args('input', { type: () => RosterInput }) input: RosterInput,
   ): Promise<Roster> {
-    const { rows, notices } = await this.rosters.import(actor, RosterImport.parse(withoutNulls(input)));
+    const { rows, ...notices } = await this.rosters.import(actor, RosterImport.parse(withoutNulls(input)));
     return {
       rows: rows.map(({ error, ...row }) => ({
         ...row,
         error: error?.message ?? null,
         hint: error?.hint ?? null,
+        texts: error?.texts,
       })),
-      notices,
+      ...notices,
     };
   }
 

@@ -1,4 +1,4 @@
-import { DrvsError, type Page, type UserView } from '@drvs/contracts';
+import { DrvsError, msg, type Page, type UserView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { requireGrantable, requirePermission } from '../../platform/access/permissions.js';
@@ -65,7 +65,7 @@ export class UsersService {
       });
     } catch (error) {
       if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
-      throw new DrvsError('AlreadyExists', `the user name ${input.name} is taken`, {
+      throw new DrvsError('AlreadyExists', msg`the user name ${input.name} is taken`, {
         field: 'name',
         cause: error,
       });
@@ -162,7 +162,7 @@ export class UsersService {
     const tenant = await findTenant(tx, reference);
     // Outside row-level security too, another tenant is one that does not exist.
     if (actor.tenantId !== null && tenant.id !== actor.tenantId) {
-      throw new DrvsError('NotFound', `there is no tenant ${reference}`, { field: 'tenant' });
+      throw new DrvsError('NotFound', msg`there is no tenant ${reference}`, { field: 'tenant' });
     }
     return tenant.id;
   }
@@ -201,9 +201,9 @@ async function endCredentials(
 async function requireUnlinked(tx: Transaction, oidcSubject: string, id: string): Promise<void> {
   const other = await tx.user.findFirst({ where: { oidcSubject, id: { not: id } } });
   if (!other) return;
-  throw new DrvsError('AlreadyExists', `this identity is linked to ${other.name}`, {
+  throw new DrvsError('AlreadyExists', msg`this identity is linked to ${other.name}`, {
     field: 'oidcSubject',
-    hint: `Unlink it first: \`drvs user set ${other.name} --oidc-subject ''\`.`,
+    hint: msg`Unlink it first: \`drvs user set ${other.name} --oidc-subject ''\`.`,
   });
 }
 

@@ -4,6 +4,7 @@ import {
   type AlertRuleView,
   type AlertView,
   DrvsError,
+  msg,
   type Page,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
@@ -116,14 +117,14 @@ export class AlertsService {
         if (tenantId !== null && /^(node|power)\./.test(input.metric)) {
           throw new DrvsError(
             'InvalidInput',
-            `${input.metric} is a node metric, which a department's rule cannot use`,
+            msg`${input.metric} is a node metric, which a department's rule cannot use`,
             {
               field: 'metric',
             },
           );
         }
         if ((await tx.alertRule.count({ where: { tenantId } })) >= MAX_RULES_PER_TENANT) {
-          throw new DrvsError('StateConflict', `there are ${MAX_RULES_PER_TENANT} rules already`);
+          throw new DrvsError('StateConflict', msg`there are ${MAX_RULES_PER_TENANT} rules already`);
         }
         await requireWebhooks(tx, input.webhooks, tenantId);
         const { webhooks, tenant: _, ...fields } = input;
@@ -142,7 +143,7 @@ export class AlertsService {
       });
     } catch (error) {
       if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
-      throw new DrvsError('AlreadyExists', `there is a rule ${input.name} already`, {
+      throw new DrvsError('AlreadyExists', msg`there is a rule ${input.name} already`, {
         field: 'name',
         cause: error,
       });
@@ -174,8 +175,8 @@ export class AlertsService {
       const row = await findRule(tx, reference);
       requireWritable(actor, row);
       if (row.isDefault) {
-        throw new DrvsError('StateConflict', `${row.name} is a default rule and cannot be deleted`, {
-          hint: `Disable it: \`drvs alert change ${row.name} --off\`.`,
+        throw new DrvsError('StateConflict', msg`${row.name} is a default rule and cannot be deleted`, {
+          hint: msg`Disable it: \`drvs alert change ${row.name} --off\`.`,
         });
       }
       await alertRepository.removeRule(tx, row.id);
@@ -189,7 +190,7 @@ export class AlertsService {
     const silenced = await this.database.as(actor, async (tx) => {
       const found = isId(id) ? await tx.alert.findUnique({ where: { id } }) : null;
       if (!found) {
-        throw new DrvsError('NotFound', `there is no alert ${id.slice(0, 64)}`, {
+        throw new DrvsError('NotFound', msg`there is no alert ${id.slice(0, 64)}`, {
           hint: 'See `drvs alert list`.',
         });
       }
@@ -220,7 +221,7 @@ async function findRule(tx: Transaction, reference: string): Promise<AlertRule> 
     ? await tx.alertRule.findUnique({ where: { id: reference } })
     : await tx.alertRule.findFirst({ where: { name: reference }, orderBy: { tenantId: 'asc' } });
   if (row) return row;
-  throw new DrvsError('NotFound', `there is no alert rule ${reference.slice(0, 64)}`, {
+  throw new DrvsError('NotFound', msg`there is no alert rule ${reference.slice(0, 64)}`, {
     hint: 'See `drvs alert rules`.',
   });
 }
@@ -233,7 +234,7 @@ function requireSides(comparison: string, threshold: number, clearThreshold: num
   if (comparison === 'above' ? clearThreshold <= threshold : clearThreshold >= threshold) return;
   throw new DrvsError(
     'InvalidInput',
-    `the clear threshold ${clearThreshold} must not be ${comparison} the threshold ${threshold}`,
+    msg`the clear threshold ${clearThreshold} must not be ${comparison} the threshold ${threshold}`,
     { field: 'clearThreshold' },
   );
 }
@@ -249,7 +250,7 @@ async function requireWebhooks(
   });
   const missing = ids.find((id) => !found.some((row) => row.id === id));
   if (missing === undefined) return;
-  throw new DrvsError('NotFound', `there is no webhook ${missing} of the same department`, {
+  throw new DrvsError('NotFound', msg`there is no webhook ${missing} of the same department`, {
     field: 'webhooks',
     hint: 'See `drvs webhook list`.',
   });

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { RESOLUTIONS, type Resolution } from './resolutions.js';
 
 /** Points of a series when no step is asked for. */
@@ -53,7 +53,7 @@ export function planQuery(
   if ((to - from) / step > MAX_POINTS) {
     throw new DrvsError(
       'InvalidInput',
-      `a step of ${step} s over ${Math.round(to - from)} s gives more than ${MAX_POINTS} points`,
+      msg`a step of ${step} s over ${Math.round(to - from)} s gives more than ${MAX_POINTS} points`,
       { field: 'step', hint: 'Use a longer step or a shorter time range.' },
     );
   }

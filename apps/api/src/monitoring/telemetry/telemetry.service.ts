@@ -1,5 +1,6 @@
 import {
   DrvsError,
+  msg,
   TELEMETRY_METRICS,
   type TelemetryMetric,
   type TelemetrySeries,
@@ -88,7 +89,7 @@ export class TelemetryService {
     if (subjects.length * wanted.length > MAX_SERIES) {
       throw new DrvsError(
         'InvalidInput',
-        `the query selects ${subjects.length * wanted.length} series; the limit is ${MAX_SERIES}`,
+        msg`the query selects ${subjects.length * wanted.length} series; the limit is ${MAX_SERIES}`,
         {
           field: 'metric',
           hint: 'Name a node, a DRVM or one metric.',
@@ -123,7 +124,7 @@ export class TelemetryService {
     if (found.length > 0 || (node === undefined && drvm === undefined)) return found;
     throw new DrvsError(
       'NotFound',
-      `there is no telemetry for ${[drvm, node].filter(Boolean).join(' on ')}`,
+      msg`there is no telemetry for ${[drvm, node].filter(Boolean).join(' on ')}`,
       {
         hint:
           isWhole && actor.tenantId !== null
@@ -199,9 +200,9 @@ function metricsOf(text: string | undefined): TelemetryMetric[] {
   return text.split(',').map((name) => {
     const metric = TELEMETRY_METRICS.find((known) => known === name.trim());
     if (metric) return metric;
-    throw new DrvsError('InvalidInput', `there is no metric ${name.slice(0, 40)}`, {
+    throw new DrvsError('InvalidInput', msg`there is no metric ${name.slice(0, 40)}`, {
       field: 'metric',
-      hint: `The metrics are ${TELEMETRY_METRICS.join(', ')}.`,
+      hint: msg`The metrics are ${TELEMETRY_METRICS.join(', ')}.`,
     });
   });
 }

@@ -1,4 +1,4 @@
-import { DrvsError, type UsageRow, type UsageView } from '@drvs/contracts';
+import { DrvsError, msg, type UsageRow, type UsageView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { Gauge, Registry } from 'prom-client';
 import { z } from 'zod';
@@ -198,7 +198,9 @@ async function windowOf(tx: Transaction, { from, to, tenant }: UsageQuery): Prom
   if (begin >= end)
     throw new DrvsError('InvalidInput', 'the time range ends before it begins', { field: 'from' });
   if (end.getTime() - begin.getTime() > MAX_DAYS * DAY_MS) {
-    throw new DrvsError('InvalidInput', `usage is summed over ${MAX_DAYS} days at most`, { field: 'from' });
+    throw new DrvsError('InvalidInput', msg`usage is summed over ${MAX_DAYS} days at most`, {
+      field: 'from',
+    });
   }
   const tenantId = tenant === undefined ? null : (await findTenant(tx, tenant)).id;
   return { from: begin, to: end, now, tenantId };

@@ -1,5 +1,6 @@
 import {
   DrvsError,
+  msg,
   type NewWebhookView,
   type Page,
   type WebhookDeliveryView,
@@ -109,7 +110,7 @@ export class WebhooksService {
         );
       }
       if ((await tx.webhook.count({ where: { tenantId } })) >= MAX_PER_TENANT) {
-        throw new DrvsError('StateConflict', `there are ${MAX_PER_TENANT} webhooks already`, {
+        throw new DrvsError('StateConflict', msg`there are ${MAX_PER_TENANT} webhooks already`, {
           hint: 'Delete those that are not used: `drvs webhook list`.',
         });
       }
@@ -209,9 +210,9 @@ export class WebhooksService {
       if (count === 0 && delivery !== 'all-dead') {
         throw new DrvsError(
           'NotFound',
-          `there is no finished delivery ${delivery.slice(0, 30)} of this webhook`,
+          msg`there is no finished delivery ${delivery.slice(0, 30)} of this webhook`,
           {
-            hint: `See \`drvs webhook deliveries ${id}\`.`,
+            hint: msg`See \`drvs webhook deliveries ${id}\`.`,
           },
         );
       }
@@ -271,7 +272,7 @@ async function backlogsOf(tx: Transaction, rows: readonly { id: string }[]): Pro
 async function find(tx: Transaction, id: string): Promise<WebhookRow> {
   const row = isId(id) ? await tx.webhook.findUnique({ where: { id }, include: WITH_TENANT }) : null;
   if (row) return row;
-  throw new DrvsError('NotFound', `there is no webhook ${id.slice(0, 64)}`, {
+  throw new DrvsError('NotFound', msg`there is no webhook ${id.slice(0, 64)}`, {
     hint: 'See `drvs webhook list`.',
   });
 }

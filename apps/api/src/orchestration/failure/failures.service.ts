@@ -1,4 +1,4 @@
-import { DrvsError, NODE_DOWN_AFTER_MS, type NodeFailureView } from '@drvs/contracts';
+import { DrvsError, msg, NODE_DOWN_AFTER_MS, type NodeFailureView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
@@ -61,9 +61,9 @@ export class FailuresService {
     if (node.lastSeenAt !== null && now - node.lastSeenAt.getTime() <= NODE_DOWN_AFTER_MS) {
       throw new DrvsError(
         'StateConflict',
-        `${node.name} is sending heartbeats: only an unresponsive node can be fenced`,
+        msg`${node.name} is sending heartbeats: only an unresponsive node can be fenced`,
         {
-          hint: `To switch it off: drvs node drain ${node.name}, then drvs node power off ${node.name}`,
+          hint: msg`To switch it off: drvs node drain ${node.name}, then drvs node power off ${node.name}`,
         },
       );
     }
@@ -71,9 +71,9 @@ export class FailuresService {
     if (!confirmed && !driver.canCut) {
       throw new DrvsError(
         'StateConflict',
-        `no driver can cut the power of ${node.name} and verify that it is off (${driver.name})`,
+        msg`no driver can cut the power of ${node.name} and verify that it is off (${driver.name})`,
         {
-          hint: `Check that it is off, then: drvs node fence ${node.name} --confirmed`,
+          hint: msg`Check that it is off, then: drvs node fence ${node.name} --confirmed`,
         },
       );
     }
@@ -99,7 +99,7 @@ export class FailuresService {
     if (!isHeldOut && !isQuarantined) {
       throw new DrvsError(
         'StateConflict',
-        `${node.name} is neither cordoned by the failure detector nor quarantined`,
+        msg`${node.name} is neither cordoned by the failure detector nor quarantined`,
         {
           hint: 'See `drvs node failures`.',
         },

@@ -1,5 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, type MaintenanceOutcome, type OperationKind, type PlanOutcome } from '@drvs/contracts';
+import {
+  DrvsError,
+  type ErrorBody,
+  joinMessages,
+  type MaintenanceOutcome,
+  msg,
+  type OperationKind,
+  type PlanOutcome,
+} from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { cordon } from '../../cluster/nodes/cordon.js';
@@ -172,7 +180,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       orderBy: { id: 'asc' },
     });
     const gone = nodes.find(({ id }) => !rows.some((row) => row.id === id));
-    if (gone) throw new DrvsError('NotFound', `${gone.name} was removed meanwhile`);
+    if (gone) throw new DrvsError('NotFound', msg`${gone.name} was removed meanwhile`);
     const closed = rows.filter(({ wantedState }) => wantedState === 'active').map(({ id }) => id);
     return {
       output: { closed },
@@ -208,8 +216,8 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         return { output: childOutput(child) };
       if (!isTransient || deadline.hasPassed) {
         const summary = stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
-        throw new DrvsError('StateConflict', `${node.name} is not empty: ${summary}`, {
-          hint: `See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
+        throw new DrvsError('StateConflict', msg`${node.name} is not empty: ${summary}`, {
+          hint: msg`See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
           details: { stays },
         });
       }
@@ -252,10 +260,10 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       if (confirmation?.failure !== undefined) {
         // It has been heard: when this is tried again, somebody is waited for again.
         await this.#forgetResponse(operationId, node.id);
-        throw new DrvsError('StateConflict', `the work on ${node.name} failed: ${confirmation.failure}`, {
+        throw new DrvsError('StateConflict', msg`the work on ${node.name} failed: ${confirmation.failure}`, {
           hint: upgrade
             ? 'It stays cordoned. To continue: drvs upgrade --apply'
-            : `${node.name} stays drained, and no other group is started. When it is healthy: drvs op retry ${operationId}, or drvs node restore ${node.name}`,
+            : msg`${node.name} stays drained, and no other group is started. When it is healthy: drvs op retry ${operationId}, or drvs node restore ${node.name}`,
         });
       }
       if (upgrade) {
@@ -265,7 +273,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
           await this.#forgetResponse(operationId, node.id);
           throw new DrvsError(
             'StateConflict',
-            `${node.name} was not upgraded to ${upgrade.version} within ${withinMs / 1_000} s`,
+            msg`${node.name} was not upgraded to ${upgrade.version} within ${withinMs / 1_000} s`,
             { hint: 'It stays cordoned. To continue: drvs upgrade --apply' },
           );
         }
@@ -275,9 +283,9 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       } else if (Date.now() >= until) {
         throw new DrvsError(
           'StateConflict',
-          `nobody confirmed within ${withinMs / 1_000} s that the work on ${node.name} is done`,
+          msg`nobody confirmed within ${withinMs / 1_000} s that the work on ${node.name} is done`,
           {
-            hint: `It stays drained: the work may still be in progress. To keep waiting: drvs op retry ${operationId}. To uncordon it: drvs node restore ${node.name}`,
+            hint: msg`It stays drained: the work may still be in progress. To keep waiting: drvs op retry ${operationId}. To uncordon it: drvs node restore ${node.name}`,
             details: { step: name },
           },
         );
@@ -375,10 +383,14 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       });
       if (waiting.length === 0) return {};
       if (deadline.hasPassed) {
-        const summary = waiting.map(({ drvm, containerState }) => `${drvm.name} is ${containerState}`);
-        throw new DrvsError('ContainerUnreachable', `${node.name} is not healthy: ${summary.join(', ')}`, {
-          hint: 'Look at the log of its agent.',
-        });
+        const summary = waiting.map(({ drvm, containerState }) => msg`${drvm.name} is ${containerState}`);
+        throw new DrvsError(
+          'ContainerUnreachable',
+          msg`${node.name} is not healthy: ${joinMessages(summary, ', ')}`,
+          {
+            hint: 'Look at the log of its agent.',
+          },
+        );
       }
       await delay(POLL_INTERVAL_MS, undefined, { signal });
     }
@@ -388,12 +400,12 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   async #untilUp({ id, name }: MaintainedNode, deadline: Deadline, signal: AbortSignal): Promise<void> {
     for (;;) {
       const node = await this.database.unrestricted.node.findUnique({ where: { id } });
-      if (!node) throw new DrvsError('NotFound', `${name} was removed meanwhile`);
+      if (!node) throw new DrvsError('NotFound', msg`${name} was removed meanwhile`);
       const state = nodeState(node, 0, Date.now());
       if (state !== 'down' && state !== 'off') return;
       if (deadline.hasPassed) {
-        throw new DrvsError('NodeUnreachable', `${name} is ${state}`, {
-          hint: `Start its agent, or switch it on: drvs node power on ${name}`,
+        throw new DrvsError('NodeUnreachable', msg`${name} is ${state}`, {
+          hint: msg`Start its agent, or switch it on: drvs node power on ${name}`,
         });
       }
       await delay(POLL_INTERVAL_MS, undefined, { signal });
@@ -426,7 +438,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     throw new DrvsError('StateConflict', failed.map(({ error, name }) => error ?? name).join('; '), {
       hint: isUpgrade
         ? 'No other node is touched. When the cause is fixed, run the upgrade again to resume it.'
-        : `No other node is touched. See \`drvs op show ${operationId}\`; when it is fixed: drvs op retry ${operationId}`,
+        : msg`No other node is touched. See \`drvs op show ${operationId}\`; when it is fixed: drvs op retry ${operationId}`,
       details: { steps: failed.map(({ name }) => name) },
     });
   }
@@ -534,7 +546,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         where: { id },
         select: { id: true, state: true, result: true, error: true, lostProcesses: true },
       });
-      if (!child) throw new DrvsError('NotFound', `The operation ${id} no longer exists`);
+      if (!child) throw new DrvsError('NotFound', msg`The operation ${id} no longer exists`);
       if (hasEnded(child.state)) return child;
       await changed;
     }
@@ -557,7 +569,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     const cause = `${context.operationId}.undo.${node.id}`;
     context.log(`${node.name} is restored`);
     const row = await this.database.unrestricted.node.findUnique({ where: { id: node.id } });
-    if (!row) throw new DrvsError('NotFound', `${node.name} was removed meanwhile`);
+    if (!row) throw new DrvsError('NotFound', msg`${node.name} was removed meanwhile`);
     if ((await this.power.state(node.id)) !== 'on') {
       await this.power.switchOn(node.id, {
         key: cause,
@@ -619,9 +631,11 @@ const outcomeOfStep = (row: OperationStep | undefined): PlanOutcome | null =>
   ((row?.output ?? null) as { outcome?: PlanOutcome } | null)?.outcome ?? null;
 
 function notDone(what: string, { id, state, error }: Child): DrvsError {
-  const { message = `its plan is ${state}` } = (error ?? {}) as { message?: string };
-  return new DrvsError('StateConflict', `${what}: ${message}`, {
-    hint: `See \`drvs op show ${id}\`.`,
+  const message = error
+    ? DrvsError.fromBody(error as unknown as ErrorBody).texts.message
+    : `its plan is ${state}`;
+  return new DrvsError('StateConflict', msg`${what}: ${message}`, {
+    hint: msg`See \`drvs op show ${id}\`.`,
     details: { operation: id },
   });
 }

@@ -1,4 +1,4 @@
-import { DrvsError, type OperationView } from '@drvs/contracts';
+import { DrvsError, joinMessages, msg, type OperationView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { nodeState } from '../../cluster/nodes/node-view.js';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
@@ -42,14 +42,17 @@ export class NodeMaintenance {
       return rows;
     });
     const twice = found.find(({ id }, index) => found.findIndex((node) => node.id === id) !== index);
-    if (twice) throw new DrvsError('InvalidInput', `${twice.name} is named twice`, { field: 'nodes' });
+    if (twice) throw new DrvsError('InvalidInput', msg`${twice.name} is named twice`, { field: 'nodes' });
     const now = Date.now();
     const away = found
       .map((node) => ({ name: node.name, state: nodeState(node, 0, now) }))
       .filter(({ state }) => state === 'down' || state === 'off');
     if (away.length > 0) {
-      const summary = away.map(({ name, state }) => `${name} is ${state}`).join(', ');
-      throw new DrvsError('StateConflict', `${summary}: only nodes that are up can be drained`, {
+      const summary = joinMessages(
+        away.map(({ name, state }) => msg`${name} is ${state}`),
+        ', ',
+      );
+      throw new DrvsError('StateConflict', msg`${summary}: only nodes that are up can be drained`, {
         hint: 'Name the others only, or bring these back first.',
         details: { nodes: away },
       });
@@ -111,21 +114,21 @@ export class NodeMaintenance {
               if (node) return node;
               throw new DrvsError(
                 'StateConflict',
-                `The operation is not waiting for the work on ${reference}`,
+                msg`The operation is not waiting for the work on ${reference}`,
                 {
                   hint:
                     awaited.length === 0
-                      ? `See its progress: drvs op show ${id}`
-                      : `It waits for ${awaited.map(({ name }) => name).join(', ')}.`,
+                      ? msg`See its progress: drvs op show ${id}`
+                      : msg`It waits for ${awaited.map(({ name }) => name).join(', ')}.`,
                 },
               );
             });
       if (summary.length === 0) {
         throw new DrvsError(
           'StateConflict',
-          `The operation is ${row.state} and is not waiting for any node`,
+          msg`The operation is ${row.state} and is not waiting for any node`,
           {
-            hint: `See its progress: drvs op show ${id}`,
+            hint: msg`See its progress: drvs op show ${id}`,
           },
         );
       }
@@ -156,7 +159,7 @@ export class NodeMaintenance {
     if (without.length === 0) return;
     throw new DrvsError(
       'StateConflict',
-      `${without.join(', ')}: no power driver can switch ${without.length === 1 ? 'it' : 'them'}`,
+      msg`${without.join(', ')}: no power driver can switch ${without.length === 1 ? 'it' : 'them'}`,
       {
         hint: 'Set one: drvs node power set NODE --driver …; or do the work manually.',
         details: { nodes: without },
@@ -175,15 +178,15 @@ async function requireNotMaintained(tx: Transaction, { nodes }: MaintenanceWork)
     const other = maintenanceOf(params);
     const common = nodes.find((node) => other?.nodes.some((one) => one.id === node.id));
     if (!common) continue;
-    throw new DrvsError('OperationUnderWay', `${common.name} is being maintained already`, {
-      hint: `Wait for it (\`drvs op wait ${id}\`) or stop it (\`drvs op cancel ${id}\`).`,
+    throw new DrvsError('OperationUnderWay', msg`${common.name} is being maintained already`, {
+      hint: msg`Wait for it (\`drvs op wait ${id}\`) or stop it (\`drvs op cancel ${id}\`).`,
       details: { operation: id, node: common.name },
     });
   }
   if (open.length < MAX_IN_PROGRESS) return;
   throw new DrvsError(
     'StateConflict',
-    `${open.length} maintenance operations are in progress, which is the limit`,
+    msg`${open.length} maintenance operations are in progress, which is the limit`,
     {
       hint: 'Wait until one has ended: drvs op list --kind node.maintain --state running',
     },

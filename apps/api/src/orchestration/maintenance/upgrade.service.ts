@@ -3,6 +3,7 @@ import {
   DrvsError,
   isOlderVersion,
   type MaintenanceOutcome,
+  msg,
   type OperationView,
   type UpgradeNodeView,
   type UpgradePlanView,
@@ -82,7 +83,7 @@ export class Upgrades {
       const names = plan.restarts.map(({ drvm }) => drvm).join(', ');
       throw new DrvsError(
         'StateConflict',
-        `only a restart, which ends their programs, can upgrade ${names}`,
+        msg`only a restart, which ends their programs, can upgrade ${names}`,
         {
           field: 'restart',
           hint: 'Confirm that with --restart, or leave them running on their old containers with --no-restart.',
@@ -92,7 +93,7 @@ export class Upgrades {
     const nodes = plan.nodes.filter(({ action }) => action === 'drain' || action === 'in-place');
     const restarts = plan.restarts.filter(({ drvmId }) => restart?.includes(drvmId));
     if (nodes.length === 0 && restarts.length === 0) {
-      throw new DrvsError('StateConflict', `there is nothing to upgrade to ${plan.version}`, {
+      throw new DrvsError('StateConflict', msg`there is nothing to upgrade to ${plan.version}`, {
         hint: 'Upgrade the API first. `drvs upgrade` shows the versions.',
       });
     }

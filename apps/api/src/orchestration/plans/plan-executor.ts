@@ -2,6 +2,7 @@ import {
   type ClusterPlanStep,
   DrvsError,
   MigrationResult,
+  msg,
   type OperationKind,
   type PlanOutcome,
   type ProcessRow,
@@ -180,8 +181,8 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     if (!node) return { skipped: 'the node is removed already' };
     if (node.slices.length > 0) {
       const names = [...new Set(node.slices.map(({ drvm }) => drvm.name))];
-      throw new DrvsError('StateConflict', `${node.name} still holds slices of ${names.join(', ')}`, {
-        hint: `See what keeps them there: drvs plan drain ${node.name}`,
+      throw new DrvsError('StateConflict', msg`${node.name} still holds slices of ${names.join(', ')}`, {
+        hint: msg`See what keeps them there: drvs plan drain ${node.name}`,
         details: { drvms: names },
       });
     }
@@ -232,8 +233,12 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       if (error.code === 'MigrationUnderWay') throw busy(move);
       const meanwhile = await this.#needless(move, primary, options.signal);
       if (meanwhile !== null) return { skipped: meanwhile };
-      const { code, message, hint, details } = error;
-      throw new DrvsError(code, `it stays on ${move.from}: ${message}`, { hint, details, cause: error });
+      const {
+        code,
+        details,
+        texts: { message, hint },
+      } = error;
+      throw new DrvsError(code, msg`it stays on ${move.from}: ${message}`, { hint, details, cause: error });
     }
   }
 
@@ -287,8 +292,8 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       const first = failed[0]!;
       throw new DrvsError(
         'MigrationFailed',
-        `${failed.length} of ${work.work.length} steps could not be done; the first: ${first.name}: ${first.error}`,
-        { hint: `See each with \`drvs op show ${operationId}\`; then plan again.` },
+        msg`${failed.length} of ${work.work.length} steps could not be done; the first: ${first.name}: ${first.error}`,
+        { hint: msg`See each with \`drvs op show ${operationId}\`; then plan again.` },
       );
     }
     const outcome = outcomeOf(work, rows);
@@ -298,7 +303,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
         'MigrationFailed',
         stuck.map(({ what, reason }) => `${what}: ${reason}`).join('; '),
         {
-          hint: `See each with \`drvs op show ${operationId}\`; then plan again.`,
+          hint: msg`See each with \`drvs op show ${operationId}\`; then plan again.`,
         },
       );
     }
@@ -306,8 +311,8 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       outcome.stays = await this.#left(work, outcome);
       if (outcome.stays.length > 0) {
         const summary = outcome.stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
-        throw new DrvsError('NodeNotEmpty', `${work.node} is not empty: ${summary}`, {
-          hint: `It stays cordoned. See what to change with \`drvs plan drain ${work.node}\`, or uncordon it with \`drvs node restore ${work.node}\`.`,
+        throw new DrvsError('NodeNotEmpty', msg`${work.node} is not empty: ${summary}`, {
+          hint: msg`It stays cordoned. See what to change with \`drvs plan drain ${work.node}\`, or uncordon it with \`drvs node restore ${work.node}\`.`,
         });
       }
     }
@@ -392,6 +397,6 @@ function withGrace({ cancel }: NodeJobOptions): AbortSignal | undefined {
 }
 
 const busy = ({ pid }: Move): DrvsError =>
-  new DrvsError('Timeout', `process ${pid} is only just starting, or is already being migrated`, {
+  new DrvsError('Timeout', msg`process ${pid} is only just starting, or is already being migrated`, {
     hint: 'Wait until that has ended, then plan again.',
   });

@@ -2,6 +2,7 @@ import {
   type ClusterPlanStep,
   DrvsError,
   MigrationResult,
+  msg,
   RESOURCE_CLASSES,
   type ResourceAmounts,
 } from '@drvs/contracts';
@@ -184,7 +185,7 @@ export class PlanSlices {
   ): Promise<Moved> {
     const { drvmId, fromId, toId } = step;
     const row = await this.#drvm(drvmId);
-    if (!row) throw new DrvsError('NotFound', `${step.drvm} was deleted meanwhile`);
+    if (!row) throw new DrvsError('NotFound', msg`${step.drvm} was deleted meanwhile`);
     const target = row.slices.find((slice) => slice.nodeId === toId);
     const source = row.slices.find((slice) => slice.nodeId === fromId);
     const planned: Size = { guaranteed: fromAmounts(step.guaranteed), ceiling: fromAmounts(step.ceiling) };
@@ -234,7 +235,7 @@ export class PlanSlices {
       where: { drvmId_nodeId: { drvmId, nodeId: toId } },
     });
     if (slice && same(guaranteedOf(slice), aim.guaranteed)) return;
-    throw new DrvsError('StateConflict', `the slice of ${drvm} on ${to} was changed meanwhile`, {
+    throw new DrvsError('StateConflict', msg`the slice of ${drvm} on ${to} was changed meanwhile`, {
       hint: 'Plan again.',
     });
   }
@@ -336,7 +337,11 @@ const whenFree = <T>(
 
 /** The changes were retried for as long as there was time, so the step is not retried. */
 function throwAsFinal(cause: unknown): never {
-  const { code, message, hint, details } = DrvsError.from(cause);
+  const {
+    code,
+    details,
+    texts: { message, hint },
+  } = DrvsError.from(cause);
   throw new DrvsError(TRANSIENT_ERRORS.has(code) ? 'MigrationFailed' : code, message, {
     hint,
     details,

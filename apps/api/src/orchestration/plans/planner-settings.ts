@@ -1,5 +1,6 @@
 import {
   DrvsError,
+  msg,
   PLANNER_KINDS,
   PLANNER_MODES,
   type PlannerKind,
@@ -92,7 +93,7 @@ export function changed(kept: KeptSettings, change: PlannerChange): KeptSettings
 }
 
 const contradiction = (field: string, message: string, hint: string): DrvsError =>
-  new DrvsError('InvalidInput', `the policy contradicts itself: ${message}`, { field, hint });
+  new DrvsError('InvalidInput', msg`the policy contradicts itself: ${message}`, { field, hint });
 
 /** Modes that want what the values, or other modes, do not let be. */
 function requireSense(kept: Pick<KeptSettings, 'modes'>, { movesPerHourPerNode }: PlannerPolicy): void {

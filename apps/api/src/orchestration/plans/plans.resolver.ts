@@ -1,4 +1,4 @@
-import { DrvsError, RESTORE_MODES } from '@drvs/contracts';
+import { DrvsError, msg, RESTORE_MODES } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { NodeObjects } from '../../cluster/nodes/node-objects.js';
 import { Node } from '../../cluster/nodes/nodes.types.js';
@@ -49,7 +49,7 @@ export class PlansResolver {
   ): Promise<ClusterPlan> {
     const request = PlanRequest.safeParse(withoutNulls({ kind, node, mode, remove }));
     if (request.success) return this.plans.make(actor, request.data);
-    throw new DrvsError('InvalidInput', `there is no plan of the kind ${kind} with these arguments`, {
+    throw new DrvsError('InvalidInput', msg`there is no plan of the kind ${kind} with these arguments`, {
       field: 'kind',
       hint: 'balance, consolidate, reallocate, power; drain, restore, evacuate with a node.',
     });
@@ -109,9 +109,9 @@ export class PlansResolver {
   ): Promise<Operation> {
     const known = RESTORE_MODES.find((candidate) => candidate === mode);
     if (known) return operationObject(await this.plans.restore(actor, name, known));
-    throw new DrvsError('InvalidInput', `there is no restore mode ${mode}`, {
+    throw new DrvsError('InvalidInput', msg`there is no restore mode ${mode}`, {
       field: 'mode',
-      hint: `One of ${RESTORE_MODES.join(', ')}.`,
+      hint: msg`One of ${RESTORE_MODES.join(', ')}.`,
     });
   }
 }

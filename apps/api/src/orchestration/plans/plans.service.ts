@@ -2,6 +2,7 @@ import {
   ClusterPlanStep,
   ClusterPlanView,
   DrvsError,
+  msg,
   type NodeDetailView,
   type OperationView,
   type Page,
@@ -103,8 +104,8 @@ export class PlansService {
     if (request.kind !== 'balance') requirePermission(actor, 'node:write');
     const kept = await this.settings.kept();
     if (isPlannerKind(request.kind) && modeOf(kept, request.kind) === 'off') {
-      throw new DrvsError('StateConflict', `plans to ${request.kind} are switched off`, {
-        hint: `Switch them on: drvs policy set ${request.kind}=manual`,
+      throw new DrvsError('StateConflict', msg`plans to ${request.kind} are switched off`, {
+        hint: msg`Switch them on: drvs policy set ${request.kind}=manual`,
       });
     }
     const node =
@@ -141,9 +142,9 @@ export class PlansService {
         throw new DrvsError(
           'StateConflict',
           why.length === 0
-            ? `${name} breaks none of its rules: there is nothing to fix`
-            : `the rule violations of ${name} cannot be fixed now: ${why.join('; ')}`,
-          { hint: `See \`drvs drvm rules ${name}\`.`, details: { reasons: why } },
+            ? msg`${name} breaks none of its rules: there is nothing to fix`
+            : msg`the rule violations of ${name} cannot be fixed now: ${why.join('; ')}`,
+          { hint: msg`See \`drvs drvm rules ${name}\`.`, details: { reasons: why } },
         );
       }
       const request = { drvm: id };
@@ -176,7 +177,7 @@ export class PlansService {
     }
     if (operation.endedAt === null) {
       throw new DrvsError('StateConflict', 'The plan is still being carried out', {
-        hint: `Stop it first: drvs op cancel ${operation.id}`,
+        hint: msg`Stop it first: drvs op cancel ${operation.id}`,
         details: { operation: operation.id },
       });
     }
@@ -291,7 +292,7 @@ export class PlansService {
     if (node.state === 'down' || node.state === 'off') {
       throw new DrvsError(
         'StateConflict',
-        `${node.name} is ${node.state}, only a node that is up can be drained`,
+        msg`${node.name} is ${node.state}, only a node that is up can be drained`,
         {
           hint:
             node.state === 'down'
@@ -511,7 +512,7 @@ async function requireFresh(tx: Transaction, row: Plan): Promise<void> {
       : `Plan again: drvs plan ${row.kind}${row.node === null ? '' : ` ${row.node}`}`;
   if (row.appliedAt !== null) {
     throw new DrvsError('StateConflict', 'The plan has been carried out already', {
-      hint: row.operationId === null ? again : `See \`drvs op show ${row.operationId}\`. ${again}`,
+      hint: row.operationId === null ? again : msg`See \`drvs op show ${row.operationId}\`. ${again}`,
       details: { operation: row.operationId },
     });
   }
@@ -522,8 +523,8 @@ async function requireFresh(tx: Transaction, row: Plan): Promise<void> {
     throw new DrvsError(
       'StaleGeneration',
       ageMs > 0
-        ? `The plan was made ${minutes} minutes ago; plans expire after 10 minutes`
-        : `The plan is dated ${minutes} minutes in the future: the clock was set back, so its age is unknown`,
+        ? msg`The plan was made ${minutes} minutes ago; plans expire after 10 minutes`
+        : msg`The plan is dated ${minutes} minutes in the future: the clock was set back, so its age is unknown`,
       { hint: again },
     );
   }
@@ -545,7 +546,7 @@ async function requireFresh(tx: Transaction, row: Plan): Promise<void> {
     Object.keys(basis.nodes).length - nodes.length + Object.keys(basis.drvms).length - drvms.length;
   if (changed.length === 0 && gone === 0) return;
   const what = [...changed.map((name) => `${name} has changed`), ...(gone > 0 ? [`${gone} removed`] : [])];
-  throw new DrvsError('StaleGeneration', `Since the plan was made: ${what.join(', ')}`, {
+  throw new DrvsError('StaleGeneration', msg`Since the plan was made: ${what.join(', ')}`, {
     hint: again,
     details: { changed, removed: gone },
   });
@@ -586,9 +587,9 @@ async function requireUnclaimed(tx: Transaction, plan: ClusterPlanView): Promise
           )[0] ?? clash.drvmId);
     throw new DrvsError(
       'OperationUnderWay',
-      `another plan that touches ${what} is being carried out (${subject})`,
+      msg`another plan that touches ${what} is being carried out (${subject})`,
       {
-        hint: `Wait for it (\`drvs op wait ${id}\`) or stop it (\`drvs op cancel ${id}\`), then plan again.`,
+        hint: msg`Wait for it (\`drvs op wait ${id}\`) or stop it (\`drvs op cancel ${id}\`), then plan again.`,
         details: { operation: id, ...clash },
       },
     );
@@ -602,8 +603,8 @@ async function requireUnclaimed(tx: Transaction, plan: ClusterPlanView): Promise
     select: { id: true, kind: true, subject: true },
   });
   if (!change) return;
-  throw new DrvsError('OperationUnderWay', `${change.kind} of ${change.subject} is in progress`, {
-    hint: `Wait for it (\`drvs op wait ${change.id}\`), then plan again.`,
+  throw new DrvsError('OperationUnderWay', msg`${change.kind} of ${change.subject} is in progress`, {
+    hint: msg`Wait for it (\`drvs op wait ${change.id}\`), then plan again.`,
     details: { operation: change.id },
   });
 }
@@ -628,4 +629,4 @@ function planView(row: Plan): ClusterPlanView {
 }
 
 const notFound = (id: string): DrvsError =>
-  new DrvsError('NotFound', `There is no plan ${id.slice(0, 64)}`, { hint: 'See `drvs plan list`.' });
+  new DrvsError('NotFound', msg`There is no plan ${id.slice(0, 64)}`, { hint: 'See `drvs plan list`.' });

@@ -5,6 +5,7 @@ import {
   capabilitiesOf,
   DrvsError,
   MigrationResult,
+  msg,
   type ProcessRow,
   type ResourceAmounts,
 } from '@drvs/contracts';
@@ -147,6 +148,6 @@ function named(rows: readonly ProcessRow[], failures: ReadonlyMap<number, string
 }
 
 export const tasksStay = (from: string, stayed: string): DrvsError =>
-  new DrvsError('MigrationFailed', `not every task can leave ${from}: ${stayed}`, {
+  new DrvsError('MigrationFailed', msg`not every task can leave ${from}: ${stayed}`, {
     hint: 'Wait until it has exited, or stop it (`drvs kill`).',
   });

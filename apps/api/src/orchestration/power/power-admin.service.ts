@@ -1,5 +1,6 @@
 import {
   DrvsError,
+  msg,
   type NodePowerView,
   type OperationView,
   type PowerDriverName,
@@ -73,7 +74,7 @@ export class PowerAdmin {
       const row = await powerRepository.lock(tx, node.id);
       requireGeneration(`the power of ${node.name}`, generation, row.generation);
       if (row.state === 'powering-off' || row.state === 'powering-on') {
-        throw new DrvsError('StateConflict', `${node.name} is ${row.state}; its power driver is busy`, {
+        throw new DrvsError('StateConflict', msg`${node.name} is ${row.state}; its power driver is busy`, {
           hint: 'Wait until it has ended.',
         });
       }
@@ -134,7 +135,7 @@ export class PowerAdmin {
     if (force !== undefined && force !== name) {
       throw new DrvsError(
         'InvalidInput',
-        `to force ${name} off while it is in use, give its name, not "${force}"`,
+        msg`to force ${name} off while it is in use, give its name, not "${force}"`,
         {
           field: 'force',
           hint: 'What runs there stops. See `drvs node show`.',
@@ -205,8 +206,8 @@ async function requireAlone(tx: Transaction, name: string): Promise<void> {
     select: { id: true, kind: true },
   });
   if (!other) return;
-  throw new DrvsError('OperationUnderWay', `${name} is being switched already (${other.kind})`, {
-    hint: `See \`drvs op show ${other.id}\`.`,
+  throw new DrvsError('OperationUnderWay', msg`${name} is being switched already (${other.kind})`, {
+    hint: msg`See \`drvs op show ${other.id}\`.`,
     details: { operation: other.id },
   });
 }

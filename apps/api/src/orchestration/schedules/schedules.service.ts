@@ -1,4 +1,4 @@
-import { DrvsError, type Page, type ScheduleView } from '@drvs/contracts';
+import { DrvsError, msg, type Page, type ScheduleView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
@@ -73,7 +73,7 @@ export class SchedulesService {
     return this.database.as(actor, async (tx) => {
       const count = await tx.schedule.count();
       if (count >= MAX_SCHEDULES) {
-        throw new DrvsError('StateConflict', `there are ${count} schedules, which is the limit`, {
+        throw new DrvsError('StateConflict', msg`there are ${count} schedules, which is the limit`, {
           hint: 'Delete one: drvs schedule delete NAME',
         });
       }
@@ -254,7 +254,9 @@ const schedulerOf = ({ name }: Schedule): Actor => systemActor(`schedule-${name}
 async function findSchedule(tx: Transaction, reference: string): Promise<Schedule> {
   const row = await tx.schedule.findFirst({ where: byReference(reference) });
   if (row) return row;
-  throw new DrvsError('NotFound', `there is no schedule ${reference}`, { hint: 'See `drvs schedule list`.' });
+  throw new DrvsError('NotFound', msg`there is no schedule ${reference}`, {
+    hint: 'See `drvs schedule list`.',
+  });
 }
 
 /** A typing error shows when the schedule is made, and not at three in the morning. */

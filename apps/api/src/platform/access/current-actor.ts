@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { createParamDecorator, type ExecutionContext } from '@nestjs/common';
 import type { FastifyRequest } from 'fastify';
 import type { Actor, Authenticated } from './actor.js';
@@ -24,9 +24,13 @@ export const READS = new Set(['GET', 'HEAD', 'OPTIONS']);
 /** @throws DrvsError NotAllowed while one sees with the eyes of others: then one changes nothing */
 export function requireOneself({ viewUntil, viewed }: Authenticated): void {
   if (viewUntil === null) return;
-  throw new DrvsError('NotAllowed', `you are viewing as ${viewed ?? 'a department'}, which is read-only`, {
-    hint: 'End that view first.',
-  });
+  throw new DrvsError(
+    'NotAllowed',
+    msg`you are viewing as ${viewed ?? msg`a department`}, which is read-only`,
+    {
+      hint: 'End that view first.',
+    },
+  );
 }
 
 export function notSignedIn(): DrvsError {

@@ -1,4 +1,4 @@
-import { DrvsError, type Role } from '@drvs/contracts';
+import { DrvsError, msg, type Role } from '@drvs/contracts';
 import type { Actor } from './actor.js';
 
 /**
@@ -67,8 +67,8 @@ export function mayDo(actor: Actor, permission: Permission): boolean {
 export function requirePermission(actor: Actor, permission: Permission): void {
   if (mayDo(actor, permission)) return;
   const scope = actor.role === 'auditor' && !seesWholeCluster(actor) ? ' of a department' : '';
-  throw new DrvsError('NotAllowed', `the role ${actor.role}${scope} does not include ${permission}`, {
-    hint: `Ask ${actor.tenantId === null ? 'a supra-administrator' : 'the administrator of your department'}.`,
+  throw new DrvsError('NotAllowed', msg`the role ${actor.role}${scope} does not include ${permission}`, {
+    hint: msg`Ask ${actor.tenantId === null ? 'a supra-administrator' : 'the administrator of your department'}.`,
     details: { permission, role: actor.role },
   });
 }
@@ -83,13 +83,13 @@ export function requireGrantable(actor: Actor, role: Role, tenantId: string | nu
     throw new DrvsError('InvalidInput', 'a supra-admin belongs to no tenant', { field: 'tenant' });
   }
   if ((role === 'tenant-admin' || role === 'member') && tenantId === null) {
-    throw new DrvsError('InvalidInput', `a ${role} belongs to a tenant`, {
+    throw new DrvsError('InvalidInput', msg`a ${role} belongs to a tenant`, {
       field: 'tenant',
       hint: 'Name the tenant.',
     });
   }
   if (actor.role === 'supra-admin') return;
   if (tenantId === null || tenantId !== actor.tenantId) {
-    throw new DrvsError('NotAllowed', `the role ${actor.role} may grant roles in its own tenant only`);
+    throw new DrvsError('NotAllowed', msg`the role ${actor.role} may grant roles in its own tenant only`);
   }
 }

@@ -1,7 +1,7 @@
 import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
-import { type ArchivedAuditEntry, type AuditArchiveView, DrvsError } from '@drvs/contracts';
+import { type ArchivedAuditEntry, type AuditArchiveView, DrvsError, msg } from '@drvs/contracts';
 import { syncPathAsync, writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
@@ -56,10 +56,14 @@ export class AuditArchive {
       const name = `audit-${BigInt(checkpoint.id) + 1n}-${last.id}-${last.hash.slice(0, 12)}.jsonl`;
       const file = join(this.config.dataFolder, 'audit-archive', name);
       await writeArchive(file, lines.join('')).catch((cause: Error) => {
-        throw new DrvsError('StateConflict', `the archive cannot be written on ${host}: ${cause.message}`, {
-          hint: `No entry was removed. Check the free space and permissions of ${dirname(file)}.`,
-          cause,
-        });
+        throw new DrvsError(
+          'StateConflict',
+          msg`the archive cannot be written on ${host}: ${cause.message}`,
+          {
+            hint: msg`No entry was removed. Check the free space and permissions of ${dirname(file)}.`,
+            cause,
+          },
+        );
       });
       await this.audit.append(tx, actor, 'audit.archive', 'audit', null, { ...archive, file });
       await tx.auditEntry.deleteMany({ where: { id: { lte: BigInt(last.id) } } });
@@ -84,7 +88,7 @@ async function* verifiedEntries(
     for (const { computed, ...entry } of rows) {
       if (Date.parse(entry.at) >= beforeMs) return;
       if (entry.previousHash !== last.hash || entry.hash !== computed) {
-        throw new DrvsError('StateConflict', `the audit chain is broken at entry ${entry.id}`, {
+        throw new DrvsError('StateConflict', msg`the audit chain is broken at entry ${entry.id}`, {
           hint: 'Nothing was archived. Compare that entry and the one before it with a backup.',
         });
       }

@@ -3,7 +3,7 @@
  * the access goes. Auditors see the records of a private DRVM, and its contents only through a share.
  * After a restore of the database, a DRVM whose owner and shares may be out of date is closed to all but administrators.
  */
-import { type DrvmAccess, DrvsError, includesAccess } from '@drvs/contracts';
+import { type DrvmAccess, DrvsError, includesAccess, msg } from '@drvs/contracts';
 import type { Actor } from '../access/actor.js';
 import { mayDo } from '../access/permissions.js';
 import type { Database, Transaction } from '../database/database.js';
@@ -60,7 +60,7 @@ export async function requireAccess(
   const isOpenToAll = !isPrivate && actor.role === 'member' && includesAccess('use', needed);
   const held = isOpenToAll ? needed : (await accessTo(tx, actor, [id]))(id);
   if (!includesAccess(held, needed)) {
-    throw new DrvsError('NotAllowed', `this needs ${needed} access to ${name}; yours is ${held}`, {
+    throw new DrvsError('NotAllowed', msg`this needs ${needed} access to ${name}; yours is ${held}`, {
       hint: isPrivate
         ? 'Ask its owner or an administrator of the department.'
         : 'Ask an administrator of the department.',

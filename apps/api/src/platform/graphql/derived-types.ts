@@ -4,10 +4,10 @@
  *
  * Enumerations become strings whose description lists the values. Strings named `id` or `…Id` become IDs.
  */
-import { Amounts as AmountsView } from '@drvs/contracts';
+import { Amounts as AmountsView, ErrorTextsView, LocalizableView } from '@drvs/contracts';
 import type { Type } from '@nestjs/common';
 import { Field, Float, ID, InputType, Int, ObjectType } from '@nestjs/graphql';
-import type { GraphQLScalarType } from 'graphql';
+import { GraphQLScalarType } from 'graphql';
 import { z } from 'zod';
 
 type FieldName<T> = T extends readonly (infer Item)[]
@@ -24,6 +24,8 @@ type Derived<Schema, Value> = Type<Value> & { schema: Schema };
 const OUTPUT = { decorator: ObjectType, known: new Map<unknown, Type>() };
 const INPUT = { decorator: InputType, known: new Map<unknown, Type>() };
 type Direction = typeof OUTPUT | typeof INPUT;
+
+const LOCALIZABLE = new GraphQLScalarType({ name: 'Localizable', description: LocalizableView.description });
 
 export function objectType<Schema extends z.ZodObject>(
   name: string,
@@ -92,6 +94,7 @@ function unwrap(declared: z.ZodType) {
 }
 
 function scalarOf(field: string, value: z.ZodType): Type | GraphQLScalarType | undefined {
+  if (value.def === LocalizableView.def) return LOCALIZABLE;
   if (value instanceof z.ZodNumber) return value.isInt ? Int : Float;
   if (value instanceof z.ZodBoolean) return Boolean;
   if (value.def.type === 'string' || value instanceof z.ZodEnum) return /^id$|Id$/.test(field) ? ID : String;
@@ -104,6 +107,7 @@ export const jsonText = (what = 'The same value as in REST'): z.ZodString =>
 
 export const INTEGER_AMOUNTS = { memoryMiB: Int, diskGiB: Int, networkMbps: Int };
 
-/** Derived here, before any type that contains it. */
+// Derived here, before any type that contains them.
+objectType('ErrorTexts', ErrorTextsView);
 export const Amounts = objectType('Amounts', AmountsView, INTEGER_AMOUNTS);
 export type Amounts = InstanceType<typeof Amounts>;

@@ -1,14 +1,12 @@
-import { randomUUID } from 'node:crypto';
 import { DrvsError, ERROR_CODES } from '@drvs/contracts';
 import { type ExecutionResult, GraphQLError } from 'graphql';
-import { toDrvsError } from '../http/problem.filter.js';
+import { toPublicError } from '../http/problem.filter.js';
 
-/** A document can be wrong in very many places; the first ones tell enough. */
+/** A document can be wrong in very many places; the first ones are enough. */
 export const FAULTS_MAX = 10;
 
 /**
- * Errors as GraphQL answers them: the message, and in `extensions` the same code, hint and field as REST. What the
- * system did wrong is told by a reference into the log.
+ * Errors as GraphQL returns them: the message, and in `extensions` the same code, hint, field and texts as REST.
  */
 export function formatErrors(
   { data, errors, extensions }: ExecutionResult,
@@ -21,13 +19,13 @@ export function formatErrors(
   };
 }
 
-/** What breaks a subscription off, told like any other error: the server itself would pass on its message alone. */
+/** An error that ends a subscription, formatted like any other: the server itself would pass on its message alone. */
 export function formatThrown(thrown: unknown, log: (message: string, cause: string) => void): GraphQLError {
   const originalError = thrown instanceof Error ? thrown : new Error(String(thrown));
   return formatOne(new GraphQLError(originalError.message, { originalError }), log);
 }
 
-/** The server wraps what it finds in a document that it does not carry out; what is told is what it found. */
+/** Unwraps the validation errors of a document that the server does not execute. */
 function faultsIn(error: GraphQLError): GraphQLError[] {
   const { errors } = (error.originalError ?? {}) as { errors?: unknown };
   const faults = Array.isArray(errors)
@@ -37,30 +35,22 @@ function faultsIn(error: GraphQLError): GraphQLError[] {
 }
 
 function formatOne(error: GraphQLError, log: (message: string, cause: string) => void): GraphQLError {
-  const told = tell(error, log);
-  const { code, message, hint, field, details } = told.toBody();
+  const { code, message, hint, field, details, texts } = errorBehind(error, log).toBody();
   return new GraphQLError(message, {
     nodes: error.nodes,
     source: error.source,
     positions: error.positions,
     path: error.path,
-    extensions: { code, status: ERROR_CODES[code].status, hint, field, details },
+    extensions: { code, status: ERROR_CODES[code].status, hint, field, details, texts },
   });
 }
 
-function tell(error: GraphQLError, log: (message: string, cause: string) => void): DrvsError {
+function errorBehind(error: GraphQLError, log: (message: string, cause: string) => void): DrvsError {
   const { originalError } = error;
   // What graphql-js and the server themselves say about a document is about the document.
   if (!originalError || originalError instanceof GraphQLError)
     return new DrvsError('InvalidInput', error.message, {
       hint: 'See docs/api/graphql.md, or introspect the schema, for the fields and their arguments.',
     });
-  const known = toDrvsError(originalError);
-  if (known.code !== 'Internal') return known;
-  const reference = randomUUID();
-  const cause = known.cause instanceof Error ? known.cause : known;
-  log(`internal error ${reference}`, cause.stack ?? cause.message);
-  return new DrvsError('Internal', `an unexpected internal error (reference ${reference})`, {
-    hint: 'Try again; if it persists, look for the reference in the API log and report it.',
-  });
+  return toPublicError(originalError, log);
 }

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { FastifyRequest } from 'fastify';
 
 export const OCTET_STREAM = 'application/octet-stream';
@@ -7,8 +7,8 @@ export const OCTET_STREAM = 'application/octet-stream';
 export function requireOctetStream({ headers }: FastifyRequest): void {
   const type = headers['content-type']?.split(';', 1)[0]?.trim();
   if (type !== OCTET_STREAM) {
-    throw new DrvsError('InvalidInput', `The content type is ${type ?? 'missing'}`, {
-      hint: `Send the bytes as they are, with Content-Type: ${OCTET_STREAM}.`,
+    throw new DrvsError('InvalidInput', msg`The content type is ${type ?? msg`missing`}`, {
+      hint: msg`Send the bytes as they are, with Content-Type: ${OCTET_STREAM}.`,
       field: 'Content-Type',
     });
   }
@@ -27,7 +27,7 @@ export async function binaryBody(request: FastifyRequest, maxBytes: number): Pro
   }
   if (size <= maxBytes) return Buffer.concat(chunks);
   raw.resume();
-  throw new DrvsError('PayloadTooLarge', `The body is larger than ${maxBytes} bytes`, {
+  throw new DrvsError('PayloadTooLarge', msg`The body is larger than ${maxBytes} bytes`, {
     hint: 'Split it over several requests.',
   });
 }

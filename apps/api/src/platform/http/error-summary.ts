@@ -1,9 +1,13 @@
-import type { DrvsError, ErrorSummary } from '@drvs/contracts';
-import type { z } from 'zod';
+import type { DrvsError, ErrorBody, Localizable } from '@drvs/contracts';
 
 /** The error of one item in a response that reports on several. */
-export const errorSummary = ({ code, message, hint }: DrvsError): z.infer<typeof ErrorSummary> => ({
-  code,
-  message,
-  ...(hint ? { hint } : {}),
+export function errorSummary(error: DrvsError): Omit<ErrorBody, 'field' | 'details'> {
+  const { code, message, hint, texts } = error.toBody();
+  return { code, message, ...(hint && { hint }), ...(texts && { texts }) };
+}
+
+/** The notices of an import, in English and for translation. */
+export const noticeFields = (texts: Localizable[]): { notices: string[]; noticeTexts: Localizable[] } => ({
+  notices: texts.map(String),
+  noticeTexts: texts,
 });

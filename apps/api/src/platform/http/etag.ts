@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { createParamDecorator, type ExecutionContext } from '@nestjs/common';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 
@@ -8,7 +8,7 @@ export const IfMatch = createParamDecorator((_: unknown, context: ExecutionConte
   if (header === undefined || header === '*') return null;
   const generation = /^(?:W\/)?"(\d+)"$/.exec(header)?.[1];
   if (generation === undefined) {
-    throw new DrvsError('InvalidInput', `If-Match: ${header} is not an ETag of this API`, {
+    throw new DrvsError('InvalidInput', msg`If-Match: ${header} is not an ETag of this API`, {
       field: 'If-Match',
       hint: 'Send the ETag exactly as it was returned, with its quotes, for example If-Match: "7".',
     });
@@ -19,10 +19,14 @@ export const IfMatch = createParamDecorator((_: unknown, context: ExecutionConte
 /** @throws DrvsError StaleGeneration when the caller read another generation than there is now. */
 export function requireGeneration(object: string, expected: number | null, actual: number): void {
   if (expected === null || expected === actual) return;
-  throw new DrvsError('StaleGeneration', `${object} is at generation ${actual}, and you read ${expected}`, {
-    hint: 'Read it again, check what has changed, and repeat your change.',
-    details: { expected, actual },
-  });
+  throw new DrvsError(
+    'StaleGeneration',
+    msg`${object} is at generation ${actual}, and you read ${expected}`,
+    {
+      hint: 'Read it again, check what has changed, and repeat your change.',
+      details: { expected, actual },
+    },
+  );
 }
 
 /** Responses that carry a generation get it as their ETag. */

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import httpProxy from '@fastify/http-proxy';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import type { FastifyInstance } from 'fastify';
@@ -18,7 +18,7 @@ export async function proxyPortal(app: NestFastifyApplication, portalUrl: string
     internalRewriteLocationHeader: false,
     preHandler: async (request) => {
       if (isOwnPath(request.url))
-        throw new DrvsError('NotFound', `there is no ${request.method} ${request.url}`);
+        throw new DrvsError('NotFound', msg`there is no ${request.method} ${request.url}`);
     },
     replyOptions: {
       rewriteRequestHeaders: (request, headers) => ({
@@ -30,7 +30,7 @@ export async function proxyPortal(app: NestFastifyApplication, portalUrl: string
       onError: (reply, { error }) => {
         sendProblem(
           reply as unknown as Parameters<typeof sendProblem>[0],
-          new DrvsError('NodeUnreachable', `the portal does not respond: ${error.message}`, {
+          new DrvsError('NodeUnreachable', msg`the portal does not respond: ${error.message}`, {
             hint: 'See `drvs status`; the API and the command line work without it.',
           }),
           (message, cause) => fastify.log.error({ cause }, message),

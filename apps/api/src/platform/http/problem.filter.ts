@@ -1,10 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { DrvsError, ERROR_CODES, type ErrorCode, type Problem } from '@drvs/contracts';
+import { DrvsError, ERROR_CODES, type ErrorCode, msg, type Problem } from '@drvs/contracts';
 import { InputError } from '@drvs/input';
 import { type ArgumentsHost, Catch, type ExceptionFilter, HttpException, Logger } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { ZodError } from 'zod';
-import type { $ZodIssue } from 'zod/v4/core';
 import {
   FOREIGN_KEY_VIOLATION,
   isDatabaseAway,
@@ -12,18 +11,19 @@ import {
   UNIQUE_VIOLATION,
   violates,
 } from '../database/sql-state.js';
+import { issueText } from './issue-text.js';
 
 /** SQLSTATEs of a number or time out of range, and of a character that PostgreSQL rejects. */
 const UNSTORABLE_VALUE: ReadonlySet<string> = new Set(['22003', '22008', '22009', '22021', '22P05']);
 
-/** Any thrown value as the error that the user is told; what the system did wrong is told without its insides. */
+/** Any thrown value as a DrvsError, with the code that its cause calls for. */
 export function toDrvsError(thrown: unknown): DrvsError {
   if (thrown instanceof DrvsError) return thrown;
   if (thrown instanceof ZodError) return fromZod(thrown);
   if (thrown instanceof HttpException) return fromStatus(thrown.getStatus(), thrown.message, thrown);
   if (thrown instanceof InputError) {
     const code = thrown.fault === 'FileTooLarge' ? 'PayloadTooLarge' : 'InvalidInput';
-    return new DrvsError(code, thrown.message, { hint: thrown.hint, cause: thrown });
+    return new DrvsError(code, thrown.texts.message, { hint: thrown.texts.hint, cause: thrown });
   }
   if (violates(thrown, 'operation_one_migration_per_process')) {
     return new DrvsError('MigrationUnderWay', 'this process is already migrating', {
@@ -71,23 +71,30 @@ export function toDrvsError(thrown: unknown): DrvsError {
   return DrvsError.from(thrown);
 }
 
-export function fromZod(error: ZodError): DrvsError {
-  const faults = error.issues.map((issue) => ({ field: issue.path.join('.'), message: told(issue) }));
-  const field = faults[0]?.field || undefined;
-  return new DrvsError(
-    'InvalidInput',
-    field ? `${field}: ${faults[0]?.message}` : (faults[0]?.message ?? 'not well formed'),
-    { field, hint: 'See /api/v1/openapi.json for what this call takes.', details: { faults }, cause: error },
-  );
+/** The error that the client gets. An internal one is logged, and replaced by a reference into the log. */
+export function toPublicError(thrown: unknown, log: (message: string, cause: string) => void): DrvsError {
+  const error = toDrvsError(thrown);
+  if (error.code !== 'Internal') return error;
+  const reference = randomUUID();
+  const cause = error.cause instanceof Error ? error.cause : error;
+  log(`internal error ${reference}`, cause.stack ?? cause.message);
+  return new DrvsError('Internal', msg`an unexpected internal error (reference ${reference})`, {
+    hint: 'Try again; if it persists, look for the reference in the API log and report it.',
+  });
 }
 
-/** What is none of several shapes is told by what each of them misses. */
-function told(issue: $ZodIssue): string {
-  if (issue.code !== 'invalid_union' || issue.errors.length === 0) return issue.message;
-  const shapes = issue.errors.flatMap(([first]) =>
-    first ? [[...first.path.map(String), told(first)].join(': ')] : [],
-  );
-  return [...new Set(shapes)].join('; or ') || issue.message;
+export function fromZod(error: ZodError): DrvsError {
+  const faults = error.issues.map((issue) => {
+    const text = issueText(issue);
+    return { field: issue.path.join('.'), message: String(text), text };
+  });
+  const { field = '', text = 'not well formed' } = faults[0] ?? {};
+  return new DrvsError('InvalidInput', field ? msg`${field}: ${text}` : text, {
+    field: field || undefined,
+    hint: 'See /api/v1/openapi.json for what this call takes.',
+    details: { faults },
+    cause: error,
+  });
 }
 
 const CODE_OF_STATUS: Record<number, ErrorCode> = {
@@ -122,10 +129,11 @@ export function toProblem(error: DrvsError): Problem {
     hint: error.hint,
     field: error.field,
     details: error.details,
+    texts: error.toBody().texts,
   };
 }
 
-/** Answers every error of REST as application/problem+json. */
+/** Sends every error of REST as application/problem+json. */
 @Catch()
 export class ProblemFilter implements ExceptionFilter {
   readonly #log = new Logger('Problem');
@@ -143,15 +151,7 @@ export function sendProblem(
   thrown: unknown,
   log: (message: string, cause: string) => void,
 ): void {
-  let error = toDrvsError(thrown);
-  if (error.code === 'Internal') {
-    const reference = randomUUID();
-    const cause = error.cause instanceof Error ? error.cause : error;
-    log(`internal error ${reference}`, cause.stack ?? cause.message);
-    error = new DrvsError('Internal', `an unexpected internal error (reference ${reference})`, {
-      hint: 'Try again; if it persists, look for the reference in the API log and report it.',
-    });
-  }
+  const error = toPublicError(thrown, log);
   if (reply.sent || reply.raw.headersSent) {
     reply.raw.destroy();
     return;

@@ -1,4 +1,4 @@
-import { DrvsError, MAX_TABLE_BYTES } from '@drvs/contracts';
+import { DrvsError, MAX_TABLE_BYTES, msg } from '@drvs/contracts';
 import type { Columns, Table } from '@drvs/input/tables';
 import { z } from 'zod';
 
@@ -19,8 +19,8 @@ export async function readTableFile<Key extends string>(
   const { readTable } = await import('@drvs/input/tables');
   const table = readTable(Buffer.from(file, 'base64'), columns);
   if (table.rows.length >= 1 && table.rows.length <= maxRows) return table;
-  throw new DrvsError('InvalidInput', `the file has ${table.rows.length} rows below its header`, {
+  throw new DrvsError('InvalidInput', msg`the file has ${table.rows.length} rows below its header`, {
     field: 'file',
-    hint: `One import takes 1 to ${maxRows} rows.`,
+    hint: msg`One import takes 1 to ${maxRows} rows.`,
   });
 }

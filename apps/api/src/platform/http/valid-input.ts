@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { FastifyInstance } from 'fastify';
 import { isOwnPath } from './own-paths.js';
 
@@ -47,7 +47,7 @@ export function parseJson(text: string, field: string): unknown {
   try {
     value = JSON.parse(text);
   } catch (cause) {
-    throw new DrvsError('InvalidInput', `the ${field} is not JSON`, {
+    throw new DrvsError('InvalidInput', msg`the ${field} is not JSON`, {
       field,
       hint: 'Send one JSON value.',
       cause,
@@ -72,5 +72,5 @@ function requireValidText(text: string, path: readonly (string | number)[]): voi
 
 function invalid(path: readonly (string | number)[], fault: string, hint: string): DrvsError {
   const field = path.join('.').slice(0, MAX_FIELD_LENGTH).toWellFormed() || undefined;
-  return new DrvsError('InvalidInput', `${field ?? 'the request'} ${fault}`, { field, hint });
+  return new DrvsError('InvalidInput', msg`${field ?? 'the request'} ${fault}`, { field, hint });
 }

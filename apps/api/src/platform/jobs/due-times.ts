@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { Cron } from 'croner';
 
 /** Whether a name is one that the time zone database knows. */
@@ -25,7 +25,7 @@ export interface DueTimes {
 /** @throws DrvsError InvalidInput for an expression that is none, or a time zone that there is not */
 export function dueTimes(cron: string, timeZone: string): DueTimes {
   if (!isTimeZone(timeZone)) {
-    throw new DrvsError('InvalidInput', `there is no time zone ${timeZone.slice(0, 64)}`, {
+    throw new DrvsError('InvalidInput', msg`there is no time zone ${timeZone.slice(0, 64)}`, {
       field: 'timeZone',
       hint: 'For instance UTC, or America/Argentina/Buenos_Aires.',
     });
@@ -36,7 +36,7 @@ export function dueTimes(cron: string, timeZone: string): DueTimes {
   } catch (error) {
     throw new DrvsError(
       'InvalidInput',
-      `"${cron.slice(0, 100)}" is not a valid cron expression: ${(error as Error).message}`,
+      msg`"${cron.slice(0, 100)}" is not a valid cron expression: ${(error as Error).message}`,
       {
         field: 'cron',
         hint: 'Minute, hour, day of the month, month, day of the week: "0 3 * * 1-5" means 03:00 from Monday to Friday.',

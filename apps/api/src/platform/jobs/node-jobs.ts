@@ -6,6 +6,7 @@ import {
   agentQueue,
   DrvsError,
   type ErrorBody,
+  msg,
   parseRequestId,
 } from '@drvs/contracts';
 import type { Job, Worker } from 'bullmq';
@@ -127,7 +128,7 @@ export class NodeJobs {
         if (tookMs >= withinMs) {
           throw new DrvsError(
             'NodeUnreachable',
-            `The node did not complete ${name} within ${withinMs / 1000} s`,
+            msg`The node did not complete ${name} within ${withinMs / 1000} s`,
             {
               hint: 'Is its agent running? See `drvs node list`.',
             },

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import type { Actor } from '../access/actor.js';
@@ -111,8 +111,8 @@ function tooMany({ kind, rate }: Limit, seconds: number): DrvsError {
     kind === 'address'
       ? 'signed-in users have a limit of their own'
       : 'a supra-administrator can set another limit (`drvs setting list`)';
-  return new DrvsError('TooManyRequests', `${whose} may send ${rate.perSecond} requests a second`, {
-    hint: `Wait ${retryAfterSeconds} s and try again; ${remedy}.`,
+  return new DrvsError('TooManyRequests', msg`${whose} may send ${rate.perSecond} requests a second`, {
+    hint: msg`Wait ${retryAfterSeconds} s and try again; ${remedy}.`,
     details: { retryAfterSeconds },
   });
 }

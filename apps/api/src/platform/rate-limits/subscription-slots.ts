@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Actor } from '../access/actor.js';
 
 const MAX_PER_CREDENTIAL = 256;
@@ -31,7 +31,7 @@ export class SubscriptionSlots {
 }
 
 export function tooManySubscriptions(holder: string, limit: number): DrvsError {
-  return new DrvsError('TooManyRequests', `this ${holder} already has ${limit} open subscriptions`, {
+  return new DrvsError('TooManyRequests', msg`this ${holder} already has ${limit} open subscriptions`, {
     hint: 'End the subscriptions that you no longer need.',
     details: { limit, retryAfterSeconds: 5 },
   });

@@ -1,4 +1,4 @@
-import { DrvsError, type SettingView } from '@drvs/contracts';
+import { DrvsError, msg, type SettingView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
 import { Prisma } from '../../gen/client.js';
@@ -7,6 +7,7 @@ import { requirePermission } from '../access/permissions.js';
 import { AuditService } from '../audit/audit.service.js';
 import { SecretBox } from '../config/secret-box.js';
 import { Database } from '../database/database.js';
+import { issueText } from '../http/issue-text.js';
 import { settingRepository } from './setting.repository.js';
 import { SETTING_KEYS, SETTINGS, type SettingKey, type SettingValue } from './settings.js';
 
@@ -60,10 +61,14 @@ export class SettingsService {
     if (!parsed.success) {
       const [fault] = parsed.error.issues;
       const where = fault && fault.path.length > 0 ? `${fault.path.join('.')}: ` : '';
-      throw new DrvsError('InvalidInput', `invalid value for ${key}: ${where}${fault?.message}`, {
-        field: 'value',
-        hint: `This setting: ${shape.about}.`,
-      });
+      throw new DrvsError(
+        'InvalidInput',
+        msg`invalid value for ${key}: ${where}${fault && issueText(fault)}`,
+        {
+          field: 'value',
+          hint: msg`This setting: ${shape.about}.`,
+        },
+      );
     }
     const value = this.#toStore(key, parsed.data);
     await this.database.system(async (tx) => {
@@ -132,7 +137,7 @@ const shown = (shape: AnySetting, value: unknown): unknown =>
 function requireKey(name: string): SettingKey {
   const key = SETTING_KEYS.find((known) => known === name);
   if (key) return key;
-  throw new DrvsError('NotFound', `there is no setting ${name.slice(0, 100)}`, {
+  throw new DrvsError('NotFound', msg`there is no setting ${name.slice(0, 100)}`, {
     hint: 'See `drvs setting list`.',
     field: 'key',
   });

@@ -52,7 +52,8 @@ function errorsPage(document: ApiDocument): string {
     'Errors',
     'REST returns errors as `application/problem+json` (RFC 9457), GraphQL in the `extensions` of its errors, and the CLI with ' +
       '`--json` on standard error. The code is the same everywhere and is stable. `detail` says what happened, `hint` what to do, ' +
-      'and `field` which part of the request is wrong. `details` holds data for programs, such as `retryAfterSeconds`.',
+      'and `field` which part of the request is wrong. `details` holds data for programs, such as `retryAfterSeconds`. ' +
+      '`texts` has the message and hint as ids and values, for translation.',
     table(
       ['code', 'status', 'meaning', 'routes'],
       Object.entries(ERROR_CODES).map(([code, { status, title }]) => [

@@ -1,7 +1,9 @@
+import type { Localizable } from '@drvs/contracts/localizable';
 import { Group, Stack, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { Fragment, type ReactNode } from 'react';
 import { useErrorText } from '@/i18n/use-error-text';
+import { type ErrorMessage, textsOf } from '../errors';
 import { Table } from '../table';
 import { Tag } from '../tag';
 import classes from './import-rows.module.css';
@@ -10,17 +12,18 @@ interface ImportedRow {
   line?: number | null;
   outcome: string;
   column?: string | null;
-  error?: { message: string; hint?: string | null } | null;
+  error?: ErrorMessage | null;
 }
 
 /** For the imports whose rows have their error as separate fields. */
-export const withRowError = <Row extends { error?: string | null; hint?: string | null }>({
+export const withRowError = <Row extends { error?: string | null } & Omit<ErrorMessage, 'message'>>({
   error,
   hint,
+  texts,
   ...row
 }: Row) => ({
   ...row,
-  error: error ? { message: error, hint } : null,
+  error: error ? { message: error, hint, texts } : null,
 });
 
 const COLORS: Record<string, string> = { refused: 'red', exists: 'gray', waiting: 'yellow' };
@@ -34,7 +37,7 @@ export function ImportRows<Row extends ImportedRow>({
   isStale = false,
 }: {
   rows: readonly Row[];
-  notices: readonly string[];
+  notices: readonly Localizable[];
   columns: readonly (readonly [head: string, cell: (row: Row) => ReactNode])[];
   maxHeight?: string;
   isStale?: boolean;
@@ -44,11 +47,10 @@ export function ImportRows<Row extends ImportedRow>({
   const sorted = rows.toSorted((a, b) => Number(!a.error) - Number(!b.error));
   // A full quota rejects many rows for one reason, which is written out once.
   const firstWith = new Map(sorted.toReversed().map((row) => [row.error?.message, row]));
-  const reasonOf = (row: Row, { message, hint }: NonNullable<Row['error']>): string => {
-    const first = firstWith.get(message) ?? row;
-    return first === row
-      ? `${translate(message)}. ${hint ? translate(hint) : ''}`
-      : t('sameAs', { line: first.line ?? 0 });
+  const reasonOf = (row: Row, error: ErrorMessage): string => {
+    const first = firstWith.get(error.message) ?? row;
+    const [message, hint = ''] = textsOf(error).map(translate);
+    return first === row ? `${message}. ${hint}` : t('sameAs', { line: first.line ?? 0 });
   };
   return (
     <Stack gap="xs">

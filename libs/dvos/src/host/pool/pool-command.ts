@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 
 /** A pool that takes longer for one small operation counts as hung. */
@@ -47,7 +47,7 @@ export function runOnPool(script: string, ...args: string[]): Promise<CommandRes
 }
 
 export const poolHangs = (pool: string): DrvsError =>
-  new DrvsError('Timeout', `the storage pool ${pool} is not responding`, {
+  new DrvsError('Timeout', msg`the storage pool ${pool} is not responding`, {
     hint: 'Check its servers and the network to them. Work resumes when it responds again.',
   });
 

@@ -4,7 +4,7 @@
  */
 import { type BigIntStats, constants } from 'node:fs';
 import * as fs from 'node:fs/promises';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { bytesOf, nameOf } from './names.js';
 
 /** Refers to a file without opening it. Node has no constant for it; the value is that of x86 and Arm. */
@@ -118,7 +118,7 @@ export class Directory implements AsyncDisposable {
 
   async enter(name: string, access: Access): Promise<Directory> {
     if (this.depth >= MAX_DEPTH) {
-      throw new DrvsError('InvalidInput', `${name} is nested more than ${MAX_DEPTH} directories deep`, {
+      throw new DrvsError('InvalidInput', msg`${name} is nested more than ${MAX_DEPTH} directories deep`, {
         hint: 'Move or remove that directory.',
       });
     }

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { codeOf } from './directory.js';
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -28,26 +28,26 @@ export function fileError(error: unknown, pool: string, path: string, done: stri
   // A file whose write has failed fails to close, too.
   if (error instanceof SuppressedError) return fileError(error.suppressed, pool, path, done);
   const code = codeOf(error);
-  const failed = `${path} could not be ${done}`;
+  const failed = msg`${path} could not be ${done}`;
   const details = { class: 'diskGiB' };
   if (code === 'ENOENT')
-    return new DrvsError('NotFound', `${path} does not exist in the DRVM`, { cause: error });
-  if (code === 'EEXIST') return new DrvsError('AlreadyExists', `${path} exists`, { cause: error });
+    return new DrvsError('NotFound', msg`${path} does not exist in the DRVM`, { cause: error });
+  if (code === 'EEXIST') return new DrvsError('AlreadyExists', msg`${path} exists`, { cause: error });
   if (code === 'ENOSPC') {
-    return new DrvsError('InsufficientResources', `${failed}: the storage pool ${pool} is full`, {
+    return new DrvsError('InsufficientResources', msg`${failed}: the storage pool ${pool} is full`, {
       hint: 'Remove files, or ask an administrator to free space in the pool.',
       details,
     });
   }
   if (isOverQuota(error)) {
-    return new DrvsError('InsufficientResources', `${failed}: /home has reached its quota`, {
+    return new DrvsError('InsufficientResources', msg`${failed}: /home has reached its quota`, {
       hint: MORE_DISK_HINT,
       details,
     });
   }
-  if (code in REASONS) return new DrvsError('InvalidInput', `${failed}: ${REASONS[code]}`);
+  if (code in REASONS) return new DrvsError('InvalidInput', msg`${failed}: ${REASONS[code]}`);
   if ((error as NodeJS.ErrnoException).syscall === undefined) return DrvsError.from(error);
-  return new DrvsError('StateConflict', `${failed}: the storage pool ${pool} reports ${code}`, {
+  return new DrvsError('StateConflict', msg`${failed}: the storage pool ${pool} reports ${code}`, {
     hint: 'Ask an administrator to check the pool.',
     cause: error,
   });

@@ -1,7 +1,7 @@
 /** The operations of the file API on single paths. They throw the host's errors. */
 import type { BigIntStats } from 'node:fs';
 import { rmdir, unlink } from 'node:fs/promises';
-import { DrvsError, type FileStat, MAX_HEADER_BYTES } from '@drvs/contracts';
+import { DrvsError, type FileStat, MAX_HEADER_BYTES, msg } from '@drvs/contracts';
 import type { Params } from '../../driver/methods.js';
 import { codeOf, type Directory, modeOf, readAt, systemError, unless, writeAt } from './directory.js';
 import { HOME, type HomeFolder, isTop, Lookup, OUTSIDE_HOME } from './lookup.js';
@@ -82,9 +82,13 @@ export async function list(home: HomeFolder, path: string): Promise<FileStat[]> 
     entries.push(await describe(directory, name, stats, `${prefix}/${name}`));
     bytes += Buffer.byteLength(JSON.stringify(entries.at(-1))) + 1;
     if (bytes <= MAX_LISTING_BYTES) continue;
-    throw new DrvsError('PayloadTooLarge', `${path} has ${names.length} entries, too many to list at once`, {
-      hint: 'Run `ls` in the DRVM, or copy the directory with `drvs cp -r`.',
-    });
+    throw new DrvsError(
+      'PayloadTooLarge',
+      msg`${path} has ${names.length} entries, too many to list at once`,
+      {
+        hint: 'Run `ls` in the DRVM, or copy the directory with `drvs cp -r`.',
+      },
+    );
   }
   return entries;
 }
@@ -141,6 +145,6 @@ function requireRange(path: string, offset: number, length: number): void {
   if ([offset, length, offset + length].every((count) => Number.isSafeInteger(count) && count >= 0)) return;
   throw new DrvsError(
     'InvalidInput',
-    `${path}: offset ${offset} and length ${length} must be whole numbers, not negative`,
+    msg`${path}: offset ${offset} and length ${length} must be whole numbers, not negative`,
   );
 }

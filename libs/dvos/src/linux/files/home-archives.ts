@@ -1,7 +1,7 @@
 /** Serves backups and restores of /home, one of each at a time. */
 
 import { join } from 'node:path';
-import { DrvsError, withBody } from '@drvs/contracts';
+import { DrvsError, msg, withBody } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { checkImport, requireFreeBytes } from '../../driver/import-check.js';
 import type { ArchiveMethods, Reply } from '../../driver/methods.js';
@@ -185,4 +185,4 @@ export class HomeArchives {
 }
 
 const restarted = (during: string): DrvsError =>
-  new DrvsError('ContainerUnreachable', `the DRVM restarted or its primary moved during the ${during}`);
+  new DrvsError('ContainerUnreachable', msg`the DRVM restarted or its primary moved during the ${during}`);

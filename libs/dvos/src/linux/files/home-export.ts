@@ -9,6 +9,7 @@ import {
   capabilitiesOf,
   DrvsError,
   MAX_ARCHIVE_PATH_LENGTH,
+  msg,
   TASK_UID,
 } from '@drvs/contracts';
 import { Directory, type Inode, modeOf, readAt, unless } from './directory.js';
@@ -143,7 +144,7 @@ function entryOf(path: string, stats: BigIntStats): ArchiveEntry {
   if (path.length > MAX_ARCHIVE_PATH_LENGTH) {
     throw new DrvsError(
       'InvalidInput',
-      `/${path.slice(0, 200)}… is longer than ${MAX_ARCHIVE_PATH_LENGTH} characters`,
+      msg`/${path.slice(0, 200)}… is longer than ${MAX_ARCHIVE_PATH_LENGTH} characters`,
       { hint: 'Move or remove that directory; a backup cannot hold such a path.' },
     );
   }

@@ -1,6 +1,6 @@
 /** Unpacks a backup into a staging directory that no guest can reach. It follows no link, so an archive cannot leave it. */
 import { type FileHandle, link } from 'node:fs/promises';
-import { type ArchiveBatch, type ArchiveEntry, DrvsError } from '@drvs/contracts';
+import { type ArchiveBatch, type ArchiveEntry, DrvsError, msg } from '@drvs/contracts';
 import { codeOf, type Directory, DirectoryStack, writeAt } from './directory.js';
 import type { HomeUsage } from './home-usage.js';
 import { HOME } from './lookup.js';
@@ -130,7 +130,7 @@ export function requireWithinDisk({ limitBytes }: HomeUsage, bytes: number): voi
   if (bytes <= limitBytes) return;
   throw new DrvsError(
     'InsufficientResources',
-    `the backup has more than the ${limitBytes} bytes of the DRVM's disk`,
+    msg`the backup has more than the ${limitBytes} bytes of the DRVM's disk`,
     {
       hint: 'Give the DRVM more disk (`drvs drvm resize`), or restore it as a new one (--as NAME --disk SIZE).',
     },
@@ -151,10 +151,10 @@ function* dataRanges(bytes: Uint8Array): Generator<[from: number, to: number]> {
 function belowHome(path: string): string[] {
   const [top, ...names] = path.split('/');
   if (top === HOME) return names;
-  throw new DrvsError('InvalidInput', `the backup has /${path.slice(0, 200)}, which is outside /home`, {
+  throw new DrvsError('InvalidInput', msg`the backup has /${path.slice(0, 200)}, which is outside /home`, {
     hint: 'It is a backup of another kind of DRVM. Restore it as a new one (--as NAME), and copy the files.',
   });
 }
 
 const malformed = ({ path }: { path: string }): DrvsError =>
-  new DrvsError('InvalidInput', `the archive is malformed at /${path.slice(0, 200)}`);
+  new DrvsError('InvalidInput', msg`the archive is malformed at /${path.slice(0, 200)}`);

@@ -1,5 +1,5 @@
 /** The size of /home against its limit: read from the pool's directory quota if it has one, otherwise measured. */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { POOL_TIMEOUT_MS, unlessHung } from '../../host/pool/pool-command.js';
 import { MORE_DISK_HINT } from './file-errors.js';
@@ -79,8 +79,8 @@ export class HomeUsage {
     if (!fits()) await unlessHung(this.access.pool, this.measure()).catch(() => {});
     if (!fits()) {
       const { usedBytes, limitBytes } = this;
-      throw new DrvsError('InsufficientResources', `${refused}: ${this.#describe()}`, {
-        hint: `${MORE_DISK_HINT} A console still opens.`,
+      throw new DrvsError('InsufficientResources', msg`${refused}: ${this.#describe()}`, {
+        hint: msg`${MORE_DISK_HINT} A console still opens.`,
         details: { class: 'diskGiB', usedBytes, limitBytes },
       });
     }

@@ -1,6 +1,6 @@
 /** Resolves paths as a task sees them. Only /home is reachable, whatever links and `..` say. */
 import type { BigIntStats } from 'node:fs';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { type Access, Directory, DirectoryStack, systemError, unless } from './directory.js';
 
 export const HOME = 'home';
@@ -43,7 +43,7 @@ export class Lookup implements AsyncDisposable {
     options: LookupOptions = {},
   ): Promise<Lookup> {
     if (!path.startsWith('/')) {
-      throw new DrvsError('InvalidInput', `"${path}" is not an absolute path`, {
+      throw new DrvsError('InvalidInput', msg`"${path}" is not an absolute path`, {
         hint: 'Paths inside a DRVM begin with a slash.',
       });
     }
@@ -112,7 +112,7 @@ export class Lookup implements AsyncDisposable {
 export const OUTSIDE_HOME = 'outside-home';
 
 function outsideHome(path: string, isByLink: boolean): DrvsError {
-  return new DrvsError('InvalidInput', `${path} ${isByLink ? 'leads' : 'is'} outside /home`, {
+  return new DrvsError('InvalidInput', msg`${path} ${isByLink ? 'leads' : 'is'} outside /home`, {
     hint: 'Use a path in /home. The rest of a linux DRVM is its read-only image, or belongs to one task.',
     details: { reason: OUTSIDE_HOME },
   });

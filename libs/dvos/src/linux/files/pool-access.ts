@@ -4,7 +4,7 @@
  */
 
 import { dirname } from 'node:path';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { poolHangs, unlessHung } from '../../host/pool/pool-command.js';
 import { PoolShell, type ScriptResult } from './pool-shell.js';
@@ -85,7 +85,7 @@ export class PoolAccess {
   /** @throws DrvsError with the script's first error */
   async require(what: string, script: string, ...args: string[]): Promise<void> {
     const { code, line } = await this.command(script, ...args);
-    if (code !== 0) throw new DrvsError('StateConflict', `${what}: ${line}`);
+    if (code !== 0) throw new DrvsError('StateConflict', msg`${what}: ${line}`);
   }
 
   close(): void {

@@ -9,6 +9,7 @@ import {
   DrvsError,
   hostUidOf,
   type LinuxSpec,
+  msg,
   TASK_UID,
   withBody,
 } from '@drvs/contracts';
@@ -169,7 +170,7 @@ export class PoolFiles {
     if (isFound) return;
     throw new DrvsError(
       'StateConflict',
-      `${nodeName} does not share the storage pool ${this.#access.pool} with the primary: one of them has another pool or a copy`,
+      msg`${nodeName} does not share the storage pool ${this.#access.pool} with the primary: one of them has another pool or a copy`,
       { hint: 'Mount the same file system on both nodes, and start the DRVM again.' },
     );
   }
@@ -230,7 +231,7 @@ export class PoolFiles {
     try {
       if (await this.#on(path, 'removed', () => removeEntry(found))) return;
       if (recursive) return await removeTree(this.#access, found.directory, found.name, path);
-      throw new DrvsError('StateConflict', `${path} is a directory that is not empty`, {
+      throw new DrvsError('StateConflict', msg`${path} is a directory that is not empty`, {
         hint: 'Use recursive removal to remove its contents.',
       });
     } finally {

@@ -4,6 +4,7 @@ import { unlink } from 'node:fs/promises';
 import { posix } from 'node:path';
 import {
   DrvsError,
+  msg,
   RelativePath,
   splitContents,
   TREE_BATCH_BYTES,
@@ -73,7 +74,7 @@ export async function writeTree(
 ): Promise<void> {
   const pairs = splitContents(entries, body);
   if (pairs === null)
-    throw new DrvsError('InvalidInput', `the inline files do not add up to the ${body.length} bytes sent`);
+    throw new DrvsError('InvalidInput', msg`the inline files do not add up to the ${body.length} bytes sent`);
   await using found = await Lookup.of(home, root, 'read', { follow: true });
   await using top = await found.directory.enter(found.name, 'write');
   await using stack = new DirectoryStack(top);
@@ -99,7 +100,7 @@ async function writeEntry(
   content: Uint8Array | null,
 ): Promise<void> {
   if (kind === 'special' || (kind === 'symlink') !== (target !== undefined))
-    throw new DrvsError('InvalidInput', `${path} must be a file, a directory, or a link with a target`);
+    throw new DrvsError('InvalidInput', msg`${path} must be a file, a directory, or a link with a target`);
   const stats = await directory.stat(name);
   const existing = stats && (kindOf(stats) ?? 'special file');
   if (kind === 'directory' || (kind === 'file' && content === null)) {
@@ -126,7 +127,7 @@ async function writeEntry(
 
 function conflict(path: string, found: string | null, wanted: string): Error {
   if (found === null) return systemError('ENOENT');
-  return new DrvsError('AlreadyExists', `${path} is a ${found} and cannot be replaced by a ${wanted}`, {
+  return new DrvsError('AlreadyExists', msg`${path} is a ${found} and cannot be replaced by a ${wanted}`, {
     hint: 'Remove it, or copy to another place.',
   });
 }

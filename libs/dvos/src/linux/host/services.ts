@@ -3,6 +3,7 @@ import {
   CheckpointServices,
   DrvsError,
   LinuxServices,
+  msg,
   type RpcContext,
   type RpcHandler,
 } from '@drvs/contracts';
@@ -65,7 +66,8 @@ export function linuxServices(slice: SliceParts): Record<string, RpcHandler> {
     <S extends LinuxService>(name: S): RpcHandler =>
     async (params, context) => {
       const parsed = SERVICES[name].params.safeParse(params);
-      if (!parsed.success) throw new DrvsError('InvalidInput', `${name}: ${parsed.error.issues[0]?.message}`);
+      if (!parsed.success)
+        throw new DrvsError('InvalidInput', msg`${name}: ${parsed.error.issues[0]?.message}`);
       const result = await HANDLERS[name](slice, parsed.data as Params<S>, context);
       return result === undefined ? {} : result;
     };

@@ -1,7 +1,7 @@
 /** The runc containers of a slice's tasks. Requests for one task run one after another. */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DrvsError, MAX_TASKS, TaskIdentity, type TaskUsage } from '@drvs/contracts';
+import { DrvsError, MAX_TASKS, msg, TaskIdentity, type TaskUsage } from '@drvs/contracts';
 import { KeyedQueue, Semaphore } from '@drvs/drvmm-core/async';
 import { pin, usableCpus } from '../../host/cgroups/affinity.js';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
@@ -47,7 +47,7 @@ export class SliceTasks {
   /** @throws DrvsError NotFound */
   get(pid: number): Task {
     const task = this.#tasks.get(pid);
-    if (task === undefined) throw new DrvsError('NotFound', `task ${pid} is not on this node`);
+    if (task === undefined) throw new DrvsError('NotFound', msg`task ${pid} is not on this node`);
     return task;
   }
 

@@ -1,5 +1,5 @@
 /** The channels of a task beyond its standard streams: TCP connections into it (odd numbers), and its requests (even). */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { Channel } from './channel.js';
 import { Frame, ProtocolViolation, wordAt, words } from './frames.js';
@@ -51,7 +51,7 @@ export class Connections {
     if (this.#channels.size - this.#requests >= MAX_CONNECTIONS) {
       throw new DrvsError(
         'TooManyRequests',
-        `the task has ${MAX_CONNECTIONS} forwarded connections already`,
+        msg`the task has ${MAX_CONNECTIONS} forwarded connections already`,
         {
           hint: 'Close some of them.',
         },

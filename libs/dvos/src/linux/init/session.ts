@@ -7,7 +7,7 @@
  * - Failover, or a task restored from a checkpoint: use a new session without state. It takes over the init as it is.
  */
 import type { Duplex } from 'node:stream';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { type Ending, endingOfExit, endingOfSignal } from '../../abi/ending.js';
 import { type Command, encodeCommand } from './command.js';
@@ -196,7 +196,7 @@ export class InitSession {
       const connection = await this.#connections.open(address, port);
       if (connection !== null) return connection;
     }
-    throw new DrvsError('NotFound', `nothing in the task listens on port ${port}`, {
+    throw new DrvsError('NotFound', msg`nothing in the task listens on port ${port}`, {
       hint: 'Start the server first, and check its port.',
     });
   }

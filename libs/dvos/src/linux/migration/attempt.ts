@@ -1,6 +1,6 @@
 /** One attempt to move, save or resume a task, as the primary runs it. */
 import { randomUUID } from 'node:crypto';
-import { DrvsError, type TaskIdentity } from '@drvs/contracts';
+import { DrvsError, msg, type TaskIdentity } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Primary } from '../primary/primary.js';
@@ -66,7 +66,7 @@ export class Attempt implements Disposable {
     this.requireCurrent();
     const detached = this.primary.tasks.disconnect(this.task).then(() => true);
     if (await within(DETACH_TIMEOUT_MS, detached)) return;
-    throw new DrvsError('Timeout', `its init did not respond within ${DETACH_TIMEOUT_MS / 1_000} s`);
+    throw new DrvsError('Timeout', msg`its init did not respond within ${DETACH_TIMEOUT_MS / 1_000} s`);
   }
 
   async connect(): Promise<void> {

@@ -2,7 +2,7 @@
  * A file lock cannot pass from one node to another: the source frees it, and the target takes it. In between, the DRVM's other
  * tasks are frozen, no task starts, and no file is written through the API.
  */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
@@ -73,6 +73,10 @@ export class Freeze {
 }
 
 const cannotFreeze = (why: string): DrvsError =>
-  new DrvsError('MigrationFailed', `it holds a file lock, and the other tasks could not be frozen: ${why}`, {
-    hint: 'Try again when all nodes of the DRVM respond and run this release.',
-  });
+  new DrvsError(
+    'MigrationFailed',
+    msg`it holds a file lock, and the other tasks could not be frozen: ${why}`,
+    {
+      hint: 'Try again when all nodes of the DRVM respond and run this release.',
+    },
+  );

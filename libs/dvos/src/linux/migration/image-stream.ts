@@ -6,7 +6,7 @@ import { closeSync, existsSync, openSync, readSync, statSync, writeSync } from '
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import { CheckpointFile, DrvsError, LARGE_PROCESS_BYTES } from '@drvs/contracts';
+import { CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, msg } from '@drvs/contracts';
 import { z } from 'zod';
 
 const CHUNK_BYTES = 256 * 1024;
@@ -117,7 +117,7 @@ export class ImageReceiver implements Disposable {
 }
 
 const malformed = (why: string): DrvsError =>
-  new DrvsError('MigrationFailed', `the source sent a malformed checkpoint: ${why}`);
+  new DrvsError('MigrationFailed', msg`the source sent a malformed checkpoint: ${why}`);
 
 function parse<T>(schema: z.ZodType<T>, value: unknown): T {
   const parsed = schema.safeParse(value);

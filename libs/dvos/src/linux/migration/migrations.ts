@@ -1,5 +1,5 @@
 /** `process.migrate` at the primary: it carries out the steps of move-protocol.ts, and reports the outcome. */
-import { DrvsError, type MigrationResult } from '@drvs/contracts';
+import { DrvsError, type MigrationResult, msg } from '@drvs/contracts';
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
 import { Attempt, pinnedBy } from './attempt.js';
@@ -34,13 +34,17 @@ export class Migrations {
     const known = this.#byKey.get(requestKey);
     if (known?.pid === pid && known.to === to) return known.result;
     if (known !== undefined) {
-      throw new DrvsError('StateConflict', `the request key ${requestKey} was used for another migration`, {
-        hint: 'Use a different key for each migration.',
-      });
+      throw new DrvsError(
+        'StateConflict',
+        msg`the request key ${requestKey} was used for another migration`,
+        {
+          hint: 'Use a different key for each migration.',
+        },
+      );
     }
     const [task, target] = [this.primary.table.known(pid), this.primary.peers.indexOf(to)];
     if (this.#moving.has(task)) {
-      throw new DrvsError('MigrationUnderWay', `process ${pid} is already migrating`, {
+      throw new DrvsError('MigrationUnderWay', msg`process ${pid} is already migrating`, {
         hint: 'Wait for that migration to finish, then try again.',
       });
     }
@@ -61,11 +65,11 @@ export class Migrations {
     if (state !== 'running') {
       throw new DrvsError(
         'StateConflict',
-        `process ${pid} is ${state === 'lost' ? 'waiting to start again' : 'still starting'}`,
+        msg`process ${pid} is ${state === 'lost' ? 'waiting to start again' : 'still starting'}`,
       );
     }
     if (task.index === target)
-      throw new DrvsError('InvalidInput', `process ${pid} is already on that node`, { field: 'to' });
+      throw new DrvsError('InvalidInput', msg`process ${pid} is already on that node`, { field: 'to' });
     this.primary.nodes.require(target);
   }
 
@@ -146,7 +150,9 @@ export class Migrations {
     if (outcome.kind !== 'lost' && !attempt.isObsolete) {
       tasks.finishMove(task);
       const hint = `It keeps running on ${record.node}. ${error.hint ?? ''}`.trim();
-      return new DrvsError('MigrationFailed', `process ${pid} was not migrated: ${error.message}`, { hint });
+      return new DrvsError('MigrationFailed', msg`process ${pid} was not migrated: ${error.texts.message}`, {
+        hint,
+      });
     }
     if (!attempt.isObsolete) {
       const cause =
@@ -159,7 +165,7 @@ export class Migrations {
     if (record.ending && !reason) throw alreadyExited(task);
     return new DrvsError(
       'MigrationFailed',
-      `process ${pid} was lost during its migration: ${reason ?? 'its node failed'}`,
+      msg`process ${pid} was lost during its migration: ${reason ?? 'its node failed'}`,
       {
         hint: record.ending
           ? 'Start it again. `--checkpoint-every` lets a task survive this.'
@@ -179,4 +185,4 @@ export class Migrations {
 }
 
 const alreadyExited = ({ pid, record }: Task): DrvsError =>
-  new DrvsError('NotFound', `process ${pid} has already exited (exit code ${record.ending?.exitCode})`);
+  new DrvsError('NotFound', msg`process ${pid} has already exited (exit code ${record.ending?.exitCode})`);

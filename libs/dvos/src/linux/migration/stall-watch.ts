@@ -1,5 +1,5 @@
 /** Gives up a step that keeps a task paused without making progress. A slow one may take as long as it needs. */
-import { type CheckpointProgress, DrvsError } from '@drvs/contracts';
+import { type CheckpointProgress, DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 
 export const POLL_MS = 5_000;
@@ -46,7 +46,7 @@ function stalled(nodes: readonly WatchedNode[], reports: readonly (CheckpointPro
     (restoring && `CRIU on ${restoring} hangs while restoring it, or waits for one of its file locks`) ??
     (saving && `CRIU on ${saving} hangs while saving it`) ??
     `its checkpoint is not arriving on ${nodes.at(-1)!.name}`;
-  return new DrvsError('Timeout', `there was no progress for ${STALL_MS / 1_000} s: ${cause}`, {
+  return new DrvsError('Timeout', msg`there was no progress for ${STALL_MS / 1_000} s: ${cause}`, {
     hint: 'Check the storage pool, the network and the agents’ logs, then try again.',
   });
 }

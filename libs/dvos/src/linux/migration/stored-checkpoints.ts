@@ -10,7 +10,7 @@
  */
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { CheckpointFile, DrvsError, TaskProfile } from '@drvs/contracts';
+import { CheckpointFile, DrvsError, msg, TaskProfile } from '@drvs/contracts';
 import { z } from 'zod';
 import { ifMissing, type StateFolder } from '../../processes/state-folder.js';
 import type { PoolShell } from '../files/pool-shell.js';
@@ -46,7 +46,7 @@ export class StoredCheckpoints {
     if (code === 0) return;
     // If the task has ended meanwhile, the primary may already have removed the checkpoints that it saw.
     await this.shell.run('rm -rf -- "$1"', folder);
-    throw new DrvsError('StateConflict', `it cannot be written to the pool: ${error}`);
+    throw new DrvsError('StateConflict', msg`it cannot be written to the pool: ${error}`);
   }
 
   /** @throws DrvsError StorageDamaged */
@@ -64,7 +64,7 @@ export class StoredCheckpoints {
     const { code, line: error } = await this.shell.run(LOAD, join(this.#path, id), into);
     if (code === DAMAGED)
       throw new DrvsError('StorageDamaged', 'the checkpoint is damaged: a checksum differs');
-    if (code !== 0) throw new DrvsError('StateConflict', `it cannot be read from the pool: ${error}`);
+    if (code !== 0) throw new DrvsError('StateConflict', msg`it cannot be read from the pool: ${error}`);
   }
 
   /** @param wanted asked after the listing, so that a checkpoint that was begun meanwhile is safe */

@@ -13,6 +13,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   DrvsError,
+  joinMessages,
+  msg,
   type ResumeRefusal,
   type SuspendParams,
   type SuspendResult,
@@ -226,12 +228,12 @@ export class Suspension {
   #requireSavable(all: readonly Work[]): void {
     const errors = failed(all).map(({ task, failure }) => about(task, failure));
     if (errors.length === 0 || this.#shutdown !== null) return;
-    const named = errors.slice(0, MAX_NAMED_FAILURES).map(({ message }) => message);
+    const named = errors.slice(0, MAX_NAMED_FAILURES).map(({ texts }) => texts.message);
     if (errors.length > named.length) named.push(`and ${errors.length - named.length} more`);
     const cause = errors[0]!;
-    throw new DrvsError(cause.code, named.join('; '), {
-      hint: cause.hint
-        ? cause.hint
+    throw new DrvsError(cause.code, joinMessages(named, '; '), {
+      hint: cause.texts.hint
+        ? cause.texts.hint
         : 'All its programs keep running. Wait until those named have exited, or end them with `drvs kill`.',
       cause,
     });
@@ -438,9 +440,12 @@ export class Suspension {
 const notResumed = (reason: string): string => `node lost: the DRVM could not be resumed: ${reason}`;
 
 function about({ pid, command, record }: Task, cause: unknown): DrvsError {
-  const { code, message, hint } = DrvsError.from(cause);
+  const {
+    code,
+    texts: { message, hint },
+  } = DrvsError.from(cause);
   const known = code === 'MigrationFailed' ? 'StateConflict' : code;
-  return new DrvsError(known, `process ${pid} (${command.slice(0, 60)}) on ${record.node}: ${message}`, {
+  return new DrvsError(known, msg`process ${pid} (${command.slice(0, 60)}) on ${record.node}: ${message}`, {
     hint,
     details: { pid },
     cause,
@@ -450,7 +455,7 @@ function about({ pid, command, record }: Task, cause: unknown): DrvsError {
 function shutdownWithin(timeoutMs: number): Shutdown {
   const after = (ms: number): AbortSignal => {
     const limit = new AbortController();
-    const late = new DrvsError('Timeout', `it was not saved within ${Math.ceil(ms / 1000)} s`);
+    const late = new DrvsError('Timeout', msg`it was not saved within ${Math.ceil(ms / 1000)} s`);
     setTimeout(() => limit.abort(late), ms).unref();
     return limit.signal;
   };

@@ -1,7 +1,7 @@
 /** The primary's end of forwarded and published ports: connections that a task's init makes inside the task. */
 import type { Duplex } from 'node:stream';
 import { finished } from 'node:stream/promises';
-import { DrvsError, type RpcContext, taskAddress } from '@drvs/contracts';
+import { DrvsError, msg, type RpcContext, taskAddress } from '@drvs/contracts';
 import type { OptionalMethods, Params } from '../../driver/methods.js';
 import type { Task } from '../primary/task.js';
 import type { TaskTable } from '../primary/task-table.js';
@@ -25,9 +25,13 @@ export class TaskPorts {
   async #connect(params: Params<'port.connect'>, context: RpcContext): Promise<void> {
     const kind = params.isPublic ? 'published' : 'forwarded';
     if (this.#counts[kind] >= MAX_CONNECTIONS) {
-      throw new DrvsError('TooManyRequests', `the DRVM has ${MAX_CONNECTIONS} ${kind} connections already`, {
-        hint: 'Close some of them.',
-      });
+      throw new DrvsError(
+        'TooManyRequests',
+        msg`the DRVM has ${MAX_CONNECTIONS} ${kind} connections already`,
+        {
+          hint: 'Close some of them.',
+        },
+      );
     }
     this.#counts[kind]++;
     try {
@@ -63,7 +67,7 @@ export class TaskPorts {
     const who = pid === undefined ? 'no task listens' : `task ${pid} does not listen`;
     throw (
       refusal ??
-      new DrvsError('NotFound', `${who} on port ${port}`, {
+      new DrvsError('NotFound', msg`${who} on port ${port}`, {
         hint: 'Start the server first, and check its port. `drvs ps` lists the tasks.',
       })
     );
@@ -81,7 +85,7 @@ export class TaskPorts {
   #running(pid: number): Task {
     const task = this.table().known(pid);
     if (isReachable(task)) return task;
-    throw new DrvsError('NotFound', `task ${pid} is not running`, { hint: '`drvs ps` lists the tasks.' });
+    throw new DrvsError('NotFound', msg`task ${pid} is not running`, { hint: '`drvs ps` lists the tasks.' });
   }
 
   /** What is written to a connection that has closed is dropped: its `port.connect` reports how it ended. */
@@ -108,7 +112,7 @@ async function relay(pid: number, stream: Duplex, { chunk, signal }: RpcContext)
     // The task may close without having read everything.
     await finished(stream).catch(() => {});
   } catch {
-    throw new DrvsError('StateConflict', `the connection to task ${pid} was reset`, {
+    throw new DrvsError('StateConflict', msg`the connection to task ${pid} was reset`, {
       hint: 'The server closed it, the task ended, or the DRVM’s primary moved. Connect again.',
     });
   } finally {

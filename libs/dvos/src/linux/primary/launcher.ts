@@ -2,7 +2,7 @@
 
 import { constants } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
-import { type Attach, DrvsError } from '@drvs/contracts';
+import { type Attach, DrvsError, msg } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { type Command, encodeCommand } from '../init/command.js';
 import { GUEST_ENVIRONMENT } from '../init/settings.js';
@@ -204,12 +204,12 @@ export class Launcher {
 
 function execError(program: string, errno: number): DrvsError {
   if (errno === constants.errno.ENOENT) {
-    return new DrvsError('NotFound', `the DRVM has no program ${program}, or lacks its interpreter`, {
+    return new DrvsError('NotFound', msg`the DRVM has no program ${program}, or lacks its interpreter`, {
       field: 'program',
       hint: 'Give a command of the DRVM’s image, or a path below /home (`drvs cp` puts files there).',
     });
   }
-  return new DrvsError('InvalidInput', `${program} cannot be executed: ${getSystemErrorMessage(-errno)}`, {
+  return new DrvsError('InvalidInput', msg`${program} cannot be executed: ${getSystemErrorMessage(-errno)}`, {
     field: 'program',
     hint: 'It must be an executable for the node’s architecture, or a script that begins with `#!`, with execute permission.',
   });

@@ -1,5 +1,5 @@
 /** The standard streams of tasks: their output is on the pool, and their input goes to their inits. */
-import { type Attach, DrvsError, type InputStatus } from '@drvs/contracts';
+import { type Attach, DrvsError, type InputStatus, msg } from '@drvs/contracts';
 import type { Params } from '../../driver/methods.js';
 import { AttachedStreams, type OutputRequest, type OutputSource } from '../../processes/streams.js';
 import type { Primary } from './primary.js';
@@ -54,9 +54,9 @@ export class TaskStreams extends AttachedStreams {
     if (state === 'ended') return { nextOffset: offset, closed: true };
     if (!streams.isInputStreamed || session.isInputClosed) return { nextOffset: received, closed: true };
     if (offset > received) {
-      throw new DrvsError('InvalidInput', `offset ${offset} leaves a gap in the input of process ${pid}`, {
+      throw new DrvsError('InvalidInput', msg`offset ${offset} leaves a gap in the input of process ${pid}`, {
         field: 'offset',
-        hint: `Continue at offset ${received}.`,
+        hint: msg`Continue at offset ${received}.`,
       });
     }
     const rest = bytes.subarray(received - offset);

@@ -1,5 +1,5 @@
 /** The tasks that are alive and the latest that have ended, with their journal. Pids are never reused. */
-import { DrvsError, MAX_TASKS } from '@drvs/contracts';
+import { DrvsError, MAX_TASKS, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { logFailure } from '../../driver/log-failure.js';
 import { listSegments, OutputLog } from '../../processes/output-log.js';
@@ -80,15 +80,15 @@ export class TaskTable {
   known(pid: number): Task {
     const task = this.find(pid);
     if (task !== undefined) return task;
-    throw new DrvsError('NotFound', `the DRVM has no process ${pid}`, {
-      hint: `\`drvs ps\` lists the running tasks; the last ${MAX_ENDED_TASKS} that ended are kept.`,
+    throw new DrvsError('NotFound', msg`the DRVM has no process ${pid}`, {
+      hint: msg`\`drvs ps\` lists the running tasks; the last ${MAX_ENDED_TASKS} that ended are kept.`,
     });
   }
 
   /** @throws DrvsError InsufficientResources */
   add(fields: Omit<TaskRecord, 'pid' | 'slot'>): Task {
     if (this.#slots.size >= MAX_TASKS) {
-      throw new DrvsError('InsufficientResources', `the DRVM has ${MAX_TASKS} tasks, which is its limit`, {
+      throw new DrvsError('InsufficientResources', msg`the DRVM has ${MAX_TASKS} tasks, which is its limit`, {
         hint: 'Start more when some have ended.',
       });
     }

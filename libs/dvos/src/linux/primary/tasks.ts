@@ -5,7 +5,7 @@
  *         ▲          │
  *         └─ lost ◀──┴──▶ ended
  */
-import { DrvsError, type ExitStatus, type TaskUsage } from '@drvs/contracts';
+import { DrvsError, type ExitStatus, msg, type TaskUsage } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { type Ending, endingOfSignal } from '../../abi/ending.js';
 import { exitCodeOfSignal, SIGCONT, SIGHUP, SIGKILL, SIGTERM, signalNamed } from '../../abi/signals.js';
@@ -40,11 +40,11 @@ export class Tasks {
   kill(pid: number, signalName: string): { pid: number; signal: string } {
     const signal = signalNamed(signalName);
     if (signal === undefined)
-      throw new DrvsError('InvalidInput', `there is no signal ${signalName}`, { field: 'signal' });
+      throw new DrvsError('InvalidInput', msg`there is no signal ${signalName}`, { field: 'signal' });
     const task = this.primary.table.known(pid);
     const { ending } = task.record;
     if (ending)
-      throw new DrvsError('NotFound', `process ${pid} has already exited (exit code ${ending.exitCode})`);
+      throw new DrvsError('NotFound', msg`process ${pid} has already exited (exit code ${ending.exitCode})`);
     if (task.state === 'running' || task.state === 'migrating') task.session.signal(signal.number);
     else if (signal.action === 'terminate') this.end(task, endingOfSignal(signal.number));
     if (signal.number === SIGKILL) {
@@ -257,7 +257,7 @@ export class Tasks {
     const { record, index: source } = task;
     const { table, peers, nodes } = this.primary;
     if (task.state !== 'migrating' || record.target === undefined)
-      throw new DrvsError('StateConflict', `process ${task.pid} has ended or was lost while it migrated`);
+      throw new DrvsError('StateConflict', msg`process ${task.pid} has ended or was lost while it migrated`);
     // The source stays on record until `finishMove`: the stopped original may still be there.
     Object.assign(record, { index: record.target, node: peers.nameOf(record.target), target: source });
     task.settleUsage();

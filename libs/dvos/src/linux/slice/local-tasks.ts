@@ -1,7 +1,7 @@
 /** The task containers on this node. A task is listed from before it can run until the agent has confirmed its removal. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { DrvsError, type SliceLayout, type TaskIdentity, type TaskUsage } from '@drvs/contracts';
+import { DrvsError, msg, type SliceLayout, type TaskIdentity, type TaskUsage } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Agent } from './agent.js';
 import type { Relay } from './relay.js';
@@ -58,7 +58,7 @@ export class LocalTasks {
   }
 
   async listen(pid: number): Promise<void> {
-    if (!this.has(pid)) throw new DrvsError('NotFound', `task ${pid} is not on this node`);
+    if (!this.has(pid)) throw new DrvsError('NotFound', msg`task ${pid} is not on this node`);
     await this.relay.listen(pid, join(this.layout().linkFolder, String(pid), 'init.sock'));
   }
 

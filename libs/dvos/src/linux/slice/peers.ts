@@ -4,6 +4,7 @@ import {
   type ContainerSpec,
   DrvsError,
   type FramePipe,
+  msg,
   type RpcCallOptions,
   type RpcContext,
   RpcPeer,
@@ -44,8 +45,8 @@ export class Peers {
     const peer = this.all().find(({ nodeName }) => nodeName === name);
     if (peer !== undefined) return peer.index;
     const names = this.all().map(({ nodeName }) => nodeName);
-    throw new DrvsError('NotFound', `the DRVM has no node named ${name}`, {
-      hint: `Its nodes are ${names.join(', ')}.`,
+    throw new DrvsError('NotFound', msg`the DRVM has no node named ${name}`, {
+      hint: msg`Its nodes are ${names.join(', ')}.`,
     });
   }
 
@@ -82,7 +83,7 @@ export class Peers {
   }
 
   unreachable(index: number): DrvsError {
-    return new DrvsError('NodeUnreachable', `${this.nameOf(index)} is not responding`, {
+    return new DrvsError('NodeUnreachable', msg`${this.nameOf(index)} is not responding`, {
       hint: 'See `drvs node list`, then try again.',
     });
   }

@@ -1,6 +1,6 @@
 /** What every supervisor does for its own node: it opens the slice, runs the tasks that the primary sends, and reports usage. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { type ContainerSpec, DrvsError, type SliceLayout, type TaskUsage } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, msg, type SliceLayout, type TaskUsage } from '@drvs/contracts';
 import { poll, within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { guestMemoryBytes } from '../../driver/container.js';
@@ -163,7 +163,7 @@ export class Slice {
 
   #requirePrimary(index: number): void {
     if (index === this.o.primaryIndex()) return;
-    throw new DrvsError('StateConflict', `${this.o.peers.nameOf(index)} is no longer the DRVM’s primary`);
+    throw new DrvsError('StateConflict', msg`${this.o.peers.nameOf(index)} is no longer the DRVM’s primary`);
   }
 
   #tick(): void {

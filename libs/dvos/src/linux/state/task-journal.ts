@@ -1,6 +1,6 @@
 /** The task table on the pool: a header line, then one line per change. The last line of a pid is its current record. */
 import { join } from 'node:path';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { PoolJournal } from '../../processes/journal.js';
 import type { StateFolder } from '../../processes/state-folder.js';
@@ -35,9 +35,13 @@ export async function readTaskJournal(state: StateFolder): Promise<StoredTable> 
 function parseHeader(path: string, entry: unknown): z.infer<typeof Header> {
   const header = Header.parse(entry);
   if (header.version <= VERSION) return header;
-  throw new DrvsError('StateConflict', `${path} has format ${header.version}; this node reads ${VERSION}`, {
-    hint: 'Upgrade DRVS on this node.',
-  });
+  throw new DrvsError(
+    'StateConflict',
+    msg`${path} has format ${header.version}; this node reads ${VERSION}`,
+    {
+      hint: 'Upgrade DRVS on this node.',
+    },
+  );
 }
 
 export class TaskJournal extends PoolJournal<TaskRecord | z.infer<typeof Header>> {

@@ -1,5 +1,5 @@
 import { mkdirSync } from 'node:fs';
-import { type ContainerMethod, type ContainerSpec, DrvsError, type RpcContext } from '@drvs/contracts';
+import { type ContainerMethod, type ContainerSpec, DrvsError, msg, type RpcContext } from '@drvs/contracts';
 import {
   type ContainerStatus,
   callContainer,
@@ -103,7 +103,7 @@ export class MolContainer implements DvosContainer {
    */
   async update(spec: ContainerSpec): Promise<void> {
     if (spec.drvmId !== this.#parts.spec.drvmId || spec.index !== this.#parts.spec.index) {
-      throw new DrvsError('InvalidInput', `the spec is of container ${spec.index} of DRVM ${spec.drvmId}`);
+      throw new DrvsError('InvalidInput', msg`the spec is of container ${spec.index} of DRVM ${spec.drvmId}`);
     }
     if (spec.generation < this.#parts.spec.generation) return;
     this.#requireFits(spec);

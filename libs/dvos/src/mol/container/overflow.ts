@@ -6,6 +6,7 @@ import {
   DrvsError,
   type ExtentStatus,
   MAX_OVERFLOW_GIB,
+  msg,
   type RpcContext,
   type RpcPeer,
   spreadCapacity,
@@ -172,7 +173,7 @@ export class Overflow {
     const holder = remoteHolder(() => {
       const rpc = this.parts.options.transport.control(node);
       if (rpc !== undefined) return rpc;
-      throw new DrvsError('ContainerUnreachable', `${this.parts.nodes.nameOf(node)} is not responding`);
+      throw new DrvsError('ContainerUnreachable', msg`${this.parts.nodes.nameOf(node)} is not responding`);
     });
     return {
       ...holder,
@@ -243,7 +244,7 @@ export class Overflow {
     if (this.#outdated.has(to) && extents.map.layouts.size > 0) {
       throw new DrvsError(
         'StateConflict',
-        `the container on ${this.parts.nodes.nameOf(to)} is of an earlier release`,
+        msg`the container on ${this.parts.nodes.nameOf(to)} is of an earlier release`,
         {
           hint: 'Upgrade its agent, then stop and start the DRVM.',
         },
@@ -302,7 +303,7 @@ export class Overflow {
   #explained(error: DrvsError): DrvsError {
     const trouble = this.trouble;
     if (trouble === null) return error;
-    return new DrvsError('StorageDamaged', `${error.message}; ${trouble}`, {
+    return new DrvsError('StorageDamaged', msg`${error.texts.message}; ${trouble}`, {
       hint: 'If a node is down, bring it back (`drvs node list`). Otherwise restore the file from a backup, or remove it.',
       details: error.details,
       cause: error,
@@ -333,16 +334,23 @@ export class Overflow {
     );
     const cause =
       away.length > 0 ? `${away.join(', ')} cannot be reached` : slices.failure || 'the others have no room';
-    return new DrvsError('InsufficientResources', `the slice of the DRVM's primary is full, and ${cause}`, {
-      hint: 'Remove files, give the DRVM more disk, or bring its nodes back (`drvs node list`).',
-      details: { class: 'diskGiB' },
-    });
+    return new DrvsError(
+      'InsufficientResources',
+      msg`the slice of the DRVM's primary is full, and ${cause}`,
+      {
+        hint: 'Remove files, give the DRVM more disk, or bring its nodes back (`drvs node list`).',
+        details: { class: 'diskGiB' },
+      },
+    );
   }
 
   serve(peer: number, rpc: RpcPeer): void {
     serveHolder(rpc, this.#holder, () => {
       if (peer !== this.parts.primaryIndex)
-        throw new DrvsError('StateConflict', `this container does not know container ${peer} as the primary`);
+        throw new DrvsError(
+          'StateConflict',
+          msg`this container does not know container ${peer} as the primary`,
+        );
     });
     rpc.handle('extents.disk', (params) => this.#onDiskAnnounced(peer, Disk.parse(params)));
     rpc.handle('extents.stopping', async () => {
@@ -402,7 +410,7 @@ export class Overflow {
         continue;
       throw new DrvsError(
         'StateConflict',
-        `files of the DRVM have data on ${nodeName}, which the spec omits`,
+        msg`files of the DRVM have data on ${nodeName}, which the spec omits`,
         {
           hint: 'Drain the node, or take it out of the DRVM with `drvs drvm resize`, which moves the data first.',
         },

@@ -1,4 +1,4 @@
-import { type ContainerPeer, DrvsError } from '@drvs/contracts';
+import { type ContainerPeer, DrvsError, msg } from '@drvs/contracts';
 import type { SystaskPort } from './systask.js';
 
 export interface DrvmNode {
@@ -62,7 +62,7 @@ export class Nodes {
   at(index: number): DrvmNode {
     const node = this.#byIndex.get(index);
     if (node === undefined) {
-      throw new DrvsError('ContainerUnreachable', `the DRVM no longer has a node with index ${index}`);
+      throw new DrvsError('ContainerUnreachable', msg`the DRVM no longer has a node with index ${index}`);
     }
     return node;
   }
@@ -70,8 +70,8 @@ export class Nodes {
   /** @throws DrvsError NotFound that lists the nodes there are. */
   named(name: string): DrvmNode {
     for (const node of this.#byIndex.values()) if (node.name === name) return node;
-    throw new DrvsError('NotFound', `the DRVM has no node named ${name}`, {
-      hint: `Its nodes are: ${this.names().join(', ')}.`,
+    throw new DrvsError('NotFound', msg`the DRVM has no node named ${name}`, {
+      hint: msg`Its nodes are: ${this.names().join(', ')}.`,
       details: { nodes: this.names() },
     });
   }

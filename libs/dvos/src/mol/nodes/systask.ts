@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import { DrvsError, MigrationMode, type RpcHandler, type RpcPeer } from '@drvs/contracts';
+import { DrvsError, MigrationMode, msg, type RpcHandler, type RpcPeer } from '@drvs/contracts';
 import { CompressionChoice, type Endpoint } from '@drvs/drvmm-core';
 import { z } from 'zod';
 import { type Ending, EndingShape } from '../../abi/ending.js';
@@ -367,7 +367,7 @@ export class Systask {
         kernel.install(p.id, p.checksum);
         return { computedMs: kernel.headStartOf(p.id)?.computedMs ?? 0 };
       default:
-        throw new DrvsError('NotFound', `the system task has no call ${method}`);
+        throw new DrvsError('NotFound', msg`the system task has no call ${method}`);
     }
   }
 
@@ -378,7 +378,7 @@ export class Systask {
     if (target === undefined) {
       throw new DrvsError(
         'MigrationFailed',
-        `the nodes have no link to each other (container ${to} is unreachable)`,
+        msg`the nodes have no link to each other (container ${to} is unreachable)`,
         {
           hint: 'The process stays where it was. Check `drvs node list`.',
         },
@@ -666,7 +666,7 @@ export function remoteSystask(control: () => RpcPeer | undefined, nodeName: stri
   return async (method, params, options = {}) => {
     const rpc = control();
     if (rpc === undefined) {
-      throw new DrvsError('ContainerUnreachable', `node ${nodeName} of the DRVM is not responding`, {
+      throw new DrvsError('ContainerUnreachable', msg`node ${nodeName} of the DRVM is not responding`, {
         hint: 'Check `drvs node list`, or choose another node.',
       });
     }

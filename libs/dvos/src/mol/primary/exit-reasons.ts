@@ -1,5 +1,5 @@
 /** Why the DVOS ends a process, and how an exit is reported. */
-import { type ContainerEvent, DrvsError } from '@drvs/contracts';
+import { type ContainerEvent, DrvsError, msg } from '@drvs/contracts';
 import { type Ending, endingOfSignal } from '../../abi/ending.js';
 import { SIGKILL } from '../../abi/signals.js';
 import type { ProcessEntry } from '../servers/pm/table.js';
@@ -36,4 +36,4 @@ export interface PreviousIncarnation {
 }
 
 export const alreadyEnded = ({ pid, ending }: ProcessEntry): DrvsError =>
-  new DrvsError('NotFound', `process ${pid} has already exited (exit code ${ending?.exitCode})`);
+  new DrvsError('NotFound', msg`process ${pid} has already exited (exit code ${ending?.exitCode})`);

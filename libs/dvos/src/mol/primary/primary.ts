@@ -5,6 +5,7 @@ import {
   type ExitStatus,
   type MigrationMode,
   type MigrationResult,
+  msg,
   type ProcessRow,
   StartProcess,
 } from '@drvs/contracts';
@@ -329,7 +330,7 @@ export class Primary implements PmActions {
   async kill(pid: number, text: string): Promise<{ pid: number; signal: string }> {
     const signal = signalNamed(text);
     if (signal === undefined) {
-      throw new DrvsError('InvalidInput', `there is no signal ${text}`, {
+      throw new DrvsError('InvalidInput', msg`there is no signal ${text}`, {
         field: 'signal',
         hint: 'Signals are those of Linux, for instance TERM, KILL, STOP, CONT, INT, HUP, or their numbers.',
       });
@@ -392,7 +393,7 @@ export class Primary implements PmActions {
   #known(pid: number): ProcessEntry {
     const entry = this.table.byPid(pid);
     if (entry === undefined) {
-      throw new DrvsError('NotFound', `the DRVM has no process ${pid}`, {
+      throw new DrvsError('NotFound', msg`the DRVM has no process ${pid}`, {
         hint: '`drvs ps` lists running processes; the last 1,000 that exited are retained.',
       });
     }

@@ -1,4 +1,4 @@
-import { DrvsError, type MigrationMode, type MigrationResult } from '@drvs/contracts';
+import { DrvsError, type MigrationMode, type MigrationResult, msg } from '@drvs/contracts';
 import { type Ending, endingOfSignal } from '../../abi/ending.js';
 import { SIGKILL } from '../../abi/signals.js';
 import type { Nodes } from '../nodes/nodes.js';
@@ -60,13 +60,13 @@ export class ProcessMover {
     mode?: MigrationMode,
   ): Promise<MigrationResult> {
     if (entry.state === 'starting')
-      throw new DrvsError('StateConflict', `process ${entry.pid} is still starting`);
+      throw new DrvsError('StateConflict', msg`process ${entry.pid} is still starting`);
     const earlier = this.o.migrations.resultOf(requestKey);
     if (earlier !== undefined) return earlier;
     await this.#restUntil.get(entry.pid);
     if (entry.ending !== null) throw alreadyEnded(entry);
     if (isRecovering(entry))
-      throw new DrvsError('MigrationUnderWay', `process ${entry.pid} is being recovered from its backup`, {
+      throw new DrvsError('MigrationUnderWay', msg`process ${entry.pid} is being recovered from its backup`, {
         hint: 'Try again in a moment.',
       });
     try {

@@ -1,4 +1,4 @@
-import { DrvsError, type ErrorCode, type ProcessRow } from '@drvs/contracts';
+import { DrvsError, type ErrorCode, msg, type ProcessRow } from '@drvs/contracts';
 import type { Endpoint, IpcKernel } from '@drvs/drvmm-core';
 import type { Nodes } from '../nodes/nodes.js';
 import type { EmitProcessEvent } from '../primary/process-exits.js';
@@ -147,7 +147,7 @@ export class Protection {
       try {
         const refusal = await this.#place(entry, tracked, signal);
         if (refusal === null || entry.ppid !== 0) break;
-        throw new DrvsError('InsufficientResources', `the process cannot be replicated: ${refusal}`, {
+        throw new DrvsError('InsufficientResources', msg`the process cannot be replicated: ${refusal}`, {
           hint: 'A replicated process needs its memory twice on its own node and once on another. Give the DRVM more memory, stop other programs, or run it without `--replicate`.',
         });
       } catch (error) {
@@ -455,7 +455,7 @@ export class Protection {
     signal.throwIfAborted();
     // Its former backup may be the only copy left.
     if (!nodes.isResponsive(index))
-      throw new DrvsError('ContainerUnreachable', `${nodes.nameOf(index)} is not responding`);
+      throw new DrvsError('ContainerUnreachable', msg`${nodes.nameOf(index)} is not responding`);
     this.#change(entry, { backup: null });
     return refusal;
   }

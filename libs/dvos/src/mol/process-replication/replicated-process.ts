@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { EIO, type Endpoint, OK, RS, SUSPENDED, VFS } from '@drvs/drvmm-core';
 import { endingOfSignal } from '../../abi/ending.js';
 import type { ProcessTerms } from '../../abi/process-terms.js';
@@ -418,5 +418,5 @@ const NO_BYTES = new Uint8Array(0);
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'base64'));
 const gone = ({ pid }: GuestProcess): DrvsError =>
-  new DrvsError('NotFound', `process ${pid} has ended or moved`);
+  new DrvsError('NotFound', msg`process ${pid} has ended or moved`);
 const superseded = (): DrvsError => new DrvsError('Cancelled', 'another backup was chosen in the meantime');

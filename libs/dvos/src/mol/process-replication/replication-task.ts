@@ -1,4 +1,4 @@
-import { DrvsError, type RpcPeer } from '@drvs/contracts';
+import { DrvsError, msg, type RpcPeer } from '@drvs/contracts';
 import type { Endpoint } from '@drvs/drvmm-core';
 import { endingOfSignal } from '../../abi/ending.js';
 import { SIGKILL } from '../../abi/signals.js';
@@ -83,7 +83,7 @@ export class ReplicationTask {
     }
     const rpc = this.#host.control(node);
     if (rpc === undefined)
-      throw new DrvsError('ContainerUnreachable', `${this.#host.nameOf(node)} is not responding`);
+      throw new DrvsError('ContainerUnreachable', msg`${this.#host.nameOf(node)} is not responding`);
     const { result } = await rpc.call(method, params, options);
     return ReplicationMethods[method].result.parse(result) as never;
   };
@@ -111,7 +111,7 @@ export class ReplicationTask {
     peer: number,
   ): Promise<Result<M>> {
     if (!FROM_ANY_NODE.has(method) && peer !== this.#host.primaryIndex())
-      throw new DrvsError(UNKNOWN_PRIMARY, `${this.#host.nameOf(peer)} is not known here as the primary`);
+      throw new DrvsError(UNKNOWN_PRIMARY, msg`${this.#host.nameOf(peer)} is not known here as the primary`);
     return ((await this.#handlers[method](params, body, peer)) ?? {}) as Result<M>;
   }
 
@@ -142,7 +142,7 @@ export class ReplicationTask {
     if (!log)
       throw new DrvsError(
         'NotFound',
-        `${this.#host.nameOf(this.#host.index)} has no such replicated process`,
+        msg`${this.#host.nameOf(this.#host.index)} has no such replicated process`,
       );
     return log as ReplicatedProcess;
   }

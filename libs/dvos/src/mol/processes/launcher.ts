@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { IpcKernel } from '@drvs/drvmm-core';
 import { reserveOf } from '../../abi/process-terms.js';
 import { SIGKILL } from '../../abi/signals.js';
@@ -85,7 +85,7 @@ export class Launcher {
       const closed = nodes.names();
       throw new DrvsError(
         'StateConflict',
-        `no node of the DRVM accepts programs: ${closed.join(', ')} accept no new work`,
+        msg`no node of the DRVM accepts programs: ${closed.join(', ')} accept no new work`,
         {
           hint: 'Restore a node (`drvs node restore NODE`), then start the program again.',
         },
@@ -166,7 +166,7 @@ export class Launcher {
     if (allowed.length === 0) {
       throw new DrvsError(
         'InsufficientResources',
-        `process ${parent.pid} may start processes only on nodes that are not responding`,
+        msg`process ${parent.pid} may start processes only on nodes that are not responding`,
       );
     }
     const open = allowed.filter(({ node }) => this.#o.nodes.isOpen(node.index));

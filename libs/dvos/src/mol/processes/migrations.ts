@@ -1,4 +1,4 @@
-import { DrvsError, type ErrorCode, type MigrationMode, MigrationResult } from '@drvs/contracts';
+import { DrvsError, type ErrorCode, type MigrationMode, MigrationResult, msg } from '@drvs/contracts';
 import {
   type IpcKernel,
   MAX_REMEMBERED,
@@ -155,7 +155,7 @@ export class Migrations {
       throw outcome.isMoved
         ? new DrvsError(
             'StateConflict',
-            `the migration ${requestKey} finished long ago; its statistics are no longer retained`,
+            msg`the migration ${requestKey} finished long ago; its statistics are no longer retained`,
           )
         : DrvsError.fromBody(outcome.error);
     }
@@ -224,7 +224,7 @@ export class Migrations {
       switch (effect.kind) {
         case 'start': {
           const entry = this.#o.entryOf(endpoint);
-          if (entry === undefined) throw new DrvsError('NotFound', `process ${effect.pid} has ended`);
+          if (entry === undefined) throw new DrvsError('NotFound', msg`process ${effect.pid} has ended`);
           const mode = this.#modes.get(id)!;
           await this.#o.provide(effect.to, entry.programHash);
           const depart = { id, endpoint, to: effect.to, mode };

@@ -1,4 +1,4 @@
-import { DrvsError, type StartProcess } from '@drvs/contracts';
+import { DrvsError, msg, type StartProcess } from '@drvs/contracts';
 import { EAGAIN, EBUSY, EIO, ENOEXEC, ENOMEM, type IpcKernel, OK } from '@drvs/drvmm-core';
 import { ROOT } from '../../abi/credentials.js';
 import { endingOfSignal } from '../../abi/ending.js';
@@ -315,7 +315,7 @@ export class ProcessMaker implements ProcessOrigins {
 
   #enter(row: Parameters<ProcessTable['add']>[0], parent: ProcessEntry | null): ProcessEntry {
     if (this.isClosed) throw new DrvsError('StateConflict', 'the DRVM is stopping and accepts no programs');
-    if (parent?.ending) throw new DrvsError('StateConflict', `process ${parent.pid} has ended`);
+    if (parent?.ending) throw new DrvsError('StateConflict', msg`process ${parent.pid} has ended`);
     const entry = this.#o.table.add(row, parent);
     if (entry === null) throw new DrvsError('InsufficientResources', this.#o.table.limitReached(parent)!);
     return entry;
@@ -425,7 +425,7 @@ function checkArguments(args: readonly string[], env: readonly string[]): void {
   if (bytes > MAX_ARGUMENT_BYTES) {
     throw new DrvsError(
       'InvalidInput',
-      `arguments and environment have ${bytes} bytes; the limit is ${MAX_ARGUMENT_BYTES}`,
+      msg`arguments and environment have ${bytes} bytes; the limit is ${MAX_ARGUMENT_BYTES}`,
     );
   }
 }

@@ -1,4 +1,4 @@
-import { DrvsError, type RpcPeer } from '@drvs/contracts';
+import { DrvsError, msg, type RpcPeer } from '@drvs/contracts';
 import { ReplicaSetCommand } from '@drvs/drvmm-core';
 import { z } from 'zod';
 
@@ -34,7 +34,7 @@ export async function callReplica<M extends ReplicaMethod>(
   params: z.input<(typeof ReplicaMethods)[M]>,
   options: { body?: Uint8Array; timeoutMs?: number } = {},
 ): Promise<unknown> {
-  if (rpc === undefined) throw new DrvsError('ContainerUnreachable', `no handler for ${method}`);
+  if (rpc === undefined) throw new DrvsError('ContainerUnreachable', msg`no handler for ${method}`);
   return (await rpc.call(method, params, options)).result;
 }
 

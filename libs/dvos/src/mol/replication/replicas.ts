@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, type Replication, type RpcPeer } from '@drvs/contracts';
+import { DrvsError, msg, type Replication, type RpcPeer } from '@drvs/contracts';
 import {
   Failover,
   type FailoverEffect,
@@ -155,7 +155,7 @@ export class Replicas implements ReplicaSet {
     await this.host.caching.recallAll();
     if (!this.isOn) return;
     const life = this.host.incarnationOf(to);
-    if (life === null) throw new DrvsError('ContainerUnreachable', `container ${to} is not responding`);
+    if (life === null) throw new DrvsError('ContainerUnreachable', msg`container ${to} is not responding`);
     const config = await this.askGroup({ kind: 'hand', home: this.#self, to: { index: to, life } });
     await this.membership.endLeases([]);
     if (config !== null && config.home.life !== life)

@@ -7,7 +7,7 @@
  *     image/memory.<index>    the processes of one node, one after another: (u32 length | part of a memory)*
  *     image/program.<hash>    an instrumented program: a saved stack fits only the code that wrote it
  */
-import { DrvsError, StorageVersion } from '@drvs/contracts';
+import { DrvsError, msg, StorageVersion } from '@drvs/contracts';
 import { z } from 'zod';
 import { EndedReport } from '../nodes/systask.js';
 import { PrimaryState } from '../primary/primary-state.js';
@@ -71,4 +71,4 @@ export const ImageState = z.object({
 export type ImageState = z.infer<typeof ImageState>;
 
 export const damagedImage = (what: string): DrvsError =>
-  new DrvsError('StorageDamaged', `the image is damaged: ${what}`);
+  new DrvsError('StorageDamaged', msg`the image is damaged: ${what}`);

@@ -1,7 +1,7 @@
 /** Brings the processes of an image to the nodes, where they wait until the caller activates them. Nothing is changed on disk. */
 import { randomInt } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { restoredState, type SavedCalls, savedCallsOf } from '@drvs/drvmm-core';
 import { keyOf } from '../../abi/inet-protocol.js';
 import { LOADER_VERSION } from '../../loader/meta.js';
@@ -42,7 +42,7 @@ export class ImageLoad {
     if (image.loaderVersion !== LOADER_VERSION) {
       throw new DrvsError(
         'StateConflict',
-        `its programs were saved by ${image.loaderVersion}, and this version has ${LOADER_VERSION}`,
+        msg`its programs were saved by ${image.loaderVersion}, and this version has ${LOADER_VERSION}`,
         { hint: 'Resume it with the version of DRVS that suspended it.' },
       );
     }
@@ -87,7 +87,7 @@ export class ImageLoad {
       const { pid, args } = arrival.packed.record;
       throw new DrvsError(
         'InsufficientResources',
-        `no node has room for process ${pid} (${args[0]}): ${refusal?.message}`,
+        msg`no node has room for process ${pid} (${args[0]}): ${refusal?.texts.message}`,
         { hint: 'Give the DRVM more memory with `drvs drvm resize`.' },
       );
     }

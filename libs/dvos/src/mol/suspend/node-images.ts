@@ -1,7 +1,7 @@
 /** A container's side of node-methods.ts: freezes and saves its processes, and takes them in again. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import { DrvsError, type RpcPeer, type SuspendResult, withBody } from '@drvs/contracts';
+import { DrvsError, msg, type RpcPeer, type SuspendResult, withBody } from '@drvs/contracts';
 import type { Endpoint } from '@drvs/drvmm-core';
 import { unpackRecord } from '../../wasm/kernel/image.js';
 import { PART_BYTES } from '../../wasm/kernel/machine-state.js';
@@ -51,7 +51,7 @@ export class NodeImages {
       const handle = method === 'image.part' ? 'handleAtOnce' : 'handle';
       rpc[handle](method, (params, { body }) => {
         if (peer !== this.parts.primaryIndex)
-          throw new DrvsError('StateConflict', `container ${peer} is not known here as the primary`);
+          throw new DrvsError('StateConflict', msg`container ${peer} is not known here as the primary`);
         this.#session = rpc;
         const response = this.#perform(method, NodeMethods[method].params.parse(params), body);
         if (response instanceof Uint8Array) return withBody({}, response);
@@ -74,7 +74,7 @@ export class NodeImages {
   #perform(method: NodeMethod, params: unknown, body: Uint8Array): unknown {
     if (this.parts.state !== 'running') {
       const name = this.parts.nodes.nameOf(this.parts.spec.index);
-      throw new DrvsError('StateConflict', `the container on ${name} is ${this.parts.state}`);
+      throw new DrvsError('StateConflict', msg`the container on ${name} is ${this.parts.state}`);
     }
     return this.#handlers[method](params as never, body);
   }
@@ -109,7 +109,7 @@ export class NodeImages {
       if (this.#arrivals.size >= LIVE_MACHINES_MOST)
         throw new DrvsError(
           'InsufficientResources',
-          `a node resumes at most ${LIVE_MACHINES_MOST} processes`,
+          msg`a node resumes at most ${LIVE_MACHINES_MOST} processes`,
         );
       kernel.expect(
         id,
@@ -164,7 +164,7 @@ export class NodeImages {
     if (kernel.size > LIVE_MACHINES_MOST) {
       throw new DrvsError(
         'StateConflict',
-        `${nodes.nameOf(spec.index)} has ${kernel.size} processes, and at most ${LIVE_MACHINES_MOST} can be saved on each node`,
+        msg`${nodes.nameOf(spec.index)} has ${kernel.size} processes, and at most ${LIVE_MACHINES_MOST} can be saved on each node`,
         { hint: 'End some of them, or stop the DRVM instead.' },
       );
     }

@@ -16,6 +16,7 @@ import { crc32 } from 'node:zlib';
 import {
   compareVersions,
   DrvsError,
+  msg,
   type StorageVersion,
   type SuspendResult,
   UNVERSIONED,
@@ -94,7 +95,7 @@ function refuseHostDevices({ vfs, table }: PrimaryState): void {
   const entry = table.entries.find(({ endpoint, ending }) => endpoint === user.endpoint && ending === null);
   throw new DrvsError(
     'StateConflict',
-    `process ${entry?.pid} (${entry?.command}) has a device or folder of a host open`,
+    msg`process ${entry?.pid} (${entry?.command}) has a device or folder of a host open`,
     { hint: 'End that process, or stop the DRVM instead.' },
   );
 }
@@ -146,8 +147,8 @@ function requireAll({ table }: PrimaryState, nodes: readonly SavedNode[]): void 
   const alive = table.entries.filter(({ ending }) => ending === null);
   const missing = alive.find(({ endpoint }) => !saved.delete(endpoint) && !exited.has(endpoint));
   if (missing === undefined && saved.size === 0) return;
-  const which = missing === undefined ? 'a process' : `process ${missing.pid}`;
-  throw new DrvsError('OperationUnderWay', `${which} was starting, ending or being recovered`, {
+  const which = missing === undefined ? 'a process' : msg`process ${missing.pid}`;
+  throw new DrvsError('OperationUnderWay', msg`${which} was starting, ending or being recovered`, {
     hint: 'Try again.',
   });
 }

@@ -14,6 +14,7 @@
 import {
   compareVersions,
   DrvsError,
+  msg,
   type ResumeRefusal,
   type RpcPeer,
   type StorageVersion,
@@ -132,7 +133,7 @@ export class Suspension {
       // A later session would be with a container that knows nothing of this attempt.
       const rpc = options.transport.control(index);
       const call: ImageNode['call'] = async (method, params, body) => {
-        if (rpc === undefined) throw new DrvsError('ContainerUnreachable', `${name} is not responding`);
+        if (rpc === undefined) throw new DrvsError('ContainerUnreachable', msg`${name} is not responding`);
         const reply = await rpc.call(method, params, { body, signal, timeoutMs: CALL_TIMEOUT_MS });
         return { result: NodeMethods[method].result.parse(reply.result) as never, body: reply.body };
       };
@@ -285,7 +286,7 @@ export class Suspension {
       if (head.format > IMAGE_FORMAT) {
         throw new DrvsError(
           'StateConflict',
-          `a later version of DRVS has suspended it (image format ${head.format}): upgrade, or end its programs with \`drvs drvm stop\``,
+          msg`a later version of DRVS has suspended it (image format ${head.format}): upgrade, or end its programs with \`drvs drvm stop\``,
         );
       }
       const manifest = folder.manifest();

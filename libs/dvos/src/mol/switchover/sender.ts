@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { DrvsError, type HomeMoveResult, type RpcPeer } from '@drvs/contracts';
+import { DrvsError, type HomeMoveResult, msg, type RpcPeer } from '@drvs/contracts';
 import type { CopyTarget } from '../../storage/transfer/folder-copy.js';
 import { callSwitchover, type SwitchoverMethod, type SwitchoverParams } from './methods.js';
 
@@ -58,7 +58,7 @@ export class Sender implements CopyTarget {
         if (DrvsError.from(error).code === 'Timeout' && attempt < MAX_ACTIVATE_ATTEMPTS) continue;
         throw new DrvsError(
           'ContainerUnreachable',
-          `the primary has moved, but its new container is not responding: ${DrvsError.from(error).message}`,
+          msg`the primary has moved, but its new container is not responding: ${DrvsError.from(error).texts.message}`,
           { hint: 'It takes over as soon as it is back. Retry with the same key.', cause: error },
         );
       }

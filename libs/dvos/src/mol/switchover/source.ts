@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, type HomeMoveResult } from '@drvs/contracts';
+import { DrvsError, type HomeMoveResult, msg } from '@drvs/contracts';
 import type { PrimaryRecord } from '../../storage/durability/primary-record.js';
 import { FolderCopy } from '../../storage/transfer/folder-copy.js';
 import type { PrimarySeat } from '../primary/seat.js';
@@ -77,12 +77,12 @@ export class SwitchoverSource {
       if (current.requestKey === requestKey) return current.done as Promise<HomeMoveResult>;
       throw new DrvsError(
         'OperationUnderWay',
-        `the primary of the DRVM is already moving to ${this.host.nodes.nameOf(current.to)}`,
+        msg`the primary of the DRVM is already moving to ${this.host.nodes.nameOf(current.to)}`,
         { hint: 'Wait for that move to finish.' },
       );
     }
     if (!this.host.nodes.has(to))
-      throw new DrvsError('InvalidInput', `the DRVM has no node with index ${to}`, { field: 'to' });
+      throw new DrvsError('InvalidInput', msg`the DRVM has no node with index ${to}`, { field: 'to' });
     const { promise, resolve, reject } = Promise.withResolvers<HomeMoveResult>();
     this.#departure = { to, requestKey, done: promise, disturbed: null };
     this.#depart(this.#departure, requestKey).then(resolve, reject);
@@ -105,7 +105,7 @@ export class SwitchoverSource {
     const seat = host.seat();
     const rpc = host.control(to);
     if (seat === null || rpc === undefined) {
-      throw new DrvsError('ContainerUnreachable', `${host.nodes.nameOf(to)} is not responding`, {
+      throw new DrvsError('ContainerUnreachable', msg`${host.nodes.nameOf(to)} is not responding`, {
         hint: 'The primary stays where it is. Check `drvs node list`.',
       });
     }
@@ -150,7 +150,7 @@ export class SwitchoverSource {
     if (this.#departure !== null || this.#isRestarting || seat === null || rpc === undefined)
       throw new DrvsError(
         'StateConflict',
-        `${host.nodes.nameOf(to)} cannot receive a copy of the primary now`,
+        msg`${host.nodes.nameOf(to)} cannot receive a copy of the primary now`,
       );
     const { departure, unlock } = this.#lock(to);
     const sender = new Sender(rpc);
@@ -281,6 +281,10 @@ export class SwitchoverSource {
 }
 
 function staying(error: unknown, name: string): DrvsError {
-  const { code, message, hint, details } = DrvsError.from(error);
-  return new DrvsError(code, `the primary stays on ${name}: ${message}`, { hint, details, cause: error });
+  const {
+    code,
+    details,
+    texts: { message, hint },
+  } = DrvsError.from(error);
+  return new DrvsError(code, msg`the primary stays on ${name}: ${message}`, { hint, details, cause: error });
 }

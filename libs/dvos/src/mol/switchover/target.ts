@@ -1,4 +1,11 @@
-import { DrvsError, type HomeMoveResult, type HomePlace, nodeDiskFull, type RpcPeer } from '@drvs/contracts';
+import {
+  DrvsError,
+  type HomeMoveResult,
+  type HomePlace,
+  msg,
+  nodeDiskFull,
+  type RpcPeer,
+} from '@drvs/contracts';
 import type { PrimaryRecord } from '../../storage/durability/primary-record.js';
 import { ArrivingFolder } from '../../storage/transfer/arrival.js';
 import { hostFiles } from '../../storage/vfs/host-files.js';
@@ -126,13 +133,13 @@ export class SwitchoverTarget {
     if (peer !== record.place.index || epoch <= record.place.epoch || host.seat() !== null) {
       throw new DrvsError(
         'StateConflict',
-        `this container does not know container ${peer} as the DRVM’s primary`,
+        msg`this container does not know container ${peer} as the DRVM’s primary`,
       );
     }
     if (usedBytes > host.diskBytes()) {
       throw new DrvsError(
         'InsufficientResources',
-        `the files of the DRVM take ${usedBytes} bytes; the disk of its slice on ${host.nodes.nameOf(host.index)} has ${host.diskBytes()}`,
+        msg`the files of the DRVM take ${usedBytes} bytes; the disk of its slice on ${host.nodes.nameOf(host.index)} has ${host.diskBytes()}`,
         {
           hint: 'Give that slice more disk, or remove files.',
           details: { class: 'diskGiB', used: usedBytes, limit: host.diskBytes() },
@@ -144,7 +151,7 @@ export class SwitchoverTarget {
     if (apart.length > 0) {
       throw new DrvsError(
         'ContainerUnreachable',
-        `${host.nodes.nameOf(host.index)} has no link to ${apart.map((index) => host.nodes.nameOf(index)).join(', ')}`,
+        msg`${host.nodes.nameOf(host.index)} has no link to ${apart.map((index) => host.nodes.nameOf(index)).join(', ')}`,
         { hint: 'The primary must reach all nodes of the DRVM.' },
       );
     }

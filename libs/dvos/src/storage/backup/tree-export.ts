@@ -7,6 +7,7 @@ import {
   type ArchiveTotals,
   DrvsError,
   MAX_ARCHIVE_PATH_LENGTH,
+  msg,
 } from '@drvs/contracts';
 import { OK } from '../../abi/statuses.js';
 import { FILE_REGULAR, FILE_SYMLINK } from '../../abi/vfs-calls.js';
@@ -59,7 +60,7 @@ export class TreeExport {
     if (this.#data.failure !== null) {
       throw new DrvsError(
         'StateConflict',
-        `data that changed during the backup was not saved: ${this.#data.failure}`,
+        msg`data that changed during the backup was not saved: ${this.#data.failure}`,
         {
           hint: 'Check the free space on the primary node of the DRVM, or stop the DRVM for the backup.',
         },
@@ -79,7 +80,7 @@ export class TreeExport {
         if (pieces.length > 0) break;
         throw new DrvsError(
           'StorageDamaged',
-          `/${entry.path} is damaged on the disk, so no backup was made`,
+          msg`/${entry.path} is damaged on the disk, so no backup was made`,
           {
             hint: 'Replace or remove the file, or restore an earlier backup: `drvs backup list`.',
           },
@@ -158,7 +159,7 @@ export class TreeExport {
     if (path.length <= MAX_ARCHIVE_PATH_LENGTH) return path;
     throw new DrvsError(
       'InvalidInput',
-      `/${path.slice(0, 200)}… is longer than ${MAX_ARCHIVE_PATH_LENGTH} characters`,
+      msg`/${path.slice(0, 200)}… is longer than ${MAX_ARCHIVE_PATH_LENGTH} characters`,
       {
         hint: 'Move or remove that directory; a backup cannot hold such a path.',
       },

@@ -2,7 +2,7 @@
  * Imports an archive as an unfinished snapshot, which then replaces all files in one step. A crash before that step leaves
  * the old files, and the next start removes what was imported. All state is in the tree, so replicas replay the steps.
  */
-import { type ArchiveBatch, type ArchiveEntry, type ArchiveTotals, DrvsError } from '@drvs/contracts';
+import { type ArchiveBatch, type ArchiveEntry, type ArchiveTotals, DrvsError, msg } from '@drvs/contracts';
 import { MAX_INODES, MAX_NAME_BYTES, MAX_PATH_BYTES } from '../../abi/file-limits.js';
 import { OK } from '../../abi/statuses.js';
 import { FILE_DIRECTORY, FILE_REGULAR, FILE_SYMLINK } from '../../abi/vfs-calls.js';
@@ -34,7 +34,7 @@ export function requireImportable(vfs: VfsState, { files, bytes }: ArchiveTotals
   if (bytes > vfs.limitBytes) {
     throw new DrvsError(
       'InsufficientResources',
-      `the backup has ${bytes} bytes, the disk of the DRVM ${vfs.limitBytes}`,
+      msg`the backup has ${bytes} bytes, the disk of the DRVM ${vfs.limitBytes}`,
       {
         hint: 'Give the DRVM more disk (`drvs drvm resize`), or restore it as a new one (--as NAME --disk SIZE).',
       },
@@ -43,13 +43,13 @@ export function requireImportable(vfs: VfsState, { files, bytes }: ArchiveTotals
   if (count > SPARE_INODES && count + files > MAX_INODES) {
     throw new DrvsError(
       'InsufficientResources',
-      `the ${files} files of the backup and the ${count} present ones exceed the limit of ${MAX_INODES}`,
+      msg`the ${files} files of the backup and the ${count} present ones exceed the limit of ${MAX_INODES}`,
       { hint: 'Remove files or snapshots first, or restore it as a new DRVM (--as NAME).' },
     );
   }
   const snapshots = root.entries!.get(SNAPSHOTS)?.inode;
   if (snapshots && !snapshots.entries)
-    throw new DrvsError('StateConflict', `/${SNAPSHOTS} is not a directory`, {
+    throw new DrvsError('StateConflict', msg`/${SNAPSHOTS} is not a directory`, {
       hint: 'Rename or remove it.',
     });
 }
@@ -166,7 +166,7 @@ function staged(vfs: VfsState, session: string): Inode {
 }
 
 const malformed = ({ path }: ArchiveEntry): DrvsError =>
-  new DrvsError('InvalidInput', `the archive is malformed at /${path.slice(0, 200)}`);
+  new DrvsError('InvalidInput', msg`the archive is malformed at /${path.slice(0, 200)}`);
 
 function requireStored(status: number): void {
   if (status === OK) return;

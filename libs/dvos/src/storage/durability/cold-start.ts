@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, discardHint, type HomePlace, type RpcPeer, storageLostHint } from '@drvs/contracts';
+import { DrvsError, discardHint, type HomePlace, msg, type RpcPeer, storageLostHint } from '@drvs/contracts';
 import { isSameMember, type ReplicaSetCommand, type ReplicaSetConfig } from '@drvs/drvmm-core';
 import { type Copy, compareCopies } from './copies.js';
 import { describe, elect, isCurrent, Report, type Survey, type Verdict } from './election.js';
@@ -76,7 +76,7 @@ export class ColdStart {
   requireStorage(): void {
     if (this.#verdict?.kind !== 'lost') return;
     const { drvmName } = this.host.spec();
-    throw new DrvsError('StorageLost', `${drvmName}: ${this.#verdict.reason}`, {
+    throw new DrvsError('StorageLost', msg`${drvmName}: ${this.#verdict.reason}`, {
       hint: storageLostHint(drvmName),
     });
   }

@@ -3,6 +3,8 @@ import { randomUUID } from 'node:crypto';
 import { posix } from 'node:path';
 import {
   DrvsError,
+  msg,
+  replaceValue,
   splitContents,
   TREE_BATCH_BYTES,
   TreeBatchBuilder,
@@ -61,7 +63,7 @@ export function writeTree(
 ): void {
   const pairs = splitContents(entries, body);
   if (pairs === null)
-    throw new DrvsError('InvalidInput', `the inline files do not add up to the ${body.length} bytes sent`);
+    throw new DrvsError('InvalidInput', msg`the inline files do not add up to the ${body.length} bytes sent`);
   const checked = new Set(['.']);
   for (const [entry, content] of pairs) {
     for (let parent = posix.dirname(entry.path); !checked.has(parent); parent = posix.dirname(parent)) {
@@ -78,7 +80,7 @@ export function writeTree(
 function writeEntry(vfs: FileControl, path: string, entry: TreeEntry, content: Uint8Array | null): void {
   const { kind, target, mode } = entry;
   if (kind === 'special' || (kind === 'symlink') !== (target !== undefined))
-    throw new DrvsError('InvalidInput', `${path} must be a file, a directory, or a link with a target`);
+    throw new DrvsError('InvalidInput', msg`${path} must be a file, a directory, or a link with a target`);
   const existing = vfs.entry(path)?.kind;
   if (kind === 'directory' || (kind === 'file' && content === null)) {
     if (kind === 'directory' && existing === undefined) vfs.makeDirectory(path);
@@ -94,19 +96,15 @@ function writeEntry(vfs: FileControl, path: string, entry: TreeEntry, content: U
     if (draft !== path) vfs.replace(draft, path);
   } catch (error) {
     if (vfs.entry(draft) !== null) vfs.remove(draft);
-    const { code, message, hint } = DrvsError.from(error);
-    throw new DrvsError(
-      code,
-      message.replace(draft, () => path),
-      { hint, cause: error },
-    );
+    const { code, texts } = DrvsError.from(error);
+    throw new DrvsError(code, replaceValue(texts.message, draft, path), { hint: texts.hint, cause: error });
   }
 }
 
 function conflict(path: string, found: TreeEntry['kind'] | undefined, wanted: string): DrvsError {
-  if (found === undefined) return new DrvsError('NotFound', `${path} does not exist in the DRVM`);
+  if (found === undefined) return new DrvsError('NotFound', msg`${path} does not exist in the DRVM`);
   const name = found === 'special' ? 'special file' : found;
-  return new DrvsError('AlreadyExists', `${path} is a ${name} and cannot be replaced by a ${wanted}`, {
+  return new DrvsError('AlreadyExists', msg`${path} is a ${name} and cannot be replaced by a ${wanted}`, {
     hint: 'Remove it, or copy to another place.',
   });
 }

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { type Endpoint, isSystemEndpoint, type Message, NOTIFY_MESSAGE, TTY } from '@drvs/drvmm-core';
 import type { Server, ServerPort } from '../../abi/server.js';
 import { EBADCALL, EIO, EPERM, OK } from '../../abi/statuses.js';
@@ -62,7 +62,7 @@ export class TtyServer implements Server, TerminalDriver {
       pids: () => store.lines(),
       open: (pid) => {
         if (!Number.isInteger(pid) || pid < 0 || pid > MAX_LINE_NUMBER) {
-          throw new DrvsError('InvalidInput', `${pid} cannot be the number of a terminal line`);
+          throw new DrvsError('InvalidInput', msg`${pid} cannot be the number of a terminal line`);
         }
         store.create(pid);
         return pid;
@@ -70,7 +70,7 @@ export class TtyServer implements Server, TerminalDriver {
       read: (pid, offset, max = MAX_READ_BYTES) => {
         this.#extent(pid);
         if (!Number.isSafeInteger(offset) || offset < 0) {
-          throw new DrvsError('InvalidInput', `offset ${offset} is not a non-negative whole number`);
+          throw new DrvsError('InvalidInput', msg`offset ${offset} is not a non-negative whole number`);
         }
         return store.read(pid, offset, Math.min(max, MAX_READ_BYTES));
       },
@@ -131,7 +131,7 @@ export class TtyServer implements Server, TerminalDriver {
 
   #extent(pid: number): { start: number; end: number } {
     const extent = this.store.extent(pid);
-    if (!extent) throw new DrvsError('NotFound', `no output of process ${pid} is retained`);
+    if (!extent) throw new DrvsError('NotFound', msg`no output of process ${pid} is retained`);
     return extent;
   }
 }

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { type Endpoint, OK } from '@drvs/drvmm-core';
 import { z } from 'zod';
 import { TERMINAL_NUMBERS, Terminal, TerminalSnapshot, type TerminalUsers } from './terminal.js';
@@ -70,7 +70,7 @@ export class Terminals {
 
   resize(terminal: Terminal, rows: number, columns: number): void {
     if (terminal.setSize(rows, columns) === OK) return;
-    throw new DrvsError('InvalidInput', `a terminal cannot have ${rows} rows of ${columns} columns`);
+    throw new DrvsError('InvalidInput', msg`a terminal cannot have ${rows} rows of ${columns} columns`);
   }
 
   /** The terminal is no more; its number is free. */

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { statusName } from '@drvs/drvmm-core';
 import { ROOT } from '../../abi/credentials.js';
 import { MAX_RAM_BYTES } from '../../abi/file-limits.js';
@@ -29,7 +29,7 @@ export class AbsolutePaths {
   /** @returns the inode; null if only the last name is missing */
   find(path: string, flags: number, parents = false): Inode | null {
     if (!path.startsWith('/')) {
-      throw new DrvsError('InvalidInput', `"${path}" is not an absolute path`, {
+      throw new DrvsError('InvalidInput', msg`"${path}" is not an absolute path`, {
         hint: 'Paths inside a DRVM begin with a slash.',
       });
     }
@@ -45,12 +45,12 @@ export class AbsolutePaths {
   findToChange(path: string, flags: number, parents = false): Inode | null {
     const inode = this.find(path, flags, parents);
     if (isFrozen(this.vfs, this.vfs.lookup.parent))
-      throw new DrvsError('InvalidInput', `${path} is in a snapshot, which cannot be changed`, {
+      throw new DrvsError('InvalidInput', msg`${path} is in a snapshot, which cannot be changed`, {
         hint: 'Copy it to another place, or remove the snapshot as a whole.',
       });
     if (this.vfs.foundImported) throw inHostFolder(path);
     if (!this.vfs.foundVirtual) return inode;
-    throw new DrvsError('InvalidInput', `${path} is in /proc, which is read-only`);
+    throw new DrvsError('InvalidInput', msg`${path} is in /proc, which is read-only`);
   }
 
   #makeParents(path: string): void {
@@ -73,7 +73,7 @@ export class AbsolutePaths {
 
   directory(path: string): Inode {
     const inode = this.existing(path);
-    if (!inode.entries) throw new DrvsError('InvalidInput', `${path} is not a directory`);
+    if (!inode.entries) throw new DrvsError('InvalidInput', msg`${path} is not a directory`);
     return inode;
   }
 
@@ -85,7 +85,8 @@ export class AbsolutePaths {
 
   regular(path: string): Inode {
     const inode = this.file(path);
-    if (inode.kind !== FILE_REGULAR) throw new DrvsError('InvalidInput', `${path} is a device, not a file`);
+    if (inode.kind !== FILE_REGULAR)
+      throw new DrvsError('InvalidInput', msg`${path} is a device, not a file`);
     return inode;
   }
 
@@ -106,7 +107,7 @@ export class AbsolutePaths {
       case EIO:
         throw damagedFile(path, done);
       case ENOTDIR:
-        throw new DrvsError('InvalidInput', `${path}: a component of the path is not a directory`);
+        throw new DrvsError('InvalidInput', msg`${path}: a component of the path is not a directory`);
       case ENOSPC:
         if (this.vfs.lookup.parent.ram) {
           const text = `${path} could not be ${done}: /run has room for ${MAX_RAM_BYTES} bytes`;
@@ -121,7 +122,7 @@ export class AbsolutePaths {
         }
         throw new DrvsError(
           'InsufficientResources',
-          `${path} could not be ${done}: ${tree.usedBytes} of the ${limitBytes} bytes of the DRVM's disk are in use, or the disk of its primary node is full`,
+          msg`${path} could not be ${done}: ${tree.usedBytes} of the ${limitBytes} bytes of the DRVM's disk are in use, or the disk of its primary node is full`,
           {
             hint: 'Remove files, or give the DRVM more disk.',
             details: { class: 'diskGiB', usedBytes: tree.usedBytes, limitBytes },
@@ -130,7 +131,7 @@ export class AbsolutePaths {
       default:
         throw new DrvsError(
           REASONS[statusName(status)] ? 'InvalidInput' : 'Internal',
-          `${path} could not be ${done}: ${REASONS[statusName(status)] ?? statusName(status)}`,
+          msg`${path} could not be ${done}: ${REASONS[statusName(status)] ?? statusName(status)}`,
         );
     }
   }
@@ -150,13 +151,13 @@ const REASONS: Readonly<Record<string, string>> = {
 };
 
 export function notFound(path: string): DrvsError {
-  return new DrvsError('NotFound', `${path} does not exist in the DRVM`);
+  return new DrvsError('NotFound', msg`${path} does not exist in the DRVM`);
 }
 
 export function inHostFolder(path: string): DrvsError {
   return new DrvsError(
     'InvalidInput',
-    `${path} is in a host folder, which only the DRVM’s programs can read`,
+    msg`${path} is in a host folder, which only the DRVM’s programs can read`,
     {
       hint: 'Start one: drvs run DRVM --dir / /bin/cat PATH',
     },
@@ -164,5 +165,5 @@ export function inHostFolder(path: string): DrvsError {
 }
 
 export function isDirectory(path: string): DrvsError {
-  return new DrvsError('InvalidInput', `${path} is a directory`);
+  return new DrvsError('InvalidInput', msg`${path} is a directory`);
 }

@@ -2,7 +2,7 @@
  * Flow control between processes and attached clients, by TTY line. It is part of VFS's replicated state: replicas
  * block the same calls as the primary, and it moves with the primary.
  */
-import { DrvsError, type InputStatus, MAX_INPUT_BYTES, OUTPUT_WINDOW_BYTES } from '@drvs/contracts';
+import { DrvsError, type InputStatus, MAX_INPUT_BYTES, msg, OUTPUT_WINDOW_BYTES } from '@drvs/contracts';
 import { EPIPE, SUSPENDED } from '@drvs/drvmm-core';
 import { z } from 'zod';
 import { PIPE_BUF_BYTES } from '../../abi/file-limits.js';
@@ -100,17 +100,21 @@ export class Attachments {
     if (inputState === 'broken') {
       throw new DrvsError(
         'StateConflict',
-        `the input of process ${line} was cut off after ${received} bytes`,
+        msg`the input of process ${line} was cut off after ${received} bytes`,
         {
           hint: 'Its client was disconnected for too long. Run the program again.',
         },
       );
     }
     if (offset > received) {
-      throw new DrvsError('InvalidInput', `offset ${offset} leaves a gap in the input of process ${line}`, {
-        field: 'offset',
-        hint: `Continue at offset ${received}.`,
-      });
+      throw new DrvsError(
+        'InvalidInput',
+        msg`offset ${offset} leaves a gap in the input of process ${line}`,
+        {
+          field: 'offset',
+          hint: msg`Continue at offset ${received}.`,
+        },
+      );
     }
     const accepted = bytes.subarray(received - offset).subarray(0, this.inputRoom(line));
     if (accepted.length > 0) attachment.unread = Buffer.concat([attachment.unread, accepted]);

@@ -1,4 +1,4 @@
-import { type Attach, DrvsError } from '@drvs/contracts';
+import { type Attach, DrvsError, msg } from '@drvs/contracts';
 import type { DeviceContacts, DeviceMoveProgress, Endpoint, Message } from '@drvs/drvmm-core';
 import type { Credentials } from '../../abi/credentials.js';
 import { MAX_OPEN_FILES, MAX_PREOPENS } from '../../abi/file-limits.js';
@@ -48,7 +48,7 @@ export class VfsControl extends FileControl {
     if (directories.length > MAX_PREOPENS) {
       throw new DrvsError(
         'InvalidInput',
-        `${directories.length} directories; at most ${MAX_PREOPENS} can be opened`,
+        msg`${directories.length} directories; at most ${MAX_PREOPENS} can be opened`,
       );
     }
     const opened = directories.map(({ path, as }) => ({ inode: this.paths.directory(path), as }));
@@ -56,7 +56,7 @@ export class VfsControl extends FileControl {
     if (isReplicated && stdin !== null && isAttached(stdin.device))
       throw new DrvsError(
         'InvalidInput',
-        `a replicated process cannot read ${stdinPath}, which is a device of a host`,
+        msg`a replicated process cannot read ${stdinPath}, which is a device of a host`,
         {
           field: 'replicate',
           hint: 'Copy the data into a file first, or run the program without `--replicate`.',
@@ -106,9 +106,12 @@ export class VfsControl extends FileControl {
   /** The child shares its parent's open files, and so their positions. */
   fork(parent: Endpoint, child: Endpoint): void {
     const from = this.vfs.processes.get(parent);
-    if (!from) throw new DrvsError('NotFound', `process ${parent} has no open files`);
+    if (!from) throw new DrvsError('NotFound', msg`process ${parent} has no open files`);
     if (!from.mayPassOn())
-      throw new DrvsError('InsufficientResources', `the DRVM has no room for ${from.count} more open files`);
+      throw new DrvsError(
+        'InsufficientResources',
+        msg`the DRVM has no room for ${from.count} more open files`,
+      );
     const process = new ProcessFiles(child, from.line, this.vfs.descriptorRoom);
     from.copyTo(process);
     this.vfs.processes.set(child, process);

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Inode } from './inode.js';
 import { SNAPSHOTS } from './snapshots.js';
 
@@ -6,7 +6,7 @@ import { SNAPSHOTS } from './snapshots.js';
 export const damagedFile = (path: string, done: string): DrvsError =>
   new DrvsError(
     'StorageDamaged',
-    `${path} could not be ${done}: it is damaged on disk, or the disk fails (EIO)`,
+    msg`${path} could not be ${done}: it is damaged on disk, or the disk fails (EIO)`,
     {
       hint: 'Restore it from a backup (`drvs backup list`), or remove it. `fsck` in a console lists all damaged files.',
       details: { path },

@@ -1,4 +1,4 @@
-import { DrvsError, type FileStat, type TreeEntry } from '@drvs/contracts';
+import { DrvsError, type FileStat, msg, type TreeEntry } from '@drvs/contracts';
 import { ENOSPC, OK } from '../../abi/statuses.js';
 import {
   FILE_BLOCK_DEVICE,
@@ -50,7 +50,7 @@ export class FileControl {
     const line = scriptLine(this.vfs, inode);
     if (line === null) return programIn(this.vfs, inode, path);
     if (depth === MAX_SCRIPT_DEPTH) {
-      throw new DrvsError('InvalidInput', `${path}: too many levels of script interpreters`);
+      throw new DrvsError('InvalidInput', msg`${path}: too many levels of script interpreters`);
     }
     try {
       return scriptOf(this.program(line[0], depth + 1), line, path);
@@ -58,7 +58,7 @@ export class FileControl {
       if (!(error instanceof DrvsError && error.code === 'NotFound')) throw error;
       throw new DrvsError(
         'NotFound',
-        `${path} needs the interpreter ${line[0]}, which does not exist in the DRVM`,
+        msg`${path} needs the interpreter ${line[0]}, which does not exist in the DRVM`,
       );
     }
   }
@@ -69,7 +69,7 @@ export class FileControl {
     if (inode.size > maxBytes) {
       throw new DrvsError(
         'PayloadTooLarge',
-        `${path} has ${inode.size} bytes; the limit here is ${maxBytes}`,
+        msg`${path} has ${inode.size} bytes; the limit here is ${maxBytes}`,
       );
     }
     const bytes = new Uint8Array(inode.size);
@@ -90,7 +90,7 @@ export class FileControl {
     if (!inode) inode = this.paths.made(this.vfs.make(FILE_REGULAR, mode & MODE_MASK), path);
     if (inode.entries) throw isDirectory(path);
     if (inode.kind === FILE_CHARACTER_DEVICE || inode.kind === FILE_BLOCK_DEVICE) {
-      throw new DrvsError('InvalidInput', `${path} is a device, not a file`);
+      throw new DrvsError('InvalidInput', msg`${path} is a device, not a file`);
     }
     if (truncate) this.paths.check(resize(this.vfs, inode, 0), path, 'emptied');
     const count = writeAt(this.vfs, inode, offset, bytes, false);
@@ -152,7 +152,7 @@ export class FileControl {
     const inode = this.paths.findToChange(path, FOLLOW, parents);
     if (inode) {
       if (parents && inode.entries) return;
-      throw new DrvsError('AlreadyExists', `${path} exists`);
+      throw new DrvsError('AlreadyExists', msg`${path} exists`);
     }
     const { parent, name } = this.vfs.lookup;
     if (hasSnapshots(this.vfs, parent)) this.paths.check(takeSnapshot(this.vfs, name), path, 'made');
@@ -160,7 +160,7 @@ export class FileControl {
   }
 
   link(target: string, path: string): void {
-    if (this.paths.find(path, KEEP_LAST)) throw new DrvsError('AlreadyExists', `${path} exists`);
+    if (this.paths.find(path, KEEP_LAST)) throw new DrvsError('AlreadyExists', msg`${path} exists`);
     this.paths.made(this.vfs.make(FILE_SYMLINK, 0o777, 0, target), path);
   }
 
@@ -198,13 +198,13 @@ export class FileControl {
     this.paths.findToChange(path, KEEP_LAST);
     const { inode, name } = this.vfs.lookup;
     if (!inode) throw notFound(path);
-    if (name === '') throw new DrvsError('InvalidInput', `${path} cannot be removed: give a name`);
+    if (name === '') throw new DrvsError('InvalidInput', msg`${path} cannot be removed: give a name`);
     if (!inode.entries) {
       this.paths.check(removeFile(this.vfs), path, 'removed');
       return;
     }
     if (inode.entries.size > 0 && !recursive) {
-      throw new DrvsError('StateConflict', `${path} is a directory that is not empty`, {
+      throw new DrvsError('StateConflict', msg`${path} is a directory that is not empty`, {
         hint: 'Use recursive removal to remove its contents.',
       });
     }
@@ -240,6 +240,6 @@ const KIND_NAMES: Readonly<Record<number, FileStat['kind']>> = {
 function invalidRange(path: string, offset: number, length: number): DrvsError {
   return new DrvsError(
     'InvalidInput',
-    `${path}: offset ${offset} and length ${length} must be whole numbers, not negative`,
+    msg`${path}: offset ${offset} and length ${length} must be whole numbers, not negative`,
   );
 }

@@ -14,7 +14,7 @@
  * When the host's disk is full, dirty pages are kept, further writes fail with ENOSPC, and each flush retries.
  */
 import { dirname, join } from 'node:path';
-import { type DiskCounters, DrvsError } from '@drvs/contracts';
+import { type DiskCounters, DrvsError, msg } from '@drvs/contracts';
 import { EIO, ENOSPC, OK } from '../../abi/statuses.js';
 import { BufferedFiles } from './buffered-files.js';
 import { dataPath, type FileChanges } from './data-files.js';
@@ -89,7 +89,7 @@ export class HostFileStore extends BufferedFiles implements BackingStore {
       if (error instanceof DrvsError) throw error;
       throw new DrvsError(
         'StateConflict',
-        `the files of the DRVM cannot be read: ${(error as Error).message}`,
+        msg`the files of the DRVM cannot be read: ${(error as Error).message}`,
         {
           hint: 'Check the owner and permissions of the data folder, and the disk.',
           cause: error,
@@ -408,7 +408,7 @@ export class HostFileStore extends BufferedFiles implements BackingStore {
     if (status === OK) return;
     throw new DrvsError(
       'InsufficientResources',
-      `${this.cache.dirtyPages * PAGE_BYTES} bytes of files could not be stored in ${this.data.folder}: ${this.health.problem}`,
+      msg`${this.cache.dirtyPages * PAGE_BYTES} bytes of files could not be stored in ${this.data.folder}: ${this.health.problem}`,
       { hint: 'Free disk space on this node before the DRVM is stopped.' },
     );
   }

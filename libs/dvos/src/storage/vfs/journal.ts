@@ -13,7 +13,7 @@
  * Compaction writes the records of the whole tree to a new file, makes it durable and renames it over the old one.
  */
 import { dirname } from 'node:path';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { crc32c } from '@drvs/drvmm-core';
 import { type HostFiles, hostFiles } from './host-files.js';
 import { decodeRecord, encodeRecord, MAX_RECORD_BYTES, type MetadataRecord } from './metadata-record.js';
@@ -254,7 +254,7 @@ export class Journal {
   }
 
   #damaged(at: number, why: string): DrvsError {
-    return new DrvsError('StateConflict', `${this.path} is damaged at byte ${at}: ${why}`, {
+    return new DrvsError('StateConflict', msg`${this.path} is damaged at byte ${at}: ${why}`, {
       hint: 'Restore the DRVM from a backup, or start it empty with `drvs drvm start NAME --fresh`.',
       details: { file: this.path, byte: at },
     });

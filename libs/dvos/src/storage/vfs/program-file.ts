@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Endpoint } from '@drvs/drvmm-core';
 import { EACCES, EBADCALL, EISDIR, ELOOP, ENOENT, OK } from '../../abi/statuses.js';
 import { FILE_REGULAR, RIGHT } from '../../abi/vfs-calls.js';
@@ -36,7 +36,7 @@ export function programIn(vfs: VfsState, inode: Inode, path: string): ProgramFil
   if (inode.size > MAX_PROGRAM_BYTES) {
     throw new DrvsError(
       'PayloadTooLarge',
-      `${path} has ${inode.size} bytes; the limit for a program is ${MAX_PROGRAM_BYTES}`,
+      msg`${path} has ${inode.size} bytes; the limit for a program is ${MAX_PROGRAM_BYTES}`,
     );
   }
   const readAll = () => {
@@ -55,7 +55,7 @@ export function programIn(vfs: VfsState, inode: Inode, path: string): ProgramFil
     interpreted: [],
     read() {
       if (inode.programHash === hash) return fetched ?? readAll();
-      throw new DrvsError('StateConflict', `${path} was changed while it was being started`, {
+      throw new DrvsError('StateConflict', msg`${path} was changed while it was being started`, {
         hint: 'Start it again.',
       });
     },

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { DeviceMoveProgress } from '@drvs/drvmm-core';
 import { EBUSY, EINVAL, OK } from '../../abi/statuses.js';
 import { FILE_BLOCK_DEVICE, FILE_CHARACTER_DEVICE, FILE_DIRECTORY } from '../../abi/vfs-calls.js';
@@ -153,14 +153,14 @@ export class SystemFiles {
     const progress = this.vfs.attached.moveDevice(numberOf(from), numberOf(to));
     if (typeof progress !== 'number') return progress;
     if (progress === EINVAL) {
-      throw new DrvsError('InvalidInput', `${from} cannot be moved to ${to}`, {
+      throw new DrvsError('InvalidInput', msg`${from} cannot be moved to ${to}`, {
         hint: 'Both must be character devices or FIFOs; or disks, the second one as large as the first.',
       });
     }
     if (progress === EBUSY) {
       throw new DrvsError(
         'StateConflict',
-        `${to} is in use, or a device is being moved from or to one of the two`,
+        msg`${to} is in use, or a device is being moved from or to one of the two`,
         {
           hint: 'Close it in the programs of the DRVM, or choose another device.',
         },
@@ -168,7 +168,7 @@ export class SystemFiles {
     }
     throw new DrvsError(
       'NodeUnreachable',
-      `the node of ${from} or of ${to} is not responding, or cannot open its device`,
+      msg`the node of ${from} or of ${to} is not responding, or cannot open its device`,
       {
         hint: 'Try again when both are up.',
       },

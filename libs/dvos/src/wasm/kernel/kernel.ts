@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import {
   EINTR,
   type Endpoint,
@@ -241,7 +241,10 @@ export class Kernel implements ProcessHost {
     if (!this.scheduler.makeLive(process) || !this.scheduler.makeLive(parent)) {
       this.scheduler.forget(process);
       this.#giveBack(process);
-      throw new DrvsError('InsufficientResources', `${what} does not fit in the process table of the node`);
+      throw new DrvsError(
+        'InsufficientResources',
+        msg`${what} does not fit in the process table of the node`,
+      );
     }
     process.copyFrom(parent);
     if (isLeaving) process.sleepUntil(Number.POSITIVE_INFINITY, true);
@@ -267,7 +270,7 @@ export class Kernel implements ProcessHost {
   #waiting(endpoint: Endpoint): GuestProcess {
     const process = this.#resident(endpoint);
     if (process.isSuspended && process.wait === Wait.ipc && !process.isFrozen) return process;
-    throw new DrvsError('StateConflict', `process ${process.pid} is not in a call`);
+    throw new DrvsError('StateConflict', msg`process ${process.pid} is not in a call`);
   }
 
   /** `reason` is reported with its exit status. */
@@ -386,7 +389,7 @@ export class Kernel implements ProcessHost {
     if (status !== OK) {
       throw new DrvsError(
         'StateConflict',
-        `process ${process.pid} cannot be frozen now (${statusName(status)})`,
+        msg`process ${process.pid} cannot be frozen now (${statusName(status)})`,
         {
           hint: 'Try again in a moment.',
         },
@@ -492,7 +495,7 @@ export class Kernel implements ProcessHost {
     const { pid, programHash, memoryPages } = outline;
     const module = this.modules.get(programHash);
     if (module === undefined) {
-      throw new DrvsError('MigrationFailed', `the program of process ${pid} is not on the target yet`);
+      throw new DrvsError('MigrationFailed', msg`the program of process ${pid} is not on the target yet`);
     }
     const bytes = memoryPages * PAGE_BYTES;
     const process = new GuestProcess(this, outline, module);
@@ -503,7 +506,7 @@ export class Kernel implements ProcessHost {
       if (hasBegun && !isMounted) process.prepareMachine(memoryPages);
     } catch (error) {
       this.#giveBack(process);
-      throw new DrvsError('MigrationFailed', `the target cannot accept process ${pid}: ${String(error)}`, {
+      throw new DrvsError('MigrationFailed', msg`the target cannot accept process ${pid}: ${String(error)}`, {
         cause: error,
       });
     }
@@ -678,7 +681,7 @@ export class Kernel implements ProcessHost {
   #resident(endpoint: Endpoint): GuestProcess {
     const process = this.#processes.get(endpoint);
     if (process === undefined || process.ending !== null) {
-      throw new DrvsError('NotFound', `there is no process at ${formatEndpoint(endpoint)} on this node`);
+      throw new DrvsError('NotFound', msg`there is no process at ${formatEndpoint(endpoint)} on this node`);
     }
     if (process === this.processor.current)
       throw new DrvsError('Internal', `process ${process.pid} is running`);
@@ -688,7 +691,7 @@ export class Kernel implements ProcessHost {
   #arriving(id: number): Arrival {
     const arrival = this.#arrivals.get(id);
     if (arrival === undefined)
-      throw new DrvsError('MigrationFailed', `no process is arriving by migration ${id}`);
+      throw new DrvsError('MigrationFailed', msg`no process is arriving by migration ${id}`);
     return arrival;
   }
 

@@ -1,5 +1,5 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { copyTarget } from '../../abi/copy-target.js';
 import type { ModuleMeta } from '../../loader/meta.js';
 import { PAGE_BYTES } from '../../loader/shared-memory.js';
@@ -108,7 +108,7 @@ export function captureTables(
       if (name === undefined) {
         throw new DrvsError(
           'MigrationFailed',
-          `table entry ${index} holds a function that cannot be identified on another node`,
+          msg`table entry ${index} holds a function that cannot be identified on another node`,
           {
             hint: 'The program stores functions in a table that were in no table at startup, so it cannot migrate.',
           },
@@ -276,7 +276,7 @@ export function applyPart(memory: Uint8Array, part: Uint8Array): void {
 }
 
 export function damaged(what: string): DrvsError {
-  return new DrvsError('MigrationFailed', `the process image is damaged: ${what}`, {
+  return new DrvsError('MigrationFailed', msg`the process image is damaged: ${what}`, {
     hint: 'The process stays where it was. Try again; if it repeats, check the network between the nodes.',
   });
 }

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { DEFAULT_TERMS, type ProcessTerms, reserveOf } from '../../abi/process-terms.js';
 import type { Modules } from './modules.js';
 
@@ -103,15 +103,15 @@ export class MemoryLedger {
     const needs = `${what} needs ${mib(bytes)}`;
     const limit = mib(this.limitBytes);
     if (bytes > this.limitBytes)
-      return new DrvsError('ProgramTooLarge', `${needs}; the DRVM has ${limit} for programs there`, {
+      return new DrvsError('ProgramTooLarge', msg`${needs}; the DRVM has ${limit} for programs there`, {
         hint: 'Give the DRVM more memory on that node, or start the program on a node where it has more.',
       });
     if (this.#isQuotaNearer(terms))
-      return new DrvsError('InsufficientResources', `${needs}, and ${this.shortage(terms)}`, {
+      return new DrvsError('InsufficientResources', msg`${needs}, and ${this.shortage(terms)}`, {
         hint: 'Stop other programs of the user on that node, or raise "memory" in /etc/limits.conf and log in again.',
       });
     const free = mib(this.freeBytes);
-    return new DrvsError('InsufficientResources', `${needs}; ${free} of ${limit} are free there`, {
+    return new DrvsError('InsufficientResources', msg`${needs}; ${free} of ${limit} are free there`, {
       hint: 'Stop other programs of the DRVM on that node, or choose another node.',
     });
   }

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { PAGE_BYTES } from '../../loader/shared-memory.js';
 import { PART_PAGES } from './machine-state.js';
 import { type GuestProcess, Wait } from './process.js';
@@ -52,7 +52,7 @@ export class PostCopy {
         failed: (cause) => {
           this.failure = new DrvsError(
             'MigrationFailed',
-            `post-copy has failed at the target: ${cause.message}`,
+            msg`post-copy has failed at the target: ${cause.message}`,
             {
               hint: 'The process stays where it was. Migrate it with pre-copy.',
               cause,

@@ -1,5 +1,10 @@
-import type { PowerDriverName, PowerReadingView } from '@drvs/contracts';
-import { DrvsError } from '@drvs/contracts';
+import {
+  DrvsError,
+  type Localizable,
+  msg,
+  type PowerDriverName,
+  type PowerReadingView,
+} from '@drvs/contracts';
 
 /** What a driver reads. `unknown`: it cannot read, or there was no response. */
 export type PowerReading = Pick<PowerReadingView, 'power' | 'watts' | 'detail'>;
@@ -26,7 +31,7 @@ export const unread = (detail: string): PowerReading => ({ power: 'unknown', wat
 
 export const driverFailed = (
   driver: PowerDriverName,
-  message: string,
+  message: Localizable,
   hint: string,
   cause?: unknown,
-): DrvsError => new DrvsError('PowerFailed', `${driver}: ${message}`, { hint, cause });
+): DrvsError => new DrvsError('PowerFailed', msg`${driver}: ${message}`, { hint, cause });

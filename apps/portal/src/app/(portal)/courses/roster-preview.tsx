@@ -21,7 +21,7 @@ export function RosterPreview({
   const tLists = useTranslations('lists');
   const format = useFormatter();
   const { amount } = useAmounts();
-  const { rows, notices, absent, each, endsAt } = roster;
+  const { rows, noticeTexts, absent, each, endsAt } = roster;
   const team = [t('team'), (row: Row) => row.team] as const;
   const drvms = new Set(rows.flatMap(({ drvm, isNewDrvm }) => (isNewDrvm ? [drvm] : []))).size;
   const shownAbsent = absent.slice(0, MAX_ABSENT_SHOWN);
@@ -29,7 +29,7 @@ export function RosterPreview({
     <Stack gap="xs">
       <ImportRows
         rows={rows}
-        notices={notices}
+        notices={noticeTexts ?? []}
         maxHeight={maxHeight}
         isStale={isStale}
         columns={[

@@ -76,7 +76,7 @@ export function ImportPeopleDialog({
         {result && (
           <ImportRows
             rows={result.rows.map(withRowError)}
-            notices={result.notices}
+            notices={result.noticeTexts ?? []}
             isStale={preview.isStale}
             maxHeight="38vh"
             columns={[

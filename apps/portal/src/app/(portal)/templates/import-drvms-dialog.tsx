@@ -62,7 +62,7 @@ export function ImportDrvmsDialog({ templateId, onClose }: { templateId?: string
         {result && (
           <ImportRows
             rows={result.rows.map(withRowError)}
-            notices={result.notices}
+            notices={result.noticeTexts ?? []}
             isStale={preview.isStale}
             maxHeight="36vh"
             columns={[

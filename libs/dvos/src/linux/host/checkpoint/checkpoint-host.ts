@@ -2,7 +2,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { DrvsError, type TaskIdentity } from '@drvs/contracts';
+import { DrvsError, msg, type TaskIdentity } from '@drvs/contracts';
 import { unlessAborted } from '@drvs/drvmm-core/async';
 import { program } from '../../../host/programs.js';
 import { ociSpec } from '../oci-spec.js';
@@ -95,7 +95,7 @@ export class CheckpointHost {
     throw pinnedError(
       isInMemory
         ? 'one of its programs runs from a memfd; run it from a file'
-        : `it has the device ${device} mounted; detach that from the DRVM and start the task again`,
+        : msg`it has the device ${device} mounted; detach that from the DRVM and start the task again`,
     );
   }
 

@@ -1,5 +1,6 @@
 /** Tells whether a restored task has the files that it had when it was saved. CRIU reopens them by name, and checks little else. */
 
+import { type Localizable, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
@@ -64,7 +65,7 @@ export function differenceOf(
   saved: readonly SavedFile[],
   restored: readonly (FileStatus & { path: string })[],
   { hasSameInodes, hasLostLocks }: Comparison,
-): string | undefined {
+): Localizable | undefined {
   const byPath = Map.groupBy(restored, ({ path }) => path);
   const isSame = (a: FileStatus, b: FileStatus): boolean =>
     hasSameInodes
@@ -72,7 +73,7 @@ export function differenceOf(
       : a.version === b.version;
   for (const file of saved) {
     const now = byPath.get(file.path)?.find((each) => isSame(file, each));
-    if (now === undefined) return `its open file ${file.path} was replaced after it was saved`;
+    if (now === undefined) return msg`its open file ${file.path} was replaced after it was saved`;
     if (hasLostLocks && file.isLocked && now.version !== file.version)
       return `${file.path} was locked when it was saved, and has been written since`;
   }

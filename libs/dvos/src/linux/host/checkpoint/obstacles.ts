@@ -1,7 +1,7 @@
 /** Why a task must stay where it is. Each reason says what the task does, and what would let it move. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, reviveMessage } from '@drvs/contracts';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
 import { hostProgramFolder } from '../init-program.js';
@@ -34,24 +34,24 @@ const CRIU_REFUSALS: readonly [RegExp, string][] = [
 ];
 
 /** The task runs on, and is shown as pinned. File names are the guest's, so controls are dropped. */
-export function pinnedError(reason: string, details: object = {}): DrvsError {
-  const pinned = reason.replace(/\p{Cc}/gu, ' ');
-  return new DrvsError('MigrationFailed', pinned, { details: { ...details, pinned } });
+export function pinnedError(reason: Localizable, details: object = {}): DrvsError {
+  const pinned = String(reason).replace(/\p{Cc}/gu, ' ');
+  return new DrvsError('MigrationFailed', reviveMessage(pinned, reason), { details: { ...details, pinned } });
 }
 
 /** Puts the cause and its remedy before CRIU's own words, where they are known. */
-export function explainRefusal(refusal: string): string {
+export function explainRefusal(refusal: string): Localizable {
   const explanation = CRIU_REFUSALS.find(([pattern]) => pattern.test(refusal))?.[1];
-  return explanation ? `${explanation} (CRIU: ${refusal})` : `CRIU cannot save it: ${refusal}`;
+  return explanation ? msg`${explanation} (CRIU: ${refusal})` : `CRIU cannot save it: ${refusal}`;
 }
 
 /** A position in a directory means nothing in a copy of it, so entries would be skipped or repeated. */
-export function directoryObstacle(files: readonly OpenFile[]): string | undefined {
+export function directoryObstacle(files: readonly OpenFile[]): Localizable | undefined {
   const path = files.find(
     (file) =>
       !DIRECTORY_ENDS.includes(file.directoryOffset ?? '0') && !/^\/(home|proc)(\/|$)/.test(file.path),
   )?.path;
-  return path && `it is in the middle of listing ${path}; it can move once it has finished`;
+  return path && msg`it is in the middle of listing ${path}; it can move once it has finished`;
 }
 
 /**
@@ -61,7 +61,7 @@ export function directoryObstacle(files: readonly OpenFile[]): string | undefine
 export async function hiddenLockObstacle(
   pool: string,
   files: readonly OpenFile[],
-): Promise<string | undefined> {
+): Promise<Localizable | undefined> {
   const unknown = distinctFiles(files.filter(({ isLocked }) => isLocked !== undefined)).filter(
     ({ isLocked }) => !isLocked,
   );
@@ -72,17 +72,19 @@ export async function hiddenLockObstacle(
   const path = unknown.find(({ link }) => link === locked)?.path;
   return (
     path &&
-    `its open file ${path} is locked, and locks on a FUSE pool cannot move; it can move once that is unlocked`
+    msg`its open file ${path} is locked, and locks on a FUSE pool cannot move; it can move once that is unlocked`
   );
 }
 
 /** Such a connection leaves through the node, and has the node's address. */
-export async function connectionObstacle(pid: number): Promise<string | undefined> {
+export async function connectionObstacle(pid: number): Promise<Localizable | undefined> {
   const tables = await Promise.all(
     ['tcp', 'tcp6'].map((name) => readFile(`/proc/${pid}/net/${name}`, 'utf8').catch(() => '')),
   );
   const [peer] = externalPeers(tables.join('\n'));
-  return peer && `it is connected to ${peer}, outside the DRVM; it can move once that connection is closed`;
+  return (
+    peer && msg`it is connected to ${peer}, outside the DRVM; it can move once that connection is closed`
+  );
 }
 
 /** @param table as /proc/net/tcp or tcp6 on a little-endian host. Tasks have no IPv6 route. */
@@ -111,20 +113,20 @@ export function sharingObstacles(
   own: readonly OpenFile[],
   others: readonly OpenFile[],
   fifos: ReadonlySet<string>,
-): { always?: string; mapping?: string } {
+): { always?: Localizable; mapping?: Localizable } {
   const keyOf = ({ inode, path }: OpenFile): string => `${inode} ${path}`;
   const theirs = Map.groupBy(others, keyOf);
-  const obstacles: { always?: string; mapping?: string } = {};
+  const obstacles: { always?: Localizable; mapping?: Localizable } = {};
   const remedy = 'run both programs in one task, or wait until one has closed it';
   for (const file of own) {
     for (const other of theirs.get(keyOf(file)) ?? []) {
       const isWritten = file.isWritable || other.isWritable;
       if (fifos.has(file.path))
-        obstacles.always = `it shares the FIFO ${file.path} with another task; ${remedy}`;
+        obstacles.always = msg`it shares the FIFO ${file.path} with another task; ${remedy}`;
       else if (file.isDeleted && isWritten)
-        obstacles.always = `it shares the deleted file ${file.path} with another task; ${remedy}`;
+        obstacles.always = msg`it shares the deleted file ${file.path} with another task; ${remedy}`;
       else if (file.isSharedMapping && other.isSharedMapping && isWritten)
-        obstacles.mapping = `it shares memory with another task through ${file.path}; ${remedy}`;
+        obstacles.mapping = msg`it shares memory with another task through ${file.path}; ${remedy}`;
     }
   }
   return obstacles;

@@ -114,12 +114,12 @@ describe('a restored file', () => {
 
   test('must not be another file, even with the same inode number', () => {
     for (const change of [{ inode: '6' }, { bornAt: '12.5' }, { path: '/home/g' }])
-      expect(compare(change)).toContain('/home/f was replaced');
+      expect(String(compare(change))).toContain('/home/f was replaced');
   });
 
   test('must be unchanged in a pool that was copied', () => {
     expect(compare({ inode: '6' }, { hasSameInodes: false })).toBeUndefined();
-    expect(compare({ version: '3@12' }, { hasSameInodes: false })).toContain('replaced');
+    expect(String(compare({ version: '3@12' }, { hasSameInodes: false }))).toContain('replaced');
   });
 
   test('must be unchanged if the task has lost its lock on it', () => {
@@ -156,7 +156,7 @@ test('memory that two tasks share through a file ties them only if one writes', 
   });
   const obstacles = (own, other) => sharingObstacles([own], [other], new Set());
   expect(obstacles(mapping(false), mapping(true))).toEqual({
-    mapping: expect.stringContaining('/home/db-shm'),
+    mapping: expect.objectContaining({ values: expect.arrayContaining(['/home/db-shm']) }),
   });
   expect(obstacles(mapping(false), mapping(false))).toEqual({});
   expect(obstacles(mapping(true), mapping(true, '6'))).toEqual({});

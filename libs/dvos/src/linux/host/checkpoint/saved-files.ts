@@ -4,6 +4,7 @@
  */
 import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { hostMounts, mountOf } from '../mounts.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
@@ -119,7 +120,7 @@ export class SavedFiles {
       holdsLocks: holdsSharedLock(open),
       homeInode,
       files,
-      sharedMemory: mapping,
+      sharedMemory: mapping?.toString(),
       unwatchedSinceMs,
     };
   }
@@ -177,7 +178,7 @@ export class SavedFiles {
     // Otherwise no other copy is left, and all other tasks were stopped too, or the task has been lost.
     if (watched !== undefined && purpose === 'move' && !holdsLocks)
       throw pinnedError(
-        `it watches ${watched} with inotify, and would miss a change; it can move while that is quiet`,
+        msg`it watches ${watched} with inotify, and would miss a change; it can move while that is quiet`,
       );
   }
 

@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 
 /** What placing a process needs to know of a node. */
 export interface PlacementCandidate {
@@ -42,7 +42,7 @@ export function placeProcess(candidates: readonly PlacementCandidate[], bytes: n
     if (bytes > largest) {
       throw new DrvsError(
         'ProgramTooLarge',
-        `${what} needs ${mib(bytes)} of memory; the DRVM has at most ${mib(largest)} for programs on a node`,
+        msg`${what} needs ${mib(bytes)} of memory; the DRVM has at most ${mib(largest)} for programs on a node`,
         { hint: 'Give the DRVM more memory, or build the program with a smaller initial memory.' },
       );
     }
@@ -52,7 +52,7 @@ export function placeProcess(candidates: readonly PlacementCandidate[], bytes: n
     );
     throw new DrvsError(
       'InsufficientResources',
-      `${what} needs ${mib(bytes)} of memory; free: ${free.join(', ')}`,
+      msg`${what} needs ${mib(bytes)} of memory; free: ${free.join(', ')}`,
       {
         hint: 'Stop other programs of the DRVM, or give it more memory.',
       },

@@ -147,7 +147,14 @@ export function MembersPanel({
   );
 }
 
-function Collection({ path, at, outcome, files, detail }: NonNullable<Members[number]['collection']>) {
+function Collection({
+  path,
+  at,
+  outcome,
+  files,
+  detail,
+  detailText,
+}: NonNullable<Members[number]['collection']>) {
   const t = useTranslations('courses');
   const format = useFormatter();
   const translate = useErrorText();
@@ -158,7 +165,7 @@ function Collection({ path, at, outcome, files, detail }: NonNullable<Members[nu
       </Tag>
       <Text size="xs" c="dimmed" maw={260} style={{ overflowWrap: 'anywhere' }}>
         {path} · {format.dateTime(new Date(at), { dateStyle: 'short', timeStyle: 'short' })}
-        {(outcome === 'partial' || outcome === 'failed') && ` · ${translate(detail)}`}
+        {(outcome === 'partial' || outcome === 'failed') && ` · ${translate(detailText ?? detail)}`}
       </Text>
     </>
   );

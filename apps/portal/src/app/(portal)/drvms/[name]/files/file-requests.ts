@@ -75,15 +75,15 @@ const away = (): CombinedError => new CombinedError({ networkError: new Error('n
 
 /** Converts a REST problem to a GraphQL error. */
 function failure(status: number, text: string, headers: Headers): CombinedError {
-  let problem: { code?: string; detail?: string; title?: string; hint?: string } = {};
+  let problem: { code?: string; detail?: string; title?: string; hint?: string; texts?: object } = {};
   try {
     problem = JSON.parse(text);
   } catch {
     return new CombinedError({ networkError: new Error(`${status}`), response: { status } });
   }
-  const { code, detail, title, hint } = problem;
+  const { code, detail, title, hint, texts } = problem;
   return new CombinedError({
-    graphQLErrors: [{ message: detail ?? title ?? `${status}`, extensions: { code, hint } }],
+    graphQLErrors: [{ message: detail ?? title ?? `${status}`, extensions: { code, hint, texts } }],
     response: { status, headers },
   });
 }

@@ -1,0 +1,62 @@
+/**
+ * Texts that a client can show in another language. As in gettext, the English text is the id of a message, with
+ * `{0}`, `{1}`, … in place of its values. A text without values is a plain string, and is its own id.
+ */
+export type Localizable = string | MessageDescriptor;
+
+export type MessageDescriptor = { id: string; values: Localizable[] };
+
+export type ErrorTexts = { message: Localizable; hint?: Localizable };
+
+/** Reads as English wherever it is converted to a string. */
+class Message implements MessageDescriptor {
+  constructor(
+    readonly id: string,
+    readonly values: Localizable[],
+  ) {}
+
+  toString(): string {
+    return localize(this);
+  }
+}
+
+/** Tags a template literal, so that its values stay apart from its words. A value may be another message. */
+export function msg(literals: TemplateStringsArray, ...values: unknown[]): Localizable {
+  return new Message(
+    literals.reduce((id, literal, nth) => `${id}{${nth - 1}}${literal}`),
+    values.map((value) => (value instanceof Message ? value : String(value))),
+  );
+}
+
+/** Like `join`, for messages: each item is translated, so none may be users' text. */
+export function joinMessages(items: readonly Localizable[], separator: string): Localizable {
+  if (items.length < 2) return items[0] ?? '';
+  return new Message(items.map((_, nth) => `{${nth}*}`).join(separator), [...items]);
+}
+
+/** Replaces a text, such as a path, in the values of a message. */
+export function replaceValue(text: Localizable, from: string, to: string): Localizable {
+  if (typeof text === 'string') return text.replace(from, () => to);
+  return new Message(
+    text.id,
+    text.values.map((value) => replaceValue(value, from, to)),
+  );
+}
+
+/** Restores a message that was sent or stored beside its English text. The English text wins if the two differ. */
+export function reviveMessage(english: string, text: Localizable | undefined): Localizable {
+  if (typeof text !== 'object') return english;
+  return localize(text) === english ? new Message(text.id, text.values) : english;
+}
+
+/**
+ * Looks the text up, and fills in its values. What the catalog lacks stays in English.
+ * A value that is a message is translated. A plain one is not, unless the translation says `{0*}`, as for a state's name.
+ */
+export function localize(text: Localizable, catalog?: ReadonlyMap<string, string>): string {
+  if (typeof text === 'string') return catalog?.get(text) ?? text;
+  return localize(text.id, catalog).replace(/\{(\d+)(\*?)\}/g, (placeholder, nth: string, star: string) => {
+    const value = text.values[Number(nth)] ?? placeholder;
+    return typeof value === 'string' && !star ? value : localize(value, catalog);
+  });
+}
