@@ -17,7 +17,7 @@ import type { Database } from '../../apps/api/src/platform/database/database.js'
 import { newId } from '../../apps/api/src/platform/database/new-id.js';
 import { LedgerSession } from '../../apps/api/src/platform/jobs/ledger-session.js';
 import { AgentPeer } from '../support/agent-peer.js';
-import { type ApiAnswer, ApiClient, startApi, type TestApi } from '../support/api.js';
+import { ApiClient, type ApiResponse, startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 
@@ -105,7 +105,7 @@ async function create(body: object = {}): Promise<DrvmView> {
 const show = async (): Promise<DrvmView> => (await api.admin.get<DrvmView>('/drvms/fisica')).expect(200);
 const ended = async ({ id }: OperationView): Promise<OperationView> =>
   (await api.admin.get<OperationView>(`/operations/${id}/wait?timeoutSeconds=120`)).expect(200);
-const ask = <T = OperationView>(body: object, headers?: Record<string, string>): Promise<ApiAnswer<T>> =>
+const ask = <T = OperationView>(body: object, headers?: Record<string, string>): Promise<ApiResponse<T>> =>
   api.admin.patch<T>('/drvms/fisica', body, headers);
 const resized = async (body: object): Promise<OperationView> => ended((await ask(body)).expect(202));
 const refused = async (body: object, status: number): Promise<Problem> =>

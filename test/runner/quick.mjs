@@ -7,7 +7,7 @@ const INCLUDED = [
   'test/{portal,runner}/**',
   'test/packages/manifests.test.ts',
   'test/api/{accounts,allocation,apply,client,courses,graphql,manual-links,one-origin,processes-files}.test.ts',
-  'test/conformance/{batch,commands,home-failover,kinds,linux-on,processes,shell,terminals}.test.ts',
+  'test/conformance/{batch,commands,kinds,linux-on,primary-failover,processes,shell,terminals}.test.ts',
   'test/e2e/{main-job,portal}.test.ts',
 ];
 

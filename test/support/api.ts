@@ -10,7 +10,7 @@ import { sha256 } from '../../apps/api/src/platform/access/secrets.js';
 import { type Config, readConfig } from '../../apps/api/src/platform/config/config.js';
 import { Database } from '../../apps/api/src/platform/database/database.js';
 import { AGENT_VERSION } from '../../apps/node-agent/src/version.js';
-import { DocumentedAnswers } from './documented-answers.js';
+import { DocumentedResponses } from './documented-responses.js';
 
 /** What the first start writes down. */
 export interface Bootstrap {
@@ -74,7 +74,7 @@ export async function startApi(databaseUrl: string, overrides: Partial<Config> =
 export const holdOperations = (api: TestApi): Promise<void> =>
   api.app.get(OperationQueue, { strict: false }).stop();
 
-export class ApiAnswer<T> {
+export class ApiResponse<T> {
   constructor(
     readonly status: number,
     readonly body: T,
@@ -96,16 +96,16 @@ export class ApiClient {
     readonly token: string | null,
   ) {}
 
-  get<T = unknown>(path: string, headers?: Record<string, string>): Promise<ApiAnswer<T>> {
+  get<T = unknown>(path: string, headers?: Record<string, string>): Promise<ApiResponse<T>> {
     return this.send('GET', path, undefined, headers);
   }
-  post<T = unknown>(path: string, body?: unknown, headers?: Record<string, string>): Promise<ApiAnswer<T>> {
+  post<T = unknown>(path: string, body?: unknown, headers?: Record<string, string>): Promise<ApiResponse<T>> {
     return this.send('POST', path, body, headers);
   }
-  patch<T = unknown>(path: string, body: unknown, headers?: Record<string, string>): Promise<ApiAnswer<T>> {
+  patch<T = unknown>(path: string, body: unknown, headers?: Record<string, string>): Promise<ApiResponse<T>> {
     return this.send('PATCH', path, body, headers);
   }
-  delete<T = unknown>(path: string, headers?: Record<string, string>): Promise<ApiAnswer<T>> {
+  delete<T = unknown>(path: string, headers?: Record<string, string>): Promise<ApiResponse<T>> {
     return this.send('DELETE', path, undefined, headers);
   }
 
@@ -114,7 +114,7 @@ export class ApiClient {
     path: string,
     body?: unknown,
     headers: Record<string, string> = {},
-  ): Promise<ApiAnswer<T>> {
+  ): Promise<ApiResponse<T>> {
     const answer = await fetch(`${this.url}/api/v1${path}`, {
       method,
       headers: {
@@ -126,9 +126,9 @@ export class ApiClient {
     });
     const text = await answer.text();
     const value: unknown = text === '' ? null : JSON.parse(text);
-    const documented = await DocumentedAnswers.of(this.url);
+    const documented = await DocumentedResponses.of(this.url);
     documented.check(method, `/api/v1${path}`, answer.status, answer.headers.get('content-type'), value);
-    return new ApiAnswer(answer.status, value as T, answer.headers);
+    return new ApiResponse(answer.status, value as T, answer.headers);
   }
 }
 

@@ -4,7 +4,7 @@ import { Database } from '../../apps/api/src/platform/database/database.js';
 
 import { AgentPeer } from './agent-peer.js';
 import { startApi, type TestApi } from './api.js';
-import { DocumentedAnswers } from './documented-answers.js';
+import { DocumentedResponses } from './documented-responses.js';
 import { exclusively } from './exclusive-database.js';
 import { startPostgres } from './postgres.js';
 
@@ -138,7 +138,7 @@ export class TestCluster {
     });
     const text = await response.text();
     const answer: unknown = text === '' ? undefined : JSON.parse(text);
-    const documented = await DocumentedAnswers.of(this.api.url);
+    const documented = await DocumentedResponses.of(this.api.url);
     documented.check(
       method,
       `/api/v1/${path}`,

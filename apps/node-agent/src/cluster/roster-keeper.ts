@@ -4,7 +4,7 @@ import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Roster, type RosterReport } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
-import { ConsensusNode, groupOfRaftFrame, VOTERS_MOST } from '@drvs/drvmm-core/membership';
+import { ConsensusNode, groupOfRaftFrame, MAX_VOTERS } from '@drvs/drvmm-core/membership';
 import { readJson, writeDurably } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import type { Log } from '../log.js';
@@ -110,7 +110,7 @@ export class RosterKeeper {
     const all = [...this.#members.keys()];
     const up = all.filter((number) => this.options.isAlive(this.#members.get(number)!.name));
     // A silent voter loses its vote only when another agent can take it.
-    const present = up.length >= VOTERS_MOST ? up : all;
+    const present = up.length >= MAX_VOTERS ? up : all;
     // SWIM is slow to notice a death, and a vote for a dead learner can cost the quorum.
     void this.#leading.keepVoters(present, new Set(up), (number) => heard.has(number));
   }

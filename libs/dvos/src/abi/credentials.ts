@@ -6,7 +6,7 @@ const Id = z
   .min(0)
   .max(2 ** 31 - 1);
 /** Groups that a process may have besides its own. */
-export const GROUPS_MOST = 64;
+export const MAX_GROUPS = 64;
 
 /**
  * Who a process is, as in POSIX: its user and its group, real, effective and saved, and its other groups. A child begins with
@@ -19,7 +19,7 @@ export const Credentials = z.object({
   gid: Id,
   egid: Id,
   sgid: Id,
-  groups: z.array(Id).max(GROUPS_MOST),
+  groups: z.array(Id).max(MAX_GROUPS),
 });
 export type Credentials = Readonly<z.infer<typeof Credentials>>;
 

@@ -47,5 +47,5 @@ export const LIMIT_NAMES: ReadonlyMap<number, LimitName> = new Map([
 ]);
 
 /** What it may have now. */
-export const mostOf = ({ limits }: ProcessTerms, name: LimitName): number =>
+export const softLimitOf = ({ limits }: ProcessTerms, name: LimitName): number =>
   limits[name].soft ?? Number.POSITIVE_INFINITY;

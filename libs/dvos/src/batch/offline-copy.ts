@@ -4,8 +4,8 @@ import { readdir } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { DrvsError, msg, type RpcPeer } from '@drvs/contracts';
 import { z } from 'zod';
-import { keepAside } from '../storage/durability/remains.js';
-import { ArrivingFolder } from '../storage/transfer/arrival.js';
+import { moveToLostAndFound } from '../storage/durability/lost-and-found.js';
+import { IncomingFolder } from '../storage/transfer/incoming-folder.js';
 import { hostFiles } from '../storage/vfs/host-files.js';
 import { JOURNAL_FILE } from './job-journal.js';
 
@@ -57,8 +57,8 @@ export async function sendCopy(
 /** For a container that is not the primary. */
 export function receiveCopies(rpc: RpcPeer, dataFolder: string, diskBytes: () => number): void {
   const staging = join(dataFolder, 'arriving');
-  let arriving: { key: string; folder: ArrivingFolder } | null = null;
-  const folderOf = (key: string): ArrivingFolder => {
+  let arriving: { key: string; folder: IncomingFolder } | null = null;
+  const folderOf = (key: string): IncomingFolder => {
     if (arriving?.key === key) return arriving.folder;
     throw new DrvsError('StateConflict', 'another copy has started in the meantime');
   };
@@ -77,7 +77,7 @@ export function receiveCopies(rpc: RpcPeer, dataFolder: string, diskBytes: () =>
     arriving?.folder.close();
     rmSync(staging, { recursive: true, force: true });
     mkdirSync(staging, { mode: 0o700 });
-    arriving = { key, folder: new ArrivingFolder(staging) };
+    arriving = { key, folder: new IncomingFolder(staging) };
     return {};
   });
   rpc.handle('copy.part', (params, { body }) => {
@@ -99,7 +99,7 @@ export function receiveCopies(rpc: RpcPeer, dataFolder: string, diskBytes: () =>
     const { key } = Copy.parse(params);
     await folderOf(key).sync();
     folderOf(key).close();
-    keepAside(dataFolder, [join(dataFolder, FILES), join(dataFolder, JOURNAL_FILE)]);
+    moveToLostAndFound(dataFolder, [join(dataFolder, FILES), join(dataFolder, JOURNAL_FILE)]);
     for (const name of [JOURNAL_FILE, FILES]) renameSync(join(staging, name), join(dataFolder, name));
     hostFiles.syncFolder(dataFolder);
     return {};

@@ -79,7 +79,7 @@ export class ForwardedCall {
   }
 
   /** The last attempt's response does not count what was lost before it. */
-  answer(response: unknown): unknown {
+  finalResponse(response: unknown): unknown {
     if (!STREAMING_METHODS.has(this.context.method as ContainerMethod)) return response;
     const { nextOffset } = response as { nextOffset?: number };
     const lostAtEnd = nextOffset === undefined ? 0 : nextOffset - (this.params as { offset: number }).offset;
@@ -96,7 +96,7 @@ export function redirectTo(place: HomePlace, name: string): DrvsError {
 }
 
 /** The place that `redirectTo` named; null for any other error. */
-export function elsewhere(error: unknown): HomePlace | null {
+export function redirectTargetOf(error: unknown): HomePlace | null {
   if (!(error instanceof DrvsError) || error.code !== 'ContainerUnreachable') return null;
   const { home: index, homeEpoch: epoch } = error.details ?? {};
   const place = HomePlace.safeParse({ index, epoch });

@@ -2,7 +2,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type RpcContext } from '@drvs/contracts';
 import type { Transport } from '@drvs/drvmm-core';
-import { elsewhere, ForwardedCall, PrimaryUnreachable, WAITING_METHODS } from '../driver/forwarded-call.js';
+import {
+  ForwardedCall,
+  PrimaryUnreachable,
+  redirectTargetOf,
+  WAITING_METHODS,
+} from '../driver/forwarded-call.js';
 import { type DrvmMethod, forward, invoke, type Params, type Reply } from '../driver/methods.js';
 import { linuxMethods } from './primary/methods.js';
 import type { Role } from './role.js';
@@ -32,10 +37,12 @@ export class Requests {
     for (let attempt = 1; ; attempt++) {
       const { epoch } = role.place;
       try {
-        return call.answer(await this.#route(method, call.params as Params<M>, call.context)) as Reply<M>;
+        return call.finalResponse(
+          await this.#route(method, call.params as Params<M>, call.context),
+        ) as Reply<M>;
       } catch (error) {
         context.signal.throwIfAborted();
-        const place = elsewhere(error);
+        const place = redirectTargetOf(error);
         if (place !== null) role.learn(place);
         const hasMoved = role.place.epoch > epoch;
         const isGone = DrvsError.from(error).code === 'NodeUnreachable' && call.isRepeatable && hasMoved;

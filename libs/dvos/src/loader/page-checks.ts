@@ -12,7 +12,7 @@ import {
 import { parseModule, type Range, writeType } from './module.js';
 import { F32, F64, I32, I64, V128 } from './operand-types.js';
 import { changeSections, extended, Section } from './sections.js';
-import { importSharedMemory, PAGE_BYTES, PAGES_MOST } from './shared-memory.js';
+import { importSharedMemory, MAX_PAGES, PAGE_BYTES } from './shared-memory.js';
 import { GUEST, skipLocals } from './unwinding.js';
 
 /**
@@ -27,7 +27,7 @@ import { GUEST, skipLocals } from './unwinding.js';
 
 /** An imported shared memory: a byte for each page, not 0 while it is missing; at FAULT_AT a u32 address and a u32 length. */
 export const PAGE_TABLE = 'page_table';
-export const FAULT_AT = PAGES_MOST;
+export const FAULT_AT = MAX_PAGES;
 const PAGE_TABLE_INDEX = GUEST + 1;
 /** The widest load or store, bytes. */
 const ACCESS_BYTES = 16;

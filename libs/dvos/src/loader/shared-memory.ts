@@ -9,7 +9,7 @@ const GUEST_MEMORY = 'guest_memory';
 export const CARD_TABLE = 'card_table';
 /** Bytes of a WebAssembly page, and how many pages a memory may have. */
 export const PAGE_BYTES = 65_536;
-export const PAGES_MOST = 65_536;
+export const MAX_PAGES = 65_536;
 
 const WITHOUT_MAXIMUM = 0;
 const SHARED_WITH_MAXIMUM = 3;
@@ -48,7 +48,7 @@ export function withGuestMemory(
 
 /** The import section with one more memory, of any size. */
 export function importSharedMemory(imports: BinaryReader, name: string): BinaryWriter {
-  return importMemory(imports, name).u8(SHARED_WITH_MAXIMUM).u32(0).u32(PAGES_MOST);
+  return importMemory(imports, name).u8(SHARED_WITH_MAXIMUM).u32(0).u32(MAX_PAGES);
 }
 
 /** Its limits are to follow. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { DrvsError, msg } from '@drvs/contracts';
 import type { Instrument } from '../driver/container.js';
 import { LOADER_VERSION } from '../loader/meta.js';
-import { giveMemoryBack } from './kernel/give-memory-back.js';
+import { collectGarbage } from './kernel/collect-garbage.js';
 import type { LoadingMemory } from './kernel/modules.js';
 
 /** Instrumented programs kept on disk; the longest unused go first. */
@@ -86,7 +86,7 @@ export class Programs {
     for (;;) {
       const run = this.#tryInstrument(hash, read());
       if (run !== null) return run;
-      giveMemoryBack();
+      collectGarbage();
       await Promise.allSettled(this.#instrumenting);
     }
   }
@@ -98,13 +98,13 @@ export class Programs {
     if (this.#heldBytes > 0 && this.memory && bytes > this.memory.freeBytes) return null;
     const reservation = this.memory?.borrow("loading the program on the DRVM's primary node", bytes);
     // Hashing the file has left a copy of it.
-    if (bytes > 0) giveMemoryBack();
+    if (bytes > 0) collectGarbage();
     this.#heldBytes += length;
     const run = this.instrument(hash, program).finally(() => {
       this.#instrumenting.delete(run);
       this.#heldBytes -= length;
       reservation?.[Symbol.dispose]();
-      if (bytes > 0) setImmediate(giveMemoryBack);
+      if (bytes > 0) setImmediate(collectGarbage);
     });
     this.#instrumenting.add(run);
     return run;

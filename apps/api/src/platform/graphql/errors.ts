@@ -3,7 +3,7 @@ import { type ExecutionResult, GraphQLError } from 'graphql';
 import { toPublicError } from '../http/problem.filter.js';
 
 /** A document can be wrong in very many places; the first ones are enough. */
-export const FAULTS_MAX = 10;
+export const MAX_FAULTS = 10;
 
 /**
  * Errors as GraphQL returns them: the message, and in `extensions` the same code, hint, field and texts as REST.
@@ -29,7 +29,7 @@ export function formatThrown(thrown: unknown, log: (message: string, cause: stri
 function faultsIn(error: GraphQLError): GraphQLError[] {
   const { errors } = (error.originalError ?? {}) as { errors?: unknown };
   const faults = Array.isArray(errors)
-    ? errors.filter((fault): fault is GraphQLError => fault instanceof GraphQLError).slice(0, FAULTS_MAX)
+    ? errors.filter((fault): fault is GraphQLError => fault instanceof GraphQLError).slice(0, MAX_FAULTS)
     : [];
   return faults.length === 0 ? [error] : faults;
 }

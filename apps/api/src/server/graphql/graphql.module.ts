@@ -49,7 +49,7 @@ import { MaintenanceModule } from '../../orchestration/maintenance/maintenance.m
 import { PlansModule } from '../../orchestration/plans/plans.module.js';
 import { PowerModule } from '../../orchestration/power/power.module.js';
 import { SchedulesModule } from '../../orchestration/schedules/schedules.module.js';
-import { FAULTS_MAX, formatErrors } from '../../platform/graphql/errors.js';
+import { formatErrors, MAX_FAULTS } from '../../platform/graphql/errors.js';
 import { isOwnOrigin } from '../../platform/http/own-origin.js';
 import { requireValidInput } from '../../platform/http/valid-input.js';
 import { RateLimits } from '../../platform/rate-limits/rate-limits.js';
@@ -136,7 +136,7 @@ function configuration(
     ide: false,
     jit: 1,
     allowBatchedQueries: true,
-    graphql: { parseOptions: { maxTokens: MAX_TOKENS }, validateOptions: { maxErrors: FAULTS_MAX } },
+    graphql: { parseOptions: { maxTokens: MAX_TOKENS }, validateOptions: { maxErrors: MAX_FAULTS } },
     errorFormatter: (execution: ExecutionResult) =>
       formatErrors(execution, (message, cause) => logger.error(message, cause)),
     context: async (request: FastifyRequest, reply: FastifyReply): Promise<GraphqlContext> => {

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
-import { elsewhere } from '../../driver/forwarded-call.js';
+import { redirectTargetOf } from '../../driver/forwarded-call.js';
 import { logFailure } from '../../driver/log-failure.js';
 import { callPeer, NO_TIMEOUT, type SliceReport } from '../slice/protocol.js';
 import type { NodeLoad } from './placement.js';
@@ -70,7 +70,7 @@ export class Nodes {
         await this.#join(index, member, isCurrent);
       } catch (error) {
         if (!isCurrent()) return;
-        if (elsewhere(error) !== null) return this.primary.o.superseded();
+        if (redirectTargetOf(error) !== null) return this.primary.o.superseded();
         member.failure = DrvsError.from(error);
         this.#admit(index, member.failure.message).catch(logFailure('refusing a slice'));
         void delay(JOIN_RETRY_MS, undefined, { ref: false }).then(() =>

@@ -9,7 +9,7 @@ import {
 import { checkUse } from '../../driver/container-use.js';
 import type { DrvmMethod, Params, Reply } from '../../driver/methods.js';
 import { commonStatus } from '../../driver/status.js';
-import { giveMemoryBack } from '../../wasm/kernel/give-memory-back.js';
+import { collectGarbage } from '../../wasm/kernel/collect-garbage.js';
 import { SUPERVISION } from '../servers/rs/rs.js';
 import { BYTES_PER_SECOND_OF_MBPS, ContainerParts, type MolContainerOptions, placeIn } from './parts.js';
 
@@ -125,7 +125,7 @@ export class MolContainer implements DvosContainer {
     this.#parts.seat?.primary.protection.nodesChanged();
     this.#parts.overflow.updated();
     this.#applyGrants();
-    if (isShrinking) giveMemoryBack();
+    if (isShrinking) collectGarbage();
     this.#parts.suspension.resume();
   }
 

@@ -183,7 +183,7 @@ export class ContainerParts {
       processor,
       modules: new Modules(),
       streams: this.inet.guests,
-      answerHere: (process, server, data) => this.replicas.local.read(process, server, data),
+      serveLocally: (process, server, data) => this.replicas.local.read(process, server, data),
       memoryLimitBytes: guestMemoryBytes(spec),
       onEnded: (identity, ending, cpuMs) =>
         earlyWrites.ended(identity.endpoint, () =>

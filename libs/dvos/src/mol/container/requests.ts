@@ -3,9 +3,9 @@ import { DrvsError, type RpcContext, type RpcPeer } from '@drvs/contracts';
 import type { Endpoint } from '@drvs/drvmm-core';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import {
-  elsewhere,
   ForwardedCall,
   PrimaryUnreachable,
+  redirectTargetOf,
   WAITING_METHODS,
 } from '../../driver/forwarded-call.js';
 import {
@@ -59,11 +59,11 @@ export class Requests {
           this.parts.seat !== null
             ? await this.#execute(method, asked.params as Params<M>, asked.context)
             : await this.#forward(method, asked.params as Params<M>, asked.context);
-        return asked.answer(response) as Reply<M>;
+        return asked.finalResponse(response) as Reply<M>;
       } catch (error) {
         context.signal.throwIfAborted();
         if (isSuspended()) continue;
-        const place = elsewhere(error);
+        const place = redirectTargetOf(error);
         if (place !== null && place.index !== this.parts.spec.index) this.parts.switchover.learn(place);
         const hasMoved = this.parts.switchover.place.epoch > epoch;
         const { code } = DrvsError.from(error);

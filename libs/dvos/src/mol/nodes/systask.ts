@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { type Ending, EndingShape } from '../../abi/ending.js';
 import { ProcessIo } from '../../abi/process-io.js';
 import { ProcessTerms } from '../../abi/process-terms.js';
-import { PAGE_BYTES, PAGES_MOST } from '../../loader/shared-memory.js';
+import { MAX_PAGES, PAGE_BYTES } from '../../loader/shared-memory.js';
 import type { Kernel, ProcessOutline } from '../../wasm/kernel/kernel.js';
 import {
   COPY_BYTES_FREE,
@@ -167,7 +167,7 @@ export const SystaskMethods = {
   'systask.postCopy': { params: Outline, result: Expected },
   /** From the source: the process has grown during pre-copy. */
   'systask.grown': {
-    params: z.object({ id: z.int(), memoryPages: z.int().min(0).max(PAGES_MOST) }),
+    params: z.object({ id: z.int(), memoryPages: z.int().min(0).max(MAX_PAGES) }),
     result: z.object({}),
   },
   /** From the source. Body: the record. `missingParts`: in post-copy, what is still to come, unless that is everything. */
@@ -184,7 +184,7 @@ export const SystaskMethods = {
       firstPage: z
         .int()
         .min(0)
-        .max(PAGES_MOST - PART_PAGES)
+        .max(MAX_PAGES - PART_PAGES)
         .optional(),
     }),
     /** The page that the process waits for. */
@@ -359,13 +359,13 @@ export class Systask {
         return {};
       case 'systask.part': {
         kernel.addPart(p.id, p.isPacked ? unpackPart(body) : body);
-        const headStart = kernel.headStartOf(p.id);
+        const headStart = kernel.postCopyOf(p.id);
         if (p.firstPage !== undefined) headStart?.arrived(p.firstPage);
         return { wanted: headStart?.wanted };
       }
       case 'systask.install':
         kernel.install(p.id, p.checksum);
-        return { computedMs: kernel.headStartOf(p.id)?.computedMs ?? 0 };
+        return { computedMs: kernel.postCopyOf(p.id)?.computedMs ?? 0 };
       default:
         throw new DrvsError('NotFound', msg`the system task has no call ${method}`);
     }

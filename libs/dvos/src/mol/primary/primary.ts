@@ -13,7 +13,7 @@ import { EAGAIN, EBUSY, EIO, type IpcKernel, OK } from '@drvs/drvmm-core';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
 import type { Credentials } from '../../abi/credentials.js';
 import { endingOfSignal } from '../../abi/ending.js';
-import { mostOf, type ProcessTerms } from '../../abi/process-terms.js';
+import { type ProcessTerms, softLimitOf } from '../../abi/process-terms.js';
 import { SIGKILL, SIGTERM, signalNamed } from '../../abi/signals.js';
 import type { DsControl } from '../../storage/ds/ds.js';
 import { TemporaryFiles } from '../../storage/files/temporary-files.js';
@@ -495,7 +495,7 @@ export class Primary implements PmActions {
       return EAGAIN;
     }
     entry.terms = terms;
-    this.#o.vfs.limitFiles(endpoint, mostOf(terms, 'files'));
+    this.#o.vfs.limitFiles(endpoint, softLimitOf(terms, 'files'));
     return OK;
   }
 

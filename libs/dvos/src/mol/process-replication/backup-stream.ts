@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { DrvsError } from '@drvs/contracts';
 import { packRecord } from '../../wasm/kernel/image.js';
-import { packProcess } from '../../wasm/kernel/journey.js';
 import { NO_PART } from '../../wasm/kernel/machine-state.js';
 import type { CompiledModule } from '../../wasm/kernel/modules.js';
+import { packProcess } from '../../wasm/kernel/pack-process.js';
 import type { GuestProcess } from '../../wasm/kernel/process.js';
 import { type Deposit, KEPT_REPLIES, type Progress } from './call-ledger.js';
 import { type LoggedReply, LogWriter } from './log-format.js';

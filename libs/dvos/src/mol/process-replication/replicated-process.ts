@@ -162,7 +162,7 @@ export class ReplicatedProcess implements InputLog {
     const { process } = this;
     if (process.ending !== null) return process.settle(SUSPENDED);
     if (this.hasLogLeft) return this.#replayReply();
-    const response = this.#replay === null ? process.host.answerHere(process, to, data) : null;
+    const response = this.#replay === null ? process.host.serveLocally(process, to, data) : null;
     if (response !== null) {
       process.outcome = OK;
       process.reply = response;

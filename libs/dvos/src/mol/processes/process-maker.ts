@@ -3,7 +3,7 @@ import { EAGAIN, EBUSY, EIO, ENOEXEC, ENOMEM, type IpcKernel, OK } from '@drvs/d
 import { ROOT } from '../../abi/credentials.js';
 import { endingOfSignal } from '../../abi/ending.js';
 import { CHILD_CAUGHT, CHILD_DEFAULT } from '../../abi/pm-calls.js';
-import { DEFAULT_TERMS, mostOf, RESERVE_BYTES } from '../../abi/process-terms.js';
+import { DEFAULT_TERMS, RESERVE_BYTES, softLimitOf } from '../../abi/process-terms.js';
 import { SIGKILL } from '../../abi/signals.js';
 import type { TtyControl } from '../../storage/tty/main.js';
 import type { Terminal } from '../../storage/tty/terminal.js';
@@ -169,7 +169,7 @@ export class ProcessMaker implements ProcessOrigins {
       if (typeof program === 'number') return program;
       const args = argumentsFor(program, request.args);
       const { bytes } = await launcher.prepare(program);
-      if (bytes > mostOf(parent.terms, 'memory')) return ENOMEM;
+      if (bytes > softLimitOf(parent.terms, 'memory')) return ENOMEM;
       if (!this.#mayBegin(parent, request.index)) return EBUSY;
       let seen = await launcher.surveyAll(bytes);
       for (;;) {
@@ -232,7 +232,7 @@ export class ProcessMaker implements ProcessOrigins {
       const program = await this.#o.repairing(() => vfs.programFor(endpoint, directory, path));
       if (typeof program === 'number') return program;
       const args = argumentsFor(program, asked);
-      if ((await launcher.prepare(program)).bytes > mostOf(entry.terms, 'memory')) return ENOMEM;
+      if ((await launcher.prepare(program)).bytes > softLimitOf(entry.terms, 'memory')) return ENOMEM;
       const identity = { endpoint, pid, args: [...args], env: [...env], programHash: program.hash };
       const { protection, atRest } = this.#o;
       await protection.despiteLosses(entry, () =>

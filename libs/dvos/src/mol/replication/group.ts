@@ -9,7 +9,7 @@ import {
   ReplicaSetMachine,
   readReplicaSetConfig,
 } from '@drvs/drvmm-core';
-import { keepAside } from '../../storage/durability/remains.js';
+import { moveToLostAndFound } from '../../storage/durability/lost-and-found.js';
 import type { Nodes } from '../nodes/nodes.js';
 import { callReplica } from './methods.js';
 
@@ -48,7 +48,7 @@ export class ReplicaSetGroup {
 
   /** @param isReset an operator has given lost storage up: the logs of all voters may be lost with it */
   static async open(host: GroupHost, { founders }: Replication, isReset: boolean): Promise<ReplicaSetGroup> {
-    const discardLog = () => keepAside(host.dataFolder, [join(host.dataFolder, 'consensus')]);
+    const discardLog = () => moveToLostAndFound(host.dataFolder, [join(host.dataFolder, 'consensus')]);
     const present = host.nodes
       .all()
       .map(({ index }) => index)

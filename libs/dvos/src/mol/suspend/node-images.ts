@@ -5,7 +5,7 @@ import { DrvsError, msg, type RpcPeer, type SuspendResult, withBody } from '@drv
 import type { Endpoint } from '@drvs/drvmm-core';
 import { unpackRecord } from '../../wasm/kernel/image.js';
 import { PART_BYTES } from '../../wasm/kernel/machine-state.js';
-import { LIVE_MACHINES_MOST } from '../../wasm/kernel/scheduler.js';
+import { MAX_LIVE_MACHINES } from '../../wasm/kernel/scheduler.js';
 import type { ContainerParts } from '../container/parts.js';
 import { damagedImage, PART_HEADER_BYTES, type SavedNode } from './image-format.js';
 import {
@@ -106,10 +106,10 @@ export class NodeImages {
       const { kernel } = this.parts;
       const { record } = unpackRecord(body);
       if (kernel.modules.get(record.programHash) === undefined) return { hasProgram: false };
-      if (this.#arrivals.size >= LIVE_MACHINES_MOST)
+      if (this.#arrivals.size >= MAX_LIVE_MACHINES)
         throw new DrvsError(
           'InsufficientResources',
-          msg`a node resumes at most ${LIVE_MACHINES_MOST} processes`,
+          msg`a node resumes at most ${MAX_LIVE_MACHINES} processes`,
         );
       kernel.expect(
         id,
@@ -161,10 +161,10 @@ export class NodeImages {
 
   async #freeze(saving: Saving): Promise<undefined> {
     const { kernel, nodes, spec } = this.parts;
-    if (kernel.size > LIVE_MACHINES_MOST) {
+    if (kernel.size > MAX_LIVE_MACHINES) {
       throw new DrvsError(
         'StateConflict',
-        msg`${nodes.nameOf(spec.index)} has ${kernel.size} processes, and at most ${LIVE_MACHINES_MOST} can be saved on each node`,
+        msg`${nodes.nameOf(spec.index)} has ${kernel.size} processes, and at most ${MAX_LIVE_MACHINES} can be saved on each node`,
         { hint: 'End some of them, or stop the DRVM instead.' },
       );
     }

@@ -236,7 +236,7 @@ export class SwitchoverSource {
     const usedBytes = await host.makeRoom(to);
     const { hasFiles } = await callSwitchover(rpc, 'home.receive', { move, epoch, usedBytes, linked });
     await host.scrub();
-    const copy = new FolderCopy(this.record.primaryFolder, sender, seat.storage.files.seals, hasFiles);
+    const copy = new FolderCopy(this.record.primaryFolder, sender, seat.storage.files.checksums, hasFiles);
     host.onStep('received');
     seat.storage.noteChanges(copy);
     let rounds = 0;

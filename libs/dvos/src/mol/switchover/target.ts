@@ -7,7 +7,7 @@ import {
   type RpcPeer,
 } from '@drvs/contracts';
 import type { PrimaryRecord } from '../../storage/durability/primary-record.js';
-import { ArrivingFolder } from '../../storage/transfer/arrival.js';
+import { IncomingFolder } from '../../storage/transfer/incoming-folder.js';
 import { hostFiles } from '../../storage/vfs/host-files.js';
 import { HOST_MARGIN_BYTES } from '../../storage/vfs/host-store.js';
 import { type PrimaryState, parseState } from '../primary/primary-state.js';
@@ -26,7 +26,7 @@ interface Incoming {
   readonly move: string;
   readonly epoch: number;
   readonly from: number;
-  readonly folder: ArrivingFolder;
+  readonly folder: IncomingFolder;
   installed: Installed | null;
   /** The session with the source has ended since the installation: it may or may not have committed. */
   isUncertain: boolean;
@@ -159,7 +159,7 @@ export class SwitchoverTarget {
     host.unfollow();
     if (this.undecided !== null) record.drop(this.undecided.epoch);
     this.undecided = null;
-    const folder = new ArrivingFolder(record.begin(epoch), record.former);
+    const folder = new IncomingFolder(record.begin(epoch), record.former);
     this.#incoming = { move, epoch, from: peer, folder, installed: null, isUncertain: false };
     return { hasFiles: folder.hasFormer };
   }

@@ -2,13 +2,13 @@ import { EACCES, ENOENT, EPERM, OK } from '@drvs/drvmm-core';
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { type Credentials, ROOT } from '../../abi/credentials.js';
 import type { VfsControl } from '../../storage/vfs/control.js';
-import { AskedVfs } from '../../storage/vfs/testing/asked-vfs.js';
+import { VfsHarness } from '../../storage/vfs/testing/vfs-harness.js';
 import { Accounts, installAccounts } from './accounts.js';
 
 let vfs: VfsControl;
 let accounts: Accounts;
 beforeEach(() => {
-  vfs = new AskedVfs().vfs.control;
+  vfs = new VfsHarness().vfs.control;
   installAccounts(vfs);
   accounts = new Accounts(vfs);
   add('/etc/passwd', 'ana:x:1000:1000::/home/ana:/bin/sh\nluis:x:1001:1001::/home/luis:/bin/sh\n');

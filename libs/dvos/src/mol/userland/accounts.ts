@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import { DrvsError } from '@drvs/contracts';
 import { EACCES, ENOENT, EPERM, OK } from '@drvs/drvmm-core';
 import { SerialQueue } from '@drvs/drvmm-core/async';
-import { type Credentials, GROUPS_MOST, ROOT_UID } from '../../abi/credentials.js';
+import { type Credentials, MAX_GROUPS, ROOT_UID } from '../../abi/credentials.js';
 import type { ProcessTerms } from '../../abi/process-terms.js';
 import { readSettings } from '../../storage/files/settings-file.js';
 import type { VfsControl } from '../../storage/vfs/control.js';
@@ -115,7 +115,7 @@ export class Accounts {
     return this.#lines(GROUP)
       .filter(([, , gid, members = '']) => isId(Number(gid)) && members.split(',').includes(name))
       .map(([, , gid]) => Number(gid))
-      .slice(0, GROUPS_MOST);
+      .slice(0, MAX_GROUPS);
   }
 
   /** The fields of each line; none where there is no such file. */

@@ -8,7 +8,7 @@ import { hostFiles } from '../vfs/host-files.js';
 import { HostFileStore } from '../vfs/host-store.js';
 import { resize } from '../vfs/link.js';
 import { VfsServer } from '../vfs/main.js';
-import { AskedVfs } from '../vfs/testing/asked-vfs.js';
+import { VfsHarness } from '../vfs/testing/vfs-harness.js';
 import { Archives } from './archives.js';
 import { TreeExport } from './tree-export.js';
 
@@ -20,7 +20,7 @@ afterEach(() => {
 
 function open(folder = mkdtempSync(join(tmpdir(), 'drvs-export-')), limitBytes = 2 ** 30) {
   const store = new HostFileStore({ dataFolder: folder });
-  const { control, state } = new VfsServer({ port: new AskedVfs().port, store, devices: {}, limitBytes });
+  const { control, state } = new VfsServer({ port: new VfsHarness().port, store, devices: {}, limitBytes });
   const inode = (name: string) => state.tree.root.entries.get(name)?.inode;
   opened.push({ store, folder });
   return { control, state, store, folder, inode };

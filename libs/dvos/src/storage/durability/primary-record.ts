@@ -7,7 +7,7 @@ import { readJson, writeDurably } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { hostFiles } from '../vfs/host-files.js';
 import { type Copy, CopyInspector, compareCopies } from './copies.js';
-import { keepAside } from './remains.js';
+import { moveToLostAndFound } from './lost-and-found.js';
 
 const RECORD = 'home.json';
 const PREPARED = 'prepared.json';
@@ -144,7 +144,7 @@ export class PrimaryRecord {
   /** An operator has given the copies up, all but `kept`. They go where nothing removes them. */
   setAsideCopies(kept: string | null): void {
     const folders = this.copies().filter((folder) => folder !== kept);
-    keepAside(
+    moveToLostAndFound(
       this.dataFolder,
       folders.flatMap((folder) =>
         folder === this.dataFolder ? PARTS.map((name) => join(folder, name)) : folder,

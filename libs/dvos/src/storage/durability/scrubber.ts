@@ -4,11 +4,11 @@ import { DrvsError, type RpcPeer, withBody } from '@drvs/contracts';
 import { OK } from '@drvs/drvmm-core';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { Storage } from '../storage.js';
+import { readPage } from '../vfs/checksums.js';
 import { hostFiles } from '../vfs/host-files.js';
 import { dataPath, type HostFileStore } from '../vfs/host-store.js';
 import { PAGE_BYTES } from '../vfs/page-cache.js';
-import { sumOf } from '../vfs/page-sums.js';
-import { readPage } from '../vfs/seals.js';
+import { checksumOf } from '../vfs/page-checksums.js';
 import { ask, emitEvent, handle, nodeNameOf, peersOf, type StorageHost, type StorageParams } from './host.js';
 
 /** A scrub is followed by a rest of 200 times its length, within these bounds. */
@@ -130,8 +130,8 @@ export class Scrubber {
     if (files.scrubJournal())
       this.#emitEvent('storage.repaired', 'vfs/metadata', 'and has been rewritten from memory');
     let count = 0;
-    for (const content of files.seals.contents()) {
-      for (let index = 0; index * PAGE_BYTES < files.seals.of(content).size; index++) {
+    for (const content of files.checksums.contents()) {
+      for (let index = 0; index * PAGE_BYTES < files.checksums.of(content).size; index++) {
         if (!isHealthy(files, content, index)) this.#found(storage, content, index);
         if (++count % PART_PAGES !== 0) continue;
         await (pauseMs > 0 ? sleep(pauseMs) : new Promise(setImmediate));
@@ -190,7 +190,7 @@ export class Scrubber {
     for (const peer of [null, ...peersOf(this.host.spec())]) {
       if (!isOpen()) return false;
       if (isHealthy(files, content, index)) return true;
-      const expected = files.seals.of(content).expected(index);
+      const expected = files.checksums.of(content).expected(index);
       if (expected === null) return false;
       const page =
         peer === null
@@ -206,7 +206,7 @@ export class Scrubber {
   #findOnDisk({ content, index, sum, length }: StorageParams<'storage.page'>): Uint8Array | null {
     for (const folder of this.host.record.copies()) {
       const page = readPage(hostFiles, join(folder, dataPath(content)), index);
-      if (page !== null && sumOf(page, length) === sum) return page;
+      if (page !== null && checksumOf(page, length) === sum) return page;
     }
     return null;
   }
@@ -215,7 +215,7 @@ export class Scrubber {
   #findInStore({ content, index, sum, length }: StorageParams<'storage.page'>): Uint8Array | null {
     const page = new Uint8Array(PAGE_BYTES);
     const isRead = this.#storage?.files.read(content, index * PAGE_BYTES, page) === OK;
-    return isRead && sumOf(page, length) === sum ? page : null;
+    return isRead && checksumOf(page, length) === sum ? page : null;
   }
 
   #emitEvent(kind: 'storage.damaged' | 'storage.repaired', path: string | null, outcome: string): void {
@@ -228,5 +228,5 @@ export class Scrubber {
 
 /** A page whose write has failed differs from its checksum until it is written again. */
 const isHealthy = (files: HostFileStore, content: number, index: number): boolean =>
-  files.seals.verified(content, index) !== null ||
+  files.checksums.verified(content, index) !== null ||
   (files.status() !== OK && files.cachedPage(content, index)?.isDirty === true);

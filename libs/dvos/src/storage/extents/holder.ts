@@ -3,7 +3,7 @@ import { open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { DrvsError, EXTENTS_FOLDER } from '@drvs/contracts';
-import { keepAside } from '../durability/remains.js';
+import { moveToLostAndFound } from '../durability/lost-and-found.js';
 import { hostFiles } from '../vfs/host-files.js';
 import { GEOMETRY, isIntact, NAME_PATTERN, parseName, storedLength } from './format.js';
 import type { Holder } from './host.js';
@@ -99,7 +99,7 @@ export class FolderHolder implements Holder {
   }
 
   async keepAside(names: readonly string[]): Promise<void> {
-    keepAside(
+    moveToLostAndFound(
       this.dataFolder,
       names.map((name) => join(this.#folder, name)),
     );

@@ -8,8 +8,8 @@ import { DirectSystem } from '../../wasm/wasi/testing/direct-guest.js';
 import { hostFiles } from '../vfs/host-files.js';
 import { HostFileStore } from '../vfs/host-store.js';
 import { VfsServer } from '../vfs/main.js';
-import { ArrivingFolder } from './arrival.js';
 import { FolderCopy } from './folder-copy.js';
+import { IncomingFolder } from './incoming-folder.js';
 
 let base: string;
 beforeEach(() => {
@@ -39,7 +39,7 @@ function primary(name: string, former?: string) {
   const vfs = new VfsServer({ port: new DirectSystem().port, store, devices, limitBytes: 2 ** 30 });
   const target = join(base, `${name}-arrived`);
   mkdirSync(target);
-  const arriving = new ArrivingFolder(target, former);
+  const arriving = new IncomingFolder(target, former);
   const copy = new FolderCopy(
     folder,
     {
@@ -48,7 +48,7 @@ function primary(name: string, former?: string) {
       cut: async (path, size) => arriving.cut(path, size),
       removed: async (path) => arriving.removed(path),
     },
-    store.seals,
+    store.checksums,
     arriving.hasFormer,
   );
   store.noteChanges(copy);

@@ -2,8 +2,8 @@ import { hash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { type FileHandle, open, readdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import type { Checksums } from '../vfs/checksums.js';
 import type { FileChanges } from '../vfs/host-store.js';
-import type { Seals } from '../vfs/seals.js';
 
 /** Bytes of a file that are read, sent and noted as changed together. */
 export const BLOCK_BYTES = 64 * 1024;
@@ -58,7 +58,7 @@ export class FolderCopy implements FileChanges {
   constructor(
     private readonly folder: string,
     private readonly target: CopyTarget,
-    private readonly seals: Pick<Seals, 'contents' | 'of'>,
+    private readonly checksums: Pick<Checksums, 'contents' | 'of'>,
     /** The target has files already. */
     private readonly hasFiles = false,
   ) {}
@@ -100,7 +100,7 @@ export class FolderCopy implements FileChanges {
     const isOffered = this.#isFirst && this.hasFiles;
     const paths = this.#isFirst ? await this.#list('vfs/data', 2) : [...touched];
     // By the store's list: a file of data that is missing is damage too.
-    const contents = new Set([...(this.#isFirst ? this.seals.contents() : []), ...paths.map(contentOf)]);
+    const contents = new Set([...(this.#isFirst ? this.checksums.contents() : []), ...paths.map(contentOf)]);
     this.#isFirst = false;
     const image = (await this.#list('image', 1)).filter((path) => IMAGE_PATH.test(path));
     const others = ['vfs/metadata', 'processes.jsonl', ...(await this.#list('tty', 1)), ...image];
@@ -114,7 +114,7 @@ export class FolderCopy implements FileChanges {
 
   async #sendSums(content: number): Promise<void> {
     const path = `vfs/sums/${content.toString(16)}`;
-    const bytes = this.seals.of(content).encode();
+    const bytes = this.checksums.of(content).encode();
     const partBytes = PART_BLOCKS * BLOCK_BYTES;
     await this.target.cut(path, bytes.length);
     for (let at = 0; at < bytes.length; at += partBytes)

@@ -29,7 +29,7 @@ import {
   VFS_SELECT,
 } from '../../abi/vfs-calls.js';
 import { FIRST_TERMINAL_LINE } from '../vfs/terminal-files.js';
-import { AskedVfs } from '../vfs/testing/asked-vfs.js';
+import { VfsHarness } from '../vfs/testing/vfs-harness.js';
 import type { Terminal } from './terminal.js';
 import { Terminals, TerminalsSnapshot } from './terminals.js';
 
@@ -46,7 +46,7 @@ const MEMBERS: Record<number, { pgid: number; sid: number }> = {
 let signals: [group: number, signal: number][];
 let terminals: Terminals;
 let terminal: Terminal;
-let system: AskedVfs;
+let system: VfsHarness;
 
 function join(): void {
   terminals.join({
@@ -69,7 +69,7 @@ const attach = (endpoint: Endpoint, ttyId: number): void =>
 beforeEach(() => {
   signals = [];
   terminals = new Terminals();
-  system = new AskedVfs({ write: (_minor, bytes) => bytes.length, at: (id) => terminals.byId(id) });
+  system = new VfsHarness({ write: (_minor, bytes) => bytes.length, at: (id) => terminals.byId(id) });
   join();
   terminal = terminals.open('sh', 1);
   terminal.take(10);
@@ -96,7 +96,7 @@ describe('a terminal', () => {
     const asked = new Uint8Array(Int32Array.of(0, POLL_READ).buffer);
     expect(system.ask(SHELL, VFS_SELECT, { [SELECT_WAITS]: 1 }, asked)).toBeUndefined();
     type('ls\r');
-    expect(system.answers.get(SHELL)?.data.readInt32LE(4)).toBe(POLL_READY);
+    expect(system.replies.get(SHELL)?.data.readInt32LE(4)).toBe(POLL_READY);
     expect(spared).toBe(1);
   });
 
@@ -104,7 +104,7 @@ describe('a terminal', () => {
     expect(system.read(SHELL, 0)).toBeUndefined();
     expect(system.poll(JOB, 0, POLL_READ)).toBe(POLL_NOTHING_YET);
     type('ls\r');
-    expect(system.answers.get(SHELL)).toMatchObject({ text: 'ls\n' });
+    expect(system.replies.get(SHELL)).toMatchObject({ text: 'ls\n' });
     system.write(SHELL, 1, 'a file\n');
     expect(seen()).toBe('ls\r\na file\r\n');
   });
@@ -124,10 +124,10 @@ describe('a terminal', () => {
     expect(system.read(JOB, 0)).toBeUndefined();
     expect(signals).toEqual([[11, SIGTTIN]]);
     type('for the shell\r');
-    expect(system.answers.get(JOB)).toBeUndefined();
+    expect(system.replies.get(JOB)).toBeUndefined();
     expect(ioctl(SHELL, TTY_SET_GROUP, 12).type).toBe(EPERM);
     expect([ioctl(SHELL, TTY_SET_GROUP, 11).type, ioctl(SHELL, TTY_GET_GROUP).type]).toEqual([OK, 11]);
-    expect(system.answers.get(JOB)).toMatchObject({ text: 'for the shell\n' });
+    expect(system.replies.get(JOB)).toMatchObject({ text: 'for the shell\n' });
     signals = [];
     type('\x03');
     expect(signals).toEqual([[11, SIGINT]]);
@@ -137,7 +137,7 @@ describe('a terminal', () => {
     type('\x13');
     expect(system.write(JOB, 1, 'held')).toBeUndefined();
     type('\x11');
-    expect(system.answers.get(JOB)).toMatchObject({ type: 4 });
+    expect(system.replies.get(JOB)).toMatchObject({ type: 4 });
     expect(seen()).toBe('held');
   });
 
@@ -157,13 +157,13 @@ describe('a terminal', () => {
     expect(system.read(SHELL, 0)).toBeUndefined();
     type('x');
     ioctl(JOB, TTY_SET_ATTRIBUTES, 0, 0, raw);
-    expect(system.answers.get(SHELL)).toMatchObject({ text: 'x' });
+    expect(system.replies.get(SHELL)).toMatchObject({ text: 'x' });
   });
 
   it('hangs up: who reads it has the end, who writes an error, and its number can be another’s', () => {
     expect(system.read(SHELL, 0)).toBeUndefined();
     terminals.close(terminal);
-    expect(system.answers.get(SHELL)).toMatchObject({ type: 0 });
+    expect(system.replies.get(SHELL)).toMatchObject({ type: 0 });
     expect(signals).toEqual([
       [10, SIGHUP],
       [10, SIGCONT],

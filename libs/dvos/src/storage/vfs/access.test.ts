@@ -32,7 +32,7 @@ import {
   VFS_UTIME,
 } from '../../abi/vfs-calls.js';
 import { VfsHandover } from './handover.js';
-import { AskedVfs } from './testing/asked-vfs.js';
+import { VfsHarness } from './testing/vfs-harness.js';
 
 const BOSS = 100 as Endpoint;
 const ANA = 101 as Endpoint;
@@ -44,9 +44,9 @@ const as = (uid: number, gid: number, groups: number[] = []): Credentials => {
 };
 
 /** Root, and two users with groups of their own who are in the same other one. */
-let asked: AskedVfs;
+let asked: VfsHarness;
 beforeEach(() => {
-  asked = new AskedVfs();
+  asked = new VfsHarness();
   const { control } = asked.vfs;
   for (const endpoint of [BOSS, ANA, LUIS])
     control.attach(endpoint, { stdinPath: null, directories: [{ path: '/', as: '/' }], ttyId: endpoint });

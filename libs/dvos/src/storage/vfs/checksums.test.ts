@@ -9,7 +9,7 @@ import { dataPath, HostFileStore } from './host-store.js';
 import { resize } from './link.js';
 import { VfsServer } from './main.js';
 import { PAGE_BYTES } from './page-cache.js';
-import { PageChecksums } from './page-sums.js';
+import { PageChecksums } from './page-checksums.js';
 
 const base = mkdtempSync(join(tmpdir(), 'drvs-sums-'));
 afterAll(() => rmSync(base, { recursive: true, force: true }));
@@ -84,14 +84,14 @@ it('no history of writes, snapshots and crashes looks like damage, and any flipp
           if (name === 'crash' || name === 'stop') disk = open(disk.dataFolder);
         }
         disk.store.flush();
-        const { seals } = disk.store;
-        for (const content of seals.contents()) {
-          const { size } = seals.of(content);
+        const { checksums } = disk.store;
+        for (const content of checksums.contents()) {
+          const { size } = checksums.of(content);
           for (let index = 0; index * PAGE_BYTES < size; index++)
-            expect(seals.verified(content, index)).not.toBeNull();
+            expect(checksums.verified(content, index)).not.toBeNull();
           if (size === 0) continue;
           flip(join(disk.dataFolder, dataPath(content)), where % size);
-          expect(seals.verified(content, Math.floor((where % size) / PAGE_BYTES))).toBeNull();
+          expect(checksums.verified(content, Math.floor((where % size) / PAGE_BYTES))).toBeNull();
         }
         disk.store.abandon();
       },

@@ -1,10 +1,10 @@
 import { dirname, join } from 'node:path';
 import type { DiskCounters } from '@drvs/contracts';
+import { Checksums } from './checksums.js';
 import type { DiskHealth } from './disk-health.js';
 import type { HostFiles } from './host-files.js';
 import type { Overlay } from './overlays.js';
 import { type CachedFile, PAGE_BYTES, type Page, type PageCache } from './page-cache.js';
-import { Seals } from './seals.js';
 
 const MAX_OPEN_FILES = 128;
 /** Buffers of one writev (IOV_MAX is 1024). */
@@ -20,7 +20,7 @@ export interface FileChanges {
 /** The host files that hold file contents, with their checksums. Methods throw the host's errors unless they return false. */
 export class DataFiles {
   readonly folder: string;
-  readonly checksums: Seals;
+  readonly checksums: Checksums;
   /** Files written, and folders given new files, since their last sync. */
   readonly unsynced = new Set<number>();
   readonly unsyncedFolders = new Set<string>();
@@ -38,7 +38,7 @@ export class DataFiles {
     this.folder = join(root, 'vfs', 'data');
     host.makeFolder(this.folder);
     host.syncFolder(root);
-    this.checksums = new Seals(join(root, 'vfs', 'sums'), host, (inode) => this.path(inode));
+    this.checksums = new Checksums(join(root, 'vfs', 'sums'), host, (inode) => this.path(inode));
   }
 
   path(inode: number): string {

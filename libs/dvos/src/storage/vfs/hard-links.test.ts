@@ -3,12 +3,12 @@ import { expect, it } from '@jest/globals';
 import { INODE_COST_BYTES, MAX_HARD_LINKS } from '../../abi/file-limits.js';
 import { ENOSPC, OK } from '../../abi/statuses.js';
 import { FD, FIRST_LENGTH, SECOND_FD, VFS_LINK } from '../../abi/vfs-calls.js';
-import { AskedVfs } from './testing/asked-vfs.js';
+import { VfsHarness } from './testing/vfs-harness.js';
 
 const PROCESS = makeEndpoint(FIRST_USER_SLOT, 1);
 
 function setUp() {
-  const asked = new AskedVfs();
+  const asked = new VfsHarness();
   const { control } = asked.vfs;
   control.attach(PROCESS, { pid: 1, directories: [{ path: '/', as: '/' }], stdinPath: null });
   for (const name of ['/a', '/b']) control.writeFile(name, Buffer.from('x'));

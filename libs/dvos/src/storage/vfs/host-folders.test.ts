@@ -10,17 +10,17 @@ import {
 } from '../../abi/folder-protocol.js';
 import { EROFS, OK } from '../../abi/statuses.js';
 import { FD, FILE_REGULAR, RIGHT, RIGHTS, VFS_OPEN } from '../../abi/vfs-calls.js';
-import { AskedVfs } from './testing/asked-vfs.js';
+import { VfsHarness } from './testing/vfs-harness.js';
 
 const READER = 100 as Endpoint;
 const NODE = 1;
 const PATH = 'dev/host/node2/docs/text';
-let system: AskedVfs;
+let system: VfsHarness;
 /** Requests that the node has not replied to yet. */
 let asked: { kind: number; request: number; about: Record<string, unknown> }[];
 
 beforeEach(() => {
-  system = new AskedVfs();
+  system = new VfsHarness();
   asked = [];
   system.port.post = (_to, { type, words }, data) => {
     const about = JSON.parse(Buffer.from(data ?? []).toString()) as Record<string, unknown>;
@@ -59,11 +59,11 @@ it('calls wait for the node to reply, and names serve the next ones for a moment
   expect(open()).toBeUndefined();
   expect(asked).toMatchObject([{ kind: FOLDER_LIST, about: { folder: 'node2/docs', path: [] } }]);
   respond(page(7));
-  const fd = system.answers.get(READER)!.type;
+  const fd = system.replies.get(READER)!.type;
   expect(system.read(READER, fd)).toBeUndefined();
   expect(asked).toMatchObject([{ kind: FOLDER_READ, about: { path: ['text'], inode: 7, offset: 0 } }]);
   respond('hello');
-  expect(system.answers.get(READER)!.text).toBe('hello');
+  expect(system.replies.get(READER)!.text).toBe('hello');
   expect(open()!.type).toBe(fd + 1);
   expect(system.write(READER, fd, 'x')!.type).toBe(EROFS);
   // A copy of this VFS that is made now does not know them: neither does it itself from then on.
@@ -74,7 +74,7 @@ it('calls wait for the node to reply, and names serve the next ones for a moment
 it('an open file is there at the next primary; it gives EIO while its node is lost, and ENODEV when it is taken away', () => {
   open();
   respond(page(7));
-  const fd = system.answers.get(READER)!.type;
+  const fd = system.replies.get(READER)!.type;
   expect(system.read(READER, fd)).toBeUndefined();
   system.vfs.control.putBackWaiting();
   system.move(system.vfs.control.handover());
@@ -86,7 +86,7 @@ it('an open file is there at the next primary; it gives EIO while its node is lo
   expect(asked).toHaveLength(2);
   expect(asked[1]).toEqual(asked[0]);
   system.vfs.control.nodeLost(NODE);
-  expect(system.answers.get(READER)!.type).toBe(EIO);
+  expect(system.replies.get(READER)!.type).toBe(EIO);
   expect(system.read(READER, fd)!.type).toBe(EIO);
   // A copy of this VFS that is made now says the same.
   system.move(system.vfs.control.handover());
@@ -95,7 +95,7 @@ it('an open file is there at the next primary; it gives EIO while its node is lo
   asked = [];
   expect(system.read(READER, fd)).toBeUndefined();
   respond('hello');
-  expect(system.answers.get(READER)!.text).toBe('hello');
+  expect(system.replies.get(READER)!.text).toBe('hello');
   announce();
   expect(system.read(READER, fd)!.type).toBe(ENODEV);
 });

@@ -47,7 +47,7 @@ export interface HostStoreOptions {
 }
 
 export class HostFileStore extends BufferedFiles implements BackingStore {
-  readonly seals = this.data.checksums;
+  readonly checksums = this.data.checksums;
   /** What a sync that begins now must also wait for, if anything. */
   syncBarrier: () => Promise<void> | null = () => null;
   readonly #journal: Journal;
@@ -82,7 +82,7 @@ export class HostFileStore extends BufferedFiles implements BackingStore {
       const { needed: contents, dropped } = this.overlays.settle(source.contents());
       // Their numbers may be reused.
       for (const content of dropped) this.append({ kind: 'overlay', content, base: 0, visible: 0 });
-      this.seals.load(contents);
+      this.checksums.load(contents);
       this.data.sweep(contents);
     } catch (error) {
       this.#journal.close();
@@ -135,7 +135,7 @@ export class HostFileStore extends BufferedFiles implements BackingStore {
   }
 
   storedBytes(inode: number): number {
-    return Math.max(this.seals.of(inode).size, this.overlays.get(inode)?.visible ?? 0);
+    return Math.max(this.checksums.of(inode).size, this.overlays.get(inode)?.visible ?? 0);
   }
 
   sharedBytes(inode: number): number {
@@ -163,7 +163,7 @@ export class HostFileStore extends BufferedFiles implements BackingStore {
     }
     this.truncateCached(file, size);
     if (!this.data.measure(file)) return EIO;
-    if (file.hostSize <= size && this.seals.of(inode).size <= size) return OK;
+    if (file.hostSize <= size && this.checksums.of(inode).size <= size) return OK;
     // The record is made durable first: a crash in between leaves bytes beyond the size, which the next start removes.
     // In the other order the file would keep its size and read as zeros.
     const status = this.flush();
@@ -291,7 +291,7 @@ export class HostFileStore extends BufferedFiles implements BackingStore {
         syncs.push(() => this.host.syncLater(path));
       for (let first = 0; first < syncs.length; first += MAX_PARALLEL_SYNCS)
         await Promise.all(syncs.slice(first, first + MAX_PARALLEL_SYNCS).map((sync) => sync()));
-      for (const inode of files) this.seals.synced(inode);
+      for (const inode of files) this.checksums.synced(inode);
       if (!this.#syncs.isClosed) this.data.remove(released);
       return OK;
     } catch (error) {
@@ -398,7 +398,7 @@ export class HostFileStore extends BufferedFiles implements BackingStore {
       try {
         this.scrubJournal();
         if (this.#journal.markSynced()) this.#journal.write();
-        this.seals.storeAll();
+        this.checksums.storeAll();
       } catch (error) {
         // The files are stored; the next start computes their checksums.
         this.health.failed(error);
@@ -424,7 +424,7 @@ export class HostFileStore extends BufferedFiles implements BackingStore {
 
   /** Stores the checksums of files that have not changed for `idleMs`. */
   storeChecksums(idleMs?: number): Promise<void> {
-    return this.seals.storeChecksums(() => this.health.status === OK, idleMs);
+    return this.checksums.storeChecksums(() => this.health.status === OK, idleMs);
   }
 
   /** Rewrites a damaged journal from the tree in memory. @returns whether it had to. @throws the host's error */

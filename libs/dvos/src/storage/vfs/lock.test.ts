@@ -13,7 +13,7 @@ import {
   VFS_OPEN,
 } from '../../abi/vfs-calls.js';
 import { EXCLUSIVE, SHARED } from './lock.js';
-import { AskedVfs } from './testing/asked-vfs.js';
+import { VfsHarness } from './testing/vfs-harness.js';
 
 const NOT_BLOCKING = 4;
 const UNLOCK = 8;
@@ -21,10 +21,10 @@ const ONE = 100 as Endpoint;
 const TWO = 101 as Endpoint;
 const THREE = 102 as Endpoint;
 
-let system: AskedVfs;
+let system: VfsHarness;
 const fds = new Map<Endpoint, number>();
 beforeEach(() => {
-  system = new AskedVfs();
+  system = new VfsHarness();
   for (const process of [ONE, TWO, THREE]) {
     system.vfs.control.attach(process, { stdinPath: null, directories: [{ path: '/', as: '/' }], ttyId: 8 });
     const words = { [FD]: 3, [OPEN_FLAGS]: OPEN_CREATE, [RIGHTS]: RIGHT.FD_READ };
@@ -43,9 +43,9 @@ describe('locks of files', () => {
     expect(flock(THREE, EXCLUSIVE | NOT_BLOCKING)).toBe(EAGAIN);
     expect(flock(THREE, EXCLUSIVE)).toBeUndefined();
     expect(flock(ONE, UNLOCK)).toBe(OK);
-    expect(system.answers.has(THREE)).toBe(false);
+    expect(system.replies.has(THREE)).toBe(false);
     expect(flock(TWO, UNLOCK)).toBe(OK);
-    expect(system.answers.get(THREE)?.type).toBe(OK);
+    expect(system.replies.get(THREE)?.type).toBe(OK);
     expect(flock(ONE, SHARED | NOT_BLOCKING)).toBe(EAGAIN);
     expect(flock(ONE, 3)).toBe(EINVAL);
   });
@@ -56,12 +56,12 @@ describe('locks of files', () => {
     expect(flock(ONE, EXCLUSIVE, copy)).toBe(OK);
     expect(flock(TWO, EXCLUSIVE)).toBeUndefined();
     system.close(ONE, copy);
-    expect(system.answers.has(TWO)).toBe(false);
+    expect(system.replies.has(TWO)).toBe(false);
     system.close(ONE, fds.get(ONE)!);
-    expect(system.answers.get(TWO)?.type).toBe(OK);
+    expect(system.replies.get(TWO)?.type).toBe(OK);
     expect(flock(THREE, SHARED)).toBeUndefined();
     system.vfs.control.detach(TWO);
-    expect(system.answers.get(THREE)?.type).toBe(OK);
+    expect(system.replies.get(THREE)?.type).toBe(OK);
   });
 
   it('survive a switchover, with their waiters', () => {
@@ -69,8 +69,8 @@ describe('locks of files', () => {
     expect(flock(TWO, EXCLUSIVE)).toBeUndefined();
     system.vfs.control.putBackWaiting();
     system.move(system.vfs.control.handover());
-    expect(system.answers.has(TWO)).toBe(false);
+    expect(system.replies.has(TWO)).toBe(false);
     expect(flock(ONE, UNLOCK)).toBe(OK);
-    expect(system.answers.get(TWO)?.type).toBe(OK);
+    expect(system.replies.get(TWO)?.type).toBe(OK);
   });
 });

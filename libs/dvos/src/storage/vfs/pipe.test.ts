@@ -34,7 +34,7 @@ import {
 } from '../../abi/vfs-calls.js';
 import { VfsHandover } from './handover.js';
 import { Pipe, PipeMemory } from './pipe.js';
-import { AskedVfs } from './testing/asked-vfs.js';
+import { VfsHarness } from './testing/vfs-harness.js';
 
 describe('the bytes of a pipe', () => {
   it('come out as they went in, whatever the sizes', () => {
@@ -78,8 +78,8 @@ describe('the bytes of a pipe', () => {
 const ONE = 100 as Endpoint;
 const OTHER = 101 as Endpoint;
 
-let system: AskedVfs;
-let { read, write, close } = new AskedVfs();
+let system: VfsHarness;
+let { read, write, close } = new VfsHarness();
 
 function pipe(from = ONE, flags = 0): [reader: number, writer: number] {
   const { type, message } = system.ask(from, VFS_PIPE, { [PIPE_FLAGS]: flags })!;
@@ -97,7 +97,7 @@ function between(): { reader: number; writer: number } {
 }
 
 beforeEach(() => {
-  system = new AskedVfs();
+  system = new VfsHarness();
   ({ read, write, close } = system);
   system.vfs.control.attach(ONE, { stdinPath: null, directories: [], ttyId: 8 });
 });
@@ -107,7 +107,7 @@ describe('a pipe between two processes', () => {
     const { reader, writer } = between();
     expect(read(OTHER, reader)).toBeUndefined();
     expect(write(ONE, writer, 'first')).toMatchObject({ type: 5 });
-    expect(system.answers.get(OTHER)).toMatchObject({ type: 5, text: 'first' });
+    expect(system.replies.get(OTHER)).toMatchObject({ type: 5, text: 'first' });
     write(ONE, writer, 'and ');
     write(ONE, writer, 'more');
     expect(read(OTHER, reader)).toMatchObject({ type: 8, text: 'and more' });
@@ -118,11 +118,11 @@ describe('a pipe between two processes', () => {
     const second = system.ask(ONE, VFS_DUP, { [FD]: writer })!.type;
     expect(read(OTHER, reader)).toBeUndefined();
     close(ONE, writer);
-    expect(system.answers.get(OTHER)).toBeUndefined();
+    expect(system.replies.get(OTHER)).toBeUndefined();
     write(ONE, second, 'last');
     expect(read(OTHER, reader)).toBeUndefined();
     system.vfs.control.detach(ONE);
-    expect(system.answers.get(OTHER)).toMatchObject({ type: 0 });
+    expect(system.replies.get(OTHER)).toMatchObject({ type: 0 });
     expect(system.poll(OTHER, reader, POLL_READ)).toBe(POLL_HUNG_UP);
   });
 
@@ -136,7 +136,7 @@ describe('a pipe between two processes', () => {
     expect(write(ONE, writer, new Uint8Array(PIPE_BUF_BYTES + 1))).toMatchObject({ type: room });
     expect(write(ONE, writer, 'atom')).toBeUndefined();
     expect(read(OTHER, reader)).toMatchObject({ type: MAX_PIPE_BYTES });
-    expect(system.answers.get(ONE)).toMatchObject({ type: 4 });
+    expect(system.replies.get(ONE)).toMatchObject({ type: 4 });
     expect(read(OTHER, reader)).toMatchObject({ text: 'atom' });
     expect(system.poll(ONE, writer, POLL_WRITE)).toBe(POLL_READY);
   });
@@ -146,7 +146,7 @@ describe('a pipe between two processes', () => {
     write(ONE, writer, new Uint8Array(MAX_PIPE_BYTES));
     expect(write(ONE, writer, 'too much')).toBeUndefined();
     close(OTHER, reader);
-    expect(system.answers.get(ONE)).toMatchObject({ type: EPIPE });
+    expect(system.replies.get(ONE)).toMatchObject({ type: EPIPE });
     expect(write(ONE, writer, 'x')).toMatchObject({ type: EPIPE });
   });
 
@@ -176,7 +176,7 @@ describe('a pipe between two processes', () => {
     read(OTHER, reader);
     system.vfs.onCancelled(OTHER);
     write(ONE, writer, 'kept');
-    expect(system.answers.get(OTHER)).toBeUndefined();
+    expect(system.replies.get(OTHER)).toBeUndefined();
     expect(read(OTHER, reader)).toMatchObject({ text: 'kept' });
   });
 
@@ -189,7 +189,7 @@ describe('a pipe between two processes', () => {
     expect(system.givenBack).toHaveLength(1);
     system.move(VfsHandover.parse(JSON.parse(JSON.stringify(system.vfs.control.handover()))));
     write(ONE, writer, 'hello');
-    expect(system.answers.get(OTHER)).toMatchObject({ text: 'hello' });
+    expect(system.replies.get(OTHER)).toMatchObject({ text: 'hello' });
     expect(read(ONE, full)).toMatchObject({ text: 'on its way' });
     close(ONE, writer);
     expect(read(OTHER, reader)).toMatchObject({ type: 0 });

@@ -17,7 +17,7 @@ import {
 } from '../../abi/vfs-calls.js';
 import { VfsHandover } from './handover.js';
 import type { ProcView } from './procfs.js';
-import { AskedVfs } from './testing/asked-vfs.js';
+import { VfsHarness } from './testing/vfs-harness.js';
 
 const ONE = 100 as Endpoint;
 const TWO = 101 as Endpoint;
@@ -36,13 +36,13 @@ const PROCESS = {
   command: '/bin/primes 1000 5',
 };
 
-let system: AskedVfs;
+let system: VfsHarness;
 let view: ProcView;
 let refreshes: number;
 let nowMs: number;
 
 beforeEach(() => {
-  system = new AskedVfs();
+  system = new VfsHarness();
   nowMs = 1_000_000;
   system.port.now = () => nowMs;
   refreshes = 0;
@@ -79,7 +79,7 @@ async function ask(
   const reply = system.ask(caller, type, { [FD]: 3, [LOOKUP]: 1, ...words }, path);
   if (reply !== undefined) return reply.type;
   await new Promise((resolve) => setImmediate(resolve));
-  return system.answers.get(caller)!.type;
+  return system.replies.get(caller)!.type;
 }
 
 const open = (path: string, rights: number = RIGHT.FD_READ) => ask(VFS_OPEN, path, { [RIGHTS]: rights });

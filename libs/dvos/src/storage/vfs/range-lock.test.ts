@@ -15,15 +15,15 @@ import {
 } from '../../abi/vfs-calls.js';
 import { EXCLUSIVE, NOT_BLOCKING, SHARED, UNLOCK } from './lock.js';
 import { OF_PROCESS, TEST } from './range-lock.js';
-import { AskedVfs } from './testing/asked-vfs.js';
+import { VfsHarness } from './testing/vfs-harness.js';
 
 const ONE = 100 as Endpoint;
 const TWO = 101 as Endpoint;
-let system: AskedVfs;
+let system: VfsHarness;
 let fd: number;
 
 beforeEach(() => {
-  system = new AskedVfs();
+  system = new VfsHarness();
   for (const process of [ONE, TWO]) {
     system.vfs.control.attach(process, { stdinPath: null, directories: [{ path: '/', as: '/' }], ttyId: 8 });
     const words = { [FD]: 3, [OPEN_FLAGS]: OPEN_CREATE, [RIGHTS]: RIGHT.FD_READ };
@@ -69,9 +69,9 @@ describe('locks of parts of a file', () => {
     expect(lock(TWO, SHARED, 0, 9)).toBeUndefined();
     system.vfs.control.putBackWaiting();
     system.move(system.vfs.control.handover());
-    expect(system.answers.has(TWO)).toBe(false);
+    expect(system.replies.has(TWO)).toBe(false);
     system.close(ONE, fd);
-    expect(system.answers.get(TWO)?.type).toBe(OK);
+    expect(system.replies.get(TWO)?.type).toBe(OK);
   });
 
   it('may be the process’s own, by whichever descriptor, and go with the first that it closes', () => {

@@ -14,14 +14,14 @@ import {
   VFS_PIPE,
   VFS_SELECT,
 } from '../../abi/vfs-calls.js';
-import { AskedVfs } from './testing/asked-vfs.js';
+import { VfsHarness } from './testing/vfs-harness.js';
 
 const [POLLER, WRITER, READER] = [100, 101, 102] as Endpoint[];
-let system: AskedVfs;
+let system: VfsHarness;
 let pipes: { reader: number; writer: number }[];
 
 beforeEach(() => {
-  system = new AskedVfs();
+  system = new VfsHarness();
   system.vfs.control.attach(POLLER, { stdinPath: null, directories: [], ttyId: 8 });
   pipes = [0, 1].map(() => {
     const { words } = system.ask(POLLER, VFS_PIPE, {})!.message;
@@ -39,13 +39,13 @@ function watch(kind = POLL_READ): void {
 }
 
 const states = () =>
-  pipes.map((_, at) => system.answers.get(POLLER)?.data.readInt32LE(at * POLL_RESULT_BYTES + 4));
+  pipes.map((_, at) => system.replies.get(POLLER)?.data.readInt32LE(at * POLL_RESULT_BYTES + 4));
 
 it('a select goes on waiting when a reader has taken what came', () => {
   watch();
   system.read(READER, pipes[1].reader);
   system.write(WRITER, pipes[1].writer, 'one');
-  expect(system.answers.has(POLLER)).toBe(false);
+  expect(system.replies.has(POLLER)).toBe(false);
   system.write(WRITER, pipes[1].writer, 'two');
   expect(states()).toEqual([POLL_NOTHING_YET, POLL_READY]);
   expect(system.vfs.state.waiting.pollers.size).toBe(0);
@@ -72,5 +72,5 @@ it.each([
   watch();
   giveUp();
   system.write(WRITER, pipes[1].writer, 'late');
-  expect(system.answers.has(POLLER)).toBe(false);
+  expect(system.replies.has(POLLER)).toBe(false);
 });

@@ -16,14 +16,14 @@ import {
   VFS_RMDIR,
   VFS_UNLINK,
 } from '../../abi/vfs-calls.js';
-import { AskedVfs } from './testing/asked-vfs.js';
+import { VfsHarness } from './testing/vfs-harness.js';
 
 const ONE = 100 as Endpoint;
 const ROOT_FD = 3;
 
-let system: AskedVfs;
+let system: VfsHarness;
 beforeEach(() => {
-  system = new AskedVfs();
+  system = new VfsHarness();
   const { control } = system.vfs;
   control.attach(ONE, { stdinPath: null, directories: [{ path: '/', as: '/' }], ttyId: 8 });
   control.writeFile('/home/a/file', Buffer.from('first'), { parents: true, mode: 0o600 });

@@ -45,7 +45,7 @@ export const SocketsHandover = z.object({
 export type SocketsHandover = z.infer<typeof SocketsHandover>;
 
 /** The same when some of it may be damaged: such a socket is one that has yet to be connected. */
-export const MendedSockets = SocketsHandover.extend({
+export const RepairedSockets = SocketsHandover.extend({
   // Higher than any number that was given.
   nextConnection: z.int().catch(() => Date.now()),
   nodes: SocketsHandover.shape.nodes.catch([]),

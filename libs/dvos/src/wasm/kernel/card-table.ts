@@ -1,9 +1,9 @@
-import { PAGES_MOST } from '../../loader/shared-memory.js';
+import { MAX_PAGES } from '../../loader/shared-memory.js';
 import { CARD_BYTES, CARD_SHIFT } from '../../loader/write-marks.js';
 import { BLOCK_BYTES } from './machine-state.js';
 
 /** One page more: a range that ends with the largest memory marks the card behind it. */
-const TABLE_PAGES = PAGES_MOST / CARD_BYTES + 1;
+const TABLE_PAGES = MAX_PAGES / CARD_BYTES + 1;
 const CARDS_PER_BLOCK = BLOCK_BYTES / CARD_BYTES;
 /** One native comparison passes over so many clean cards. */
 const CLEAN_CARDS = Buffer.alloc(4096);

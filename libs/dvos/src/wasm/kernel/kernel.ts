@@ -19,7 +19,6 @@ import { AlarmClock } from './alarm-clock.js';
 import { fixedBytesOf, footprintOf } from './footprint.js';
 import { packRecord, unpackRecord } from './image.js';
 import type { InputLog, PackedLog } from './input-log.js';
-import { packProcess, unpackProcess } from './journey.js';
 import {
   applyPart,
   BLOCK_BYTES,
@@ -37,6 +36,7 @@ import { Machines } from './machines.js';
 import { MemoryLedger } from './memory-ledger.js';
 import { type FindMemory, MemoryWaits } from './memory-waits.js';
 import { type CompiledModule, isCheapToCompile, type Modules } from './modules.js';
+import { packProcess, unpackProcess } from './pack-process.js';
 import { PostCopy } from './post-copy.js';
 import { type Alarm, GuestProcess, type ProcessHost, type ProcessIdentity, Wait } from './process.js';
 import type { Processor } from './processor.js';
@@ -77,7 +77,7 @@ export interface KernelOptions {
   readonly modules: Modules;
   readonly streams: GuestStreams;
   /** As in ProcessHost. Default: servers have no instance here besides themselves. */
-  readonly answerHere?: ProcessHost['answerHere'];
+  readonly serveLocally?: ProcessHost['serveLocally'];
   /** Memory that all guests of this container may have together. */
   readonly memoryLimitBytes: number;
   /** WebAssembly instances alive at a time; more processes are evicted in turn. */
@@ -101,7 +101,7 @@ export class Kernel implements ProcessHost {
   readonly processor: Processor;
   readonly machines: Machines;
   readonly streams: GuestStreams;
-  readonly answerHere: ProcessHost['answerHere'];
+  readonly serveLocally: ProcessHost['serveLocally'];
   readonly modules: Modules;
   readonly memory: MemoryLedger;
   readonly memoryWaits: MemoryWaits;
@@ -125,7 +125,7 @@ export class Kernel implements ProcessHost {
     this.machines = new Machines(options.processor.imports);
     this.modules = options.modules;
     this.streams = options.streams;
-    this.answerHere = options.answerHere ?? (() => null);
+    this.serveLocally = options.serveLocally ?? (() => null);
     this.memory = new MemoryLedger(options.memoryLimitBytes, this.modules);
     this.memoryWaits = new MemoryWaits(options.findMemory, ({ endpoint }) => this.rouse(endpoint));
     this.modules.memory = this.memory;
@@ -538,7 +538,7 @@ export class Kernel implements ProcessHost {
   }
 
   /** Of a process that comes by post-copy. */
-  headStartOf(id: number): PostCopy | undefined {
+  postCopyOf(id: number): PostCopy | undefined {
     return this.#headStarts.get(this.#arriving(id).process);
   }
 
@@ -595,7 +595,7 @@ export class Kernel implements ProcessHost {
       throw damaged(`checksum ${arrival.checksum.toString(16)}, sent as ${checksum.toString(16)}`);
     }
     if (arrival.ipc === null) throw damaged('its record is missing');
-    const failure = this.headStartOf(id)?.failure;
+    const failure = this.postCopyOf(id)?.failure;
     if (failure) throw failure;
     this.ipc.install(arrival.process.endpoint, arrival.process, PEER_PRIVILEGES, arrival.ipc);
     arrival.isInstalled = true;

@@ -1,5 +1,5 @@
-import { PAGES_MOST, withGuestMemory } from '../../loader/shared-memory.js';
-import { giveMemoryBack } from './give-memory-back.js';
+import { MAX_PAGES, withGuestMemory } from '../../loader/shared-memory.js';
+import { collectGarbage } from './collect-garbage.js';
 import { applyPart, memoryParts } from './machine-state.js';
 import { type CompiledModule, sharedModuleOf } from './modules.js';
 
@@ -46,7 +46,7 @@ export class Machines {
 
   /** One whose memory is all zero, and can be seen by vCPU threads. @throws as `make` */
   makeShared(module: CompiledModule, pages: number): WebAssembly.Exports {
-    const maximum = module.meta.memory.maximumPages ?? PAGES_MOST;
+    const maximum = module.meta.memory.maximumPages ?? MAX_PAGES;
     const memory = new WebAssembly.Memory({ initial: pages, maximum, shared: true });
     return new WebAssembly.Instance(sharedModuleOf(module), withGuestMemory(this.imports, memory)).exports;
   }
@@ -67,7 +67,7 @@ export class Machines {
     if (isDue || this.#droppedBytes <= MAX_DROPPED_BYTES) return;
     setImmediate(() => {
       this.#droppedBytes = 0;
-      giveMemoryBack();
+      collectGarbage();
     });
   }
 

@@ -1,5 +1,5 @@
-import { mostOf } from '../../abi/process-terms.js';
-import { PAGE_BYTES, PAGES_MOST } from '../../loader/shared-memory.js';
+import { softLimitOf } from '../../abi/process-terms.js';
+import { MAX_PAGES, PAGE_BYTES } from '../../loader/shared-memory.js';
 import type { GuestProcess } from './process.js';
 
 /** Whether `memory.grow` must wait while room is found: only the slice is too small for it. */
@@ -8,8 +8,9 @@ export function mustWaitToGrow(process: GuestProcess, pages: number): boolean {
   // A replay gets what its log says, and the primary moves no process that is being recovered.
   if (process.log?.isReplaying) return false;
   if (bytes === 0 || !process.host.memory.lacksOnNodeOnly(process.terms, bytes)) return false;
-  const maximumBytes = (process.module.meta.memory.maximumPages ?? PAGES_MOST) * PAGE_BYTES;
-  if (process.memoryBytes + bytes > Math.min(maximumBytes, mostOf(process.terms, 'memory'))) return false;
+  const maximumBytes = (process.module.meta.memory.maximumPages ?? MAX_PAGES) * PAGE_BYTES;
+  if (process.memoryBytes + bytes > Math.min(maximumBytes, softLimitOf(process.terms, 'memory')))
+    return false;
   return process.host.memoryWaits.mayWait(process, bytes);
 }
 
@@ -26,8 +27,8 @@ function grow(process: GuestProcess, pages: number): number {
   const before = memory.buffer.byteLength / PAGE_BYTES;
   const more = pages >>> 0;
   if (more === 0) return before;
-  if (before + more > PAGES_MOST) return -1;
-  if ((before + more) * PAGE_BYTES > mostOf(process.terms, 'memory')) return -1;
+  if (before + more > MAX_PAGES) return -1;
+  if ((before + more) * PAGE_BYTES > softLimitOf(process.terms, 'memory')) return -1;
   if (process.host.memory.lacksOnNodeOnly(process.terms, more * PAGE_BYTES))
     process.log?.yieldMemory(more * PAGE_BYTES - process.host.memory.freeBytes);
   if (!process.host.memory.charge(process, process.chargedBytes + more * PAGE_BYTES)) {

@@ -4,8 +4,8 @@ import { compileRestricted, limitCompilerThreads } from '../../loader/engine.js'
 import { type ModuleMeta, readMeta } from '../../loader/meta.js';
 import { withImportedMemory, withSharedMemory } from '../../loader/shared-memory.js';
 import { withWriteMarks } from '../../loader/write-marks.js';
+import { collectGarbage } from './collect-garbage.js';
 import { type CompilePlan, planCompilation } from './compile-plan.js';
-import { giveMemoryBack } from './give-memory-back.js';
 import type { Beginning } from './machines.js';
 
 /** An instrumented program, compiled, with what the kernel must know of it. */
@@ -122,7 +122,7 @@ export class Modules {
   /** Forgets idle programs until the rest fits in the memory that guests do not use. */
   evictIdle(): void {
     if (this.#idleBytes <= UNCHARGED_BYTES) return;
-    if (this.#evictDownTo(UNCHARGED_BYTES + Math.min(MAX_IDLE_BYTES, this.#freeBytes))) giveMemoryBack();
+    if (this.#evictDownTo(UNCHARGED_BYTES + Math.min(MAX_IDLE_BYTES, this.#freeBytes))) collectGarbage();
   }
 
   get #freeBytes(): number {
@@ -158,7 +158,7 @@ export class Modules {
       compileShared: () => this.#compileShared(module),
       markingBuild: (isShared) => marking.get(isShared) ?? this.#beginMarking(module, isShared, marking),
     };
-    if (meta.compressed) setImmediate(giveMemoryBack);
+    if (meta.compressed) setImmediate(collectGarbage);
     // A process may have retained an evicted copy meanwhile.
     const retained = this.get(hash);
     if (retained) return retained;
@@ -211,7 +211,7 @@ export class Modules {
 
   /** Another build of a large program stays in memory. */
   #chargeCopy({ hash, plan }: CompiledModule): void {
-    setImmediate(giveMemoryBack);
+    setImmediate(collectGarbage);
     const entry = this.#compiled.get(hash);
     if (entry === undefined) return;
     entry.module.codeBytes += plan.runningBytes;

@@ -65,7 +65,7 @@ async function begun() {
   await target.kernel.expectRecordFirst(ID, source.kernel.outline(ENDPOINT)!);
   const { record, memory } = source.kernel.depart(ENDPOINT);
   target.kernel.arrive(ID, record);
-  const headStart = target.kernel.headStartOf(ID)!;
+  const headStart = target.kernel.postCopyOf(ID)!;
   let checksum = crc32(record);
   const send = (index: number) => {
     const piece = memory.subarray(index * PART_BYTES, (index + 1) * PART_BYTES);

@@ -14,7 +14,7 @@ import { type Ending, endingOfExit, endingOfSignal, endingOfTrap } from '../../a
 import { SHORT_BYTES } from '../../abi/first-bytes.js';
 import { PM_KILL } from '../../abi/pm-calls.js';
 import { noIo } from '../../abi/process-io.js';
-import { DEFAULT_TERMS, mostOf, type ProcessTerms } from '../../abi/process-terms.js';
+import { DEFAULT_TERMS, type ProcessTerms, softLimitOf } from '../../abi/process-terms.js';
 import { SIGKILL, SIGXCPU } from '../../abi/signals.js';
 import type { GuestStreams } from '../../sockets/guest-streams.js';
 import type { CachedDescriptors } from './cached-descriptors.js';
@@ -65,7 +65,7 @@ export interface ProcessHost extends MachineHost {
    * Asks the server's local replica, if this container has one. The reply replaces the process's message.
    * @returns the reply's data, valid until the next call; null if the primary must be asked
    */
-  answerHere(process: GuestProcess, server: Endpoint, data: Uint8Array): Uint8Array | null;
+  serveLocally(process: GuestProcess, server: Endpoint, data: Uint8Array): Uint8Array | null;
   /** The container's budget for guests. */
   readonly memoryLimitBytes: number;
   wake(process: GuestProcess): void;
@@ -178,7 +178,7 @@ export class GuestProcess extends GuestMachine implements Caller, Owner, HeapEnt
   set terms(terms: ProcessTerms) {
     this.#terms = terms;
     this.weight = TURNS_PER_NICE ** -terms.nice;
-    this.cpuAlertMs = mostOf(terms, 'cpu') * 1000;
+    this.cpuAlertMs = softLimitOf(terms, 'cpu') * 1000;
   }
 
   get canRun(): boolean {
@@ -231,7 +231,7 @@ export class GuestProcess extends GuestMachine implements Caller, Owner, HeapEnt
 
   sendrec(to: Endpoint, data: Uint8Array = NO_BYTES): number {
     if (this.log !== null) return this.log.sendrec(to, data);
-    const reply = this.host.answerHere(this, to, data);
+    const reply = this.host.serveLocally(this, to, data);
     if (reply !== null) {
       this.outcome = OK;
       this.reply = reply;

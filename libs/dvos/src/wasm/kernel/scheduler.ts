@@ -13,7 +13,7 @@ const MIN_SLICE_MS = SLICE_MS / 8;
  * Machines (WebAssembly instances) alive at most: V8 reserves about 10 GiB of address space for each one's memory and
  * fails near 16,000. Beyond this, waiting processes are evicted.
  */
-export const LIVE_MACHINES_MOST = 8192;
+export const MAX_LIVE_MACHINES = 8192;
 /** Part of the difference by which the measured share of the CPU follows the last burst. */
 const CPU_SHARE_WEIGHT = 0.2;
 
@@ -46,7 +46,7 @@ export class Scheduler {
     host: Pick<ProcessHost, 'processor' | 'memoryLimitBytes' | 'reserve' | 'release'>,
     /** The process's turn has ended it. */
     private readonly onEnded: (process: GuestProcess) => void,
-    private readonly maxLive = LIVE_MACHINES_MOST,
+    private readonly maxLive = MAX_LIVE_MACHINES,
   ) {
     this.processor = host.processor;
     this.vcpus = new VcpuPool(host, {

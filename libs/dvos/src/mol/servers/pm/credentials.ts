@@ -1,6 +1,6 @@
 /** Users and groups of processes (MINIX's getset.c), and what they may do to those of others. */
 import { EINVAL, EPERM, Message, OK } from '@drvs/drvmm-core';
-import { type Credentials, GROUPS_MOST, ROOT_UID } from '../../../abi/credentials.js';
+import { type Credentials, MAX_GROUPS, ROOT_UID } from '../../../abi/credentials.js';
 import { replyWith } from './forkexit.js';
 import type { PmCall, PmState } from './state.js';
 import type { ProcessEntry } from './table.js';
@@ -60,7 +60,7 @@ export const setgroups: PmCall = (pm, caller, _request, data) => {
   const count = Math.floor(data.length / GROUP_BYTES);
   const groups = Array.from({ length: count }, (_, index) => view.getInt32(GROUP_BYTES * index, true));
   const isRoot = caller.credentials.euid === ROOT_UID;
-  const status = !isRoot ? EPERM : count > GROUPS_MOST || groups.some((gid) => gid < 0) ? EINVAL : OK;
+  const status = !isRoot ? EPERM : count > MAX_GROUPS || groups.some((gid) => gid < 0) ? EINVAL : OK;
   if (status === OK) pm.actions.setCredentials(caller, { ...caller.credentials, groups });
   pm.reply(caller.endpoint, status);
 };

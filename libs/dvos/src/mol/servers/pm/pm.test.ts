@@ -43,7 +43,7 @@ import {
   WAIT_NOHANG,
   WAIT_UNTRACED,
 } from '../../../abi/pm-calls.js';
-import { AskedVfs } from '../../../storage/vfs/testing/asked-vfs.js';
+import { VfsHarness } from '../../../storage/vfs/testing/vfs-harness.js';
 import { Accounts } from '../../userland/accounts.js';
 import { Pm } from './pm.js';
 import type { SpawnRequest } from './state.js';
@@ -89,7 +89,7 @@ function build() {
         entry.credentials = credentials;
       },
       trackInProgress: async (work) => work(),
-      accounts: new Accounts(new AskedVfs().vfs.control),
+      accounts: new Accounts(new VfsHarness().vfs.control),
       origins: {
         spawn: async (_parent, request) => spawns.push(request) + 40,
         fork: async () => 50,

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { Credentials, ROOT, ROOT_UID } from '../../../abi/credentials.js';
 import { type Ending, EndingShape, waitStatusOf } from '../../../abi/ending.js';
 import { CHILD_DEFAULT, CHILD_IGNORED } from '../../../abi/pm-calls.js';
-import { DEFAULT_TERMS, mostOf, ProcessTerms } from '../../../abi/process-terms.js';
+import { DEFAULT_TERMS, ProcessTerms, softLimitOf } from '../../../abi/process-terms.js';
 import { ReplicationRow } from '../../process-replication/protocol.js';
 import { LedgerSnapshot, type LedgerStart, SlotLedger } from '../../slots/ledger.js';
 import type { Slot } from '../../slots/protocol.js';
@@ -212,7 +212,7 @@ export class ProcessTable {
       terms,
       credentials: { uid },
     } = parent;
-    const max = mostOf(terms, 'processes');
+    const max = softLimitOf(terms, 'processes');
     const family = this.#descendants.get(origin) ?? 0;
     if (family + donated >= MAX_DESCENDANTS || (uid === ROOT_UID && family >= max))
       return `${family} processes descend from process ${origin}`;

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { DEFAULT_TERMS } from '../../../abi/process-terms.js';
 import { type DsControl, DsHandover } from '../../../storage/ds/ds.js';
 import { VfsHandover } from '../../../storage/vfs/handover.js';
-import { MendedSockets } from '../../../storage/vfs/socket-handover.js';
+import { RepairedSockets } from '../../../storage/vfs/socket-handover.js';
 import { PrimaryState } from '../../primary/primary-state.js';
 import type { PrimarySeat } from '../../primary/seat.js';
 import { LedgerSnapshot, type LedgerStart, SlotLedger } from '../../slots/ledger.js';
@@ -101,7 +101,7 @@ export function recoverState({ primary, storage, journal }: PrimarySeat): {
     isFile[place] ? file : { inode: 0, device: 0, flags: 0, minor: 0, position: 0 },
   );
   vfs.attachments = sound(VfsHandover.shape.attachments.unwrap().element, vfs.attachments);
-  vfs.sockets = MendedSockets.parse(vfs.sockets);
+  vfs.sockets = RepairedSockets.parse(vfs.sockets);
   const places = sound(PrimaryState.shape.places.element, tables.places);
   const state = PrimaryState.parse({ ...tables, table, places, vfs, ds: store });
   return { state, isWhole: false };

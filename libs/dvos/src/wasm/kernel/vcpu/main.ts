@@ -6,8 +6,8 @@ import type { ModuleMeta } from '../../../loader/meta.js';
 import { PAGE_TABLE, withPageChecks } from '../../../loader/page-checks.js';
 import { PAGE_BYTES, withGuestMemory, withSharedMemory } from '../../../loader/shared-memory.js';
 import { type Clocks, isClock, readClock, setNanos } from '../../wasi/time.js';
+import { collectGarbage } from '../collect-garbage.js';
 import { threadCpuMs } from '../cpu-allowance.js';
-import { giveMemoryBack } from '../give-memory-back.js';
 import { enterGuest, type GuestExports } from '../guest-exports.js';
 import { MUST_WAIT } from '../memory-waits.js';
 import { type SavedStack, STACK_HEADER, StackSlot } from '../stack-slot.js';
@@ -90,7 +90,7 @@ class Vcpu implements Clocks {
       this.#take(mail.message as Mail);
     if (this.#droppedBytes <= MAX_DROPPED_BYTES) return;
     this.#droppedBytes = 0;
-    giveMemoryBack();
+    collectGarbage();
   }
 
   #take({ machine, parts }: Mail): void {

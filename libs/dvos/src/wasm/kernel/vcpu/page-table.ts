@@ -1,5 +1,5 @@
 import { FAULT_AT } from '../../../loader/page-checks.js';
-import { PAGE_BYTES, PAGES_MOST } from '../../../loader/shared-memory.js';
+import { MAX_PAGES, PAGE_BYTES } from '../../../loader/shared-memory.js';
 
 const TABLE_PAGES = FAULT_AT / PAGE_BYTES + 1;
 
@@ -12,7 +12,7 @@ export class PageTable {
   constructor(
     readonly memory = new WebAssembly.Memory({ initial: TABLE_PAGES, maximum: TABLE_PAGES, shared: true }),
   ) {
-    this.#isMissing = new Uint8Array(memory.buffer, 0, PAGES_MOST);
+    this.#isMissing = new Uint8Array(memory.buffer, 0, MAX_PAGES);
     this.fault = new Uint32Array(memory.buffer, FAULT_AT, 2);
   }
 
@@ -27,6 +27,6 @@ export class PageTable {
   }
 
   isMissing(page: number): boolean {
-    return page < PAGES_MOST && Atomics.load(this.#isMissing, page) !== 0;
+    return page < MAX_PAGES && Atomics.load(this.#isMissing, page) !== 0;
   }
 }

@@ -6,8 +6,8 @@ import type { ApiDocument, RouteOperation } from '../../apps/api/src/platform/op
  * Holds real answers of REST to the description that the API serves: the status, the error code, and every field. A
  * field that the description does not tell of is a fault, too; clients may not refuse it, but here it was forgotten.
  */
-export class DocumentedAnswers {
-  static readonly #byUrl = new Map<string, Promise<DocumentedAnswers>>();
+export class DocumentedResponses {
+  static readonly #byUrl = new Map<string, Promise<DocumentedResponses>>();
   readonly #ajv = new Ajv2020({ strict: false, allErrors: true });
   readonly #validators = new Map<string, ValidateFunction>();
   readonly #routes: { pattern: RegExp; literals: number; path: string }[];
@@ -23,13 +23,13 @@ export class DocumentedAnswers {
   }
 
   /** The description that is served there, read once. */
-  static of(url: string): Promise<DocumentedAnswers> {
-    const known = DocumentedAnswers.#byUrl.get(url);
+  static of(url: string): Promise<DocumentedResponses> {
+    const known = DocumentedResponses.#byUrl.get(url);
     if (known) return known;
     const read = fetch(`${url}/api/v1/openapi.json`).then(
-      async (answer) => new DocumentedAnswers((await answer.json()) as ApiDocument),
+      async (answer) => new DocumentedResponses((await answer.json()) as ApiDocument),
     );
-    DocumentedAnswers.#byUrl.set(url, read);
+    DocumentedResponses.#byUrl.set(url, read);
     return read;
   }
 

@@ -15,7 +15,7 @@ const SYNCS_AT_ONCE = 3;
 const HOLE = Buffer.alloc(BLOCK_BYTES);
 
 /** The folder of a primary that is on its way here. Writes are synchronous, so that they keep the order of their calls. */
-export class ArrivingFolder {
+export class IncomingFolder {
   /** Least recently used first. */
   readonly #open = new Map<string, number>();
   #isClosed = false;

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync } from 'node:fs';
 import { basename, join } from 'node:path';
 
 /** Moves what cannot be used to `lost+found/TIME/` in a container's data folder, where it stays for an operator. */
-export function keepAside(dataFolder: string, paths: readonly string[]): void {
+export function moveToLostAndFound(dataFolder: string, paths: readonly string[]): void {
   const present = paths.filter((path) => existsSync(path));
   if (present.length === 0) return;
   const parent = join(dataFolder, 'lost+found');

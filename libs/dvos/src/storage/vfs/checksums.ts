@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Deadline } from '@drvs/drvmm-core/async';
 import type { HostFiles } from './host-files.js';
 import { PAGE_BYTES } from './page-cache.js';
-import { PageChecksums } from './page-sums.js';
+import { PageChecksums } from './page-checksums.js';
 
 /** Checksums are stored this long after a file's first append or its last overwrite; at once for appends that were synced. */
 const STORE_AFTER_MS = 5_000;
@@ -35,7 +35,7 @@ interface PendingFile {
  * overwrite it is removed, durably. So a sum that differs is always damage, never a write that a crash has cut in two.
  * An incomplete checksum file was being written when power failed, and counts as none.
  */
-export class Seals {
+export class Checksums {
   readonly #stored = new Set<number>();
   readonly #loaded = new Map<number, PageChecksums>();
   readonly #pending = new Map<number, PendingFile>();

@@ -14,7 +14,7 @@ import type { VfsHandover } from '../handover.js';
 import { VfsServer } from '../main.js';
 import { MemoryStore } from '../store.js';
 
-export interface Answer {
+export interface Reply {
   type: number;
   text: string;
   data: Buffer;
@@ -25,9 +25,9 @@ const LOGS: TerminalDriver = { write: (_minor, bytes) => bytes.length, at: () =>
 const READ_BYTES = 65_536;
 
 /** VFS with its processes only as endpoints, for tests of calls that wait. */
-export class AskedVfs {
+export class VfsHarness {
   /** The latest to each process. */
-  readonly answers = new Map<Endpoint, Answer>();
+  readonly replies = new Map<Endpoint, Reply>();
   givenBack: { message: Message; data: Uint8Array }[] = [];
   readonly #store = new MemoryStore();
   vfs: VfsServer;
@@ -37,7 +37,7 @@ export class AskedVfs {
       const message = new Message();
       message.copyFrom(reply);
       const data = Buffer.from(bytes ?? []);
-      this.answers.set(to, { type: reply.type, text: data.toString(), data, message });
+      this.replies.set(to, { type: reply.type, text: data.toString(), data, message });
     },
     notify: () => {},
     isOwn: () => {},
@@ -72,15 +72,15 @@ export class AskedVfs {
     type: number,
     words: Record<number, number>,
     data: string | Uint8Array = '',
-  ): Answer | undefined {
+  ): Reply | undefined {
     const message = new Message();
     message.type = type;
     message.words[0] = from;
     for (const place in words) message.words[place] = words[place]!;
     if (type === VFS_READ) message.doubles[LENGTH] = READ_BYTES;
-    this.answers.delete(from);
+    this.replies.delete(from);
     this.vfs.onMessage(message, typeof data === 'string' ? Buffer.from(data) : data);
-    return this.answers.get(from);
+    return this.replies.get(from);
   }
 
   read = (from: Endpoint, fd: number) => this.ask(from, VFS_READ, { [FD]: fd });

@@ -10,7 +10,7 @@ const ZEROS = new Uint8Array(PAGE_BYTES);
 const SUM_OF_ZEROS = crc32(ZEROS);
 
 /** The CRC-32 of a page's first `length` bytes, filled up with zeros. */
-export function sumOf(page: Uint8Array, length = PAGE_BYTES): number {
+export function checksumOf(page: Uint8Array, length = PAGE_BYTES): number {
   return length === PAGE_BYTES ? crc32(page) : crc32(ZEROS.subarray(length), crc32(page.subarray(0, length)));
 }
 
@@ -76,12 +76,12 @@ export class PageChecksums {
 
   matches(index: number, page: Uint8Array): boolean {
     const expected = this.expected(index);
-    return expected === null || expected.sum === sumOf(page, expected.length);
+    return expected === null || expected.sum === checksumOf(page, expected.length);
   }
 
   /** The file has this page; `size` must include it already. */
   set(index: number, page: Uint8Array): void {
-    this.#pages[index] = sumOf(page, Math.min(PAGE_BYTES, this.size - index * PAGE_BYTES));
+    this.#pages[index] = checksumOf(page, Math.min(PAGE_BYTES, this.size - index * PAGE_BYTES));
     if (this.#gapFrom >= this.#gapTo || Math.floor(this.#gapFrom / PAGE_BYTES) !== index) return;
     let next = index + 1;
     while (this.#pages[next] !== undefined) next++;
