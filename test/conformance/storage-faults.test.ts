@@ -27,7 +27,7 @@ async function until(what: string, isSo: () => Promise<unknown>) {
 
 function useDrvm(options: { nodes: number; replicas?: number; scrubRestMs?: number }) {
   beforeAll(async () => {
-    drvm = await startDrvm({ ...options, lostAfterMs: 20_000 });
+    drvm = await startDrvm({ ...options, lostAfterMs: 20_000, slowLostAfterMs: 60_000 });
     all = Array.from({ length: options.nodes }, (_, index) => index);
   }, TIMEOUT_MS);
   afterAll(() => drvm?.stop());

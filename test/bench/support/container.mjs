@@ -6,7 +6,17 @@ import { instrumentOnce } from './instrument-cache.mjs';
 let diesAt = null;
 process.once(
   'message',
-  async ({ spec, incarnation, dataFolder, identity, authority, lostAfterMs, scrubRestMs, diskUnitBytes }) => {
+  async ({
+    spec,
+    incarnation,
+    dataFolder,
+    identity,
+    authority,
+    lostAfterMs,
+    slowLostAfterMs,
+    scrubRestMs,
+    diskUnitBytes,
+  }) => {
     const { host, port } = spec.peers.find(({ index }) => index === spec.index);
     const container = new MolContainer({
       spec,
@@ -23,6 +33,7 @@ process.once(
         certificate: identity.certificate,
         authority,
         lostAfterMs,
+        slowLostAfterMs,
       }),
       instrument: instrumentOnce,
       emit: (event) => process.send({ event }),

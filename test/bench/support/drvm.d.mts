@@ -45,6 +45,8 @@ export function startDrvm(options?: {
   nodes?: number;
   memoryMiB?: number;
   lostAfterMs?: number;
+  /** For a peer whose process still exists. Without it, a primary that stalls for a second is replaced. */
+  slowLostAfterMs?: number;
   scrubRestMs?: number;
   /** The links pass through the test's process. */
   isRelayed?: boolean;

@@ -65,6 +65,7 @@ export async function startDrvm({
   nodes = 2,
   memoryMiB = 1024,
   lostAfterMs = 1500,
+  slowLostAfterMs,
   replicas = 1,
   devices = [],
   scrubRestMs,
@@ -145,6 +146,7 @@ export async function startDrvm({
         scrubRestMs,
         diskUnitBytes,
         lostAfterMs,
+        slowLostAfterMs,
       });
     });
   };
