@@ -143,12 +143,12 @@ function jobsOn(kind: 'postgresql' | 'redis') {
 
   test('a job that never ends is ended when nobody waits for it any more, also in another process', async () => {
     const { queues } = await open();
-    const told: ((key: string) => void)[] = [];
+    const listeners: ((key: string) => void)[] = [];
     const between = {
-      tell: async (key: string) => {
-        for (const listener of told) listener(key);
+      notify: async (key: string) => {
+        for (const listener of listeners) listener(key);
       },
-      onTold: (listener: (key: string) => void) => void told.push(listener),
+      onNotice: (listener: (key: string) => void) => void listeners.push(listener),
     };
     const serving = new NodeJobs(queues, between);
     const asking = new NodeJobs(queues, between);
