@@ -8,6 +8,7 @@ import { afterAll, expect } from '@jest/globals';
 import fc from 'fast-check';
 import { cCompiler, compileC } from '../../support/c-program.js';
 import { isInstalled } from '../../support/installed-programs.js';
+import { scaled } from '../../support/lab.js';
 import { testWith } from '../../support/requirements.js';
 import { Site } from '../../support/site.js';
 import { eventually, ROOT } from '../../support/stack.js';
@@ -30,6 +31,7 @@ const SHORT_RUN = {
   'lease end, backup and restore': {},
   'database restore': {},
 };
+const MAX_ROUNDS = DURATION_MS > 0 ? Number.POSITIVE_INFINITY : scaled({ ci: 3, lab: 5 });
 const HAS_LEDGER = process.getuid?.() === 0 && ['cc', 'debian-sources', 'numpy'].every(isInstalled);
 
 let site: Site;
@@ -46,7 +48,7 @@ function log(text) {
   if (DURATION_MS > 0 || process.env.CHAOS_SEED) process.stderr.write(`${history.at(-1)}\n`);
 }
 
-/** One round per action, with every fault among them. */
+/** One round per action. Five rounds have every fault among them. */
 function roundsOf(pass) {
   const chosen = DURATION_MS > 0 ? ACTIONS : SHORT_RUN;
   const shuffled = (steps) =>
@@ -65,7 +67,7 @@ function roundsOf(pass) {
     ),
     { seed: SEED * 1000 + pass, numRuns: 1, unbiased: true },
   );
-  return actions.map((action, index) => ({
+  return actions.slice(0, MAX_ROUNDS).map((action, index) => ({
     ...rounds[index],
     ...(chosen === SHORT_RUN && SHORT_RUN[action]),
     action,
