@@ -4,12 +4,12 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from '
 import { registerHooks, setSourceMapsSupport } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { transformSync } from '@swc/core';
+import { transformSync, version } from '@swc/core';
 import fc from 'fast-check';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const cache = join(root, '.cache/test-modules');
-const settings = readFileSync(join(root, '.swcrc'), 'utf8');
+const settings = version + readFileSync(join(root, '.swcrc'), 'utf8');
 const globals = new URL('globals.mjs', import.meta.url).href;
 const isSource = (url) => url !== undefined && /\.ts(\?|$)/.test(url) && !url.includes('/node_modules/');
 
