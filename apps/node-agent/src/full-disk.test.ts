@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { describeAsRoot } from '../../../test/support/requirements.js';
 import { AgentWorld } from './testing/agent-process.js';
+import { until } from './testing/api-peer.js';
 
 const MIB = 2 ** 20;
 const FULL = { code: 'InsufficientResources', message: 'the disk of the node is full' };
@@ -31,7 +32,10 @@ describeAsRoot('a node whose disk is full', () => {
       await expect(world.start('new')).rejects.toMatchObject(FULL);
       await expect(world.api.call('drvm.start', late, { timeoutMs: 60_000 })).rejects.toMatchObject(FULL);
       await world.api.call('drvm.delete', { drvmId: 'late' }, { timeoutMs: 60_000 });
-      expect(await world.start('old')).toMatchObject({ state: 'running' });
+      await world.start('old');
+      // It notices at its first flush, which may come before or after the start has returned.
+      await until('it is degraded', async () => (await world.state('old')).state === 'degraded');
+      expect(await world.state('old')).toMatchObject({ detail: FULL.message, restarts: 0 });
       await stop();
 
       leaveFree(0);
