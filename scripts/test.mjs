@@ -226,7 +226,8 @@ try {
         failures.push('the static checks: run `npm run check`');
       }
     }
-  } else isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--quiet'])) === 0;
+  } else
+    isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--all', '--no-portal', '--quiet'])) === 0;
   if (!isBuilt) failed++;
   await releases;
   await installation;
