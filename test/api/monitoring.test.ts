@@ -137,7 +137,7 @@ describe('drvs doctor', () => {
       findings.find((one) => one.check === check && one.subject === subject);
     expect(code).toBe(1);
     expect(of('agent', 'node3')).toMatchObject({ status: 'failed', detail: 'it is down' });
-    expect(of('ports', 'node1')).toMatchObject({ status: 'ok', detail: 'it reaches node2 by TCP' });
+    expect(of('ports', 'node1')).toMatchObject({ status: 'ok', detail: 'it reaches node2 by TCP and UDP' });
     expect(of('ports', 'node2')?.detail).toBe('it does not reach node1 at 127.0.0.1:20001 (timed-out)');
     expect(of('backups', 'cluster')?.detail).toBe('none within 2 days of the control plane, physics~aula');
     expect(findings.filter(({ status, remedy }) => (status === 'ok') !== (remedy === null))).toEqual([]);

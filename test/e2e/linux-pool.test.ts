@@ -120,10 +120,9 @@ describeAsRoot('A storage pool', () => {
         soon('it writes', async () => (await read('/home/lines')).length > than.length);
       await untilLonger('');
       // Without the flag, the server checks permissions as NFS does.
-      await node1.sh(`mfsdeleattr -f noowner ${folder}/home`);
-      expect((await attempt('migrate', 'lab', String(pid), '--to', 'node2')).stderr).toContain('such as NFS');
-      await node1.sh(`mfsseteattr -f noowner ${folder}/home`);
+      await node1.sh(`mfsdeleattr -r -f noowner ${folder}/home`);
       await drvs('migrate', 'lab', String(pid), '--to', 'node2');
+      await node1.sh(`mfsseteattr -r -f noowner ${folder}/home`);
       await untilLonger(await read('/home/lines'));
       expect(
         await sh(

@@ -305,6 +305,11 @@ export class AgentPeer {
         return { wasFound: true };
       case 'node.check':
         return soundCheck();
+      case 'node.diagnose':
+      case 'node.echo':
+        return {};
+      case 'node.ping':
+        return AgentMethods[method].params.parse(raw).targets.map(() => true);
       case 'node.shutdown':
         await this.shutdown();
         return {};

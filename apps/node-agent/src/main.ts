@@ -1,5 +1,7 @@
 import { DrvsError } from '@drvs/contracts';
+import { programsFolder } from '@drvs/drvmm-core/host';
 import { initPool } from '@drvs/drvmm-core/storage';
+import { DVOS_DRIVERS } from '@drvs/dvos';
 import { SettingsError } from '@drvs/input';
 import { Agent } from './agent.js';
 import { parseCommand, parseConfig, USAGE } from './config.js';
@@ -25,6 +27,10 @@ async function main(): Promise<void> {
       });
     console.log(`${folder} is the storage pool ${initPool(folder)}`);
     return;
+  }
+  if (command === 'fetch-programs') {
+    for (const driver of Object.values(DVOS_DRIVERS)) await driver.fetchPrograms?.();
+    return console.log(programsFolder());
   }
   const parsed = parseCommand(args, process.env);
   if (parsed.command === 'join') return console.log(await joinCluster(parsed.given, process.env));
@@ -68,8 +74,8 @@ function fail(error: unknown): never {
       ? new DrvsError('InvalidInput', error.message, { hint: error.hint })
       : DrvsError.from(error);
   if (code === 'Internal') console.error(error);
-  // People read these two; the others write to a log.
-  if (args[0] === 'join' || args[0] === 'check')
+  // People read these; the others write to a log.
+  if (['join', 'check', 'fetch-programs'].includes(args[0] ?? ''))
     console.error(`error: ${message}${hint ? `\nhint:  ${hint}` : ''}`);
   else console.error(JSON.stringify({ code, message, hint, field }));
   process.exit(1);

@@ -9,6 +9,7 @@ import {
 import type { z } from 'zod';
 import { logCall } from './channel/call-log.js';
 import { checkNode } from './inventory/check.js';
+import { echo, ping } from './inventory/udp-check.js';
 import type { AgentParts } from './parts.js';
 import { requireCommand, shutDownHost } from './power/shutdown.js';
 import { witness } from './power/witness.js';
@@ -18,7 +19,7 @@ const SHUTDOWN_GRACE_MS = 5_000;
 
 /** Serves AgentMethods on a new connection to the API. */
 export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
-  const { config, data, log, supervisor, membership, pool, imageJobs } = parts;
+  const { config, data, log, supervisor, membership, pool, imageJobs, drivers } = parts;
   const serve = <M extends AgentMethod>(
     method: M,
     work: (params: z.output<(typeof AgentMethods)[M]['params']>, context: RpcContext) => unknown,
@@ -56,6 +57,12 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
   serve('image.read', ({ digest }, context) => imageJobs.read(digest, context).then(() => ({})));
   serve('image.restore', (request, { signal }) => imageJobs.restore(request, signal).then(() => ({})));
   serve('node.check', () => checkNode(data.path));
+  serve('node.diagnose', async () => {
+    const [ofPool, checkpoints] = await Promise.all([pool.diagnose(), drivers.checkMigration()]);
+    return { pool: ofPool, checkpoints };
+  });
+  serve('node.echo', ({ nonce, ...address }) => echo(address, nonce).then(() => ({})));
+  serve('node.ping', ({ targets, nonce }) => Promise.all(targets.map((target) => ping(target, nonce))));
   serve('drvm.describe', ({ drvmId }) => ({ copy: supervisor.describe(drvmId) }));
   serve('drvm.list', () => supervisor.list());
   serve('container.call', ({ drvmId, method, params }, context) =>

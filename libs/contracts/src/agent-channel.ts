@@ -16,6 +16,7 @@ import { NodeInventory } from './resources.js';
 import { StorageStatus } from './storage.js';
 import { SuspendResult } from './suspension.js';
 import { ContainerLoad } from './tuning.js';
+import { Verdict } from './views/diagnosis.js';
 
 /**
  * The channel between the API and an agent: one WebSocket that the agent opens to `GET /agent/v1/channel` with
@@ -178,6 +179,8 @@ export const WitnessMark = z.object({
 });
 export type WitnessMark = z.infer<typeof WitnessMark>;
 
+const UdpAddress = z.object({ host: z.string().max(255), port: z.int().min(1).max(65_535) });
+
 /** API → agent. Each may be done twice with the effect of once. */
 export const AgentMethods = {
   /** Makes key and port for this DRVM's container here (kept), and returns the certificate request. */
@@ -217,6 +220,18 @@ export const AgentMethods = {
   },
   /** The burn-in check of CPU, memory, disk and clock: seconds, and harmless beside running containers. */
   'node.check': { params: z.object({}), result: NodeCheck },
+  /** The checks of `drvs doctor` that only the node can make. One that does not apply is left out. */
+  'node.diagnose': {
+    params: z.object({}),
+    result: z.object({ pool: Verdict.optional(), checkpoints: Verdict.optional() }),
+  },
+  /** For a minute, sends datagrams that consist of `nonce` back to their sender. */
+  'node.echo': { params: UdpAddress.extend({ nonce: z.uuid() }), result: z.object({}) },
+  /** Whether each target echoes `nonce`. */
+  'node.ping': {
+    params: z.object({ targets: z.array(UdpAddress).max(16), nonce: z.uuid() }),
+    result: z.array(z.boolean()),
+  },
   /**
    * Where this agent listens for the others, and a request for its certificate: null when it has a recent one of this authority.
    * The key never leaves the node.

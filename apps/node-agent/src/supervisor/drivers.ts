@@ -1,4 +1,4 @@
-import type { ContainerSpec } from '@drvs/contracts';
+import type { ContainerSpec, Verdict } from '@drvs/contracts';
 import { DVOS_DRIVERS, type DvosHost, type HostSlice } from '@drvs/dvos';
 import type { ImageBuilder, NodeResources } from '@drvs/dvos/host';
 
@@ -20,6 +20,12 @@ export class Drivers {
       traits: traits.filter((trait) => found.get(trait)?.isUsable ?? true),
       notes: [...found.values()].flatMap(({ notes }) => notes),
     };
+  }
+
+  /** @returns a problem if a kind has one, and nothing if no kind has such a check */
+  async checkMigration(): Promise<Verdict | undefined> {
+    const verdicts = await Promise.all([...this.#hosts.values()].map((host) => host.checkMigration?.()));
+    return verdicts.find((verdict) => verdict && verdict.status !== 'ok') ?? verdicts.find(Boolean);
   }
 
   async admit(spec: ContainerSpec, signal: AbortSignal): Promise<void> {

@@ -23,6 +23,9 @@ export const Finding = z.object({
 });
 export type Finding = z.infer<typeof Finding>;
 
+export const Verdict = Finding.pick({ status: true, detail: true, remedy: true });
+export type Verdict = z.infer<typeof Verdict>;
+
 export const DiagnosisView = z.object({
   isHealthy: z.boolean().describe('No check has failed; there may be warnings'),
   findings: z.array(Finding),

@@ -2,7 +2,7 @@
  * The host half of a driver. It runs in the agent, with the agent's privileges, for a kind whose guests run outside the
  * container's process. The agent restarts while containers run on, so all state must be in the kernel or in files.
  */
-import type { ContainerSpec, GivenDevice, RpcHandler } from '@drvs/contracts';
+import type { ContainerSpec, GivenDevice, RpcHandler, Verdict } from '@drvs/contracts';
 import type { Cgroup } from '../host/cgroups/cgroup-tree.js';
 import type { ImageBuilder } from '../host/images/image-job.js';
 import type { NetworkStatus } from '../host/network/slice-network.js';
@@ -11,6 +11,8 @@ import type { NetworkStatus } from '../host/network/slice-network.js';
 export interface DvosHost {
   /** Called often, so it runs and fetches nothing. The notes give obstacles and remedies to `drvs node show` and `drvs doctor`. */
   fingerprint(): { isUsable: boolean; notes: string[] };
+  /** For `drvs doctor`, within 10 s: whether its guests can be saved and restored here. Nothing if they cannot run here. */
+  checkMigration?(): Promise<Verdict | undefined>;
   /** Quick checks before a start is accepted. @throws DrvsError */
   admit(spec: ContainerSpec, signal: AbortSignal): Promise<void>;
   /** The same object until `remove`. Null for a spec without this kind's settings, which its container rejects. */

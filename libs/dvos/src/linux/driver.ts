@@ -1,5 +1,6 @@
 import type { DvosDriver } from '../driver/driver.js';
 import { LinuxHost } from './host/host.js';
+import { fetchPrograms } from './host/node.js';
 
 /** The supervisor's heap holds only the task table and buffers in transit. */
 const HEAP_MIB = 96;
@@ -18,5 +19,6 @@ export const linuxDriver: DvosDriver = {
     ],
     maxPids: MAX_PIDS,
   }),
+  fetchPrograms,
   createHost: (node) => new LinuxHost(node),
 };

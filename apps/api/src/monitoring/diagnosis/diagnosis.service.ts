@@ -11,6 +11,7 @@ import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } 
 import type { Verdict } from './findings.js';
 import { checkImages } from './image-check.js';
 import { agentIsDown, type CheckedNode, checkDownNode, checkNode } from './node-checks.js';
+import { checkPorts } from './port-check.js';
 
 const NODES_AT_ONCE = 32;
 /** Each node tries the ports of the next ones by name, so that each is tried from several others. */
@@ -61,7 +62,7 @@ export class DiagnosisService {
       const at = members.indexOf(node);
       const peers = [...members.slice(at + 1), ...members.slice(0, Math.max(0, at))].slice(0, PEERS_TRIED);
       const verdicts = await this.links.reach(node.id, node.name).then(
-        (agent) => checkNode(node, agent, peers, this.config.version),
+        (agent) => checkNode(node, agent, () => checkPorts(agent, peers, this.links), this.config.version),
         (error: Error) => agentIsDown(node.name, error.message),
       );
       found.set(node, findingsOf(node.name, verdicts));

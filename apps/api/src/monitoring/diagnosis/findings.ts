@@ -1,6 +1,6 @@
-import type { Finding } from '@drvs/contracts';
+import type { Verdict } from '@drvs/contracts';
 
-export type Verdict = Pick<Finding, 'status' | 'detail' | 'remedy'>;
+export type { Verdict };
 
 export const ok = (detail: string): Verdict => ({ status: 'ok', detail, remedy: null });
 export const warning = (detail: string, remedy: string): Verdict => ({ status: 'warning', detail, remedy });

@@ -8,11 +8,10 @@ import {
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import { versionRefusal } from '../../cluster/agents/agent-version.js';
 import { checkNow } from '../../cluster/agents/burn-in.js';
-import { addressOf } from '../../cluster/agents/member-address.js';
 import type { Node } from '../../gen/client.js';
-import { failed, ok, someOf, type Verdict, warning } from './findings.js';
+import { failed, ok, type Verdict, warning } from './findings.js';
 
-const RESPONSE_WITHIN_MS = 15_000;
+export const RESPONSE_WITHIN_MS = 15_000;
 const DISK_WARNING = 0.85;
 const DISK_FAILURE = 0.95;
 
@@ -23,11 +22,10 @@ export const agentIsDown = (name: string, cause: string): Verdicts => ({
   agent: failed(cause, `Start the agent on ${name}, and check that it reaches the API. See its log.`),
 });
 
-/** @param peers nodes whose ports it tries */
 export async function checkNode(
   node: CheckedNode,
   agent: AgentCalls,
-  peers: readonly CheckedNode[],
+  checkPorts: () => Promise<Verdict | undefined>,
   version: string,
 ): Promise<Verdicts> {
   try {
@@ -44,9 +42,11 @@ export async function checkNode(
             ),
       clock: clockOf(item('clock')),
       cgroups: cgroupsOf(inventory),
-      ports: peers.length > 0 ? await portsOf(agent, peers) : undefined,
+      ports: await checkPorts(),
       disk: diskOf(item('disk'), inventory, node.used),
       ...linuxOf(inventory),
+      ...(node.agentVersion === version &&
+        (await agent.call('node.diagnose', {}, { timeoutMs: RESPONSE_WITHIN_MS })).result),
     };
   } catch (error) {
     return agentIsDown(node.name, `it cannot be checked: ${DrvsError.from(error).message}`);
@@ -72,19 +72,6 @@ function cgroupsOf({ enforcement: { cpu, memory } }: NodeInventory): Verdict {
   );
 }
 
-async function portsOf(agent: AgentCalls, peers: readonly CheckedNode[]): Promise<Verdict> {
-  const targets = peers.map(({ member }) => addressOf(member!.address));
-  const { result } = await agent.call('node.witness', { targets }, { timeoutMs: RESPONSE_WITHIN_MS });
-  const blocked = result.flatMap(({ host, port, met }, nth) =>
-    met === 'connected' ? [] : `${peers[nth]!.name} at ${host}:${port} (${met})`,
-  );
-  if (blocked.length === 0) return ok(`it reaches ${someOf(peers.map(({ name }) => name))} by TCP`);
-  return failed(
-    `it does not reach ${someOf(blocked)}`,
-    'Open DRVS_PORTS (20000-29999) between the nodes for TCP and UDP, and set DRVS_HOST to an address that the others reach.',
-  );
-}
-
 function diskOf({ passed, detail }: NodeCheckItem, { host }: NodeInventory, used: unknown): Verdict {
   if (!passed)
     return failed(detail, 'Check the disk and the permissions of the data folder; drain the node meanwhile.');
@@ -95,7 +82,7 @@ function diskOf({ passed, detail }: NodeCheckItem, { host }: NodeInventory, used
   return (part < DISK_FAILURE ? warning : failed)(text, 'Free space on the node, or move DRVMs off it.');
 }
 
-/** A site that does not use `linux` needs neither, so these only warn. */
+/** For what the node does not check itself. A site that does not use `linux` needs neither, so these only warn. */
 function linuxOf({ traits, enforcement: { notes } }: NodeInventory): Verdicts {
   const remedy = 'For linux DRVMs, see docs/operating/linux-nodes.md.';
   const pool = traits.find((trait) => trait.startsWith('pool:'));

@@ -1,17 +1,28 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Verdict } from '@drvs/contracts';
 import { POOL_MARKER, poolIdIn } from '@drvs/drvmm-core/storage';
+import { nfsProblem } from './nfs-options.js';
 import { runOnPool, unlessHung } from './pool-command.js';
 
 const NO_MARKER = 3;
-/** statfs is never served from a client's cache, so it notices a server that is gone. */
-const PROBE = `stat -f "$1" >/dev/null || exit
+/**
+ * statfs is never served from a client's cache, so it notices a server that is gone.
+ * Prints a line with the options of an NFS mount, or an empty one, and then the marker.
+ */
+const PROBE = `type=$(stat -f -c %T "$1") || exit
 [ -f "$1/${POOL_MARKER}" ] || exit ${NO_MARKER}
+if [ "$type" = nfs ]; then
+  options=$(findmnt -n -o OPTIONS -T "$1" | tail -n 1)
+  case $(chown 0 "$1/trash" 2>&1) in *'not permitted') options=$options,root_squash ;; esac
+fi
+echo "$options"
 head -c 4096 "$1/${POOL_MARKER}"`;
 
 /** Whether a folder is a mounted pool that responds. At most one probe runs, however long the pool hangs. */
 export class PoolHealth {
   /** The pool's id, or why it cannot be used. */
   state: string | DrvsError;
+  /** What could be better about a pool that is usable. */
+  warning: Verdict | undefined;
   onChange: () => void = () => {};
   #probe: Promise<void> | null = null;
 
@@ -32,7 +43,14 @@ export class PoolHealth {
 
   async #read(): Promise<string> {
     const { code, output, error } = await runOnPool(PROBE, this.path);
-    if (code === 0) return poolIdIn(output, this.path);
+    if (code === 0) {
+      const [options, ...marker] = output.split('\n');
+      const problem = options ? nfsProblem(this.path, options.split(',')) : undefined;
+      if (problem?.status === 'failed')
+        throw new DrvsError('StateConflict', problem.detail, { hint: problem.remedy });
+      this.warning = problem;
+      return poolIdIn(marker.join('\n'), this.path);
+    }
     if (code === NO_MARKER) {
       throw new DrvsError('StateConflict', `${this.path} is not a storage pool: it has no ${POOL_MARKER}`, {
         hint: 'Mount the pool there. For a new pool, run the agent once with `init-pool`.',

@@ -8,7 +8,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, type Verdict } from '@drvs/contracts';
 import { POOL_MARKER, StateFile } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { checkDrvmId } from '../drvm-id.js';
@@ -25,6 +25,8 @@ const SCRIPT_TIMEOUT_MS = 25_000;
 
 /** Scripts work relative to the pool, so one that is unmounted meanwhile is not replaced by its mount point. */
 const ENTER = `cd "$1" && [ -f ${POOL_MARKER} ] || { echo 'it is not mounted' >&2; exit 1; }\n`;
+/** Fails if the folder cannot be read. Opening it makes an NFS client notice what other nodes have put there. */
+const REFRESH = 'true <drvms';
 const MISSING = 4;
 const IS_MOOSEFS = '[ -e "$(stat -c %m .)/.masterinfo" ]';
 /**
@@ -32,7 +34,7 @@ const IS_MOOSEFS = '[ -e "$(stat -c %m .)/.masterinfo" ]';
  * CRIU reopens files as the task's root, whose capabilities a file server ignores. `noowner`, which new files inherit,
  * makes whoever reaches a file its owner; only the DRVM's group can pass the folder above.
  */
-const OPEN = `${ENTER}
+const OPEN = `${ENTER}${REFRESH}
 if [ ! -d "drvms/$2/home" ] && [ -n "$4" ]; then
   new="drvms/.new-$4"
   mkdir -m 711 "$new" && mkdir -m 700 "$new/home" "$new/state" && chown "$3:$3" "$new/home" "$new/state" ||
@@ -41,14 +43,14 @@ if [ ! -d "drvms/$2/home" ] && [ -n "$4" ]; then
   [ -d "$new/home" ] && mv -T "$new" "drvms/$2" 2>/dev/null || rm -rf "$new"
   sync drvms
 fi
-ls -d drvms/ >/dev/null || exit 1
+${REFRESH} || exit 1
 [ -d "drvms/$2/home" ] || exit ${MISSING}
 cd "drvms/$2" && mkdir -p -m 700 state && chgrp "$3" . && chmod 710 . || exit 1
 [ "$(stat -c %u state)" = "$3" ] || chown -hR "$3:$3" home state || exit 1
 if ${IS_MOOSEFS}; then mfsseteattr -f noowner home >/dev/null; fi`;
 const SET_QUOTA = `${ENTER}${IS_MOOSEFS} || exit ${MISSING}; mfssetquota -L "$3" "drvms/$2/home"`;
-const DISCARD = `${ENTER}mv -T "drvms/$2" "trash/$2.$3" && exit
-ls -d drvms/ >/dev/null && [ ! -e "drvms/$2" ] && exit ${MISSING}`;
+const DISCARD = `${ENTER}${REFRESH} && mv -T "drvms/$2" "trash/$2.$3" && exit
+${REFRESH} && [ ! -e "drvms/$2" ] && exit ${MISSING}`;
 const EMPTY_TRASH = `${ENTER}rm -rf --one-file-system trash/*`;
 
 /** Kept with the slice: this node has seen the DRVM's folder in that pool, and has used `--fresh` up to `lineage`. */
@@ -104,6 +106,16 @@ export class Pool {
     const { state } = this.#health;
     if (typeof state === 'string') return [];
     return [`${state.message}. ${state.hint ?? ''}`.trim()];
+  }
+
+  /** For `drvs doctor`. @returns nothing on a node without a pool */
+  async diagnose(): Promise<Verdict | undefined> {
+    if (this.path === undefined) return undefined;
+    await this.#health.check();
+    const { state, warning } = this.#health;
+    if (typeof state !== 'string')
+      return { status: 'failed', detail: state.message, remedy: state.hint ?? null };
+    return warning ?? { status: 'ok', detail: `pool:${state}`, remedy: null };
   }
 
   /** By the latest check. @returns the pool's id */

@@ -1,9 +1,10 @@
 /** The host half of the `linux` driver. */
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
-import type { ContainerSpec } from '@drvs/contracts';
+import type { ContainerSpec, Verdict } from '@drvs/contracts';
 import type { DvosHost } from '../../driver/host.js';
 import type { ImageJob, ImageRecipe } from '../../host/images/image-job.js';
 import type { NodeResources } from '../../host/node-resources.js';
+import { diagnoseCriu } from './checkpoint/criu-support.js';
 import { build } from './image-build.js';
 import { hostMounts } from './mounts.js';
 import { type LinuxNode, linuxNode } from './node.js';
@@ -24,6 +25,12 @@ export class LinuxHost implements DvosHost {
     // The API finds obstacles by this prefix.
     const notes = obstacles.map((obstacle) => `linux: ${obstacle}`);
     return { isUsable: obstacles.length === 0, notes: [...notes, ...criu.notes] };
+  }
+
+  async checkMigration(): Promise<Verdict | undefined> {
+    if (!this.fingerprint().isUsable) return undefined;
+    const slice = [...this.#slices.values()].find(({ resources }) => resources.incarnation !== undefined);
+    return diagnoseCriu(slice?.requireCriu());
   }
 
   async admit({ linux }: ContainerSpec, signal: AbortSignal): Promise<void> {

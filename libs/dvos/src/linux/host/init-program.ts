@@ -20,11 +20,14 @@ export function initProgramFolder(): Promise<string> {
   });
 }
 
-/** @returns the folder with `drvs-thaw`, `drvs-locked` and the plugin of CRIU */
+/** @returns the folder with the programs and libraries of native/host */
 export function hostProgramFolder(): Promise<string> {
   const source = (name: string): string => join(SOURCES, 'host', name);
   return build('drvs-host', source(''), async (folder) => {
     await compile(join(folder, 'drvs-locked'), ['-static', source('locked.c')]);
+    await compile(join(folder, 'drvs-revalidate'), ['-static', source('revalidate.c')]);
+    // CRIU loads every `.so` in this folder as a plugin.
+    await compile(join(folder, 'criu-preload'), ['-shared', '-fPIC', source('criu-preload.c')]);
     await compile(join(folder, 'drvs-thaw'), ['-static', source('thaw.c'), source('waits.c')]);
     await compile(join(folder, 'drvs-waits.so'), [
       '-shared',

@@ -1,11 +1,13 @@
 /** What the slices of a node share. Nothing is fetched or created before the first one starts. */
 import { join } from 'node:path';
 import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { reasonOf } from '@drvs/drvmm-core/host';
 import type { NodeResources } from '../../host/node-resources.js';
 import { program } from '../../host/programs.js';
 import { readText } from '../../host/sysfs.js';
+import { fetchCriu } from './checkpoint/criu-programs.js';
 import { CriuSupport } from './checkpoint/criu-support.js';
-import { initProgramFolder } from './init-program.js';
+import { hostProgramFolder, initProgramFolder } from './init-program.js';
 import type { MountSources } from './slice-mounts.js';
 import { missingSupport } from './support.js';
 
@@ -46,4 +48,14 @@ export async function fetchSources(
     program('nft'),
   ]);
   return { programs, image };
+}
+
+/** What distributions lack in a recent enough version, and our own native programs. */
+export async function fetchPrograms(): Promise<void> {
+  await Promise.all([program('runc'), initProgramFolder(), hostProgramFolder()]);
+  await fetchCriu().catch((error: unknown) => {
+    throw new DrvsError('StateConflict', `CRIU cannot be fetched: ${reasonOf(error)}`, {
+      hint: 'Run this on Debian with a mirror, for instance in a container.',
+    });
+  });
 }

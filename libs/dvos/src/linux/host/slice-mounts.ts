@@ -55,11 +55,6 @@ export class SliceMounts {
     return { root, binds };
   }
 
-  /** Holds drvs-init. */
-  get programs(): string {
-    return this.#points.path('programs');
-  }
-
   /** Holds the nodes of attached devices. */
   get devices(): string {
     return this.#points.path('devices');

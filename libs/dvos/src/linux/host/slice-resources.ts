@@ -133,12 +133,6 @@ export class SliceResources {
     });
   }
 
-  /** @returns the folder with drvs-init, where a container can bind it */
-  async mountPrograms(): Promise<string> {
-    await this.ensure();
-    return this.#mounts.programs;
-  }
-
   /** A restarted agent adopts the network when it is first needed. */
   ensureNetwork(): Promise<void> {
     return this.#enqueue(() => this.#openNetwork());

@@ -23,6 +23,7 @@ export class LinuxSlice implements HostSlice {
   readonly processGroup: Cgroup;
   readonly services: Record<string, RpcHandler>;
   readonly #tasks: SliceTasks;
+  readonly #checkpointHost: CheckpointHost;
   readonly #checkpoints: Checkpoints;
 
   constructor(
@@ -33,7 +34,8 @@ export class LinuxSlice implements HostSlice {
     this.resources = resources;
     this.processGroup = resources.group('supervisor');
     this.#tasks = new SliceTasks(resources, (task) => this.#checkpoints.killSteps(task));
-    this.#checkpoints = new Checkpoints(new CheckpointHost(resources, this.#tasks));
+    this.#checkpointHost = new CheckpointHost(resources, this.#tasks);
+    this.#checkpoints = new Checkpoints(this.#checkpointHost);
     this.services = linuxServices({ resources, tasks: this.#tasks, checkpoints: this.#checkpoints });
   }
 
@@ -65,6 +67,11 @@ export class LinuxSlice implements HostSlice {
       if (mustPin) for (const task of this.#tasks.all) await this.#tasks.pin(task);
     });
     void this.node.pool.setLimit(poolClaimOf(spec));
+  }
+
+  /** Tries CRIU in this slice, unless the node has already. @throws DrvsError */
+  async requireCriu(): Promise<void> {
+    await this.#checkpointHost.runtime();
   }
 
   describeLimits(): string[] {

@@ -2,7 +2,7 @@
  * Who may write the state folder. A supervisor becomes the primary by creating the symbolic link `primary/<term>` for the term
  * after the latest. That is atomic on every shared file system, so each term has one winner.
  */
-import { mkdir, readdir, readlink, symlink } from 'node:fs/promises';
+import { mkdir, open, readdir, readlink, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ifMissing, type StateFolder } from '../../processes/state-folder.js';
 import { Claim } from '../slice/protocol.js';
@@ -38,5 +38,8 @@ export function stakeClaim(state: StateFolder, { index, epoch, term }: Claim): P
 }
 
 /** Call it inside `guard`. */
-export const successorOf = (state: StateFolder, { term }: Claim): Promise<Claim | null> =>
-  read(state, term + 1).catch(ifMissing(null));
+export async function successorOf(state: StateFolder, { term }: Claim): Promise<Claim | null> {
+  // An NFS client remembers that a name is missing, until it opens the folder and finds that changed.
+  await using _folder = await open(folderOf(state)).catch(ifMissing(null));
+  return await read(state, term + 1).catch(ifMissing(null));
+}

@@ -41,6 +41,8 @@ export interface Runtime {
   /** Options of `runc checkpoint` that not every runc has. */
   readonly dumpOptions?: readonly string[];
   readonly environment: CriuEnvironment;
+  /** The DRVM's, in which CRIU's preloaded library looks for deleted files. */
+  readonly poolFolder?: string;
 }
 
 export interface Bundle {
@@ -230,7 +232,12 @@ export class CheckpointFolder {
     return rm(this.path, { recursive: true, force: true, maxRetries: 5 });
   }
 
-  async #run(step: Step, { runc, environment }: Runtime, action: string[], container: string): Promise<void> {
+  async #run(
+    step: Step,
+    { runc, environment, poolFolder }: Runtime,
+    action: string[],
+    container: string,
+  ): Promise<void> {
     const work = join(this.path, 'work');
     const command = [
       ...[...runc, '--log', join(work, `${step}.runc`), '--log-format', 'json', ...action],
@@ -240,7 +247,13 @@ export class CheckpointFolder {
     await new Promise<void>((resolve, reject) => {
       spawn('flock', ['--close', `${step}.lock`, 'sh', '-c', ONCE, 'sh', step, ...command], {
         cwd: this.path,
-        env: { ...environment, DRVS_CHECKPOINT: this.path, LC_ALL: 'C' },
+        env: {
+          ...environment,
+          DRVS_CHECKPOINT: this.path,
+          DRVS_STEP: step,
+          DRVS_POOL_FOLDER: poolFolder,
+          LC_ALL: 'C',
+        },
         detached: true,
         stdio: 'ignore',
       })

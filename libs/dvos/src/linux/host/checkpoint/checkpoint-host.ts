@@ -2,10 +2,10 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { DrvsError, msg, type TaskIdentity } from '@drvs/contracts';
+import { msg, type TaskIdentity } from '@drvs/contracts';
 import { unlessAborted } from '@drvs/drvmm-core/async';
 import { program } from '../../../host/programs.js';
-import { ociSpec } from '../oci-spec.js';
+import { type Bind, ociSpec } from '../oci-spec.js';
 import { removeRuncState, runc, runcDumpOptions } from '../runc.js';
 import { makeFolder, replaceJson } from '../slice-folder.js';
 import type { SliceResources } from '../slice-resources.js';
@@ -14,7 +14,6 @@ import { hostUid } from '../spec.js';
 import { type Runtime, STEPS } from './checkpoint-folder.js';
 import { CheckpointStore } from './checkpoint-store.js';
 import type { CriuEnvironment } from './criu-programs.js';
-import { canReopen } from './home-access.js';
 import { pinnedError } from './obstacles.js';
 
 const MIB = 1_048_576;
@@ -99,16 +98,6 @@ export class CheckpointHost {
     );
   }
 
-  /** Without this check, a task with file locks would end at the source and could be restored nowhere. */
-  async requireReopenableHome(): Promise<void> {
-    if (await canReopen(this.poolFolder, hostUid(this.slice.spec, 0))) return;
-    const pinned = 'the server of the storage pool would not let CRIU reopen its files in /home';
-    throw new DrvsError('MigrationFailed', pinned, {
-      hint: 'Tasks cannot migrate or be checkpointed on a pool whose server checks permissions, such as NFS. See docs/operating/linux-nodes.md.',
-      details: { pinned },
-    });
-  }
-
   /**
    * Writes the bundle of a disconnected task, in place of any former one.
    * @param isReverting the task must not come back if it was removed meanwhile
@@ -170,10 +159,11 @@ export class CheckpointHost {
       runc: [await program('runc'), '--root', this.slice.folder.runc],
       dumpOptions: await runcDumpOptions(),
       environment,
+      poolFolder: this.poolFolder,
     };
   }
 
-  /** Saves and restores an idle init, in a container like a task's. */
+  /** Saves and restores an idle init, in a container like a task's. Its directory is `/home`, which only its user can open. */
   async #probe(environment: CriuEnvironment): Promise<void> {
     const { folder, node, drvmId } = this.slice;
     const [id, group] = ['probe', ['drvms', drvmId, 'probe']];
@@ -192,7 +182,7 @@ export class CheckpointHost {
     await clean();
     const timer = setTimeout(kill, PROBE_TIMEOUT_MS);
     try {
-      this.#writeProbe(bundle, node.hierarchies.pathOf(...group), await this.slice.mountPrograms());
+      this.#writeProbe(bundle, node.hierarchies.pathOf(...group), (await this.slice.ensure()).binds);
       const files = { root: folder.runc, log: join(bundle, 'runc.log') };
       await runc(files, ['run', '--detach', '--no-new-keyring', '--bundle', bundle, 'probe']);
       const [runtime, checkpoint] = [await this.#runtimeWith(environment), this.store.create(id, MIB)];
@@ -208,13 +198,20 @@ export class CheckpointHost {
     }
   }
 
-  #writeProbe(bundle: string, cgroupsPath: string, programs: string): void {
+  #writeProbe(bundle: string, cgroupsPath: string, taskBinds: readonly Bind[]): void {
     const [root, firstUid] = [join(bundle, 'root'), hostUid(this.slice.spec, 0)];
     makeFolder(bundle, 0o711);
     makeFolder(root, 0o755, firstUid);
-    // Not a copy: /run may be mounted `noexec`.
-    const binds = [{ source: programs, destination: '/bin' }];
-    const container = { root, hostname: 'probe', args: ['/bin/drvs-init'], env: [], cwd: '/', binds };
+    // The init is not a copy, as /run may be mounted `noexec`.
+    const binds = taskBinds.filter(({ destination }) => ['/.drvs/bin', '/home'].includes(destination));
+    const container = {
+      root,
+      hostname: 'probe',
+      args: ['/.drvs/bin/drvs-init'],
+      env: [],
+      cwd: '/home',
+      binds,
+    };
     const config = ociSpec({ ...container, firstUid, cgroupsPath, memoryBytes: 16 * MIB });
     writeFileSync(join(bundle, 'config.json'), JSON.stringify(config));
   }

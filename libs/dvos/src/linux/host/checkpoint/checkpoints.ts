@@ -50,7 +50,6 @@ export class Checkpoints {
   prepare(id: string, { pid }: TaskIdentity): Promise<{ folder: string; profile: TaskProfile }> {
     return this.#queue.run(id, async () => {
       await this.host.requireMovable(pid);
-      await this.host.requireReopenableHome();
       await this.host.runtime();
       const node = await this.#nodeProfile();
       const pids = this.host.processesOf(pid);
@@ -129,7 +128,6 @@ export class Checkpoints {
 
   reserve(id: string, profile: TaskProfile): Promise<{ folder: string }> {
     return this.#queue.run(id, async () => {
-      await this.host.requireReopenableHome();
       await this.host.runtime();
       await requireCompatible(profile, await this.#nodeProfile());
       this.#requireMemory(id, profile.memoryBytes);

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { fromDebian, installOnce, programsFolder, searched } from '@drvs/drvmm-core/host';
+import { fromDebian, installOnce, isComplete, programsFolder, searched } from '@drvs/drvmm-core/host';
 import { hostProgramFolder } from '../init-program.js';
 
 /** Debian 12 and 13 have releases of CRIU that fail on recent kernels. */
@@ -42,10 +42,15 @@ export const hostCriu = (): string | undefined =>
     .map((folder) => join(folder, 'criu'))
     .find((path) => existsSync(path));
 
+const fetchedFolder = (): string => join(programsFolder(), `criu-${DEBIAN_SUITE}`);
+
+/** Whether the node has some CRIU, working or not. */
+export const hasCriu = (): boolean => hostCriu() !== undefined || isComplete(fetchedFolder());
+
 /** It needs a newer C library than the host's, so it starts through the loader that comes with it. */
 export async function fetchCriu(): Promise<string> {
-  const root = join(programsFolder(), `criu-${DEBIAN_SUITE}`);
-  if ((await fromDebian(root, 'criu', 'CRIU', () => {}, DEBIAN_SUITE)) === null) {
+  const root = fetchedFolder();
+  if (!isComplete(root) && (await fromDebian(root, 'criu', 'CRIU', () => {}, DEBIAN_SUITE)) === null) {
     throw new Error('there is no apt to fetch it with');
   }
   const triplet = readdirSync(join(root, 'usr/lib')).find((name) => name.includes('-linux-'))!;
@@ -56,11 +61,13 @@ export async function fetchCriu(): Promise<string> {
 }
 
 export async function environmentOf(criu: string): Promise<CriuEnvironment> {
-  const folder = await installScripts(SCRIPTS, settings);
+  const programs = await hostProgramFolder();
+  const preloaded = `LD_PRELOAD='${programs}/criu-preload' exec '${criu}' "$@"`;
+  const folder = await installScripts({ ...SCRIPTS, criu: preloaded }, settings);
   return {
     PATH: `${folder}:${dirname(criu)}:${SYSTEM_PATH}`,
     CRIU_CONFIG_FILE: join(folder, 'criu.conf'),
-    CRIU_LIBS_DIR: await hostProgramFolder(),
+    CRIU_LIBS_DIR: programs,
   };
 }
 

@@ -1,13 +1,41 @@
 /** Whether this node can save and restore tasks. Only a real checkpoint tells: some releases of CRIU pass their own check and then fail. */
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type Verdict } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
 import { reasonOf } from '@drvs/drvmm-core/host';
-import { type CriuEnvironment, environmentOf, fetchCriu, hostCriu } from './criu-programs.js';
+import { type CriuEnvironment, environmentOf, fetchCriu, hasCriu, hostCriu } from './criu-programs.js';
 
 /** A failure is remembered for this long, so that a drain does not fetch and probe once per task. */
 const RETRY_AFTER_MS = 60_000;
-const REMEDY = 'Install CRIU 4.2 or later on the node; its kernel needs CONFIG_CHECKPOINT_RESTORE.';
+const DIAGNOSIS_MS = 10_000;
+const REMEDY =
+  'Install CRIU 4.2 or later on the node, or copy it from `drvs-agent fetch-programs`; its kernel needs CONFIG_CHECKPOINT_RESTORE.';
 
 type Probe = (environment: CriuEnvironment) => Promise<void>;
+
+/** @param trial a slice's call of `CriuSupport.require`; there is none on a node without a running slice */
+export async function diagnoseCriu(trial: Promise<void> | undefined): Promise<Verdict> {
+  if (trial === undefined) {
+    return hasCriu()
+      ? { status: 'ok', detail: 'it has CRIU, which is tried once a linux DRVM runs there', remedy: null }
+      : {
+          status: 'warning',
+          detail: 'it has no CRIU yet, and needs a Debian mirror to fetch it',
+          remedy: REMEDY,
+        };
+  }
+  const verdict = trial.then(
+    (): Verdict => ({ status: 'ok', detail: 'a process in the pool was saved and restored', remedy: null }),
+    (error: Error): Verdict => ({ status: 'failed', detail: error.message, remedy: REMEDY }),
+  );
+  const detail = 'CRIU is still being fetched or tried';
+  return (
+    (await within(DIAGNOSIS_MS, verdict)) ?? {
+      status: 'warning',
+      detail,
+      remedy: 'Run `drvs doctor` again in a minute.',
+    }
+  );
+}
 
 export class CriuSupport {
   #found: Promise<CriuEnvironment> | undefined;

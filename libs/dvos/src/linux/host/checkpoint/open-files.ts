@@ -4,6 +4,8 @@ import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { HOME } from './shared-files.js';
 
 const DELETED = ' (deleted)';
+/** NFS keeps a deleted file under such a name until it is closed. */
+const SILLY_NAME = /\/\.nfs[0-9a-f]{24}$/;
 const ACCESS_MODE = 3;
 /** Each task has its own, and they move with it. */
 const PRIVATE = /^\/(tmp(\/|$)|dev\/shm(\/|$)|memfd:)/;
@@ -58,8 +60,8 @@ async function linked(
 ): Promise<OpenFile | null> {
   const target = await readlink(link).catch(() => '');
   if (!target.startsWith('/')) return null;
-  const isDeleted = target.endsWith(DELETED);
-  return { ...facts, link, isDeleted, path: isDeleted ? target.slice(0, -DELETED.length) : target };
+  const path = target.endsWith(DELETED) ? target.slice(0, -DELETED.length) : target;
+  return { ...facts, link, path, isDeleted: path !== target || SILLY_NAME.test(path) };
 }
 
 async function descriptor(folder: string, fd: string): Promise<OpenFile | null> {

@@ -6,6 +6,9 @@ import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from '
 import { basename, join } from 'node:path';
 import { msg } from '@drvs/contracts';
 import { z } from 'zod';
+import { unlessHung } from '../../../host/pool/pool-command.js';
+import { execute } from '../../../host/programs.js';
+import { hostProgramFolder } from '../init-program.js';
 import { hostMounts, mountOf } from '../mounts.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
 import { differenceOf, distinctFiles, SavedFile, statusesOf } from './file-identity.js';
@@ -36,6 +39,8 @@ const RECORD = 'saved-files.json';
 const LOCAL_FILE_SYSTEM = /^(ext[234]|xfs|btrfs|zfs|f2fs|bcachefs|tmpfs|overlay)$/;
 /** The kernel stamps files with a clock that lags by up to a tick. */
 const CLOCK_TICK_MS = 10;
+/** A remount first writes back what the node has cached. */
+const REMOUNT_TIMEOUT_MS = 60_000;
 
 /**
  * A restore binds a new socket file in place of the old one, which the source needs if the move is undone. So the old one is
@@ -139,11 +144,20 @@ export class SavedFiles {
   async beforeRestore(): Promise<void> {
     const { sharedMemory, files = [] } = this.#findings ?? {};
     if (sharedMemory !== undefined && !this.#isPoolLocal) throw pinnedError(sharedMemory);
+    await this.#dropCachedNames();
     const table = withCorrectTimers(withoutSharedSizes(this.#read('files.img')));
     this.#write('files.img', table);
     await runInHome(this.home, 'rm -df "$@"; exit 0', temporaryNames(table, this.#read('remap-fpath.img')));
     const alive = await this.#fifosStillOpen(files.filter(({ isFifo }) => isFifo));
     if (alive.length > 0) this.#write('fifo-data.img', withoutFifoData(this.#read('fifo-data.img'), alive));
+  }
+
+  /** An NFS client remembers names and attributes for a minute, and would hide from the task what it did on its former node. */
+  async #dropCachedNames(): Promise<void> {
+    const mount = mountOf(hostMounts(), this.#homeFolder);
+    if (!mount?.type.startsWith('nfs')) return;
+    const revalidate = join(await hostProgramFolder(), 'drvs-revalidate');
+    await unlessHung(this.home.poolFolder, execute(revalidate, [mount.path]), REMOUNT_TIMEOUT_MS);
   }
 
   /** If the source is on this host and holds its copy, the kernel still has their data. @returns their inodes */

@@ -1,0 +1,85 @@
+/*
+ * Preloaded into CRIU, so that it can save and restore files on a file server. It relies on the calls that CRIU makes
+ * (criu/namespaces.c, files.c and files-reg.c), so the node's probe restores a process in a private folder of the pool.
+ */
+#define _GNU_SOURCE
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/magic.h>
+#include <linux/securebits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/fsuid.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+/* Inside a task (TASK_UID in libs/contracts). */
+enum { TASK_ID = 1000 };
+/* `.nfs`, 16 digits for the file and 8 for a counter (fs/nfs/unlink.c). */
+enum { SILLY_PREFIX_LENGTH = 20, SILLY_NAME_LENGTH = 28 };
+
+static bool is_acting_as_task;
+
+/*
+ * CRIU reopens a task's files as the root of its user namespace, and a file server ignores that user's capabilities.
+ * This call is the last with which CRIU becomes that root. From here on it accesses files as the task's user, and keeps
+ * its capabilities and root's group for the mounts. The restore ends by setting all of the task's saved credentials.
+ */
+int setgroups(size_t count, const gid_t *groups) {
+  const char *step = getenv("DRVS_STEP");
+  if (count > 0 || !step || strcmp(step, "restore") != 0) return syscall(SYS_setgroups, count, groups);
+  const gid_t root = 0;
+  if (syscall(SYS_setgroups, 1, &root) < 0 || prctl(PR_SET_SECUREBITS, SECBIT_NO_SETUID_FIXUP) < 0) return -1;
+  is_acting_as_task = true;
+  setfsgid(TASK_ID);
+  setfsuid(TASK_ID);
+  return 0;
+}
+
+/* CRIU calls it for a descriptor with F_SETOWN, and the kernel then resets the fsuid. */
+int setresuid(uid_t real, uid_t effective, uid_t saved) {
+  if (syscall(SYS_setresuid, real, effective, saved) < 0) return -1;
+  if (is_acting_as_task) setfsuid(TASK_ID);
+  return 0;
+}
+
+/* How many of an open file's links are those that NFS keeps for a deleted file until it is closed. */
+static nlink_t count_silly_names(int fd) {
+  char link[32], path[PATH_MAX] = "", folder[2 * PATH_MAX];
+  const char *pool = getenv("DRVS_POOL_FOLDER");
+  snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+  if (!pool || readlink(link, path, sizeof path - 1) < 0 || strncmp(path, "/home/", 6) != 0) return 0;
+  char *name = strrchr(path, '/');
+  *name++ = 0;
+  if (strncmp(name, ".nfs", 4) != 0 || strspn(name + 4, "0123456789abcdef") != SILLY_NAME_LENGTH - 4) return 0;
+  struct statfs system;
+  if (fstatfs(fd, &system) < 0 || system.f_type != NFS_SUPER_MAGIC) return 0;
+  snprintf(folder, sizeof folder, "%s%s", pool, path);
+  DIR *entries = opendir(folder);
+  if (!entries) return 0;
+  nlink_t count = 0;
+  for (struct dirent *entry; (entry = readdir(entries));) count += strncmp(entry->d_name, name, SILLY_PREFIX_LENGTH) == 0;
+  closedir(entries);
+  return count;
+}
+
+/*
+ * CRIU saves the contents of a file without links. For a deleted file on NFS it would make one more link instead, which
+ * neither outlasts a periodic checkpoint nor keeps the contents that the file had then.
+ */
+int fstat(int fd, struct stat *status) {
+  if (syscall(SYS_fstat, fd, status) < 0) return -1;
+  int error = errno;
+  if (S_ISREG(status->st_mode) && count_silly_names(fd) >= status->st_nlink) status->st_nlink = 0;
+  errno = error;
+  return 0;
+}
+
+int fstat64(int fd, struct stat64 *status) { return fstat(fd, (struct stat *)status); }
