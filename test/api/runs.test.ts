@@ -109,6 +109,24 @@ test('records a run when its exit is reported, and shows it while the DRVM is st
   await expect(rest('GET', 'drvms/reported/runs/2')).rejects.toMatchObject({ code: 'NotFound' });
 });
 
+test('records an event that is sent again once, whether or not the first one had arrived', async () => {
+  const drvmId = await create('resent');
+  const event = {
+    kind: 'process.exited',
+    drvmId,
+    node: 'node1',
+    text: 'ended',
+    at: new Date().toISOString(),
+  };
+  agent.emit('container.event', { ...event, pid: 1 });
+  for (const pid of [1, 2]) agent.emit('container.event', { ...event, pid, isResent: true });
+  const query = { where: { drvmId, kind: event.kind }, orderBy: { id: 'asc' } };
+  const pids = async () =>
+    (await site.database.unrestricted.event.findMany(query)).map(({ data }) => data.pid);
+  await until('the last one is recorded', async () => (await pids()).includes(2));
+  expect(await pids()).toEqual([1, 2]);
+});
+
 test('records exits that no event reports, and a repeated request once', async () => {
   await create('quiet');
   const short = await start('quiet', '', { program: '/bin/true', requestKey: 'once' });

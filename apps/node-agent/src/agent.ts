@@ -1,7 +1,12 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { HEARTBEAT_MS, isPlainBeyondLoopback, type NodeInventory } from '@drvs/contracts';
+import {
+  type ContainerEvent,
+  HEARTBEAT_MS,
+  isPlainBeyondLoopback,
+  type NodeInventory,
+} from '@drvs/contracts';
 import { apiAddress } from './channel/api-address.js';
 import { Channel } from './channel/channel.js';
 import { EventBacklog } from './channel/event-backlog.js';
@@ -53,7 +58,7 @@ export class Agent {
   static async open(config: AgentConfig, data: DataFolder, log: Log): Promise<Agent> {
     const parts = await createParts(config, data, log, {
       findDevice: (key): string | null => agent.#inventory.devices.find(({ id }) => id === key)?.path ?? null,
-      onEvent: (event) => agent.#forward('container.event', event),
+      onEvent: (event) => agent.#forward(event),
       onFingerprintChange: () => agent.#refreshInventory(),
     });
     const agent: Agent = new Agent(parts);
@@ -130,9 +135,9 @@ export class Agent {
     for (const path of [['loader'], ['drvms'], []]) await tree.group(...path).remove();
   }
 
-  #forward(name: string, params: unknown): void {
-    if (this.#channel?.isConnected) this.#channel.emit(name, params);
-    else this.#backlog.add({ name, params });
+  #forward(event: ContainerEvent): void {
+    if (this.#channel?.events) this.#channel.events.send(event);
+    else this.#backlog.add({ name: 'container.event', params: event });
   }
 
   #measure() {

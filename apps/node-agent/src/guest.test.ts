@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { detectCgroups } from '@drvs/dvos/host';
 import { afterAll, afterEach, expect, test } from '@jest/globals';
+import { findContainers } from './supervisor/find-containers.js';
 import { AgentWorld, SMALL } from './testing/agent-process.js';
 import { until } from './testing/api-peer.js';
 import { SharedWorld } from './testing/shared-world.js';
@@ -58,6 +59,22 @@ test('a program is instrumented by the agent, runs in the container, and its out
   await until('its exit is reported', () =>
     world.api.events.some((event) => event.kind === 'process.exited' && event.pid === result.pid),
   );
+});
+
+test('the end of a program is reported although its container ends while no agent is there', async () => {
+  world = await AgentWorld.connected();
+  const { osPid } = await world.start('fisica');
+  const sleep = { program: '/bin/sleep', args: ['9999'] };
+  const { result } = await world.api.container('fisica', 'process.start', sleep, { timeoutMs: 60_000 });
+  await world.kill('SIGKILL');
+  const reported = world.api.events.length;
+  process.kill(osPid, 'SIGTERM');
+  await until('the container has exited', () => findContainers(world.folder('fisica')).length === 0);
+  world.spawn();
+  await world.api.connected();
+  const ends = () => world.api.events.slice(reported).filter(({ kind }) => kind === 'process.exited');
+  await until('the end is reported', () => ends().length > 0);
+  expect(ends()).toMatchObject([{ pid: result.pid }]);
 });
 
 test('what is no program is refused with the reason, and the container runs on', async () => {

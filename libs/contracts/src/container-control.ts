@@ -624,5 +624,10 @@ export const ContainerEvent = z.object({
   /** What of `EVENT_DATA` its kind has besides the pid. */
   data: z.record(z.string(), z.union([z.string(), z.number()])).optional(),
   at: z.string(),
+  /** Its receiver had not confirmed it, and may have it already. */
+  isResent: z.boolean().optional(),
 });
 export type ContainerEvent = z.infer<typeof ContainerEvent>;
+
+/** A call from the sender of ContainerEvents. Its receiver responds when it has handled all earlier ones. */
+export const CONFIRM_EVENTS = 'events.confirm';

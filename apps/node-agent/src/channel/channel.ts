@@ -10,6 +10,7 @@ import { WebSocketPipe } from '../pipes/web-socket-pipe.js';
 import { AGENT_VERSION } from '../version.js';
 import type { ApiAddress } from './api-address.js';
 import type { EventBacklog } from './event-backlog.js';
+import { EventSender } from './event-sender.js';
 import { ReconnectPolicy } from './reconnect-policy.js';
 
 const Problem = z.object({ detail: z.string(), hint: z.string() });
@@ -48,6 +49,8 @@ function trustHint(error: unknown): string | undefined {
 export class Channel {
   readonly #policy = new ReconnectPolicy();
   #peer: RpcPeer | null = null;
+  /** Null while it is not connected. */
+  events: EventSender | null = null;
 
   constructor(private readonly settings: ChannelSettings) {}
 
@@ -104,12 +107,13 @@ export class Channel {
     aborted.addEventListener('abort', onAbort, { once: true });
     if (aborted.aborted) onAbort();
     this.#peer = peer;
-    this.settings.backlog.flush(({ name, params }) => peer.emit(name, params));
+    this.events = new EventSender(peer, this.settings.backlog);
     this.settings.log.info({ apiUrl: this.settings.api.url }, 'connected to the API');
     try {
       return await ended;
     } finally {
       this.#peer = null;
+      this.events = null;
       aborted.removeEventListener('abort', onAbort);
     }
   }

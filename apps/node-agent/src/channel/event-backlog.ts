@@ -1,4 +1,7 @@
-/** The events that wait for the API. They are also in a file, one JSON value per line, so that they outlive the agent. */
+/**
+ * The events of an agent that wait for the API, or those of a container that wait for an agent. They are also in a file, one JSON
+ * value per line, so that they outlive the process.
+ */
 import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { z } from 'zod';
 
@@ -6,10 +9,11 @@ import { z } from 'zod';
 export const MAX_KEPT_EVENTS = 2_000;
 
 const KeptEvent = z.object({ name: z.string(), params: z.unknown() });
-type KeptEvent = z.infer<typeof KeptEvent>;
+/** A transient one is kept in memory only. */
+type KeptEvent = z.infer<typeof KeptEvent> & { isTransient?: boolean };
 
 /** A line begins with the line break, so one that a crash cut short does not spoil the next. */
-const lineOf = (event: KeptEvent): string => `\n${JSON.stringify(event)}`;
+const lineOf = (event: KeptEvent): string => (event.isTransient ? '' : `\n${JSON.stringify(event)}`);
 
 function parse(line: string): KeptEvent[] {
   try {

@@ -11,12 +11,12 @@ import {
   type RpcReply,
 } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
+import type { EventBacklog } from '../channel/event-backlog.js';
+import { EventSender, isAboutProgram } from '../channel/event-sender.js';
 import { SocketPipe, withSocketPath } from '../pipes/unix-socket-pipe.js';
 
 /** An agent, its successor, and diagnostic tools. */
 const MAX_CONNECTIONS = 8;
-/** Events kept while no agent is there; the oldest go first. */
-const MAX_BUFFERED_EVENTS = 1_000;
 /** An agent that is restarted is back within this time. */
 const AGENT_BACK_WITHIN_MS = 60_000;
 const WAIT_STEP_MS = 100;
@@ -31,21 +31,21 @@ export type Serve = (method: ContainerMethod, params: unknown, context: RpcConte
 export class AgentLink {
   readonly #server: Server;
   /** The newest last. */
-  readonly #agents: RpcPeer[] = [];
-  #kept: ContainerEvent[] = [];
+  readonly #agents: EventSender[] = [];
 
-  constructor(private readonly serve: Serve) {
+  constructor(
+    private readonly backlog: EventBacklog,
+    private readonly serve: Serve,
+  ) {
     this.#server = createServer((socket) => {
       if (this.#agents.length >= MAX_CONNECTIONS) return socket.destroy();
       const peer = new RpcPeer(new SocketPipe(socket), 'the agent');
       for (const method of Object.keys(ContainerMethods) as ContainerMethod[]) {
         peer.handle(method, (params, context) => this.serve(method, params, context));
       }
-      this.#agents.push(peer);
-      peer.onClosed(() => this.#agents.splice(this.#agents.indexOf(peer), 1));
-      const kept = this.#kept;
-      this.#kept = [];
-      for (const event of kept) peer.emit('container.event', event);
+      const agent = new EventSender(peer, backlog);
+      this.#agents.push(agent);
+      peer.onClosed(() => this.#agents.splice(this.#agents.indexOf(agent), 1));
     });
   }
 
@@ -73,11 +73,14 @@ export class AgentLink {
   emit(event: ContainerEvent): void {
     const agent = this.#agents.at(-1);
     if (agent) {
-      agent.emit('container.event', event);
+      agent.send(event);
       return;
     }
-    this.#kept.push(event);
-    if (this.#kept.length > MAX_BUFFERED_EVENTS) this.#kept.shift();
+    this.backlog.add({
+      name: 'container.event',
+      params: event,
+      isTransient: !isAboutProgram(event),
+    });
   }
 
   /** Has the agent make a program ready to run. @returns the instrumented module. */
@@ -99,12 +102,12 @@ export class AgentLink {
   }
 
   close(): void {
-    for (const agent of [...this.#agents]) agent.close('the container is exiting');
+    for (const agent of [...this.#agents]) agent.peer.close('the container is exiting');
     this.#server.close();
   }
 
   async #agent(signal?: AbortSignal): Promise<RpcPeer> {
-    const agent = await poll(() => this.#agents.at(-1), {
+    const agent = await poll(() => this.#agents.at(-1)?.peer, {
       timeoutMs: AGENT_BACK_WITHIN_MS,
       intervalMs: WAIT_STEP_MS,
       signal,

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { ContainerSpec, DrvsError } from '@drvs/contracts';
 import { createTransport } from '@drvs/drvmm-core';
 import { createContainer } from '@drvs/dvos';
+import { EventBacklog } from '../channel/event-backlog.js';
 import {
   API_HOST_VARIABLE,
   CONTAINER_EXIT,
@@ -41,6 +42,7 @@ interface Files {
   keyFile: string;
   identity: ReturnType<typeof identityOf>;
   socket: string;
+  events: string;
   data: string;
   listen: { host: string; port: number };
 }
@@ -62,6 +64,7 @@ function readFiles(): Files {
     keyFile: folder.key,
     identity: identityOf(folder.key, spec),
     socket: folder.socket,
+    events: folder.events,
     data: folder.data,
     listen: { host: listen.slice(0, colon), port: Number(listen.slice(colon + 1)) },
   };
@@ -84,7 +87,8 @@ async function run(files: Files): Promise<void> {
     identity = identityOf(files.keyFile, next);
     transport.rotate(identity);
   };
-  const link: AgentLink = new AgentLink(async (method, params, context) => {
+  const backlog = new EventBacklog(files.events, (error) => say(`events not stored: ${error}`));
+  const link: AgentLink = new AgentLink(backlog, async (method, params, context) => {
     const result = await container.call(method, params, context);
     if (method === 'container.update') rotate(ContainerSpec.parse(params));
     // Respond before exiting: the agent's call must not end with the connection.

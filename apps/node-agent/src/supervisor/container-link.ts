@@ -1,5 +1,12 @@
 import { lstatSync } from 'node:fs';
-import { ContainerEvent, ContainerMethods, DrvsError, type RpcHandler, RpcPeer } from '@drvs/contracts';
+import {
+  CONFIRM_EVENTS,
+  ContainerEvent,
+  ContainerMethods,
+  DrvsError,
+  type RpcHandler,
+  RpcPeer,
+} from '@drvs/contracts';
 import type { z } from 'zod';
 import { connectSocket, SocketPipe } from '../pipes/unix-socket-pipe.js';
 
@@ -46,6 +53,7 @@ export class ContainerLink {
       // Its own DRVM only: no container may speak for another.
       if (event.success && event.data.drvmId === drvmId) hooks.onEvent(event.data);
     });
+    peer.handle(CONFIRM_EVENTS, () => ({}));
     const link = new ContainerLink(peer, drvmId);
     try {
       await link.status();

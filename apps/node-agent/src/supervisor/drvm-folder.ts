@@ -11,7 +11,7 @@ import { join } from 'node:path';
  *         runtime.json    the process that runs it now
  *         *.copy          a checksummed copy of each of the above (state-file.ts)
  *         container.log   what the container wrote to its standard error
- *         run/            control.sock; the container's own
+ *         run/            control.sock, and the events that wait for an agent; the container's own
  *         data/           the container's files; its own
  *
  * The agent writes all but run/ and data/, and believes nothing that lies in those two. This file is shared with the
@@ -27,6 +27,7 @@ export interface DrvmFolder {
   log: string;
   run: string;
   socket: string;
+  events: string;
   data: string;
 }
 
@@ -41,6 +42,7 @@ export function drvmFolder(root: string): DrvmFolder {
     log: join(root, 'container.log'),
     run: join(root, 'run'),
     socket: join(root, 'run', 'control.sock'),
+    events: join(root, 'run', 'events.jsonl'),
     data: join(root, 'data'),
   };
 }

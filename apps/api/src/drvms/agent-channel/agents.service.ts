@@ -4,6 +4,7 @@ import {
   AGENT_VERSION_HEADER,
   AgentEvents,
   type AgentMethod,
+  CONFIRM_EVENTS,
   type ContainerMethod,
   type ContainerState,
   DrvsError,
@@ -200,7 +201,10 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
         this.#supervise(this.roster.note(link, heartbeat.roster, receivedAt - connectedAt));
     });
     this.#onEvent(link, 'inventory', (inventory) => this.reports.inventory(node.id, node.name, inventory));
-    this.#onEvent(link, 'container.event', (event) => this.reports.containerEvent(node.id, event));
+    const events = this.#onEvent(link, 'container.event', (event) =>
+      this.reports.containerEvent(node.id, event),
+    );
+    peer.handle(CONFIRM_EVENTS, () => events.run(async () => ({})));
     this.links.add(link);
     this.#supervise(this.processes.hold(node.id));
     this.jobs.nodes.serve(node.id, (name, data, signal) =>
@@ -237,7 +241,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     link: AgentLink,
     event: E,
     work: (params: z.infer<(typeof AgentEvents)[E]>, receivedAt: number) => Promise<void>,
-  ): void {
+  ): SerialQueue {
     const queue = new SerialQueue();
     let waiting = 0;
     link.peer.onEvent(event, (params) => {
@@ -252,6 +256,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
       const data = parsed.data as z.infer<(typeof AgentEvents)[E]>;
       this.#supervise(queue.run(() => work(data, receivedAt)).finally(() => waiting--));
     });
+    return queue;
   }
 
   #supervise(work: Promise<void>): void {

@@ -228,7 +228,7 @@ export class NodeReports {
         },
       },
     });
-    if (!slice) return;
+    if (!slice || (event.isResent && (await this.#isRecorded(event)))) return;
     if (event.kind === 'memory.wanted') return this.memoryRequests.listener?.(memoryRequestOf(nodeId, event));
     if (event.storageVersion !== undefined)
       return recordStorageVersions(this.database, [
@@ -258,5 +258,12 @@ export class NodeReports {
     } as NewEvent);
     if (event.kind === 'process.exited' && capabilitiesOf(slice.drvm.dvos).runHistory)
       this.runs.exited(event);
+  }
+
+  async #isRecorded({ drvmId, kind, at, pid }: ContainerEvent): Promise<boolean> {
+    const data = pid === null ? undefined : { path: ['pid'], equals: pid };
+    return (
+      (await this.database.unrestricted.event.count({ where: { drvmId, kind, at: new Date(at), data } })) > 0
+    );
   }
 }
