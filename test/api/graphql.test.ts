@@ -127,7 +127,8 @@ describe('the configuration of DRVMs and nodes', () => {
     expect(await codeOf(grant, member)).toBe('NotAllowed');
     expect(await codeOf(set('{outbound:["nowhere"]}'), admin)).toBe('InvalidInput');
     expect(await ask(grant, by(admin))).toEqual({ data: { setDrvmNetwork: { outbound: ['internet'] } } });
-    const show = '{drvmNetwork(drvm:"fisica"){drvm drvmId outbound publish{node port to} generation}}';
+    const show =
+      '{drvmNetwork(drvm:"fisica"){drvm drvmId outbound tenantOutbound publish{node port to} generation}}';
     expect((await ask(show, by(member))).data).toEqual({
       drvmNetwork: await cluster.rest(admin, 'GET', 'drvms/fisica/network'),
     });

@@ -7,6 +7,7 @@ import { oneMachineTests } from './linux-cluster/one-machine.js';
 import { pinnedTests } from './linux-cluster/pinned.js';
 import { portTests } from './linux-cluster/ports.js';
 import { runTests } from './linux-cluster/run.js';
+import { siteTests } from './linux-cluster/site.js';
 
 // One stack serves all groups, in this order.
 describeAsRoot('A cluster of four nodes', () => {
@@ -18,6 +19,7 @@ describeAsRoot('A cluster of four nodes', () => {
     runTests();
     portTests();
     oneMachineTests();
+    describe('at a site', siteTests);
     // Last, since they take nodes away.
     drainTests();
   });

@@ -305,6 +305,7 @@ export class AgentPeer {
         return { wasFound: true };
       case 'node.check':
         return soundCheck();
+      case 'node.checkFolders':
       case 'node.diagnose':
       case 'node.echo':
         return {};

@@ -38,6 +38,7 @@ import { registerHome } from './commands/self-service.js';
 import { registerSession } from './commands/session.js';
 import { registerSetting } from './commands/setting.js';
 import { registerSim } from './commands/sim.js';
+import { registerFolder } from './commands/site-access.js';
 import { registerStack } from './commands/stack.js';
 import { registerTelemetry } from './commands/telemetry.js';
 import { registerTemplate } from './commands/template.js';
@@ -75,6 +76,7 @@ export function buildProgram(shell: Shell): Command {
   registerDrvm(program, shell);
   registerBackup(program, shell);
   registerImage(program, shell);
+  registerFolder(program, shell);
   registerLoan(program, shell);
   registerAllocation(program, shell);
   registerInventory(program, shell);

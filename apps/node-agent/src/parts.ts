@@ -128,6 +128,7 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     cgroups,
     privileges,
     pool,
+    privateFolders,
     drivers,
     imageJobs,
     membership,

@@ -6,6 +6,7 @@ import {
   type RpcContext,
   type RpcPeer,
 } from '@drvs/contracts';
+import { requireSiteFolder } from '@drvs/dvos/host';
 import type { z } from 'zod';
 import { logCall } from './channel/call-log.js';
 import { checkNode } from './inventory/check.js';
@@ -60,6 +61,10 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
   serve('node.diagnose', async () => {
     const [ofPool, checkpoints] = await Promise.all([pool.diagnose(), drivers.checkMigration()]);
     return { pool: ofPool, checkpoints };
+  });
+  serve('node.checkFolders', async ({ folders }) => {
+    await Promise.all(folders.map((path) => requireSiteFolder(path, parts.privateFolders)));
+    return {};
   });
   serve('node.echo', ({ nonce, ...address }) => echo(address, nonce).then(() => ({})));
   serve('node.ping', ({ targets, nonce }) => Promise.all(targets.map((target) => ping(target, nonce))));

@@ -7,6 +7,7 @@ import {
   HomePlace,
   Quorum,
   Refused,
+  SiteAccess,
 } from './container-control.js';
 import { ImageMethods } from './images.js';
 import { NodeCheck } from './node-check.js';
@@ -225,6 +226,8 @@ export const AgentMethods = {
     params: z.object({}),
     result: z.object({ pool: Verdict.optional(), checkpoints: Verdict.optional() }),
   },
+  /** Fails unless guests can be shown these folders of the node. */
+  'node.checkFolders': { params: SiteAccess.pick({ folders: true }), result: z.object({}) },
   /** For a minute, sends datagrams that consist of `nonce` back to their sender. */
   'node.echo': { params: UdpAddress.extend({ nonce: z.uuid() }), result: z.object({}) },
   /** Whether each target echoes `nonce`. */

@@ -6,6 +6,7 @@ import { FileTreeMethods } from './file-tree.js';
 import { LinuxSpec } from './linux.js';
 import { PortMethods } from './port-forward.js';
 import { ResourceAmounts } from './resources.js';
+import { MAX_SITE_FOLDERS, SiteFolder } from './site-folder.js';
 import { ExtentStatus, StorageSpec, StorageStatus, StorageVersion } from './storage.js';
 import { ResumeRefusal, SuspendMethods } from './suspension.js';
 import { Tuning } from './tuning.js';
@@ -104,6 +105,22 @@ function isRange(text: string): boolean {
   return parts !== undefined && parts.slice(0, 4).every((part) => part <= 255) && parts[4]! <= 32;
 }
 
+/** What the site gives to the native programs of all of a tenant's DRVMs. */
+export const SiteAccess = z.object({
+  folders: z.array(SiteFolder).max(MAX_SITE_FOLDERS),
+  /** Besides the DRVM's own grant. */
+  outbound: z.array(OutboundRange).max(64),
+  proxy: z
+    .string()
+    .max(255)
+    .regex(
+      /^https?:\/\/[\w.-]+(:\d{1,5})?\/?$/,
+      'write a URL without a password, such as http://proxy.example.org:3128',
+    )
+    .nullable(),
+});
+export type SiteAccess = z.infer<typeof SiteAccess>;
+
 /** What the DRVM's programs may do besides speaking to each other. Nothing unless it is said here. */
 export const NetworkGrants = z.object({
   /** Hosts that its programs may connect to by TCP, through this node. */
@@ -150,6 +167,7 @@ export const ContainerSpec = z.object({
   tuning: Tuning.optional(),
   /** Of a `linux` DRVM. */
   linux: LinuxSpec.optional(),
+  site: SiteAccess.optional(),
   /** Not for the container: what adoption needs to record the DRVM again in a database that has lost it. */
   definition: z
     .object({

@@ -24,6 +24,7 @@ export * from './releases.js';
 export * from './request-id.js';
 export * from './resources.js';
 export * from './rpc.js';
+export * from './site-folder.js';
 export * from './storage.js';
 export * from './suspension.js';
 export * from './tuning.js';

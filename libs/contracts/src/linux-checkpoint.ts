@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { TaskIdentity } from './linux.js';
 import { CpuProfile } from './linux-cpu.js';
+import { MAX_SITE_FOLDERS, SiteFolder } from './site-folder.js';
 
 /** Files of a task that are compared before a move. */
 export const MAX_COMPARED_FILES = 8_192;
@@ -20,6 +21,8 @@ export const TaskProfile = CpuProfile.extend({
   image: z.string().max(100),
   /** With the `host` image, the files of `/usr` that it has mapped or open. */
   files: z.array(z.object({ path: z.string().max(4096), sha256: Sha256 })).max(MAX_COMPARED_FILES),
+  /** The site's folders that it has mounted. */
+  folders: z.array(SiteFolder).max(MAX_SITE_FOLDERS).optional(),
   /** With its temporary files. */
   memoryBytes: Bytes,
   /** The expected size of its checkpoint. */

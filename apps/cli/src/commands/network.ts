@@ -62,7 +62,7 @@ export function registerNetwork(drvm: Command, shell: Shell): void {
     });
 }
 
-const parseRanges = (text: string): string[] => text.split(',').map((range) => range.trim());
+export const parseRanges = (text: string): string[] => text.split(',').map((range) => range.trim());
 
 export function parsePublished(text: string, before: PublishedPort[] = []): PublishedPort[] {
   const [, node, port, to] = /^([^:]+):(\d+):(\d+)$/.exec(text) ?? [];
@@ -77,10 +77,11 @@ function parseUnpublished(text: string, before: { node: string; port: number }[]
   return [...before, { node, port: Number(port) }];
 }
 
-function renderNetwork({ drvm, outbound, publish }: DrvmNetworkView): string {
+function renderNetwork({ drvm, outbound, tenantOutbound = [], publish }: DrvmNetworkView): string {
+  const ranges = [...outbound, ...tenantOutbound.map((range) => `${range} (department)`)];
   const facts = renderFacts([
     ['DRVM', drvm],
-    ['Outbound access', outbound.join(', ') || 'its own programs only'],
+    ['Outbound access', ranges.join(', ') || 'its own programs only'],
   ]);
   if (publish.length === 0) return facts;
   const rows = publish.map(({ node, port, to }) => [node, String(port), String(to)]);

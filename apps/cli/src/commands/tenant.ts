@@ -6,6 +6,7 @@ import { usage } from '../failure.js';
 import { formatCpu, formatMiB, parseAmounts } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { registerSelfService } from './self-service.js';
+import { registerTenantNetwork } from './site-access.js';
 
 export function registerTenant(program: Command, shell: Shell): void {
   const tenant = program.command('tenant').description('manage departments, their quotas and members');
@@ -64,6 +65,7 @@ export function registerTenant(program: Command, shell: Shell): void {
     });
 
   registerSelfService(tenant, shell);
+  registerTenantNetwork(tenant, shell);
 
   tenant
     .command('quota')

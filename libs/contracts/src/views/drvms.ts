@@ -95,6 +95,7 @@ export const DrvmNetworkView = z.object({
   outbound: z
     .array(z.string())
     .describe('What its programs may connect to: internet, or ranges such as 10.1.0.0/16'),
+  tenantOutbound: z.array(z.string()).describe('What its tenant is granted besides'),
   publish: z.array(PublishedPort),
   generation: z.int().describe('The generation of the DRVM'),
 });

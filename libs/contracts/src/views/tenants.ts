@@ -39,3 +39,14 @@ export const QuotaRequestView = z
   })
   .describe("A tenant's request for a larger quota, and the decision on it");
 export type QuotaRequestView = z.infer<typeof QuotaRequestView>;
+
+export const SiteAccessView = z
+  .object({
+    tenant: z.string(),
+    folders: z.array(z.string()).describe('Folders of the nodes that tasks see read-only, at the same path'),
+    outbound: z.array(z.string()).describe("What tasks may connect to, besides their DRVM's own grant"),
+    proxy: z.string().nullable().describe('The default of http_proxy and https_proxy'),
+    generation: z.int().describe('The generation of the tenant'),
+  })
+  .describe("What the site gives to the tasks of all of a tenant's linux DRVMs");
+export type SiteAccessView = z.infer<typeof SiteAccessView>;

@@ -208,6 +208,15 @@ export const sliceRepository = {
     await tx.$executeRaw`SELECT renew_terms(${drvmId}::uuid)`;
   },
 
+  renewSpecsOfLinuxDrvms(
+    tx: Pick<Transaction, '$queryRaw'>,
+    tenantId: string,
+  ): Promise<{ drvmId: string; nodeId: string }[]> {
+    return tx.$queryRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation')
+    WHERE drvm_id IN (SELECT id FROM drvm WHERE tenant_id = ${tenantId}::uuid AND linux_number IS NOT NULL)
+    RETURNING drvm_id AS "drvmId", node_id AS "nodeId"`;
+  },
+
   async renewSpecsOfDrvmsOn(tx: Writer, nodeId: string): Promise<void> {
     await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation')
     WHERE drvm_id IN (SELECT drvm_id FROM slice WHERE node_id = ${nodeId}::uuid)`;

@@ -1,6 +1,7 @@
 import { type DrvmNetworkView, DrvsError, msg, OutboundRange, PORTS_PER_CONTAINER } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { findTenant } from '../../identity/tenants/tenants.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -113,6 +114,7 @@ async function viewOf(tx: Transaction, drvm: DrvmRow): Promise<DrvmNetworkView> 
     drvm: drvm.name,
     drvmId: drvm.id,
     outbound: drvm.outbound,
+    tenantOutbound: drvm.linuxNumber === null ? [] : (await findTenant(tx, drvm.tenantId)).outbound,
     publish: publish.sort((a, b) => a.node.localeCompare(b.node) || a.port - b.port),
     generation: drvm.generation,
   };

@@ -7,6 +7,8 @@ import { DrvmNetworkController } from '../configuration/drvm-network.controller.
 import { DrvmNetwork } from '../configuration/drvm-network.service.js';
 import { DrvmRulesController } from '../configuration/drvm-rules.controller.js';
 import { DrvmRules } from '../configuration/drvm-rules.service.js';
+import { SiteAccessController } from '../configuration/site-access.controller.js';
+import { SiteAccessService } from '../configuration/site-access.service.js';
 import { SliceChangesModule } from '../containers/slice-changes.module.js';
 import { CandidatesService } from '../placement/candidates.service.js';
 import { RunsModule } from '../runs/runs.module.js';
@@ -23,6 +25,7 @@ const SERVICES = [
   DrvmsService,
   DrvmRules,
   DrvmNetwork,
+  SiteAccessService,
   DrvmLimits,
   DrvmKeys,
   CandidatesService,
@@ -37,6 +40,7 @@ const SERVICES = [
     DrvmsController,
     DrvmRulesController,
     DrvmNetworkController,
+    SiteAccessController,
     DrvmContainersController,
     CandidatesController,
     DvosKindsController,

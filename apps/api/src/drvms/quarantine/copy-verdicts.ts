@@ -154,6 +154,7 @@ function configurationOf(spec: ContainerSpec): unknown {
       stops: 0,
       limits: null,
       storage: null,
+      site: null,
     }),
   );
 }

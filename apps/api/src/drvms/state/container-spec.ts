@@ -23,7 +23,7 @@ const MAX_NAME = 64;
 const FOUNDERS = [0, 1, 2];
 
 export const WITH_SPEC = {
-  tenant: { select: { name: true } },
+  tenant: { select: { name: true, folders: true, outbound: true, proxy: true } },
   slices: {
     include: {
       node: {
@@ -65,6 +65,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
   if (!own?.certificate || drvm.authorityCertificate === null) {
     throw new DrvsError('Internal', `slice ${index} of ${drvm.name} has no certificate`);
   }
+  const { folders, outbound, proxy } = drvm.tenant;
   const primary = drvm.slices.find((slice) => slice.index === drvm.homeIndex) ?? own;
   const runsProgramsOfPrimary = (peer: typeof own) => isOldContainer(peer) === isOldContainer(primary);
   return {
@@ -85,6 +86,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     tuning: tuningOf(drvm),
     ...(drvm.linuxNumber !== null && {
       linux: { number: drvm.linuxNumber, image: digestOf(drvm.image), homeGiB: pooledDiskGiB(drvm) },
+      site: { folders, outbound, proxy },
     }),
     definition: {
       tenant: drvm.tenant.name,

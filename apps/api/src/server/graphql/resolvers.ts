@@ -6,6 +6,7 @@ import { CoursesResolver } from '../../courses/courses.resolver.js';
 import { DrvmContainersResolver } from '../../drvms/configuration/drvm-containers.resolver.js';
 import { DrvmNetworkResolver } from '../../drvms/configuration/drvm-network.resolver.js';
 import { DrvmRulesResolver } from '../../drvms/configuration/drvm-rules.resolver.js';
+import { SiteAccessResolver } from '../../drvms/configuration/site-access.resolver.js';
 import { ConsolesResolver } from '../../drvms/consoles/consoles.resolver.js';
 import { DevicesResolver } from '../../drvms/devices/devices.resolver.js';
 import { FilesResolver } from '../../drvms/files/files.resolver.js';
@@ -102,6 +103,7 @@ export const RESOLVERS = [
   FilesResolver,
   RunsResolver,
   DrvmNetworkResolver,
+  SiteAccessResolver,
   DvosKindsResolver,
   DrvmContainersResolver,
 ];

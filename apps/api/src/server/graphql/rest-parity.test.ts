@@ -74,6 +74,7 @@ const COUNTERPARTS = {
   },
   drains: { drain: 'drainNode', restore: 'restoreNode', retire: 'retireNode' },
   drvmContainers: { showLimits: 'drvmLimits', changeLimits: 'setDrvmLimits', rotateKeys: 'rotateDrvmKeys' },
+  siteAccess: { show: 'siteAccess', change: 'setSiteAccess' },
   drvmNetwork: { show: 'drvmNetwork', change: 'setDrvmNetwork' },
   drvmRules: { show: 'drvmRules', change: 'setDrvmRules' },
   drvms: {

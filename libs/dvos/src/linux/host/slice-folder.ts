@@ -28,6 +28,7 @@ import { execute } from '../../host/programs.js';
  *         runc/           runc's state
  *         network/        the private network's state
  *         hosts           /etc/hosts
+ *         meminfo, …      the slice's size as tasks see it (share-view.ts)
  *         link/<pid>/     sockets of the supervisor
  *         settings/       /etc/drvs, written by the supervisor
  *

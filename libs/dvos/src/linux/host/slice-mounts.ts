@@ -1,9 +1,12 @@
-import { join } from 'node:path';
+import { hash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { requireSiteFolder } from '../../host/site-folders.js';
 import { hostMounts, type Mount, MountPoints, mountOf } from './mounts.js';
 import type { Bind } from './oci-spec.js';
 import { DEVICES_FOLDER } from './slice-devices.js';
 import type { SliceFolder } from './slice-folder.js';
-import { CPU_TOPOLOGY, hostImageFolders } from './task-root.js';
+import { CPU_TOPOLOGY, hostImageFolders, makePublicFolder, TEX_FOLDER } from './task-root.js';
 
 export interface MountSources {
   poolFolder: string;
@@ -16,18 +19,28 @@ export interface MountSources {
 /** /run itself usually allows no device nodes. */
 const DEVICES_TMPFS = ['-t', 'tmpfs', '-o', 'mode=755,size=64k,nosuid,noexec', 'tmpfs'];
 
+const sitePointOf = (path: string): string => `site-${hash('sha1', path)}`;
+export const isSiteFolder = ({ source, destination }: Bind): boolean =>
+  basename(source) === sitePointOf(destination);
+
 /** What all tasks of a slice mount. */
 export class SliceMounts {
   readonly #points: MountPoints;
   /** The mount of the pool that `home` was bound from. */
   #poolMountId: number | undefined;
 
-  constructor(private readonly folder: SliceFolder) {
+  constructor(
+    private readonly folder: SliceFolder,
+    private readonly privateFolders: readonly string[],
+  ) {
     this.#points = new MountPoints(folder.mounts);
   }
 
   /** Mounts what is missing: an agent may restart in another mount namespace. One call at a time. */
-  async ensure({ poolFolder, programs, image }: MountSources): Promise<{ root: string; binds: Bind[] }> {
+  async ensure(
+    { poolFolder, programs, image }: MountSources,
+    siteFolders: readonly string[] = [],
+  ): Promise<{ root: string; binds: Bind[] }> {
     const points = this.#points;
     const home = join(poolFolder, 'home');
     await this.#dropStaleHome(hostMounts(), home);
@@ -48,10 +61,20 @@ export class SliceMounts {
       { source: this.folder.settings, destination: '/etc/drvs' },
       { source: this.devices, destination: DEVICES_FOLDER, hasDevices: true },
     );
-    if (image === null) return { root: this.folder.root, binds };
+    // Parents first.
+    for (const path of siteFolders.toSorted()) binds.push(await this.#bindSiteFolder(path));
+    if (image === null) {
+      // A node without TeX binds an empty folder, so that it can restore the tasks of one that has it.
+      const empty = join(this.folder.root, TEX_FOLDER);
+      makePublicFolder(empty);
+      const source = await mount('tex', '--bind', existsSync(TEX_FOLDER) ? TEX_FOLDER : empty);
+      return { root: this.folder.root, binds: [...binds, { source, destination: TEX_FOLDER }] };
+    }
     // The path of an image may hold characters that overlayfs takes for separators.
     const layers = `${this.folder.root}:${await mount('image', '--bind', image)}`;
-    const root = await mount('root', '-t', 'overlay', '-o', `ro,nosuid,nodev,lowerdir=${layers}`, 'overlay');
+    // An overlay may not notice mount points that are added below it.
+    const name = siteFolders.length === 0 ? 'root' : `root-${hash('sha1', siteFolders.join('\0'))}`;
+    const root = await mount(name, '-t', 'overlay', '-o', `ro,nosuid,nodev,lowerdir=${layers}`, 'overlay');
     return { root, binds };
   }
 
@@ -71,6 +94,13 @@ export class SliceMounts {
 
   remove(): Promise<void> {
     return this.#points.remove();
+  }
+
+  async #bindSiteFolder(path: string): Promise<Bind> {
+    const source = this.#points.path(sitePointOf(path));
+    await requireSiteFolder(path, this.privateFolders, source);
+    makePublicFolder(join(this.folder.root, path));
+    return { source, destination: path };
   }
 
   /** After the pool was mounted again, the old bind mount leads to a dead connection. */

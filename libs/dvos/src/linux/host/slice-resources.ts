@@ -20,7 +20,7 @@ import { SliceDevices } from './slice-devices.js';
 import { makeFolder, removeUntrusted, replaceJson, type SliceFolder, sliceFolder } from './slice-folder.js';
 import { type MountSources, SliceMounts } from './slice-mounts.js';
 import { hostUid, poolClaimOf } from './spec.js';
-import { generateRoot } from './task-root.js';
+import { generateRoot, hostImageEnvironment } from './task-root.js';
 
 interface Opened extends MountSources {
   incarnation: string;
@@ -45,7 +45,7 @@ export class SliceResources {
     taskGroups: () => readonly Cgroup[],
   ) {
     this.folder = sliceFolder(join(node.folder, drvmId));
-    this.#mounts = new SliceMounts(this.folder);
+    this.#mounts = new SliceMounts(this.folder, node.privateFolders);
     this.devices = new SliceDevices(this.#mounts.devices, taskGroups);
     this.network = new SliceNetwork({
       folder: this.folder.network,
@@ -118,18 +118,20 @@ export class SliceResources {
       await this.#updateDevices();
       replaceJson(folder.opened, opened);
       this.#opened = opened;
-      const environment = spec.linux?.image ? await node.images.environmentOf(spec.linux.image) : [];
+      const environment = spec.linux?.image
+        ? await node.images.environmentOf(spec.linux.image)
+        : hostImageEnvironment();
       return { poolFolder, linkFolder: folder.link, settingsFolder: folder.settings, environment };
     });
   }
 
   /** Sets up what a restarted agent or a remounted pool has left missing. @returns what a task mounts */
-  ensure(): Promise<{ root: string; binds: Bind[] }> {
+  ensure(siteFolders: readonly string[] = []): Promise<{ root: string; binds: Bind[] }> {
     return this.#enqueue(async () => {
       await this.node.pool.ensureUsable();
       if (this.#opened === null) throw this.#notOpen();
       await this.#openNetwork();
-      return this.#mounts.ensure(this.#opened);
+      return this.#mounts.ensure(this.#opened, siteFolders);
     });
   }
 
@@ -202,7 +204,12 @@ export class SliceResources {
     const { spec } = this;
     if (this.#networkSpec === spec) return;
     this.group('network').create();
-    await this.network.open({ ...spec, number: spec.linux!.number });
+    const outbound = [...new Set([spec.network, spec.site].flatMap((grant) => grant?.outbound ?? []))];
+    await this.network.open({
+      ...spec,
+      network: { publish: [], ...spec.network, outbound },
+      number: spec.linux!.number,
+    });
     this.#networkSpec = spec;
   }
 

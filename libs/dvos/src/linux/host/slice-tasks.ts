@@ -9,6 +9,7 @@ import { maxOpenFiles } from './node.js';
 import { ociSpec } from './oci-spec.js';
 import { OomScores } from './oom-scores.js';
 import { removeRuncState } from './runc.js';
+import { ShareView } from './share-view.js';
 import { makeFolder, removeUntrusted, replaceJson, takeOverFolder } from './slice-folder.js';
 import type { SliceResources } from './slice-resources.js';
 import { hostUid } from './spec.js';
@@ -27,6 +28,7 @@ const MAX_CONCURRENT_FREEZES = 16;
 
 export class SliceTasks {
   readonly limits: TaskLimits;
+  readonly #view: ShareView;
   readonly #oomScores = new OomScores();
   readonly #tasks = new Map<number, Task>();
   /** By pid. */
@@ -38,6 +40,7 @@ export class SliceTasks {
     private readonly beforeDestroy: (task: Task) => void,
   ) {
     this.limits = new TaskLimits(slice.group(TASKS_GROUP), () => this.groups());
+    this.#view = new ShareView(slice.folder.path);
   }
 
   get all(): Task[] {
@@ -75,7 +78,7 @@ export class SliceTasks {
     return this.enqueue(identity.pid, async () => {
       if (this.#tasks.get(identity.pid)?.wasStarted) return;
       try {
-        const task = await this.prepare(identity, { isConnected: true });
+        const task = await this.prepare(identity, this.slice.spec.site?.folders ?? [], { isConnected: true });
         const options = ['--detach', '--no-new-keyring', '--bundle', task.bundle, '--pid-file', task.pidFile];
         const { signal } = this.slice;
         await this.#starts.run(() => task.runc(['run', ...options, task.id], { signal }), signal);
@@ -91,17 +94,22 @@ export class SliceTasks {
    * Only inside `enqueue`. Creates the task's bundle, control group and link folder, for `runc run` or `runc restore`,
    * after destroying a container of that pid. If this fails, remove the task.
    */
-  async prepare(identity: TaskIdentity, { isConnected } = { isConnected: false }): Promise<Task> {
+  async prepare(
+    identity: TaskIdentity,
+    siteFolders: readonly string[],
+    { isConnected } = { isConnected: false },
+  ): Promise<Task> {
     const { slice } = this;
     const earlier = this.#tasks.get(identity.pid);
     if (earlier) await this.#destroy(earlier);
-    const { root, binds } = await slice.ensure();
+    const { root, binds } = await slice.ensure(siteFolders);
     this.#requireRoom(identity);
     const task = this.#add(identity);
     makeFolder(task.bundle, 0o711);
     replaceJson(join(task.bundle, 'task.json'), identity);
     this.limits.admit(task.group);
     takeOverFolder(task.linkFolder, hostUid(slice.spec));
+    this.#updateView();
     nameTasks(slice.folder.hosts, [identity]);
     const config = ociSpec({
       root,
@@ -114,6 +122,7 @@ export class SliceTasks {
       memoryBytes: this.limits.memoryMiB * MIB,
       binds: [
         ...binds,
+        ...this.#view.binds,
         ...slice.devices.binds,
         { source: slice.folder.hosts, destination: '/etc/hosts' },
         { source: task.linkFolder, destination: '/.drvs/link' },
@@ -151,9 +160,10 @@ export class SliceTasks {
     return this.#forEachOther(except, (_pid, folders) => thaw(folders));
   }
 
-  /** Also shares the memory out anew, and ranks the tasks for the OOM killer. */
+  /** Also shares the memory out anew, shows the tasks what is left, and ranks them for the OOM killer. */
   usage(): TaskUsage[] {
     this.limits.share();
+    if (this.#tasks.size > 0) this.#updateView();
     const usages = new Map(this.all.map((task) => [task, task.usage()]));
     this.#oomScores.update(usages, this.limits.memoryMiB * MIB);
     return [...usages.values()];
@@ -177,6 +187,11 @@ export class SliceTasks {
       .map((pid) => semaphore.run(() => work(pid, node.hierarchies.foldersOf(this.#groupPath(pid))), signal));
     await Promise.allSettled(all);
     await Promise.all(all);
+  }
+
+  #updateView(): void {
+    const { memoryMiB, usedBytes } = this.limits;
+    this.#view.update({ cpuMilli: this.slice.spec.limits.cpuMilli, memoryBytes: memoryMiB * MIB, usedBytes });
   }
 
   #requireRoom({ slot }: TaskIdentity): void {

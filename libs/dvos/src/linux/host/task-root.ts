@@ -13,7 +13,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import { TASK_UID } from '@drvs/contracts';
 import { RESOLV_CONF } from '../../host/network/slice-network.js';
@@ -30,7 +30,8 @@ const HOST_ETC = [
   'alternatives ld\\.so\\.(cache|conf|conf\\.d) (os|debian|redhat)[-_](release|version)',
   'localtime timezone locale\\.alias mime\\.types magic protocols services papersize',
   'inputrc terminfo vim vimrc nanorc emacs groff manpath\\.config fonts texmf',
-  'R openmpi.* python[\\d.]* perl java-\\d+-openjdk octave.*',
+  'R openmpi.* python[\\d.]* matplotlibrc perl java(-\\d+-openjdk)? octave.* ghostscript ImageMagick-\\d+',
+  'lmod environment-modules modulefiles',
 ].flatMap((group) => group.split(' ').map((name) => new RegExp(`^${name}$`)));
 const HOST_CERTIFICATES = [
   'ssl/certs',
@@ -40,6 +41,13 @@ const HOST_CERTIFICATES = [
   'pki/ca-trust/extracted',
   'crypto-policies',
 ];
+/** They define `module` and its search path, in Debian's packages, EPEL's and Lmod's own instructions. */
+const MODULE_PROFILES = ['00-modulepath.sh', 'lmod.sh', 'modules.sh', 'z00_lmod.sh'].map(
+  (name) => `profile.d/${name}`,
+);
+const MODULE_SETUP = '/etc/drvs-modules.sh';
+/** TeX's formats and font maps, which its packages generate. */
+export const TEX_FOLDER = '/var/lib/texmf';
 /** Readable by all in some packages, and meant for secrets. */
 const NEVER_COPIED = /password|\.key$|^Renviron\.site$/;
 const MAX_FILE_BYTES = 8 * 1_048_576;
@@ -53,11 +61,23 @@ const ACCOUNTS = {
   group: ['root:x:0:', 'tty:x:5:', `user:x:${TASK_UID}:`, 'nogroup:x:65534:'],
 };
 
+const SHELL_SETUP = `PS1='\\u@\\h:\\w\\$ '\n. ${MODULE_SETUP}\n`;
 const HOST_SETTINGS = {
   'nsswitch.conf': 'passwd: files\ngroup: files\nhosts: files dns\n',
-  profile: "PS1='\\u@\\h:\\w\\$ '\n",
-  'bash.bashrc': "PS1='\\u@\\h:\\w\\$ '\n",
+  profile: SHELL_SETUP,
+  'bash.bashrc': SHELL_SETUP,
+  // A script may have been started with -e or -u, which these files do not expect.
+  [basename(MODULE_SETUP)]: `drvs_flags=$-; set +eu
+${MODULE_PROFILES.map((name) => `[ ! -r /etc/${name} ] || . /etc/${name}`).join('\n')}
+case $drvs_flags in *e*) set -e ;; esac
+case $drvs_flags in *u*) set -u ;; esac
+unset drvs_flags
+`,
 };
+
+/** The variables of the `host` image. On a login node, scripts inherit `module` from the user's shell. */
+export const hostImageEnvironment = (): string[] =>
+  MODULE_PROFILES.some((name) => existsSync(join('/etc', name))) ? [`BASH_ENV=${MODULE_SETUP}`] : [];
 
 /** The host's folders that make up the `host` image, parents first. */
 export function hostImageFolders(): string[] {
@@ -94,7 +114,7 @@ async function addHostFiles(root: string): Promise<void> {
     else makePublicFolder(join(root, path));
   }
   const names = readdirSync('/etc').filter((name) => HOST_ETC.some((pattern) => pattern.test(name)));
-  for (const name of [...names, ...HOST_CERTIFICATES]) {
+  for (const name of [...names, ...HOST_CERTIFICATES, ...MODULE_PROFILES]) {
     copyPublic(join('/etc', name), join(root, 'etc', name));
     await yieldToEvents();
   }
@@ -115,7 +135,7 @@ export function copyPublic(source: string, target: string): void {
   }
 }
 
-function makePublicFolder(path: string): void {
+export function makePublicFolder(path: string): void {
   if (existsSync(path)) return;
   makePublicFolder(dirname(path));
   mkdirSync(path);

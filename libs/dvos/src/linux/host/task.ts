@@ -2,8 +2,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TaskIdentity, TaskUsage } from '@drvs/contracts';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import type { Bind } from './oci-spec.js';
 import { type RuncOptions, runc } from './runc.js';
 import type { SliceFolder } from './slice-folder.js';
+import { isSiteFolder } from './slice-mounts.js';
 
 /** One task's container on this node. It has no state of its own, so the next agent finds it as it is. */
 export class Task {
@@ -31,10 +33,18 @@ export class Task {
 
   /** Where it has attached folders, image files or FIFOs mounted. Other nodes lack them, so it cannot migrate. */
   get devices(): string[] {
-    const { mounts } = JSON.parse(readFileSync(join(this.bundle, 'config.json'), 'utf8'));
-    return (mounts as { destination: string }[])
+    return this.#mounts
       .map(({ destination }) => destination)
       .filter((destination) => destination.startsWith('/dev/host/'));
+  }
+
+  /** Those that its department had when it started. It keeps them wherever it moves. */
+  get siteFolders(): string[] {
+    return this.#mounts.filter(isSiteFolder).map(({ destination }) => destination);
+  }
+
+  get #mounts(): Bind[] {
+    return JSON.parse(readFileSync(join(this.bundle, 'config.json'), 'utf8')).mounts;
   }
 
   usage(): TaskUsage {

@@ -5,9 +5,21 @@ import { join } from 'node:path';
 const FOLDER = '/etc/drvs';
 const REMOTE_SHELL = '/.drvs/bin/on-ssh';
 
+/** Open MPI 5 leaves the launch to PRRTE, which has its own names for the settings of OPEN_MPI below. */
+const PRRTE = {
+  prte_default_hostfile: `${FOLDER}/hostfile`,
+  plm_ssh_agent: REMOTE_SHELL,
+  plm_ssh_no_tree_spawn: '1',
+  prte_leave_session_attached: '1',
+  prte_keep_fqdn_hostnames: '1',
+  prte_do_not_resolve: '1',
+  hwloc_default_binding_policy: 'none',
+};
+
 /** Defaults for every task. Of Open MPI's files the first wins, so the user's own settings still apply. */
 export const GUEST_ENVIRONMENT = {
   OMPI_MCA_mca_base_param_files: `/home/.openmpi/mca-params.conf,${FOLDER}/openmpi.conf,/etc/openmpi/openmpi-mca-params.conf`,
+  ...Object.fromEntries(Object.entries(PRRTE).map(([name, value]) => [`PRTE_MCA_${name}`, value])),
   PARALLEL: `--sshloginfile ${FOLDER}/sshloginfile`,
   PARALLEL_SSH: REMOTE_SHELL,
 };
@@ -29,6 +41,7 @@ mpi_yield_when_idle = 1
 pml = ob1
 btl = self,vader,tcp
 btl_vader_single_copy_mechanism = none
+smsc = ^cma,knem,xpmem
 btl_tcp_if_include = eth0
 oob_tcp_if_include = eth0
 `;
@@ -40,7 +53,8 @@ export interface GuestNode {
   readonly isOpen: boolean;
 }
 
-export const slotsOf = ({ cpuMilli }: GuestNode): number => Math.max(1, Math.ceil(cpuMilli / 1000));
+export const slotsOf = ({ cpuMilli }: { cpuMilli: number }): number =>
+  Math.max(1, Math.ceil(cpuMilli / 1000));
 
 /** Synchronous, so that updates keep their order; the folder is local. A file is replaced only when it changes, because GNU parallel then reads it again. */
 export function writeGuestSettings(folder: string, nodes: readonly GuestNode[]): void {

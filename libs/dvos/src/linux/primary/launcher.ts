@@ -11,6 +11,7 @@ import type { TaskRecord } from '../state/task-record.js';
 import { imageEnvironment } from './image-environment.js';
 import { leastLoaded } from './placement.js';
 import type { Primary } from './primary.js';
+import { proxyEnvironment, shareEnvironment } from './site-environment.js';
 import type { Task } from './task.js';
 
 /** After this, a program that cannot be executed ends with 126 or 127, as in a shell. */
@@ -160,7 +161,12 @@ export class Launcher {
     });
     await Promise.all([starting, table.save(task)]);
     if (task.session !== session || task.state !== 'starting') return;
-    session.start({ ...command, terminal: record.console?.isTerminal ? record.console : null });
+    const env = {
+      ...shareEnvironment(nodes.reportOf(index)),
+      ...proxyEnvironment(this.primary.o.spec().site?.proxy, command.env),
+      ...command.env,
+    };
+    session.start({ ...command, env, terminal: record.console?.isTerminal ? record.console : null });
     task.state = 'running';
     task.changes.notify();
     nodes.routeLater();

@@ -35,6 +35,10 @@ export class Nodes {
     return this.#members.get(index)?.report !== undefined;
   }
 
+  reportOf(index: number): SliceReport | undefined {
+    return this.#members.get(index)?.report;
+  }
+
   isStopping(index: number): boolean {
     return this.#members.get(index)?.report?.isStopping === true;
   }

@@ -5,6 +5,7 @@ import { basename, join } from 'node:path';
 import { msg, type TaskIdentity } from '@drvs/contracts';
 import { unlessAborted } from '@drvs/drvmm-core/async';
 import { program } from '../../../host/programs.js';
+import { requireSiteFolder } from '../../../host/site-folders.js';
 import { type Bind, ociSpec } from '../oci-spec.js';
 import { removeRuncState, runc, runcDumpOptions } from '../runc.js';
 import { makeFolder, replaceJson } from '../slice-folder.js';
@@ -74,6 +75,15 @@ export class CheckpointHost {
     return this.tasks.get(pid).group.pids();
   }
 
+  siteFoldersOf(pid: number): string[] {
+    return this.tasks.get(pid).siteFolders;
+  }
+
+  /** Mounts nothing: the paths come from a supervisor. */
+  async requireSiteFolders(paths: readonly string[]): Promise<void> {
+    for (const path of paths) await requireSiteFolder(path, this.slice.node.privateFolders);
+  }
+
   memoryOf(pid: number): number {
     return this.tasks.get(pid).group.memoryBytes();
   }
@@ -102,10 +112,14 @@ export class CheckpointHost {
    * Writes the bundle of a disconnected task, in place of any former one.
    * @param isReverting the task must not come back if it was removed meanwhile
    */
-  prepareRestore(task: TaskIdentity, isReverting: boolean): Promise<{ bundle: string; pidFile: string }> {
+  prepareRestore(
+    task: TaskIdentity,
+    siteFolders: readonly string[],
+    isReverting: boolean,
+  ): Promise<{ bundle: string; pidFile: string }> {
     return this.tasks.enqueue(task.pid, () => {
       if (isReverting) this.tasks.get(task.pid);
-      return this.tasks.prepare(task);
+      return this.tasks.prepare(task, siteFolders);
     });
   }
 

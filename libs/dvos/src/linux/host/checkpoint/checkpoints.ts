@@ -55,6 +55,7 @@ export class Checkpoints {
       const pids = this.host.processesOf(pid);
       if (pids.length === 0) throw new DrvsError('StateConflict', 'it has ended');
       const profile = await taskProfile(node, pids, this.host.memoryOf(pid));
+      profile.folders = this.host.siteFoldersOf(pid);
       profile.holdsLocks = holdsSharedLock(await openFilesOf(pids));
       return { folder: this.host.store.create(id, profile.bytes).images, profile };
     });
@@ -70,14 +71,15 @@ export class Checkpoints {
       const folder = this.host.store.existing(id);
       const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
       const [files, keepsRunning] = [new SavedFiles(this.host, folder), purpose === 'checkpoint'];
+      const siteFolders = this.host.siteFoldersOf(task.pid);
       if (!folder.hasBegun('dump')) {
-        await files.check(this.host.processesOf(task.pid), purpose);
+        await files.check(this.host.processesOf(task.pid), purpose, siteFolders);
         await this.host.prepareDump(task);
       }
       await this.#withinRoom(id, folder, () =>
         folder.dump(runtime, this.host.containerOf(task.pid), keepsRunning),
       );
-      const { holdsLocks } = await files.record(this.host.processesOf(task.pid), purpose);
+      const { holdsLocks } = await files.record(this.host.processesOf(task.pid), purpose, siteFolders);
       const freesLocks = holdsLocks && purpose === 'move';
       if (freesLocks && !areOthersFrozen)
         throw pinnedError('it holds a file lock that another task could take during the move', {
@@ -130,6 +132,7 @@ export class Checkpoints {
     return this.#queue.run(id, async () => {
       await this.host.runtime();
       await requireCompatible(profile, await this.#nodeProfile());
+      await this.host.requireSiteFolders(profile.folders ?? []);
       this.#requireMemory(id, profile.memoryBytes);
       const folder = this.host.store.create(id, profile.bytes);
       this.#arriving.set(id, profile.memoryBytes);
@@ -221,7 +224,7 @@ export class Checkpoints {
     let bundle: Bundle = { bundle: '', pidFile: '' };
     if (!folder.hasBegun('restore')) {
       await files.beforeRestore();
-      bundle = await this.host.prepareRestore(task, isReverting);
+      bundle = await this.host.prepareRestore(task, files.siteFolders, isReverting);
     }
     this.#restoring.set(id, task.pid);
     await folder.restore(runtime, this.host.containerOf(task.pid), bundle).catch(failed('restore'));

@@ -8,7 +8,7 @@ import { hostProgramFolder } from '../init-program.js';
 import { mib } from './checkpoint-store.js';
 import { MAX_DELETED_FILE_BYTES } from './criu-programs.js';
 import { distinctFiles } from './file-identity.js';
-import { isInHome, type OpenFile } from './open-files.js';
+import { isInAny, isInHome, type OpenFile } from './open-files.js';
 
 /** Before the first entry, and after the last one on tmpfs, ext4 and overlayfs. */
 const DIRECTORY_ENDS = ['0', '2147483647', '9223372036854775807'];
@@ -52,6 +52,18 @@ export function directoryObstacle(files: readonly OpenFile[]): Localizable | und
       !DIRECTORY_ENDS.includes(file.directoryOffset ?? '0') && !/^\/(home|proc)(\/|$)/.test(file.path),
   )?.path;
   return path && msg`it is in the middle of listing ${path}; it can move once it has finished`;
+}
+
+/** CRIU would recreate the file in that folder, which it must not write. */
+export function siteFileObstacle(
+  files: readonly OpenFile[],
+  folders: readonly string[],
+): Localizable | undefined {
+  const path = files.find((file) => file.isDeleted && isInAny(folders, file.path))?.path;
+  return (
+    path &&
+    msg`its open file ${path} was removed or replaced by the site; it can move once it has closed that`
+  );
 }
 
 /**

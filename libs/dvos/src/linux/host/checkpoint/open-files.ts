@@ -29,13 +29,19 @@ export interface OpenFile {
   readonly directoryOffset?: string;
 }
 
-/** Descriptors with a path, and the mappings and working directories in `/home`. Processes may end meanwhile. */
-export async function openFilesOf(pids: readonly number[]): Promise<OpenFile[]> {
+/** Descriptors with a path, working directories, and the mappings in `/home` and `folders`. Processes may end meanwhile. */
+export async function openFilesOf(
+  pids: readonly number[],
+  folders: readonly string[] = [],
+): Promise<OpenFile[]> {
   const files: OpenFile[] = [];
   for (const pid of pids) {
     const folder = `/proc/${pid}`;
     const descriptors = (await readdir(`${folder}/fd`).catch(() => [])).map((fd) => descriptor(folder, fd));
-    const others = [linked(`${folder}/cwd`, { inode: '', isWritable: false }), ...(await mappings(folder))];
+    const others = [
+      linked(`${folder}/cwd`, { inode: '', isWritable: false }),
+      ...(await mappings(folder, ['/home', ...folders])),
+    ];
     for (const file of await Promise.all([...descriptors, ...others])) if (file !== null) files.push(file);
   }
   return files;
@@ -46,6 +52,9 @@ export const holdsSharedLock = (files: readonly OpenFile[]): boolean =>
   files.some(({ path, isLocked }) => isLocked && !PRIVATE.test(path));
 
 export const isInHome = ({ path }: { path: string }): boolean => path.startsWith(HOME);
+
+export const isInAny = (folders: readonly string[], path: string): boolean =>
+  folders.some((folder) => path.startsWith(`${folder}/`));
 
 /** The processes of a user of this host, but for `except`. */
 export async function processesOfUser(uid: number, except: readonly number[]): Promise<number[]> {
@@ -80,11 +89,13 @@ async function descriptor(folder: string, fd: string): Promise<OpenFile | null> 
 }
 
 /** One of each file's private mappings, and of its shared ones. */
-async function mappings(folder: string): Promise<Promise<OpenFile | null>[]> {
+async function mappings(folder: string, within: readonly string[]): Promise<Promise<OpenFile | null>[]> {
   const maps = await readFile(`${folder}/maps`, 'utf8').catch(() => '');
-  const lines = maps.matchAll(/^0*(\w+)-0*(\w+) .(.).(.) \S+ \S+ (\d+) +(\/home\/.*)$/gm);
+  const lines = maps.matchAll(/^0*(\w+)-0*(\w+) .(.).(.) \S+ \S+ (\d+) +(\/.*)$/gm);
   const distinct = new Map(
-    [...lines].map((line) => [`${line[4] === 's' && line[3]} ${line[5]} ${line[6]}`, line]),
+    [...lines]
+      .filter((line) => isInAny(within, line[6]!))
+      .map((line) => [`${line[4] === 's' && line[3]} ${line[5]} ${line[6]}`, line]),
   );
   return [...distinct.values()].map(([, start, end, write, kind, inode]) =>
     linked(`${folder}/map_files/${start}-${end}`, {

@@ -10,6 +10,7 @@ import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
 import { hostProgramFolder } from '../init-program.js';
 import { hostMounts, mountOf } from '../mounts.js';
+import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
 import { differenceOf, distinctFiles, SavedFile, statusesOf } from './file-identity.js';
 import { replayEvents } from './file-watches.js';
@@ -21,8 +22,16 @@ import {
   mayBeShared,
   pinnedError,
   sharingObstacles,
+  siteFileObstacle,
 } from './obstacles.js';
-import { holdsSharedLock, isInHome, type OpenFile, openFilesOf, processesOfUser } from './open-files.js';
+import {
+  holdsSharedLock,
+  isInAny,
+  isInHome,
+  type OpenFile,
+  openFilesOf,
+  processesOfUser,
+} from './open-files.js';
 import {
   HOME,
   reopenedNames,
@@ -66,6 +75,8 @@ const Findings = z.object({
   sharedMemory: z.string().optional(),
   /** Since when its inotify watches lack events. */
   unwatchedSinceMs: z.number(),
+  /** The site's folders that it has mounted, and its open files in them. */
+  site: z.object({ folders: z.array(z.string()), files: z.array(SavedFile) }).optional(),
 });
 type Findings = z.infer<typeof Findings>;
 
@@ -76,20 +87,27 @@ export class SavedFiles {
   ) {}
 
   /** Spares the task a pause that would be in vain. @throws DrvsError with `details.pinned` */
-  async check(pids: readonly number[], purpose: Purpose): Promise<OpenFile[]> {
-    const files = await openFilesOf(pids);
+  async check(pids: readonly number[], purpose: Purpose, siteFolders: string[]): Promise<OpenFile[]> {
+    const files = await openFilesOf(pids, siteFolders);
     const obstacle =
-      directoryObstacle(files) ?? (purpose === 'checkpoint' ? undefined : await connectionObstacle(pids[0]!));
+      directoryObstacle(files) ??
+      siteFileObstacle(files, [...siteFolders, TEX_FOLDER]) ??
+      (purpose === 'checkpoint' ? undefined : await connectionObstacle(pids[0]!));
     if (obstacle !== undefined) throw pinnedError(obstacle);
     return files;
   }
 
   /** While the saved task is held. A repeated call gives the same result. @throws DrvsError with `details.pinned` */
-  async record(pids: readonly number[], purpose: Purpose): Promise<{ holdsLocks: boolean }> {
+  async record(
+    pids: readonly number[],
+    purpose: Purpose,
+    siteFolders: string[],
+  ): Promise<{ holdsLocks: boolean }> {
     const known = this.#findings;
     if (known !== undefined) return known;
-    const files = await this.check(pids, purpose);
+    const files = await this.check(pids, purpose, siteFolders);
     const findings = await this.#examine(pids, files, purpose);
+    findings.site = { folders: siteFolders, files: await this.#identifySiteFiles(files, siteFolders) };
     this.#write(RECORD, JSON.stringify(findings));
     if (purpose === 'move') await this.#onSocketFiles('setAside');
     return findings;
@@ -140,6 +158,11 @@ export class SavedFiles {
     return sharingObstacles(own, await openFilesOf(await processesOfUser(this.home.uid, pids)), fifos);
   }
 
+  /** The source's agent has signed them with the checkpoint. */
+  get siteFolders(): string[] {
+    return this.#findings?.site?.folders ?? [];
+  }
+
   /** Edits the checkpoint for this node. */
   async beforeRestore(): Promise<void> {
     const { sharedMemory, files = [] } = this.#findings ?? {};
@@ -188,12 +211,25 @@ export class SavedFiles {
       });
       if (difference !== undefined) throw pinnedError(difference);
     }
+    if (findings.site?.files.length) await this.#verifySiteFiles(pids, findings.site.files);
     const watched = await replayEvents(this.home, this.#watches, unwatchedSinceMs);
     // Otherwise no other copy is left, and all other tasks were stopped too, or the task has been lost.
     if (watched !== undefined && purpose === 'move' && !holdsLocks)
       throw pinnedError(
         msg`it watches ${watched} with inotify, and would miss a change; it can move while that is quiet`,
       );
+  }
+
+  /** Each node may have its own copy of a site's folder, so size and time stand for identity. */
+  async #verifySiteFiles(pids: readonly number[], saved: readonly SavedFile[]): Promise<void> {
+    const { siteFolders } = this;
+    const restored = await this.#identifySiteFiles(await openFilesOf(pids, siteFolders), siteFolders);
+    const difference = differenceOf(saved, restored, { hasSameInodes: false, hasLostLocks: false });
+    if (difference !== undefined) throw pinnedError(difference);
+  }
+
+  async #identifySiteFiles(open: readonly OpenFile[], folders: readonly string[]): Promise<SavedFile[]> {
+    return (await this.#identify(open.filter(({ path }) => isInAny([...folders, TEX_FOLDER], path)))).files;
   }
 
   /** At the source of a move, when its copy has ended or is about to run on. */

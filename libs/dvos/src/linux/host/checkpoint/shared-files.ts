@@ -1,5 +1,6 @@
 /** What CRIU's tables say about the files in `/home`, which all nodes share. Field numbers are from CRIU's images/*.proto. */
 import { posix } from 'node:path';
+import { SHARE_FILES } from '../share-view.js';
 import {
   editEntries,
   entriesOf,
@@ -28,11 +29,12 @@ const isInHome = (file: Message): boolean => textIn(file, REGULAR.name).startsWi
 /**
  * CRIU refuses to reopen a file whose size has changed. But other tasks may write during a move, and a task goes on writing
  * after a periodic checkpoint, so the sizes are removed from files.img. Programs and libraries keep theirs.
+ * The files that show a task its slice differ from node to node.
  * @throws RangeError if the table is malformed
  */
 export const withoutSharedSizes = (files: Buffer): Buffer =>
   editEntries(files, FILE.regular, (file) =>
-    isInHome(file) && !find(file, REGULAR.buildId)
+    (isInHome(file) && !find(file, REGULAR.buildId)) || SHARE_FILES.includes(textIn(file, REGULAR.name))
       ? file.filter(({ number }) => number !== REGULAR.size)
       : file,
   );

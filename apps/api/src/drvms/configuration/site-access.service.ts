@@ -1,0 +1,94 @@
+import { DrvsError, msg, NodeInventory, SiteAccess, type SiteAccessView } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import type { z } from 'zod';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
+import type { Tenant } from '../../gen/client.js';
+import { tenantRepository } from '../../identity/tenants/tenant.repository.js';
+import { findTenant } from '../../identity/tenants/tenants.service.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database } from '../../platform/database/database.js';
+import { requireGeneration } from '../../platform/http/etag.js';
+import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
+import { SpecPush } from '../state/spec-push.js';
+
+const CALLS_AT_ONCE = 16;
+const CHECK_TIMEOUT_MS = 30_000;
+
+/** Each field that is given replaces the current one. */
+export const SiteAccessChange = SiteAccess.partial()
+  .strict()
+  .meta({
+    example: { folders: ['/opt/software'], outbound: ['10.1.0.7/32'], proxy: 'http://10.1.0.7:3128' },
+  });
+export type SiteAccessChange = z.infer<typeof SiteAccessChange>;
+
+/** The nodes' folders and network are the cluster's, so a supra-administrator grants them to a tenant. */
+@Injectable()
+export class SiteAccessService {
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+    private readonly links: AgentLinks,
+    private readonly specs: SpecPush,
+  ) {}
+
+  async show(actor: Actor, reference: string): Promise<SiteAccessView> {
+    requirePermission(actor, 'tenant:read');
+    return viewOf(await this.database.as(actor, (tx) => findTenant(tx, reference)));
+  }
+
+  async change(
+    actor: Actor,
+    reference: string,
+    change: SiteAccessChange,
+    generation: number | null,
+  ): Promise<SiteAccessView> {
+    requirePermission(actor, 'node:write');
+    const { id, name, folders: before } = await this.database.as(actor, (tx) => findTenant(tx, reference));
+    const [folders, outbound] = [change.folders, change.outbound].map(
+      (list) => list && [...new Set(list)].sort(),
+    );
+    await this.#requireOnNodes(folders?.filter((path) => !before.includes(path)) ?? []);
+    const { tenant, slices } = await this.database.system(async (tx) => {
+      const tenant = await tenantRepository.revise(tx, id, { folders, outbound, proxy: change.proxy });
+      requireGeneration(`the tenant ${name}`, generation, tenant.generation - 1);
+      const slices = await sliceRepository.renewSpecsOfLinuxDrvms(tx, id);
+      await this.audit.append(tx, actor, 'tenant.set', `tenant/${name}`, id, change);
+      return { tenant, slices };
+    });
+    await forEachConcurrently(CALLS_AT_ONCE, slices, ({ drvmId, nodeId }) => this.specs.push(drvmId, nodeId));
+    return viewOf(tenant);
+  }
+
+  /** A mistyped path would keep all of the tenant's tasks from starting. A node that is away checks it at each start. */
+  async #requireOnNodes(folders: string[]): Promise<void> {
+    if (folders.length === 0) return;
+    const nodes = await this.database.unrestricted.node.findMany({
+      select: { id: true, name: true, inventory: true },
+    });
+    await forEachConcurrently(CALLS_AT_ONCE, nodes, async ({ id, name, inventory }) => {
+      if (!NodeInventory.safeParse(inventory).data?.traits.includes('dvos:linux')) return;
+      const agent = await this.links.reach(id).catch(() => null);
+      await agent
+        ?.call('node.checkFolders', { folders }, { timeoutMs: CHECK_TIMEOUT_MS })
+        .catch((cause: Error) => {
+          throw new DrvsError('StateConflict', msg`${name}: ${cause.message}`, {
+            field: 'folders',
+            hint: 'Name the real path of a folder that every node has, and that every user may read.',
+            cause,
+          });
+        });
+    });
+  }
+}
+
+const viewOf = ({ name, folders, outbound, proxy, generation }: Tenant): SiteAccessView => ({
+  tenant: name,
+  folders,
+  outbound,
+  proxy,
+  generation,
+});

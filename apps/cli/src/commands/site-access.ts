@@ -1,0 +1,88 @@
+import type { SiteAccessView } from '@drvs/contracts';
+import type { Command } from 'commander';
+import { usage } from '../failure.js';
+import { renderFacts } from '../output/table.js';
+import type { Shell } from '../shell.js';
+import { parseRanges } from './network.js';
+
+const ROUTE = '/tenants/{tenant}/site-access';
+
+export function registerFolder(program: Command, shell: Shell): void {
+  const folder = program
+    .command('folder')
+    .description("show folders of the nodes to a department's linux tasks");
+  const command = (name: string, description: string): Command =>
+    folder.command(name).description(description).requiredOption('--tenant <name>', 'the department');
+  const change = async (tenant: string, edit: (folders: string[]) => string[]): Promise<void> => {
+    const { folders, generation } = await shell.api.get(ROUTE, { tenant });
+    shell.result(
+      await shell.api.patch(ROUTE, {
+        tenant,
+        body: { folders: edit(folders) },
+        headers: { 'if-match': `"${generation}"` },
+      }),
+      renderFolders,
+    );
+  };
+
+  command('list', "list a department's folders")
+    .alias('ls')
+    .action(async ({ tenant }: { tenant: string }) =>
+      shell.result(await shell.api.get(ROUTE, { tenant }), renderFolders),
+    );
+
+  command('add', 'show a folder read-only, at the same path, to tasks that start from now on')
+    .argument('<path>', 'the same on every node', withoutLastSlash)
+    .action((path: string, { tenant }: { tenant: string }) =>
+      change(tenant, (folders) => [...folders, path]),
+    );
+
+  command('remove', 'withdraw a folder from tasks that start from now on; its files stay')
+    .alias('rm')
+    .argument('<path>', 'as listed', withoutLastSlash)
+    .action((path: string, { tenant }: { tenant: string }) =>
+      change(tenant, (folders) => {
+        if (folders.includes(path)) return folders.filter((each) => each !== path);
+        throw usage(`${tenant} has no folder ${path}`, `See \`drvs folder list --tenant ${tenant}\`.`);
+      }),
+    );
+}
+
+export function registerTenantNetwork(parent: Command, shell: Shell): void {
+  parent
+    .command('network')
+    .description("show or change the outbound access and proxy of all of a department's linux DRVMs")
+    .argument('<name>')
+    .option(
+      '--outbound <ranges>',
+      'address ranges its tasks may connect to, such as 10.1.0.7/32',
+      parseRanges,
+    )
+    .option('--no-outbound', "leave only each DRVM's own grant")
+    .option('--proxy <url>', 'the default of http_proxy and https_proxy; grant its address too')
+    .option('--no-proxy', 'remove the proxy')
+    .action(
+      async (
+        tenant: string,
+        { outbound, proxy }: { outbound?: string[] | false; proxy?: string | false },
+      ) => {
+        const body = { outbound: outbound === false ? [] : outbound, proxy: proxy === false ? null : proxy };
+        const isChange = outbound !== undefined || proxy !== undefined;
+        shell.result(
+          await (isChange ? shell.api.patch(ROUTE, { tenant, body }) : shell.api.get(ROUTE, { tenant })),
+          (view) =>
+            renderFacts([
+              ['Department', view.tenant],
+              ['Outbound access', view.outbound.join(', ') || 'none'],
+              ['Proxy', view.proxy ?? 'none'],
+            ]),
+        );
+      },
+    );
+}
+
+/** A shell's completion adds one. */
+const withoutLastSlash = (path: string): string => path.replace(/(?<=.)\/$/, '');
+
+const renderFolders = ({ tenant, folders }: SiteAccessView): string =>
+  `${folders.join('\n') || `${tenant} has no folders`}\n`;

@@ -1,0 +1,47 @@
+/** Folders of the node that guests may read. They are often on a file server, so only child processes touch them. */
+import { DrvsError } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
+import { type CommandResult, runOnPool } from './pool/pool-command.js';
+
+/** An automounter may have to mount it first. */
+const TIMEOUT_MS = 20_000;
+/**
+ * $1: the folder; $2: where to bind it, if anywhere; then the agent's private folders. What is checked and bound is the working
+ * directory, so a link that is swapped in meanwhile has no effect. A folder that was replaced is bound on top of the former one.
+ */
+const CHECK_AND_BIND = `folder=$1 target=$2; shift 2
+refuse() { echo "$1" >&2; exit 1; }
+cd -P "$folder" 2>/dev/null || refuse 'there is no such folder'
+[ "$(pwd -P)" = "$folder" ] || refuse "it is a symbolic link to $(pwd -P)"
+[ -n "$target" ] && [ . -ef "$target" ] && exit
+for private; do
+  private=$(realpath -m "$private")
+  case $folder/ in "$private"/*) refuse "it lies in the data of DRVS" ;; esac
+  case $private in "$folder"/*) refuse "it holds the data of DRVS, $private" ;; esac
+done
+case $(stat -c %A .) in *r?[xt]) ;; *) refuse 'not every user may read it' ;; esac
+[ -z "$target" ] || { mkdir -p "$target" && mount --no-mtab --no-canonicalize --make-private --bind -o ro . "$target"; }`;
+
+/** By their arguments. A hung server must not collect a process for each attempt. */
+const running = new Map<string, Promise<CommandResult>>();
+
+/** @param mountPoint where to bind it, read-only; without it the folder is only checked. @throws DrvsError StateConflict */
+export async function requireSiteFolder(
+  path: string,
+  privateFolders: readonly string[],
+  mountPoint = '',
+): Promise<void> {
+  const args = [path, mountPoint, ...privateFolders.filter(Boolean)];
+  const key = args.join('\0');
+  const command = running.get(key) ?? runOnPool(CHECK_AND_BIND, ...args).finally(() => running.delete(key));
+  running.set(key, command);
+  const result = await within(TIMEOUT_MS, command);
+  if (result?.code === 0) return;
+  throw new DrvsError(
+    'StateConflict',
+    `the node cannot show ${path} to tasks: ${result?.error ?? 'its file server is not responding'}`,
+    {
+      hint: 'It must be a readable folder with this real path on every node. Fix that, or withdraw it with `drvs folder remove`.',
+    },
+  );
+}

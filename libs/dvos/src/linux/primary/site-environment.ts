@@ -1,0 +1,36 @@
+/** Defaults that depend on where and when a task starts. They are not stored with its command, whose own variables win. */
+import { TASK_NETWORK } from '@drvs/contracts';
+import { slotsOf } from '../init/settings.js';
+import type { NodeLoad } from './placement.js';
+
+/**
+ * For runtimes that ask the kernel for the node's size. `nproc`, OpenBLAS, MKL and NumExpr fall back on OpenMP's variable, so
+ * they also follow a user who sets only that.
+ */
+export function shareEnvironment(
+  slice: Pick<NodeLoad, 'cpuMilli' | 'memoryLimitBytes'> | undefined,
+): Record<string, string> {
+  if (slice === undefined) return {};
+  const cpus = String(slotsOf(slice));
+  return {
+    OMP_NUM_THREADS: cpus,
+    GOMAXPROCS: cpus,
+    RAYON_NUM_THREADS: cpus,
+    JAVA_TOOL_OPTIONS: `-XX:ActiveProcessorCount=${cpus} -XX:MaxRAM=${slice.memoryLimitBytes}`,
+  };
+}
+
+/** Programs disagree on the case of these names, so a command that sets one in either case gets neither. */
+export function proxyEnvironment(
+  proxy: string | null | undefined,
+  own: Readonly<Record<string, string>>,
+): Record<string, string> {
+  if (!proxy) return {};
+  const defaults = { http_proxy: proxy, https_proxy: proxy, no_proxy: `localhost,127.0.0.1,${TASK_NETWORK}` };
+  return Object.fromEntries(
+    Object.entries(defaults).flatMap(([name, value]) => {
+      const names = [name, name.toUpperCase()];
+      return names.some((each) => each in own) ? [] : names.map((each) => [each, value]);
+    }),
+  );
+}
