@@ -30,15 +30,14 @@ static bool is_acting_as_task;
 /*
  * CRIU reopens a task's files as the root of its user namespace, and a file server ignores that user's capabilities.
  * This call is the last with which CRIU becomes that root. From here on it accesses files as the task's user, and keeps
- * its capabilities and root's group for the mounts. The restore ends by setting all of the task's saved credentials.
+ * its capabilities and root's group for the mounts. The restore ends by setting the task's saved ids and capabilities.
  */
 int setgroups(size_t count, const gid_t *groups) {
   const char *step = getenv("DRVS_STEP");
-  if (count > 0 || !step || strcmp(step, "restore") != 0) return syscall(SYS_setgroups, count, groups);
-  const gid_t root = 0;
-  if (syscall(SYS_setgroups, 1, &root) < 0 || prctl(PR_SET_SECUREBITS, SECBIT_NO_SETUID_FIXUP) < 0) return -1;
+  if (syscall(SYS_setgroups, count, groups) < 0) return -1;
+  if (count > 0 || !step || strcmp(step, "restore") != 0) return 0;
+  if (prctl(PR_SET_SECUREBITS, SECBIT_NO_SETUID_FIXUP) < 0) return -1;
   is_acting_as_task = true;
-  setfsgid(TASK_ID);
   setfsuid(TASK_ID);
   return 0;
 }
@@ -48,6 +47,16 @@ int setresuid(uid_t real, uid_t effective, uid_t saved) {
   if (syscall(SYS_setresuid, real, effective, saved) < 0) return -1;
   if (is_acting_as_task) setfsuid(TASK_ID);
   return 0;
+}
+
+/* A server lets an owner give a file only to a group of its own. Changing an id resets the flag that opens /proc to CRIU. */
+int fchownat(int folder, const char *path, uid_t owner, gid_t group, int flags) {
+  if (!is_acting_as_task) return syscall(SYS_fchownat, folder, path, owner, group, flags);
+  int is_dumpable = prctl(PR_GET_DUMPABLE) == 1, former = setfsgid(TASK_ID);
+  int result = syscall(SYS_fchownat, folder, path, owner, group, flags);
+  setfsgid(former);
+  prctl(PR_SET_DUMPABLE, is_dumpable);
+  return result;
 }
 
 /* How many of an open file's links are those that NFS keeps for a deleted file until it is closed. */

@@ -161,6 +161,20 @@ def threads():
 
 
 @case
+def credentials():
+    "threads, pids, limits and the monotonic clock"
+    get_securebits = 27
+    facts = lambda: (
+        [line for line in open("/proc/self/status") if line.startswith(("Uid", "Gid", "Groups", "Cap", "NoNew"))],
+        [os.stat(path)[4:6] for path in ["/tmp", "/dev", "/dev/shm", "/dev/pts"]],
+        libc.prctl(get_securebits),
+    )
+    before = facts()
+    moved()
+    assert facts() == before, (before, facts())
+
+
+@case
 def fifos():
     "unread data in pipes and FIFOs, also full ones"
     ends = []
