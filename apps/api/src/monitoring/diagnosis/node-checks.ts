@@ -46,7 +46,7 @@ export async function checkNode(
       disk: diskOf(item('disk'), inventory, node.used),
       ...linuxOf(inventory),
       ...(node.agentVersion === version &&
-        (await agent.call('node.diagnose', {}, { timeoutMs: RESPONSE_WITHIN_MS })).result),
+        (await agent.call('node.diagnose', {}, { timeoutMs: 2 * RESPONSE_WITHIN_MS })).result),
     };
   } catch (error) {
     return agentIsDown(node.name, `it cannot be checked: ${DrvsError.from(error).message}`);

@@ -6,13 +6,13 @@ import { runOnPool, unlessHung } from './pool-command.js';
 const NO_MARKER = 3;
 /**
  * statfs is never served from a client's cache, so it notices a server that is gone.
- * Prints a line with the options of an NFS mount, or an empty one, and then the marker.
+ * Prints a line with the options of an NFS mount, or an empty one, and then the marker. $2: test root's rights, by a write.
  */
 const PROBE = `type=$(stat -f -c %T "$1") || exit
 [ -f "$1/${POOL_MARKER}" ] || exit ${NO_MARKER}
 if [ "$type" = nfs ]; then
   options=$(findmnt -n -o OPTIONS -T "$1" | tail -n 1)
-  case $(chown 0 "$1/trash" 2>&1) in *'not permitted') options=$options,root_squash ;; esac
+  [ -z "$2" ] || case $(chown 0 "$1/trash" 2>&1) in *'not permitted') options=$options,root_squash ;; esac
 fi
 echo "$options"
 head -c 4096 "$1/${POOL_MARKER}"`;
@@ -30,9 +30,10 @@ export class PoolHealth {
     this.state = new DrvsError('Timeout', `the storage pool ${path} has not responded yet`);
   }
 
-  /** Updates `state`. */
-  async check(): Promise<void> {
-    this.#probe ??= this.#read()
+  /** Updates `state`. @param isThorough repeats what is otherwise tested only until the pool is usable */
+  async check(isThorough = false): Promise<void> {
+    if (isThorough && this.#probe !== null && typeof this.state === 'string') await this.check();
+    this.#probe ??= this.#read(isThorough || typeof this.state !== 'string')
       .catch(DrvsError.from)
       .then((state) => {
         this.#probe = null;
@@ -41,8 +42,8 @@ export class PoolHealth {
     await unlessHung(this.path, this.#probe).catch((error: DrvsError) => this.#set(error));
   }
 
-  async #read(): Promise<string> {
-    const { code, output, error } = await runOnPool(PROBE, this.path);
+  async #read(testsRoot: boolean): Promise<string> {
+    const { code, output, error } = await runOnPool(PROBE, this.path, testsRoot ? 'yes' : '');
     if (code === 0) {
       const [options, ...marker] = output.split('\n');
       const problem = options ? nfsProblem(this.path, options.split(',')) : undefined;

@@ -111,7 +111,7 @@ export class Pool {
   /** For `drvs doctor`. @returns nothing on a node without a pool */
   async diagnose(): Promise<Verdict | undefined> {
     if (this.path === undefined) return undefined;
-    await this.#health.check();
+    await this.#health.check(true);
     const { state, warning } = this.#health;
     if (typeof state !== 'string')
       return { status: 'failed', detail: state.message, remedy: state.hint ?? null };
