@@ -37,6 +37,8 @@ regx = naive
 # A slice has a share of CPU time, not cores of its own.
 hwloc_base_binding_policy = none
 mpi_yield_when_idle = 1
+# These files replace that of an installation outside /usr, which usually silences its optional components.
+mca_base_component_show_load_errors = 0
 # Transports that a checkpoint can save.
 pml = ob1
 btl = self,vader,tcp
