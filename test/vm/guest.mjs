@@ -17,20 +17,9 @@ import { buildPackages } from '../../scripts/package/deb.mjs';
 
 process.chdir(join(import.meta.dirname, '../..'));
 const [root, image] = ['root', 'disk.img'].map((name) => join('.cache/vm', name));
-const PACKAGES = [
+const BASE_PACKAGES = [
   ...['linux-image-cloud-amd64', 'systemd-sysv', 'dbus', 'dbus-user-session', 'zstd'],
-  ...[
-    'libstdc++6',
-    'libatomic1',
-    'adduser',
-    'postgresql',
-    'ca-certificates',
-    'curl',
-    'iproute2',
-    'jq',
-    'procps',
-    'restic',
-  ],
+  ...['libstdc++6', 'libatomic1', 'adduser', 'ca-certificates', 'iproute2', 'procps'],
 ];
 const CHECK_UNIT = `[Unit]
 SuccessAction=poweroff-immediate
@@ -44,13 +33,20 @@ StandardOutput=file:/dev/ttyS0
 export const API_IN_GUEST = '10.0.2.100:3000';
 const run = (program, ...args) => execFileSync(program, args, { stdio: 'inherit' });
 
-/** @returns {Promise<string>} an empty folder, which the guest sees as /check */
-export async function prepareGuest() {
+/** @type {(root: string, packages: string[]) => Promise<void>} Debian with drvs-nodejs, unless the folder has it already */
+export async function installSystem(root, packages) {
   if (!existsSync(root)) {
     rmSync(`${root}.new`, { recursive: true, force: true });
     mkdirSync(`${root}.new`, { recursive: true });
     const sources = ['/etc/apt/sources.list.d/debian.sources', '/etc/apt/sources.list'].find(existsSync);
-    run('mmdebstrap', '--variant=apt', `--include=${PACKAGES}`, '', `${root}.new`, sources);
+    run(
+      'mmdebstrap',
+      '--variant=apt',
+      `--include=${[...BASE_PACKAGES, ...packages]}`,
+      '',
+      `${root}.new`,
+      sources,
+    );
     renameSync(`${root}.new`, root);
   }
   if (!existsSync(join(root, 'usr/lib/drvs/node/node'))) {
@@ -59,6 +55,25 @@ export async function prepareGuest() {
     run('chroot', root, 'dpkg', '-i', files['drvs-nodejs'].slice(root.length));
     rmSync(files['drvs-nodejs']);
   }
+}
+
+/** @type {(root: string, kernelOptions: string) => string[]} QEMU's arguments to boot that system from its first disk */
+export function bootArguments(root, kernelOptions) {
+  const boot = (name) => join(root, readlinkSync(join(root, name)));
+  return [
+    ...['-cpu', 'Nehalem', '-smp', '2', '-m', '3072', '-no-reboot', '-display', 'none'],
+    ...['-kernel', boot('vmlinuz'), '-initrd', boot('initrd.img')],
+    ...['-append', `root=/dev/vda rw console=ttyS0 quiet panic=-1 mitigations=off ${kernelOptions}`],
+  ];
+}
+
+/** @type {(apiPort: string) => string} a QEMU network that leads to that port of 127.0.0.1, and nowhere else */
+export const networkToApi = (apiPort) =>
+  `user,restrict=on,guestfwd=tcp:${API_IN_GUEST}-cmd:busybox nc 127.0.0.1 ${apiPort}`;
+
+/** @returns {Promise<string>} an empty folder, which the guest sees as /check */
+export async function prepareGuest() {
+  await installSystem(root, ['postgresql', 'curl', 'jq', 'restic']);
   if (process.argv.includes('--image-only')) process.exit();
   const folder = join(root, 'check');
   rmSync(folder, { recursive: true, force: true });
@@ -84,17 +99,12 @@ export async function runInGuest(script, { apiPort, signal } = {}) {
   writeFileSync(join(root, 'etc/hosts'), '127.0.0.1 localhost node1\n');
   rmSync(image, { force: true });
   run('mke2fs', '-q', '-t', 'ext4', '-d', root, image, '8G');
-  const boot = (name) => join(root, readlinkSync(join(root, name)));
-  const kernel = 'root=/dev/vda rw console=ttyS0 quiet panic=-1 mitigations=off systemd.unit=check.service';
-  const forward = `guestfwd=tcp:${API_IN_GUEST}-cmd:busybox nc 127.0.0.1 ${apiPort}`;
-  const network = apiPort ? `user,model=virtio-net-pci,restrict=on,${forward}` : 'none';
+  const network = apiPort ? `${networkToApi(apiPort)},model=virtio-net-pci` : 'none';
   const qemu = spawn(
     'qemu-system-x86_64',
     [
-      ...['-cpu', 'Nehalem', '-smp', '2', '-m', '3072', '-nic', network, '-no-reboot'],
-      ...['-display', 'none', '-serial', 'stdio', '-kernel', boot('vmlinuz'), '-initrd', boot('initrd.img')],
-      ...['-drive', `file=${image},format=raw,if=virtio,cache=unsafe`],
-      ...['-append', kernel],
+      ...bootArguments(root, 'systemd.unit=check.service'),
+      ...['-nic', network, '-serial', 'stdio', '-drive', `file=${image},format=raw,if=virtio,cache=unsafe`],
     ],
     { stdio: ['ignore', 'pipe', 'inherit'], signal },
   );

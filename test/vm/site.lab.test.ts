@@ -1,0 +1,188 @@
+// A linux DRVM on Debian's kernel, with its pool and its software on NFS. The cases share it, in this order.
+import { globSync, readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { putFile } from '../support/drvm-files.js';
+import { describeAsRoot, describeWith } from '../support/requirements.js';
+import { ROOT, words } from '../support/stack.js';
+import { exportPool, soon, startSite } from './site/site.js';
+
+jest.setTimeout(20 * 60_000);
+
+const PROGRAMS = ['test/vm/site/programs/*.py', 'test/e2e/programs/moves/{harness,locker}.py'];
+const resources = new AsyncDisposableStack();
+let site: Awaited<ReturnType<typeof startSite>>;
+
+const drvs = (line) => site.drvs(...words(line));
+const touch = (name) => putFile(site, 'lab', `/home/${name}`, '');
+const task = (pid) => site.rest('GET', `drvms/lab/processes/${pid}`);
+const move = (pid, to) => drvs(`migrate lab ${pid} --to ${to}`);
+const bash = async (script) => (await site.drvs('run', 'lab', 'bash', '-euc', script)).stdout;
+
+async function printed(pid) {
+  const headers = { authorization: `Bearer ${site.token}` };
+  const text = await (
+    await fetch(`${site.url}/api/v1/drvms/lab/processes/${pid}/output`, { headers })
+  ).text();
+  return text
+    .trim()
+    .split('\n')
+    .map((line) => Buffer.from(JSON.parse(line).base64 ?? '', 'base64'))
+    .join('');
+}
+
+/** Returns once it has printed something. */
+async function start(node, script, more = {}) {
+  const { pid } = await site.rest('POST', 'drvms/lab/processes', {
+    program: 'bash',
+    args: ['-ec', script],
+    node,
+    ...more,
+  });
+  await soon(`${script} prints`, () => printed(pid));
+  return pid;
+}
+
+async function outputOf(pid) {
+  await soon(`task ${pid} ends`, () => site.rest('GET', `drvms/lab/processes/${pid}/wait`));
+  return printed(pid);
+}
+
+async function doctor(check, subject) {
+  const { findings } = await site.rest('POST', 'diagnosis');
+  return findings.find((finding) => finding.check === check && finding.subject === subject);
+}
+
+describeWith('qemu', 'conda')('A site with NFS', () => {
+  describeAsRoot('and two nodes', () => {
+    beforeAll(async () => {
+      site = await startSite(resources);
+      await drvs('tenant create physics');
+      await drvs('folder add /srv/software --tenant physics');
+      await drvs(
+        'drvm create lab --tenant physics --dvos linux --nodes node1,node2 --cpu 1.8 --memory 1600Mi --disk 2Gi',
+      );
+      for (const path of globSync(PROGRAMS, { cwd: ROOT }))
+        await putFile(site, 'lab', `/home/${basename(path)}`, readFileSync(join(ROOT, path)));
+    });
+    afterAll(() => resources.disposeAsync());
+
+    test('doctor tries CRIU and UDP, and names a mount option', async () => {
+      for (const { name } of site.nodes) {
+        await soon(
+          `CRIU is tried on ${name}`,
+          async () => (await doctor('checkpoints', name)).status !== 'warning',
+        );
+        expect((await doctor('checkpoints', name)).detail).toContain('saved and restored');
+      }
+      expect((await doctor('pool', 'node1')).remedy).toContain('lookupcache=positive');
+      expect((await doctor('ports', 'node1')).detail).toBe('it reaches node2 by TCP and UDP');
+      await site.nodes[1].sh(
+        "nft 'table inet site { chain input { type filter hook input priority 0; udp dport 20000-29999 drop; }; }'",
+      );
+      const blocked = await doctor('ports', 'node1');
+      await site.nodes[1].sh('nft delete table inet site');
+      expect(blocked.detail).toContain('does not reach node2 by UDP');
+    });
+
+    test('private, mapped and deleted files move, suspend and checkpoint', async () => {
+      const pid = await start('node1', 'python3 files.py files', { checkpointEverySeconds: 30 });
+      await move(pid, 'node2');
+      await move(pid, 'node1');
+      const movedAt = Date.now();
+      await soon(
+        'it has a checkpoint',
+        async () => Date.parse((await task(pid)).checkpoints.lastAt) > movedAt,
+      );
+      await drvs('drvm suspend lab');
+      await drvs('drvm resume lab');
+      await touch('files/go');
+      expect(await outputOf(pid)).toBe('ready\nONetwo\nONetwo\ngo plain\n');
+    });
+
+    test.each(['flock', 'lockf'])(
+      '%s excludes a task on the other node while its holder moves',
+      async (kind) => {
+        const holder = await start('node1', `python3 locker.py ${kind} holder ${kind}`);
+        await soon('it has the lock', async () => (await printed(holder)).includes('read'));
+        const waiter = await start('node2', `python3 locker.py ${kind} waiter ${kind}`);
+        await move(holder, 'node2');
+        await move(holder, 'node1');
+        await touch(`${kind}/go`);
+        expect([await outputOf(holder), await outputOf(waiter)]).toEqual([
+          'locking\nread 0\n',
+          'locking\nread 1\n',
+        ]);
+      },
+    );
+
+    // Not by a move, which under emulation can take longer than the cache lasts.
+    test.each([
+      ['restore', '$(ls /var/lib/drvs/programs/*/drvs-revalidate | head -n 1) /mnt/pool'],
+      ['fence', 'true <.'],
+    ])('what the %s does makes a node find a file that it remembers as missing', async (name, revalidate) => {
+      const inFolder = (script) => site.nodes[1].sh(`cd /mnt/pool/${name}; ${script}`);
+      const look = 'test -e new && echo found || echo missing';
+      await site.server.sh(`mkdir /export/pool/${name}`);
+      await inFolder(look);
+      await site.server.sh(`touch /export/pool/${name}/new`);
+      expect(await inFolder(`${look}; ${revalidate}; ${look}`)).toBe('missing\nfound\n');
+    });
+
+    test('programs size themselves for the slice, and matplotlib and TeX work', async () => {
+      const script = String.raw`nproc; free -m | awk '/^Mem/ { print $2 }'
+        Rscript --default-packages=base -e 'cat(parallel::detectCores(), fill = TRUE)'
+        java -XX:+PrintFlagsFinal -version 2>&1 | awk '$2 == "MaxHeapSize" { print $4 / 2^20 }'
+        python3 -c 'import matplotlib.pyplot as p; p.plot([1, 2]); p.savefig("plot.png")'
+        pdflatex -jobname article '\documentclass{article}\usepackage{graphicx}\begin{document}\includegraphics{plot}\end{document}' >/dev/null
+        head -c 4 article.pdf`;
+      expect(await bash(script)).toBe('1\n640\n1\n160\n%PDF');
+    });
+
+    test('an MPI program from a module and two writers of one database finish through a drain of each node', async () => {
+      await touch('mpi.hold');
+      const mpi = await start('node1', 'module load openmpi; mpirun mpi-squares 1 1000 mpi.hold');
+      expect(await printed(mpi)).toBe('running on 2 ranks\n');
+      const nodesInUse = async () =>
+        new Set((await site.rest('GET', 'drvms/lab/processes')).items.map(({ node }) => node));
+      expect((await nodesInUse()).size).toBe(2);
+      const writers = await Promise.all(
+        site.nodes.map(({ name }) => start(name, `python3 writer.py ${name}`)),
+      );
+      for (const { name } of site.nodes) {
+        await drvs(`node drain ${name}`);
+        expect(await nodesInUse()).not.toContain(name);
+        await drvs(`node restore ${name}`);
+      }
+      await bash('rm mpi.hold; touch writers.end');
+      for (const pid of writers) expect(await outputOf(pid)).toBe('ready\nok\n');
+      const [n, sum] = /numbers (\d+) sum (\d+)/
+        .exec(await outputOf(mpi))
+        .slice(1)
+        .map(BigInt);
+      expect(sum).toBe(BigInt.asUintN(64, ((n - 1n) * n * (2n * n - 1n)) / 6n));
+    });
+
+    test('a task keeps its lock while the server is away, and a move is refused meanwhile', async () => {
+      const holder = await start(null, 'python3 locker.py lockf holder outage');
+      await soon('it has the lock', async () => (await printed(holder)).includes('read'));
+      const other = (await task(holder)).node === 'node1' ? 'node2' : 'node1';
+      await site.server.sh('systemctl stop nfs-server');
+      const refusal = await move(holder, other).catch((error) => error);
+      await site.server.sh('systemctl start nfs-server');
+      expect(refusal.stderr).toContain('not responding');
+      await soon('the pool is back', () => touch('outage/go'));
+      expect(await outputOf(holder)).toBe('locking\nread 0\n');
+    });
+
+    test('a stop leaves nothing mounted, and doctor names root_squash', async () => {
+      await drvs('drvm stop lab');
+      for (const node of site.nodes) expect(await node.sh('cat /proc/mounts')).not.toContain('/run/drvs');
+      await site.server.sh(exportPool('root_squash'));
+      expect(await doctor('pool', 'node1')).toMatchObject({
+        status: 'failed',
+        remedy: expect.stringContaining('no_root_squash'),
+      });
+    });
+  });
+});

@@ -1,0 +1,88 @@
+// A QEMU guest that runs commands through QEMU's guest agent.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { SerialQueue } from '@drvs/drvmm-core/async';
+import { eventually } from '../../support/stack.js';
+import { bootArguments } from '../guest.mjs';
+import { SYSTEM } from './disk.js';
+
+export class Machine {
+  readonly #queue = new SerialQueue();
+  #qemu;
+  #socket;
+
+  /** @param networks QEMU's backends. The guest bridges them. */
+  constructor(
+    folder: string,
+    readonly name: string,
+    readonly number: number,
+    networks: string[],
+  ) {
+    this.#socket = join(folder, `${name}.agent`);
+    const args = [
+      ...bootArguments(SYSTEM, `systemd.hostname=${name} net.ifnames=0`),
+      ...['-drive', `file=${folder}/disk.img,format=raw,if=virtio,snapshot=on`],
+      ...['-serial', `file:${folder}/${name}.log`],
+      ...networks.flatMap((network, nth) => [
+        '-netdev',
+        `${network},id=net${nth}`,
+        '-device',
+        `virtio-net-pci,netdev=net${nth},mac=52:54:00:00:0${nth}:${number}`,
+      ]),
+      ...['-chardev', `socket,id=agent,path=${this.#socket},server=on,wait=off`, '-device', 'virtio-serial'],
+      ...['-device', 'virtserialport,chardev=agent,name=org.qemu.guest_agent.0'],
+    ];
+    this.#qemu = spawn('setpriv', ['--pdeathsig', 'KILL', 'qemu-system-x86_64', ...args], {
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
+  }
+
+  get address() {
+    return `10.0.2.${this.number}`;
+  }
+
+  async untilUp() {
+    await eventually(`QEMU starts ${this.name}`, async () => existsSync(this.#socket));
+    await this.sh(`systemctl is-system-running --wait || true; echo 127.0.0.1 localhost ${this.name} >/etc/hosts
+      ip link add lan address 52:54:00:01:00:${this.number} up type bridge; ip address add ${this.address}/24 dev lan
+      cd /sys/class/net; for port in eth*; do ip link set $port master lan up; done`);
+  }
+
+  /** As root. @returns its output, unless it fails */
+  async sh(script: string) {
+    const { pid } = await this.#call('guest-exec', {
+      path: '/bin/sh',
+      arg: ['-ec', `exec 2>&1\n${script}`],
+      'capture-output': true,
+    });
+    for (; ; await sleep(300)) {
+      const status = await this.#call('guest-exec-status', { pid });
+      if (!status.exited) continue;
+      const output = Buffer.from(status['out-data'] ?? '', 'base64').toString();
+      if (status.exitcode !== 0) throw new Error(`${this.name}: ${script}\n${output}`);
+      return output;
+    }
+  }
+
+  /** Waits for the guest agent, if that has not started yet. */
+  #call(execute, args) {
+    return this.#queue.run(async () => {
+      const socket = connect(this.#socket);
+      socket.write(`${JSON.stringify({ execute, arguments: args })}\n`);
+      const [line] = await once(createInterface(socket), 'line');
+      socket.destroy();
+      const response = JSON.parse(line);
+      if (response.error) throw new Error(`${this.name}: ${response.error.desc}`);
+      return response.return;
+    });
+  }
+
+  async [Symbol.asyncDispose]() {
+    if (this.#qemu.kill('SIGKILL')) await once(this.#qemu, 'exit');
+  }
+}

@@ -1,0 +1,81 @@
+// An NFS server and two nodes, as QEMU guests on a network of their own. The API runs on this machine, because emulation is slow.
+import { execFile } from 'node:child_process';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { ApiProcess } from '../../support/api-process.js';
+import { startPostgres } from '../../support/postgres.js';
+import { eventually, ROOT } from '../../support/stack.js';
+import { API_IN_GUEST, networkToApi } from '../guest.mjs';
+import { buildDisk } from './disk.js';
+import { Machine } from './machine.js';
+
+const NODES = ['node1', 'node2'];
+export const soon = (what, condition) => eventually(what, condition, 600_000);
+export const exportPool = (
+  squash,
+) => `echo '/export/pool 10.0.2.0/24(rw,sync,no_subtree_check,fsid=1,${squash})
+  /export/software 10.0.2.0/24(ro,no_subtree_check,fsid=2)' >/etc/exports; exportfs -r`;
+
+/** @param resources gets all that is started */
+export async function startSite(resources: AsyncDisposableStack) {
+  const folder = mkdtempSync(join(tmpdir(), 'drvs-site-'));
+  resources.defer(() => rmSync(folder, { recursive: true }));
+  await buildDisk(join(folder, 'disk.img'));
+  const postgres = resources.adopt(await startPostgres(), (server) => server.stop());
+  const api = await ApiProcess.on(await postgres.createDatabase(), folder, { DRVS_TLS: 'on' });
+  resources.defer(() => api.kill());
+  await api.start();
+  const { token } = await api.bootstrap();
+  const drvs = (...args) =>
+    promisify(execFile)(process.execPath, [join(ROOT, 'apps/cli/dist/main.js'), ...args.map(String)], {
+      env: { DRVS_URL: api.url, DRVS_TOKEN: token },
+    });
+  async function rest(method, path, body?) {
+    const headers = { authorization: `Bearer ${token}`, ...(body && { 'content-type': 'application/json' }) };
+    const response = await fetch(`${api.url}/api/v1/${path}`, {
+      method,
+      headers,
+      body: JSON.stringify(body),
+    });
+    if (!response.ok) throw new Error(`${method} ${path}: ${await response.text()}`);
+    return response.json();
+  }
+  // Under emulation, a busy agent is silent for long enough to count as failed.
+  await rest('PUT', 'failures/settings', { mode: 'off' });
+
+  const [server, ...nodes] = await boot(resources, folder, new URL(api.url).port);
+  await server.sh(`mkdir /export/pool; nfsconf --set nfsd grace-time 20; nfsconf --set lockd grace-time 20
+    ${exportPool('no_root_squash')}; systemctl start nfs-server`);
+  await Promise.all(
+    nodes.map((node) =>
+      node.sh(`mount --mkdir ${server.address}:/export/pool /mnt/pool
+        mount --mkdir ${server.address}:/export/software /srv/software; dpkg -i /packages/drvs-agent_*.deb`),
+    ),
+  );
+  await nodes[0].sh('drvs-agent init-pool /mnt/pool');
+  for (const node of nodes) {
+    const [line] = /drvs-agent join .*/.exec((await drvs('node', 'enroll-token')).stderr);
+    await node.sh(`${line.replace(new URL(api.url).host, API_IN_GUEST)} --pool /mnt/pool`);
+    const { probation } = await soon(`${node.name} is checked`, async () => {
+      const view = await rest('GET', `nodes/${node.name}`);
+      return view.state === 'up' && view.probation !== 'pending' && view;
+    });
+    // Emulation can fail the burn-in check's limit on the clock.
+    if (probation === 'failed') await drvs('node', 'accept', node.name);
+  }
+  return { url: api.url, token, drvs, rest, server, nodes };
+}
+
+/** The server is also the switch, with a cable to each node and one to the API. */
+async function boot(resources, folder, apiPort) {
+  const cable = (node, listens) =>
+    `stream,server=${listens},addr.type=unix,addr.path=${folder}/${node}.cable`;
+  const start = (name, number, ...networks) => resources.use(new Machine(folder, name, number, networks));
+  const server = start('files', 20, networkToApi(apiPort), ...NODES.map((node) => cable(node, 'on')));
+  await soon('the server listens', () => NODES.every((node) => existsSync(`${folder}/${node}.cable`)));
+  const machines = [server, ...NODES.map((node, nth) => start(node, 21 + nth, cable(node, 'off')))];
+  await Promise.all(machines.map((machine) => machine.untilUp()));
+  return machines;
+}
