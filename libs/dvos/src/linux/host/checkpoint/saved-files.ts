@@ -167,7 +167,8 @@ export class SavedFiles {
   async beforeRestore(): Promise<void> {
     const { sharedMemory, files = [] } = this.#findings ?? {};
     if (sharedMemory !== undefined && !this.#isPoolLocal) throw pinnedError(sharedMemory);
-    await this.#dropCachedNames();
+    // A source that takes its task back has nothing outdated, and must not fail here.
+    if (!this.folder.hasBegun('dump')) await this.#dropCachedNames();
     const table = withCorrectTimers(withoutSharedSizes(this.#read('files.img')));
     this.#write('files.img', table);
     await runInHome(this.home, 'rm -df "$@"; exit 0', temporaryNames(table, this.#read('remap-fpath.img')));
