@@ -11,7 +11,7 @@
 import { spawn } from 'node:child_process';
 import { glob, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
-import { dirname, join, relative } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { isLabOnly, runsInLab } from '../test/runner/lab.mjs';
@@ -39,8 +39,10 @@ const RUNS = [
     pattern: /^(apps|libs|test\/(api|packages|portal|runner|sim))\//,
   },
   // These start whole DRVMs or clusters.
-  { name: 'whole', workersPerProcessor: 1, pattern: /^test\/(chaos|compatibility|conformance|e2e|vm)\// },
+  { name: 'whole', workersPerProcessor: 1, pattern: /^test\/(chaos|compatibility|conformance|e2e)\// },
 ];
+/** Afterwards, one at a time: emulated nodes miss their heartbeats unless they have the processors to themselves. */
+const GUEST_FILES = /^test\/vm\//;
 
 let parsed;
 try {
@@ -250,6 +252,8 @@ try {
           ),
         ));
     await simulation;
+    for (const file of files.filter((file) => GUEST_FILES.test(file)))
+      groups.push(await jest(basename(file), ['--runTestsByPath', file], folder));
     const all = [];
     for (const counts of groups) {
       skipped += counts.skipped ?? 0;
