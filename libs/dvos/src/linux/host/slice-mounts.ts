@@ -1,9 +1,10 @@
 import { hash } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { appendFileSync, existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { requireSiteFolder } from '../../host/site-folders.js';
 import { hostMounts, type Mount, MountPoints, mountOf } from './mounts.js';
 import type { Bind } from './oci-spec.js';
+import { SHARE_FILES } from './share-view.js';
 import { DEVICES_FOLDER } from './slice-devices.js';
 import type { SliceFolder } from './slice-folder.js';
 import { CPU_TOPOLOGY, hostImageFolders, makePublicFolder, TEX_FOLDER } from './task-root.js';
@@ -61,6 +62,8 @@ export class SliceMounts {
       { source: this.folder.settings, destination: '/etc/drvs' },
       { source: this.devices, destination: DEVICES_FOLDER, hasDevices: true },
     );
+    // A restore wants these mount points in the root itself, and cannot create them in an image's.
+    for (const path of SHARE_FILES) appendFileSync(join(this.folder.root, path), '');
     // Parents first.
     for (const path of siteFolders.toSorted()) binds.push(await this.#bindSiteFolder(path));
     if (image === null) {
