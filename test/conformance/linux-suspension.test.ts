@@ -34,6 +34,6 @@ describeAsRoot('a suspension of a linux DRVM that fails after its tasks have end
     await drvm.upload('/home/state', Buffer.from('free'));
     await drvm.call('process.kill', { pid: holder, signal: 'KILL' });
     for (const pid of waiters)
-      expect(await drvm.outputOf(pid)).toMatchObject({ stdout: 'free', exit: { exitCode: 0 } });
+      expect(await drvm.outputOf(pid)).toMatchObject({ stdout: 'free', exit: { exitCode: 0, reason: null } });
   });
 });

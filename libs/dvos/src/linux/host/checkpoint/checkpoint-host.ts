@@ -170,7 +170,8 @@ export class CheckpointHost {
 
   async #runtimeWith(environment: CriuEnvironment): Promise<Runtime> {
     return {
-      runc: [await program('runc'), '--root', this.slice.folder.runc],
+      // A restore briefly mounts a task's folders in the root that all tasks share, which would disturb another one.
+      runc: ['unshare', '--mount', await program('runc'), '--root', this.slice.folder.runc],
       dumpOptions: await runcDumpOptions(),
       environment,
       poolFolder: this.poolFolder,
