@@ -27,7 +27,8 @@ export function siteTests() {
   test("a task sees its slice's CPUs and memory, and its own setting wins", async () => {
     const script = `nproc; getconf _NPROCESSORS_ONLN; grep -c ^processor /proc/cpuinfo; echo $GOMAXPROCS
       awk '/^MemTotal/ { print $2 / 1024 }' /proc/meminfo`;
-    expect(await sh(script)).toEqual(succeeded('1\n1\n1\n1\n140\n'));
+    // The run tests have resized it to 500 MiB a slice, of which the supervisor takes 160.
+    expect(await sh(script)).toEqual(succeeded('1\n1\n1\n1\n340\n'));
     const { pid } = await start('test $(nproc) = 7', { env: { OMP_NUM_THREADS: '7' } });
     expect(await exitOf(pid)).toMatchObject({ exitCode: 0 });
   });
