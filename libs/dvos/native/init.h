@@ -23,6 +23,7 @@ void init_join_epoch(void);
 /* link.c */
 void link_watch(void);
 bool link_has_room(void);
+bool link_is_down(void);
 void link_send(uint8_t type, uint32_t argument, const void *body, size_t length);
 void link_send_word(uint8_t type, uint32_t argument, uint32_t word);
 

@@ -11,6 +11,8 @@ enum {
   FAST_RETRY_MS = 2,
   FAST_RETRY_PERIOD_MS = 5000,
   SLOW_RETRY_MS = 50,
+  /* Longer than the moments around a checkpoint. */
+  DOWN_AFTER_MS = 2000,
 };
 
 static int fd = -1;
@@ -21,8 +23,11 @@ static Buffer incoming;
 static Buffer outgoing;
 static Buffer unacknowledged;
 static uint32_t epoch, received, reported, acknowledged;
+/* Over all epochs. By it, a new primary finds the output that its predecessor has already stored. */
+static uint64_t acknowledged_output;
 
 static size_t frame_length(const uint8_t *frame) { return HEADER_BYTES + (word_at(frame, 0) & 0xffffff); }
+static bool is_output(const uint8_t *frame) { return frame[0] == FRAME_DATA && word_at(frame, 1) < STREAMS; }
 
 static void append_header(Buffer *buffer, uint8_t type, uint32_t argument, size_t length) {
   buffer_append_word(buffer, (uint32_t)type << 24 | length);
@@ -30,6 +35,13 @@ static void append_header(Buffer *buffer, uint8_t type, uint32_t argument, size_
 }
 
 bool link_has_room(void) { return is_welcomed && unacknowledged.length < MAX_QUEUED_BYTES; }
+
+bool link_is_down(void) {
+  if (is_welcomed) return false;
+  if (now_ms() >= closed_ms + DOWN_AFTER_MS) return true;
+  loop_wake_at(closed_ms + DOWN_AFTER_MS);
+  return false;
+}
 
 void link_send(uint8_t type, uint32_t argument, const void *body, size_t length) {
   size_t offset = unacknowledged.length;
@@ -61,14 +73,18 @@ static void try_connect(void) {
   if (access(address.sun_path, F_OK) < 0) return;
   fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (connect(fd, (void *)&address, sizeof address) < 0) return close_fd(&fd);
-  append_header(&outgoing, FRAME_HELLO, PROTOCOL_VERSION, 8);
+  append_header(&outgoing, FRAME_HELLO, PROTOCOL_VERSION, 16);
   buffer_append_word(&outgoing, epoch);
   buffer_append_word(&outgoing, received);
+  buffer_append_word(&outgoing, acknowledged_output >> 32);
+  buffer_append_word(&outgoing, acknowledged_output);
 }
 
 static void acknowledge(uint32_t count) {
   for (; acknowledged != count && unacknowledged.length > 0; acknowledged++) {
-    buffer_drop(&unacknowledged, frame_length(buffer_data(&unacknowledged)));
+    const uint8_t *frame = buffer_data(&unacknowledged);
+    if (is_output(frame)) acknowledged_output += frame_length(frame) - HEADER_BYTES;
+    buffer_drop(&unacknowledged, frame_length(frame));
   }
 }
 
@@ -82,7 +98,7 @@ static void join_epoch(uint32_t new_epoch) {
   while (earlier.length > 0) {
     const uint8_t *frame = buffer_data(&earlier);
     size_t length = frame_length(frame);
-    if (frame[0] == FRAME_DATA && word_at(frame, 1) < STREAMS) {
+    if (is_output(frame)) {
       buffer_append(&unacknowledged, frame, length);
       streams_add_credit(word_at(frame, 1), -(int64_t)(length - HEADER_BYTES));
     }

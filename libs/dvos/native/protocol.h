@@ -6,7 +6,7 @@ enum { PROTOCOL_VERSION = 1, HEADER_BYTES = 8, MAX_DATA_BYTES = 64 * 1024 };
 /* A frame is a type (1 byte), the body's length (3), an argument (4) and the body. Numbers are big-endian. */
 enum FrameType {
   /* type               argument        body */
-  FRAME_HELLO = 1,   /* version         epoch, frames received */
+  FRAME_HELLO = 1,   /* version         epoch, frames received, bytes of output acknowledged (8) */
   FRAME_WELCOME,     /* epoch           frames received */
   FRAME_ACK,         /* frames received */
   FRAME_DETACH,

@@ -6,6 +6,8 @@
 
 /* End of file on a terminal lasts for one read, so it is repeated. */
 enum { EOF_REPEAT_MS = 100 };
+/* It counts as the task's memory, of which a few MiB are kept free. */
+enum { MAX_SPOOL_BYTES = 2 * 1024 * 1024 };
 
 typedef struct {
   int fd, stream;
@@ -14,6 +16,8 @@ typedef struct {
 enum { TERMINAL, SOURCES = 3 };
 static Source sources[SOURCES] = {{-1, STDERR}, {-1, STDOUT}, {-1, STDERR}};
 static int64_t credit[STREAMS];
+/* Output from while the primary was away. A record is a word with the stream (1 byte) and the length (3), then the bytes. */
+static Buffer spool;
 /* Held open, so that the terminal outlives a moment in which no process has it open. */
 static int terminal_slave = -1;
 static uint32_t flags;
@@ -132,11 +136,29 @@ void streams_reset_credit(void) { credit[STDOUT] = credit[STDERR] = 0; }
 
 static size_t room_for(int stream) {
   if (caller_exists()) return caller_room(stream);
+  if (link_is_down()) return spool.length < MAX_SPOOL_BYTES ? MAX_DATA_BYTES : 0;
+  if (spool.length > 0) return 0;
   return credit[stream] <= 0 ? 0 : credit[stream] < MAX_DATA_BYTES ? credit[stream] : MAX_DATA_BYTES;
 }
 
 static bool may_read(const Source *source) {
-  return source->fd >= 0 && room_for(source->stream) > 0 && (caller_exists() || link_has_room());
+  return source->fd >= 0 && room_for(source->stream) > 0 && (caller_exists() || link_has_room() || link_is_down());
+}
+
+static void send_output(int stream, const uint8_t *bytes, size_t length) {
+  credit[stream] -= length;
+  link_send(FRAME_DATA, stream, bytes, length);
+}
+
+static void send_spool(void) {
+  while (spool.length > 0 && link_has_room()) {
+    const uint8_t *record = buffer_data(&spool);
+    int64_t length = word_at(record, 0) & 0xffffff;
+    if (credit[record[0]] < length) return;
+    send_output(record[0], record + 4, length);
+    buffer_drop(&spool, 4 + length);
+  }
+  if (spool.length == 0) buffer_free(&spool);
 }
 
 static void close_source(Source *source) {
@@ -153,9 +175,10 @@ static bool relay(Source *source) {
   if (is_transient(count)) return errno == EINTR;
   if (count <= 0) close_source(source);
   else if (caller_exists()) caller_send(source->stream, bytes, count);
+  else if (!link_is_down()) send_output(source->stream, bytes, count);
   else {
-    credit[source->stream] -= count;
-    link_send(FRAME_DATA, source->stream, bytes, count);
+    buffer_append_word(&spool, source->stream << 24 | count);
+    buffer_append(&spool, bytes, count);
   }
   return true;
 }
@@ -167,6 +190,7 @@ static void read_source(void *context) {
 
 void streams_watch(void) {
   watch_input();
+  send_spool();
   for (Source *source = sources; source < sources + SOURCES; source++) {
     if (may_read(source)) loop_watch(source->fd, POLLIN, read_source, source);
   }
@@ -175,13 +199,14 @@ void streams_watch(void) {
 /* After the task's processes are killed: relays what they left, and returns true once that is done. */
 bool streams_drain(void) {
   bool is_done = true;
+  send_spool();
   for (Source *source = sources; source < sources + SOURCES; source++) {
     while (may_read(source) && relay(source)) continue;
     struct pollfd state = {.fd = source->fd, .events = POLLIN};
     if (poll(&state, 1, 0) < 0 || state.revents & POLLIN) is_done = false;
     else close_source(source);
   }
-  return is_done;
+  return is_done && spool.length == 0;
 }
 
 void streams_close_output(int stream) {

@@ -210,7 +210,7 @@ export class LinuxContainer implements DvosContainer {
       this.#state === 'stopping' || reason.endsWith(LEFT_DRVM) || primary?.nodes.isStopping(index);
     if (!isExpected && (primary || index === place.index))
       this.#emit({ kind: 'peer.lost', pid: null, node, text: `${node} is lost: ${reason}` });
-    if (index === place.index) this.#slice.abandonTasks();
+    if (index === place.index) this.#slice.relay.reset();
     primary?.nodeLost(index);
   }
 

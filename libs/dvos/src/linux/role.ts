@@ -187,7 +187,9 @@ export class Role {
     if (to === peers.self) return result;
     if (!peers.has(to)) throw new DrvsError('NotFound', msg`the DRVM has no container ${to}`);
     primary.nodes.require(to);
-    const needed = primary.table.alive().flatMap(({ state, index }) => (state === 'lost' ? [] : [index]));
+    const needed = primary.table
+      .alive()
+      .flatMap(({ state, index }) => (state === 'lost' || !peers.isUp(index) ? [] : [index]));
     await callPeer(peers, to, 'primary.prepare', { needed: [...new Set(needed)] });
     await primary.table.flush();
     const pausedMs = performance.now();
@@ -243,14 +245,11 @@ export class Role {
   }
 
   #setPlace(claim: Claim): void {
-    const { peers, slice } = this.o;
-    const isOther = claim.index !== this.place.index;
+    const { peers } = this.o;
     this.place = claim;
     if (claim.index === peers.self) return;
     this.#stepDown();
     if (claim.term >= (this.#handover?.term ?? 0)) this.#handover = null;
-    // A primary that has no link to this node has given up its tasks.
-    if (isOther && !peers.isUp(claim.index)) slice.abandonTasks();
   }
 
   #stepDown(): void {

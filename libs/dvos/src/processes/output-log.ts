@@ -59,8 +59,14 @@ export class OutputLog {
     const start = this.starts.at(-1);
     if (start === undefined) return;
     const last = (await this.#readSegment(start)).at(-1);
-    // An empty segment's name is not used again.
-    this.end = Math.max(start + 1, last ? endOf(last) : 0);
+    this.end = last ? endOf(last) : start;
+    // The next segment gets its name.
+    if (!last) await this.#removeSegment(this.starts.pop()!);
+  }
+
+  /** What is before it has been written to the pool, or refused by it. */
+  get storedEnd(): number {
+    return this.#pending[0]?.offset ?? this.end;
   }
 
   get keptBytes(): number {
@@ -69,7 +75,7 @@ export class OutputLog {
 
   /** The process should pause until `onFlushed`. */
   get isBehind(): boolean {
-    return this.end - (this.#pending[0]?.offset ?? this.end) >= MAX_PENDING_BYTES;
+    return this.end - this.storedEnd >= MAX_PENDING_BYTES;
   }
 
   /** Output from `offset` on is not dropped: an attached client has yet to acknowledge it. */
@@ -81,8 +87,8 @@ export class OutputLog {
   append(stream: StreamName, bytes: Uint8Array): void {
     this.#pending.push({ stream, offset: this.end, bytes: new Uint8Array(bytes) });
     this.end += bytes.length;
-    if (this.isBehind) this.#startWriting();
-    else this.#timer ??= setTimeout(() => this.#startWriting(), FLUSH_AFTER_MS);
+    if (this.isBehind) this.storeNow();
+    else this.#timer ??= setTimeout(() => this.storeNow(), FLUSH_AFTER_MS);
   }
 
   /** The next output from `offset` on, or the first that is kept after it. Empty if there is none. */
@@ -103,7 +109,7 @@ export class OutputLog {
   /** Resolves when nothing is pending. Output that the pool refuses is lost. */
   async flush(): Promise<void> {
     while (this.#pending.length > 0 || this.#writing) {
-      this.#startWriting();
+      this.storeNow();
       await this.#writing;
     }
   }
@@ -115,15 +121,14 @@ export class OutputLog {
     for (const start of this.starts.splice(0)) await this.#removeSegment(start);
   }
 
-  #startWriting(): void {
+  storeNow(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     if (this.#writing || this.#pending.length === 0) return;
     this.#writing = this.#write().then(() => {
       this.#writing = null;
-      if (this.isBehind) this.#startWriting();
-      else if (this.#pending.length > 0)
-        this.#timer ??= setTimeout(() => this.#startWriting(), FLUSH_AFTER_MS);
+      if (this.isBehind) this.storeNow();
+      else if (this.#pending.length > 0) this.#timer ??= setTimeout(() => this.storeNow(), FLUSH_AFTER_MS);
       this.onFlushed();
     });
   }

@@ -49,6 +49,13 @@ export function wordAt(body: Buffer, index: number): number {
   return body.readUInt32BE(4 * index);
 }
 
+/** A count of bytes in two words. */
+export function offsetAt(body: Buffer, index: number): number {
+  const offset = wordAt(body, index) * 2 ** 32 + wordAt(body, index + 1);
+  if (offset > 2 ** 52) throw new ProtocolViolation('an offset is out of range');
+  return offset;
+}
+
 export const encodeFrame = (type: number, argument: number, body: Uint8Array = Buffer.alloc(0)): Buffer =>
   Buffer.concat([words((type << 24) | body.length, argument), body]);
 

@@ -9,6 +9,7 @@ import {
   encodeFrame,
   Frame,
   FrameReader,
+  offsetAt,
   PROTOCOL_VERSION,
   ProtocolViolation,
   wordAt,
@@ -42,6 +43,12 @@ export class Link {
   readonly #unacknowledged: Buffer[];
   #unacknowledgedBytes: number;
   #connection: Connection | null = null;
+  /** Frames that the init must keep for now, oldest first, each with the count of those before it. */
+  readonly #held: { mark: number; count: number }[] = [];
+  /** The count that the init was last sent. */
+  #reported = 0;
+  /** Called before the first frame of an init that enters this epoch. Those of 0.2.0 give no offset. */
+  onNewInit: (outputOffset: number | undefined) => void = () => {};
 
   constructor(
     private readonly deliver: (type: number, argument: number, body: Buffer) => void,
@@ -56,6 +63,21 @@ export class Link {
 
   get isConnected(): boolean {
     return this.#connection !== null;
+  }
+
+  get isHolding(): boolean {
+    return this.#held.length > 0;
+  }
+
+  /** The frame that is being delivered, and all later ones, are not acknowledged before `release(mark)`. */
+  hold(mark: number): void {
+    this.#held.push({ mark, count: (this.#received - 1) >>> 0 });
+  }
+
+  /** Also releases the lower marks. */
+  release(mark: number): void {
+    this.#held.splice(0, this.#held.findLastIndex((frame) => frame.mark <= mark) + 1);
+    this.#report();
   }
 
   save(): LinkState {
@@ -90,7 +112,6 @@ export class Link {
   receive(bytes: Uint8Array): void {
     const connection = this.#connection;
     if (connection === null) return;
-    const before = this.#received;
     for (const [type, argument, body] of connection.reader.read(bytes)) {
       if (!connection.isWelcomed) this.#welcome(connection, type, argument, body);
       else if (type === Frame.ack) this.#acknowledge(argument);
@@ -106,7 +127,14 @@ export class Link {
     ) {
       throw new ProtocolViolation('it does not acknowledge frames');
     }
-    if (this.#received !== before) connection.send(encodeFrame(Frame.ack, this.#received));
+    this.#report();
+  }
+
+  #report(): void {
+    const count = this.#held[0]?.count ?? this.#received;
+    if (count === this.#reported || !this.#connection?.isWelcomed) return;
+    this.#reported = count;
+    this.#connection.send(encodeFrame(Frame.ack, count));
   }
 
   #welcome(connection: Connection, type: number, version: number, body: Buffer): void {
@@ -115,7 +143,10 @@ export class Link {
     if (wordAt(body, 0) === this.#epoch) this.#acknowledge(wordAt(body, 1));
     else if (this.#received !== 0 || this.#acknowledged !== 0) {
       throw new ProtocolViolation('it belongs to another session');
-    }
+    } else this.onNewInit(body.length < 16 ? undefined : offsetAt(body, 2));
+    // A welcome acknowledges all that has arrived.
+    this.#held.length = 0;
+    this.#reported = this.#received;
     connection.isWelcomed = true;
     const welcome = encodeFrame(Frame.welcome, this.#epoch, words(this.#received));
     connection.send(Buffer.concat([welcome, ...this.#unacknowledged]));

@@ -12,7 +12,7 @@ import { z } from 'zod';
 import { type Ending, endingOfExit, endingOfSignal } from '../../abi/ending.js';
 import { type Command, encodeCommand } from './command.js';
 import { Connections, type RequestHandler } from './connections.js';
-import { Frame, MAX_DATA_BYTES, ProtocolViolation, wordAt, words } from './frames.js';
+import { Frame, MAX_DATA_BYTES, offsetAt, ProtocolViolation, wordAt, words } from './frames.js';
 import { Link, LinkState } from './link.js';
 
 /** After `pauseOutput(true)`, at most this much more arrives on each stream. Not below the init's `MAX_QUEUED_BYTES`. */
@@ -25,6 +25,10 @@ export type OutputStream = keyof typeof OUTPUTS;
 export interface InitHandlers {
   /** `bytes` is valid only during the call. */
   output(stream: OutputStream, bytes: Uint8Array): void;
+  /** Where `output` puts it. The init then keeps its output until `outputStored`, for a later primary. */
+  readonly log?: { readonly end: number; storeNow(): void };
+  /** An init is about to send its output from this offset of its own on. @returns how many of those bytes are stored already */
+  resumesOutput?(offset: number | undefined): number;
   /** Comes after all output. The init ends at `release()`. */
   exit(ending: Ending): void;
   /** The init broke the protocol, and the session ignores it from now on. Remove the task. */
@@ -48,6 +52,8 @@ const Streams = z.object({
   owed: z.object({ stdout: z.int(), stderr: z.int() }),
   isPaused: z.boolean(),
   hasExited: z.boolean(),
+  /** Output that will arrive for the second time. */
+  repeatedBytes: z.number().optional(),
 });
 
 /** Plain JSON. */
@@ -78,7 +84,19 @@ export class InitSession {
       isPaused: false,
       hasExited: false,
     };
+    this.#link.onNewInit = (offset) => {
+      this.#streams.repeatedBytes = handlers.resumesOutput?.(offset);
+    };
     this.#creditOutput();
+  }
+
+  get hasExited(): boolean {
+    return this.#streams.hasExited;
+  }
+
+  /** @param end of the handlers' log */
+  outputStored(end: number): void {
+    this.#link.release(end);
   }
 
   /** A new connection of the init, which replaces any earlier one. `send` must not call back into the session. */
@@ -203,14 +221,16 @@ export class InitSession {
 
   #dispatch(type: number, argument: number, body: Buffer): void {
     if (type === Frame.status) {
-      const inputOffset = wordAt(body, 0) * 2 ** 32 + wordAt(body, 1);
-      this.handlers.joined?.({ isStarted: argument !== 0, inputOffset });
+      this.handlers.joined?.({ isStarted: argument !== 0, inputOffset: offsetAt(body, 0) });
     } else if (type === Frame.stopped) this.handlers.stopped?.(argument !== 0);
     else if (type === Frame.executed) this.handlers.executed?.(argument);
     else if (type === Frame.exit) this.#exit(argument);
     else if (argument === STDIN) this.#inputFrame(type, body);
-    else if (argument > OUTPUTS.stderr) this.#connections.receive(type, argument, body);
-    else if (type === Frame.data) this.#output(argument === OUTPUTS.stdout ? 'stdout' : 'stderr', body);
+    else if (argument > OUTPUTS.stderr) {
+      // Otherwise a connection would wait for the output ahead of it.
+      if (this.#link.isHolding) this.handlers.log?.storeNow();
+      this.#connections.receive(type, argument, body);
+    } else if (type === Frame.data) this.#output(argument === OUTPUTS.stdout ? 'stdout' : 'stderr', body);
     else throw new ProtocolViolation(`frame type ${type} is unexpected`);
   }
 
@@ -223,12 +243,16 @@ export class InitSession {
   }
 
   #output(stream: OutputStream, bytes: Buffer): void {
-    const { owed, hasExited } = this.#streams;
+    const { owed, hasExited, repeatedBytes = 0 } = this.#streams;
     owed[stream] += bytes.length;
     if (owed[stream] > OUTPUT_WINDOW_BYTES || bytes.length === 0 || hasExited) {
       throw new ProtocolViolation('output is empty or exceeds its credit');
     }
-    this.handlers.output(stream, bytes);
+    this.#streams.repeatedBytes = Math.max(0, repeatedBytes - bytes.length);
+    if (bytes.length > repeatedBytes) {
+      this.handlers.output(stream, bytes.subarray(repeatedBytes));
+      if (this.handlers.log) this.#link.hold(this.handlers.log.end);
+    }
     this.#creditOutput();
   }
 

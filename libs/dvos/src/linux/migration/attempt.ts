@@ -74,7 +74,7 @@ export class Attempt implements Disposable {
     await this.primary.tasks.connect(this.task);
   }
 
-  /** Never throws: a node that cannot be reached removes its tasks by itself, or when it joins again. */
+  /** Never throws: a node that cannot be reached does the same when it joins again. */
   async discard(index: number, withTask: boolean): Promise<void> {
     const { peers } = this.primary;
     if (!peers.isUp(index)) return;

@@ -67,7 +67,8 @@ export class Checkpoints {
     if (!primary.acceptsWork) return;
     for (const task of primary.table.alive().filter(({ record }) => record.checkpoints)) {
       const schedule = this.#scheduleOf(task);
-      if (task.state !== 'running' || schedule.dueAt > Date.now()) continue;
+      if (task.state !== 'running' || !primary.nodes.hasJoined(task.index) || schedule.dueAt > Date.now())
+        continue;
       schedule.dueAt = Number.POSITIVE_INFINITY;
       primary
         .track(this.turns.take(task, () => this.#take(task, schedule)))

@@ -22,6 +22,10 @@ export class Freeze {
 
   constructor(private readonly primary: Primary) {}
 
+  get isInForce(): boolean {
+    return (this.#frozen?.indexes.length ?? 0) > 0;
+  }
+
   /** Runs `work` while no freeze is in force; the next one waits for it. */
   async outside<T>(work: () => Promise<T>): Promise<T> {
     while (this.#frozen !== null) await this.#changes.until(() => this.#frozen === null, this.primary.signal);
@@ -56,7 +60,7 @@ export class Freeze {
     await Promise.all(freezing);
   }
 
-  /** Never throws: a slice that has lost the primary removes its tasks. */
+  /** Never throws: a slice that has lost the primary thaws its tasks when it joins again. */
   async end({ pid }: Task): Promise<void> {
     if (this.#frozen?.except !== pid) return;
     const { peers } = this.primary;

@@ -10,6 +10,7 @@ import {
   type TaskProfile,
 } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
+import { logFailure } from '../../driver/log-failure.js';
 import type { Agent } from '../slice/agent.js';
 import type { Peers } from '../slice/peers.js';
 import { callPeer, NO_TIMEOUT, servePeers } from '../slice/protocol.js';
@@ -27,12 +28,17 @@ interface Attempt {
   folder: string;
   profile?: TaskProfile;
   files: CheckpointFile[];
+  /** This copy of the task may run only when the primary says so. */
+  isHeld?: boolean;
+  isDiscarded?: boolean;
 }
 
 export class SliceMigration {
   readonly #attempts = new Map<string, Attempt>();
   /** The task for whose move the others are frozen. */
   #frozenFor: number | undefined;
+  /** In order, also across a restart of the agent. */
+  readonly #freezes = new SerialQueue();
 
   constructor(
     private readonly peers: Peers,
@@ -45,23 +51,42 @@ export class SliceMigration {
       for (const attempt of this.#attempts.values())
         if (attempt.task.pid === pid) await this.#discard(attempt);
     };
+    this.slice.onJoin = async (staysFrozen) => {
+      for (const attempt of this.#attempts.values()) if (!attempt.isDiscarded) await this.#abandon(attempt);
+      if (this.#frozenFor !== undefined && !staysFrozen) await this.#thaw(this.#frozenFor);
+    };
     this.#serveMoves();
     this.#serveCheckpoints();
     this.#serveFreezes();
   }
 
-  /** In order, also across a restart of the agent. */
+  /** The primary that began it cannot finish it. */
+  async #abandon(attempt: Attempt): Promise<void> {
+    const { tasks } = this.slice;
+    const { pid } = attempt.task;
+    if (attempt.isHeld) return void (await tasks.remove(pid));
+    try {
+      if (attempt.profile) await this.#revert(attempt);
+      await this.#discard(attempt);
+      await tasks.listen(pid);
+    } catch (error) {
+      logFailure(`continuing task ${pid} after an unfinished checkpoint`)(error);
+      await tasks.remove(pid);
+    }
+  }
+
   #serveFreezes(): void {
     const { peers, agent } = this;
-    const requests = new SerialQueue();
     servePeers(peers, 'slice.freeze', ({ except }) => {
       this.#frozenFor = except;
-      return requests.run(() => agent('slice.freeze', { except }));
+      return this.#freezes.run(() => agent('slice.freeze', { except }));
     });
-    servePeers(peers, 'slice.thaw', ({ except }) => {
-      this.#frozenFor = undefined;
-      return requests.run(() => untilAgentResponds(() => agent('slice.thaw', { except })));
-    });
+    servePeers(peers, 'slice.thaw', ({ except }) => this.#thaw(except));
+  }
+
+  #thaw(except: number): Promise<Record<string, never>> {
+    this.#frozenFor = undefined;
+    return this.#freezes.run(() => untilAgentResponds(() => this.agent('slice.thaw', { except })));
   }
 
   #serveMoves(): void {
@@ -81,11 +106,13 @@ export class SliceMigration {
       this.#track(this.#known(id), () => agent('checkpoint.retire', { id })),
     );
     servePeers(peers, 'migration.restore', ({ id }) => this.#restore(this.#known(id)));
-    servePeers(peers, 'migration.release', ({ id }) => {
+    servePeers(peers, 'migration.release', async ({ id }) => {
       const attempt = this.#known(id);
-      return this.#track(attempt, () =>
+      await this.#track(attempt, () =>
         this.#persist(attempt, () => agent('checkpoint.release', { id, task: attempt.task })),
       );
+      attempt.isHeld = false;
+      return {};
     });
     servePeers(peers, 'migration.progress', ({ id }, _from, { signal }) =>
       agent('checkpoint.progress', { id }, { signal }),
@@ -175,10 +202,11 @@ export class SliceMigration {
     profile: TaskProfile,
     signal: AbortSignal,
   ): Promise<Record<string, never>> {
-    // From here on the task is listed, so it is removed if the primary is lost.
+    // From here on the task is listed, so the next join removes it.
     await this.slice.tasks.add(task);
     if (signal.aborted) await this.slice.tasks.remove(task.pid);
     const attempt = this.#begin(id, task);
+    attempt.isHeld = true;
     attempt.folder = (
       await this.#track(attempt, () => this.agent('checkpoint.reserve', { id, profile }))
     ).folder;
@@ -187,6 +215,7 @@ export class SliceMigration {
 
   async #dump(attempt: Attempt, keepsRunning: boolean, keepsLocks = false): Promise<CheckpointFile[]> {
     const { id, task } = attempt;
+    attempt.isHeld = !keepsRunning;
     const params = { id, task, keepsRunning, keepsLocks, areOthersFrozen: this.#frozenFor === task.pid };
     return (await this.#track(attempt, () => this.agent('checkpoint.dump', params))).files;
   }
@@ -229,7 +258,9 @@ export class SliceMigration {
     if (attempt.calls.size > 0)
       await this.#persist(attempt, () => this.agent('checkpoint.abortDump', { id }));
     await Promise.allSettled(attempt.calls);
-    return this.#persist(attempt, () => this.agent('checkpoint.revert', { id, task }));
+    const result = await this.#persist(attempt, () => this.agent('checkpoint.revert', { id, task }));
+    attempt.isHeld = false;
+    return result;
   }
 
   /** For a request whose failure loses the task: it waits for the agent however long that is away. */
@@ -241,7 +272,9 @@ export class SliceMigration {
   }
 
   /** The first request interrupts a restore; the second removes what a repeated request has created. */
-  async #discard({ id, calls, ended }: Attempt): Promise<void> {
+  async #discard(attempt: Attempt): Promise<void> {
+    const { id, calls, ended } = attempt;
+    attempt.isDiscarded = true;
     ended.abort(new DrvsError('Cancelled', 'it was removed from the node'));
     const pending = [...calls];
     await this.agent('checkpoint.discard', { id });

@@ -145,6 +145,7 @@ export class Launcher {
       checkpoints: request.checkpointEverySeconds
         ? { everySeconds: request.checkpointEverySeconds }
         : undefined,
+      attached: attach && { stdin: attach.stdin },
       cpuMs: 0,
     });
     if (attach) streams.attach(task, attach);
@@ -155,6 +156,7 @@ export class Launcher {
   async launch(task: Task, command: Command): Promise<void> {
     const { peers, table, nodes, freeze } = this.primary;
     const { session, pid, slot, index, record } = task;
+    record.outputBase = task.log.end;
     const starting = freeze.outside(async () => {
       if (task.session === session)
         await callPeer(peers, index, 'task.start', { pid, slot }, { timeoutMs: START_TIMEOUT_MS });

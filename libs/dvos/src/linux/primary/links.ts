@@ -32,10 +32,12 @@ export class Links {
     const current = this.#connections.get(session);
     if (current?.from !== from || current.connection !== connection) return;
     if (kind === LinkFrame.fromInit) session.receive(bytes);
-    else {
-      this.#connections.delete(session);
-      session.disconnected();
-    }
+    else this.disconnect(task);
+  }
+
+  disconnect({ session }: Task): void {
+    this.#connections.delete(session);
+    session.disconnected();
   }
 
   #send(to: number, pid: number, connection: number, data: Uint8Array): void {

@@ -86,9 +86,9 @@ export class Nodes {
   }
 
   async #join(index: number, member: Member, isCurrent: () => boolean): Promise<void> {
-    const { peers, table, tasks, claim, files, signal } = this.primary;
+    const { peers, table, tasks, claim, files, freeze, signal } = this.primary;
     const kept = table.alive().filter((task) => task.index === index && task.state !== 'lost');
-    const params = { claim, keep: kept.map(({ pid }) => pid) };
+    const params = { claim, keep: kept.map(({ pid }) => pid), staysFrozen: freeze.isInForce };
     const { pids, proof, report } = await callPeer(peers, index, 'slice.join', params, {
       ...NO_TIMEOUT,
       signal,
@@ -96,7 +96,7 @@ export class Nodes {
     if (!isCurrent()) return;
     member.report = report;
     for (const task of kept.filter((each) => each.index === index && !pids.includes(each.pid)))
-      tasks.lose(task, `node lost: ${peers.nameOf(index)} lost contact with the primary`);
+      tasks.lose(task, `node lost: the slice on ${peers.nameOf(index)} has failed or was restarted`);
     if (proof !== null) await files.verifyProof(proof, peers.nameOf(index));
     member.isAdmitted = true;
     await within(HOSTS_WAIT_MS, this.#sendHosts());

@@ -18,6 +18,7 @@ import { TaskPorts } from '../network/task-ports.js';
 import type { Peers } from '../slice/peers.js';
 import type { Claim } from '../slice/protocol.js';
 import type { Slice } from '../slice/slice.js';
+import { adopt, joinHandlers } from './adoption.js';
 import { taskConsoles } from './consoles.js';
 import { guestSystem } from './guest-system.js';
 import { Launcher } from './launcher.js';
@@ -98,13 +99,11 @@ export class Primary {
     return this.#isOpen && !this.isStopping && !this.o.spec().storageOnly && !this.suspension.isHolding;
   }
 
-  /** Takes charge of the tasks and slices. Those tasks whose sessions it did not get ended with the former primary. */
+  /** Takes charge of the tasks and slices. */
   async open(): Promise<void> {
-    const { table, tasks, peers, nodes, launcher } = this;
+    const { table, peers, nodes, launcher } = this;
     for (const task of table.alive()) {
-      if (task.state !== 'running' || task.record.suspended)
-        tasks.lose(task, 'node lost: the DRVM’s primary was restarted or replaced');
-      else if (!peers.isUp(task.index)) tasks.lose(task, `node lost: ${task.record.node} is not responding`);
+      if (task.state !== 'running' || task.record.suspended) adopt(this, task);
       else if (task.streams.inputOffset !== null) launcher.feed(task, task.streams.inputOffset);
     }
     const up = peers.all().filter(({ index }) => peers.isUp(index));
@@ -115,7 +114,7 @@ export class Primary {
   }
 
   rows(tasks: readonly Task[] = this.table.alive().filter(({ record }) => !record.suspended)): ProcessRow[] {
-    return tasks.map((task) => task.row((index) => this.peers.nameOf(index)));
+    return tasks.map((task) => task.row(this.peers));
   }
 
   /** The uploads that tasks still need. */
@@ -132,10 +131,15 @@ export class Primary {
     this.o.emit({ kind, pid, node: record.node, text, data });
   }
 
+  /** Its running tasks may live on, so they are kept until it joins again or is fenced. */
   nodeLost(index: number): void {
     const reason = `node lost: ${this.peers.nameOf(index)} is not responding`;
+    const hasStopped = this.nodes.isStopping(index);
     this.nodes.left(index);
-    for (const task of this.table.alive()) if (task.index === index) this.tasks.lose(task, reason);
+    for (const task of this.table.alive().filter((each) => each.index === index)) {
+      if (task.state === 'running' && !hasStopped) this.links.disconnect(task);
+      else this.tasks.lose(task, reason);
+    }
     this.nodes.routeLater();
   }
 
@@ -201,9 +205,7 @@ export class Primary {
     return {
       exit: (ending) => this.tasks.exited(task, ending),
       violation: (reason) => this.tasks.abort(task, reason),
-      joined: ({ inputOffset }) => {
-        if (task.streams.inputOffset === null) this.launcher.feed(task, inputOffset);
-      },
+      ...joinHandlers(this, task),
       request: (fields, signal) => serveGuestRequest(guestSystem(this), task.pid, fields, signal),
     };
   }

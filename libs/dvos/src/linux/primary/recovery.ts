@@ -25,7 +25,9 @@ export class Recovery {
   }
 
   check(): void {
-    const { table, peers, acceptsWork } = this.primary;
+    const { table, tasks, peers, acceptsWork } = this.primary;
+    const fenced = table.alive().filter(({ state, index }) => state === 'running' && !peers.has(index));
+    for (const task of fenced) tasks.lose(task, `node lost: ${task.record.node} was fenced or removed`);
     if (!acceptsWork) return;
     for (const task of table.alive()) {
       if (task.state !== 'lost' || this.#confirming.has(task)) continue;

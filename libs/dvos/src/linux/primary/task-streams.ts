@@ -12,8 +12,8 @@ export class TaskStreams extends AttachedStreams {
   }
 
   /** From now on the task waits for a client to acknowledge its output. */
-  attach(task: Task, { stdin }: Attach): void {
-    Object.assign(task.streams, { acknowledged: 0, isInputStreamed: stdin });
+  attach(task: Task, { stdin }: Pick<Attach, 'stdin'>): void {
+    Object.assign(task.streams, { acknowledged: task.log.end, isInputStreamed: stdin });
     task.pace();
     this.expectClient(task.pid);
   }
@@ -49,9 +49,11 @@ export class TaskStreams extends AttachedStreams {
   }
 
   input({ pid, offset, end }: Params<'process.input'>, bytes: Uint8Array): InputStatus {
-    const { streams, session, state } = this.primary.table.known(pid);
+    const task = this.primary.table.known(pid);
+    const { streams, session, state, record } = task;
     const received = streams.inputOffset ?? 0;
     if (state === 'ended') return { nextOffset: offset, closed: true };
+    if (streams.isOrphaned) throw this.primary.peers.unreachable(task.index);
     if (!streams.isInputStreamed || session.isInputClosed) return { nextOffset: received, closed: true };
     if (offset > received) {
       throw new DrvsError('InvalidInput', msg`offset ${offset} leaves a gap in the input of process ${pid}`, {
@@ -62,7 +64,11 @@ export class TaskStreams extends AttachedStreams {
     const rest = bytes.subarray(received - offset);
     const taken = session.write(rest);
     streams.inputOffset = received + taken;
-    if (end && streams.inputOffset === offset + bytes.length) session.endInput();
+    if (end && streams.inputOffset === offset + bytes.length) {
+      session.endInput();
+      record.attached = { stdin: true, inputEnd: streams.inputOffset };
+      this.primary.table.saveLater(task);
+    }
     return { nextOffset: streams.inputOffset, closed: session.isInputClosed };
   }
 

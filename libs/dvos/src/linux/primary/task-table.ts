@@ -117,12 +117,13 @@ export class TaskTable {
     this.save(task).catch(logFailure('storing the task table'));
   }
 
-  /** Moves a task that has ended to the history. It holds its slot until `releaseSlot`. */
-  retire(task: Task): void {
+  /** Moves a task that has ended to the history. It holds its slot until `releaseSlot`. Resolves when that is stored, or has failed. */
+  async retire(task: Task): Promise<void> {
     this.#alive.delete(task.pid);
     this.#ended.set(task.pid, task);
-    this.saveLater(task);
-    void task.log.flush().then(() => this.#prune());
+    await task.log.flush();
+    this.#prune();
+    await this.save(task).catch(logFailure('storing the task table'));
   }
 
   releaseSlot({ slot }: Task): void {

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { Changes } from '../../driver/changes.js';
 import type { OutputLog } from '../../processes/output-log.js';
 import { type InitHandlers, InitSession, InitSessionState } from '../init/session.js';
+import type { Peers } from '../slice/peers.js';
 import type { TaskRecord } from '../state/task-record.js';
 import { ScreenState, TaskScreen } from './task-screen.js';
 
@@ -21,6 +22,8 @@ const Streams = z.object({
   isInputStreamed: z.boolean(),
   /** Bytes of input that the session has accepted. Null until the init has said where its input file continues. */
   inputOffset: z.number().nullable(),
+  /** Its session ended with a former primary, and its init has not joined the new one yet. */
+  isOrphaned: z.boolean().optional(),
 });
 
 /** What only the primary's memory holds of a task. */
@@ -33,7 +36,7 @@ export const LiveState = z.object({
 export type LiveState = z.infer<typeof LiveState>;
 
 /** The init's messages that concern more than the task itself. */
-export type TaskHandlers = Pick<InitHandlers, 'exit' | 'violation' | 'request' | 'joined'>;
+export type TaskHandlers = Pick<InitHandlers, 'exit' | 'violation' | 'request' | 'joined' | 'resumesOutput'>;
 
 export class Task {
   state: TaskState;
@@ -78,7 +81,10 @@ export class Task {
     this.screen = record.console && (live?.screen || !record.ending) ? new TaskScreen(live?.screen) : null;
     this.#isStopped = live?.isStopped ?? false;
     this.session = this.#newSession(live?.session);
-    log.onFlushed = () => this.pace();
+    log.onFlushed = () => {
+      this.session.outputStored(log.storedEnd);
+      this.pace();
+    };
     this.pace();
   }
 
@@ -135,6 +141,8 @@ export class Task {
     this.session.close();
     this.#isStopped = false;
     this.streams.inputOffset = null;
+    this.streams.isOrphaned = false;
+    this.record.outputBase = undefined;
     this.session = this.#newSession();
     this.pace();
   }
@@ -144,8 +152,7 @@ export class Task {
     return { session: session.save(), streams, screen: screen?.save(), isStopped: this.#isStopped };
   }
 
-  /** @param nameOf names a node by its index */
-  row(nameOf: (index: number) => string): ProcessRow {
+  row(peers: Pick<Peers, 'nameOf' | 'isUp'>): ProcessRow {
     const { pid, ppid, node, command, startedAt, ending, cpuMs, pinned, checkpoints } = this.record;
     const states = {
       starting: 'starting',
@@ -153,16 +160,20 @@ export class Task {
       lost: 'waiting',
       ended: 'zombie',
     } as const;
-    const awaited = [...this.suspects.keys()].map(nameOf).join(' and ');
+    const isUnreachable = this.state === 'running' && !peers.isUp(this.index);
+    const state = isUnreachable ? 'lost' : this.state;
+    const awaited = (isUnreachable ? [this.index] : [...this.suspects.keys()])
+      .map((index) => peers.nameOf(index))
+      .join(' and ');
     const wait = awaited ? `${awaited} to return or be fenced` : 'a node';
     return {
       pid,
       ppid,
       node,
-      state: this.state !== 'running' ? states[this.state] : this.#isStopped ? 'stopped' : 'running',
+      state: state !== 'running' ? states[state] : this.#isStopped ? 'stopped' : 'running',
       cpuMs: Math.round(cpuMs + (this.usage?.cpuMs ?? 0)),
       memoryBytes: this.memoryBytes,
-      command: this.state === 'lost' ? `${command} [waiting for ${wait}]` : command,
+      command: state === 'lost' ? `${command} [waiting for ${wait}]` : command,
       endpoint: 0,
       startedAt: new Date(startedAt).toISOString(),
       exitCode: ending?.exitCode ?? null,
@@ -182,6 +193,7 @@ export class Task {
   #newSession(state?: InitSessionState): InitSession {
     const handlers: InitHandlers = {
       ...this.handlersOf(this),
+      log: this.record.console ? undefined : this.log,
       output: (stream, bytes) => {
         if (this.record.console) this.screen?.append(bytes);
         else this.log.append(stream, bytes);

@@ -23,6 +23,8 @@ const OUT_OF_MEMORY = 'out of memory: the tasks on its node reached the slice’
 const PROCESS_OUT_OF_MEMORY = 'out of memory: one of its processes was killed at the slice’s limit';
 /** How long a client that reads the exit status waits for the same. */
 const LATE_DIAGNOSIS_TIMEOUT_MS = 10_000;
+/** A pool that takes longer does not hold up the removal of a task that has exited. */
+const STORE_WAIT_MS = 5_000;
 /** After SIGTERM, for a task that is given up. */
 const GIVE_UP_GRACE_MS = 5_000;
 /** Begins the reason of every task that a failure of the DRVM has ended. */
@@ -96,7 +98,7 @@ export class Tasks {
     this.primary.emit('process.limited', task, text);
   }
 
-  /** Ends a task as if it were lost, but with time to clean up. Resolves when nothing of it runs. */
+  /** Ends a task as if it were lost, but with time to clean up. Resolves when nothing of it runs on a node that responds. */
   async giveUp(task: Task, reason: string): Promise<void> {
     if (!this.primary.recovery.isRecoverable(task)) {
       task.givenUpBecause = reason;
@@ -104,7 +106,7 @@ export class Tasks {
       await within(GIVE_UP_GRACE_MS, this.wait(task.pid, this.primary.signal));
     }
     this.lose(task, reason);
-    await this.removeFrom(task.index, task.pid);
+    if (this.primary.peers.isUp(task.index)) await this.removeFrom(task.index, task.pid);
   }
 
   /** The command has exited, or its init has vanished. Only the agent knows whether a SIGKILL was for lack of memory. */
@@ -153,7 +155,7 @@ export class Tasks {
     task.settleUsage();
     task.changes.notify();
     this.primary.table.saveLater(task);
-    this.primary.recovery.check();
+    queueMicrotask(() => this.primary.recovery.check());
   }
 
   /** A task and its descendants that may still run, the youngest first. Its next run would start them again. */
@@ -176,6 +178,7 @@ export class Tasks {
     const ending = { ...status, reason };
     const places = placesOf(task);
     const countedMs = task.usage?.cpuMs ?? 0;
+    const { hasExited } = task.session;
     task.state = 'ended';
     this.#hangUpChildren(task);
     // The history must not hold on to frames that were in transit.
@@ -190,9 +193,11 @@ export class Tasks {
       target: undefined,
       pinned: undefined,
     });
-    table.retire(task);
+    const stored = table.retire(task);
     task.changes.notify();
-    task.removed = this.#cleanUp(task, places, countedMs);
+    // Until then, its init can give the last output and the status to a later primary.
+    const isSafe = hasExited ? within(STORE_WAIT_MS, stored) : Promise.resolve();
+    task.removed = isSafe.then(() => this.#cleanUp(task, places, countedMs));
     const inUse = new Set(this.primary.filesInUse());
     const unused = temporaryFiles.filter((path) => !inUse.has(path));
     if (unused.length > 0) void files.removeTemporary(unused);
@@ -211,7 +216,7 @@ export class Tasks {
     }
   }
 
-  /** A node that cannot be reached removes the task by itself, or when it joins again. */
+  /** A node that cannot be reached removes the task when it joins again. */
   async #cleanUp(task: Task, places: number[], countedMs: number): Promise<void> {
     const { table, nodes, peers, signal } = this.primary;
     const removals = places

@@ -32,7 +32,7 @@ const PeerMethods = {
   ...MigrationMethods,
   /** The primary takes charge of a slice. The response comes when every task but `keep` is gone there. */
   'slice.join': {
-    params: z.object({ claim: Claim, keep: z.array(z.int()) }),
+    params: z.object({ claim: Claim, keep: z.array(z.int()), staysFrozen: z.boolean().optional() }),
     result: z.object({ pids: z.array(z.int()), proof: z.string().nullable(), report: SliceReport }),
   },
   /** Why the primary gives the slice no tasks; null when it does. */

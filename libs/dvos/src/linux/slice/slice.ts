@@ -39,6 +39,8 @@ export class Slice {
   failure: DrvsError | null = null;
   /** Why the primary gives it no tasks; null when it does, and undefined until the primary has decided. */
   refusal: string | null | undefined;
+  /** Ends the work that an earlier session with a primary has left unfinished. */
+  onJoin: (staysFrozen: boolean) => Promise<void> = async () => {};
   #usage: readonly TaskUsage[] = [];
   #opened: { layout: SliceLayout; files: PoolFiles } | null = null;
   #measuring: Promise<TaskUsage[] | null> | null = null;
@@ -106,16 +108,15 @@ export class Slice {
     this.#report();
   }
 
-  /** The primary has given up the tasks here, and may start them elsewhere once they are gone. */
-  abandonTasks(): void {
-    this.tasks.removeAll().catch(logFailure('removing the tasks'));
-  }
-
   /** The primary learns of it from the report, and signals the tasks. */
   async stop(graceMs: number): Promise<void> {
     this.#stopping.abort();
     this.#report();
-    await poll(() => this.tasks.pids().length === 0, { timeoutMs: graceMs, intervalMs: STOP_POLL_MS });
+    const { peers, primaryIndex } = this.o;
+    await poll(() => this.tasks.pids().length === 0 || !peers.isUp(primaryIndex()), {
+      timeoutMs: graceMs,
+      intervalMs: STOP_POLL_MS,
+    });
     clearInterval(this.#reporter);
     await within(REMOVE_AT_STOP_MS, this.tasks.removeAll()).catch(logFailure('removing the tasks'));
   }
@@ -127,12 +128,13 @@ export class Slice {
   #serve(): void {
     const { peers, agent } = this.o;
     const done = (work: unknown) => Promise.resolve(work).then(() => ({}));
-    servePeers(peers, 'slice.join', async ({ claim, keep }, from, { signal }) => {
+    servePeers(peers, 'slice.join', async ({ claim, keep, staysFrozen = false }, from, { signal }) => {
       this.o.follow(claim);
       this.relay.reset();
       await this.#changes.until(() => this.isOpen, signal);
       this.#requirePrimary(from);
       await this.tasks.removeAll(keep);
+      await this.onJoin(staysFrozen);
       const proof = from === peers.self ? null : await this.files.offerProof();
       return { pids: this.tasks.pids(), proof, report: this.#reportOf(null) };
     });

@@ -51,6 +51,10 @@ export const TaskRecord = z.object({
   cpuMs: z.number(),
   /** The bytes of output that it had written when the record was stored. */
   outputEnd: z.number().optional(),
+  /** The offset in its log of its present init's first byte. Unknown until a restored init has connected. */
+  outputBase: z.number().optional(),
+  /** Present if it was started for an attached client. `inputEnd`: the length of its input, once the client has ended that. */
+  attached: z.object({ stdin: z.boolean(), inputEnd: z.number().optional() }).optional(),
   ending: EndingShape.optional(),
 });
 export type TaskRecord = z.infer<typeof TaskRecord>;

@@ -1,0 +1,58 @@
+/**
+ * How a primary takes over the tasks of one that has failed. It has their records and stored output; the rest comes from each
+ * task's init, which keeps its output until that is stored. Whether a task still exists shows when its node joins (nodes.ts).
+ */
+import type { Primary } from './primary.js';
+import type { Task, TaskHandlers } from './task.js';
+
+const PRIMARY_LOST = 'node lost: the DRVM’s primary was restarted or replaced';
+
+/** For a task without a session. One that was moving is lost: nobody knows which of its two copies has run last. */
+export function adopt({ o, tasks, streams }: Primary, task: Task): void {
+  const { suspended, lost, target, attached } = task.record;
+  if (o.isStorageOnly || suspended || lost !== undefined || target !== undefined) {
+    tasks.lose(task, PRIMARY_LOST);
+  } else if (task.state === 'starting') {
+    task.state = 'running';
+    task.streams.isOrphaned = true;
+    if (attached) streams.attach(task, attached);
+  }
+}
+
+/** What happens when an init enters a session: after a start, a restore from a checkpoint, or a failover. */
+export const joinHandlers = (
+  primary: Primary,
+  task: Task,
+): Pick<TaskHandlers, 'joined' | 'resumesOutput'> => ({
+  resumesOutput(offset) {
+    const { record, log, streams } = task;
+    if (offset === undefined || record.console) return 0;
+    if (streams.isOrphaned && record.outputBase !== undefined) {
+      const next = record.outputBase + offset;
+      // Readers see what the pool has lost as a gap.
+      log.end = Math.max(log.end, next);
+      return log.end - next;
+    }
+    if (record.outputBase !== log.end - offset) {
+      record.outputBase = log.end - offset;
+      primary.table.saveLater(task);
+    }
+    return 0;
+  },
+
+  joined({ isStarted, inputOffset }) {
+    const { record, streams, session, changes } = task;
+    if (streams.isOrphaned) {
+      streams.isOrphaned = false;
+      if (!isStarted) return primary.tasks.lose(task, PRIMARY_LOST);
+      const inputEnd = record.attached?.inputEnd;
+      // An end of file would pass for complete input.
+      if (inputEnd !== undefined && inputEnd > inputOffset)
+        return primary.tasks.lose(task, `${PRIMARY_LOST}, and some of the task’s input was lost with it`);
+      if (inputEnd !== undefined) session.endInput();
+      if (streams.isInputStreamed) streams.inputOffset = inputOffset;
+      changes.notify();
+    }
+    if (streams.inputOffset === null) primary.launcher.feed(task, inputOffset);
+  },
+});
