@@ -47,7 +47,8 @@ ${REFRESH} || exit 1
 [ -d "drvms/$2/home" ] || exit ${MISSING}
 cd "drvms/$2" && mkdir -p -m 700 state && chgrp "$3" . && chmod 710 . || exit 1
 [ "$(stat -c %u state)" = "$3" ] || chown -hR "$3:$3" home state || exit 1
-if ${IS_MOOSEFS}; then mfsseteattr -f noowner home >/dev/null; fi`;
+if ${IS_MOOSEFS}; then mfsseteattr -f noowner home >/dev/null || exit; fi
+pwd -P`;
 const SET_QUOTA = `${ENTER}${IS_MOOSEFS} || exit ${MISSING}; mfssetquota -L "$3" "drvms/$2/home"`;
 const DISCARD = `${ENTER}${REFRESH} && mv -T "drvms/$2" "trash/$2.$3" && exit
 ${REFRESH} && [ ! -e "drvms/$2" ] && exit ${MISSING}`;
@@ -139,7 +140,7 @@ export class Pool {
     if (typeof this.#health.state !== 'string') await this.check();
   }
 
-  /** Creates the folder only for a new DRVM, or once for `drvm start --fresh`. @throws DrvsError StorageLost */
+  /** Creates the folder only for a new DRVM, or once for `drvm start --fresh`. @returns its path, without links. @throws DrvsError StorageLost */
   async folderOf(claim: PoolClaim): Promise<string> {
     const { drvmId, storage } = claim;
     const poolId = await this.check();
@@ -147,14 +148,17 @@ export class Pool {
     const seen = record.read();
     const lineage = Math.max(seen?.lineage ?? 0, storage?.reset?.lineage ?? 0);
     const isFresh = storage?.reset?.from === 'empty' && lineage > (seen?.lineage ?? 0);
-    const { code, error } = await this.#open(claim, isFresh || (storage === undefined && seen === null));
+    const { code, output, error } = await this.#open(
+      claim,
+      isFresh || (storage === undefined && seen === null),
+    );
     if (code === MISSING) throw this.#lost(claim, poolId, seen);
     if (code !== 0) throw this.#failed(`the folder of ${claim.drvmName} cannot be prepared`, error);
     if (seen?.poolId !== poolId || seen.lineage !== lineage)
       record.write(JSON.stringify({ poolId, lineage }));
     this.#limits.delete(drvmId);
     await this.setLimit(claim);
-    return join(this.path!, 'drvms', drvmId);
+    return output.replace(/\n$/, '');
   }
 
   /** Sets the directory quota, where the pool has one. Otherwise the supervisor measures. */

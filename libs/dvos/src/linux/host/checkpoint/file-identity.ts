@@ -53,6 +53,10 @@ export function distinctFiles(files: readonly OpenFile[]): OpenFile[] {
   }));
 }
 
+/** Copies on two disks can share an inode number, but hardly a birth time. NFS reports none, and has one copy. */
+export const isSameFile = (a: SavedFile, b: SavedFile): boolean =>
+  a.path === b.path && a.inode === b.inode && a.bornAt === b.bornAt;
+
 export interface Comparison {
   /** False if the nodes number the pool's inodes differently, or the pool was copied: then contents stand for identity. */
   readonly hasSameInodes: boolean;

@@ -12,7 +12,7 @@ import { hostProgramFolder } from '../init-program.js';
 import { hostMounts, mountOf } from '../mounts.js';
 import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
-import { differenceOf, distinctFiles, SavedFile, statusesOf } from './file-identity.js';
+import { differenceOf, distinctFiles, isSameFile, SavedFile, statusesOf } from './file-identity.js';
 import { replayEvents } from './file-watches.js';
 import { type Home, runInHome } from './home-commands.js';
 import {
@@ -169,7 +169,7 @@ export class SavedFiles {
     if (sharedMemory !== undefined && !this.#isPoolLocal) throw pinnedError(sharedMemory);
     // A source that takes its task back has nothing outdated, and must not fail here.
     if (!this.folder.hasBegun('dump')) await this.#dropCachedNames();
-    const table = withCorrectTimers(withoutSharedSizes(this.#read('files.img')));
+    const table = withCorrectTimers(withoutSharedSizes(this.#read('files.img'), this.siteFolders));
     this.#write('files.img', table);
     await runInHome(this.home, 'rm -df "$@"; exit 0', temporaryNames(table, this.#read('remap-fpath.img')));
     const alive = await this.#fifosStillOpen(files.filter(({ isFifo }) => isFifo));
@@ -221,11 +221,12 @@ export class SavedFiles {
       );
   }
 
-  /** Each node may have its own copy of a site's folder, so size and time stand for identity. */
+  /** Each node may have its own copy of a site's folder, so size and time stand for identity unless it is the same file. */
   async #verifySiteFiles(pids: readonly number[], saved: readonly SavedFile[]): Promise<void> {
     const { siteFolders } = this;
     const restored = await this.#identifySiteFiles(await openFilesOf(pids, siteFolders), siteFolders);
-    const difference = differenceOf(saved, restored, { hasSameInodes: false, hasLostLocks: false });
+    const copies = saved.filter((file) => !restored.some((now) => isSameFile(file, now)));
+    const difference = differenceOf(copies, restored, { hasSameInodes: false, hasLostLocks: false });
     if (difference !== undefined) throw pinnedError(difference);
   }
 

@@ -32,9 +32,11 @@ const isInHome = (file: Message): boolean => textIn(file, REGULAR.name).startsWi
  * The files that show a task its slice differ from node to node.
  * @throws RangeError if the table is malformed
  */
-export const withoutSharedSizes = (files: Buffer): Buffer =>
+export const withoutSharedSizes = (files: Buffer, siteFolders: readonly string[] = []): Buffer =>
   editEntries(files, FILE.regular, (file) =>
-    (isInHome(file) && !find(file, REGULAR.buildId)) || SHARE_FILES.includes(textIn(file, REGULAR.name))
+    ((isInHome(file) || siteFolders.some((folder) => textIn(file, REGULAR.name).startsWith(`${folder}/`))) &&
+      !find(file, REGULAR.buildId)) ||
+    SHARE_FILES.includes(textIn(file, REGULAR.name))
       ? file.filter(({ number }) => number !== REGULAR.size)
       : file,
   );
