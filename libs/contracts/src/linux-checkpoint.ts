@@ -31,6 +31,8 @@ export const TaskProfile = CpuProfile.extend({
   largeProcessBytes: z.array(Bytes).max(256),
   /** On files that other tasks can open. */
   holdsLocks: z.boolean().optional(),
+  /** Its kernel tracks the pages that it writes. */
+  canPreCopy: z.boolean().optional(),
 });
 export type TaskProfile = z.infer<typeof TaskProfile>;
 
@@ -56,6 +58,8 @@ const Done = z.object({});
 export const CheckpointServices = {
   /** Source: checks that the task can be saved here. The files will appear in `folder`. */
   'checkpoint.prepare': { params: OfTask, result: z.object({ folder: z.string(), profile: TaskProfile }) },
+  /** Source: saves only the memory, as checkpoint `id`, while the task runs on. Files of pages can be read while they grow. */
+  'checkpoint.preDump': { params: OfTask, result: z.object({ files: z.array(CheckpointFile) }) },
   /**
    * Source: saves the task. Unless `keepsRunning` it stays frozen, or ends if it holds file locks, which the target must
    * take. Files of pages can be read while they grow. After an error the task needs `checkpoint.revert`; `details.pinned`
@@ -68,6 +72,8 @@ export const CheckpointServices = {
       keepsLocks: z.boolean().optional(),
       /** Without this, a move frees no lock: it fails with `details.holdsLocks`. */
       areOthersFrozen: z.boolean().optional(),
+      /** The task's latest pre-dump. Only the pages that were written since are saved. */
+      parent: z.uuid().optional(),
     }),
     result: z.object({ files: z.array(CheckpointFile) }),
   },
@@ -89,7 +95,10 @@ export const CheckpointServices = {
     result: z.object({ bytes: Bytes }),
   },
   /** Target: restores the task, and holds it before its first instruction. */
-  'checkpoint.restore': { params: OfTask.extend({ stateBytes: Bytes }), result: Done },
+  'checkpoint.restore': {
+    params: OfTask.extend({ stateBytes: Bytes, parent: Checkpoint.extend({ stateBytes: Bytes }).optional() }),
+    result: Done,
+  },
   /** Target: lets the restored task run. */
   'checkpoint.release': { params: OfTask, result: Done },
   /** Removes the files, and a restored task that was not released. */

@@ -12,6 +12,10 @@ export const TASK_UID = 1_000;
 export const MAX_TASKS = 4_096;
 /** Kept from newer tasks and from a shrink, so that running tasks can still grow a little. */
 export const TASK_HEADROOM_MIB = 4;
+/** Of a node whose kernel tracks written pages, so that a task can leave it by pre-copy. */
+export const PRE_COPY_TRAIT = 'soft-dirty';
+/** Below this, the second stop of a pre-copy costs about what it saves. */
+export const TASK_PRE_COPY_FROM_MIB = 64;
 /** The built-in image: the node's own `/usr`. */
 export const HOST_IMAGE = 'host';
 

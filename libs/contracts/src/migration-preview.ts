@@ -19,6 +19,10 @@ export const MigrationPreview = z.object({
   bytes: z.number().describe('The total size of their images'),
   pauseMs: z.number().describe('The expected sum of all pauses; each process pauses separately'),
   seconds: z.number(),
+  preCopied: z
+    .array(z.int())
+    .optional()
+    .describe('The pids whose memory is copied while they run; the others move by stop-and-copy'),
   checks: z.array(
     z.object({
       code: z.enum(MIGRATION_CHECKS),

@@ -18,6 +18,7 @@ export * from './placement/placement-request.js';
 export type { NearestRequest, PlacementRefusal } from './placement/refusal.js';
 export { ClusterState } from './plan/cluster-state.js';
 export type { PlanInput } from './plan/complete-plan.js';
+export { learnPauseCost, type ObservedMove } from './plan/learned-cost.js';
 export { type MigrationCost, migrationCost, modelFor } from './plan/migration-cost.js';
 export { type PhaseLimits, phasesOfSteps } from './plan/phases.js';
 export type { Plan, PlanKind, PlanStep, Rejection } from './plan/plan.js';

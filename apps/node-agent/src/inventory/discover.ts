@@ -1,8 +1,14 @@
 import { statfsSync } from 'node:fs';
 import { arch, availableParallelism, cpus, hostname, platform, release, totalmem } from 'node:os';
-import { DrvsError, MIN_SLICE_MEMORY_MIB, type NodeInventory, type ResourceAmounts } from '@drvs/contracts';
+import {
+  DrvsError,
+  MIN_SLICE_MEMORY_MIB,
+  type NodeInventory,
+  PRE_COPY_TRAIT,
+  type ResourceAmounts,
+} from '@drvs/contracts';
 import { fingerprintHost } from '@drvs/dvos';
-import { cpuFlags, listNames, readText } from '@drvs/dvos/host';
+import { cpuFlags, hasSoftDirty, listNames, readText } from '@drvs/dvos/host';
 import type { AgentConfig } from '../config.js';
 import { type DeclaredDevice, discoverDevices } from './devices.js';
 import { discoverInterfaces } from './interfaces.js';
@@ -81,6 +87,7 @@ function hostTraits(): string[] {
   const traits = TRAIT_FLAGS.filter((flag) => flags.has(flag)).map((flag) => `cpu:${flag}`);
   const numaNodes = listNames('/sys/devices/system/node').filter((name) => /^node\d+$/.test(name)).length;
   if (numaNodes > 1) traits.push(`numa:${numaNodes}`);
+  if (hasSoftDirty()) traits.push(PRE_COPY_TRAIT);
   return traits;
 }
 

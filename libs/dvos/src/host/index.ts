@@ -17,4 +17,5 @@ export { hostPressure } from './pressure.js';
 export { detectPrivileges, giveUpPrivileges, type Privileges, userFor } from './privileges.js';
 export { bootId, isAlive, type ProcessIdentity, readStat, signal } from './processes.js';
 export { requireSiteFolder } from './site-folders.js';
+export { hasSoftDirty } from './soft-dirty.js';
 export { listNames, readText } from './sysfs.js';

@@ -33,6 +33,7 @@ export function previewMigration(
   pids: readonly number[],
   target: MigrationTarget,
   pauseCost?: PauseCost,
+  isPreCopied?: (process: ProcessRow) => boolean,
 ): MigrationPreview {
   const checks: MigrationPreview['checks'] = [];
   const object = (code: MigrationCheckCode, pid: number | null, text: string) =>
@@ -71,5 +72,12 @@ export function previewMigration(
     );
   if (moved.length > 0 && target.usedCpuMilli >= BUSY_SHARE * target.cpuMilli)
     object('busy', null, `${node} has hardly any CPU left for this DRVM`);
-  return { to: node, bytes, pauseMs, seconds, checks };
+  return {
+    to: node,
+    bytes,
+    pauseMs,
+    seconds,
+    checks,
+    preCopied: isPreCopied && moved.filter(isPreCopied).map(({ pid }) => pid),
+  };
 }

@@ -7,8 +7,10 @@ import {
   msg,
   NO_PRE_COPY,
   type OperationView,
+  PRE_COPY_TRAIT,
   type ProcessRow,
   type StartProcess,
+  TASK_PRE_COPY_FROM_MIB,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
@@ -21,6 +23,7 @@ import { Database } from '../../platform/database/database.js';
 import { requireReplicas } from '../placement/drvm-request.js';
 import { RunRecorder } from '../runs/run-recorder.js';
 import type { DrvmRow } from '../state/drvm-view.js';
+import { learnedPauseCosts } from '../state/pause-costs.js';
 import { checkStart } from './check-start.js';
 import { previewMigration } from './migration-preview.js';
 import { closedNodes, requireCurrentContainers, requireOpen } from './open-nodes.js';
@@ -144,6 +147,11 @@ export class ProcessesService {
       const byTarget = await cpuMismatches(this.database.unrestricted, found.dvos, node.id, [slice.nodeId]);
       for (const mismatch of byTarget.values()) mismatches.set(node.name, mismatch);
     }
+    const cost = (await learnedPauseCosts(this.database.unrestricted, [found.dvos])).get(found.dvos);
+    const { migration } = capabilitiesOf(found.dvos);
+    const tracking = await this.#preCopyNodes(found);
+    const fromMiB =
+      migration?.unit === 'task' ? TASK_PRE_COPY_FROM_MIB : (migration?.cost.preCopyFromMiB ?? NO_PRE_COPY);
     return previewMigration(
       processes,
       pids,
@@ -154,7 +162,18 @@ export class ProcessesService {
         isClosed: closedNodes(found).includes(to),
         cpuMismatches: mismatches,
       },
-      capabilitiesOf(found.dvos).migration?.cost,
+      cost ?? migration?.cost,
+      ({ node, memoryBytes }) => tracking.includes(node) && memoryBytes >= fromMiB * 2 ** 20,
+    );
+  }
+
+  /** The names of the nodes that a program can leave by pre-copy. */
+  async #preCopyNodes({ dvos, slices }: DrvmRow): Promise<string[]> {
+    const names = slices.map(({ node }) => node.name);
+    if (capabilitiesOf(dvos).migration?.unit !== 'task') return names;
+    const where = { name: { in: names }, foundTraits: { has: PRE_COPY_TRAIT } };
+    return (await this.database.unrestricted.node.findMany({ where, select: { name: true } })).map(
+      ({ name }) => name,
     );
   }
 
@@ -170,7 +189,7 @@ export class ProcessesService {
     const found = await this.primary.find(actor, drvm, 'use');
     sliceOn(found, to);
     requireOpen(closedNodes(found), to, 'to');
-    requireMode(found.dvos, mode);
+    if (mode !== 'pre-copy' || (await this.#preCopyNodes(found)).length === 0) requireMode(found.dvos, mode);
     const { memoryBytes, node: from } = await this.#alive(found, pid);
     const operation = await this.database.as(actor, async (tx) => {
       const started = await this.operations.start(tx, {
@@ -265,7 +284,7 @@ function requireMode(dvos: string, mode: MigrationMode = 'stop-and-copy'): void 
   if (mode === 'stop-and-copy' || capabilitiesOf(dvos).migration?.cost.preCopyFromMiB !== NO_PRE_COPY) return;
   throw new DrvsError('InvalidInput', msg`a ${dvos} DRVM does not support ${mode} migration`, {
     field: 'mode',
-    hint: 'Omit mode, or use stop-and-copy.',
+    hint: 'Omit mode, or use stop-and-copy. Pre-copy needs nodes whose kernel has CONFIG_MEM_SOFT_DIRTY.',
   });
 }
 

@@ -85,6 +85,8 @@ export interface LiveState {
   busy: ReadonlySet<string>;
   /** Names of nodes that can be switched although no driver was set by hand. */
   switchable: ReadonlySet<string>;
+  /** By kind, as learned from this cluster's moves. */
+  pauseCosts?: ReadonlyMap<string, PauseCost>;
 }
 
 /**
@@ -152,7 +154,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         name: drvm.name,
         tenant: drvm.tenantId,
         dvos: drvm.dvos,
-        pauseCost: ownPauseCost(drvm.dvos),
+        pauseCost: state.pauseCosts?.get(drvm.dvos) ?? ownPauseCost(drvm.dvos),
         weight: drvm.tenant.weight,
         isExclusive: nodes.some(({ slices }) =>
           slices.some((slice) => slice.drvmId === drvm.id && slice.exclusive),

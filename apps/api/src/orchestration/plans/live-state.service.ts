@@ -4,6 +4,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { LocalNodes } from '../../cluster/power/local-nodes.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
+import { learnedPauseCosts } from '../../drvms/state/pause-costs.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
@@ -81,7 +82,11 @@ export class LiveStates {
       ...drvms.flatMap(({ id, state }) => (state === 'creating' ? [id] : [])),
     ]);
     const switchable = await this.localNodes.names();
-    return { atMs: Date.now(), nodes, drvms, processes, silent, movedAtMs, busy, switchable };
+    const pauseCosts = await learnedPauseCosts(
+      this.database.unrestricted,
+      drvms.map(({ dvos }) => dvos),
+    );
+    return { atMs: Date.now(), nodes, drvms, processes, silent, movedAtMs, busy, switchable, pauseCosts };
   }
 
   async #check(

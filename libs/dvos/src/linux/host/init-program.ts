@@ -27,7 +27,12 @@ export function hostProgramFolder(): Promise<string> {
     await compile(join(folder, 'drvs-locked'), ['-static', source('locked.c')]);
     await compile(join(folder, 'drvs-revalidate'), ['-static', source('revalidate.c')]);
     // CRIU loads every `.so` in this folder as a plugin.
-    await compile(join(folder, 'criu-preload'), ['-shared', '-fPIC', source('criu-preload.c')]);
+    await compile(join(folder, 'criu-preload'), [
+      '-shared',
+      '-fPIC',
+      ...['criu-preload.c', 'criu-pre-dump.c', 'waits.c'].map(source),
+      '-ldl',
+    ]);
     await compile(join(folder, 'drvs-thaw'), ['-static', source('thaw.c'), source('waits.c')]);
     await compile(join(folder, 'drvs-waits.so'), [
       '-shared',

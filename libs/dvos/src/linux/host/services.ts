@@ -42,12 +42,14 @@ const HANDLERS: Handlers = {
   'task.remove': ({ tasks }, { pid }) => tasks.remove(pid),
   'task.usage': ({ tasks }) => tasks.usage(),
   'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),
-  'checkpoint.dump': ({ checkpoints }, { id, task, keepsRunning, keepsLocks, areOthersFrozen }) =>
+  'checkpoint.preDump': ({ checkpoints }, { id, task }) => checkpoints.preDump(id, task),
+  'checkpoint.dump': ({ checkpoints }, { id, task, keepsRunning, keepsLocks, areOthersFrozen, parent }) =>
     checkpoints.dump(
       id,
       task,
       keepsRunning ? 'checkpoint' : keepsLocks ? 'suspension' : 'move',
       areOthersFrozen,
+      parent,
     ),
   'checkpoint.retire': ({ checkpoints }, { id }) => checkpoints.retire(id),
   'checkpoint.progress': ({ checkpoints }, { id }) => checkpoints.progress(id),
@@ -55,8 +57,8 @@ const HANDLERS: Handlers = {
   'checkpoint.revert': ({ checkpoints }, { id, task }) => checkpoints.revert(id, task),
   'checkpoint.reserve': ({ checkpoints }, { id, profile }) => checkpoints.reserve(id, profile),
   'checkpoint.allocate': ({ checkpoints }, { id, ...file }) => checkpoints.allocate(id, file),
-  'checkpoint.restore': ({ checkpoints }, { id, task, stateBytes }) =>
-    checkpoints.restore(id, task, stateBytes),
+  'checkpoint.restore': ({ checkpoints }, { id, task, stateBytes, parent }) =>
+    checkpoints.restore(id, task, stateBytes, parent),
   'checkpoint.release': ({ checkpoints }, { id, task }) => checkpoints.release(id, task),
   'checkpoint.discard': ({ checkpoints }, { id }) => checkpoints.discard(id),
 };

@@ -47,12 +47,12 @@ export class Attempt implements Disposable {
     );
   }
 
-  /** For a call during which the task is paused. @throws DrvsError Timeout when none of these nodes makes progress */
-  watch<T>(indexes: readonly number[], call: Promise<T>): Promise<T> {
+  /** For a call that saves or restores checkpoint `id`. @throws DrvsError Timeout when none of these nodes makes progress */
+  watch<T>(indexes: readonly number[], call: Promise<T>, id: string = this.id): Promise<T> {
     const { peers } = this.primary;
     const nodes = indexes.map((index) => ({
       name: peers.nameOf(index),
-      progress: () => callPeer(peers, index, 'migration.progress', { id: this.id }, { timeoutMs: POLL_MS }),
+      progress: () => callPeer(peers, index, 'migration.progress', { id }, { timeoutMs: POLL_MS }),
     }));
     return unlessStalled(call, nodes);
   }

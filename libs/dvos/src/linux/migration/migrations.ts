@@ -1,5 +1,14 @@
 /** `process.migrate` at the primary: it carries out the steps of move-protocol.ts, and reports the outcome. */
-import { DrvsError, type MigrationResult, msg } from '@drvs/contracts';
+import { randomUUID } from 'node:crypto';
+import {
+  DrvsError,
+  type MigrationMode,
+  type MigrationResult,
+  msg,
+  TASK_PRE_COPY_FROM_MIB,
+  type TaskProfile,
+} from '@drvs/contracts';
+import { logFailure } from '../../driver/log-failure.js';
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
 import { Attempt, pinnedBy } from './attempt.js';
@@ -18,6 +27,8 @@ interface Move {
   pauseMs: number;
   /** It was seen to hold a file lock, so the other tasks are frozen while it moves. */
   holdsLocks: boolean;
+  /** Unless the user has chosen, the first check decides. */
+  mode: MigrationMode | undefined;
 }
 
 export class Migrations {
@@ -30,7 +41,7 @@ export class Migrations {
   ) {}
 
   /** The same key gives the same response. The move goes on if its caller disappears. */
-  migrate(pid: number, to: string, requestKey: string): Promise<MigrationResult> {
+  migrate(pid: number, to: string, requestKey: string, mode?: MigrationMode): Promise<MigrationResult> {
     const known = this.#byKey.get(requestKey);
     if (known?.pid === pid && known.to === to) return known.result;
     if (known !== undefined) {
@@ -51,7 +62,7 @@ export class Migrations {
     this.#requireMovable(task, target);
     this.#moving.add(task);
     const result = this.turns
-      .take(task, () => this.#move(task, target))
+      .take(task, () => this.#move(task, target, mode))
       .finally(() => this.#moving.delete(task));
     this.#byKey.set(requestKey, { pid, to, result });
     if (this.#byKey.size > MAX_REMEMBERED) this.#byKey.delete(this.#byKey.keys().next().value!);
@@ -73,9 +84,9 @@ export class Migrations {
     this.primary.nodes.require(target);
   }
 
-  async #move(task: Task, target: number): Promise<MigrationResult> {
+  async #move(task: Task, target: number, mode: MigrationMode | undefined): Promise<MigrationResult> {
     const startedMs = performance.now();
-    const move: Move = { task, source: task.index, target, bytes: 0, pauseMs: 0, holdsLocks: false };
+    const move: Move = { task, source: task.index, target, bytes: 0, pauseMs: 0, holdsLocks: false, mode };
     const [from, to] = [task.record.node, this.primary.peers.nameOf(target)];
     for (let rounds = 1; ; rounds++) {
       this.#requireMovable(task, target);
@@ -84,15 +95,29 @@ export class Migrations {
       if (outcome.kind !== 'moved') {
         const failure = this.#settleFailure(task, attempt, outcome);
         move.holdsLocks ||= DrvsError.from(outcome.error).details?.holdsLocks === true;
+        // One round bounds the time. If it fails, for lack of room or on an older node, the task moves without it.
+        if (outcome.error instanceof PreCopyFailed && !attempt.isObsolete) {
+          logFailure(`pre-copying task ${task.pid}`)(outcome.error.cause);
+          move.mode = 'stop-and-copy';
+          continue;
+        }
         if (outcome.kind === 'stayed' && pinnedBy(outcome.error) && rounds < MAX_DUMPS) continue;
         throw this.#report(task, failure, pinnedBy(outcome.error));
       }
       const { bytes, pauseMs } = move;
       task.record.pinned = undefined;
       if (!attempt.isObsolete) this.primary.tasks.finishMove(task);
-      const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause${move.holdsLocks ? ', with the other tasks frozen for its file locks' : ''}`;
+      const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause${move.mode === 'pre-copy' ? ' after a pre-copy' : ''}${move.holdsLocks ? ', with the other tasks frozen for its file locks' : ''}`;
       this.primary.emit('process.migrated', task, text, { from, to, pauseMs, bytes });
-      return { pid: task.pid, from, to, bytes, pauseMs, totalMs: performance.now() - startedMs, rounds: 1 };
+      return {
+        pid: task.pid,
+        from,
+        to,
+        bytes,
+        pauseMs,
+        totalMs: performance.now() - startedMs,
+        rounds: move.mode === 'pre-copy' ? 2 : 1,
+      };
     }
   }
 
@@ -106,7 +131,11 @@ export class Migrations {
         const profile = await attempt.call(source, 'migration.prepare', { task: attempt.identity });
         move.holdsLocks ||= profile.holdsLocks === true;
         if (move.holdsLocks) await turns.alone(task);
-        await attempt.call(target, 'migration.reserve', { task: attempt.identity, profile });
+        move.mode = modeOf(profile, move.mode);
+        const isPreCopy = move.mode === 'pre-copy';
+        const room = isPreCopy ? { ...profile, largeProcessBytes: [] } : profile;
+        await attempt.call(target, 'migration.reserve', { task: attempt.identity, profile: room });
+        move.bytes = isPreCopy ? await preCopy(move, attempt, profile) : 0;
         if (move.holdsLocks) await freeze.begin(task);
       },
       async begin() {
@@ -117,7 +146,7 @@ export class Migrations {
       },
       async transfer() {
         const receiving = attempt.call(target, 'migration.receive', { source });
-        move.bytes = (await attempt.watch([source, target], receiving)).bytes;
+        move.bytes += (await attempt.watch([source, target], receiving)).bytes;
       },
       async retire() {
         await attempt.watch([source], attempt.call(source, 'migration.retire', {}));
@@ -181,6 +210,24 @@ export class Migrations {
     }
     this.primary.emit('process.migration-failed', task, failure.message);
     return failure;
+  }
+}
+
+function modeOf({ canPreCopy, memoryBytes }: TaskProfile, wanted: MigrationMode | undefined): MigrationMode {
+  const isWanted = wanted ? wanted === 'pre-copy' : memoryBytes >= TASK_PRE_COPY_FROM_MIB * 1_048_576;
+  return canPreCopy && isWanted ? 'pre-copy' : 'stop-and-copy';
+}
+
+class PreCopyFailed extends Error {}
+
+/** @returns the bytes that it has sent */
+async function preCopy({ source, target }: Move, attempt: Attempt, profile: TaskProfile): Promise<number> {
+  const parent = randomUUID();
+  try {
+    const copying = attempt.call(target, 'migration.preCopy', { source, parent, profile });
+    return (await attempt.watch([source, target], copying, parent)).bytes;
+  } catch (cause) {
+    throw new PreCopyFailed('its memory could not be copied ahead', { cause });
   }
 }
 

@@ -13,7 +13,7 @@
 
 /** A step that throws may have been carried out all the same, except `commit`. */
 export interface MoveSteps {
-  /** Both nodes check that the move can work, and make room. The task is not touched. */
+  /** Both nodes check that the move can work, make room, and copy memory ahead if they can. The task runs on. */
   check(): Promise<void>;
   /** Records the move durably, and has the task's init close its link. */
   begin(): Promise<void>;

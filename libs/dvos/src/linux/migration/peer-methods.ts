@@ -9,6 +9,13 @@ const Done = z.object({});
 export const MigrationMethods = {
   'migration.prepare': { params: OfTask, result: TaskProfile },
   'migration.reserve': { params: OfTask.extend({ profile: TaskProfile }), result: Done },
+  /** After `migration.reserve`: the target fetches the memory of the running task from `source`, as the checkpoint `parent`. */
+  'migration.preCopy': {
+    params: Attempt.extend({ source: z.int(), parent: z.uuid(), profile: TaskProfile }),
+    result: z.object({ bytes: z.number() }),
+  },
+  /** Like `migration.send`, for that. */
+  'migration.sendMemory': { params: Attempt.extend({ parent: z.uuid() }), result: z.array(CheckpointFile) },
   /** The target fetches the task from `source`, restores it and holds it. */
   'migration.receive': {
     params: Attempt.extend({ source: z.int() }),

@@ -15,19 +15,24 @@ import type { Agent } from '../slice/agent.js';
 import type { Peers } from '../slice/peers.js';
 import { callPeer, NO_TIMEOUT, servePeers } from '../slice/protocol.js';
 import type { Slice } from '../slice/slice.js';
-import { ImageReceiver, sendImages } from './image-stream.js';
+import { ImageReceiver, type SendChunk, sendImages } from './image-stream.js';
 import { StoredCheckpoints } from './stored-checkpoints.js';
 
-interface Attempt {
+interface Checkpoint {
   readonly id: string;
+  folder: string;
+  files: CheckpointFile[];
+}
+
+interface Attempt extends Checkpoint {
   readonly task: TaskIdentity;
   /** The requests to the agent that are under way. After its restart they are repeated in any order. */
   readonly calls: Set<Promise<unknown>>;
   /** Aborted when it is reverted or discarded. */
   readonly ended: AbortController;
-  folder: string;
   profile?: TaskProfile;
-  files: CheckpointFile[];
+  /** The memory that was copied before the pause. */
+  parent?: Checkpoint;
   /** This copy of the task may run only when the primary says so. */
   isHeld?: boolean;
   isDiscarded?: boolean;
@@ -56,6 +61,7 @@ export class SliceMigration {
       if (this.#frozenFor !== undefined && !staysFrozen) await this.#thaw(this.#frozenFor);
     };
     this.#serveMoves();
+    this.#servePreCopy();
     this.#serveCheckpoints();
     this.#serveFreezes();
   }
@@ -122,6 +128,26 @@ export class SliceMigration {
       const attempt = this.#attempts.get(id);
       if (attempt) await (withTask ? this.slice.tasks.remove(attempt.task.pid) : this.#discard(attempt));
       return {};
+    });
+  }
+
+  #servePreCopy(): void {
+    const { peers, agent } = this;
+    servePeers(peers, 'migration.preCopy', async ({ id, source, parent, profile }) => {
+      const attempt = this.#known(id);
+      attempt.parent = { id: parent, folder: '', files: [] };
+      // The attempt has reserved the task's memory already.
+      const room = { id: parent, profile: { ...profile, memoryBytes: 0 } };
+      attempt.parent.folder = (await this.#track(attempt, () => agent('checkpoint.reserve', room))).folder;
+      return this.#fetch(attempt, attempt.parent, source);
+    });
+    servePeers(peers, 'migration.sendMemory', async ({ id, parent }, _from, context) => {
+      const attempt = this.#known(id);
+      const params = { id: parent, task: attempt.task };
+      attempt.parent = { id: parent, folder: '', files: [] };
+      const { folder } = await this.#track(attempt, () => agent('checkpoint.prepare', params));
+      const dump = this.#track(attempt, async () => (await agent('checkpoint.preDump', params)).files);
+      return sendImages(folder, dump, chunksOf(attempt, context));
     });
   }
 
@@ -216,39 +242,54 @@ export class SliceMigration {
   async #dump(attempt: Attempt, keepsRunning: boolean, keepsLocks = false): Promise<CheckpointFile[]> {
     const { id, task } = attempt;
     attempt.isHeld = !keepsRunning;
-    const params = { id, task, keepsRunning, keepsLocks, areOthersFrozen: this.#frozenFor === task.pid };
+    const params = {
+      id,
+      task,
+      keepsRunning,
+      keepsLocks,
+      parent: attempt.parent?.id,
+      areOthersFrozen: this.#frozenFor === task.pid,
+    };
     return (await this.#track(attempt, () => this.agent('checkpoint.dump', params))).files;
   }
 
   #send(attempt: Attempt, context: RpcContext): Promise<CheckpointFile[]> {
-    return sendImages(attempt.folder, this.#dump(attempt, false), (header, body) => {
-      attempt.ended.signal.throwIfAborted();
-      return context.chunk(header, body);
-    });
+    return sendImages(attempt.folder, this.#dump(attempt, false), chunksOf(attempt, context));
   }
 
   async #receive(attempt: Attempt, source: number): Promise<{ bytes: number }> {
-    using receiver = new ImageReceiver(attempt.folder, (file) => this.#allocate(attempt, file));
-    const onChunk = async (header: unknown, body: Uint8Array): Promise<void> => {
-      await receiver.write(header, body);
-      this.peers.giveBack(source, body);
-    };
-    const options = { ...NO_TIMEOUT, signal: attempt.ended.signal, onChunk };
-    attempt.files = await callPeer(this.peers, source, 'migration.send', { id: attempt.id }, options);
-    await receiver.finish(attempt.files);
+    const received = await this.#fetch(attempt, attempt, source);
     await this.#restore(attempt);
-    return { bytes: attempt.files.reduce((sum, { bytes }) => sum + bytes, 0) };
+    return received;
   }
 
-  async #allocate(attempt: Attempt, file: CheckpointFile): Promise<number> {
-    return (await this.#track(attempt, () => this.agent('checkpoint.allocate', { id: attempt.id, ...file })))
-      .bytes;
+  /** @param checkpoint the attempt's own, or its parent */
+  async #fetch(attempt: Attempt, checkpoint: Checkpoint, source: number): Promise<{ bytes: number }> {
+    const { peers } = this;
+    const { id, ended } = attempt;
+    using receiver = new ImageReceiver(checkpoint.folder, (file) =>
+      this.#allocate(attempt, file, checkpoint.id),
+    );
+    const onChunk = async (header: unknown, body: Uint8Array): Promise<void> => {
+      await receiver.write(header, body);
+      peers.giveBack(source, body);
+    };
+    const options = { ...NO_TIMEOUT, signal: ended.signal, onChunk };
+    checkpoint.files = await (checkpoint === attempt
+      ? callPeer(peers, source, 'migration.send', { id }, options)
+      : callPeer(peers, source, 'migration.sendMemory', { id, parent: checkpoint.id }, options));
+    await receiver.finish(checkpoint.files);
+    return { bytes: checkpoint.files.reduce((sum, { bytes }) => sum + bytes, 0) };
+  }
+
+  async #allocate(attempt: Attempt, file: CheckpointFile, id = attempt.id): Promise<number> {
+    return (await this.#track(attempt, () => this.agent('checkpoint.allocate', { id, ...file }))).bytes;
   }
 
   #restore(attempt: Attempt): Promise<Record<string, never>> {
-    const { id, task, files } = attempt;
-    const stateBytes = files.find(({ name }) => name === STATE_FILE)?.bytes ?? 0;
-    return this.#track(attempt, () => this.agent('checkpoint.restore', { id, task, stateBytes }));
+    const { task, parent } = attempt;
+    const params = { ...stateOf(attempt), task, parent: parent && stateOf(parent) };
+    return this.#track(attempt, () => this.agent('checkpoint.restore', params));
   }
 
   /** The target's request for the dump may still be on its way, and must not end the task afterwards. */
@@ -277,12 +318,28 @@ export class SliceMigration {
     attempt.isDiscarded = true;
     ended.abort(new DrvsError('Cancelled', 'it was removed from the node'));
     const pending = [...calls];
-    await this.agent('checkpoint.discard', { id });
+    const discard = async (): Promise<void> => {
+      await this.agent('checkpoint.discard', { id });
+      if (attempt.parent) await this.agent('checkpoint.discard', { id: attempt.parent.id });
+    };
+    await discard();
     await Promise.allSettled(pending);
-    if (pending.length > 0) await this.agent('checkpoint.discard', { id });
+    if (pending.length > 0) await discard();
     this.#attempts.delete(id);
   }
 }
+
+const stateOf = ({ id, files }: Checkpoint): { id: string; stateBytes: number } => ({
+  id,
+  stateBytes: files.find(({ name }) => name === STATE_FILE)?.bytes ?? 0,
+});
+
+const chunksOf =
+  ({ ended }: Attempt, context: RpcContext): SendChunk =>
+  (header, body) => {
+    ended.signal.throwIfAborted();
+    return context.chunk(header, body);
+  };
 
 async function untilAgentResponds<T>(request: () => Promise<T>): Promise<T> {
   for (;;) {

@@ -11,7 +11,7 @@ export const linuxMethods = (primary: Primary): Omit<DrvmMethods, 'home.move'> =
   ...primary.consoles.methods,
   'pool.usage': async () => ({ usedBytes: await primary.files.usedBytes() }),
   'system.suspend': (params) => primary.suspension.suspend(params),
-  'process.migrate': ({ pid, to, requestKey }) => primary.migrations.migrate(pid, to, requestKey),
+  'process.migrate': ({ pid, to, requestKey, mode }) => primary.migrations.migrate(pid, to, requestKey, mode),
 });
 
 const done = (_: unknown): Record<string, never> => ({});

@@ -23,10 +23,11 @@ import {
   rmSync,
   type Stats,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { within } from '@drvs/drvmm-core/async';
 import { execute } from '../../../host/programs.js';
@@ -50,6 +51,7 @@ export interface Bundle {
   readonly pidFile: string;
 }
 
+const PRE_DUMP = '--pre-dump';
 const POLL_MS = 3;
 /** A dump is held while its files are sent, and a restore waits for any file lock that another task took meanwhile. */
 const STEP_TIMEOUT_SECONDS = 3_600;
@@ -142,13 +144,26 @@ export class CheckpointFolder {
   }
 
   /** Resolves when the task is saved and held. Its release ends it, unless `keepsRunning`. @throws StepFailed */
-  dump(runtime: Runtime, container: string, keepsRunning: boolean): Promise<void> {
+  dump(runtime: Runtime, container: string, keepsRunning: boolean, parent?: CheckpointFolder): Promise<void> {
+    const since = parent ? ['--parent-path', relative(this.images, parent.images)] : [];
     return this.#runUntilHeld(
       'dump',
       runtime,
-      ['checkpoint', ...(runtime.dumpOptions ?? []), ...(keepsRunning ? ['--leave-running'] : [])],
+      ['checkpoint', ...(runtime.dumpOptions ?? []), ...since, ...(keepsRunning ? ['--leave-running'] : [])],
       container,
     );
+  }
+
+  /** Saves the memory of a task that runs on. @throws StepFailed */
+  preDump(runtime: Runtime, container: string): Promise<void> {
+    writeFileSync(join(this.path, 'dump.container'), container);
+    return this.#run('dump', runtime, ['checkpoint', PRE_DUMP], container);
+  }
+
+  /** A restore reads the pages that this checkpoint lacks from there. */
+  linkParent(parent: CheckpointFolder): void {
+    if (!this.#has('images/parent'))
+      symlinkSync(relative(this.images, parent.images), join(this.images, 'parent'));
   }
 
   /** Resolves when the task is restored and held. Its release lets it run. @throws StepFailed */
@@ -251,6 +266,7 @@ export class CheckpointFolder {
           ...environment,
           DRVS_CHECKPOINT: this.path,
           DRVS_STEP: step,
+          DRVS_PRE_DUMP: action.includes(PRE_DUMP) ? 'yes' : undefined,
           DRVS_POOL_FOLDER: poolFolder,
           LC_ALL: 'C',
         },

@@ -126,7 +126,7 @@ export class CheckpointHost {
   /** Cuts the task's link. */
   prepareDump({ pid, slot }: TaskIdentity): Promise<void> {
     return this.#whileHere(pid, () => {
-      this.#hideFreezer(pid);
+      this.hideFreezer(pid);
       return this.slice.network.disconnect(slot);
     });
   }
@@ -135,7 +135,7 @@ export class CheckpointHost {
    * In the freezer of cgroup v1, CRIU blocks for ever on a process that a signal has stopped. runc has no option against that
    * freezer, but CRIU stops the processes by itself when runc's state does not name one.
    */
-  #hideFreezer(pid: number): void {
+  hideFreezer(pid: number): void {
     const path = join(this.slice.folder.runc, this.containerOf(pid), 'state.json');
     const state = JSON.parse(readFileSync(path, 'utf8'));
     delete state.cgroup_paths?.freezer;

@@ -61,23 +61,34 @@ export class Checkpoints {
     });
   }
 
+  preDump(id: string, task: TaskIdentity): Promise<{ files: CheckpointFile[] }> {
+    return this.#queue.run(id, async () => {
+      const [folder, runtime] = [this.host.store.existing(id), await this.host.runtime()];
+      this.host.hideFreezer(task.pid);
+      await this.#withinRoom(id, folder, () => folder.preDump(runtime, this.host.containerOf(task.pid)));
+      return { files: await packState(folder.images, await this.#readKey(), task) };
+    });
+  }
+
   dump(
     id: string,
     task: TaskIdentity,
     purpose: Purpose,
     areOthersFrozen = false,
+    parentId?: string,
   ): Promise<{ files: CheckpointFile[] }> {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
       const [files, keepsRunning] = [new SavedFiles(this.host, folder), purpose === 'checkpoint'];
+      const parent = parentId === undefined ? undefined : this.host.store.existing(parentId);
       const siteFolders = this.host.siteFoldersOf(task.pid);
       if (!folder.hasBegun('dump')) {
         await files.check(this.host.processesOf(task.pid), purpose, siteFolders);
         await this.host.prepareDump(task);
       }
       await this.#withinRoom(id, folder, () =>
-        folder.dump(runtime, this.host.containerOf(task.pid), keepsRunning),
+        folder.dump(runtime, this.host.containerOf(task.pid), keepsRunning, parent),
       );
       const { holdsLocks } = await files.record(this.host.processesOf(task.pid), purpose, siteFolders);
       const freesLocks = holdsLocks && purpose === 'move';
@@ -145,11 +156,21 @@ export class Checkpoints {
     return this.#queue.run(id, async () => ({ bytes: await this.host.store.allocate(id, file) }));
   }
 
-  restore(id: string, task: TaskIdentity, stateBytes: number): Promise<void> {
+  restore(
+    id: string,
+    task: TaskIdentity,
+    stateBytes: number,
+    parent?: { id: string; stateBytes: number },
+  ): Promise<void> {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       if (!folder.hasBegun('restore'))
         await unpackState(folder.images, await this.#readKey(), task, stateBytes);
+      if (parent && !folder.hasBegun('restore')) {
+        const earlier = this.host.store.existing(parent.id);
+        await unpackState(earlier.images, await this.#readKey(), task, parent.stateBytes);
+        folder.linkParent(earlier);
+      }
       await this.#restore(id, folder, task, false);
       this.#arriving.delete(id);
     });

@@ -10,6 +10,7 @@ import {
   MAX_COMPARED_FILES,
   type TaskProfile,
 } from '@drvs/contracts';
+import { hasSoftDirty } from '../../../host/soft-dirty.js';
 import { measuredCpu, requireSavableRegisters } from './cpu-profile.js';
 
 const MAX_CACHED_HASHES = 2 * MAX_COMPARED_FILES;
@@ -38,10 +39,14 @@ export async function taskProfile(
   await requireSavableRegisters(node, pids);
   const paths = new Set<string>();
   const sizes: number[] = [];
+  let canPreCopy = hasSoftDirty();
   for (const pid of pids.toSorted((a, b) => a - b)) {
     const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
     sizes.push(kibibytes(status, 'RssAnon') + kibibytes(status, 'VmSwap'));
-    if (node.image === HOST_IMAGE) for (const path of await filesOf(pid)) paths.add(path);
+    const open = await filesOf(pid);
+    // Some garbage collectors use the soft-dirty bits themselves. They and CRIU would each clear the other's.
+    canPreCopy &&= !open.some((path) => /^\/proc\/.*\/(clear_refs|pagemap)$/.test(path));
+    if (node.image === HOST_IMAGE) for (const path of open) if (path.startsWith('/usr/')) paths.add(path);
   }
   const files: TaskProfile['files'] = [];
   for (const path of [...paths].slice(0, MAX_COMPARED_FILES)) {
@@ -53,6 +58,7 @@ export async function taskProfile(
   return {
     ...node,
     files,
+    canPreCopy,
     memoryBytes,
     // Pages shared by a fork are saved for each process, and temporary files both loose and packed.
     bytes: Math.max(privateBytes + temporary, memoryBytes) + temporary,
@@ -97,7 +103,7 @@ async function filesOf(pid: number): Promise<string[]> {
   for (const fd of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
     paths.push(await readlink(`/proc/${pid}/fd/${fd}`).catch(() => ''));
   }
-  return paths.filter((path) => path.startsWith('/usr/'));
+  return paths;
 }
 
 async function temporaryBytes(pid: number | undefined): Promise<number> {
