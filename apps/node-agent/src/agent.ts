@@ -80,6 +80,8 @@ export class Agent {
     await supervisor.open();
     // Containers first: they must be up again also where the API is not to be reached.
     await membership.resume();
+    if (this.parts.config.pool && process.getuid?.() === 0)
+      void this.parts.networkKey.probe().then(() => this.#refreshInventory());
     await pool.watch(() => this.#refreshInventory());
     const api = apiAddress(config, data.credential()?.fingerprint);
     const credentials = new Credentials(config, data, log, () => this.#inventory, this.#abort.signal);

@@ -6,7 +6,7 @@ import { AGENT_VERSION } from './version.js';
 
 /** What the host has now, and what the agent can run and enforce there. */
 export function nodeInventory(parts: AgentParts): NodeInventory {
-  const { config, data, offered, cgroups, privileges, pool, drivers } = parts;
+  const { config, data, offered, cgroups, privileges, pool, drivers, networkKey } = parts;
   const { notes, diskFreeGiB: _free, ...facts } = discoverHost(data.path, config.devices);
   const { tree } = cgroups;
   const version = (controller: 'cpu' | 'memory') => {
@@ -19,12 +19,13 @@ export function nodeInventory(parts: AgentParts): NodeInventory {
     traits: [...kinds.traits, ...pool.traits],
     cpu: listedCpu(),
     offered,
+    wireGuardKey: networkKey.publicKey,
     enforcement: {
       cpu: version('cpu') ?? 'fuel-only',
       memory: version('memory') ?? 'kernel-only',
       namespaces: privileges.namespaces,
       user: privileges.hasOwnUsers ? 'own-uid' : 'shared-uid',
-      notes: [...cgroups.notes, ...privileges.notes, ...kinds.notes, ...notes],
+      notes: [...cgroups.notes, ...privileges.notes, ...kinds.notes, ...networkKey.notes, ...notes],
     },
     agentVersion: AGENT_VERSION,
   };

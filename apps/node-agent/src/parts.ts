@@ -14,6 +14,7 @@ import {
   ImageJobs,
   ImagePool,
   ImageStore,
+  NodeKey,
   Pool,
 } from '@drvs/dvos/host';
 import { Membership } from './cluster/membership.js';
@@ -73,7 +74,9 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
   const apiHost = new URL(config.apiUrl).hostname;
   const privateFolders = [data.path, config.pool ?? ''];
   const hierarchies = new Hierarchies(cgroups.tree);
+  const networkKey = new NodeKey(join(data.path, 'wireguard.key'));
   const drivers = new Drivers({
+    networkKey,
     scope,
     hierarchies,
     privileges,
@@ -129,6 +132,7 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     privileges,
     pool,
     privateFolders,
+    networkKey,
     drivers,
     imageJobs,
     membership,

@@ -5,7 +5,7 @@ import { DvosKind } from './dvos.js';
 import { FileTreeMethods } from './file-tree.js';
 import { LinuxSpec } from './linux.js';
 import { PortMethods } from './port-forward.js';
-import { ResourceAmounts } from './resources.js';
+import { ResourceAmounts, WireGuardKey } from './resources.js';
 import { MAX_SITE_FOLDERS, SiteFolder } from './site-folder.js';
 import { ExtentStatus, StorageSpec, StorageStatus, StorageVersion } from './storage.js';
 import { ResumeRefusal, SuspendMethods } from './suspension.js';
@@ -34,6 +34,8 @@ export const ContainerPeer = z.object({
   isRetiring: z.boolean().optional(),
   /** Of its slice, until it says otherwise. Without it, files stay within the primary's slice. */
   diskGiB: z.int().min(0).optional(),
+  /** Of its node. A private network is encrypted when all peers have one. */
+  wireGuardKey: WireGuardKey.optional(),
 });
 export type ContainerPeer = z.infer<typeof ContainerPeer>;
 

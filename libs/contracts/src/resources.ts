@@ -46,6 +46,9 @@ export const Device = z.object({
 });
 export type Device = z.infer<typeof Device>;
 
+/** A public key, in base64. */
+export const WireGuardKey = z.string().regex(/^[A-Za-z0-9+/]{43}=$/);
+
 /** What an agent found on its host, and the share of it that it offers to DRVMs. */
 export const NodeInventory = z.object({
   hostname: z.string(),
@@ -61,6 +64,8 @@ export const NodeInventory = z.object({
   host: ResourceAmounts,
   /** What this agent offers (the whole host, or a share of it where several agents live on one host). */
   offered: ResourceAmounts,
+  /** Absent if it cannot encrypt the private networks of DRVMs. */
+  wireGuardKey: WireGuardKey.optional(),
   interfaces: z.array(NetworkInterface),
   devices: z.array(Device),
   traits: z.array(z.string()),

@@ -39,7 +39,7 @@ export async function buildDisk(image: string) {
   const programs = run(process.execPath, join(ROOT, 'apps/node-agent/dist/main.js'), 'fetch-programs').trim();
   for (const path of [programs, 'packages']) rmSync(join(SYSTEM, path), { recursive: true, force: true });
   mkdirSync(join(SYSTEM, programs), { recursive: true });
-  run('cp', '-a', ...globSync(`${programs}/{runc,criu,drvs}*`), join(SYSTEM, programs));
+  run('cp', '-a', ...globSync(`${programs}/{runc,criu,drvs,wireguard}*`), join(SYSTEM, programs));
   await addPackages({ output: join(SYSTEM, 'packages'), only: ['drvs-agent'] });
   run('mke2fs', '-q', '-t', 'ext4', '-d', SYSTEM, image, '16G');
 }

@@ -11,6 +11,7 @@ export type { ImageBuilder } from './images/image-job.js';
 export { ImageJobs } from './images/image-jobs.js';
 export { ImagePool } from './images/image-pool.js';
 export { ImageStore } from './images/image-store.js';
+export { NodeKey } from './network/node-key.js';
 export type { NodeResources } from './node-resources.js';
 export { Pool } from './pool/pool.js';
 export { hostPressure } from './pressure.js';

@@ -1,6 +1,7 @@
 import type { Hierarchies } from './cgroups/hierarchies.js';
 import type { ImageStore } from './images/image-store.js';
 import type { HostLog } from './log.js';
+import type { NodeKey } from './network/node-key.js';
 import type { Pool } from './pool/pool.js';
 import type { Privileges } from './privileges.js';
 
@@ -11,6 +12,7 @@ export interface NodeResources {
   readonly hierarchies: Hierarchies;
   readonly privileges: Privileges;
   readonly pool: Pool;
+  readonly networkKey?: NodeKey;
   readonly images: ImageStore;
   /** Guests must not reach it as a host of the Internet. */
   readonly apiHost: string;

@@ -41,6 +41,7 @@ const SOURCES = {
   zstd: { conda: 'zstd', debian: 'zstd' },
   bridge: { debian: 'iproute2' },
   tc: { debian: 'iproute2' },
+  wg: { debian: 'wireguard-tools' },
   nft: { debian: 'nftables' },
   // conda-forge's is built with an outdated libslirp.
   slirp4netns: { debian: 'slirp4netns' },

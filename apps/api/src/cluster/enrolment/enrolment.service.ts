@@ -23,6 +23,7 @@ import { versionRefusal } from '../agents/agent-version.js';
 import { recordFound } from '../nodes/found-devices.js';
 import { inventoryRepository } from '../nodes/inventory.repository.js';
 import { nodeRepository } from '../nodes/node.repository.js';
+import { sliceRepository } from '../slices/slice.repository.js';
 
 /**
  * Lets an agent join the cluster, once per token. Under a name that is known the node keeps its id and what it holds,
@@ -127,6 +128,8 @@ export async function applyInventory(
   inventory: NodeInventory,
 ): Promise<string[]> {
   await recordFound(tx, nodeId, inventory);
+  if (await nodeRepository.setWireGuardKey(tx, nodeId, inventory.wireGuardKey ?? null))
+    await sliceRepository.renewSpecsOfDrvmsOn(tx, nodeId);
   const short: string[] = [];
   for (const resourceClass of RESOURCE_CLASSES) {
     const total = inventory.offered[resourceClass];

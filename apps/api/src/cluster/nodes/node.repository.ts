@@ -42,6 +42,13 @@ export const nodeRepository = {
     await tx.node.update({ where: { id }, data: { foundTraits }, select: { id: true } });
   },
 
+  /** @returns whether it has changed */
+  async setWireGuardKey(tx: Writer, id: string, key: string | null): Promise<boolean> {
+    const rows = await tx.$executeRaw`UPDATE node SET wireguard_key = ${key}
+      WHERE id = ${id}::uuid AND wireguard_key IS DISTINCT FROM ${key}`;
+    return rows > 0;
+  },
+
   setCheckResult(tx: Writer, id: string, checkResult: Prisma.InputJsonArray): Promise<{ count: number }> {
     return tx.node.updateMany({ where: { id }, data: { checkResult, checkedAt: new Date() } });
   },

@@ -32,6 +32,7 @@ export const WITH_SPEC = {
           agentVersion: true,
           wantedState: true,
           lastSeenAt: true,
+          wireGuardKey: true,
           failure: { select: { phase: true } },
         },
       },
@@ -117,6 +118,9 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         host: peer.host!,
         port: peer.port!,
         ...(peer.node.wantedState === 'active' && runsProgramsOfPrimary(peer) ? {} : { isClosed: true }),
+        ...(drvm.linuxNumber !== null && peer.node.wireGuardKey
+          ? { wireGuardKey: peer.node.wireGuardKey }
+          : {}),
         ...(peer.retiring ? { isRetiring: true } : {}),
         ...(capabilitiesOf(drvm.dvos).spreadFiles ? { diskGiB: peer.heldDiskGiB } : {}),
       })),

@@ -3,6 +3,7 @@ import { taskAddress } from '@drvs/contracts';
 
 export const TUNNEL = 'tunnel';
 export const BRIDGE = 'wire';
+export const ENCRYPTED = 'encrypted';
 export const UPLINK = 'uplink';
 
 /** Fixed, because a connection keeps its segment size when it moves. With VXLAN's header it fits any link of 1280 bytes. */
@@ -28,3 +29,16 @@ export const taskRoute = (slot: number): string => `${taskAddress(slot)}/32`;
 
 export const sliceAddress = (index: number): string => `198.19.${1 + (index >> 8)}.${index & 255}`;
 export const sliceMac = (index: number): string => `02:00:00:01:${hex(index >> 8)}:${hex(index & 255)}`;
+
+export const ENCRYPTED_NETWORK = '198.19.128.0/22';
+export const ENCRYPTED_VXLAN_PORT = 4789;
+export const encryptedAddress = (index: number): string => `198.19.${128 + (index >> 8)}.${index & 255}`;
+
+/** One end of the tunnel. */
+export interface Endpoint {
+  index: number;
+  address: string;
+  port: number;
+  /** Its node's public WireGuard key. */
+  key?: string;
+}

@@ -1,6 +1,15 @@
 /** The nftables rules of a slice's own namespace: what it forwards between tasks, the tunnel and the uplink. */
 import { INTERNET, NOT_INTERNET, TASK_NETWORK } from '@drvs/contracts';
-import { BRIDGE, DNS_ADDRESS, MOVED_MARK, TUNNEL, UPLINK, UPLINK_ADDRESS } from './addresses.js';
+import {
+  BRIDGE,
+  DNS_ADDRESS,
+  ENCRYPTED,
+  ENCRYPTED_VXLAN_PORT,
+  MOVED_MARK,
+  TUNNEL,
+  UPLINK,
+  UPLINK_ADDRESS,
+} from './addresses.js';
 
 /** Outbound connections of a slice at a time. */
 const MAX_CONNECTIONS = 1_024;
@@ -52,9 +61,12 @@ table ip slice {
   }
   chain input {
     type filter hook input priority filter; policy drop
+    iifname ${ENCRYPTED} udp dport ${ENCRYPTED_VXLAN_PORT} accept
   }
   chain forward {
     type filter hook forward priority filter; policy drop
+    iifname ${ENCRYPTED} drop
+    oifname ${ENCRYPTED} drop
     iifname ${TUNNEL} oifname ${TUNNEL} drop
     iifname ${UPLINK} ct state != { established, related } drop
     oifname != { lo, ${UPLINK} } accept

@@ -16,10 +16,11 @@ import { type ContainerSpec, DrvsError, hostUidOf } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { Cgroup } from '../cgroups/cgroup-tree.js';
 import { program } from '../programs.js';
-import { DNS_ADDRESS, MOVED_MARK, ROUTER_ADDRESS, TUNNEL, UPLINK } from './addresses.js';
+import { DNS_ADDRESS, ENCRYPTED, MOVED_MARK, ROUTER_ADDRESS, TUNNEL, UPLINK } from './addresses.js';
 import { Daemon } from './daemon.js';
 import { firewallRules } from './firewall.js';
 import { Namespace } from './namespace.js';
+import type { NodeKey } from './node-key.js';
 import { setRateLimit } from './rate-limit.js';
 import { type OciHook, taskHook } from './task-hook.js';
 import { TaskRoutes } from './task-routes.js';
@@ -59,6 +60,7 @@ export interface SliceNetworkOptions {
   group?: Cgroup | null;
   /** Names or addresses of the cluster's services, which the grant `internet` excludes. */
   forbiddenHosts?: readonly string[];
+  key?: NodeKey;
 }
 
 export interface NetworkStatus {
@@ -84,7 +86,11 @@ export class SliceNetwork {
     const daemon = (name: string) => new Daemon(options.folder, name, options.group ?? null);
     this.#holder = daemon('namespace');
     this.#slirp = daemon('slirp');
-    this.#tunnel = new Tunnel([daemon('filter-a'), daemon('filter-b')], join(options.folder, 'filter.fifo'));
+    this.#tunnel = new Tunnel(
+      [daemon('filter-a'), daemon('filter-b')],
+      join(options.folder, 'filter.fifo'),
+      options.key,
+    );
   }
 
   /** Creates the network, or adopts the one that a former agent left. */
@@ -130,6 +136,15 @@ export class SliceNetwork {
     const sum = (counter: 'sentBytes' | 'receivedBytes') =>
       (devices?.get(TUNNEL)?.[counter] ?? 0) + (devices?.get(UPLINK)?.[counter] ?? 0);
     return { sentBytes: sum('sentBytes'), receivedBytes: sum('receivedBytes'), failure: this.#failure };
+  }
+
+  /** For `drvs drvm show`; nothing for a DRVM on one node. */
+  describeEncryption(): string[] {
+    const peers = this.#open?.spec.peers ?? [];
+    if (peers.length <= 1) return [];
+    if (Namespace.heldBy(this.#holder)?.devices().has(ENCRYPTED)) return ['network: encrypted by WireGuard'];
+    const lacking = peers.find(({ wireGuardKey }) => !wireGuardKey);
+    return [`network: not encrypted${lacking ? ` (${lacking.nodeName} has no WireGuard)` : ''}`];
   }
 
   /** Also removes what a former agent left. */
@@ -228,7 +243,7 @@ export class SliceNetwork {
   async #applyPeers({ index, peers, number }: NetworkSpec): Promise<void> {
     const { namespace, routes } = this.#opened();
     if (peers.length <= 1 && !namespace.devices().has(TUNNEL)) return;
-    if (!this.#tunnel.isGuarded) this.#applied.delete('peers');
+    if (!this.#tunnel.isGuarded && !namespace.devices().has(ENCRYPTED)) this.#applied.delete('peers');
     const endpoints = await Promise.all(peers.map(endpointOf));
     await this.#ifChanged('peers', endpoints, async () => {
       const self = endpoints.find((endpoint) => endpoint.index === index);

@@ -1,18 +1,24 @@
-/** VXLAN between the slices of a DRVM. The device is in the slice's namespace, and its UDP socket in the agent's. */
+/** VXLAN between the slices of a DRVM, over WireGuard if all have a key. Otherwise the device is in the slice's namespace, and its UDP socket in the agent's. */
 import { randomBytes } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import { isIPv6 } from 'node:net';
 import { type ContainerPeer, TASK_NETWORK } from '@drvs/contracts';
 import { execute, program } from '../programs.js';
-import { BRIDGE, FLOOD_ADDRESS, MOVED_MARK, sliceAddress, sliceMac, TASK_MTU, TUNNEL } from './addresses.js';
+import {
+  BRIDGE,
+  ENCRYPTED,
+  type Endpoint,
+  FLOOD_ADDRESS,
+  MOVED_MARK,
+  sliceAddress,
+  sliceMac,
+  TASK_MTU,
+  TUNNEL,
+} from './addresses.js';
 import type { Daemon } from './daemon.js';
 import type { Namespace } from './namespace.js';
-
-export interface Endpoint {
-  index: number;
-  address: string;
-  port: number;
-}
+import type { NodeKey } from './node-key.js';
+import { configureWireGuard, innerEndpoint } from './wireguard.js';
 
 /** Only root can send from these, so another user of a peer's host cannot pass for the peer. */
 const SOURCE_PORTS = { first: 512, last: 1023 };
@@ -22,8 +28,8 @@ const ALL_PEERS = '00:00:00:00:00:00';
 /** Keeps `nft` waiting for input for ever: its table lives as long as the process. */
 const HOLD_TABLE = 'rm -f "$1"; mkfifo "$1"; exec 0<>"$1"; rm "$1"; echo "$3" >&0; exec "$2" --interactive';
 
-export async function endpointOf({ index, host, port }: ContainerPeer): Promise<Endpoint> {
-  return { index, port, address: (await lookup(host, { verbatim: false })).address };
+export async function endpointOf({ index, host, port, wireGuardKey: key }: ContainerPeer): Promise<Endpoint> {
+  return { index, port, key, address: (await lookup(host, { verbatim: false })).address };
 }
 
 export class Tunnel {
@@ -31,22 +37,28 @@ export class Tunnel {
   constructor(
     private readonly guards: readonly [Daemon, Daemon],
     private readonly fifo: string,
+    private readonly key?: NodeKey,
   ) {}
 
   get isGuarded(): boolean {
     return this.guards.some((guard) => guard.running !== null);
   }
 
-  async configure(namespace: Namespace, vni: number, self: Endpoint, peers: Endpoint[]): Promise<void> {
+  async configure(namespace: Namespace, vni: number, outer: Endpoint, peers: Endpoint[]): Promise<void> {
+    const key = [outer, ...peers].every((each) => each.key) ? this.key : undefined;
+    const self = key ? innerEndpoint(outer) : outer;
     const [device] = await this.#device(namespace);
     const { port, local, local6 } = device?.linkinfo.info_data ?? {};
     const isCurrent = port === self.port && (local ?? local6) === self.address;
     if (!isCurrent) await this.#deleteDevice(namespace);
-    await this.#guard(self.port, peers);
-    if (!isCurrent) await this.#createDevice(namespace, vni, self);
+    if (key) {
+      for (const guard of this.guards) await guard.stop();
+      await configureWireGuard(namespace, key.privateKey, outer, peers);
+    } else await this.#guard(self.port, peers);
+    if (!isCurrent) await this.#createDevice(namespace, vni, self, key !== undefined);
     if (!namespace.devices().has(TUNNEL)) await this.#createBridge(namespace, self);
     await namespace.setSysctls({ [`ipv4/conf/${TUNNEL}/rp_filter`]: 0 });
-    await this.#setPeers(namespace, peers);
+    await this.#setPeers(namespace, key ? peers.map(innerEndpoint) : peers, self.port);
     const neighbour = (address: string, mac: string) =>
       `neighbour replace ${address} lladdr ${mac} dev ${TUNNEL} nud permanent`;
     const flood = `via ${FLOOD_ADDRESS} dev ${TUNNEL} onlink`;
@@ -71,14 +83,19 @@ export class Tunnel {
   }
 
   async #deleteDevice(namespace: Namespace): Promise<void> {
-    if (namespace.devices().has(VXLAN)) await namespace.batch('ip', [`link delete ${VXLAN}`]);
+    const present = [VXLAN, ENCRYPTED].filter((device) => namespace.devices().has(device));
+    await namespace.batch(
+      'ip',
+      present.map((device) => `link delete ${device}`),
+    );
   }
 
-  async #createDevice(namespace: Namespace, vni: number, self: Endpoint): Promise<void> {
+  async #createDevice(namespace: Namespace, vni: number, self: Endpoint, isInside: boolean): Promise<void> {
     const link = `link add ${VXLAN} netns ${namespace.pid} mtu ${TASK_MTU} arp off`;
     const ports = `dstport ${self.port} srcport ${SOURCE_PORTS.first} ${SOURCE_PORTS.last}`;
     const command = `${link} type vxlan id ${vni} local ${self.address} ${ports} nolearning`;
-    await execute(await program('ip'), command.split(' '));
+    if (isInside) await namespace.batch('ip', [command]);
+    else await execute(await program('ip'), command.split(' '));
   }
 
   /**
@@ -94,9 +111,10 @@ export class Tunnel {
     ]);
   }
 
-  async #setPeers(namespace: Namespace, peers: Endpoint[]): Promise<void> {
+  async #setPeers(namespace: Namespace, peers: Endpoint[], ownPort: number): Promise<void> {
     type Row = { mac: string; dst?: string; port?: number };
-    const entry = ({ mac, dst, port }: Row) => `${mac} dev ${VXLAN} dst ${dst}${port ? ` port ${port}` : ''}`;
+    // The kernel lists no port where it is the device's own.
+    const entry = ({ mac, dst, port = ownPort }: Row) => `${mac} dev ${VXLAN} dst ${dst} port ${port}`;
     const rows = await namespace.query<Row>('bridge', `fdb show dev ${VXLAN}`);
     const present = rows.filter(({ dst }) => dst !== undefined).map(entry);
     const wanted = peers.flatMap(({ index, address, port }) =>

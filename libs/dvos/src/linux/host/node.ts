@@ -52,7 +52,7 @@ export async function fetchSources(
 
 /** What distributions lack in a recent enough version, and our own native programs. */
 export async function fetchPrograms(): Promise<void> {
-  await Promise.all([program('runc'), initProgramFolder(), hostProgramFolder()]);
+  await Promise.all([program('runc'), program('wg'), initProgramFolder(), hostProgramFolder()]);
   await fetchCriu().catch((error: unknown) => {
     throw new DrvsError('StateConflict', `CRIU cannot be fetched: ${reasonOf(error)}`, {
       hint: 'Run this on Debian with a mirror, for instance in a container.',

@@ -51,6 +51,7 @@ export class SliceResources {
       folder: this.folder.network,
       group: this.group('network'),
       forbiddenHosts: [node.apiHost],
+      key: node.networkKey,
     });
   }
 

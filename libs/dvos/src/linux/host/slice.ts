@@ -75,7 +75,8 @@ export class LinuxSlice implements HostSlice {
   }
 
   describeLimits(): string[] {
-    return this.node.pool.describeLimit(this.resources.drvmId);
+    const { drvmId, network } = this.resources;
+    return [...this.node.pool.describeLimit(drvmId), ...network.describeEncryption()];
   }
 
   get guestMemoryBytes(): number {
