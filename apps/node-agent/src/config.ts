@@ -49,6 +49,7 @@ const Settings = z.object({
   DRVS_OFFER_CPU: z.coerce.number().min(0.05).max(10_000).optional(),
   DRVS_OFFER_MEMORY_MIB: z.coerce.number().int().min(192).optional(),
   DRVS_OFFER_DISK_GIB: z.coerce.number().int().min(0).optional(),
+  DRVS_OFFER_POOL_GIB: z.coerce.number().int().min(0).max(1_000_000_000).optional(),
   DRVS_OFFER_NETWORK_MBPS: z.coerce.number().int().min(0).optional(),
   DRVS_HOST: z.string().min(1).default('127.0.0.1'),
   DRVS_PORTS: z
@@ -106,6 +107,8 @@ export interface AgentConfig {
   powercap: string;
   devices: readonly DeclaredDevice[];
   pool: string | undefined;
+  /** Undefined: the size of the pool's file system. */
+  poolGiB?: number;
   allowsAmx?: boolean;
   logLevel: string;
   command: Command;
@@ -239,6 +242,7 @@ export function configOf(command: Command, given: GivenSettings, file: SettingsF
     watts: settings.DRVS_WATTS,
     powercap: settings.DRVS_POWERCAP,
     devices: settings.DRVS_DEVICES ?? [],
+    poolGiB: settings.DRVS_OFFER_POOL_GIB,
     pool: settings.DRVS_POOL && resolve(settings.DRVS_POOL),
     allowsAmx: settings.DRVS_AMX === 'on',
     logLevel: settings.DRVS_LOG_LEVEL,

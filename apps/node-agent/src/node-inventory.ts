@@ -19,6 +19,7 @@ export function nodeInventory(parts: AgentParts): NodeInventory {
     traits: [...kinds.traits, ...pool.traits],
     cpu: listedCpu(),
     offered,
+    poolGiB: config.poolGiB ?? pool.sizeGiB,
     wireGuardKey: networkKey.publicKey,
     enforcement: {
       cpu: version('cpu') ?? 'fuel-only',

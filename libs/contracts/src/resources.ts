@@ -64,6 +64,8 @@ export const NodeInventory = z.object({
   host: ResourceAmounts,
   /** What this agent offers (the whole host, or a share of it where several agents live on one host). */
   offered: ResourceAmounts,
+  /** What all DRVMs together may take of its storage pool. */
+  poolGiB: ResourceAmounts.shape.diskGiB.optional(),
   /** Absent if it cannot encrypt the private networks of DRVMs. */
   wireGuardKey: WireGuardKey.optional(),
   interfaces: z.array(NetworkInterface),

@@ -15,6 +15,7 @@ export {
 } from './placement/eligibility.js';
 export { placeDrvm } from './placement/placement.js';
 export * from './placement/placement-request.js';
+export { requirePoolRoom, withDiskFor } from './placement/pool-room.js';
 export type { NearestRequest, PlacementRefusal } from './placement/refusal.js';
 export { ClusterState } from './plan/cluster-state.js';
 export type { PlanInput } from './plan/complete-plan.js';

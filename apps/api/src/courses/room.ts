@@ -1,7 +1,7 @@
-import { DrvsError, RESOURCE_CLASSES } from '@drvs/contracts';
+import { DrvsError } from '@drvs/contracts';
 import { clusterSnapshot } from '../drvms/placement/cluster-snapshot.js';
 import { type NewDrvm, placementRequestOf, withoutNodes } from '../drvms/placement/drvm-request.js';
-import { chargeOf, placeNew, requireQuotaToStart } from '../drvms/placement/on-demand.js';
+import { chargeOf, placeNew, requireQuotaToStart, takeFrom } from '../drvms/placement/on-demand.js';
 import { withPinnedImage } from '../drvms/state/drvm-image.js';
 import { requireAllowedDvos } from '../identity/tenants/allowed-dvos.js';
 import { requireQuota } from '../identity/tenants/quota.js';
@@ -37,8 +37,7 @@ export async function roomFor(
     requireQuota(tenant.name, quota, used, charge);
     for (const { nodeId, amounts, exclusive } of placeNew(request, placement, nodes).slices) {
       const node = byId.get(nodeId)!;
-      const taken = chargeOf(request, amounts);
-      for (const name of RESOURCE_CLASSES) node.free[name] -= taken[name];
+      node.free = takeFrom(node, request, amounts);
       node.slices++;
       node.isExclusive ||= exclusive;
     }

@@ -3,6 +3,7 @@ import { reject } from './eligibility.js';
 import { inSomeGroup } from './node-groups.js';
 import { namedNodes, placeDrvm, requireSound } from './placement.js';
 import type { NodeSnapshot, PlacementRequest, RejectedNode } from './placement-request.js';
+import { withDiskFor } from './pool-room.js';
 
 export interface CandidateList {
   /** The best first. */
@@ -19,10 +20,11 @@ export const MAX_CANDIDATES = 20;
  */
 export function listCandidates(
   request: PlacementRequest,
-  snapshot: readonly NodeSnapshot[],
+  nodes: readonly NodeSnapshot[],
   options: { seed: number; wanted: number },
 ): CandidateList {
   requireSound(request);
+  const snapshot = nodes.map((node) => withDiskFor(request, node));
   return inSomeGroup(request, namedNodes(request, snapshot) ?? snapshot, (inGroup) =>
     candidatesIn(inGroup, snapshot, options),
   );

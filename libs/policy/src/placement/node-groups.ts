@@ -1,7 +1,9 @@
 /** Some kinds of DVOS need nodes that are alike, in architecture and storage pool for instance. Such nodes form a group. */
+
 import { DrvsError } from '@drvs/contracts';
 import { alikeTraitsOf, isEligible } from './eligibility.js';
 import type { NodeSnapshot, PlacementRequest } from './placement-request.js';
+import { requirePoolRoom } from './pool-room.js';
 
 /**
  * Tries a placement in one group after another, the one with the most free memory first.
@@ -17,7 +19,9 @@ export function inSomeGroup<T>(
   const refusals: DrvsError[] = [];
   for (const chosen of groupsOf(request, nodes)) {
     try {
-      return place({ ...request, host: { ...host, chosen } });
+      const inGroup = { ...request, host: { ...host, chosen } };
+      requirePoolRoom(inGroup, nodes, request.total.diskGiB);
+      return place(inGroup);
     } catch (error) {
       if (!(error instanceof DrvsError) || error.code !== 'InsufficientResources') throw error;
       refusals.push(error);

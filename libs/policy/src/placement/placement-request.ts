@@ -36,6 +36,14 @@ export interface HostNeeds {
   alike: readonly string[];
   /** Those traits, once they are chosen. */
   chosen?: readonly string[];
+  /** Its disk is in the nodes' storage pool. */
+  isPooled?: boolean;
+}
+
+export interface PoolRoom {
+  trait: string;
+  capacityGiB: number;
+  usedGiB: number;
 }
 
 export type FailureDomain = 'node' | 'rack' | 'site';
@@ -58,6 +66,8 @@ export interface DeviceSnapshot {
 }
 
 export interface NodeSnapshot {
+  /** One object for all nodes of that storage pool. Absent while its capacity is unknown. */
+  pool?: PoolRoom;
   id: string;
   name: string;
   /** Only nodes that are `up` get new slices. */

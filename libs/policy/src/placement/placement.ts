@@ -12,6 +12,7 @@ import {
   type PlannedSlice,
   type RejectedNode,
 } from './placement-request.js';
+import { withDiskFor } from './pool-room.js';
 import { refuse } from './refusal.js';
 import { ceilingOf, isPackedClass, splitEvenly, splitPacked } from './split.js';
 
@@ -35,8 +36,9 @@ export const SPREAD_SLICE_MEMORY_MIB = 256;
  * @throws DrvsError InvalidInput when no cluster could hold it as asked, NotFound for an unknown node's name,
  * InsufficientResources when this cluster cannot now; its details are a `PlacementRefusal`.
  */
-export function placeDrvm(request: PlacementRequest, snapshot: readonly NodeSnapshot[]): PlacementPlan {
+export function placeDrvm(request: PlacementRequest, nodes: readonly NodeSnapshot[]): PlacementPlan {
   requireSound(request);
+  const snapshot = nodes.map((node) => withDiskFor(request, node));
   const candidates = namedNodes(request, snapshot) ?? snapshot;
   return inSomeGroup(request, candidates, (inGroup) => placeOn(inGroup, snapshot, candidates));
 }

@@ -14,7 +14,7 @@ const IN_SERVICE_AT_ONCE: readonly Device['kind'][] = ['gpu', 'usb', 'character'
  * as long as a DRVM holds it.
  */
 export async function recordFound(tx: Transaction, nodeId: string, inventory: NodeInventory): Promise<void> {
-  await nodeRepository.setFoundTraits(tx, nodeId, foundTraits(inventory));
+  await nodeRepository.setFoundTraits(tx, nodeId, foundTraits(inventory), inventory.poolGiB);
   const host = inventory.hostId ?? inventory.hostname;
   const rows = inventory.devices
     .filter(({ traits }) => !traits.includes('virtual') && !traits.includes('hub'))

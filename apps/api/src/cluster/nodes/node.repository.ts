@@ -38,8 +38,8 @@ export const nodeRepository = {
     return tx.node.updateMany({ where, data: { ...change, ...NEXT_GENERATION } });
   },
 
-  async setFoundTraits(tx: Writer, id: string, foundTraits: string[]): Promise<void> {
-    await tx.node.update({ where: { id }, data: { foundTraits }, select: { id: true } });
+  async setFoundTraits(tx: Writer, id: string, foundTraits: string[], poolGiB?: number): Promise<void> {
+    await tx.node.update({ where: { id }, data: { foundTraits, poolGiB }, select: { id: true } });
   },
 
   /** @returns whether it has changed */

@@ -1,10 +1,9 @@
-import { DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { NodeSnapshot, PlacementPlan, PlacementRequest } from '@drvs/policy';
 import { z } from 'zod';
 import { type Named } from '../../identity/users/department-users.js';
-import { eachClass } from '../../platform/resources/amounts.js';
 import { NewDrvm } from '../placement/drvm-request.js';
-import { chargeOf } from '../placement/on-demand.js';
+import { takeFrom } from '../placement/on-demand.js';
 import type { BackupWork } from '../state/backup-work.js';
 
 /** DRVMs created together at most: about half a second of the ledger. */
@@ -73,14 +72,10 @@ export function placeAll(
     for (const { nodeId, amounts, exclusive } of plan.slices) {
       const node = byId.get(nodeId);
       if (!node) continue;
-      node.free = minus(node.free, chargeOf(member.input, amounts));
+      node.free = takeFrom(node, member.input, amounts);
       node.slices++;
       node.isExclusive ||= exclusive;
     }
     return { ...member, plan };
   });
-}
-
-function minus(a: ResourceAmounts, b: ResourceAmounts): ResourceAmounts {
-  return eachClass((name) => a[name] - b[name]);
 }

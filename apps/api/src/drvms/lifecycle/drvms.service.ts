@@ -642,7 +642,7 @@ async function requireStillFree(
       isEligible(node, { ...request, exclusive }) &&
       node.free.cpuMilli >= amounts.cpuMilli &&
       node.free.memoryMiB >= amounts.memoryMiB &&
-      Math.max(0, node.free.diskGiB) >= amounts.diskGiB &&
+      (request.host?.isPooled || Math.max(0, node.free.diskGiB) >= amounts.diskGiB) &&
       Math.max(0, node.free.networkMbps) >= amounts.networkMbps;
     if (!fits) throw new PlanOvertaken(`node ${nodeId} no longer has the resources that the plan needs`);
   }

@@ -101,7 +101,7 @@ const canRun = ({ free }: NodeSnapshot, slice: Slice): boolean =>
 
 const canTake = (node: NodeSnapshot, slice: Slice): boolean =>
   canRun(node, slice) &&
-  Math.max(0, node.free.diskGiB) >= slice.diskGiB &&
+  Math.max(0, node.free.diskGiB) >= slice.chargedDiskGiB &&
   Math.max(0, node.free.networkMbps) >= slice.networkMbps;
 
 const isPinned = ({ request, devices, ports }: SpecifiedDrvm, slice: Slice): boolean =>

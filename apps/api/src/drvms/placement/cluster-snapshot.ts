@@ -87,6 +87,10 @@ export async function clusterSnapshot(
     lastSeenAt: lastSeenAtMs === null ? null : new Date(lastSeenAtMs),
   }));
   const devices = await devicesByNode(tx, deviceTypes);
+  const pools = await poolsOf(
+    tx,
+    rows.flatMap(({ foundTraits }) => foundTraits),
+  );
   // Only a few nodes may have been read; the others matter when none of those is upgraded.
   const isAnyCurrent =
     hasCurrentAgent(rows) || hasCurrentAgent(await tx.node.findMany({ select: { agentVersion: true } }));
@@ -117,9 +121,20 @@ export async function clusterSnapshot(
       ...placeOf(row),
       drvmIds: row.drvmIds,
       devices: devices.get(row.id) ?? [],
+      pool: pools.find(({ trait }) => row.foundTraits.includes(trait)),
       seal: row.seal,
     };
   });
+}
+
+async function poolsOf(
+  tx: Transaction,
+  traits: readonly string[],
+): Promise<NonNullable<NodeSnapshot['pool']>[]> {
+  const pools = [...new Set(traits)].filter((trait) => trait.startsWith('pool:'));
+  if (pools.length === 0) return [];
+  return tx.$queryRaw`SELECT trait, capacity_gib AS "capacityGiB", used_gib AS "usedGiB"
+    FROM unnest(${pools}::text[]) AS trait, pool_room(trait) WHERE capacity_gib IS NOT NULL`;
 }
 
 type Device = NonNullable<NodeSnapshot['devices']>[number];

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import {
+  capabilitiesOf,
   DEFAULT_DVOS,
   DrvsError,
   DvosKind,
@@ -167,7 +168,7 @@ export function planViewOf(
       ? {
           cpuFreeAfter: (free.cpuMilli - taken.cpuMilli) / 1000,
           memoryMiBFreeAfter: free.memoryMiB - taken.memoryMiB,
-          diskGiBFreeAfter: free.diskGiB - taken.diskGiB,
+          diskGiBFreeAfter: free.diskGiB - (capabilitiesOf(asked.dvos).pooledFiles ? 0 : taken.diskGiB),
         }
       : {},
     rejected: isForWholeCluster

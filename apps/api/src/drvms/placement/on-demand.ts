@@ -1,17 +1,37 @@
 /** A DRVM on demand holds CPU and memory only while it runs. It needs nodes on which it could run, however full they are now. */
 
-import { DrvsError, NO_RESOURCES, type ResourceAmounts, type ResourceClass } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DrvsError,
+  NO_RESOURCES,
+  type ResourceAmounts,
+  type ResourceClass,
+} from '@drvs/contracts';
 import { type NodeSnapshot, type PlacementPlan, type PlacementRequest, placeDrvm } from '@drvs/policy';
 import { requireQuota } from '../../identity/tenants/quota.js';
-import { chargedOf } from '../../platform/resources/amounts.js';
+import { chargedOf, eachClass } from '../../platform/resources/amounts.js';
 
 interface Demand {
   onDemand?: boolean;
 }
 
-/** What a new DRVM, or a slice of it, takes from its nodes and its quota at once. */
+/** What a new DRVM, or a slice of it, takes from its quota at once. */
 export const chargeOf = ({ onDemand }: Demand, amounts: ResourceAmounts): ResourceAmounts =>
   chargedOf({ ...amounts, isReleased: onDemand === true });
+
+/** For planning several DRVMs on one snapshot. It charges the node's pool, and returns what the node has left. */
+export function takeFrom(
+  node: NodeSnapshot,
+  demand: Demand & { dvos: string },
+  amounts: ResourceAmounts,
+): ResourceAmounts {
+  const taken = chargeOf(demand, amounts);
+  if (capabilitiesOf(demand.dvos).pooledFiles) {
+    if (node.pool) node.pool.usedGiB += taken.diskGiB;
+    taken.diskGiB = 0;
+  }
+  return eachClass((name) => node.free[name] - taken[name]);
+}
 
 /** The node as if nothing ran on it. */
 export function withoutLoad<Node extends NodeSnapshot>(node: Node): Node {

@@ -108,6 +108,7 @@ export function hostNeedsOf(dvos: string): HostNeeds | undefined {
   return {
     traits: nativePrograms ? [`dvos:${dvos}`] : [],
     alike: [...(nativePrograms ? ['arch='] : []), ...(pooledFiles ? ['pool:'] : [])],
+    isPooled: pooledFiles,
   };
 }
 

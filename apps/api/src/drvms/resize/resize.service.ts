@@ -16,7 +16,9 @@ import {
   type ResizableSlice,
   type ResizeNode,
   type ResizePlan,
+  requirePoolRoom,
   whyNotEligible,
+  withDiskFor,
 } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -155,7 +157,7 @@ export class ResizeService {
     // Nobody else gives or frees anything until this ends; all take these locks in the same order.
     await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${drvm.tenantId}::uuid FOR UPDATE`;
     await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
-    const nodes = await resizeNodes(tx, drvm);
+    const nodes = await resizeNodes(tx, drvm, totalsOf(input).diskGiB);
     const request = {
       total: totalsOf(input),
       ceiling: totalsOf(input.ceiling ?? {}),
@@ -227,9 +229,11 @@ export class ResizeService {
   }
 }
 
-async function resizeNodes(tx: Transaction, drvm: DrvmRow): Promise<ResizeNode[]> {
+/** @throws DrvsError if its pool has no room for `diskGiB` in all */
+async function resizeNodes(tx: Transaction, drvm: DrvmRow, diskGiB = 0): Promise<ResizeNode[]> {
   const request = await rulesOf(tx, drvm);
-  const nodes = await clusterSnapshot(tx);
+  const nodes = (await clusterSnapshot(tx)).map((node) => withDiskFor(request, node));
+  requirePoolRoom(request, nodes, diskGiB - sumAmounts(drvm.slices.map(guaranteedOf)).diskGiB);
   // A released DRVM may take a whole node, of which its present slice is a part.
   const alone = (node: NodeSnapshot): NodeSnapshot => {
     const { free } = withoutLoad(node);

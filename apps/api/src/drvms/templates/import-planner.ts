@@ -1,4 +1,4 @@
-import { DrvsError, msg, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
 import { type NodeSnapshot, type PlacementPlan } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
@@ -12,7 +12,7 @@ import { Database } from '../../platform/database/database.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { type NewDrvm, placementRequestOf, withoutNodes } from '../placement/drvm-request.js';
-import { chargeOf, placeNew, requireQuotaToStart } from '../placement/on-demand.js';
+import { chargeOf, placeNew, requireQuotaToStart, takeFrom } from '../placement/on-demand.js';
 import { devicesAsked } from '../placement/placement-terms.js';
 import { resolveAffinities } from '../placement/placement-writes.js';
 
@@ -96,8 +96,7 @@ function afterPlan(
   return nodes.map((node) => {
     const slice = byNode.get(node.id);
     if (!slice) return node;
-    const free = { ...node.free };
-    for (const name of RESOURCE_CLASSES) free[name] -= chargeOf(request, slice.amounts)[name];
+    const free = takeFrom(node, request, slice.amounts);
     const given = new Set((slice.devices ?? []).map(({ id }) => id));
     return {
       ...node,

@@ -22,7 +22,7 @@ import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import { plannerPower } from '../../cluster/power/power-model.js';
 import { isReadOff } from '../../cluster/power/power-state.js';
 import { hostOf, nodeTermsOf } from '../../drvms/placement/placement-terms.js';
-import { ceilingOf, guaranteedOf, heldOf } from '../../drvms/state/container-spec.js';
+import { ceilingOf, heldOf } from '../../drvms/state/container-spec.js';
 import { isImageOnPrimary } from '../../drvms/state/image-node.js';
 import { isReplicated } from '../../drvms/state/protection.js';
 import type { Drvm, DrvmAffinity, Inventory, Node, NodeFailure, NodePower, Slice } from '../../gen/client.js';
@@ -195,11 +195,11 @@ function sliceRecord(
   { processes, movedAtMs, busy }: LiveState,
   hasNodeDown: boolean,
 ): SliceRecord {
-  const { drvmId, nodeId, diskGiB, isReleased } = slice;
+  const { drvmId, nodeId, diskGiB, isReleased, pool } = slice;
   const guaranteed = chargedOf(slice);
   const stored = {
-    ceiling: chargedOf({ ...ceilingOf(slice), isReleased }),
-    held: chargedOf({ ...heldOf(slice), isReleased }),
+    ceiling: chargedOf({ ...ceilingOf(slice), isReleased, pool }),
+    held: chargedOf({ ...heldOf(slice), isReleased, pool }),
   };
   const ceiling = eachClass((name) => Math.max(guaranteed[name], stored.ceiling[name]));
   // An idle owner may hold less than it is guaranteed. It can wake at any moment, so plans reckon with the guarantee.
@@ -228,7 +228,7 @@ function sliceRecord(
     idleSinceMs: slice.idleSince?.getTime() ?? null,
     movedAtMs: movedAtMs.get(`${drvmId}@${nodeId}`) ?? null,
     ...(stays === null ? {} : { stays }),
-    ...(isReleased && { toStart: guaranteedOf(slice) }),
+    ...(isReleased && { toStart: chargedOf({ ...slice, isReleased: false }) }),
     ...(drvm?.suspendedAt && { isSuspended: true }),
     // A replica of a stopped DRVM takes over as soon as an evacuation starts its containers.
     ...(isHome && !(drvm.state === 'stopped' && isReplicated(drvm)) ? { isHome } : {}),

@@ -88,8 +88,12 @@ export class PlanSlices {
     if (!slice) return { skipped: `${drvm} is no longer on ${node}` };
     const guaranteed = guaranteedOf(slice);
     const isLending = await this.settings.get('lending.enabled');
-    const ours = (amounts: ResourceAmounts): ResourceAmounts =>
-      isLending ? { ...amounts, cpuMilli: guaranteed.cpuMilli } : amounts;
+    const ours = (amounts: ResourceAmounts): ResourceAmounts => ({
+      ...amounts,
+      ...(isLending && { cpuMilli: guaranteed.cpuMilli }),
+      // A plan counts no disk that is in a pool.
+      ...(slice.pool !== null && { diskGiB: slice.heldDiskGiB }),
+    });
     const now = ours(eachClass((name) => Math.max(guaranteed[name], heldOf(slice)[name])));
     const [before, after] = [ours(fromAmounts(step.before)), ours(fromAmounts(step.after))];
     if (same(before, after)) return { skipped: `lending controls the CPU limit of ${drvm} on ${node}` };

@@ -1,4 +1,4 @@
-import { NO_RESOURCES, type ResourceAmounts } from '@drvs/contracts';
+import { capabilitiesOf, DvosKind, NO_RESOURCES, type ResourceAmounts } from '@drvs/contracts';
 import { minNodesFor } from '@drvs/policy';
 import { z } from 'zod';
 import type { Database } from '../../platform/database/database.js';
@@ -16,6 +16,7 @@ const Asked = z.object({
   diskGiB: z.number().min(0).default(1),
   networkMbps: z.number().min(0).default(0),
   replicas: z.int().default(1),
+  dvos: DvosKind.optional(),
   nodes: z.union([z.int().min(1), z.array(z.string()).min(1)]).optional(),
 });
 
@@ -50,7 +51,7 @@ function slicesOf(input: unknown): ResourceAmounts[] {
   const one = {
     cpuMilli: share(cpuToMilli(cpu)),
     memoryMiB: share(memoryMiB),
-    diskGiB: share(diskGiB),
+    diskGiB: capabilitiesOf(asked.data.dvos).pooledFiles ? 0 : share(diskGiB),
     networkMbps: share(networkMbps),
   };
   return Array.from({ length: count }, () => one);

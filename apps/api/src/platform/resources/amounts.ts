@@ -31,5 +31,11 @@ export function sumAmounts(all: Iterable<ResourceAmounts>): ResourceAmounts {
 }
 
 /** What the ledger counts for a slice: no CPU and no memory while it is released. */
-export const chargedOf = (slice: ResourceAmounts & { isReleased: boolean }): ResourceAmounts =>
-  eachClass((name) => (slice.isReleased && (name === 'cpuMilli' || name === 'memoryMiB') ? 0 : slice[name]));
+export const chargedOf = (
+  slice: ResourceAmounts & { isReleased: boolean; pool?: string | null },
+): ResourceAmounts => ({
+  cpuMilli: slice.isReleased ? 0 : slice.cpuMilli,
+  memoryMiB: slice.isReleased ? 0 : slice.memoryMiB,
+  diskGiB: slice.pool ? 0 : slice.diskGiB,
+  networkMbps: slice.networkMbps,
+});

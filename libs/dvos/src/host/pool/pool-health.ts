@@ -4,16 +4,19 @@ import { nfsProblem } from './nfs-options.js';
 import { runOnPool, unlessHung } from './pool-command.js';
 
 const NO_MARKER = 3;
+/** The most that an inventory can report. */
+const MAX_GIB = 1_000_000_000;
 /**
  * statfs is never served from a client's cache, so it notices a server that is gone.
- * Prints a line with the options of an NFS mount, or an empty one, and then the marker. $2: test root's rights, by a write.
+ * Prints a line with its size, one with the options of an NFS mount, or an empty one, and then the marker. $2: test root's rights, by a write.
  */
-const PROBE = `type=$(stat -f -c %T "$1") || exit
+const PROBE = `system=$(stat -f -c '%b %S %T' "$1") || exit
 [ -f "$1/${POOL_MARKER}" ] || exit ${NO_MARKER}
-if [ "$type" = nfs ]; then
+if [ "\${system##* }" = nfs ]; then
   options=$(findmnt -n -o OPTIONS -T "$1" | tail -n 1)
   [ -z "$2" ] || case $(chown 0 "$1/trash" 2>&1) in *'not permitted') options=$options,root_squash ;; esac
 fi
+echo "$system"
 echo "$options"
 head -c 4096 "$1/${POOL_MARKER}"`;
 
@@ -23,6 +26,8 @@ export class PoolHealth {
   state: string | DrvsError;
   /** What could be better about a pool that is usable. */
   warning: Verdict | undefined;
+  /** Of its file system, if that reports one. */
+  sizeGiB: number | undefined;
   onChange: () => void = () => {};
   #probe: Promise<void> | null = null;
 
@@ -45,11 +50,13 @@ export class PoolHealth {
   async #read(testsRoot: boolean): Promise<string> {
     const { code, output, error } = await runOnPool(PROBE, this.path, testsRoot ? 'yes' : '');
     if (code === 0) {
-      const [options, ...marker] = output.split('\n');
+      const [system = '', options, ...marker] = output.split('\n');
+      const [blocks = 0, blockBytes = 0] = system.split(' ').map(Number);
       const problem = options ? nfsProblem(this.path, options.split(',')) : undefined;
       if (problem?.status === 'failed')
         throw new DrvsError('StateConflict', problem.detail, { hint: problem.remedy });
       this.warning = problem;
+      this.sizeGiB = blocks > 0 ? Math.min(MAX_GIB, Math.ceil((blocks * blockBytes) / 2 ** 30)) : undefined;
       return poolIdIn(marker.join('\n'), this.path);
     }
     if (code === NO_MARKER) {

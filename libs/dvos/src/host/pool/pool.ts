@@ -102,6 +102,10 @@ export class Pool {
     return typeof state === 'string' ? [`pool:${state}`] : [];
   }
 
+  get sizeGiB(): number | undefined {
+    return this.#health.sizeGiB;
+  }
+
   /** Why it cannot be used. */
   get notes(): string[] {
     const { state } = this.#health;
