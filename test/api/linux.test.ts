@@ -627,3 +627,58 @@ test(
   },
   TEST_MS,
 );
+
+describe('The disk of a linux DRVM', () => {
+  const onPool = (...names) =>
+    Promise.all(names.map((name) => node(name, undefined, [], { poolGiB: 50_000 })));
+  const diskOfNodes = async () =>
+    (await db.inventory.aggregate({ where: { class: 'diskGiB' }, _sum: { used: true, held: true } }))._sum;
+
+  test(
+    'fills its pool and no node, and is whole after a drain and a restore',
+    async () => {
+      await onPool('a', 'b', 'c');
+      await create({ nodes: 2, diskGiB: 40_000 });
+      await expect(create({ name: 'more', diskGiB: 10_001 })).rejects.toThrow('pool has 10000 GiB left');
+      await expect(rest('PATCH', 'drvms/lab', { diskGiB: 50_001 })).rejects.toThrow(
+        'pool has 10000 GiB left',
+      );
+      await succeeds(rest('PATCH', 'drvms/lab', { diskGiB: 50_000 }));
+      const drained = (await placesOf())[0][0];
+      await succeeds(apply({ kind: 'drain', node: drained }));
+      expect((await placesOf()).join()).not.toContain(drained);
+      await succeeds(apply({ kind: 'restore', node: drained }));
+      expect((await db.slice.aggregate({ _sum: { diskGiB: true } }))._sum.diskGiB).toBe(50_000);
+      expect(await diskOfNodes()).toEqual({ used: 0, held: 0 });
+    },
+    TEST_MS,
+  );
+
+  test(
+    'is not given twice to creations that race',
+    async () => {
+      await onPool('a', 'b', 'c');
+      const outcomes = await Promise.allSettled(
+        ['a', 'b', 'c'].map((name) => create({ name: `on-${name}`, nodes: [name], diskGiB: 30_000 })),
+      );
+      const refusal = expect.stringContaining('pool has 20000 GiB left');
+      expect(outcomes.flatMap(({ reason }) => reason?.message ?? [])).toEqual([refusal, refusal]);
+    },
+    TEST_MS,
+  );
+});
+
+test(
+  'a preview names the tasks that move by pre-copy, and learns from the cluster’s moves',
+  async () => {
+    await Promise.all([node('a', ['dvos:linux', 'pool:a', 'soft-dirty']), nodes('b', 'c')]);
+    const drvmId = await create({ nodes: ['a', 'b', 'c'] });
+    tasks = [task(1, 'a'), task(2, 'b'), task(3, 'a', { memoryBytes: MIB })];
+    const preview = (pids) => rest('GET', `drvms/lab/processes/migration-preview?to=c&pids=${pids}`);
+    expect((await preview([1, 2, 3])).preCopied).toEqual([1]);
+    const move = { kind: 'process.migrated', drvmId, text: '', data: { bytes: 64 * MIB, pauseMs: 200 } };
+    await db.event.createMany({ data: Array(100).fill(move) });
+    expect((await preview([1])).pauseMs / 200).toBeCloseTo(1, 0);
+  },
+  TEST_MS,
+);

@@ -1,32 +1,18 @@
 // `drvs cp -r` of 3,000 small files against the same tree piped through the DRVM's tar, in both directions.
-import { execFile } from 'node:child_process';
+
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { Report } from './support/report.mjs';
+import { timeScript } from './support/shell.mjs';
 import { startStack } from './support/stack.mjs';
 
 const FILES = 3_000;
 const ROUNDS = 3;
-const CLI = join(import.meta.dirname, '../../apps/cli/dist/main.js');
 const report = new Report();
 const stack = await startStack(1);
 
-async function seconds(script) {
-  const env = { ...process.env, DRVS_URL: stack.url, DRVS_TOKEN: stack.token };
-  const args = [
-    '--norc',
-    '-eo',
-    'pipefail',
-    '-c',
-    `drvs() { "$0" "${CLI}" "$@"; }; ${script}`,
-    process.execPath,
-  ];
-  const begun = performance.now();
-  await promisify(execFile)('bash', args, { cwd: stack.folder, env });
-  return (performance.now() - begun) / 1000;
-}
+const seconds = (script) => timeScript(stack, script);
 
 async function compare(name, own, peer) {
   const ours = [];

@@ -182,7 +182,7 @@ try {
       ours,
       peer: 'runc and a TLS copy',
       peers,
-      wanted: { most: 1.2 },
+      wanted: { most: mib >= 1024 ? 1 : 1.2 },
     });
     const peak = Math.max(...nodes.map((node) => peakMiB(node, id)));
     report.add({

@@ -1,11 +1,13 @@
 // Native programs in a `linux` DRVM against the host under the same CPU quota, the start of a task against `runc run` with the
 // same isolation and network, and the supervisor's idle memory. Needs root, cc and Debian's python3-numpy. --quick only checks that it runs.
+
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { settleMemory } from './support/memory.mjs';
-import { Report } from './support/report.mjs';
+import { median, Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 import { startStack, timeUntil } from './support/stack.mjs';
 
@@ -20,8 +22,25 @@ const SIZE = isQuick ? 1 : 10;
 const CPU_MILLI = 1_000;
 const CLOCK = ['/bin/date', '+%s%3N'];
 const SOURCES = fileURLToPath(new URL('../../libs/dvos/native', import.meta.url));
+/** One loop's time depends on where its objects lie in the heap, so small allocations shift that between the loops. */
+const PYTHON_LOOPS = `python3 -c 'import statistics, time
+kept, times = [], []
+for turn in range(24):
+    kept += [bytes(size) for size in range(turn * 7)] + [1000 + n for n in range(turn * 37)]
+    begun = time.perf_counter_ns()
+    sum(n * n % 7 for n in range(${SIZE * 100_000}))
+    times.append(time.perf_counter_ns() - begun)
+print(statistics.median(times))'`;
+const OPEN_MP = `int main(void) { static double a[20000]; for (int n = 0; n < ${SIZE * 4_000}; n++) {
+  _Pragma("omp parallel for") for (int i = 0; i < 20000; i++) a[i] = a[i] / 3 + i; } return a[0]; }`;
+const THREADED = {
+  OpenMP: './openmp',
+  'NumPy, matrix products': `python3 -c 'import numpy as np
+a = np.ones((200, 200))
+for _ in range(${SIZE * 30}): a @ a'`,
+};
+const timed = (command) => `begun=$(date +%s%N); ${command}; echo $(($(date +%s%N) - begun))`;
 const WORKLOADS = {
-  'Python, a loop of arithmetic': `python3 -c 'sum(n * n % 7 for n in range(${SIZE * 3_000_000}))'`,
   'NumPy, sorting and FFT': `python3 -c 'import numpy as np
 for _ in range(${SIZE}): np.fft.fft(np.sort(np.random.default_rng(1).random(2 ** 20)))'`,
   'C build': `for n in $(seq ${Math.ceil(SIZE / 5)}); do cc -O2 -o "$TMPDIR/program" native/*.c; done`,
@@ -40,9 +59,10 @@ const follow = (pid) =>
     headers: { authorization: `Bearer ${stack.token}` },
   });
 
+/** @param command prints its time in ns */
 async function compareWorkload(name, command) {
   const script = `set -e; export PATH=/usr/bin:/bin OPENBLAS_NUM_THREADS=1 TMPDIR=$(mktemp -dp /dev/shm)
-    begun=$(date +%s%N); ${command}; echo $(($(date +%s%N) - begun)); rm -r "$TMPDIR"`;
+    ${command}; rm -r "$TMPDIR"`;
   const enter = group.procsFiles.map((file) => `echo $$ > ${file};`).join(' ');
   const ours = [];
   const peers = [];
@@ -55,6 +75,27 @@ async function compareWorkload(name, command) {
     );
   }
   report.add({ name, unit: 's', ours, peer: 'the host', peers, wanted: { most: 1.05 } });
+}
+
+async function compareThreads(name, command) {
+  const settings = ['', ...new Set([1, 2, availableParallelism()])].map(
+    (count) => count && `OMP_NUM_THREADS=${count}`,
+  );
+  const times = settings.map(() => []);
+  for (let round = 0; round < ROUNDS; round++)
+    for (const [at, setting] of settings.entries())
+      times[at].push(
+        Number(await stack.drvs('run', 'lab', 'bash', '-ec', timed(`${setting} ${command}`))) / 1e9,
+      );
+  const [peers] = times.slice(1).sort((a, b) => median(a) - median(b));
+  report.add({
+    name,
+    unit: 's',
+    ours: times[0],
+    peer: 'the best thread count',
+    peers,
+    wanted: { most: 1.1 },
+  });
 }
 
 const untilRemoved = (sliceFolder, pid) =>
@@ -111,7 +152,10 @@ try {
   const { id } = await stack.rest('GET', '/drvms/lab');
   await stack.drvs('cp', '-r', SOURCES, 'lab:/home/native');
   await compareStarts(join('/run/drvs', scopeOf('node1', agent), id));
-  for (const [name, command] of Object.entries(WORKLOADS)) await compareWorkload(name, command);
+  for (const [name, command] of Object.entries(WORKLOADS)) await compareWorkload(name, timed(command));
+  await compareWorkload('Python, the median of 24 loops', PYTHON_LOOPS);
+  await stack.drvs('run', 'lab', 'sh', '-c', 'echo "$0" | cc -O2 -fopenmp -o openmp -x c -', OPEN_MP);
+  for (const [name, command] of Object.entries(THREADED)) await compareThreads(name, command);
   reportMemory('idle supervisor, after these tasks', id);
   report.end();
 } finally {

@@ -1,6 +1,8 @@
 import { describe } from '@jest/globals';
 import { describeAsRoot } from '../support/requirements.js';
 import { drainTests } from './linux-cluster/drains.js';
+import { failoverTests } from './linux-cluster/failover.js';
+import { gpuTests } from './linux-cluster/gpus.js';
 import { imageTests } from './linux-cluster/images.js';
 import { setUpLab, setUpStack } from './linux-cluster/lab.js';
 import { oneMachineTests } from './linux-cluster/one-machine.js';
@@ -13,10 +15,12 @@ import { siteTests } from './linux-cluster/site.js';
 describeAsRoot('A cluster of four nodes', () => {
   setUpStack();
   imageTests();
+  gpuTests();
   pinnedTests();
   describe('with a linux DRVM on three', () => {
     setUpLab();
     runTests();
+    failoverTests();
     portTests();
     oneMachineTests();
     describe('at a site', siteTests);

@@ -85,6 +85,35 @@ describeWith('qemu', 'conda')('A site with NFS', () => {
       expect(blocked.detail).toContain('does not reach node2 by UDP');
     });
 
+    test('traffic between the nodes is encrypted', async () => {
+      expect((await drvs('drvm show lab')).stdout).toContain('encrypted by WireGuard');
+      // Its messages begin with a type from 1 to 4, and those of VXLAN with 8.
+      const rules = ['1-4', '8'].map((first) => `udp dport 20000-29999 @th,64,8 ${first} counter`).join('; ');
+      await site.nodes[1].sh(
+        `nft 'table inet site { chain input { type filter hook input priority 0; ${rules}; }; }'`,
+      );
+      expect(await bash('on node1 on node2 head -c 1000000 /dev/zero | wc -c')).toBe('1000000\n');
+      const counted = await site.nodes[1].sh('nft list table inet site; nft delete table inet site');
+      expect([...counted.matchAll(/packets (\d+)/g)].map(([, count]) => count > 0)).toEqual([true, false]);
+    });
+
+    test.each([
+      ['slow', 5],
+      ['fast', 5_000],
+    ])('a %s writer moves by pre-copy with its memory intact, and a wait goes on', async (name, pages) => {
+      const pid = await start(
+        'node1',
+        `perl -e 'sleep 9000; print "woken"' & python3 memory.py ${name} 70 ${pages}`,
+      );
+      const { bytes, rounds } = JSON.parse((await drvs(`migrate lab ${pid} --to node2 --json`)).stdout);
+      expect({ rounds, isSentOnce: bytes < 100 * 2 ** 20 }).toEqual({
+        rounds: 2,
+        isSentOnce: name === 'slow',
+      });
+      await touch(`${name}.go`);
+      expect(await outputOf(pid)).toBe('ready\nintact\n');
+    });
+
     test('private, mapped and deleted files move, suspend and checkpoint', async () => {
       const pid = await start('node1', 'python3 files.py files', { checkpointEverySeconds: 30 });
       await move(pid, 'node2');

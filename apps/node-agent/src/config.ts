@@ -80,6 +80,8 @@ const Settings = z.object({
       return z.NEVER;
     }),
   ).optional(),
+  /** The folders of CDI files, with spaces between. */
+  DRVS_CDI: Words.optional(),
   /** Where the storage pool is mounted. */
   DRVS_POOL: z.string().startsWith('/', 'must be an absolute path').optional(),
   /** Lets native programs use Intel AMX, which pins them. */
@@ -109,6 +111,7 @@ export interface AgentConfig {
   pool: string | undefined;
   /** Undefined: the size of the pool's file system. */
   poolGiB?: number;
+  cdiFolders?: readonly string[];
   allowsAmx?: boolean;
   logLevel: string;
   command: Command;
@@ -243,6 +246,7 @@ export function configOf(command: Command, given: GivenSettings, file: SettingsF
     powercap: settings.DRVS_POWERCAP,
     devices: settings.DRVS_DEVICES ?? [],
     poolGiB: settings.DRVS_OFFER_POOL_GIB,
+    cdiFolders: settings.DRVS_CDI,
     pool: settings.DRVS_POOL && resolve(settings.DRVS_POOL),
     allowsAmx: settings.DRVS_AMX === 'on',
     logLevel: settings.DRVS_LOG_LEVEL,

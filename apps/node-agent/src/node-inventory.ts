@@ -1,5 +1,6 @@
 import type { NodeInventory } from '@drvs/contracts';
 import { listedCpu } from '@drvs/dvos/host';
+import { findGpus, withGpus } from './inventory/cdi.js';
 import { discoverHost } from './inventory/discover.js';
 import type { AgentParts } from './parts.js';
 import { AGENT_VERSION } from './version.js';
@@ -14,8 +15,10 @@ export function nodeInventory(parts: AgentParts): NodeInventory {
     return found === null ? null : (`cgroup-v${found}` as const);
   };
   const kinds = drivers.fingerprint(facts.traits);
+  const cdi = findGpus(config.cdiFolders);
   return {
     ...facts,
+    devices: withGpus(facts.devices, cdi.gpus),
     traits: [...kinds.traits, ...pool.traits],
     cpu: listedCpu(),
     offered,
@@ -26,7 +29,14 @@ export function nodeInventory(parts: AgentParts): NodeInventory {
       memory: version('memory') ?? 'kernel-only',
       namespaces: privileges.namespaces,
       user: privileges.hasOwnUsers ? 'own-uid' : 'shared-uid',
-      notes: [...cgroups.notes, ...privileges.notes, ...kinds.notes, ...networkKey.notes, ...notes],
+      notes: [
+        ...cgroups.notes,
+        ...privileges.notes,
+        ...kinds.notes,
+        ...cdi.notes,
+        ...networkKey.notes,
+        ...notes,
+      ],
     },
     agentVersion: AGENT_VERSION,
   };

@@ -20,6 +20,7 @@ import {
 import { Membership } from './cluster/membership.js';
 import type { AgentConfig } from './config.js';
 import type { DataFolder } from './data-folder.js';
+import { findGpus } from './inventory/cdi.js';
 import { discoverHost, offeredShare } from './inventory/discover.js';
 import { InstrumentService } from './loader/instrument-service.js';
 import { ModuleCache } from './loader/module-cache.js';
@@ -84,6 +85,7 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     images,
     apiHost,
     privateFolders,
+    findGpus: () => findGpus(config.cdiFolders),
     allowsAmx: config.allowsAmx === true,
     onFingerprintChange: hooks.onFingerprintChange,
     log,

@@ -98,7 +98,8 @@ export const LinuxServices = {
   'slice.freeze': { params: z.object({ except: Pid }), result: Done },
   /** Also after a `slice.freeze` that has failed. */
   'slice.thaw': { params: z.object({ except: Pid }), result: Done },
-  'task.start': { params: TaskIdentity, result: Done },
+  /** Returns the variables that the task's devices need, as `NAME=value`. */
+  'task.start': { params: TaskIdentity, result: z.object({ environment: z.array(z.string()).optional() }) },
   /** Kills what is left of a task, and removes its container, cgroup, link and folders. Returns its last usage. */
   'task.remove': { params: z.object({ pid: Pid }), result: TaskUsage.nullable() },
   'task.usage': { params: z.object({}), result: z.array(TaskUsage) },

@@ -1,8 +1,11 @@
 // The stack and the DRVM `lab` that the groups of linux-cluster.test.ts share. Each group ends the tasks that it starts.
+
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect } from '@jest/globals';
 import { signalTask, startLinuxStack, startTask } from '../../support/linux-stack.js';
+import { writeMockGpus } from '../../support/mock-gpu.js';
 import { eventually, type Stack, words } from '../../support/stack.js';
 
 /** The first linux DRVM and the first migration may fetch programs. */
@@ -13,12 +16,16 @@ export let stack: Stack;
 const children: ChildProcess[] = [];
 
 export function setUpStack() {
+  let cdi: string;
   beforeAll(async () => {
-    stack = await startLinuxStack(NODES.length);
+    cdi = mkdtempSync('/tmp/drvs-cdi-');
+    writeMockGpus(cdi);
+    stack = await startLinuxStack(NODES.length, { DRVS_CDI: cdi });
   }, SLOW_MS);
   afterAll(async () => {
     for (const child of children) child.kill('SIGKILL');
     await stack?.stop();
+    rmSync(cdi, { recursive: true });
   }, SLOW_MS);
 }
 
@@ -64,4 +71,13 @@ export function spawn(args: string[], env = {}) {
       command[stream] += text;
     });
   return command;
+}
+
+export async function untilWhole() {
+  for (const { node } of (await drvm()).nodes)
+    await until(
+      `${node} runs tasks`,
+      async () => (await exitOf((await start('true', { node })).pid)).exitCode === 0,
+    );
+  await until('it runs', async () => (await drvm()).state === 'running');
 }

@@ -20,6 +20,7 @@ import {
   tasks,
   until,
   untilNoTasks,
+  untilWhole,
 } from './lab.js';
 
 jest.setTimeout(SLOW_MS);
@@ -64,14 +65,6 @@ export function runTests() {
   }
 
   /** Until each node runs a task again: the DRVM's state may not have shown the failure yet. */
-  async function untilWhole() {
-    for (const { node } of (await drvm()).nodes)
-      await until(
-        `${node} runs tasks`,
-        async () => (await exitOf((await start('true', { node })).pid)).exitCode === 0,
-      );
-    await until('it runs', async () => (await drvm()).state === 'running');
-  }
 
   test('runs a copied script with its arguments, environment, streams and exit code', async () => {
     await writeFile(

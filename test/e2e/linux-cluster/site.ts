@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, wri
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { operate, putFile } from '../../support/drvm-files.js';
 import { words } from '../../support/stack.js';
-import { exitOf, prints, SLOW_MS, sh, stack, start, succeeded, until } from './lab.js';
+import { drvm, exitOf, prints, SLOW_MS, sh, stack, start, succeeded, until } from './lab.js';
 
 jest.setTimeout(SLOW_MS);
 
@@ -27,8 +27,8 @@ export function siteTests() {
   test("a task sees its slice's CPUs and memory, and its own setting wins", async () => {
     const script = `nproc; getconf _NPROCESSORS_ONLN; grep -c ^processor /proc/cpuinfo; echo $GOMAXPROCS
       awk '/^MemTotal/ { print $2 / 1024 }' /proc/meminfo`;
-    // The run tests have resized it to 500 MiB a slice, of which the supervisor takes 160.
-    expect(await sh(script)).toEqual(succeeded('1\n1\n1\n1\n340\n'));
+    const { memoryMiB } = (await drvm()).nodes.find(({ node }) => node === 'node1');
+    expect(await sh(script)).toEqual(succeeded(`1\n1\n1\n1\n${memoryMiB - 160}\n`));
     const { pid } = await start('test $(nproc) = 7', { env: { OMP_NUM_THREADS: '7' } });
     expect(await exitOf(pid)).toMatchObject({ exitCode: 0 });
   });

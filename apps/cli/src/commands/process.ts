@@ -145,9 +145,10 @@ const ENDED_COLUMNS: typeof PROCESS_COLUMNS = {
   STATE: ({ signal, exitCode }) => signal ?? `exit ${exitCode}`,
 };
 
-function renderPreview({ to, bytes, pauseMs, checks }: MigrationPreview): string {
+function renderPreview({ to, bytes, pauseMs, checks, preCopied }: MigrationPreview): string {
   const against = checks.map(({ isStop, text }) => `${isStop ? 'not possible' : 'warning'}: ${text}\n`);
-  return `to ${to}: ${formatBytes(bytes)}, paused for about ${formatMs(pauseMs)}\n${against.join('')}`;
+  const mode = preCopied ? ` (${preCopied.length > 0 ? 'pre-copy' : 'stop-and-copy'})` : '';
+  return `to ${to}: ${formatBytes(bytes)}, paused for about ${formatMs(pauseMs)}${mode}\n${against.join('')}`;
 }
 
 function renderMigration(result: MigrationResult): string {

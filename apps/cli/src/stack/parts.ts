@@ -65,7 +65,7 @@ export interface StackSettings {
   stack: StackFile;
   postgres: PostgresProgram | null;
   hasPortal: boolean;
-  /** DATABASE_URL, REDIS_URL, PORTAL_URL, DRVS_BASE_PATH, DRVS_TRUST_PROXY, DRVS_DEVICES, LOG_LEVEL of who ran `up`. */
+  /** DATABASE_URL, REDIS_URL, PORTAL_URL, DRVS_BASE_PATH, DRVS_TRUST_PROXY, DRVS_DEVICES, DRVS_CDI, LOG_LEVEL of who ran `up`. */
   env: Readonly<Record<string, string | undefined>>;
 }
 
@@ -225,6 +225,7 @@ function agentPart(
       DRVS_HOST: '127.0.0.1',
       DRVS_PORTS: `${from}-${from + width - 1}`,
       DRVS_LOG_LEVEL: settings.env.LOG_LEVEL,
+      DRVS_CDI: settings.env.DRVS_CDI,
       DRVS_DEVICES: settings.env.DRVS_DEVICES,
     });
   return {

@@ -249,6 +249,7 @@ export const MigrationPreviewQuery = graphql(`
     migrationPreview(drvm: $drvm, pids: $pids, to: $to) {
       bytes
       pauseMs
+      preCopied
       checks {
         code
         pid

@@ -1,4 +1,5 @@
 import type { Hierarchies } from './cgroups/hierarchies.js';
+import type { GpuFindings } from './gpu.js';
 import type { ImageStore } from './images/image-store.js';
 import type { HostLog } from './log.js';
 import type { NodeKey } from './network/node-key.js';
@@ -20,6 +21,8 @@ export interface NodeResources {
   readonly privateFolders: readonly string[];
   /** Native programs may use Intel AMX. */
   readonly allowsAmx: boolean;
+  /** As the node's CDI files describe them now. */
+  findGpus?(): GpuFindings;
   readonly log: HostLog;
   /** Makes the agent take the fingerprints again now. */
   onFingerprintChange(): void;

@@ -21,7 +21,7 @@ const NODES = {
         min(d.name) FILTER (WHERE exclusive) AS "exclusiveTo",
         coalesce(array_agg(DISTINCT container_version) FILTER (WHERE container_version IS NOT NULL), '{}') AS versions,
         json_build_object('cpuMilli', coalesce(sum(charged_cpu_milli), 0), 'memoryMiB', coalesce(sum(charged_memory_mib), 0),
-          'diskGiB', coalesce(sum(disk_gib), 0), 'networkMbps', coalesce(sum(network_mbps), 0)) AS given,
+          'diskGiB', coalesce(sum(charged_disk_gib), 0), 'networkMbps', coalesce(sum(network_mbps), 0)) AS given,
         json_build_object('cpuMilli', coalesce(sum(used_cpu_milli), 0), 'memoryMiB', coalesce(sum(used_memory_mib), 0))
           AS "usedByGiven"
       FROM slice JOIN drvm d ON d.id = drvm_id WHERE node_id = n.id) s

@@ -38,7 +38,10 @@ const HANDLERS: Handlers = {
   },
   'slice.freeze': ({ tasks }, { except }) => tasks.freeze(except),
   'slice.thaw': ({ tasks }, { except }) => tasks.thaw(except),
-  'task.start': ({ tasks }, identity) => tasks.start(identity),
+  'task.start': async ({ tasks }, identity) => {
+    await tasks.start(identity);
+    return { environment: tasks.get(identity.pid).environment };
+  },
   'task.remove': ({ tasks }, { pid }) => tasks.remove(pid),
   'task.usage': ({ tasks }) => tasks.usage(),
   'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),

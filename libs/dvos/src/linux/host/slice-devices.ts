@@ -45,15 +45,15 @@ export class SliceDevices {
     );
     this.#binds = [];
     // A detached mount has no path any more, and a device node may be opened until it is removed: so before and after.
-    this.#killHolders(detached.map(inTask));
+    this.killHolders(detached.map(inTask));
     // The kernel unmounts whatever a task has on a removed mount point.
     for (const path of detached.map((name) => join(folder, name))) {
       (statSync(path).isDirectory() ? rmdirSync : unlinkSync)(path);
     }
-    this.#killHolders(detached.map(inTask));
+    this.killHolders(detached.map(inTask));
     for (const device of devices) {
       const path = join(folder, device.name);
-      if (!existsSync(path)) await create(path, device, uid);
+      if (!existsSync(path)) await createNode(path, device.path, uid);
       if (statSync(path).rdev !== 0) continue;
       this.#binds.push({
         source: device.path,
@@ -64,7 +64,7 @@ export class SliceDevices {
   }
 
   /** A descriptor cannot be revoked. */
-  #killHolders(paths: readonly string[]): void {
+  killHolders(paths: readonly string[]): void {
     if (paths.length === 0) return;
     const isDetached = (file: string) => paths.some((path) => `${file}/`.startsWith(`${path}/`));
     for (const task of this.tasks()) {
@@ -78,8 +78,9 @@ function isOf(path: string, device: GivenDevice): boolean {
   return ours.rdev === host?.rdev && ours.isDirectory() === host.isDirectory();
 }
 
-async function create(path: string, device: GivenDevice, uid: number): Promise<void> {
-  const stat = statSync(device.path);
+/** A device node like the host's, or a mount point for what is none. */
+export async function createNode(path: string, hostPath: string, uid: number): Promise<void> {
+  const stat = statSync(hostPath);
   if (stat.isDirectory()) return makeFolder(path, 0o755);
   if (stat.rdev === 0) return writeFileSync(path, '', { mode: 0 });
   // The encoding of makedev(3).

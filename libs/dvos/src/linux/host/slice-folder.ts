@@ -23,6 +23,7 @@ import { execute } from '../../host/programs.js';
  *     /run/drvs/<agent's scope>/<drvm>/
  *         opened.json     the supervisor's incarnation and the pool folder; written last
  *         root/           the generated part of the tasks' root
+ *         gpu-<hash>/     a layer on it, for the files of GPU drivers
  *         mounts/         the sources of the tasks' mounts (mounts.ts)
  *         tasks/<pid>/    OCI bundles
  *         runc/           runc's state

@@ -37,10 +37,14 @@ export class SliceMounts {
     this.#points = new MountPoints(folder.mounts);
   }
 
-  /** Mounts what is missing: an agent may restart in another mount namespace. One call at a time. */
+  /**
+   * Mounts what is missing: an agent may restart in another mount namespace. One call at a time.
+   * @param layer a folder that lies on top of the root
+   */
   async ensure(
     { poolFolder, programs, image }: MountSources,
     siteFolders: readonly string[] = [],
+    layer?: string,
   ): Promise<{ root: string; binds: Bind[] }> {
     const points = this.#points;
     const home = join(poolFolder, 'home');
@@ -71,12 +75,16 @@ export class SliceMounts {
       const empty = join(this.folder.root, TEX_FOLDER);
       makePublicFolder(empty);
       const source = await mount('tex', '--bind', existsSync(TEX_FOLDER) ? TEX_FOLDER : empty);
-      return { root: this.folder.root, binds: [...binds, { source, destination: TEX_FOLDER }] };
+      binds.push({ source, destination: TEX_FOLDER });
+      if (layer === undefined) return { root: this.folder.root, binds };
     }
     // The path of an image may hold characters that overlayfs takes for separators.
-    const layers = `${this.folder.root}:${await mount('image', '--bind', image)}`;
+    const layers = [layer, this.folder.root, image && (await mount('image', '--bind', image))]
+      .filter(Boolean)
+      .join(':');
     // An overlay may not notice mount points that are added below it.
-    const name = siteFolders.length === 0 ? 'root' : `root-${hash('sha1', siteFolders.join('\0'))}`;
+    const added = siteFolders.concat(layer ?? []);
+    const name = added.length === 0 ? 'root' : `root-${hash('sha1', added.join('\0'))}`;
     const root = await mount(name, '-t', 'overlay', '-o', `ro,nosuid,nodev,lowerdir=${layers}`, 'overlay');
     return { root, binds };
   }
@@ -86,9 +94,13 @@ export class SliceMounts {
     return this.#points.path('devices');
   }
 
-  async ensureDevices(): Promise<void> {
-    if (!hostMounts().some(({ path }) => path === this.devices))
-      await this.#points.mount('devices', DEVICES_TMPFS);
+  /** Holds the nodes of its GPUs. */
+  get gpus(): string {
+    return this.#points.path('gpus');
+  }
+
+  async ensureDevices(name: 'devices' | 'gpus' = 'devices'): Promise<void> {
+    if (!hostMounts().some(({ path }) => path === this[name])) await this.#points.mount(name, DEVICES_TMPFS);
   }
 
   unmountRoot(): Promise<void> {

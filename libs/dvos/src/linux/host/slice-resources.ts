@@ -7,6 +7,7 @@
  *         guests              the slice's memory less the supervisor's
  *             <pid>           processes, and the memory that older tasks have left
  */
+
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type ContainerSpec, DrvsError, type GivenDevice, type SliceLayout } from '@drvs/contracts';
@@ -18,6 +19,7 @@ import { fetchSources, type LinuxNode } from './node.js';
 import type { Bind } from './oci-spec.js';
 import { SliceDevices } from './slice-devices.js';
 import { makeFolder, removeUntrusted, replaceJson, type SliceFolder, sliceFolder } from './slice-folder.js';
+import { attachedGpus, gpuEnvironment, gpuFiles, gpuNodes, revokeGpus } from './slice-gpus.js';
 import { type MountSources, SliceMounts } from './slice-mounts.js';
 import { hostUid, poolClaimOf } from './spec.js';
 import { generateRoot, hostImageEnvironment } from './task-root.js';
@@ -127,12 +129,22 @@ export class SliceResources {
   }
 
   /** Sets up what a restarted agent or a remounted pool has left missing. @returns what a task mounts */
-  ensure(siteFolders: readonly string[] = []): Promise<{ root: string; binds: Bind[] }> {
+  ensure(
+    siteFolders: readonly string[] = [],
+    { withGpus = false } = {},
+  ): Promise<{ root: string; binds: Bind[]; environment?: string[] }> {
     return this.#enqueue(async () => {
       await this.node.pool.ensureUsable();
       if (this.#opened === null) throw this.#notOpen();
       await this.#openNetwork();
-      return this.#mounts.ensure(this.#opened, siteFolders);
+      const gpus = withGpus ? attachedGpus(this.spec, this.node.findGpus) : [];
+      if (gpus.length === 0) return this.#mounts.ensure(this.#opened, siteFolders);
+      const { image } = this.#opened;
+      const files = gpuFiles(this.folder.path, gpus, { root: this.folder.root, image });
+      const { root, binds } = await this.#mounts.ensure(this.#opened, siteFolders, files.layer);
+      await this.#mounts.ensureDevices('gpus');
+      const nodes = await gpuNodes(this.#mounts.gpus, gpus, hostUid(this.spec));
+      return { root, binds: [...binds, ...files.binds, ...nodes], environment: gpuEnvironment(gpus, image) };
     });
   }
 
@@ -215,6 +227,7 @@ export class SliceResources {
   }
 
   async #updateDevices(): Promise<void> {
+    revokeGpus(this.#mounts.gpus, this.spec, (paths) => this.devices.killHolders(paths));
     const { peers, index } = this.spec;
     const nodeName = peers.find((peer) => peer.index === index)?.nodeName;
     if (this.#attached === null || nodeName === undefined) return;

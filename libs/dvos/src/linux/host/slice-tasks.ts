@@ -78,7 +78,7 @@ export class SliceTasks {
     return this.enqueue(identity.pid, async () => {
       if (this.#tasks.get(identity.pid)?.wasStarted) return;
       try {
-        const task = await this.prepare(identity, this.slice.spec.site?.folders ?? [], { isConnected: true });
+        const task = await this.prepare(identity, this.slice.spec.site?.folders ?? [], { isNew: true });
         const options = ['--detach', '--no-new-keyring', '--bundle', task.bundle, '--pid-file', task.pidFile];
         const { signal } = this.slice;
         await this.#starts.run(() => task.runc(['run', ...options, task.id], { signal }), signal);
@@ -97,16 +97,16 @@ export class SliceTasks {
   async prepare(
     identity: TaskIdentity,
     siteFolders: readonly string[],
-    { isConnected } = { isConnected: false },
+    { isNew } = { isNew: false },
   ): Promise<Task> {
     const { slice } = this;
     const earlier = this.#tasks.get(identity.pid);
     if (earlier) await this.#destroy(earlier);
-    const { root, binds } = await slice.ensure(siteFolders);
+    const { root, binds, environment } = await slice.ensure(siteFolders, { withGpus: isNew });
     this.#requireRoom(identity);
     const task = this.#add(identity);
     makeFolder(task.bundle, 0o711);
-    replaceJson(join(task.bundle, 'task.json'), identity);
+    replaceJson(join(task.bundle, 'task.json'), { ...identity, environment });
     this.limits.admit(task.group);
     takeOverFolder(task.linkFolder, hostUid(slice.spec));
     this.#updateView();
@@ -127,7 +127,7 @@ export class SliceTasks {
         { source: slice.folder.hosts, destination: '/etc/hosts' },
         { source: task.linkFolder, destination: '/.drvs/link' },
       ],
-      networkHook: slice.network.hook(identity.slot, { isConnected }),
+      networkHook: slice.network.hook(identity.slot, { isConnected: isNew }),
       maxOpenFiles: maxOpenFiles(),
       allowsAmx: slice.node.allowsAmx,
     });

@@ -31,11 +31,16 @@ export class Task {
     return existsSync(this.pidFile);
   }
 
-  /** Where it has attached folders, image files or FIFOs mounted. Other nodes lack them, so it cannot migrate. */
+  /** Where it has GPUs, or attached folders, image files or FIFOs mounted. Other nodes lack them, so it cannot migrate. */
   get devices(): string[] {
     return this.#mounts
-      .map(({ destination }) => destination)
-      .filter((destination) => destination.startsWith('/dev/host/'));
+      .filter(({ source, destination }) => source.startsWith('/') && /^\/dev\/(?!host$)/.test(destination))
+      .map(({ destination }) => destination);
+  }
+
+  /** The variables that its devices need. */
+  get environment(): string[] | undefined {
+    return JSON.parse(readFileSync(join(this.bundle, 'task.json'), 'utf8')).environment;
   }
 
   /** Those that its department had when it started. It keeps them wherever it moves. */

@@ -11,7 +11,7 @@ import type { TaskRecord } from '../state/task-record.js';
 import { imageEnvironment } from './image-environment.js';
 import { leastLoaded } from './placement.js';
 import type { Primary } from './primary.js';
-import { proxyEnvironment, shareEnvironment } from './site-environment.js';
+import { proxyEnvironment, shareEnvironment, withDeviceEnvironment } from './site-environment.js';
 import type { Task } from './task.js';
 
 /** After this, a program that cannot be executed ends with 126 or 127, as in a shell. */
@@ -158,15 +158,15 @@ export class Launcher {
     const { session, pid, slot, index, record } = task;
     record.outputBase = task.log.end;
     const starting = freeze.outside(async () => {
-      if (task.session === session)
-        await callPeer(peers, index, 'task.start', { pid, slot }, { timeoutMs: START_TIMEOUT_MS });
+      if (task.session !== session) return undefined;
+      return callPeer(peers, index, 'task.start', { pid, slot }, { timeoutMs: START_TIMEOUT_MS });
     });
-    await Promise.all([starting, table.save(task)]);
+    const [started] = await Promise.all([starting, table.save(task)]);
     if (task.session !== session || task.state !== 'starting') return;
     const env = {
       ...shareEnvironment(nodes.reportOf(index)),
       ...proxyEnvironment(this.primary.o.spec().site?.proxy, command.env),
-      ...command.env,
+      ...withDeviceEnvironment(started?.environment, command.env),
     };
     session.start({ ...command, env, terminal: record.console?.isTerminal ? record.console : null });
     task.state = 'running';

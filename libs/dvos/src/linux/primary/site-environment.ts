@@ -34,3 +34,15 @@ export function proxyEnvironment(
     }),
   );
 }
+
+/** A driver's libraries are searched after the command's own. @param variables `NAME=value` */
+export function withDeviceEnvironment(
+  variables: readonly string[] | undefined,
+  own: Readonly<Record<string, string>>,
+): Record<string, string> {
+  const added: Record<string, string> = Object.fromEntries(
+    (variables ?? []).map((text) => text.split(/=(.*)/s)),
+  );
+  const paths = [own.LD_LIBRARY_PATH, added.LD_LIBRARY_PATH].filter(Boolean);
+  return { ...added, ...own, ...(paths.length > 0 && { LD_LIBRARY_PATH: paths.join(':') }) };
+}

@@ -36,24 +36,25 @@ export class LocalTasks {
 
   /** Call it before the agent starts or restores the task. It replaces an earlier container of that pid. */
   async add({ pid }: TaskIdentity): Promise<void> {
-    await this.#add(pid);
+    await this.#add(pid, async () => {});
   }
 
-  async #add(pid: number, start?: () => Promise<unknown>): Promise<void> {
+  async #add<T>(pid: number, start: () => Promise<T>): Promise<T> {
     if (this.#tasks.has(pid)) await this.remove(pid);
     mkdirSync(join(this.layout().linkFolder, String(pid)), { recursive: true, mode: 0o755 });
     const task: LocalTask = {};
     this.#tasks.set(pid, task);
-    task.starting = start?.();
-    await task.starting;
+    const starting = start();
+    task.starting = starting;
+    return starting;
   }
 
   /** @param isWanted checked before the container starts: an earlier one may have had to be removed first */
-  start(identity: TaskIdentity, isWanted: () => void): Promise<void> {
+  start(identity: TaskIdentity, isWanted: () => void): Promise<{ environment?: string[] }> {
     return this.#add(identity.pid, async () => {
       isWanted();
       await this.listen(identity.pid);
-      await this.agent('task.start', identity);
+      return this.agent('task.start', identity);
     });
   }
 

@@ -1,12 +1,5 @@
 /** What the supervisors of one DRVM send to each other, besides forwarded ContainerMethods. */
-import {
-  HomePlace,
-  LinuxServices,
-  type RpcCallOptions,
-  type RpcContext,
-  TaskIdentity,
-  TaskUsage,
-} from '@drvs/contracts';
+import { HomePlace, LinuxServices, type RpcCallOptions, type RpcContext, TaskUsage } from '@drvs/contracts';
 import { z } from 'zod';
 import { MigrationMethods } from '../migration/peer-methods.js';
 import type { Peers } from './peers.js';
@@ -47,7 +40,7 @@ const PeerMethods = {
   'slice.route': LinuxServices['slice.route'],
   'slice.freeze': LinuxServices['slice.freeze'],
   'slice.thaw': LinuxServices['slice.thaw'],
-  'task.start': { params: TaskIdentity, result: Done },
+  'task.start': LinuxServices['task.start'],
   'task.remove': LinuxServices['task.remove'],
   /** Opens or closes the socket that the task's init connects to. An existing connection stays. */
   'task.listen': { params: Pid.extend({ isOpen: z.boolean() }), result: Done },

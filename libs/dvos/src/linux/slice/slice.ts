@@ -149,13 +149,11 @@ export class Slice {
     });
     servePeers(peers, 'slice.route', (routes) => agent('slice.route', routes));
     servePeers(peers, 'task.start', (identity, from, { signal }) =>
-      done(
-        this.tasks.start(identity, () => {
-          signal.throwIfAborted();
-          this.#requirePrimary(from);
-          if (this.#stopping.signal.aborted) throw new DrvsError('StateConflict', 'the DRVM is stopping');
-        }),
-      ),
+      this.tasks.start(identity, () => {
+        signal.throwIfAborted();
+        this.#requirePrimary(from);
+        if (this.#stopping.signal.aborted) throw new DrvsError('StateConflict', 'the DRVM is stopping');
+      }),
     );
     servePeers(peers, 'task.remove', ({ pid }) => this.tasks.remove(pid));
     servePeers(peers, 'task.listen', ({ pid, isOpen }) =>

@@ -165,10 +165,12 @@ export function MigrateDialog({
 function Preview({
   bytes,
   pauseMs,
+  preCopied,
   checks,
 }: {
   bytes: number;
   pauseMs: number;
+  preCopied?: number[] | null;
   checks: { code: string; pid?: number | null; isStop: boolean; text: string }[];
 }) {
   const t = useTranslations('migrate');
@@ -176,6 +178,7 @@ function Preview({
   return (
     <div role="status">
       <Text size="sm">{t('preview', { bytes: amounts.bytes(bytes), pause: amounts.duration(pauseMs) })}</Text>
+      {preCopied && <Text size="sm">{t('preCopied', { count: preCopied.length })}</Text>}
       <List size="sm">
         {checks.map(({ code, pid, isStop, text }) => (
           <List.Item key={`${code} ${pid}`} c={isStop ? 'red.9' : 'orange.9'} fw={600}>

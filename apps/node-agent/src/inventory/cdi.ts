@@ -1,0 +1,166 @@
+/** Reads the files of the Container Device Interface that GPU vendors' tools write. Their hooks are never run. */
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
+import type { Device } from '@drvs/contracts';
+import { CDI_PREFIX, type Gpu, type GpuFindings, listNames } from '@drvs/dvos/host';
+import { parse } from 'yaml';
+import { z } from 'zod';
+
+/** A later folder overrides the devices of an earlier one. */
+const DEFAULT_FOLDERS = ['/etc/cdi', '/var/run/cdi'];
+const MAX_FILE_BYTES = 1_048_576;
+const MAX_GPUS = 256;
+const MAX_NOTES = 5;
+const MAX_CAUSE_CHARACTERS = 300;
+const NVIDIA_HOOK = /^nvidia-(ctk|cdi-hook)$/;
+/** The first two are carried out from their arguments. Programs work without the others. */
+const KNOWN_HOOKS = [
+  'create-symlinks',
+  'update-ldcache',
+  'chmod',
+  'enable-cuda-compat',
+  'disable-device-node-modification',
+];
+const PCI_VENDORS = { 'nvidia.com': '10de', 'amd.com': '1002', 'intel.com': '8086' };
+
+const Text = z.string().regex(/^\P{Cc}+$/u, 'must be one line of text');
+const Path = Text.refine((path) => resolve('/', path) === path, 'must be an absolute path without . or ..');
+const InTask = Path.regex(
+  /^\/(?!(home|proc|sys|tmp|dev|\.drvs|etc\/drvs)\/)[^/]+\/./,
+  'tasks have that path for themselves',
+);
+const listOf = <T extends z.ZodType>(item: T) =>
+  z
+    .array(item)
+    .nullish()
+    .transform((items) => items ?? []);
+
+const Edits = z.object({
+  env: listOf(Text.regex(/^[^=]+=/, 'must be NAME=value')),
+  deviceNodes: listOf(
+    z.object({
+      path: Path.regex(/^\/dev\/(?!(host|shm|pts)(\/|$))/, 'must be a device below /dev'),
+      hostPath: Path.optional(),
+    }),
+  ),
+  mounts: listOf(z.object({ hostPath: Path, containerPath: InTask })),
+  hooks: listOf(z.object({ path: Text, args: listOf(Text) })),
+});
+type Edits = z.infer<typeof Edits>;
+
+const Spec = z.object({
+  kind: z.string().regex(/^[\w.-]{1,100}\/[\w.-]{1,63}$/, 'must be VENDOR/CLASS'),
+  containerEdits: z.unknown().optional(),
+  devices: z.array(z.object({ name: z.string().regex(/^[\w.:-]{1,100}$/), containerEdits: z.unknown() })),
+});
+
+/** By path. The inventory is taken often, and YAML is slow to parse. */
+const parsed = new Map<string, { text: string; value: unknown }>();
+
+export function findGpus(folders: readonly string[] = DEFAULT_FOLDERS): GpuFindings {
+  const byKey = new Map<string, Gpu>();
+  const notes: string[] = [];
+  const paths = folders.flatMap((folder) =>
+    listNames(folder)
+      .filter((name) => /\.(json|yaml)$/.test(name))
+      .map((name) => join(folder, name)),
+  );
+  for (const path of paths) {
+    try {
+      for (const gpu of gpusIn(path)) byKey.set(gpu.key, gpu);
+    } catch (error) {
+      notes.push(`The CDI file ${path} is not used: ${causeOf(error)}. Generate it again, or edit it.`);
+    }
+  }
+  return { gpus: distinct([...byKey.values()]), notes: notes.slice(0, MAX_NOTES) };
+}
+
+/** A vendor's cards are then listed as plain PCI devices, so that none is allocated under two names. */
+export function withGpus(devices: readonly Device[], gpus: readonly Gpu[]): Device[] {
+  const described = Object.entries(PCI_VENDORS).flatMap(([vendor, id]) =>
+    gpus.some(({ key }) => key.startsWith(`${CDI_PREFIX}${vendor}/`)) ? `pci-id:${id}:` : [],
+  );
+  const isDescribed = ({ traits }: Device): boolean =>
+    traits.some((trait) => described.some((prefix) => trait.startsWith(prefix)));
+  return [
+    ...devices.map((device): Device => (isDescribed(device) ? { ...device, kind: 'pci' } : device)),
+    ...gpus.map(
+      ({ key }): Device => ({
+        id: key,
+        kind: 'gpu',
+        name: key.slice(CDI_PREFIX.length),
+        path: null,
+        sizeBytes: null,
+        traits: ['cdi'],
+      }),
+    ),
+  ];
+}
+
+function read(path: string): unknown {
+  const status = statSync(path);
+  if (!status.isFile() || status.size > MAX_FILE_BYTES) throw new Error('it is not a file of at most 1 MiB');
+  const text = readFileSync(path, 'utf8');
+  // Without numbers, as a device may be named 0.
+  if (parsed.get(path)?.text !== text)
+    parsed.set(path, {
+      text,
+      value: parse(text, { schema: 'failsafe', customTags: ['null'], logLevel: 'error' }),
+    });
+  return parsed.get(path)!.value;
+}
+
+function gpusIn(path: string): Gpu[] {
+  const { kind, containerEdits, devices } = Spec.parse(read(path));
+  if (!kind.endsWith('/gpu')) return [];
+  const common = Edits.parse(containerEdits ?? {});
+  return devices.map(({ name, containerEdits: own }) =>
+    gpuOf(`${CDI_PREFIX}${kind}=${name}`, common, Edits.parse(own)),
+  );
+}
+
+function gpuOf(key: string, common: Edits, own: Edits): Gpu {
+  const nodes = [common, own].flatMap((edits) =>
+    edits.deviceNodes.map(({ path, hostPath = path }) => ({ path, hostPath, isShared: edits === common })),
+  );
+  const mounts = [...common.mounts, ...own.mounts];
+  for (const { hostPath } of [...nodes, ...mounts])
+    if (!existsSync(hostPath)) throw new Error(`${hostPath} does not exist`);
+  for (const { hostPath } of nodes)
+    if (!statSync(hostPath).isCharacterDevice()) throw new Error(`${hostPath} is not a character device`);
+  if (own.deviceNodes.length === 0) throw new Error(`${key} has no device node`);
+  const words = [...common.hooks, ...own.hooks].flatMap(argumentsOf);
+  const valuesOf = (option: string): string[] => words.filter((_, at) => words[at - 1] === option);
+  const links = valuesOf('--link')
+    .map((pair) => pair.split('::'))
+    .filter(([, path]) => !path?.startsWith('/dev/'))
+    .map(([target, path]) => ({ target: Text.parse(target), path: InTask.parse(path) }));
+  const libraryFolders = valuesOf('--folder').map((folder) => Path.parse(folder));
+  return { key, nodes, mounts, links, libraryFolders, environment: [...common.env, ...own.env] };
+}
+
+function argumentsOf({ path, args }: Edits['hooks'][number]): string[] {
+  const [action = '', ...rest] = args.slice(args[1] === 'hook' ? 2 : 1);
+  if (NVIDIA_HOOK.test(basename(path)) && KNOWN_HOOKS.includes(action)) return rest;
+  throw new Error(`it needs the hook \`${`${path} ${action}`.trim()}\`, and DRVS runs no hooks`);
+}
+
+/** Vendors list a card by its number, by its UUID and in `all`. The shortest name is kept. */
+function distinct(gpus: readonly Gpu[]): Gpu[] {
+  const kept: Gpu[] = [];
+  const includes = (a: Gpu, b: Gpu): boolean =>
+    b.nodes.every(({ hostPath }) => a.nodes.some((node) => node.hostPath === hostPath));
+  for (const gpu of gpus.toSorted((a, b) => a.nodes.length - b.nodes.length || a.key.length - b.key.length))
+    if (kept.length < MAX_GPUS && !kept.some((other) => includes(gpu, other))) kept.push(gpu);
+  return kept;
+}
+
+function causeOf(error: unknown): string {
+  const issue = error instanceof z.ZodError ? error.issues[0] : undefined;
+  const text = issue ? `${issue.path.join('.') || 'a value'}: ${issue.message}` : (error as Error).message;
+  return text
+    .split('\n')[0]!
+    .replace(/\p{Cc}/gu, '?')
+    .slice(0, MAX_CAUSE_CHARACTERS)
+    .toWellFormed();
+}

@@ -1,0 +1,21 @@
+/** Begins the key of a device that a file of the Container Device Interface describes. Its qualified name follows. */
+export const CDI_PREFIX = 'cdi:';
+
+/** What a container needs for one GPU. All paths are absolute and normal. */
+export interface Gpu {
+  /** Such as `cdi:nvidia.com/gpu=0`. */
+  readonly key: string;
+  /** `isShared`: with the other devices of its kind. */
+  readonly nodes: readonly { path: string; hostPath: string; isShared: boolean }[];
+  readonly mounts: readonly { hostPath: string; containerPath: string }[];
+  readonly links: readonly { path: string; target: string }[];
+  readonly libraryFolders: readonly string[];
+  /** `NAME=value`. */
+  readonly environment: readonly string[];
+}
+
+export interface GpuFindings {
+  readonly gpus: Gpu[];
+  /** Why files or devices cannot be used. */
+  readonly notes: string[];
+}

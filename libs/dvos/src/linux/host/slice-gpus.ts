@@ -1,0 +1,136 @@
+/**
+ * Gives a slice's GPUs to the tasks that start. The device nodes are the slice's own, so a detach can close them to running
+ * tasks. The mount points and links of the driver's files are one more layer of the task's root.
+ */
+import { hash } from 'node:crypto';
+import { chownSync, existsSync, lstatSync, readlinkSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { CDI_PREFIX, type Gpu, type GpuFindings } from '../../host/gpu.js';
+import { listNames } from '../../host/sysfs.js';
+import type { Bind } from './oci-spec.js';
+import { createNode } from './slice-devices.js';
+import { hostImageFolders, makePublicFolder, writeReadable } from './task-root.js';
+
+const MAX_LINKS = 40;
+
+const keysOf = ({ definition }: ContainerSpec): string[] =>
+  definition?.deviceKeys?.filter((key) => key.startsWith(CDI_PREFIX)) ?? [];
+const kindOf = (key: string): string => key.split('=')[0]!;
+
+/** @throws DrvsError if one is no longer described: its programs might otherwise run on the CPU in silence */
+export function attachedGpus(spec: ContainerSpec, find: (() => GpuFindings) | undefined): Gpu[] {
+  const keys = keysOf(spec);
+  const found = keys.length > 0 ? find?.() : undefined;
+  return keys.map((key) => {
+    const gpu = found?.gpus.find((each) => each.key === key);
+    if (gpu) return gpu;
+    throw unusable(key, found?.notes[0] ?? 'no CDI file describes it');
+  });
+}
+
+/** @param folder on a file system that allows device nodes */
+export async function gpuNodes(folder: string, gpus: readonly Gpu[], uid: number): Promise<Bind[]> {
+  const binds = new Map<string, Bind>();
+  for (const { key, nodes } of gpus) {
+    for (const { path, hostPath, isShared } of nodes) {
+      // A driver that is loaded again may have other numbers.
+      const name = `${statSync(hostPath).rdev}${encodeURIComponent(path)}`;
+      const source = join(folder, encodeURIComponent(isShared ? kindOf(key) : key), name);
+      makePublicFolder(dirname(source));
+      if (!existsSync(source)) await createNode(source, hostPath, uid);
+      binds.set(path, { source, destination: path, isWritable: true, hasDevices: true });
+    }
+  }
+  return [...binds.values()];
+}
+
+/** Closes the nodes of GPUs that the spec no longer has. @param killHolders gets their paths in tasks */
+export function revokeGpus(
+  folder: string,
+  spec: ContainerSpec,
+  killHolders: (paths: string[]) => void,
+): void {
+  const kept = keysOf(spec).flatMap((key) => [key, kindOf(key)].map(encodeURIComponent));
+  for (const owner of listNames(folder).filter((name) => !kept.includes(name))) {
+    const names = listNames(join(folder, owner));
+    for (const name of names) chownSync(join(folder, owner, name), 0, 0);
+    killHolders(names.map((name) => decodeURIComponent(name.replace(/^\d+/, ''))));
+    rmSync(join(folder, owner), { recursive: true });
+  }
+}
+
+/**
+ * @param folder gets the layer
+ * @param image null for `host`, whose programs' folders have the driver's files already
+ */
+export function gpuFiles(
+  folder: string,
+  gpus: readonly Gpu[],
+  { root, image }: { root: string; image: string | null },
+): { layer: string; binds: Bind[] } {
+  const layer = join(folder, `gpu-${hash('sha1', JSON.stringify(gpus))}`);
+  const roots = [layer, root, image ?? root];
+  const isOfHost = (path: string): boolean =>
+    image === null && hostImageFolders().some((shown) => path.startsWith(`${shown}/`));
+  const create = (path: string, make: (inLayer: string) => void): string => {
+    const real = join(resolveIn(roots, dirname(path)), basename(path));
+    if (isOfHost(real) || lstatSync(join(layer, real), { throwIfNoEntry: false })) return real;
+    makePublicFolder(dirname(join(layer, real)));
+    make(join(layer, real));
+    return real;
+  };
+  makePublicFolder(layer);
+  const binds = new Map<string, Bind>();
+  for (const { key, mounts, links } of gpus) {
+    for (const { hostPath: source, containerPath } of mounts) {
+      const destination = create(
+        containerPath,
+        statSync(source).isDirectory() ? makePublicFolder : (path) => writeReadable(path, ''),
+      );
+      if (isOfHost(destination) && !existsSync(destination))
+        throw unusable(key, `the host image has no ${destination} to mount ${source} on`);
+      if (!isOfHost(destination) || source !== containerPath) binds.set(destination, { source, destination });
+    }
+    for (const { path, target } of [...links, ...mounts.flatMap(libraryLinks)])
+      create(path, (inLayer) => symlinkSync(target, inLayer));
+  }
+  return { layer, binds: [...binds.values()] };
+}
+
+/** An image's linker cache lacks the driver's libraries. */
+export function gpuEnvironment(gpus: readonly Gpu[], image: string | null): string[] {
+  const folders = [...new Set(gpus.flatMap(({ libraryFolders }) => libraryFolders))];
+  return [
+    ...gpus.flatMap(({ environment }) => environment),
+    ...(image !== null && folders.length > 0 ? [`LD_LIBRARY_PATH=${folders.join(':')}`] : []),
+  ];
+}
+
+/** Those that ldconfig has made for a library on the host, such as `libcuda.so.1`. */
+function libraryLinks({ hostPath, containerPath }: Gpu['mounts'][number]): Gpu['links'] {
+  const [stem] = /^.*\.so(?=\.)/.exec(basename(hostPath)) ?? [];
+  const inodeOf = (name: string): number | undefined =>
+    statSync(resolve(hostPath, '..', name), { throwIfNoEntry: false })?.ino;
+  return (stem ? listNames(dirname(hostPath)) : [])
+    .filter((name) => name.startsWith(stem!) && inodeOf(name) === inodeOf(hostPath))
+    .map((name) => ({ path: join(dirname(containerPath), name), target: basename(containerPath) }));
+}
+
+/** Follows links as a task would, so that a folder of the layer hides none, such as `/lib`, and none leads to the host. */
+function resolveIn(roots: readonly string[], path: string, links = { left: MAX_LINKS }): string {
+  if (path === '/') return path;
+  if (links.left < 0) throw unusable(path, 'the image has a loop of links there');
+  const here = join(resolveIn(roots, dirname(path), links), basename(path));
+  const found = roots
+    .map((root) => join(root, here))
+    .find((each) => lstatSync(each, { throwIfNoEntry: false }));
+  if (!found || !lstatSync(found).isSymbolicLink()) return here;
+  links.left--;
+  return resolveIn(roots, resolve(dirname(here), readlinkSync(found)), links);
+}
+
+const unusable = (what: string, cause: string): DrvsError =>
+  new DrvsError('StateConflict', `the node cannot give ${what} to tasks: ${cause}`, {
+    hint: 'Fix its CDI file, or detach the GPU with `drvs drvm detach`.',
+  });

@@ -1,0 +1,78 @@
+// `drvs cp` into a `linux` DRVM: 1 GiB against a bare TLS relay that syncs the file, and a conda environment against rsync
+// through `drvs run`. Needs root, rsync and micromamba.
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { settleMemory } from './support/memory.mjs';
+import { Report } from './support/report.mjs';
+import { CLI, timeScript } from './support/shell.mjs';
+import { source } from './support/source.mjs';
+import { startStack } from './support/stack.mjs';
+
+const { makeAuthority } = await source('test/sim/ipc-certificates.ts');
+
+const ROUNDS = process.argv.includes('--quick') ? 1 : 3;
+const MIB = 1_024;
+const report = new Report();
+const stack = await startStack(1);
+const seconds = (script) => timeScript(stack, script);
+const children = ['copy', 'relay', 'copy'].map((name) =>
+  fork(new URL(`peers/tls-${name}.mjs`, import.meta.url)),
+);
+const ask = async (child, message) => child.send(message) && (await once(child, 'message'))[0];
+
+async function compareFile(home) {
+  const [sender, relay, listener] = children;
+  const { key, certificate } = await (await makeAuthority()).issue('peer');
+  const { port } = await ask(relay, {
+    key,
+    certificate,
+    ...(await ask(listener, { key, certificate, into: home })),
+  });
+  await seconds(`head -c ${MIB}M /dev/urandom >large; sync large`);
+  const [ours, peers] = [[], []];
+  for (let round = 0; round < ROUNDS; round++) {
+    await settleMemory();
+    ours.push(MIB / (await seconds('drvs cp large lab:/home/')));
+    await seconds(`cmp large ${home}/large; rm ${home}/large`);
+    await settleMemory();
+    const begun = performance.now();
+    await ask(sender, { port, files: [join(stack.folder, 'large')] });
+    await seconds(`sync ${home}/large`);
+    peers.push((MIB * 1_000) / (performance.now() - begun));
+    await seconds(`rm ${home}/large`);
+  }
+  report.add({
+    name: 'a file of 1 GiB',
+    unit: 'MiB/s',
+    ours,
+    peer: 'a TLS relay',
+    peers,
+    wanted: { least: 0.5 },
+  });
+}
+
+async function compareTree(home) {
+  await seconds(
+    'micromamba create -qy --copy -p "$PWD/env" --override-channels -c conda-forge python=3.12 numpy',
+  );
+  const [ours, peers] = [[], []];
+  for (let round = 0; round < ROUNDS; round++) {
+    ours.push(await seconds(`drvs cp -r env lab:/home/cp${round}`));
+    peers.push(await seconds(`rsync -rlpt -e "$0 ${CLI} run -i" env/ lab:/home/rsync${round}`));
+  }
+  await seconds(`diff -r --no-dereference ${home}/cp0 ${home}/rsync0`);
+  report.add({ name: 'a conda environment', unit: 's', ours, peer: 'rsync', peers, wanted: { most: 1.2 } });
+}
+
+try {
+  await stack.rest('POST', '/tenants', { name: 'bench' });
+  await seconds('drvs drvm create lab --tenant bench --dvos linux --cpu 1 --memory 1Gi --disk 8Gi');
+  const home = join(stack.folder, 'data/pool/drvms', (await stack.rest('GET', '/drvms/lab')).id, 'home');
+  await compareFile(home);
+  await compareTree(home);
+} finally {
+  for (const child of children) child.kill();
+  await stack.stop();
+}
+report.end();
