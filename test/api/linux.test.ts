@@ -1,7 +1,9 @@
-import { DrvsError } from '@drvs/contracts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { DrvsError, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { NodeReports } from '../../apps/api/src/drvms/agent-channel/node-reports.js';
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
+import { checkPoolCapacity } from '../../apps/api/src/monitoring/diagnosis/pool-check.js';
 import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
 import { type Database } from '../../apps/api/src/platform/database/database.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
@@ -649,6 +651,10 @@ describe('The disk of a linux DRVM', () => {
       expect((await placesOf()).join()).not.toContain(drained);
       await succeeds(apply({ kind: 'restore', node: drained }));
       expect((await db.slice.aggregate({ _sum: { diskGiB: true } }))._sum.diskGiB).toBe(50_000);
+      expect(await checkPoolCapacity(db)).toMatchObject({
+        status: 'warning',
+        detail: '50000 of 50000 GiB of pool:a are allocated',
+      });
       expect(await diskOfNodes()).toEqual({ used: 0, held: 0 });
     },
     TEST_MS,
@@ -679,6 +685,17 @@ test(
     const move = { kind: 'process.migrated', drvmId, text: '', data: { bytes: 64 * MIB, pauseMs: 200 } };
     await db.event.createMany({ data: Array(100).fill(move) });
     expect((await preview([1])).pauseMs / 200).toBeCloseTo(1, 0);
+  },
+  TEST_MS,
+);
+
+test(
+  'a DRVM that is slow to list its tasks does not make nodes look down to a drain',
+  async () => {
+    const [primary] = await nodes('a', 'b');
+    await create({ nodes: ['a'] });
+    primary.containerCall = () => sleep(NODE_DOWN_AFTER_MS / 2 + 100, []);
+    expect(await rest('POST', 'plans', { kind: 'drain', node: 'b' })).toMatchObject({ kind: 'drain' });
   },
   TEST_MS,
 );

@@ -76,6 +76,10 @@ export class AgentDrvm {
     return Buffer.from((await this.#nodes[at].api.container(this.id, 'file.read', { path })).body);
   }
 
+  shutDown(at: number) {
+    return this.#nodes[at].shutDown();
+  }
+
   async stop(): Promise<void> {
     await Promise.all(this.#nodes.map((node) => node[Symbol.asyncDispose]()));
     await rm(this.pool, { recursive: true, force: true });

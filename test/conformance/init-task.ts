@@ -14,7 +14,7 @@ import {
   type InitSessionState,
 } from '../../libs/dvos/src/linux/init/session.js';
 
-interface Options {
+interface Options extends Pick<InitHandlers, 'log' | 'resumesOutput'> {
   request?: InitHandlers['request'];
   /** As pid 1 of a namespace. */
   isPidOne?: boolean;
@@ -144,6 +144,8 @@ export class InitTask {
         exit: (ending) => this.#exit.resolve(ending),
         violation: (reason) => this.#exit.reject(new Error(reason)),
         request: this.options.request ?? (async () => '0 '),
+        log: this.options.log,
+        resumesOutput: this.options.resumesOutput,
         executed: (errno) => this.events.push({ errno }),
         joined: (status) => this.events.push(status),
         stopped: (isStopped) => this.events.push({ isStopped }),

@@ -107,6 +107,27 @@ describeWith('cc')('the init of a task', () => {
       expect((await task.exit).signal).toBe('SIGTERM');
     });
 
+    test('once each to a new session: what was acknowledged, only stored, or lost with the old one', async () => {
+      let task: InitTask;
+      const log = {
+        get end() {
+          return task.bytes().length;
+        },
+        storeNow() {},
+      };
+      task = await InitTask.start({ argv: ['cat'] }, { log, resumesOutput: (offset) => log.end - offset });
+      for (const word of ['acknowledged ', 'stored ', 'lost ']) {
+        await task.write(word);
+        await task.shows(word);
+        task.session.outputStored('acknowledged '.length);
+      }
+      task.output.stdout.pop();
+      task.replaceSession({ keepsState: false });
+      await task.write('new');
+      task.session.endInput();
+      expect((await task.result()).stdout).toBe('acknowledged stored lost new');
+    });
+
     test('to a new session after a failover, which learns the state again', async () => {
       const task = await InitTask.start('read a; echo $a; read b; seq 200000; exit 4');
       await task.write('one\n');

@@ -8,7 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { RING_WORDS = 16384 };
+enum { RING_WORDS = 16384, SLOW_REST_SECONDS = 8 };
+static const double SLOW_ROUND_SECONDS = 0.2;
 static uint64_t ring[RING_WORDS];
 
 /* Sleeps while it waits for the other ranks: in a blocking call it would spin for as long as one of them is frozen. */
@@ -27,6 +28,7 @@ int main(int count, char **arguments) {
   uint64_t rounds = strtoull(arguments[1], NULL, 10), numbers = strtoull(arguments[2], NULL, 10), round = 0, total = 0;
   double start = MPI_Wtime();
   while (goes_on) {
+    double begun = MPI_Wtime();
     volatile uint64_t own = 0;
     for (uint64_t n = round * numbers + rank; n < (round + 1) * numbers; n += size) own += n * n;
     uint64_t part = own, sum, previous = (rank + size - 1) % size;
@@ -40,7 +42,10 @@ int main(int count, char **arguments) {
     goes_on = ++round < rounds || (count > 3 && access(arguments[3], F_OK) == 0);
     MPI_Bcast(&goes_on, 1, MPI_INT, 0, MPI_COMM_WORLD);
     if (rank == 0 && round == 1) printf("running on %d ranks\n", size), fflush(stdout);
-    if (count > 3) rest();
+    if (count <= 3) continue;
+    /* Ranks spin while they exchange, which on an emulated network would be nearly all the time. */
+    if (goes_on && MPI_Wtime() - begun > SLOW_ROUND_SECONDS) sleep(SLOW_REST_SECONDS);
+    rest();
   }
   if (rank == 0) printf("numbers %" PRIu64 " sum %" PRIu64 " seconds %.3f\n", round * numbers, total, MPI_Wtime() - start);
   return MPI_Finalize();

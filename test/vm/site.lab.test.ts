@@ -103,10 +103,12 @@ describeWith('qemu', 'conda')('A site with NFS', () => {
     ])('a %s writer moves by pre-copy with its memory intact, and a wait goes on', async (name, pages) => {
       const pid = await start(
         'node1',
-        `perl -e 'sleep 9000; print "woken"' & python3 memory.py ${name} 70 ${pages}`,
+        `perl -e 'sleep 9000; print "woken"' & python3 memory.py ${name} 16 ${pages}`,
       );
-      const { bytes, rounds } = JSON.parse((await drvs(`migrate lab ${pid} --to node2 --json`)).stdout);
-      expect({ rounds, isSentOnce: bytes < 100 * 2 ** 20 }).toEqual({
+      const { bytes, rounds } = JSON.parse(
+        (await drvs(`migrate lab ${pid} --to node2 --mode pre-copy --json`)).stdout,
+      );
+      expect({ rounds, isSentOnce: bytes < 30 * 2 ** 20 }).toEqual({
         rounds: 2,
         isSentOnce: name === 'slow',
       });
@@ -144,6 +146,18 @@ describeWith('qemu', 'conda')('A site with NFS', () => {
         ]);
       },
     );
+
+    test('the source restores a lock holder from its pre-copy when the target fails', async () => {
+      const holder = await start('node1', 'python3 locker.py lockf holder reverted');
+      await soon('it has the lock', async () => (await printed(holder)).includes('read'));
+      const runc = '/var/lib/drvs/programs/runc/bin/runc';
+      await site.nodes[1].sh(`mv ${runc} ${runc}.away`);
+      const refusal = await drvs(`migrate lab ${holder} --to node2 --mode pre-copy`).catch((error) => error);
+      await site.nodes[1].sh(`mv ${runc}.away ${runc}`);
+      expect(refusal.stderr).toMatch(/cannot restore.*keeps running on node1/s);
+      await touch('reverted/go');
+      expect(await outputOf(holder)).toBe('locking\nread 0\n');
+    });
 
     // Not by a move, which under emulation can take longer than the cache lasts.
     test.each([

@@ -111,7 +111,7 @@ export class Agent {
   async stopContainers(graceMs: number): Promise<void> {
     await this.parts.supervisor.open({ resumes: false });
     await suspendIfRequested(this.parts.data.path, this.parts.supervisor.all());
-    await this.parts.supervisor.park(graceMs);
+    await this.parts.supervisor.park(graceMs, { isAlone: true });
     await this.#removeGroups();
   }
 

@@ -456,7 +456,14 @@ export const ContainerMethods = {
    */
   'container.update': { params: ContainerSpec, result: z.object({}) },
   /** Ends guests (SIGTERM, then SIGKILL after graceMs), flushes the file system, responds, exits. */
-  'container.stop': { params: z.object({ graceMs: z.number() }), result: z.object({}) },
+  'container.stop': {
+    params: z.object({
+      graceMs: z.number(),
+      /** Only this node is stopping, not the DRVM. */
+      isAlone: z.boolean().optional(),
+    }),
+    result: z.object({}),
+  },
   /** (primary) */
   'process.list': { params: z.object({}), result: z.array(ProcessRow) },
   /** (primary) The programs that users started and that ended last, newest first. */

@@ -121,7 +121,14 @@ class TreeUpload {
     const { size } = await api.put('/drvms/{drvm}/files/content', {
       drvm,
       query: { path: posix.join(this.root, entry.path), mode: entry.mode.toString(8) },
-      bytes: () => Readable.from(this.transfer.withProgress(createReadStream(local), local, stats.size)),
+      bytes: () =>
+        Readable.from(
+          this.transfer.withProgress(
+            createReadStream(local, { highWaterMark: TREE_BATCH_BYTES }),
+            local,
+            stats.size,
+          ),
+        ),
       // A pipe cannot be read a second time.
       retryMs: stats.isFile() ? undefined : 0,
       signal,

@@ -239,6 +239,7 @@ export class ContainerProcess {
     running: Running,
     graceMs: number,
     onStatus: (status: ContainerStatus) => void,
+    isAlone = false,
   ): Promise<void> {
     const { process: identity } = running;
     if (isAlive(identity) && graceMs > 0) {
@@ -250,7 +251,7 @@ export class ContainerProcess {
         // Before it stops it says what it has counted. One that hangs is not waited for twice.
         const counted = link.status().then(onStatus, () => undefined);
         const stopped = link.peer
-          .call('container.stop', { graceMs }, { timeoutMs: limitMs })
+          .call('container.stop', { graceMs, isAlone }, { timeoutMs: limitMs })
           .catch((error) => {
             this.settings.log.warn({ drvm: this.store.drvmId, err: error }, 'container.stop failed');
             signal(identity, 'SIGTERM');

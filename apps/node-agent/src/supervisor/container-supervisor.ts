@@ -189,9 +189,9 @@ export class ContainerSupervisor {
   }
 
   /** Stops the process and leaves what is wanted as it is: the next agent starts it again. */
-  park(graceMs: number): Promise<void> {
+  park(graceMs: number, { isAlone = false } = {}): Promise<void> {
     return this.#queue.run(async () => {
-      await this.#end(graceMs);
+      await this.#end(graceMs, isAlone);
       this.#watch.setState('stopped', 'stopped together with the agent');
     });
   }
@@ -297,11 +297,12 @@ export class ContainerSupervisor {
   }
 
   /** Ends the watch and the process. */
-  async #end(graceMs: number): Promise<void> {
+  async #end(graceMs: number, isAlone = false): Promise<void> {
     await this.#watch.end();
     const running = this.#watch.running ?? this.#process.recorded();
     this.#watch.running = null;
-    if (running) await this.#process.terminate(running, graceMs, (status) => this.#usage.recordLast(status));
+    if (running)
+      await this.#process.terminate(running, graceMs, (status) => this.#usage.recordLast(status), isAlone);
     if (this.store.exists) {
       await this.#watch.cleanUp();
       this.settings.devices.withdraw(this.drvmId, []);

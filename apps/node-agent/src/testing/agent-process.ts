@@ -119,6 +119,13 @@ export class AgentWorld implements AsyncDisposable {
     return join(this.data, 'drvms', drvmId);
   }
 
+  /** As a host does when it shuts down. @returns what starts it again */
+  async shutDown(): Promise<() => void> {
+    await this.kill('SIGTERM');
+    await this.#stopContainers();
+    return () => this.spawn(this.#environment);
+  }
+
   /** What a driver's host half has set up takes an agent to remove. */
   async #stopContainers(): Promise<void> {
     this.spawn(this.#environment, ['stop-containers']);

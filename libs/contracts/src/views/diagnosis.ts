@@ -15,6 +15,7 @@ export const Finding = z.object({
     'redis',
     'backups',
     'images',
+    'pool-capacity',
   ]),
   subject: z.string().describe("A node's name, or `cluster`"),
   status: z.enum(['ok', 'warning', 'failed']),

@@ -48,8 +48,8 @@ export interface DvosContainer {
   status(): ContainerStatus;
   /** Applies a newer spec and ignores an older one. @throws DrvsError, and then nothing was changed */
   update(spec: ContainerSpec): Promise<void>;
-  /** Ends the guests (SIGTERM, after `graceMs` SIGKILL), makes all durable, closes the links. */
-  stop(graceMs: number): Promise<void>;
+  /** Ends the guests (SIGTERM, after `graceMs` SIGKILL), makes all durable, closes the links. @param isAlone the DRVM's other nodes stay */
+  stop(graceMs: number, isAlone?: boolean): Promise<void>;
   /** Runs one of the DrvmMethods on the primary, which may be another container. */
   request<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>>;
   /** `callContainer` on this container. */
@@ -70,9 +70,11 @@ export async function callContainer(
     case 'container.update':
       await container.update(parseParameters(method, params));
       return {};
-    case 'container.stop':
-      await container.stop(parseParameters(method, params).graceMs);
+    case 'container.stop': {
+      const { graceMs, isAlone } = parseParameters(method, params);
+      await container.stop(graceMs, isAlone);
       return {};
+    }
     default:
       return container.request(method, parseParameters(method, params), context);
   }

@@ -171,16 +171,16 @@ export class LinuxContainer implements DvosContainer {
     });
   }
 
-  stop(graceMs: number): Promise<void> {
-    this.#stopping ??= this.#stop(graceMs);
+  stop(graceMs: number, isAlone = false): Promise<void> {
+    this.#stopping ??= this.#stop(graceMs, isAlone);
     return this.#stopping;
   }
 
-  async #stop(graceMs: number): Promise<void> {
+  async #stop(graceMs: number, isAlone: boolean): Promise<void> {
     this.#state = 'stopping';
     this.#publish();
     const { primary } = this.#role;
-    await primary?.stop(graceMs);
+    await primary?.stop(graceMs, isAlone);
     await this.#slice.stop(primary ? 0 : graceMs);
     this.#role.close();
     this.#slice.close();

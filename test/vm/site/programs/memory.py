@@ -7,7 +7,7 @@ expected = bytearray(b'\1') * pages
 memory[::4096] = expected
 print('ready', flush=True)
 while name + '.go' not in os.listdir():
-    for page in random.choices(range(pages), k=per_round):
+    for page in random.choices(range(min(pages, per_round)), k=per_round):
         memory[page * 4096] = expected[page] = (expected[page] + 1) % 256
     time.sleep(0.2)
 print('intact' if memory[::4096] == expected else 'damaged')

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { posix } from 'node:path';
-import { DrvsError, type FileStat, msg, usableDiskGiB } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, type FileStat, msg, usableDiskGiB } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -10,6 +10,8 @@ import type { DrvmRow } from '../state/drvm-view.js';
 
 /** Files travel in pieces of this size, one at a time, so that neither end's memory holds more. */
 const PIECE_BYTES = 1_048_576;
+/** A pool takes them in any order, so the API, the agent and the container can work at the same time. */
+const POOL_WRITES_AT_ONCE = 4;
 const GIB = 1_073_741_824;
 
 const NEW_FILE_MODE = 0o644;
@@ -103,25 +105,13 @@ export class FilesService {
     signal: AbortSignal,
   ): Promise<FileStat> {
     const found = await this.writable(actor, drvm);
-    const limit = diskBytes(found);
-    requireFits(announcedBytes ?? 0, limit, found.name);
+    requireFits(announcedBytes ?? 0, diskBytes(found), found.name);
     const draft = posix.join(posix.dirname(path), `.${posix.basename(path).slice(0, 100)}.${randomUUID()}`);
     await this.#audited(actor, found, 'file.write', { path }, async () => {
       const draftMode = mode ?? (await this.#permissionsOf(found, path));
       const keep = mode === undefined ? 'owner-and-mode' : 'owner';
       try {
-        let size = 0;
-        for await (const piece of inPieces(source)) {
-          signal.throwIfAborted();
-          requireFits(size + piece.length, limit, found.name);
-          await this.primary.call(
-            found,
-            'file.write',
-            { path: draft, offset: size, parents: parents && size === 0, mode: draftMode },
-            { body: piece, signal },
-          );
-          size += piece.length;
-        }
+        await this.#writePieces(found, { path: draft, parents, mode: draftMode }, source, signal);
         await beforeReplace?.();
         await this.primary.call(found, 'file.rename', { from: draft, to: path, keep }, { signal });
       } catch (error) {
@@ -130,6 +120,34 @@ export class FilesService {
       }
     });
     return (await this.primary.call(found, 'file.stat', { path })).result;
+  }
+
+  /** No write is under way when it settles. */
+  async #writePieces(
+    found: DrvmRow,
+    file: { path: string; parents: boolean; mode: number },
+    source: Chunks,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const window = capabilitiesOf(found.dvos).pooledFiles ? POOL_WRITES_AT_ONCE : 1;
+    const writes: Promise<unknown>[] = [];
+    let offset = 0;
+    try {
+      for await (const body of inPieces(source)) {
+        signal.throwIfAborted();
+        requireFits(offset + body.length, diskBytes(found), found.name);
+        const params = { ...file, offset, parents: file.parents && offset === 0 };
+        const write = this.primary.call(found, 'file.write', params, { body, signal });
+        // Its error is thrown in its turn.
+        write.catch(() => {});
+        // The first creates the file.
+        if (writes.push(write) >= window || offset === 0) await writes.shift();
+        offset += body.length;
+      }
+      await Promise.all(writes);
+    } finally {
+      await Promise.allSettled(writes);
+    }
   }
 
   /** What is wrong with the path is left for the write to report. */
@@ -209,7 +227,7 @@ export async function* inPieces(source: Chunks): AsyncGenerator<Uint8Array> {
   for await (let chunk of source) {
     while (bytes + chunk.length >= PIECE_BYTES) {
       const room = PIECE_BYTES - bytes;
-      yield joined([...gathered, chunk.subarray(0, room)]);
+      yield Buffer.concat([...gathered, chunk.subarray(0, room)]);
       isEmpty = false;
       chunk = chunk.subarray(room);
       gathered = [];
@@ -219,9 +237,5 @@ export async function* inPieces(source: Chunks): AsyncGenerator<Uint8Array> {
     gathered.push(chunk);
     bytes += chunk.length;
   }
-  if (bytes > 0 || isEmpty) yield joined(gathered);
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  return new Uint8Array(Buffer.concat(parts));
+  if (bytes > 0 || isEmpty) yield Buffer.concat(gathered);
 }

@@ -11,6 +11,7 @@ import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } 
 import type { Verdict } from './findings.js';
 import { checkImages } from './image-check.js';
 import { agentIsDown, type CheckedNode, checkDownNode, checkNode } from './node-checks.js';
+import { checkPoolCapacity } from './pool-check.js';
 import { checkPorts } from './port-check.js';
 
 const NODES_AT_ONCE = 32;
@@ -42,6 +43,7 @@ export class DiagnosisService {
         certificates: await checkCertificates(tx, Date.now()),
         tls: await checkTls(tx),
         backups: await checkBackups(tx, Date.now()),
+        'pool-capacity': await checkPoolCapacity(tx),
         images: await checkImages(tx, this.links),
       }),
       ...(await this.#ofNodes()),

@@ -53,6 +53,8 @@ export class LiveStates {
       movedAtMs: await readMoves(tx, Date.now() - HOUR_MS),
       changing: await readChanging(tx),
     }));
+    // Not after the measuring: one slow DRVM would make every node's last heartbeat look old.
+    const atMs = Date.now();
     const running = drvms.filter(({ state }) => ASKED_IN.has(state));
     const before = await this.#check(running);
     await delay(this.config.measureMs);
@@ -86,7 +88,7 @@ export class LiveStates {
       this.database.unrestricted,
       drvms.map(({ dvos }) => dvos),
     );
-    return { atMs: Date.now(), nodes, drvms, processes, silent, movedAtMs, busy, switchable, pauseCosts };
+    return { atMs, nodes, drvms, processes, silent, movedAtMs, busy, switchable, pauseCosts };
   }
 
   async #check(

@@ -96,8 +96,8 @@ export class Migrations {
         const failure = this.#settleFailure(task, attempt, outcome);
         move.holdsLocks ||= DrvsError.from(outcome.error).details?.holdsLocks === true;
         // One round bounds the time. If it fails, for lack of room or on an older node, the task moves without it.
-        if (outcome.error instanceof PreCopyFailed && !attempt.isObsolete) {
-          logFailure(`pre-copying task ${task.pid}`)(outcome.error.cause);
+        if (move.mode === 'pre-copy' && mayBeDueToPreCopy(outcome) && !attempt.isObsolete) {
+          logFailure(`pre-copying task ${task.pid}`)(outcome.error);
           move.mode = 'stop-and-copy';
           continue;
         }
@@ -220,6 +220,12 @@ function modeOf({ canPreCopy, memoryBytes }: TaskProfile, wanted: MigrationMode 
 
 class PreCopyFailed extends Error {}
 
+const mayBeDueToPreCopy = ({ kind, error }: Exclude<MoveOutcome, { kind: 'moved' }>): boolean =>
+  error instanceof PreCopyFailed ||
+  (kind === 'stayed' &&
+    !pinnedBy(error) &&
+    ['MigrationFailed', 'InsufficientResources'].includes(DrvsError.from(error).code));
+
 /** @returns the bytes that it has sent */
 async function preCopy({ source, target }: Move, attempt: Attempt, profile: TaskProfile): Promise<number> {
   const parent = randomUUID();
@@ -227,7 +233,7 @@ async function preCopy({ source, target }: Move, attempt: Attempt, profile: Task
     const copying = attempt.call(target, 'migration.preCopy', { source, parent, profile });
     return (await attempt.watch([source, target], copying, parent)).bytes;
   } catch (cause) {
-    throw new PreCopyFailed('its memory could not be copied ahead', { cause });
+    throw new PreCopyFailed(DrvsError.from(cause).message, { cause });
   }
 }
 

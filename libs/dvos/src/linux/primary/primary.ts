@@ -182,12 +182,15 @@ export class Primary {
     return handover;
   }
 
-  async stop(graceMs: number): Promise<void> {
+  /** @param isAlone the tasks of other nodes are left to the next primary */
+  async stop(graceMs: number, isAlone: boolean): Promise<void> {
     const { table, tasks } = this;
     this.isStopping = true;
     await this.suspension.close();
+    const isStopping = ({ index }: Task): boolean =>
+      !isAlone || index === this.peers.self || this.nodes.isStopping(index);
     // In a suspended DRVM, a task that waits to start again waits on.
-    const toEnd = () => (this.suspension.isHolding ? [] : table.alive());
+    const toEnd = () => (this.suspension.isHolding ? [] : table.alive().filter(isStopping));
     const alive = toEnd();
     for (const task of alive) tasks.terminate(task);
     await within(graceMs, Promise.allSettled(alive.map(({ pid }) => tasks.wait(pid, this.signal))));

@@ -51,7 +51,11 @@ export class Tasks {
     else if (signal.action === 'terminate') this.end(task, endingOfSignal(signal.number));
     if (signal.number === SIGKILL) {
       task.isTerminating = true;
-      setTimeout(() => this.end(task, endingOfSignal(SIGKILL)), KILL_TIMEOUT_MS).unref();
+      // On a node that is cut off it still runs, and gets the signal when that returns.
+      setTimeout(
+        () => this.primary.peers.isUp(task.index) && this.end(task, endingOfSignal(SIGKILL)),
+        KILL_TIMEOUT_MS,
+      ).unref();
     }
     return { pid, signal: signal.name };
   }

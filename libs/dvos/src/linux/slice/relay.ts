@@ -1,8 +1,11 @@
 /** Passes bytes between the inits of this node and the primary, without reading them. */
+
 import { once } from 'node:events';
 import { chmodSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
+import { SIGTERM } from '../../abi/signals.js';
 import { logFailure } from '../../driver/log-failure.js';
+import { encodeFrame, Frame } from '../init/frames.js';
 import type { Peers } from './peers.js';
 import { encodeLinkFrame, LinkFrame, type LinkMessage } from './protocol.js';
 
@@ -13,6 +16,7 @@ export class Relay {
   readonly #listeners = new Map<number, Server>();
   readonly #connections = new Map<number, { id: number; socket: Socket }>();
   #lastId = 0;
+  #isTerminating = false;
 
   constructor(
     private readonly peers: Peers,
@@ -51,6 +55,12 @@ export class Relay {
     this.#connections.clear();
   }
 
+  /** For a slice that stops without a primary. Each init gets SIGTERM for its command when it has connected again. */
+  terminateAll(): void {
+    this.#isTerminating = true;
+    this.reset();
+  }
+
   /** The primary takes frames again. */
   resume(): void {
     for (const { socket } of this.#connections.values()) socket.resume();
@@ -67,6 +77,7 @@ export class Relay {
     // A failed socket closes, which is reported below.
     socket.on('error', () => socket.destroy());
     if (this.#connections.has(pid)) return void socket.destroy();
+    if (this.#isTerminating) return void socket.resume().write(encodeFrame(Frame.signal, SIGTERM));
     this.#lastId = (this.#lastId + 1) >>> 0;
     const connection = this.#lastId;
     const primary = this.primaryIndex();

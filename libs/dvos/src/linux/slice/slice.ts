@@ -1,7 +1,7 @@
 /** What every supervisor does for its own node: it opens the slice, runs the tasks that the primary sends, and reports usage. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ContainerSpec, DrvsError, msg, type SliceLayout, type TaskUsage } from '@drvs/contracts';
-import { poll, within } from '@drvs/drvmm-core/async';
+import { Deadline, poll, within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { guestMemoryBytes } from '../../driver/container.js';
 import { logFailure } from '../../driver/log-failure.js';
@@ -108,15 +108,21 @@ export class Slice {
     this.#report();
   }
 
-  /** The primary learns of it from the report, and signals the tasks. */
+  /** The primary learns of it from the report, and signals the tasks. Without a primary, the slice does. */
   async stop(graceMs: number): Promise<void> {
     this.#stopping.abort();
     this.#report();
     const { peers, primaryIndex } = this.o;
-    await poll(() => this.tasks.pids().length === 0 || !peers.isUp(primaryIndex()), {
-      timeoutMs: graceMs,
-      intervalMs: STOP_POLL_MS,
-    });
+    const deadline = new Deadline(graceMs);
+    const until = (isMet: () => boolean): Promise<unknown> =>
+      poll(() => this.tasks.pids().length === 0 || isMet(), {
+        timeoutMs: deadline.remainingMs,
+        intervalMs: STOP_POLL_MS,
+      });
+    await until(() => !peers.isUp(primaryIndex()));
+    if (!peers.isUp(primaryIndex())) this.relay.terminateAll();
+    // An init stays until a primary has its exit status.
+    await until(() => this.#usage.length > 0 && this.#usage.every(({ processes }) => processes <= 1));
     clearInterval(this.#reporter);
     await within(REMOVE_AT_STOP_MS, this.tasks.removeAll()).catch(logFailure('removing the tasks'));
   }

@@ -14,6 +14,7 @@ import { spawn } from 'node:child_process';
 import {
   chmodSync,
   existsSync,
+  lstatSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -23,7 +24,7 @@ import {
   rmSync,
   type Stats,
   statSync,
-  symlinkSync,
+  unlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -102,7 +103,8 @@ export class CheckpointFolder {
   }
 
   get bytes(): number {
-    return statsIn(this.path, this.images).reduce((sum, { size }) => sum + size, 0);
+    const parent = this.hasBegun('restore') ? [join(this.images, 'parent')] : [];
+    return statsIn(this.path, this.images, ...parent).reduce((sum, { size }) => sum + size, 0);
   }
 
   /** When a file of the checkpoint or a log was last written, by the wall clock. */
@@ -160,10 +162,20 @@ export class CheckpointFolder {
     return this.#run('dump', runtime, ['checkpoint', PRE_DUMP], container);
   }
 
-  /** A restore reads the pages that this checkpoint lacks from there. */
-  linkParent(parent: CheckpointFolder): void {
-    if (!this.#has('images/parent'))
-      symlinkSync(relative(this.images, parent.images), join(this.images, 'parent'));
+  /**
+   * A restore reads the pages that this checkpoint lacks from `images/parent`, as a user who cannot enter the folder above.
+   * So they are moved there. @param from by default, where the link leads that a dump has left
+   */
+  takeParent(from?: string): void {
+    const inside = join(this.images, 'parent');
+    const isLinked = lstatSync(inside, { throwIfNoEntry: false })?.isSymbolicLink();
+    const source = isLinked ? realpathSync(inside) : from;
+    if (isLinked) unlinkSync(inside);
+    if (source !== undefined) renameSync(source, inside);
+  }
+
+  get hasParent(): boolean {
+    return this.#has('images/parent');
   }
 
   /** Resolves when the task is restored and held. Its release lets it run. @throws StepFailed */

@@ -171,7 +171,15 @@ export class CheckpointHost {
   async #runtimeWith(environment: CriuEnvironment): Promise<Runtime> {
     return {
       // A restore briefly mounts a task's folders in the root that all tasks share, which would disturb another one.
-      runc: ['unshare', '--mount', await program('runc'), '--root', this.slice.folder.runc],
+      // Where the host's mounts are shared, as under systemd, CRIU cannot restore from private copies of them.
+      runc: [
+        'unshare',
+        '--mount',
+        '--propagation=slave',
+        await program('runc'),
+        '--root',
+        this.slice.folder.runc,
+      ],
       dumpOptions: await runcDumpOptions(),
       environment,
       poolFolder: this.poolFolder,

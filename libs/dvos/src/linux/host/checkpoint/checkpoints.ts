@@ -133,6 +133,7 @@ export class Checkpoints {
         return { isRestored: false };
       }
       if (!folder.isComplete) throw new DrvsError('MigrationFailed', 'it ended while it was being saved');
+      folder.takeParent();
       await this.#restore(id, folder, task, true);
       await this.#release(id, folder, task);
       return { isRestored: true };
@@ -166,10 +167,10 @@ export class Checkpoints {
       const folder = this.host.store.existing(id);
       if (!folder.hasBegun('restore'))
         await unpackState(folder.images, await this.#readKey(), task, stateBytes);
-      if (parent && !folder.hasBegun('restore')) {
+      if (parent && !folder.hasParent) {
         const earlier = this.host.store.existing(parent.id);
         await unpackState(earlier.images, await this.#readKey(), task, parent.stateBytes);
-        folder.linkParent(earlier);
+        folder.takeParent(earlier.images);
       }
       await this.#restore(id, folder, task, false);
       this.#arriving.delete(id);
