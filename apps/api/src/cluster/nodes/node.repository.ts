@@ -44,8 +44,8 @@ export const nodeRepository = {
 
   /** @returns whether it has changed */
   async setWireGuardKey(tx: Writer, id: string, key: string | null): Promise<boolean> {
-    const rows = await tx.$executeRaw`UPDATE node SET wireguard_key = ${key}
-      WHERE id = ${id}::uuid AND wireguard_key IS DISTINCT FROM ${key}`;
+    const rows = await tx.$executeRaw`UPDATE node SET wire_guard_key = ${key}
+      WHERE id = ${id}::uuid AND wire_guard_key IS DISTINCT FROM ${key}`;
     return rows > 0;
   },
 
