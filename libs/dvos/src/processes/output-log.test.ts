@@ -67,7 +67,7 @@ describe('an output log', () => {
       );
       const log = await reopen(1);
       const { length } = bytesOf(await readAll(log));
-      expect(log.end).toBe(Math.max(1, length));
+      expect(log.end).toBe(length);
     });
     await fc.assert(property, { seed: 1, numRuns: 100 });
   });
