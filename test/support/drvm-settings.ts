@@ -32,8 +32,9 @@ export const NOT_SETTINGS = {
   Drvm: list(`id name request linuxNumber state wantedState detail authorityCertificate authorityKey generation homeIndex homeEpoch
     storageVersion adoptedGeneration replicaReport isReleased suspendedAt startRefusedAt stops discardedAtStop awaitsRestore nextSliceIndex createdAt`),
   Slice:
-    list(`id drvmId tenantId nodeId index heldCpuMilli heldMemoryMiB heldDiskGiB heldNetworkMbps heldSince isReleased
-    chargedCpuMilli chargedMemoryMiB chargedHeldCpuMilli chargedHeldMemoryMiB specGeneration termsGeneration appliedGeneration leaving isHome isInStep
+    list(`id drvmId tenantId nodeId pool index heldCpuMilli heldMemoryMiB heldDiskGiB heldNetworkMbps heldSince isReleased
+    chargedCpuMilli chargedMemoryMiB chargedHeldCpuMilli chargedHeldMemoryMiB chargedDiskGiB chargedHeldDiskGiB
+    specGeneration termsGeneration appliedGeneration leaving isHome isInStep
     retiring host port certificate containerState containerDetail containerVersion isStorageLost reportedAt isolation usedCpuMilli
     usedMemoryMiB processes failingCheckpoints idleSince`),
   NewDrvm: list('candidate whenFull dryRun'),

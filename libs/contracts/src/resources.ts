@@ -47,7 +47,10 @@ export const Device = z.object({
 export type Device = z.infer<typeof Device>;
 
 /** A public key, in base64. */
-export const WireGuardKey = z.string().regex(/^[A-Za-z0-9+/]{43}=$/);
+export const WireGuardKey = z
+  .string()
+  .regex(/^[A-Za-z0-9+/]{43}=$/)
+  .meta({ example: `${'A'.repeat(43)}=` });
 
 /** What an agent found on its host, and the share of it that it offers to DRVMs. */
 export const NodeInventory = z.object({
