@@ -1,4 +1,5 @@
 import { existsSync, writeFileSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
 import { expect, jest, test } from '@jest/globals';
 import { describeAsRoot } from '../support/requirements.js';
 import { signalSupervisor, startCounters } from './linux-cluster/failover.js';
@@ -37,6 +38,37 @@ describeAsRoot('A linux DRVM on three nodes', () => {
     await until('the primary misses it', async () =>
       (await tasks())[0].command.includes('waiting for node2'),
     );
+    await signalSupervisor('node2', 'SIGCONT');
+    process.kill(agent, 'SIGCONT');
+    await finish();
+    await untilWhole();
+  });
+
+  async function beginMove() {
+    const [{ pid }] = await tasks();
+    await stack.rest('POST', `drvms/lab/processes/${pid}/migrate`, { to: 'node3' });
+    await until('it moves', async () =>
+      (await tasks()).some(({ state, node }) => state === 'migrating' || node === 'node3'),
+    );
+  }
+
+  test.each([0, 150, 300, 600])('keeps a task whose primary fails %i ms into its move', async (ms) => {
+    const finish = await startCounters(['node2'], `moved-${ms}`);
+    await beginMove();
+    await delay(ms);
+    await signalSupervisor('node1', 'SIGKILL');
+    await finish();
+    await untilWhole();
+  });
+
+  test('keeps a task whose node is cut off during its move', async () => {
+    const finish = await startCounters(['node2'], 'cut');
+    const [{ pid }] = await tasks();
+    await beginMove();
+    const agent = await stopAgent('node2');
+    await signalSupervisor('node2', 'SIGSTOP');
+    await until('the move has ended', async () => (await tasks())[0]?.state !== 'migrating');
+    expect(await tasks()).toMatchObject([{ pid }]);
     await signalSupervisor('node2', 'SIGCONT');
     process.kill(agent, 'SIGCONT');
     await finish();

@@ -18,6 +18,7 @@ export class Attempt implements Disposable {
   readonly identity: TaskIdentity;
   readonly #over = new AbortController();
   readonly #isGone: () => boolean;
+  readonly #disconnections: number;
 
   constructor(
     private readonly primary: Primary,
@@ -25,12 +26,19 @@ export class Attempt implements Disposable {
   ) {
     const { pid, slot, session } = task;
     this.identity = { pid, slot };
-    this.#isGone = () => task.session !== session || task.state === 'ended' || task.state === 'lost';
+    this.#disconnections = task.disconnections;
+    this.#isGone = () =>
+      this.isCutOff || task.session !== session || task.state === 'ended' || task.state === 'lost';
     const end = (): void => this[Symbol.dispose]();
     task.changes.until(this.#isGone, primary.signal, this.#over.signal).then(end, end);
   }
 
-  /** The task has ended or was lost since, or this is no longer the primary. */
+  /** The task's node has stopped responding since. It ends the attempt by itself when it joins again. */
+  get isCutOff(): boolean {
+    return this.task.disconnections !== this.#disconnections;
+  }
+
+  /** The task has ended, was lost or was cut off since, or this is no longer the primary. */
   get isObsolete(): boolean {
     return this.#isGone() || this.primary.signal.aborted;
   }
@@ -76,8 +84,9 @@ export class Attempt implements Disposable {
 
   /** Never throws: a node that cannot be reached does the same when it joins again. */
   async discard(index: number, withTask: boolean): Promise<void> {
-    const { peers } = this.primary;
-    if (!peers.isUp(index)) return;
+    const { peers, signal } = this.primary;
+    const isLeftToJoin = signal.aborted || (this.isCutOff && index === this.task.index);
+    if (!peers.isUp(index) || isLeftToJoin) return;
     const discarding = callPeer(peers, index, 'migration.discard', { id: this.id, withTask }, NO_TIMEOUT);
     await within(
       DISCARD_WAIT_MS,

@@ -81,6 +81,7 @@ export class Migrations {
     }
     if (task.index === target)
       throw new DrvsError('InvalidInput', msg`process ${pid} is already on that node`, { field: 'to' });
+    if (!this.primary.nodes.hasJoined(task.index)) throw this.primary.peers.unreachable(task.index);
     this.primary.nodes.require(target);
   }
 
@@ -122,7 +123,7 @@ export class Migrations {
   }
 
   #steps(move: Move, attempt: Attempt): MoveSteps {
-    const { tasks, freeze } = this.primary;
+    const { tasks, freeze, table } = this.primary;
     const { turns } = this;
     const { task, source, target } = move;
     let [pausedAtMs, isCommitted] = [0, false];
@@ -154,7 +155,15 @@ export class Migrations {
       async commit() {
         attempt.requireCurrent();
         tasks.commitMove(task);
-        isCommitted = true;
+        try {
+          await table.save(task);
+        } catch (error) {
+          // Committing again exchanges the two nodes back.
+          if (!attempt.isObsolete) tasks.commitMove(task);
+          throw error;
+        } finally {
+          isCommitted = task.index === target;
+        }
       },
       async release() {
         await attempt.call(target, 'migration.release', {});
@@ -189,6 +198,15 @@ export class Migrations {
           ? `${DrvsError.from(outcome.cause).message}; then `
           : '';
       tasks.lose(task, `migration failed: ${cause}on ${record.node}, ${error.message}`);
+    }
+    if (attempt.isCutOff && task.state === 'running') {
+      return new DrvsError(
+        'MigrationFailed',
+        msg`the link to ${record.node} was lost while process ${pid} migrated`,
+        {
+          hint: 'It continues there if that node returns. See `drvs ps`.',
+        },
+      );
     }
     const reason = record.lost ?? record.ending?.reason;
     if (record.ending && !reason) throw alreadyExited(task);

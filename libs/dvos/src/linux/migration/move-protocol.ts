@@ -21,7 +21,7 @@ export interface MoveSteps {
   transfer(): Promise<void>;
   /** The source confirms that its copy has ended, and has not run since it was saved. */
   retire(): Promise<void>;
-  /** Makes it a task of the target. Both nodes are on durable record already, in case the primary fails. */
+  /** Makes it a task of the target, durably: a later primary continues the copy on the node that the record names. */
   commit(): Promise<void>;
   /** The target lets the task run. */
   release(): Promise<void>;

@@ -56,8 +56,9 @@ export class SliceMigration {
       for (const attempt of this.#attempts.values())
         if (attempt.task.pid === pid) await this.#discard(attempt);
     };
-    this.slice.onJoin = async (staysFrozen) => {
-      for (const attempt of this.#attempts.values()) if (!attempt.isDiscarded) await this.#abandon(attempt);
+    this.slice.onJoin = async (staysFrozen, resume) => {
+      for (const attempt of this.#attempts.values())
+        if (!attempt.isDiscarded) await this.#abandon(attempt, resume.includes(attempt.task.pid));
       if (this.#frozenFor !== undefined && !staysFrozen) await this.#thaw(this.#frozenFor);
     };
     this.#serveMoves();
@@ -67,12 +68,15 @@ export class SliceMigration {
   }
 
   /** The primary that began it cannot finish it. */
-  async #abandon(attempt: Attempt): Promise<void> {
+  async #abandon(attempt: Attempt, mayResume: boolean): Promise<void> {
     const { tasks } = this.slice;
     const { pid } = attempt.task;
-    if (attempt.isHeld) return void (await tasks.remove(pid));
+    // Other slices thaw their tasks without waiting for this one to take its locks back.
+    const hasFreedLocks = attempt.profile !== undefined && this.#frozenFor === pid;
+    if (attempt.isHeld && (!mayResume || hasFreedLocks)) return void (await tasks.remove(pid));
     try {
       if (attempt.profile) await this.#revert(attempt);
+      else if (attempt.isHeld) await this.#release(attempt);
       await this.#discard(attempt);
       await tasks.listen(pid);
     } catch (error) {
@@ -112,14 +116,7 @@ export class SliceMigration {
       this.#track(this.#known(id), () => agent('checkpoint.retire', { id })),
     );
     servePeers(peers, 'migration.restore', ({ id }) => this.#restore(this.#known(id)));
-    servePeers(peers, 'migration.release', async ({ id }) => {
-      const attempt = this.#known(id);
-      await this.#track(attempt, () =>
-        this.#persist(attempt, () => agent('checkpoint.release', { id, task: attempt.task })),
-      );
-      attempt.isHeld = false;
-      return {};
-    });
+    servePeers(peers, 'migration.release', ({ id }) => this.#release(this.#known(id)));
     servePeers(peers, 'migration.progress', ({ id }, _from, { signal }) =>
       agent('checkpoint.progress', { id }, { signal }),
     );
@@ -290,6 +287,15 @@ export class SliceMigration {
     const { task, parent } = attempt;
     const params = { ...stateOf(attempt), task, parent: parent && stateOf(parent) };
     return this.#track(attempt, () => this.agent('checkpoint.restore', params));
+  }
+
+  async #release(attempt: Attempt): Promise<Record<string, never>> {
+    const { id, task } = attempt;
+    await this.#track(attempt, () =>
+      this.#persist(attempt, () => this.agent('checkpoint.release', { id, task })),
+    );
+    attempt.isHeld = false;
+    return {};
   }
 
   /** The target's request for the dump may still be on its way, and must not end the task afterwards. */

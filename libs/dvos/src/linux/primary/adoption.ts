@@ -7,10 +7,10 @@ import type { Task, TaskHandlers } from './task.js';
 
 const PRIMARY_LOST = 'node lost: the DRVM’s primary was restarted or replaced';
 
-/** For a task without a session. One that was moving is lost: nobody knows which of its two copies has run last. */
+/** For a task without a session. */
 export function adopt({ o, tasks, streams }: Primary, task: Task): void {
-  const { suspended, lost, target, attached } = task.record;
-  if (o.isStorageOnly || suspended || lost !== undefined || target !== undefined) {
+  const { suspended, lost, target, isMoveResumable, attached } = task.record;
+  if (o.isStorageOnly || suspended || lost !== undefined || (target !== undefined && !isMoveResumable)) {
     tasks.lose(task, PRIMARY_LOST);
   } else if (task.state === 'starting') {
     task.state = 'running';

@@ -88,7 +88,13 @@ export class Nodes {
   async #join(index: number, member: Member, isCurrent: () => boolean): Promise<void> {
     const { peers, table, tasks, claim, files, freeze, signal } = this.primary;
     const kept = table.alive().filter((task) => task.index === index && task.state !== 'lost');
-    const params = { claim, keep: kept.map(({ pid }) => pid), staysFrozen: freeze.isInForce };
+    const moving = kept.filter(({ state, record }) => state === 'running' && record.target !== undefined);
+    const params = {
+      claim,
+      keep: kept.map(({ pid }) => pid),
+      resume: moving.map(({ pid }) => pid),
+      staysFrozen: freeze.isInForce,
+    };
     const { pids, proof, report } = await callPeer(peers, index, 'slice.join', params, {
       ...NO_TIMEOUT,
       signal,
@@ -97,6 +103,10 @@ export class Nodes {
     member.report = report;
     for (const task of kept.filter((each) => each.index === index && !pids.includes(each.pid)))
       tasks.lose(task, `node lost: the slice on ${peers.nameOf(index)} has failed or was restarted`);
+    for (const task of moving.filter(({ state }) => state === 'running')) {
+      task.record.target = undefined;
+      table.saveLater(task);
+    }
     if (proof !== null) await files.verifyProof(proof, peers.nameOf(index));
     member.isAdmitted = true;
     await within(HOSTS_WAIT_MS, this.#sendHosts());

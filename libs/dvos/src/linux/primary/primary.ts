@@ -137,7 +137,8 @@ export class Primary {
     const hasStopped = this.nodes.isStopping(index);
     this.nodes.left(index);
     for (const task of this.table.alive().filter((each) => each.index === index)) {
-      if (task.state === 'running' && !hasStopped) this.links.disconnect(task);
+      const isMoving = task.state === 'migrating' && task.record.target !== undefined;
+      if ((task.state === 'running' || isMoving) && !hasStopped) this.tasks.cutOff(task);
       else this.tasks.lose(task, reason);
     }
     this.nodes.routeLater();

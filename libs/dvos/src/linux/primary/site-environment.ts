@@ -1,6 +1,8 @@
 /** Defaults that depend on where and when a task starts. They are not stored with its command, whose own variables win. */
+
 import { TASK_NETWORK } from '@drvs/contracts';
 import { slotsOf } from '../init/settings.js';
+import { variablePairs } from './image-environment.js';
 import type { NodeLoad } from './placement.js';
 
 /**
@@ -40,9 +42,7 @@ export function withDeviceEnvironment(
   variables: readonly string[] | undefined,
   own: Readonly<Record<string, string>>,
 ): Record<string, string> {
-  const added: Record<string, string> = Object.fromEntries(
-    (variables ?? []).map((text) => text.split(/=(.*)/s)),
-  );
+  const added = Object.fromEntries(variablePairs(variables));
   const paths = [own.LD_LIBRARY_PATH, added.LD_LIBRARY_PATH].filter(Boolean);
   return { ...added, ...own, ...(paths.length > 0 && { LD_LIBRARY_PATH: paths.join(':') }) };
 }

@@ -52,6 +52,8 @@ export class Task {
   cpus: number | null = null;
   /** Consecutive reports in which its node did not list it as running. */
   missedReports = 0;
+  /** How often the link to its node has broken. That ends a move or a checkpoint in progress. */
+  disconnections = 0;
   /** While it is lost: by node, the pids of it and its descendants that may still run there. */
   readonly suspects = new Map<number, number[]>();
   /** It was asked to end, so it does not start again. */

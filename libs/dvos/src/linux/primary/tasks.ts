@@ -257,21 +257,28 @@ export class Tasks {
   /** From now on a copy may exist on `target`. Call `finishMove` in the end, also after a failure. */
   async beginMove(task: Task, target: number): Promise<void> {
     task.state = 'migrating';
-    task.record.target = target;
+    Object.assign(task.record, { target, isMoveResumable: true });
     await this.primary.table.save(task);
   }
 
-  /** Makes it a task of the target. It need not be durable first: a later primary suspects a copy on both nodes. */
+  /** Makes it a task of the target. Store that before it runs there. */
   commitMove(task: Task): void {
     const { record, index: source } = task;
-    const { table, peers, nodes } = this.primary;
+    const { peers, nodes } = this.primary;
     if (task.state !== 'migrating' || record.target === undefined)
       throw new DrvsError('StateConflict', msg`process ${task.pid} has ended or was lost while it migrated`);
     // The source stays on record until `finishMove`: the stopped original may still be there.
     Object.assign(record, { index: record.target, node: peers.nameOf(record.target), target: source });
     task.settleUsage();
     void nodes.route();
-    table.saveLater(task);
+  }
+
+  /** Its node does not respond. It may run on there, and that node finishes its move when it joins again. */
+  cutOff(task: Task): void {
+    task.state = 'running';
+    task.disconnections++;
+    this.primary.links.disconnect(task);
+    task.changes.notify();
   }
 
   /** Ends a move, committed or not. The copy on the other node must be gone, or unable to run. */

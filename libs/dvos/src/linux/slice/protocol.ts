@@ -25,7 +25,13 @@ const PeerMethods = {
   ...MigrationMethods,
   /** The primary takes charge of a slice. The response comes when every task but `keep` is gone there. */
   'slice.join': {
-    params: z.object({ claim: Claim, keep: z.array(z.int()), staysFrozen: z.boolean().optional() }),
+    params: z.object({
+      claim: Claim,
+      keep: z.array(z.int()),
+      /** Those of `keep` whose move was interrupted. They continue on this slice. */
+      resume: z.array(z.int()).optional(),
+      staysFrozen: z.boolean().optional(),
+    }),
     result: z.object({ pids: z.array(z.int()), proof: z.string().nullable(), report: SliceReport }),
   },
   /** Why the primary gives the slice no tasks; null when it does. */

@@ -40,7 +40,7 @@ export class Slice {
   /** Why the primary gives it no tasks; null when it does, and undefined until the primary has decided. */
   refusal: string | null | undefined;
   /** Ends the work that an earlier session with a primary has left unfinished. */
-  onJoin: (staysFrozen: boolean) => Promise<void> = async () => {};
+  onJoin: (staysFrozen: boolean, resume: readonly number[]) => Promise<void> = async () => {};
   #usage: readonly TaskUsage[] = [];
   #opened: { layout: SliceLayout; files: PoolFiles } | null = null;
   #measuring: Promise<TaskUsage[] | null> | null = null;
@@ -134,16 +134,20 @@ export class Slice {
   #serve(): void {
     const { peers, agent } = this.o;
     const done = (work: unknown) => Promise.resolve(work).then(() => ({}));
-    servePeers(peers, 'slice.join', async ({ claim, keep, staysFrozen = false }, from, { signal }) => {
-      this.o.follow(claim);
-      this.relay.reset();
-      await this.#changes.until(() => this.isOpen, signal);
-      this.#requirePrimary(from);
-      await this.tasks.removeAll(keep);
-      await this.onJoin(staysFrozen);
-      const proof = from === peers.self ? null : await this.files.offerProof();
-      return { pids: this.tasks.pids(), proof, report: this.#reportOf(null) };
-    });
+    servePeers(
+      peers,
+      'slice.join',
+      async ({ claim, keep, resume = [], staysFrozen = false }, from, { signal }) => {
+        this.o.follow(claim);
+        this.relay.reset();
+        await this.#changes.until(() => this.isOpen, signal);
+        this.#requirePrimary(from);
+        await this.tasks.removeAll(keep);
+        await this.onJoin(staysFrozen, resume);
+        const proof = from === peers.self ? null : await this.files.offerProof();
+        return { pids: this.tasks.pids(), proof, report: this.#reportOf(null) };
+      },
+    );
     servePeers(peers, 'slice.admit', async ({ refusal }) => {
       this.refusal = refusal;
       return {};

@@ -22,6 +22,8 @@ export const TaskRecord = z.object({
   node: z.string(),
   /** The node that it is migrating to, where a copy of it may exist. */
   target: z.int().optional(),
+  /** With `target`: only the copy on `index` can have run since the move began. Release 0.2.0 did not ensure that. */
+  isMoveResumable: z.boolean().optional(),
   /** As `ps` shows it. */
   command: z.string(),
   startedAt: z.number(),
