@@ -1,13 +1,13 @@
 import { readdirSync } from 'node:fs';
 
-/** Imports go one way: apps -> libs/dvos -> libs/drvmm-core -> libs/contracts; libs/policy, libs/client and libs/input -> libs/contracts; apps never import each other. */
+/** Imports go one way: apps -> libs/dvos -> libs/drvmm-core, libs/policy -> libs/contracts; libs/client and libs/input -> libs/contracts; apps never import each other. */
 const mayImport = {
   'libs/contracts': [],
   'libs/input': ['contracts'],
   'libs/policy': ['contracts'],
   'libs/client': ['contracts'],
   'libs/drvmm-core': ['contracts'],
-  'libs/dvos': ['contracts', 'drvmm-core'],
+  'libs/dvos': ['contracts', 'drvmm-core', 'policy'],
 };
 const libraries = ['contracts', 'input', 'policy', 'drvmm-core', 'dvos', 'client'];
 
@@ -51,6 +51,7 @@ const apiLayers = {
   backups: ['api', 'steps', 'control-plane', 'repository'],
   drvms: [
     'ports',
+    'job-queue',
     'consoles',
     'images',
     'files',

@@ -26,7 +26,7 @@ export const apps = {
       loader: 'libs/dvos/src/loader/main.ts',
       'image-converter': 'libs/dvos/src/host/images/converter/main.ts',
     },
-    libraries: ['client', 'contracts', 'drvmm-core', 'dvos', 'input'],
+    libraries: ['client', 'contracts', 'drvmm-core', 'dvos', 'input', 'policy'],
   },
   'apps/cli': {
     programs: { main: 'apps/cli/src/main.ts', supervisor: 'apps/cli/src/stack/supervisor-main.ts' },
@@ -36,7 +36,7 @@ export const apps = {
   },
   'test/bench': {
     programs: { main: 'test/bench/support/container-code.ts' },
-    libraries: ['contracts', 'drvmm-core', 'dvos'],
+    libraries: ['contracts', 'drvmm-core', 'dvos', 'policy'],
   },
 };
 

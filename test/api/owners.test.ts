@@ -230,6 +230,7 @@ describe('the permission matrix', () => {
         pid: 1,
         pids: 1,
         run: 1,
+        job: 1,
         console: 1,
         offset: 0,
         path: '/a',

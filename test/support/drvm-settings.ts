@@ -36,7 +36,7 @@ export const NOT_SETTINGS = {
     chargedCpuMilli chargedMemoryMiB chargedHeldCpuMilli chargedHeldMemoryMiB chargedDiskGiB chargedHeldDiskGiB
     specGeneration termsGeneration appliedGeneration leaving isHome isInStep
     retiring host port certificate containerState containerDetail containerVersion isStorageLost reportedAt isolation usedCpuMilli
-    usedMemoryMiB processes failingCheckpoints idleSince`),
+    usedMemoryMiB processes failingCheckpoints activeJobs waitingJobs idleSince`),
   NewDrvm: list('candidate whenFull dryRun'),
   // A seat and its deliveries belong to a course, and stay with the original.
   tables:

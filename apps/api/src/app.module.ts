@@ -8,6 +8,7 @@ import { ConsolesModule } from './drvms/consoles/consoles.module.js';
 import { DevicesModule } from './drvms/devices/devices.module.js';
 import { FilesModule } from './drvms/files/files.module.js';
 import { ImagesModule } from './drvms/images/images.module.js';
+import { JobQueueModule } from './drvms/job-queue/job-queue.module.js';
 import { LeasesModule } from './drvms/leases/leases.module.js';
 import { DrvmsModule } from './drvms/lifecycle/drvms.module.js';
 import { PortsModule } from './drvms/ports/ports.module.js';
@@ -102,6 +103,7 @@ export class AppModule {
         ConsolesModule,
         PortsModule,
         FilesModule,
+        JobQueueModule,
         BackupsModule,
         ImagesModule,
         PlansModule,

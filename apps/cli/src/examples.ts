@@ -136,6 +136,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   kill: ['drvs kill aula 12 INT'],
   migrate: ['drvs migrate aula 12 --to node3'],
   logs: ['drvs logs aula 12 --follow'],
+  'job submit': ['drvs job submit lab job.sh', 'drvs job submit lab job.sh --mem=2G --array=1-30 --wait'],
   runs: ['drvs runs aula --limit 5'],
   output: ['drvs output aula', 'drvs output aula 3'],
   cp: [

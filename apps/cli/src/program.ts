@@ -18,6 +18,7 @@ import { registerEvent } from './commands/event.js';
 import { registerGroup } from './commands/group.js';
 import { registerImage } from './commands/image.js';
 import { registerInventory } from './commands/inventory.js';
+import { registerJob } from './commands/job.js';
 import { registerLoan } from './commands/loan.js';
 import { registerLogin } from './commands/login.js';
 import { registerNode } from './commands/node.js';
@@ -85,6 +86,7 @@ export function buildProgram(shell: Shell): Command {
   registerRun(program, shell);
   registerProcess(program, shell);
   registerRuns(program, shell);
+  registerJob(program, shell);
   registerBatch(program, shell);
   registerConsole(program, shell);
   registerPortForward(program, shell);

@@ -10,6 +10,7 @@ import {
   SiteAccess,
 } from './container-control.js';
 import { ImageMethods } from './images.js';
+import { JobCounts } from './job-queue.js';
 import { NodeCheck } from './node-check.js';
 import { StoredCopy } from './quarantine.js';
 import { FIRST_RELEASE, isVersion } from './releases.js';
@@ -94,6 +95,7 @@ export const ContainerState = z.object({
   replicaError: z.string().optional(),
   /** As in `container.status`. */
   failingCheckpoints: z.int32().min(0).optional(),
+  jobs: JobCounts.optional(),
 });
 export type ContainerState = z.infer<typeof ContainerState>;
 

@@ -3,6 +3,7 @@ import { Attach, AttachmentMethods } from './attachment.js';
 import { ArchiveMethods } from './backups.js';
 import { DvosKind } from './dvos.js';
 import { FileTreeMethods } from './file-tree.js';
+import { JobCounts, JobMethods } from './job-queue.js';
 import { LinuxSpec } from './linux.js';
 import { PortMethods } from './port-forward.js';
 import { ResourceAmounts, WireGuardKey } from './resources.js';
@@ -215,6 +216,8 @@ export const ProcessRow = z.object({
   exitCode: z.int().nullable(),
   signal: z.string().nullable(),
   pinned: z.string().optional().describe('Why it cannot be migrated; absent if it can'),
+  job: z.int().optional().describe('The number of the job that it belongs to'),
+  reservedBytes: z.number().optional().describe('The memory that its job holds for it'),
   checkpoints: z
     .object({
       everySeconds: z.int(),
@@ -234,6 +237,10 @@ export const ProcessRow = z.object({
     .describe('Absent unless the process is replicated'),
 });
 export type ProcessRow = z.infer<typeof ProcessRow>;
+
+/** The memory that a slice must have for it. */
+export const committedBytes = (row: Pick<ProcessRow, 'memoryBytes' | 'reservedBytes'>): number =>
+  row.reservedBytes ?? row.memoryBytes;
 
 export const StartProcess = z.object({
   /** A path inside the DRVM; for native programs, also a command in the PATH. */
@@ -267,6 +274,10 @@ export const StartProcess = z.object({
     description:
       'In a linux DRVM: save the task this often, and resume it from its last checkpoint if its node is lost.',
   }),
+  cpus: z.int().min(1).max(65_536).optional().meta({
+    description: 'In a linux DRVM: wait in its job queue for this many CPUs, and use no more.',
+  }),
+  memoryMiB: z.int32().min(1).optional().meta({ description: 'The same for memory.' }),
   attach: Attach.optional(),
   temporaryFiles: z.array(z.string().max(4096)).max(2).optional().meta({
     description: 'Of `program` and `stdinPath`, those to remove once the process no longer needs them.',
@@ -406,6 +417,7 @@ export const ContainerMethods = {
       resumeRefusal: ResumeRefusal.optional(),
       /** From the primary: the tasks whose periodic checkpoints have never succeeded, or keep failing. */
       failingCheckpoints: z.int().optional(),
+      jobs: JobCounts.optional(),
       /** Why this primary has started without the programs of its image. */
       resumeLoss: z.string().optional(),
       /** Reported by the primary of a DRVM whose files may use the disk of all slices. */
@@ -469,7 +481,10 @@ export const ContainerMethods = {
   /** (primary) The programs that users started and that ended last, newest first. */
   'process.listEnded': { params: z.object({ limit: z.int().min(1) }), result: z.array(ProcessRow) },
   /** (primary) Starts a program that is in the file system. */
-  'process.start': { params: StartProcess, result: z.object({ pid: z.int(), node: z.string() }) },
+  'process.start': {
+    params: StartProcess.extend({ user: z.string().optional() }),
+    result: z.object({ pid: z.int(), node: z.string() }),
+  },
   /** (primary) `signal` is a name (SIGTERM or TERM) or a number. */
   'process.kill': {
     params: z.object({ pid: z.int(), signal: z.string().default('SIGTERM') }),
@@ -575,6 +590,7 @@ export const ContainerMethods = {
     result: z.object({ isAwaited: z.boolean() }),
   },
   ...PortMethods,
+  ...JobMethods,
   ...FileTreeMethods,
   'file.stat': { params: z.object({ path: z.string() }), result: FileStat },
   'file.list': { params: z.object({ path: z.string() }), result: z.array(FileStat) },
@@ -622,6 +638,8 @@ export const ContainerEvent = z.object({
     'process.migration-failed',
     /** For the API alone, which responds with `memory.answer`. Data: `id`, and the `bytes` that the process wants. */
     'memory.wanted',
+    /** For the API alone, which mails its text. Data: `user` and `subject`. */
+    'job.mail',
     'peer.lost',
     'peer.back',
     'system.restarted',

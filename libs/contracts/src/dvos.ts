@@ -56,6 +56,8 @@ export interface DvosCapabilities {
   readonly suspension: boolean;
   /** The API records each program that a user starts, with its output. */
   readonly runHistory: boolean;
+  /** It has a queue that takes Slurm's scripts. */
+  readonly slurmJobs?: boolean;
   /**
    * Its programs run on the host's kernel. They are commands in a PATH, scripts or executables; a department needs permission
    * for the kind; and its nodes need the trait `dvos:KIND` and one architecture.
@@ -73,6 +75,7 @@ export interface DvosCapabilities {
 
 const WASM_SYSTEM = {
   nativePrograms: false,
+  slurmJobs: false,
   pooledFiles: false,
   spreadFiles: false,
   filesRoot: '/',
@@ -151,6 +154,7 @@ export const DVOS_CAPABILITIES = {
     deviceMoves: false,
     suspension: true,
     portForwarding: true,
+    slurmJobs: true,
     runHistory: true,
   },
 } as const satisfies Record<string, DvosCapabilities>;
@@ -177,6 +181,7 @@ const FEATURE_NAMES = {
   deviceMoves: 'device moves',
   portForwarding: 'port forwarding',
   suspension: 'suspension',
+  slurmJobs: 'Slurm jobs',
 } as const;
 export type DvosFeature = keyof typeof FEATURE_NAMES;
 

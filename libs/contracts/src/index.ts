@@ -10,6 +10,7 @@ export * from './errors.js';
 export * from './event-data.js';
 export * from './file-tree.js';
 export * from './images.js';
+export * from './job-queue.js';
 export * from './jobs.js';
 export * from './linux.js';
 export * from './linux-checkpoint.js';

@@ -75,7 +75,7 @@ export const CheckpointServices = {
       /** The task's latest pre-dump. Only the pages that were written since are saved. */
       parent: z.uuid().optional(),
     }),
-    result: z.object({ files: z.array(CheckpointFile) }),
+    result: z.object({ holdsLocks: z.boolean().optional(), files: z.array(CheckpointFile) }),
   },
   /** Source: ends the frozen task. It fails if the task has run since it was saved. */
   'checkpoint.retire': { params: Checkpoint, result: Done },

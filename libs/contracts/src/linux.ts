@@ -45,7 +45,15 @@ const Slot = z
   .max(MAX_TASKS - 1);
 const Pid = z.int().min(1);
 
-export const TaskIdentity = z.object({ pid: Pid, slot: Slot });
+/** What a job holds for one of its tasks, which is limited to that. `gpus` are keys of devices. */
+export const Reservation = z.object({
+  cpus: z.int().min(1).max(65_536),
+  memoryMiB: z.int32().min(1),
+  gpus: z.array(z.string().max(300)).max(64),
+});
+export type Reservation = z.infer<typeof Reservation>;
+
+export const TaskIdentity = z.object({ pid: Pid, slot: Slot, reservation: Reservation.optional() });
 export type TaskIdentity = z.infer<typeof TaskIdentity>;
 
 /** Reserved for benchmarks (RFC 2544), so no site routes it. */

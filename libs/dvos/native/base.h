@@ -55,3 +55,5 @@ int init_main(void);
 int on_main(char **arguments);
 int remote_shell_main(char **arguments);
 int query_main(const char *name, char **arguments);
+int slurm_main(const char *name, char **arguments);
+int actions_main(char **words);

@@ -4,6 +4,8 @@
  */
 #include "init.h"
 
+#include <sys/ioctl.h>
+
 typedef struct {
   int fd;
   Buffer outgoing;
@@ -41,6 +43,7 @@ bool caller_fetch_command(const Command *command, Buffer *body) {
 }
 
 bool caller_exists(void) { return exists; }
+bool caller_is_closed(void) { return is_closed; }
 size_t caller_room(int stream) { return connections[stream].outgoing.length == 0 ? MAX_DATA_BYTES : 0; }
 
 void caller_send(int stream, const uint8_t *bytes, size_t length) {
@@ -85,10 +88,16 @@ static void read_input(void *unused) {
 
 static void read_control(void *unused) {
   (void)unused;
+  static struct winsize size;
+  static size_t size_left;
   uint8_t byte;
   ssize_t count = read(connections[CALLER_CONTROL].fd, &byte, 1);
   if (is_closed || is_transient(count)) return;
   if (count <= 0) command_hang_up();
+  else if (size_left > 0) {
+    ((uint8_t *)&size)[sizeof size - size_left] = byte;
+    if (--size_left == 0) streams_resize(size.ws_row, size.ws_col);
+  } else if (byte == CONTROL_RESIZE) size_left = sizeof size;
   else if (byte == CONTROL_CLOSE + STDOUT || byte == CONTROL_CLOSE + STDERR) finish_output(byte - CONTROL_CLOSE);
   else command_signal(byte);
 }

@@ -11,7 +11,7 @@ enum { GRACE_MS = 1000 };
 static enum { WAITING, RUNNING, GRACE, DRAINING, ENDED } phase;
 static pid_t pid;
 static int status, signal_fd;
-static bool is_stopped, has_children;
+static bool is_stopped, has_children, is_terminating;
 static int64_t grace_end_ms;
 /* The child writes errno here if it cannot execute the command. */
 static int report_fd = -1;
@@ -23,6 +23,7 @@ void command_open(void) {
 }
 
 bool command_is_started(void) { return phase != WAITING; }
+int command_status(void) { return phase == ENDED ? status : -1; }
 
 static void report_execution(int error) { link_send(FRAME_EXECUTED, execute_error = error, NULL, 0); }
 
@@ -77,8 +78,10 @@ static void signal_all(int number) {
 void command_signal(int number) {
   if (number == SIGKILL) caller_close();
   if (phase != RUNNING && phase != GRACE) return;
-  if (number == SIGKILL || number == SIGSTOP || number == SIGCONT) signal_all(number);
-  else signal_group(number);
+  is_terminating |= number == (SIGNAL_ALL | SIGTERM);
+  if (number & SIGNAL_ALL || number == SIGKILL || number == SIGSTOP || number == SIGCONT) signal_all(number & 0xff);
+  else if (!(number & SIGNAL_COMMAND)) signal_group(number);
+  else if (phase == RUNNING) kill(pid, number & 0xff);
 }
 
 /* Both the primary and a closed connection may report that the caller is gone. */
@@ -125,6 +128,7 @@ void command_watch(void) {
   loop_watch(report_fd, POLLIN, read_report, NULL);
   loop_watch(signal_fd, POLLIN, reap, NULL);
   if (phase == GRACE) {
+    if (has_children && is_terminating) return;
     if (has_children && now_ms() < grace_end_ms) return loop_wake_at(grace_end_ms);
     if (has_children) signal_all(SIGKILL);
     phase = DRAINING;

@@ -32,6 +32,8 @@ void command_open(void);
 void command_watch(void);
 void command_start(const uint8_t *body, size_t length);
 bool command_is_started(void);
+/* That of wait(2), or -1 until it has ended. */
+int command_status(void);
 void command_signal(int number);
 void command_hang_up(void);
 void command_report_again(void);
@@ -58,6 +60,7 @@ bool streams_drain(void);
 void caller_open(const Command *command);
 void caller_watch(void);
 bool caller_exists(void);
+bool caller_is_closed(void);
 size_t caller_room(int stream);
 void caller_send(int stream, const uint8_t *bytes, size_t length);
 bool caller_finish(void);

@@ -3,8 +3,8 @@
 
 #include <time.h>
 
-/* Two for each channel, and a few more. */
-enum { MAX_WATCHES = 1280 };
+/* Three for each rank of a step, and a few more. */
+enum { MAX_WATCHES = 3200 };
 
 static struct pollfd watched[MAX_WATCHES];
 static struct {

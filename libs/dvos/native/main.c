@@ -50,5 +50,7 @@ int main(int count, char **arguments) {
   if (strcmp(name, "drvs-init") == 0) return init_main();
   if (strcmp(name, "on") == 0) return on_main(arguments + 1);
   if (strcmp(name, "on-ssh") == 0) return remote_shell_main(arguments + 1);
-  return query_main(name, arguments + 1);
+  if (strcmp(name, "nodes") == 0 || strcmp(name, "tasks") == 0) return query_main(name, arguments + 1);
+  if (strcmp(name, "drvs-job") == 0) return actions_main(arguments + 1);
+  return slurm_main(name, arguments + 1);
 }

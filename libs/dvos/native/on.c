@@ -1,8 +1,9 @@
 /*
  * `on`: asks the primary to start a task, and stands in for it. The task connects back (protocol.h), and gets its command
  * and streams from here. The exit status comes from the primary, which also knows when the task is lost.
+ * Within a job, the step server of a running task takes the place of both (step-server.c).
  */
-#include "request.h"
+#include "job.h"
 
 #include <limits.h>
 #include <netinet/in.h>
@@ -33,6 +34,7 @@ static int listener, signal_fd, strangers[MAX_STRANGERS], connections[CALLER_CON
 static Pump pumps[CALLER_CONNECTIONS];
 static Request request;
 static int last_signal;
+static bool is_console;
 
 static void send_control(uint8_t byte) { buffer_append(&pumps[CALLER_CONTROL].bytes, &byte, 1); }
 
@@ -125,14 +127,22 @@ static void flush_control(void) {
 }
 
 /* A shell leaves a loop at Ctrl-C only if the command died of the signal. */
-static _Noreturn void die_of(int number) {
+void die_of(int number) {
   sigset_t set;
   sigemptyset(&set);
   sigaddset(&set, number);
   setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+  signal(number, SIG_DFL);
   raise(number);
   sigprocmask(SIG_UNBLOCK, &set, NULL);
   _exit(128 + number);
+}
+
+static void send_size(void) {
+  struct winsize size;
+  if (!is_console || ioctl(STDIN, TIOCGWINSZ, &size) < 0) return;
+  send_control(CONTROL_RESIZE);
+  buffer_append(&pumps[CALLER_CONTROL].bytes, &size, sizeof size);
 }
 
 static void forward_signal(void *unused) {
@@ -140,6 +150,7 @@ static void forward_signal(void *unused) {
   struct signalfd_siginfo signal;
   if (read(signal_fd, &signal, sizeof signal) != sizeof signal) return;
   int number = signal.ssi_signo;
+  if (number == SIGWINCH) return send_size();
   /* Before the task has connected, and after it has ended, there is nobody else to take the signal. */
   bool is_alone = connections[CALLER_CONTROL] < 0 || request.text;
   if (is_alone && number != SIGCONT && number != SIGTSTP) die_of(number);
@@ -152,7 +163,7 @@ static void forward_signal(void *unused) {
 
 /* A signal that is ignored here, as under nohup, is not forwarded. */
 static void catch_signals(void) {
-  static const int forwarded[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGALRM, SIGTSTP, SIGCONT, 0};
+  static const int forwarded[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGALRM, SIGTSTP, SIGCONT, SIGWINCH, 0};
   int caught[sizeof forwarded / sizeof *forwarded] = {0}, count = 0;
   for (const int *number = forwarded; *number; number++) {
     if (signal(*number, SIG_DFL) == SIG_IGN) signal(*number, SIG_IGN);
@@ -164,7 +175,7 @@ static void catch_signals(void) {
   signal(SIGTTIN, SIG_IGN);
 }
 
-static uint32_t count_of(char **list) {
+uint32_t count_of(char **list) {
   uint32_t count = 0;
   while (list[count]) count++;
   return count;
@@ -190,7 +201,8 @@ static void prepare_request(const char *node, uint16_t port, char **arguments, b
   request_add(&request, token);
   snprintf(text, sizeof text, "%d", port);
   request_add(&request, text);
-  snprintf(text, sizeof text, "%d", is_remote_shell ? 0 : isatty(STDIN) | isatty(STDOUT) << 1 | isatty(STDERR) << 2);
+  int terminals = is_remote_shell ? 0 : isatty(STDIN) | isatty(STDOUT) << 1 | isatty(STDERR) << 2;
+  snprintf(text, sizeof text, "%d", is_console ? IS_CONSOLE | 7 : terminals);
   request_add(&request, text);
   for (int index = 0; index < MAX_SHOWN_ARGUMENTS && arguments[index]; index++) {
     snprintf(text, sizeof text, "%s", arguments[index]);
@@ -232,8 +244,25 @@ static _Noreturn void run(const char *node, char **arguments, bool is_remote_she
     if (!request.text) request_watch(&request);
     loop_wait();
   }
+  if (request.status < 0) die_of(-request.status);
   if (last_signal != 0 && request.status == 128 + last_signal) die_of(last_signal);
   request_finish(&request);
+}
+
+/* DRVS_JOB_HOSTS is a list of ` HOST=ADDRESS`. Returns NULL for a host that is not one of the job's. */
+static const char *job_address_of(const char *host) {
+  char *hosts = getenv("DRVS_JOB_HOSTS"), *entry, *found;
+  if (!hosts || !getenv("DRVS_JOB_KEY") || asprintf(&entry, " %s=", host) < 0) return NULL;
+  if (!(found = strstr(hosts, entry))) return NULL;
+  found += strlen(entry);
+  return strndup(found, strcspn(found, " "));
+}
+
+void on_job_host(const char *host, bool wants_console, char **arguments) {
+  if (!(request.server = job_address_of(host))) fail(EXIT_OWN_FAILURE, "%s is not a node of this job", host);
+  is_console = wants_console;
+  send_size();
+  run(getenv("DRVS_JOB_KEY"), arguments, true, true);
 }
 
 static const char USAGE[] = "usage: on [-n] NODE|any COMMAND [ARGUMENT...]\n"
@@ -267,5 +296,6 @@ int remote_shell_main(char **arguments) {
   }
   char *shell = getenv("SHELL");
   if (!shell || access(shell, X_OK) < 0) shell = "/bin/sh";
+  if ((request.server = job_address_of(node))) node = getenv("DRVS_JOB_KEY");
   run(node, (char *[]){shell, "-c", (char *)buffer_data(&script), NULL}, true, has_input);
 }

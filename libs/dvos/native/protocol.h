@@ -11,7 +11,7 @@ enum FrameType {
   FRAME_ACK,         /* frames received */
   FRAME_DETACH,
   FRAME_START = 16,  /*                 a command (see command_parse) */
-  FRAME_SIGNAL,      /* signal */
+  FRAME_SIGNAL,      /* signal, plus one of the SIGNAL_ targets */
   FRAME_RESIZE,      /*                 rows, columns */
   FRAME_HANG_UP,
   FRAME_RELEASE,
@@ -30,13 +30,16 @@ enum FrameType {
 /* Channels 0 to 2 are the standard streams. Above them, the primary opens odd numbers and init even ones. */
 enum { STDIN, STDOUT, STDERR, STREAMS };
 
+/* In place of the command's process group. After SIGTERM to all, the others may outlive the command until SIGKILL. */
+enum { SIGNAL_COMMAND = 256, SIGNAL_ALL = 512 };
+
 /* A command's flags. Bits 0 to 2 say which streams are terminals. */
 enum { HAS_STDIN = 8, IS_CONSOLE = 16 };
 
 /*
  * A task that `on` started connects to it once for each standard stream, once for control and once for the command.
  * Each connection begins with the token and its own number. `on` sends single bytes for control: a signal's number,
- * or CONTROL_CLOSE plus an output stream that it has finished with.
+ * or CONTROL_CLOSE plus an output stream that it has finished with. CONTROL_RESIZE is followed by a `struct winsize`.
  */
 enum { CALLER_CONTROL = STREAMS, CALLER_COMMAND, CALLER_CONNECTIONS };
-enum { TOKEN_BYTES = 32, CONTROL_CLOSE = 128 };
+enum { TOKEN_BYTES = 32, CONTROL_CLOSE = 128, CONTROL_RESIZE = 192 };

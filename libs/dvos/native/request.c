@@ -1,31 +1,46 @@
 /* Requests are idempotent. One that is closed unanswered, as when the primary moves, is sent again. */
 #include "request.h"
 
-enum { MAX_REQUEST_BYTES = 16 * 1024, MAX_DELAY_MS = 1000 };
+enum { MAX_REQUEST_BYTES = 2 * 1024 * 1024, MAX_DELAY_MS = 1000 };
 
 void request_add(Request *request, const char *field) {
   request->fd = -1;
   buffer_append_string(&request->fields, field);
-  if (request->fields.length > MAX_REQUEST_BYTES) fail(2, "the arguments exceed 16 KiB");
+  if (request->fields.length > MAX_REQUEST_BYTES) fail(2, "the arguments, environment and script exceed 2 MiB");
 }
 
-static void retry_later(Request *request) {
+static void disconnect(Request *request) {
   close_fd(&request->fd);
   buffer_free(&request->incoming);
   buffer_free(&request->outgoing);
+}
+
+void request_free(Request *request) {
+  if (request->fields.length > 0) disconnect(request);
+  buffer_free(&request->fields);
+  *request = (Request){0};
+}
+
+static void retry_later(Request *request) {
+  if (request->server && request->outgoing.length == 0) fail(EXIT_OWN_FAILURE, "the job's task is gone");
+  disconnect(request);
   if (request->delay_ms < MAX_DELAY_MS) request->delay_ms = 2 * request->delay_ms + 10;
   request->retry_ms = now_ms() + request->delay_ms;
 }
 
 static void start(Request *request) {
+  buffer_append_word(&request->outgoing, request->fields.length);
+  buffer_append(&request->outgoing, buffer_data(&request->fields), request->fields.length);
+  if (request->server) {
+    request->fd = tcp_connect(request->server, STEP_SERVER_PORT);
+    return request->fd < 0 ? retry_later(request) : tcp_keep_alive(request->fd);
+  }
   struct sockaddr_un address;
   socklen_t length = request_address(&address);
   request->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   int result = connect(request->fd, (void *)&address, length);
   if (is_transient(result)) return retry_later(request);
   if (result < 0) fail(EXIT_OWN_FAILURE, "cannot reach the task's init (%m); this command works only inside a DRVM");
-  buffer_append_word(&request->outgoing, request->fields.length);
-  buffer_append(&request->outgoing, buffer_data(&request->fields), request->fields.length);
 }
 
 /* The response is its length, the exit code in decimal, a space, the text and a zero byte. */

@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
 import type { Attach } from '@drvs/contracts';
 import { capabilitiesOf } from '@drvs/contracts';
-import { parseDurationSeconds } from '@drvs/input';
+import { parseCpu, parseDurationSeconds, parseMemoryMiB } from '@drvs/input';
 import type { Command } from 'commander';
 import { resolveNativeProgram } from '../api/native-program.js';
 import { startProcess } from '../api/start-process.js';
@@ -27,6 +27,8 @@ interface RunOptions {
   restart?: boolean;
   replicate?: boolean;
   checkpointEvery?: number;
+  cpu?: number;
+  memory?: number;
 }
 
 export function registerRun(program: Command, shell: Shell): void {
@@ -71,6 +73,14 @@ export function registerRun(program: Command, shell: Shell): void {
       '--checkpoint-every <duration>',
       'in a linux DRVM: save it this often (such as 30m), and resume it on another node if its node is lost',
       parseDurationSeconds,
+    )
+    .option(
+      '--cpu <count>',
+      'in a linux DRVM: wait in its job queue for this many CPUs, rounded up',
+      (text) => Math.ceil(parseCpu(text)),
+    )
+    .option('--memory <size>', 'the same for memory, such as 400Mi; it may use no more', (text) =>
+      parseMemoryMiB(text),
     )
     .action(async (drvm: string, file: string, args: string[], options: RunOptions) => {
       await run(shell, drvm, file, args, options);
@@ -119,6 +129,8 @@ async function run(
       restart: options.restart === true ? true : undefined,
       replicate: options.replicate,
       checkpointEverySeconds: options.checkpointEvery,
+      cpus: options.cpu,
+      memoryMiB: options.memory,
       attach: options.detach ? undefined : attachmentOf(shell, isStreamed, options.tty === true),
       temporaryFiles: uploads.paths,
       requestKey: key,
@@ -138,6 +150,8 @@ async function run(
     shell.result({ pid: started.pid, node: started.node }, ({ pid }) => `${pid}\n`);
     return;
   }
+  if ((options.cpu ?? options.memory) !== undefined && shell.stderr.isTTY)
+    shell.note(`drvs: queued; \`drvs job list ${drvm}\` shows what it waits for`);
   throw new Exit(await attach(shell, drvm, started.pid, isStreamed ? shell.stdin : null));
 }
 

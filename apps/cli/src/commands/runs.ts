@@ -6,7 +6,7 @@ import { Failure } from '../failure.js';
 import { formatInstant, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
-function parseCount(text: string): number {
+export function parseCount(text: string): number {
   if (!/^[1-9]\d{0,8}$/.test(text)) throw new InvalidArgumentError('It is not a positive whole number.');
   return Number(text);
 }

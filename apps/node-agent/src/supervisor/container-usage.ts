@@ -51,6 +51,7 @@ export class ContainerUsage {
       quorum: running?.status?.followers?.quorum,
       replicaError: running?.status?.followers?.detail,
       failingCheckpoints: running?.status?.failingCheckpoints,
+      jobs: running?.status?.jobs,
     };
   }
 

@@ -42,6 +42,7 @@ export const DvosKindsQuery = graphql(`
       replicas
       snapshots
       runHistory
+      slurmJobs
       suspension
       nativePrograms
       pooledFiles

@@ -43,6 +43,7 @@ export interface OptionalMethods {
   portForwarding: Group<`port.${string}`>;
   pooledFiles: Group<'pool.usage'>;
   suspension: Group<'system.suspend'>;
+  slurmJobs: Group<`job.${string}`>;
 }
 
 export type DrvmMethods = ProcessMethods &
@@ -79,7 +80,7 @@ export function invoke<M extends DrvmMethod>(
     | ((params: Params<M>, context: RpcContext) => Reply<M> | Promise<Reply<M>>)
     | undefined;
   if (handler !== undefined) return handler(params, context);
-  const feature = FEATURE_OF[method];
+  const feature = method.startsWith('job.') ? 'slurmJobs' : FEATURE_OF[method];
   if (feature !== undefined) requireFeature(kind, feature);
   throw new DrvsError('Internal', `the ${kind} driver does not implement ${method}`);
 }

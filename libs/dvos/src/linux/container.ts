@@ -122,6 +122,7 @@ export class LinuxContainer implements DvosContainer {
       resumeRefusal: this.#role.primary?.suspension.refusal ?? undefined,
       resumeLoss: this.#role.primary?.suspension.loss,
       failingCheckpoints: this.#role.primary?.checkpoints.failing,
+      jobs: this.#role.primary?.jobs.counts,
       processes: slice.tasks.pids().length,
       guestMemoryBytes: slice.memoryBytes,
       refused: { ...this.options.transport.refused, frames: 0 },

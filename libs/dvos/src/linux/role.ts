@@ -2,6 +2,7 @@
  * Which supervisor is the primary, and this one's changes to and from that role. The claims on the pool decide
  * (state/claims.ts). The spec overrides them unless its epoch is older: the control plane has then fenced the former primary.
  */
+
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type HomeMoveResult, type HomePlace, msg } from '@drvs/contracts';
@@ -9,6 +10,7 @@ import { SerialQueue } from '@drvs/drvmm-core/async';
 import { Changes } from '../driver/changes.js';
 import { redirectTo } from '../driver/forwarded-call.js';
 import type { StateFolder } from '../processes/state-folder.js';
+import { JobTable } from './jobs/job-table.js';
 import { Primary, type PrimaryOptions } from './primary/primary.js';
 import { Handover, readTable } from './primary/task-table.js';
 import { type Claim, callPeer, servePeers } from './slice/protocol.js';
@@ -151,6 +153,7 @@ export class Role {
     const stateFolder = this.#fencedState(claim);
     const handed = this.#handover?.term === claim.term ? this.#handover.table : null;
     const table = handed ?? (await readTable(stateFolder));
+    const jobTable = await JobTable.read(stateFolder);
     await slice.files.serve(
       () => this.primary?.filesInUse() ?? table.tasks.flatMap(({ record }) => record.temporaryFiles ?? []),
     );
@@ -161,6 +164,7 @@ export class Role {
     this.primary = new Primary(
       { ...this.o, claim, stateFolder, superseded: () => void this.reconcile() },
       table,
+      jobTable,
     );
     const node = peers.nameOf(peers.self);
     if (former.index !== claim.index) {
@@ -172,7 +176,10 @@ export class Role {
         text: `the primary of the DRVM is now ${node}`,
         takeoverEpoch,
       });
-    } else if (!handed && this.primary.table.alive().some(({ record }) => !record.suspended))
+    } else if (
+      !handed &&
+      this.primary.table.alive().some(({ record }) => !record.suspended && !record.queued)
+    )
       emit({ kind: 'system.restarted', pid: null, node, text: 'the primary container was restarted' });
     await this.primary.open();
   }
@@ -187,11 +194,12 @@ export class Role {
     if (to === peers.self) return result;
     if (!peers.has(to)) throw new DrvsError('NotFound', msg`the DRVM has no container ${to}`);
     primary.nodes.require(to);
+    if (primary.jobs.table.active().length > 0) primary.nodes.requireJobs(to);
     const needed = primary.table
       .alive()
       .flatMap(({ state, index }) => (state === 'lost' || !peers.isUp(index) ? [] : [index]));
     await callPeer(peers, to, 'primary.prepare', { needed: [...new Set(needed)] });
-    await primary.table.flush();
+    await Promise.all([primary.table.flush(), primary.jobs.flush()]);
     const pausedMs = performance.now();
     const body = Buffer.from(JSON.stringify(await this.#vacate()));
     await this.#handOver({ index: to, epoch: epoch + 1, term: term + 1 }, body);

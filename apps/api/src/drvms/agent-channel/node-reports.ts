@@ -24,6 +24,7 @@ import { drvmRepository } from '../state/drvm.repository.js';
 import { DrvmConditions } from '../state/drvm-conditions.js';
 import { MemoryRequests, memoryRequestOf } from '../state/memory-requests.js';
 import { HeartbeatBatch } from './heartbeat-batch.js';
+import { queueJobMail } from './job-mail.js';
 import { recordReplicaReports } from './replica-reports.js';
 import { recordStorageVersions } from './storage-versions.js';
 
@@ -131,6 +132,8 @@ export class NodeReports {
         is_storage_lost: container.storage?.isLost,
         version: containerVersionOf(container),
         failing_checkpoints: container.failingCheckpoints,
+        active_jobs: container.jobs?.active,
+        waiting_jobs: container.jobs?.waiting,
       })),
     );
     // The database's clock is read first, so a delay anywhere makes a report seem older, never newer than a later change.
@@ -230,6 +233,8 @@ export class NodeReports {
     });
     if (!slice || (event.isResent && (await this.#isRecorded(event)))) return;
     if (event.kind === 'memory.wanted') return this.memoryRequests.listener?.(memoryRequestOf(nodeId, event));
+    if (event.kind === 'job.mail')
+      return this.database.system((tx) => queueJobMail(tx, slice.drvm.tenantId, event));
     if (event.storageVersion !== undefined)
       return recordStorageVersions(this.database, [
         { nodeId, drvmId: event.drvmId, version: event.storageVersion },

@@ -160,6 +160,17 @@ export class ContainerWork {
     if (hasNewPorts) await this.announce(drvmId, options);
   }
 
+  /** Does nothing for a DRVM without jobs. */
+  async pauseJobs(drvmId: string, durationMs: number): Promise<void> {
+    const primary = await this.database.unrestricted.slice.findFirst({
+      where: { drvmId, activeJobs: { gt: 0 } },
+      orderBy: { reportedAt: 'desc' },
+      select: { node: { select: { id: true, name: true } } },
+    });
+    if (primary)
+      await this.links.callContainer(primary.node, drvmId, 'job.pause', { durationMs }, { timeoutMs: 3_000 });
+  }
+
   /** What a node has of the DRVM. Null: nothing; undefined: it cannot say. */
   storedCopy(drvmId: string, nodeId: string): Promise<StoredCopy | null | undefined> {
     return this.links

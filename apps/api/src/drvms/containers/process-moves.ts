@@ -1,4 +1,4 @@
-import { capabilitiesOf, type ProcessRow } from '@drvs/contracts';
+import { capabilitiesOf, committedBytes, type ProcessRow } from '@drvs/contracts';
 import type { SpecifiedDrvm } from '../state/container-spec.js';
 
 const MIB = 1_048_576;
@@ -7,6 +7,7 @@ const MIB = 1_048_576;
 export interface LeavingProcess {
   pid: number;
   memoryBytes: number;
+  reservedBytes?: number;
 }
 
 export interface SliceRoom {
@@ -31,7 +32,9 @@ export function spreadProcesses(
   const left = rooms.map((room) => ({ ...room }));
   const targets = new Map<number, string>();
   if (left.length === 0) return targets;
-  const largestFirst = [...processes].sort((a, b) => b.memoryBytes - a.memoryBytes || a.pid - b.pid);
+  const largestFirst = processes
+    .map((each) => ({ pid: each.pid, memoryBytes: committedBytes(each) }))
+    .sort((a, b) => b.memoryBytes - a.memoryBytes || a.pid - b.pid);
   for (const { pid, memoryBytes } of largestFirst) {
     const share = ({ cpuMilli, processes: count }: SliceRoom): number => cpuMilli / (count + 1);
     const fitting = left.filter(({ freeBytes }) => freeBytes >= memoryBytes);
@@ -61,7 +64,7 @@ export function roomsOf(
       processes: there.length,
       freeBytes:
         (slice.heldMemoryMiB - capabilitiesOf(dvos).memoryOverheadMiB) * MIB -
-        there.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0),
+        there.reduce((sum, row) => sum + committedBytes(row), 0),
     };
   });
 }

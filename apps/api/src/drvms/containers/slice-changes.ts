@@ -24,6 +24,7 @@ import {
 } from './change-records.js';
 import { ContainerWork, type SliceChangeOptions } from './container-work.js';
 import { ExtentHandover } from './extent-handover.js';
+import { whileJobsPause } from './job-pause.js';
 import { ReplicaHandover } from './replica-handover.js';
 import { SliceDrain, successorIdOf } from './slice-drain.js';
 import {
@@ -454,7 +455,11 @@ export class SliceChanges {
     return compensating(
       options,
       ROLLBACK_MS,
-      () => retry(CHANGE_RETRY, forward, (withinMs) => work({ ...forward, withinMs })),
+      () =>
+        whileJobsPause(
+          (durationMs) => this.work.pauseJobs(record.drvmId, durationMs),
+          () => retry(CHANGE_RETRY, forward, (withinMs) => work({ ...forward, withinMs })),
+        ),
       (own) =>
         this.#compensate(record, own).catch((error: Error) => {
           own.signal.throwIfAborted();

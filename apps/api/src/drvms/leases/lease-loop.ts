@@ -205,7 +205,10 @@ function drvmFactsOf({ drvm }: LeaseRow): DrvmFacts {
   return {
     isRunning: drvm.wantedState === 'running' && (drvm.state === 'running' || drvm.state === 'degraded'),
     // A degraded one may be waiting to resume programs, which an idle stop would end.
-    isIdle: drvm.state === 'running' && isIdle(drvm.slices),
+    isIdle:
+      drvm.state === 'running' &&
+      isIdle(drvm.slices) &&
+      drvm.slices.every(({ activeJobs }) => activeJobs === 0),
     isBusy: drvm.operations.length > 0,
   };
 }

@@ -17,6 +17,15 @@ export function checkStart(request: StartProcess, dvos: string): void {
     });
   }
   if (request.checkpointEverySeconds !== undefined) checkCheckpoints(request, dvos);
+  if (isQueued(request) && (restart || request.checkpointEverySeconds !== undefined)) {
+    throw new DrvsError(
+      'InvalidInput',
+      'A run that waits in the job queue cannot have restart or checkpointEverySeconds',
+      {
+        hint: 'Submit it as a job (`drvs job submit`), which is requeued if its node is lost.',
+      },
+    );
+  }
   if (temporaryFiles.some((path) => path !== program && path !== stdinPath)) {
     throw new DrvsError('InvalidInput', 'Only program and stdinPath can be temporary files', {
       field: 'temporaryFiles',
@@ -38,3 +47,6 @@ function checkCheckpoints({ attach }: StartProcess, dvos: string): void {
     });
   }
 }
+
+export const isQueued = ({ cpus, memoryMiB }: StartProcess): boolean =>
+  cpus !== undefined || memoryMiB !== undefined;

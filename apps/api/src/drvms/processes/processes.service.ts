@@ -24,9 +24,10 @@ import { requireReplicas } from '../placement/drvm-request.js';
 import { RunRecorder } from '../runs/run-recorder.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { learnedPauseCosts } from '../state/pause-costs.js';
-import { checkStart } from './check-start.js';
+import { checkStart, isQueued } from './check-start.js';
 import { previewMigration } from './migration-preview.js';
-import { closedNodes, requireCurrentContainers, requireOpen } from './open-nodes.js';
+import { closedNodes, requireCurrentContainers, requireOpen, requireQueue } from './open-nodes.js';
+import { personOf } from './person.js';
 import { PrimaryService } from './primary.service.js';
 
 /** A piece of what a process wrote: bytes of one stream, at their offset in all that it wrote. */
@@ -99,9 +100,15 @@ export class ProcessesService {
       requireReplicas(found);
       requireCurrentContainers(found);
     }
+    if (isQueued(request)) requireQueue(found);
     const closed = closedNodes(found);
     if (request.node !== null) requireOpen(closed, request.node, 'node');
-    const params = { ...request, replicate: replicate || undefined, avoid: [...request.avoid, ...closed] };
+    const params = {
+      ...request,
+      user: personOf(actor),
+      replicate: replicate || undefined,
+      avoid: [...request.avoid, ...closed],
+    };
     const { result } = await this.audit.around(
       actor,
       'process.start',
@@ -227,7 +234,7 @@ export class ProcessesService {
       pid,
       ppid: 0,
       node,
-      state: 'zombie',
+      state: exit === null && isQueued(request) ? 'waiting' : 'zombie',
       cpuMs: 0,
       memoryBytes: 0,
       command: [request.name ?? request.program, ...request.args].join(' '),

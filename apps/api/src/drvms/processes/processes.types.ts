@@ -75,5 +75,9 @@ export class RunProgramInput {
   replicate?: boolean;
   @Field(() => Int, { nullable: true, description: 'Save it this often, and resume it if its node is lost' })
   checkpointEverySeconds?: number;
+  @Field(() => Int, { nullable: true, description: 'Wait in the job queue for this many CPUs' })
+  cpus?: number;
+  @Field(() => Int, { nullable: true, description: 'Wait in the job queue for this much memory' })
+  memoryMiB?: number;
   @Field(() => String, { nullable: true }) requestKey?: string;
 }

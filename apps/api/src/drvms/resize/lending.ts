@@ -130,7 +130,10 @@ export class Lending extends RecurringService {
       )
       SELECT s.id::text, s.node_id::text, n.name AS node, s.drvm_id::text, d.name AS drvm, s.tenant_id::text,
         t.name AS tenant, t.weight, s.cpu_milli AS guaranteed, s.ceiling_cpu_milli AS ceiling,
-        s.held_cpu_milli AS held, s.used_cpu_milli AS used,
+        s.held_cpu_milli AS held,
+        -- Waiting jobs would use more, also where those that run leave their CPUs idle.
+        CASE WHEN EXISTS (SELECT FROM slice p WHERE p.drvm_id = s.drvm_id AND p.waiting_jobs > 0)
+          THEN s.held_cpu_milli ELSE s.used_cpu_milli END AS used,
         floor((i.total - i.reserved) * i.allocation_ratio)::int AS capacity,
         (s.leaving OR s.certificate IS NULL OR d.state = 'creating' OR EXISTS (
           SELECT FROM slice_change c WHERE c.drvm_id = d.id AND c.ended_at IS NULL) OR EXISTS (

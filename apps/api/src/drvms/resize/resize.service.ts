@@ -1,5 +1,6 @@
 import {
   capabilitiesOf,
+  committedBytes,
   DrvsError,
   msg,
   NO_RESOURCES,
@@ -219,10 +220,10 @@ export class ResizeService {
         { memoryMiB: memoryOverheadMiB + headroomMiB, processes: 0 },
       ]),
     );
-    for (const { node, memoryBytes, state } of result as ProcessRow[]) {
+    for (const { node, state, ...memory } of result as ProcessRow[]) {
       const there = use.get(node);
       if (!there || state === 'zombie') continue;
-      there.memoryMiB += Math.ceil(memoryBytes / MIB);
+      there.memoryMiB += Math.ceil(committedBytes(memory) / MIB);
       there.processes++;
     }
     return use;

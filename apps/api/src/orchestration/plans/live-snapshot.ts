@@ -125,6 +125,11 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
       powerStateOf(node, atMs) === 'up' ? [] : node.slices.map(({ drvmId }) => drvmId),
     ),
   );
+  const queueing = new Set(
+    nodes.flatMap(({ slices }) =>
+      slices.flatMap(({ drvmId, waitingJobs }) => (waitingJobs > 0 ? [drvmId] : [])),
+    ),
+  );
   const taints = new Set(nodes.flatMap((node) => node.taints));
   const isAnyCurrent = hasCurrentAgent(nodes);
   const outdated = new Set(
@@ -176,6 +181,9 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
           state,
           impaired.has(slice.drvmId),
         ),
+        ...(queueing.has(slice.drvmId) && {
+          wanted: { ...NO_RESOURCES, cpuMilli: slice.ceilingCpuMilli, memoryMiB: slice.ceilingMemoryMiB },
+        }),
         ...(outdated.has(slice.drvmId) && { stays: 'old-release' as const }),
       })),
     ),

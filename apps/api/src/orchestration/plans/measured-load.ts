@@ -1,4 +1,4 @@
-import type { ProcessRow } from '@drvs/contracts';
+import { committedBytes, type ProcessRow } from '@drvs/contracts';
 
 export interface MeasuredProcess {
   pid: number;
@@ -51,9 +51,18 @@ export function measuredLoad(
     }
     if (sum > reach) for (const { pid } of rows) wants.set(pid, (wants.get(pid)! * reach) / sum);
   }
-  return after.flatMap(({ pid, node, state, memoryBytes, command, pinned }) =>
+  return after.flatMap(({ pid, node, state, command, pinned, ...memory }) =>
     state === 'zombie'
       ? []
-      : [{ pid, node, cpuMilli: Math.round(wants.get(pid)!), memoryBytes, command, pinned }],
+      : [
+          {
+            pid,
+            node,
+            cpuMilli: Math.round(wants.get(pid)!),
+            memoryBytes: committedBytes(memory),
+            command,
+            pinned,
+          },
+        ],
   );
 }

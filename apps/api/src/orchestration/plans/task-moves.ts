@@ -3,6 +3,7 @@
 import {
   type ClusterPlanStep,
   capabilitiesOf,
+  committedBytes,
   DrvsError,
   MigrationResult,
   msg,
@@ -17,6 +18,7 @@ import {
   type SliceMove,
 } from '../../drvms/containers/change-records.js';
 import { ContainerWork, type SliceChangeOptions } from '../../drvms/containers/container-work.js';
+import { whileJobsPause } from '../../drvms/containers/job-pause.js';
 import { roomsOf, spreadProcesses } from '../../drvms/containers/process-moves.js';
 import { MIGRATION_ATTEMPTS, MIGRATIONS_AT_ONCE } from '../../drvms/containers/slice-drain.js';
 import type { SpecifiedDrvm } from '../../drvms/state/container-spec.js';
@@ -43,7 +45,14 @@ export class TaskMoves {
   ) {}
 
   /** @returns in `stayed`, the tasks that could not leave and why */
-  async move({ drvmId, from, to, pids, isPart }: Step, options: SliceChangeOptions): Promise<SliceMove> {
+  move(step: Step, options: SliceChangeOptions): Promise<SliceMove> {
+    return whileJobsPause(
+      (durationMs) => this.work.pauseJobs(step.drvmId, durationMs),
+      () => this.#move(step, options),
+    );
+  }
+
+  async #move({ drvmId, from, to, pids, isPart }: Step, options: SliceChangeOptions): Promise<SliceMove> {
     const moved = { ...NOTHING_MOVED };
     const failures = new Map<number, string>();
     for (let attempt = 1; ; attempt++) {
@@ -74,7 +83,7 @@ export class TaskMoves {
       ({ pid, node }) => node === step.to && (!step.merges || step.pids.includes(pid)),
     );
     if (arrived.length === 0) return null;
-    const loadOf = ({ memoryBytes }: ProcessRow) => ({ imageBytes: memoryBytes });
+    const loadOf = (row: ProcessRow) => ({ imageBytes: committedBytes(row) });
     const guaranteed = partForTasks(
       whole.guaranteed,
       { leaving: arrived.map(loadOf), staying: rows.filter(({ node }) => node === step.from).map(loadOf) },
@@ -93,7 +102,7 @@ export class TaskMoves {
     return { guaranteed, ceiling };
   }
 
-  /** All tasks end with their primary, so it does not stay on a drained node with one that is pinned. */
+  /** The primary does not stay on a drained node with a task that is pinned. */
   async movePrimaryOff(drvmId: string, nodeId: string, options: SliceChangeOptions): Promise<void> {
     const drvm = await this.work.drvm(drvmId);
     if (!hasNativeTasks(drvm) || drvm.wantedState !== 'running') return;

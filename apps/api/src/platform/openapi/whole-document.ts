@@ -103,6 +103,7 @@ const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: s
   node: { description: 'Name or id', example: 'node1' },
   tenant: { description: 'Name or id', example: 'fisica' },
   user: { description: 'Name or id', example: 'ana' },
+  job: { description: 'The id of a job or an array, or of its elements: 12, 12_3, 12_[4-9]', example: '12' },
   run: { description: 'The number of the run within the DRVM', example: 3 },
   pid: { description: 'The process id within the DRVM', example: 12 },
 };

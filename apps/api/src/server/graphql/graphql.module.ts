@@ -14,6 +14,7 @@ import { ConsolesModule } from '../../drvms/consoles/consoles.module.js';
 import { DevicesModule } from '../../drvms/devices/devices.module.js';
 import { FilesModule } from '../../drvms/files/files.module.js';
 import { ImagesModule } from '../../drvms/images/images.module.js';
+import { JobQueueModule } from '../../drvms/job-queue/job-queue.module.js';
 import { LeasesModule } from '../../drvms/leases/leases.module.js';
 import { DrvmObjects } from '../../drvms/lifecycle/drvm-objects.js';
 import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
@@ -85,6 +86,7 @@ const MAX_COMPILED_FIELDS = 300;
     EventStreamModule,
     FilesModule,
     RunsModule,
+    JobQueueModule,
     ImagesModule,
     LeasesModule,
     NodesModule,

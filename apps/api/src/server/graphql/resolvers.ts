@@ -11,6 +11,7 @@ import { ConsolesResolver } from '../../drvms/consoles/consoles.resolver.js';
 import { DevicesResolver } from '../../drvms/devices/devices.resolver.js';
 import { FilesResolver } from '../../drvms/files/files.resolver.js';
 import { ImagesResolver } from '../../drvms/images/images.resolver.js';
+import { JobQueueResolver } from '../../drvms/job-queue/job-queue.resolver.js';
 import { LeasesResolver } from '../../drvms/leases/leases.resolver.js';
 import { CandidatesResolver } from '../../drvms/lifecycle/candidates.resolver.js';
 import { DrvmBatchResolver } from '../../drvms/lifecycle/drvm-batch.resolver.js';
@@ -102,6 +103,7 @@ export const RESOLVERS = [
   UpgradeResolver,
   FilesResolver,
   RunsResolver,
+  JobQueueResolver,
   DrvmNetworkResolver,
   SiteAccessResolver,
   DvosKindsResolver,

@@ -183,6 +183,14 @@ const COUNTERPARTS = {
     withdraw: 'withdrawQuotaRequest',
   },
   resize: { resize: 'resizeDrvm' },
+  jobQueue: {
+    list: 'jobs',
+    submit: 'submitJob',
+    show: 'job',
+    output: 'jobOutput',
+    control: 'controlJob',
+    usage: 'jobUsage',
+  },
   runs: { list: 'runs', show: 'run', output: 'runOutput' },
   schedules: {
     list: 'schedules',

@@ -7,6 +7,7 @@ import {
   IconPlayerPlay,
   IconPlus,
   IconPower,
+  IconStack2,
   IconTerminal2,
 } from '@tabler/icons-react';
 import { useFormatter, useTranslations } from 'next-intl';
@@ -132,6 +133,7 @@ function DrvmCard({ drvm }: { drvm: Drvm }) {
             link(t('console'), IconTerminal2, '/console')}
           {isUsable && link(t('files'), IconFolder, '/files', '&path=/home')}
           {isUsable && allows(access, 'use') && link(t('run'), IconPlayerPlay, '', '&run=1')}
+          {kind?.slurmJobs && isUsable && link(t('jobs'), IconStack2, '/jobs')}
           {kind?.runHistory && link(t('runs'), IconListCheck, '/runs')}
           {(state === 'stopped' || state === 'failed') && mayStart && (
             <Button

@@ -68,6 +68,19 @@ function inheritedQuotaUs(folder: string): number {
   return Math.floor((Number(quota) * CPU_PERIOD_US) / Number(read(join(parent, 'cpu.cfs_period_us'))));
 }
 
+/** It also refuses a quota below that of a descendant. */
+function lowerQuotasBelow(folder: string, quotaUs: number): void {
+  for (const entry of readdirSync(folder, { withFileTypes: true }).filter((each) => each.isDirectory())) {
+    const file = join(folder, entry.name, 'cpu.cfs_quota_us');
+    try {
+      lowerQuotasBelow(dirname(file), quotaUs);
+      if (Number(read(file)) > quotaUs) writeFileSync(file, String(quotaUs));
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+    }
+  }
+}
+
 /** The number after `key` in a flat keyed file such as cpu.stat. */
 export function keyedNumber(text: string | null, key: string): number | null {
   const line = text?.split('\n').find((candidate) => candidate.startsWith(`${key} `));
@@ -143,6 +156,7 @@ export class Cgroup {
           // The quota goes first to "none": a new period alone could ask for more than the parent has.
           put('cpu.cfs_quota_us', -1);
           put('cpu.cfs_period_us', CPU_PERIOD_US);
+          lowerQuotasBelow(folder, quota);
           put('cpu.cfs_quota_us', Math.min(quota, inheritedQuotaUs(folder)));
         }
       }

@@ -1,12 +1,13 @@
 /** A supervisor's use of the DRVM's folder in the storage pool: the file API, backups, the disk limit and the pool's health. */
 import { randomUUID } from 'node:crypto';
-import { lstat, unlink } from 'node:fs/promises';
+import { appendFile, constants, lstat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import {
   capabilitiesOf,
   type DiskCounters,
   DrvsError,
+  type FileStat,
   hostUidOf,
   type LinuxSpec,
   msg,
@@ -141,6 +142,31 @@ export class PoolFiles {
     return input;
   }
 
+  stat(path: string): Promise<FileStat> {
+    return this.#on(path, 'found', () => stat(this.#home, path));
+  }
+
+  /** The last `length` bytes of a regular file. */
+  readEnd(path: string, length: number): Promise<{ contents: Uint8Array; size: number }> {
+    return this.#on(path, 'read', async () => {
+      const { size } = await readFile(this.#home, { path, offset: 0, length: 0 });
+      const { bytes } = await readFile(this.#home, { path, offset: Math.max(0, size - length), length });
+      return { contents: bytes, size };
+    });
+  }
+
+  /** To a regular file that exists. */
+  append(path: string, text: string): Promise<void> {
+    return this.#on(path, 'written', async () => {
+      await using found = await Lookup.of(this.#home, path, 'read', { follow: true });
+      await using inode = await found.directory.hold(found.name);
+      if (inode.stats.isFile())
+        await appendFile(inode.path, text, {
+          flag: constants.O_WRONLY | constants.O_APPEND | constants.O_NONBLOCK,
+        });
+    });
+  }
+
   /** A failed clean-up must not fail a task. */
   async removeTemporary(paths: readonly string[] = []): Promise<void> {
     for (const path of paths) await this.#remove(path, false).catch(logUnlessMissing);
@@ -203,7 +229,7 @@ export class PoolFiles {
         await this.#on(path, 'written', () => writeTree(home, path, entries, body, explain));
         return {};
       },
-      'file.stat': ({ path }) => this.#on(path, 'found', () => stat(home, path)),
+      'file.stat': ({ path }) => this.stat(path),
       'file.list': ({ path }) => this.#on(path, 'listed', () => list(home, path)),
       'file.makeDirectory': async ({ path, parents }) => {
         await this.#on(path, 'created', () => makeDirectory(home, path, parents));

@@ -4,7 +4,7 @@
  * The kernel kills the process with the highest sum of its memory and `oom_score_adj` thousandths of the limit, in cgroup v1
  * and v2 alike (mm/oom_kill.c). Commands start at 1000 and an init stays at 0. Each measurement lowers the adjustment of a
  * process by what it holds, so the kernel compares only what they have taken since. The task that has grown most of late
- * gets a head start, which catches slow growth and growth in `/tmp`.
+ * gets a head start, which catches slow growth and growth in `/tmp`. The tasks of jobs have limits of their own, so they come last.
  */
 import { writeFileSync } from 'node:fs';
 import type { TaskUsage } from '@drvs/contracts';
@@ -33,7 +33,7 @@ interface History {
   isRanked: boolean;
 }
 
-type Ranked = Pick<Task, 'group' | 'wasStarted'>;
+type Ranked = Pick<Task, 'group' | 'wasStarted'> & Partial<Pick<Task, 'identity'>>;
 
 export class OomScores {
   readonly #histories = new WeakMap<Ranked, History>();
@@ -56,12 +56,16 @@ export class OomScores {
       const isRanked = last.isRanked || (bytes >= limitBytes * MIN_SHARE && task.wasStarted);
       this.#histories.set(task, { bytes, atMs: nowMs, growthBytes, isRanked });
       if (isRanked) ranked.push(task);
-      if (growthBytes > mostBytes) [grower, mostBytes] = [task, growthBytes];
+      if (growthBytes > mostBytes && !task.identity?.reservation) [grower, mostBytes] = [task, growthBytes];
     }
     const headStartBytes = Math.max(MIN_HEAD_START_BYTES, limitBytes * HEAD_START_SHARE);
     for (const task of ranked) {
       for (const pid of task.group.pids().slice(0, MAX_PROCESSES))
-        this.#adjust(pid, task === grower ? headStartBytes : 0, limitBytes);
+        this.#adjust(
+          pid,
+          task.identity?.reservation ? -limitBytes : task === grower ? headStartBytes : 0,
+          limitBytes,
+        );
     }
   }
 

@@ -2,25 +2,29 @@
  * Gives a slice's GPUs to the tasks that start. The device nodes are the slice's own, so a detach can close them to running
  * tasks. The mount points and links of the driver's files are one more layer of the task's root.
  */
+
 import { hash } from 'node:crypto';
 import { chownSync, existsSync, lstatSync, readlinkSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { type ContainerSpec, DrvsError } from '@drvs/contracts';
-import { CDI_PREFIX, type Gpu, type GpuFindings } from '../../host/gpu.js';
+import { type Gpu, type GpuFindings } from '../../host/gpu.js';
 import { listNames } from '../../host/sysfs.js';
+import { gpuKeysOf } from '../gpu-keys.js';
 import type { Bind } from './oci-spec.js';
 import { createNode } from './slice-devices.js';
 import { hostImageFolders, makePublicFolder, writeReadable } from './task-root.js';
 
 const MAX_LINKS = 40;
 
-const keysOf = ({ definition }: ContainerSpec): string[] =>
-  definition?.deviceKeys?.filter((key) => key.startsWith(CDI_PREFIX)) ?? [];
 const kindOf = (key: string): string => key.split('=')[0]!;
 
 /** @throws DrvsError if one is no longer described: its programs might otherwise run on the CPU in silence */
-export function attachedGpus(spec: ContainerSpec, find: (() => GpuFindings) | undefined): Gpu[] {
-  const keys = keysOf(spec);
+export function attachedGpus(
+  spec: ContainerSpec,
+  find: (() => GpuFindings) | undefined,
+  wanted?: readonly string[],
+): Gpu[] {
+  const keys = gpuKeysOf(spec).filter((key) => wanted?.includes(key) ?? true);
   const found = keys.length > 0 ? find?.() : undefined;
   return keys.map((key) => {
     const gpu = found?.gpus.find((each) => each.key === key);
@@ -51,7 +55,7 @@ export function revokeGpus(
   spec: ContainerSpec,
   killHolders: (paths: string[]) => void,
 ): void {
-  const kept = keysOf(spec).flatMap((key) => [key, kindOf(key)].map(encodeURIComponent));
+  const kept = gpuKeysOf(spec).flatMap((key) => [key, kindOf(key)].map(encodeURIComponent));
   for (const owner of listNames(folder).filter((name) => !kept.includes(name))) {
     const names = listNames(join(folder, owner));
     for (const name of names) chownSync(join(folder, owner, name), 0, 0);

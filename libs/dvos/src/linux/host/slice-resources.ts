@@ -5,7 +5,7 @@
  *         supervisor
  *         network             helper processes of the private network
  *         guests              the slice's memory less the supervisor's
- *             <pid>           processes, and the memory that older tasks have left
+ *             <pid>           processes, and the memory that older tasks have left; of a job, its reservation
  */
 
 import { existsSync, readFileSync, rmSync } from 'node:fs';
@@ -131,13 +131,14 @@ export class SliceResources {
   /** Sets up what a restarted agent or a remounted pool has left missing. @returns what a task mounts */
   ensure(
     siteFolders: readonly string[] = [],
-    { withGpus = false } = {},
+    /** Those of the slice's GPUs that the task gets. */
+    gpuKeys: readonly string[] | 'all' = [],
   ): Promise<{ root: string; binds: Bind[]; environment?: string[] }> {
     return this.#enqueue(async () => {
       await this.node.pool.ensureUsable();
       if (this.#opened === null) throw this.#notOpen();
       await this.#openNetwork();
-      const gpus = withGpus ? attachedGpus(this.spec, this.node.findGpus) : [];
+      const gpus = attachedGpus(this.spec, this.node.findGpus, gpuKeys === 'all' ? undefined : gpuKeys);
       if (gpus.length === 0) return this.#mounts.ensure(this.#opened, siteFolders);
       const { image } = this.#opened;
       const files = gpuFiles(this.folder.path, gpus, { root: this.folder.root, image });

@@ -39,7 +39,9 @@ export class SliceTasks {
     private readonly slice: SliceResources,
     private readonly beforeDestroy: (task: Task) => void,
   ) {
-    this.limits = new TaskLimits(slice.group(TASKS_GROUP), () => this.groups());
+    this.limits = new TaskLimits(slice.group(TASKS_GROUP), () =>
+      this.all.sort((a, b) => a.identity.pid - b.identity.pid),
+    );
     this.#view = new ShareView(slice.folder.path);
   }
 
@@ -54,9 +56,8 @@ export class SliceTasks {
     return task;
   }
 
-  /** Oldest first. */
   groups(): Cgroup[] {
-    return [...this.#tasks].sort(([a], [b]) => a - b).map(([, { group }]) => group);
+    return this.all.map(({ group }) => group);
   }
 
   /** Reads the tasks that a former agent has left. */
@@ -102,14 +103,18 @@ export class SliceTasks {
     const { slice } = this;
     const earlier = this.#tasks.get(identity.pid);
     if (earlier) await this.#destroy(earlier);
-    const { root, binds, environment } = await slice.ensure(siteFolders, { withGpus: isNew });
+    const { root, binds, environment } = await slice.ensure(
+      siteFolders,
+      isNew ? (identity.reservation?.gpus ?? 'all') : [],
+    );
     this.#requireRoom(identity);
     const task = this.#add(identity);
     makeFolder(task.bundle, 0o711);
     replaceJson(join(task.bundle, 'task.json'), { ...identity, environment });
-    this.limits.admit(task.group);
+    this.limits.admit(task, isNew);
     takeOverFolder(task.linkFolder, hostUid(slice.spec));
     this.#updateView();
+    task.updateView();
     nameTasks(slice.folder.hosts, [identity]);
     const config = ociSpec({
       root,
@@ -122,7 +127,7 @@ export class SliceTasks {
       memoryBytes: this.limits.memoryMiB * MIB,
       binds: [
         ...binds,
-        ...this.#view.binds,
+        ...(task.view ?? this.#view).binds,
         ...slice.devices.binds,
         { source: slice.folder.hosts, destination: '/etc/hosts' },
         { source: task.linkFolder, destination: '/.drvs/link' },
@@ -165,6 +170,7 @@ export class SliceTasks {
     this.limits.share();
     if (this.#tasks.size > 0) this.#updateView();
     const usages = new Map(this.all.map((task) => [task, task.usage()]));
+    for (const task of this.all) if (task.wasStarted) task.updateView();
     this.#oomScores.update(usages, this.limits.memoryMiB * MIB);
     return [...usages.values()];
   }

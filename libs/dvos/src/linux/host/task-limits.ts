@@ -1,11 +1,15 @@
-import { DrvsError, TASK_HEADROOM_MIB } from '@drvs/contracts';
+import { DrvsError, type Reservation, TASK_HEADROOM_MIB } from '@drvs/contracts';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import { type Task } from './task.js';
 
 const MIB = 1_048_576;
 /** runc, an init and a small program. */
 const MIN_TASK_MEMORY_MIB = 12;
 /** Many tasks may end at once, and `share` reads the usage of all. */
 const SHARE_DELAY_MS = 20;
+/** Beyond a job's reservation: for the init and the kernel's own tables, and more while CRIU restores the task inside its group. */
+const JOB_OVERHEAD_MIB = 8;
+const RESTORE_OVERHEAD_MIB = 32;
 const MIN_PROCESSES = 128;
 const MAX_PROCESSES = 16_384;
 
@@ -13,10 +17,12 @@ const MAX_PROCESSES = 16_384;
  * The memory and process limits of a slice's tasks.
  *
  * Each task is limited to what the older ones leave, so a newcomer that wants too much is killed inside its own group. When
- * an older one grows, their common group runs out of memory, and oom-scores.ts decides.
+ * an older one grows, their common group runs out of memory, and oom-scores.ts decides. A job's task is limited to its reservation.
  */
 export class TaskLimits {
   #memoryMiB = 0;
+  /** Counts the changes of the slice, which in cgroup v1 can lower the CPU quotas below it. */
+  #generation = 0;
   /** What `share` last wrote. */
   readonly #written = new WeakMap<Cgroup, string>();
   #timer: NodeJS.Timeout | undefined;
@@ -24,7 +30,7 @@ export class TaskLimits {
   /** @param all the parent of the tasks' groups */
   constructor(
     private readonly all: Cgroup,
-    private readonly oldestFirst: () => readonly Cgroup[],
+    private readonly oldestFirst: () => readonly Task[],
   ) {}
 
   get memoryMiB(): number {
@@ -43,7 +49,12 @@ export class TaskLimits {
   /** @throws DrvsError StateConflict when the tasks use more; cgroup v2 would kill them instead of refusing */
   set(memoryMiB: number): void {
     this.all.create();
-    const usedMiB = Math.ceil(this.usedBytes / MIB);
+    const unusedMiB = this.oldestFirst().reduce(
+      (sum, { identity: { reservation }, group }) =>
+        sum + (reservation ? reservation.memoryMiB - group.memoryBytes() / MIB : 0),
+      0,
+    );
+    const usedMiB = Math.ceil(this.usedBytes / MIB + unusedMiB);
     if (memoryMiB < this.#memoryMiB && usedMiB > 0 && usedMiB + TASK_HEADROOM_MIB > memoryMiB) {
       throw new DrvsError(
         'StateConflict',
@@ -58,10 +69,11 @@ export class TaskLimits {
     this.all.set({ memoryMiB, pids: 2 * maxProcesses(memoryMiB) });
     this.#memoryMiB = memoryMiB;
     this.share();
+    this.#generation++;
   }
 
   /** Creates the group of a new task. @throws DrvsError InsufficientResources */
-  admit(group: Cgroup): void {
+  admit({ group, identity: { reservation } }: Task, isNew: boolean): void {
     const leftMiB = this.#leftMiB(this.usedBytes);
     if (leftMiB < MIN_TASK_MEMORY_MIB) {
       throw new DrvsError(
@@ -73,13 +85,18 @@ export class TaskLimits {
       );
     }
     group.create();
-    group.set({ memoryMiB: leftMiB, pids: maxProcesses(this.#memoryMiB) });
+    const own = reservation && limitsOf(reservation, isNew ? JOB_OVERHEAD_MIB : RESTORE_OVERHEAD_MIB);
+    group.set({ memoryMiB: leftMiB, ...own, pids: maxProcesses(this.#memoryMiB) });
   }
 
   share(): void {
     const pids = maxProcesses(this.#memoryMiB);
     let olderBytes = 0;
-    for (const group of this.oldestFirst()) {
+    for (const task of this.oldestFirst()) {
+      const {
+        group,
+        identity: { reservation },
+      } = task;
       const usedBytes = group.memoryBytes();
       const memoryMiB = Math.max(
         MIN_TASK_MEMORY_MIB,
@@ -87,10 +104,13 @@ export class TaskLimits {
         this.#leftMiB(olderBytes),
       );
       olderBytes += usedBytes;
-      if (this.#written.get(group) === `${memoryMiB} ${pids}`) continue;
+      const limits = { memoryMiB, ...(reservation && limitsOf(reservation, JOB_OVERHEAD_MIB)), pids };
+      const written = `${limits.memoryMiB} ${pids} ${this.#generation}`;
+      if (this.#written.get(group) === written) continue;
+      if (reservation && (!task.wasStarted || usedBytes > reservation.memoryMiB * MIB)) continue;
       try {
-        group.set({ memoryMiB, pids });
-        this.#written.set(group, `${memoryMiB} ${pids}`);
+        group.set(limits);
+        this.#written.set(group, written);
       } catch {
         // It has grown since it was measured, or it is being removed. The common group's limit holds until the next call.
       }
@@ -114,3 +134,11 @@ export class TaskLimits {
 /** One process or thread per MiB, so that a fork bomb reaches this limit before that of memory. */
 const maxProcesses = (memoryMiB: number): number =>
   Math.min(MAX_PROCESSES, Math.max(MIN_PROCESSES, memoryMiB));
+
+const limitsOf = (
+  { cpus, memoryMiB }: Reservation,
+  overheadMiB: number,
+): { cpuMilli: number; memoryMiB: number } => ({
+  cpuMilli: cpus * 1_000,
+  memoryMiB: memoryMiB + overheadMiB,
+});

@@ -102,7 +102,7 @@ export async function generateRoot(root: string, image: string | null): Promise<
   if (image === null) return addHostFiles(root);
   // An image's /etc/profile usually resets PATH.
   makePublicFolder(join(root, 'etc/profile.d'));
-  etc('profile.d/drvs.sh', 'PATH=/.drvs/bin:$PATH\n');
+  etc('profile.d/drvs.sh', 'PATH=/.drvs/bin/slurm:/.drvs/bin:$PATH\n');
 }
 
 async function addHostFiles(root: string): Promise<void> {

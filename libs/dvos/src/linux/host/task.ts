@@ -4,6 +4,7 @@ import type { TaskIdentity, TaskUsage } from '@drvs/contracts';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import type { Bind } from './oci-spec.js';
 import { type RuncOptions, runc } from './runc.js';
+import { ShareView } from './share-view.js';
 import type { SliceFolder } from './slice-folder.js';
 import { isSiteFolder } from './slice-mounts.js';
 
@@ -15,6 +16,8 @@ export class Task {
   /** runc writes it once the task is started or restored. */
   readonly pidFile: string;
   readonly linkFolder: string;
+  /** Of a job's task, which sees its reservation in place of the slice. */
+  readonly view: ShareView | undefined;
 
   constructor(
     readonly identity: TaskIdentity,
@@ -25,6 +28,16 @@ export class Task {
     this.bundle = join(folder.tasks, String(identity.pid));
     this.pidFile = join(this.bundle, 'init.pid');
     this.linkFolder = join(folder.link, String(identity.pid));
+    this.view = identity.reservation && new ShareView(this.bundle);
+  }
+
+  updateView(): void {
+    const { cpus = 0, memoryMiB = 0 } = this.identity.reservation ?? {};
+    this.view?.update({
+      cpuMilli: cpus * 1_000,
+      memoryBytes: memoryMiB * 1_048_576,
+      usedBytes: this.group.memoryBytes(),
+    });
   }
 
   get wasStarted(): boolean {

@@ -8,7 +8,10 @@ import type { Link } from './link.js';
 const MAX_CONNECTIONS = 64;
 /** Each running `on` holds one. The init makes further guest commands wait. */
 const MAX_REQUESTS = 512;
-const MAX_REQUEST_BYTES = 16 * 1024;
+const MAX_REQUEST_BYTES = 2 * 1024 * 1024;
+/** Of the task's requests together. One that would exceed it is repeated later, unless it is small. */
+const MAX_HELD_BYTES = 4 * 1024 * 1024;
+const SMALL_REQUEST_BYTES = 16 * 1024;
 const MAX_UNREAD_RESPONSE_BYTES = 4 * 1024 * 1024;
 /** Past this rate, a request is closed without a response, and the guest command repeats it later. */
 const MAX_REQUESTS_PER_SECOND = 500;
@@ -24,6 +27,7 @@ export class Connections {
   readonly #opening = new Map<number, (isOpen: boolean) => void>();
   #nextId: number;
   #requests = 0;
+  #heldBytes = 0;
   #rate = { second: 0, requests: 0 };
   #isClosed = false;
 
@@ -117,17 +121,28 @@ export class Connections {
     this.#serve(this.#add(id));
   }
 
-  /** A request is its length (4 bytes) and fields that each end with a zero byte. So is the response, with one field. */
+  /** A request is its length (4 bytes) and fields that each end with a zero byte. So is the response. */
   #serve(channel: Channel): void {
     const gone = new AbortController();
     let request = Buffer.alloc(0);
-    channel.on('close', () => gone.abort());
+    let heldBytes = 0;
+    channel.on('close', () => {
+      this.#heldBytes -= heldBytes;
+      gone.abort();
+    });
     channel.on('end', () => channel.destroy());
     channel.on('data', (bytes: Buffer) => {
       request = Buffer.concat([request, bytes]);
       if (request.length < 4) return;
       const length = wordAt(request, 0);
-      if (length > MAX_REQUEST_BYTES || request.length > 4 + length) channel.destroy();
+      const isFirst = heldBytes === 0 && length > SMALL_REQUEST_BYTES;
+      if (isFirst) [heldBytes, this.#heldBytes] = [length, this.#heldBytes + length];
+      if (
+        length > MAX_REQUEST_BYTES ||
+        (isFirst && this.#heldBytes > MAX_HELD_BYTES) ||
+        request.length > 4 + length
+      )
+        channel.destroy();
       else if (request.length === 4 + length && bytes.length > 0) {
         this.handler(request.toString('utf8', 4).split('\0').slice(0, -1), gone.signal).then(
           (response) => this.#respond(channel, Buffer.from(`${response}\0`)),

@@ -19,6 +19,7 @@ import { Link, LinkState } from './link.js';
 export const OUTPUT_WINDOW_BYTES = 512 * 1024;
 const INPUT_WINDOW_BYTES = 256 * 1024;
 const STDIN = 0;
+const SIGNAL_TARGETS = { group: 0, command: 256, all: 512 };
 const OUTPUTS = { stdout: 1, stderr: 2 } as const;
 export type OutputStream = keyof typeof OUTPUTS;
 
@@ -189,9 +190,9 @@ export class InitSession {
     this.#link.send(Frame.close, OUTPUTS[stream]);
   }
 
-  /** SIGKILL, SIGSTOP and SIGCONT go to every process of the task, others to the command's process group. */
-  signal(number: number): void {
-    this.#link.send(Frame.signal, number);
+  /** SIGKILL, SIGSTOP and SIGCONT go to every process of the task, others to `target`. An init of 0.2.0 knows only the group. */
+  signal(number: number, target: keyof typeof SIGNAL_TARGETS = 'group'): void {
+    this.#link.send(Frame.signal, number + SIGNAL_TARGETS[target]);
   }
 
   resize(rows: number, columns: number): void {

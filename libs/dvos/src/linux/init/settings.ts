@@ -24,6 +24,15 @@ export const GUEST_ENVIRONMENT = {
   PARALLEL_SSH: REMOTE_SHELL,
 };
 
+/** In a job, they use only the job's tasks. Undefined removes a variable. @param hostFile lists those, for an Open MPI that does not ask Slurm */
+export const jobLauncherEnvironment = (
+  env: Readonly<Record<string, string>>,
+  hostFile?: string,
+): Record<string, string | undefined> => ({
+  ...(env.PARALLEL === GUEST_ENVIRONMENT.PARALLEL && { PARALLEL: undefined }),
+  ...(hostFile && { OMPI_MCA_orte_default_hostfile: hostFile, PRTE_MCA_prte_default_hostfile: hostFile }),
+});
+
 const OPEN_MPI = `plm_rsh_agent = ${REMOTE_SHELL}
 orte_default_hostfile = ${FOLDER}/hostfile
 # Each daemon is the command of a task that mpirun starts, so it must stay in the foreground.

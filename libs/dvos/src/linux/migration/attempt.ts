@@ -24,8 +24,8 @@ export class Attempt implements Disposable {
     private readonly primary: Primary,
     private readonly task: Task,
   ) {
-    const { pid, slot, session } = task;
-    this.identity = { pid, slot };
+    const { session } = task;
+    this.identity = task.identity;
     this.#disconnections = task.disconnections;
     this.#isGone = () =>
       this.isCutOff || task.session !== session || task.state === 'ended' || task.state === 'lost';

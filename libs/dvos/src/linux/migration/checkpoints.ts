@@ -47,6 +47,17 @@ export class Checkpoints {
     this.#hasGarbage = true;
   }
 
+  /** Keeps a checkpoint that `work` stores, and that no record names yet. */
+  async whileKept(id: string, work: () => Promise<void>): Promise<void> {
+    this.#inUse.add(id);
+    try {
+      await work();
+    } finally {
+      this.#inUse.delete(id);
+      this.#hasGarbage = true;
+    }
+  }
+
   /** How many tasks have failed to take their first checkpoint, or a later one more than once. */
   get failing(): number {
     return this.primary.table.alive().filter(({ record: { checkpoints } }) => {
@@ -79,7 +90,10 @@ export class Checkpoints {
     }
     if (!this.#hasGarbage) return;
     this.#hasGarbage = false;
-    const named = () => primary.table.alive().flatMap(({ record }) => record.checkpoints?.last?.id ?? []);
+    const named = () =>
+      primary.table
+        .alive()
+        .flatMap(({ record }) => record.checkpoints?.last?.id ?? record.queued?.checkpoint ?? []);
     const removing = this.#stored.removeAllBut(() => new Set([...this.#inUse, ...named()]));
     primary.track(removing).catch(logFailure('removing old checkpoints'));
   }

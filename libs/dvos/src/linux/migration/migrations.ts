@@ -33,7 +33,6 @@ interface Move {
 
 export class Migrations {
   readonly #byKey = new Map<string, { pid: number; to: string; result: Promise<MigrationResult> }>();
-  readonly #moving = new Set<Task>();
 
   constructor(
     private readonly primary: Primary,
@@ -54,16 +53,19 @@ export class Migrations {
       );
     }
     const [task, target] = [this.primary.table.known(pid), this.primary.peers.indexOf(to)];
-    if (this.#moving.has(task)) {
+    if (task.destination !== undefined) {
       throw new DrvsError('MigrationUnderWay', msg`process ${pid} is already migrating`, {
         hint: 'Wait for that migration to finish, then try again.',
       });
     }
     this.#requireMovable(task, target);
-    this.#moving.add(task);
+    this.#requireUnreserved(task, target);
+    task.destination = target;
     const result = this.turns
       .take(task, () => this.#move(task, target, mode))
-      .finally(() => this.#moving.delete(task));
+      .finally(() => {
+        task.destination = undefined;
+      });
     this.#byKey.set(requestKey, { pid, to, result });
     if (this.#byKey.size > MAX_REMEMBERED) this.#byKey.delete(this.#byKey.keys().next().value!);
     return result;
@@ -83,6 +85,26 @@ export class Migrations {
       throw new DrvsError('InvalidInput', msg`process ${pid} is already on that node`, { field: 'to' });
     if (!this.primary.nodes.hasJoined(task.index)) throw this.primary.peers.unreachable(task.index);
     this.primary.nodes.require(target);
+  }
+
+  /** The target's agent checks what tasks use now. Jobs may still grow into what they have reserved. */
+  #requireUnreserved(task: Task, target: number): void {
+    const { nodes, table } = this.primary;
+    if (task.record.reservation) nodes.requireJobs(target);
+    const { name, memoryLimitBytes } = nodes.require(target);
+    const there = table
+      .alive()
+      .filter((each) => each.state !== 'lost' && (each.index === target || each.destination === target));
+    if (![task, ...there].some(({ record }) => record.reservation)) return;
+    if ([task, ...there].reduce((sum, { committedBytes }) => sum + committedBytes, 0) <= memoryLimitBytes)
+      return;
+    throw new DrvsError(
+      'MigrationFailed',
+      msg`${name} has no room for process ${task.pid}, counting the memory that jobs have reserved`,
+      {
+        hint: 'Choose another node, or wait until a job there has ended.',
+      },
+    );
   }
 
   async #move(task: Task, target: number, mode: MigrationMode | undefined): Promise<MigrationResult> {

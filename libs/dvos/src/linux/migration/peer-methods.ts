@@ -35,7 +35,10 @@ export const MigrationMethods = {
   /** After `migration.prepare`: saves the task, which runs on. */
   'checkpoint.save': { params: Attempt, result: Done },
   /** The same, but it stays frozen until `migration.retire` or `migration.revert`. */
-  'checkpoint.freeze': { params: Attempt, result: z.object({ bytes: z.number() }) },
+  'checkpoint.freeze': {
+    params: Attempt,
+    result: z.object({ bytes: z.number(), holdsLocks: z.boolean().optional() }),
+  },
   /** Copies the saved task to the pool. */
   'checkpoint.store': { params: Attempt, result: Done },
   /** Like `migration.reserve`, for the stored checkpoint `stored`. */

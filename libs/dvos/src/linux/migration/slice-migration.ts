@@ -36,6 +36,8 @@ interface Attempt extends Checkpoint {
   /** This copy of the task may run only when the primary says so. */
   isHeld?: boolean;
   isDiscarded?: boolean;
+  /** When it was frozen. */
+  holdsLocks?: boolean;
 }
 
 export class SliceMigration {
@@ -158,7 +160,10 @@ export class SliceMigration {
     servePeers(peers, 'checkpoint.freeze', async ({ id }) => {
       const attempt = this.#known(id);
       attempt.files = await this.#dump(attempt, false, true);
-      return { bytes: attempt.files.reduce((sum, file) => sum + file.bytes, 0) };
+      return {
+        bytes: attempt.files.reduce((sum, file) => sum + file.bytes, 0),
+        holdsLocks: attempt.holdsLocks,
+      };
     });
     servePeers(peers, 'checkpoint.store', async ({ id }) => {
       const { folder, profile, files } = this.#known(id);
@@ -247,7 +252,9 @@ export class SliceMigration {
       parent: attempt.parent?.id,
       areOthersFrozen: this.#frozenFor === task.pid,
     };
-    return (await this.#track(attempt, () => this.agent('checkpoint.dump', params))).files;
+    const { files, holdsLocks } = await this.#track(attempt, () => this.agent('checkpoint.dump', params));
+    attempt.holdsLocks = holdsLocks;
+    return files;
   }
 
   #send(attempt: Attempt, context: RpcContext): Promise<CheckpointFile[]> {

@@ -9,8 +9,20 @@ const PRIMARY_LOST = 'node lost: the DRVM’s primary was restarted or replaced'
 
 /** For a task without a session. */
 export function adopt({ o, tasks, streams }: Primary, task: Task): void {
-  const { suspended, lost, target, isMoveResumable, attached } = task.record;
-  if (o.isStorageOnly || suspended || lost !== undefined || (target !== undefined && !isMoveResumable)) {
+  const { suspended, lost, target, isMoveResumable, attached, queued, job } = task.record;
+  if (queued && attached) streams.attach(task, attached);
+  if (queued && attached?.inputEnd === 0) task.session.endInput();
+  // Its client got no response, and may try again.
+  if (queued && job === undefined) {
+    task.record.requestKey = undefined;
+    tasks.abort(task, PRIMARY_LOST);
+  } else if (
+    o.isStorageOnly ||
+    suspended ||
+    queued ||
+    lost !== undefined ||
+    (target !== undefined && !isMoveResumable)
+  ) {
     tasks.lose(task, PRIMARY_LOST);
   } else if (task.state === 'starting') {
     task.state = 'running';

@@ -18,13 +18,14 @@ export const taskConsoles = (primary: Primary): ConsoleManager =>
     replaysToFirstViewer: true,
     closed: primary.signal,
     all: () => primary.table.all().flatMap((task) => (task.screen ? consoleOf(primary, task) : [])),
-    async start({ command, env, node, avoid, rows, columns, echo }, number, restart) {
+    async start({ command, env, node, avoid, rows, columns, echo, user }, number, restart) {
       const { SHELL = 'bash' } = imageEnvironment(primary.o.slice.layout.environment);
       const task = await primary.tasks.start({
         argv: command.length === 0 ? [SHELL, '-l'] : command,
         env: { TERM: echo ? 'xterm-256color' : 'dumb', ...env },
         node,
         avoid,
+        user,
         console: { number, rows, columns, isTerminal: echo },
         restart,
       });

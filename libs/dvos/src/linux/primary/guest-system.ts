@@ -18,7 +18,10 @@ export const guestSystem = (primary: Primary): GuestSystem => ({
   },
   tasks: () => primary.rows(),
   addressOf: (pid) => taskAddress(primary.table.known(pid).slot),
-  start: (request) => primary.whileUnderWay(() => primary.tasks.start(request)),
+  start: (request) =>
+    primary.whileUnderWay(() =>
+      primary.tasks.start({ ...request, user: primary.table.find(request.ppid)?.record.user }),
+    ),
   wait: (pid, signal) => primary.tasks.wait(pid, signal),
   kill: async (pid, signal) => primary.tasks.kill(pid, signal),
 });

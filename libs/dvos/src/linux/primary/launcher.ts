@@ -6,6 +6,7 @@ import { type Attach, DrvsError, msg } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { type Command, encodeCommand } from '../init/command.js';
 import { GUEST_ENVIRONMENT } from '../init/settings.js';
+import { queueRun } from '../jobs/queued-run.js';
 import { callPeer } from '../slice/protocol.js';
 import type { TaskRecord } from '../state/task-record.js';
 import { imageEnvironment } from './image-environment.js';
@@ -29,12 +30,12 @@ const DEFAULT_ENVIRONMENT = {
   LOGNAME: 'user',
   SHELL: '/bin/bash',
   LANG: 'C.UTF-8',
-  PATH: '/home/.local/bin:/usr/local/bin:/usr/bin:/bin:/.drvs/bin',
+  PATH: '/home/.local/bin:/.drvs/bin/slurm:/usr/local/bin:/usr/bin:/bin:/.drvs/bin',
 };
 
 export interface TaskRequest
   extends Pick<Command, 'argv' | 'terminals' | 'caller'>,
-    Pick<TaskRecord, 'requestKey' | 'stdinPath' | 'temporaryFiles' | 'console'> {
+    Pick<TaskRecord, 'requestKey' | 'stdinPath' | 'temporaryFiles' | 'console' | 'user'> {
   /** Added to the default environment. */
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
@@ -47,6 +48,9 @@ export interface TaskRequest
   readonly restart?: boolean;
   readonly checkpointEverySeconds?: number;
   readonly attach?: Attach;
+  /** With either, it waits in the job queue. */
+  readonly cpus?: number;
+  readonly memoryMiB?: number;
 }
 
 export class Launcher {
@@ -54,7 +58,11 @@ export class Launcher {
 
   constructor(private readonly primary: Primary) {}
 
-  /** Resolves when its container runs. The same `requestKey` twice starts one task. */
+  get defaultEnvironment(): Record<string, string> {
+    return { ...DEFAULT_ENVIRONMENT, ...imageEnvironment(this.primary.o.slice.layout.environment) };
+  }
+
+  /** Resolves when its container runs, or it waits in the job queue. The same `requestKey` twice starts one task. */
   async start(request: TaskRequest): Promise<Task> {
     const { requestKey } = request;
     if (requestKey === undefined) return this.#start(request);
@@ -75,6 +83,10 @@ export class Launcher {
     if (request.stdinPath !== undefined) (await files.openInput(request.stdinPath)).destroy();
     const task = this.#add(request, command);
     try {
+      if (isQueued(request)) {
+        await queueRun(this.primary, task, request, command);
+        return task;
+      }
       await this.launch(task, command);
       const { command: shown, record } = task;
       if (record.ppid === 0)
@@ -99,11 +111,7 @@ export class Launcher {
 
   #commandOf({ argv, env, cwd = HOME, stdinPath, attach, console, terminals, caller }: TaskRequest): Command {
     const stdin = stdinPath !== undefined || attach?.stdin === true || console !== undefined || !!caller;
-    const environment = {
-      ...DEFAULT_ENVIRONMENT,
-      ...imageEnvironment(this.primary.o.slice.layout.environment),
-      ...env,
-    };
+    const environment = { ...this.defaultEnvironment, ...env };
     return { argv, env: environment, cwd, stdin, terminals: terminals ?? attach?.terminals, caller };
   }
 
@@ -126,10 +134,13 @@ export class Launcher {
     if (isStopping) throw new DrvsError('StateConflict', 'the DRVM is stopping and accepts no tasks');
     const node =
       request.node === null
-        ? leastLoaded(nodes.usable(), request.avoid)
+        ? isQueued(request)
+          ? { index: peers.self, name: '' }
+          : leastLoaded(nodes.usable(), request.avoid)
         : nodes.require(peers.indexOf(request.node));
     const task = table.add({
       ppid,
+      user: request.user,
       index: node.index,
       node: node.name,
       // A copy: a slice of a string would keep the whole in memory.
@@ -155,16 +166,20 @@ export class Launcher {
   /** Starts the container of a task in the state `starting`, and gives it the command. */
   async launch(task: Task, command: Command): Promise<void> {
     const { peers, table, nodes, freeze } = this.primary;
-    const { session, pid, slot, index, record } = task;
+    const { session, identity, index, record } = task;
     record.outputBase = task.log.end;
     const starting = freeze.outside(async () => {
       if (task.session !== session) return undefined;
-      return callPeer(peers, index, 'task.start', { pid, slot }, { timeoutMs: START_TIMEOUT_MS });
+      return callPeer(peers, index, 'task.start', identity, { timeoutMs: START_TIMEOUT_MS });
     });
     const [started] = await Promise.all([starting, table.save(task)]);
     if (task.session !== session || task.state !== 'starting') return;
+    const reserved = record.reservation && {
+      cpuMilli: record.reservation.cpus * 1_000,
+      memoryLimitBytes: task.committedBytes,
+    };
     const env = {
-      ...shareEnvironment(nodes.reportOf(index)),
+      ...shareEnvironment(reserved ?? nodes.reportOf(index)),
       ...proxyEnvironment(this.primary.o.spec().site?.proxy, command.env),
       ...withDeviceEnvironment(started?.environment, command.env),
     };
@@ -209,6 +224,8 @@ export class Launcher {
     if (!isOver()) session.endInput();
   }
 }
+
+const isQueued = ({ cpus, memoryMiB }: TaskRequest): boolean => cpus !== undefined || memoryMiB !== undefined;
 
 function execError(program: string, errno: number): DrvsError {
   if (errno === constants.errno.ENOENT) {

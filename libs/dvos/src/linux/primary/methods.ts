@@ -1,4 +1,5 @@
 import type { DrvmMethods, OptionalMethods, ProcessMethods } from '../../driver/methods.js';
+import { holdJobsForRestore, jobMethods } from './job-methods.js';
 import type { Primary } from './primary.js';
 import { measure } from './usage.js';
 
@@ -9,6 +10,11 @@ export const linuxMethods = (primary: Primary): Omit<DrvmMethods, 'home.move'> =
   ...processMethods(primary),
   ...inputMethods(primary),
   ...primary.consoles.methods,
+  ...jobMethods(primary),
+  async 'archive.commitImport'(params, context) {
+    await holdJobsForRestore(primary);
+    return primary.files.methods['archive.commitImport'](params, context);
+  },
   'pool.usage': async () => ({ usedBytes: await primary.files.usedBytes() }),
   'system.suspend': (params) => primary.suspension.suspend(params),
   'process.migrate': ({ pid, to, requestKey, mode }) => primary.migrations.migrate(pid, to, requestKey, mode),

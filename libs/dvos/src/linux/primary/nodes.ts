@@ -1,6 +1,6 @@
 /** The primary's view of the slices. A slice gets tasks once it has joined and has proved that it sees the same pool. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { redirectTargetOf } from '../../driver/forwarded-call.js';
 import { logFailure } from '../../driver/log-failure.js';
@@ -51,7 +51,7 @@ export class Nodes {
       if (!report || !isAdmitted || report.isStopping) return [];
       const { cpuMilli, memoryLimitBytes } = report;
       const there = (tasks.get(index) ?? []).filter(({ state }) => state !== 'lost');
-      const freeBytes = there.reduce((free, { memoryBytes }) => free - memoryBytes, memoryLimitBytes);
+      const freeBytes = there.reduce((free, { committedBytes }) => free - committedBytes, memoryLimitBytes);
       const taskCpus = there.map(({ cpus }) => cpus);
       return [{ index, name: nodeName, cpuMilli, memoryLimitBytes, freeBytes, taskCpus, isOpen: !isClosed }];
     });
@@ -62,6 +62,18 @@ export class Nodes {
     const node = this.usable().find((each) => each.index === index);
     if (node !== undefined) return node;
     throw this.#members.get(index)?.failure ?? this.primary.peers.unreachable(index);
+  }
+
+  /** @throws DrvsError if its release would drop what it does not know of jobs */
+  requireJobs(index: number): void {
+    if (this.reportOf(index)?.jobs) return;
+    throw new DrvsError(
+      'StateConflict',
+      msg`${this.primary.peers.nameOf(index)} runs a release without jobs`,
+      {
+        hint: 'Finish the upgrade: drvs upgrade',
+      },
+    );
   }
 
   /** Resolves after the first attempt. Further ones follow until it succeeds or the session ends. */

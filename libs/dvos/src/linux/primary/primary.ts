@@ -9,6 +9,8 @@ import type { ConsoleManager } from '../../processes/consoles.js';
 import type { StateFolder } from '../../processes/state-folder.js';
 import type { PoolFiles } from '../files/pool-files.js';
 import { serveGuestRequest } from '../guest-commands.js';
+import { type JobTable } from '../jobs/job-table.js';
+import { Jobs } from '../jobs/jobs.js';
 import { Checkpoints } from '../migration/checkpoints.js';
 import { Freeze } from '../migration/freeze.js';
 import { Migrations } from '../migration/migrations.js';
@@ -18,6 +20,7 @@ import { TaskPorts } from '../network/task-ports.js';
 import type { Peers } from '../slice/peers.js';
 import type { Claim } from '../slice/protocol.js';
 import type { Slice } from '../slice/slice.js';
+import { SlurmRequests } from '../slurm/requests.js';
 import { adopt, joinHandlers } from './adoption.js';
 import { taskConsoles } from './consoles.js';
 import { guestSystem } from './guest-system.js';
@@ -65,8 +68,11 @@ export class Primary {
   readonly recovery: Recovery;
   readonly migrations: Migrations;
   readonly checkpoints: Checkpoints;
+  readonly jobs: Jobs;
   isStopping = false;
   readonly #closed = new AbortController();
+  readonly turns = new Turns(this.signal);
+  readonly #slurm = new SlurmRequests(this);
   readonly #changes = new Changes();
   #underWay = 0;
   #isOpen = false;
@@ -74,6 +80,7 @@ export class Primary {
   constructor(
     readonly o: PrimaryOptions,
     handover: Handover,
+    jobTable: JobTable,
   ) {
     this.claim = o.claim;
     this.peers = o.peers;
@@ -84,9 +91,9 @@ export class Primary {
     this.links = new Links(o.peers, this.table);
     this.streams = new TaskStreams(this);
     this.recovery = new Recovery(this);
-    const turns = new Turns(this.signal);
-    this.migrations = new Migrations(this, turns);
-    this.checkpoints = new Checkpoints(this, turns);
+    this.jobs = new Jobs(this, jobTable);
+    this.migrations = new Migrations(this, this.turns);
+    this.checkpoints = new Checkpoints(this, this.turns);
   }
 
   /** Aborted when it is no longer the primary. A request that fails with its reason is retried. */
@@ -113,7 +120,9 @@ export class Primary {
     this.recovery.check();
   }
 
-  rows(tasks: readonly Task[] = this.table.alive().filter(({ record }) => !record.suspended)): ProcessRow[] {
+  rows(
+    tasks: readonly Task[] = this.table.alive().filter(({ record }) => !record.suspended && !record.queued),
+  ): ProcessRow[] {
     return tasks.map((task) => task.row(this.peers));
   }
 
@@ -180,6 +189,7 @@ export class Primary {
     }
     const handover = this.table.handover();
     this.close();
+    await this.jobs.flush().catch(logFailure('storing the job queue'));
     return handover;
   }
 
@@ -188,15 +198,20 @@ export class Primary {
     const { table, tasks } = this;
     this.isStopping = true;
     await this.suspension.close();
-    const isStopping = ({ index }: Task): boolean =>
-      !isAlone || index === this.peers.self || this.nodes.isStopping(index);
+    // A task that waits in the job queue stays there, unless a client is attached to it.
+    const isStopping = ({ index, record }: Task): boolean =>
+      record.queued
+        ? !isAlone && record.attached !== undefined
+        : !isAlone || index === this.peers.self || this.nodes.isStopping(index);
     // In a suspended DRVM, a task that waits to start again waits on.
     const toEnd = () => (this.suspension.isHolding ? [] : table.alive().filter(isStopping));
     const alive = toEnd();
     for (const task of alive) tasks.terminate(task);
     await within(graceMs, Promise.allSettled(alive.map(({ pid }) => tasks.wait(pid, this.signal))));
     for (const task of toEnd()) tasks.abort(task, DRVM_STOPPED);
-    await within(FLUSH_AT_STOP_MS, table.flush()).catch(logFailure('storing the task table'));
+    await within(FLUSH_AT_STOP_MS, Promise.all([table.flush(), this.jobs.flush()])).catch(
+      logFailure('storing the task table'),
+    );
   }
 
   close(): void {
@@ -210,7 +225,10 @@ export class Primary {
       exit: (ending) => this.tasks.exited(task, ending),
       violation: (reason) => this.tasks.abort(task, reason),
       ...joinHandlers(this, task),
-      request: (fields, signal) => serveGuestRequest(guestSystem(this), task.pid, fields, signal),
+      request: (fields, signal) =>
+        fields[0]?.startsWith('slurm')
+          ? this.#slurm.serve(task, fields, signal)
+          : serveGuestRequest(guestSystem(this), task.pid, fields, signal),
     };
   }
 }

@@ -15,11 +15,19 @@ export function shareEnvironment(
   if (slice === undefined) return {};
   const cpus = String(slotsOf(slice));
   return {
+    DRVS_SHARE: `${cpus} ${slice.memoryLimitBytes}`,
     OMP_NUM_THREADS: cpus,
     GOMAXPROCS: cpus,
     RAYON_NUM_THREADS: cpus,
     JAVA_TOOL_OPTIONS: `-XX:ActiveProcessorCount=${cpus} -XX:MaxRAM=${slice.memoryLimitBytes}`,
   };
+}
+
+/** The names of those variables of `shareEnvironment` that the user has left as they were. A job gets its own. */
+export function unchangedShareVariables(env: Readonly<Record<string, string>>): string[] {
+  const [cpus = 0, memoryLimitBytes = 0] = env.DRVS_SHARE?.split(' ').map(Number) ?? [];
+  const defaults = shareEnvironment(cpus > 0 ? { cpuMilli: cpus * 1_000, memoryLimitBytes } : undefined);
+  return Object.keys(defaults).filter((name) => env[name] === defaults[name]);
 }
 
 /** Programs disagree on the case of these names, so a command that sets one in either case gets neither. */

@@ -53,6 +53,8 @@ export class TaskStreams extends AttachedStreams {
     const { streams, session, state, record } = task;
     const received = streams.inputOffset ?? 0;
     if (state === 'ended') return { nextOffset: offset, closed: true };
+    // A session without an init does not pass to the next primary.
+    if (record.queued && bytes.length > 0) return { nextOffset: 0, closed: false };
     if (streams.isOrphaned) throw this.primary.peers.unreachable(task.index);
     if (!streams.isInputStreamed || session.isInputClosed) return { nextOffset: received, closed: true };
     if (offset > received) {
@@ -74,7 +76,11 @@ export class TaskStreams extends AttachedStreams {
 
   protected untilInputRoom(pid: number, signal: AbortSignal): Promise<void> {
     const task = this.primary.table.known(pid);
-    return task.changes.until(() => task.state === 'ended' || task.session.hasInputRoom, signal, this.closed);
+    return task.changes.until(
+      () => task.state === 'ended' || (task.session.hasInputRoom && !task.record.queued),
+      signal,
+      this.closed,
+    );
   }
 
   /** Unfinished input stays open. */

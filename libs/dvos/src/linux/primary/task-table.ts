@@ -63,6 +63,10 @@ export class TaskTable {
     return [...this.#alive.values()];
   }
 
+  get freeSlots(): number {
+    return MAX_TASKS - this.#slots.size;
+  }
+
   /** Oldest first. */
   ended(): Task[] {
     return [...this.#ended.values()];

@@ -1,5 +1,5 @@
 /** A task as the primary knows it: its stored record, the session with its init, and its streams. */
-import { OUTPUT_WINDOW_BYTES, type ProcessRow, type TaskUsage } from '@drvs/contracts';
+import { OUTPUT_WINDOW_BYTES, type ProcessRow, type TaskIdentity, type TaskUsage } from '@drvs/contracts';
 import { z } from 'zod';
 import { Changes } from '../../driver/changes.js';
 import type { OutputLog } from '../../processes/output-log.js';
@@ -8,7 +8,7 @@ import type { Peers } from '../slice/peers.js';
 import type { TaskRecord } from '../state/task-record.js';
 import { ScreenState, TaskScreen } from './task-screen.js';
 
-/** `lost`: it waits until no copy of it can be running, and then starts again. */
+/** `lost`: it waits until no copy of it can be running, and then starts again; or it is suspended, or waits in the job queue. */
 export type TaskState = 'starting' | 'running' | 'migrating' | 'lost' | 'ended';
 
 /** Usage is compared over at least this long. */
@@ -54,6 +54,8 @@ export class Task {
   missedReports = 0;
   /** How often the link to its node has broken. That ends a move or a checkpoint in progress. */
   disconnections = 0;
+  /** The node on which a move has claimed room for it. */
+  destination: number | undefined;
   /** While it is lost: by node, the pids of it and its descendants that may still run there. */
   readonly suspects = new Map<number, number[]>();
   /** It was asked to end, so it does not start again. */
@@ -111,6 +113,17 @@ export class Task {
     return this.usage?.memoryBytes ?? 0;
   }
 
+  /** What its slice must have for it. */
+  get committedBytes(): number {
+    const { reservation } = this.record;
+    return reservation ? reservation.memoryMiB * 1_048_576 : this.memoryBytes;
+  }
+
+  get identity(): TaskIdentity {
+    const { pid, slot, reservation } = this.record;
+    return { pid, slot, reservation };
+  }
+
   /** Blocks the task's output while the pool, the attached client or a console's viewers are behind. */
   pace(): void {
     const { log, screen } = this;
@@ -155,7 +168,7 @@ export class Task {
   }
 
   row(peers: Pick<Peers, 'nameOf' | 'isUp'>): ProcessRow {
-    const { pid, ppid, node, command, startedAt, ending, cpuMs, pinned, checkpoints } = this.record;
+    const { pid, ppid, node, command, startedAt, ending, cpuMs, pinned, checkpoints, job } = this.record;
     const states = {
       starting: 'starting',
       migrating: 'migrating',
@@ -181,6 +194,7 @@ export class Task {
       exitCode: ending?.exitCode ?? null,
       signal: ending?.signal ?? null,
       ...(pinned !== undefined && { pinned }),
+      ...(job !== undefined && { job, reservedBytes: this.committedBytes }),
       ...(checkpoints &&
         !ending && {
           checkpoints: {

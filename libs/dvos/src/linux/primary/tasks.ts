@@ -21,6 +21,7 @@ const KILL_TIMEOUT_MS = 3_000;
 const DIAGNOSIS_TIMEOUT_MS = 30_000;
 const OUT_OF_MEMORY = 'out of memory: the tasks on its node reached the slice’s limit';
 const PROCESS_OUT_OF_MEMORY = 'out of memory: one of its processes was killed at the slice’s limit';
+const OVER_RESERVATION = 'out of memory: it reached the limit that it had asked for';
 /** How long a client that reads the exit status waits for the same. */
 const LATE_DIAGNOSIS_TIMEOUT_MS = 10_000;
 /** A pool that takes longer does not hold up the removal of a task that has exited. */
@@ -64,6 +65,7 @@ export class Tasks {
   terminate(task: Task, reason = DRVM_STOPPED): void {
     if (task.isTerminating || task.record.suspended) return;
     task.isTerminating = true;
+    task.record.isInterrupted = true;
     if (task.state === 'starting' || task.state === 'lost') {
       this.abort(task, reason);
       return;
@@ -96,9 +98,9 @@ export class Tasks {
     const { record, command } = task;
     if (record.hasMemoryKills) return;
     record.hasMemoryKills = true;
-    if (record.ending?.reason === null) record.ending = { ...record.ending, reason: PROCESS_OUT_OF_MEMORY };
+    if (record.ending?.reason === null) record.ending = { ...record.ending, reason: memoryKillOf(task) };
     this.primary.table.saveLater(task);
-    const text = `${command}: a process was killed because ${record.node} ran out of memory`;
+    const text = `${command}: a process was killed because ${record.reservation ? 'its job' : record.node} ran out of memory`;
     this.primary.emit('process.limited', task, text);
   }
 
@@ -125,20 +127,23 @@ export class Tasks {
         logFailure('removing a task'),
       );
       task.usage = last ?? task.usage;
-      this.end(task, task.usage?.memoryKills ? { ...ending, reason: OUT_OF_MEMORY } : ending);
+      if (!task.usage?.memoryKills) return this.end(task, ending);
+      task.record.hasMemoryKills = true;
+      this.end(task, { ...ending, reason: task.record.reservation ? OVER_RESERVATION : OUT_OF_MEMORY });
     };
     void this.primary.track(diagnose());
   }
 
   /** Kills a task for a reason of the DRVM's own. */
   abort(task: Task, reason: string): void {
+    if (task.state !== 'ended') task.record.isInterrupted = true;
     this.end(task, endingOfSignal(SIGKILL, reason));
   }
 
   /** Its node has failed, or its container is beyond use. It ends, or waits to start again (recovery.ts). */
   lose(task: Task, reason: string): void {
     if (task.state === 'ended' || task.state === 'lost') return;
-    if (task.record.suspended) {
+    if (task.record.suspended || task.record.queued) {
       // Its checkpoint is all that it has, and its session stays for that.
       task.state = 'lost';
       task.changes.notify();
@@ -178,11 +183,13 @@ export class Tasks {
     if (task.state === 'ended' || signal.aborted) return;
     const { record, command } = task;
     const { temporaryFiles = [] } = record;
-    const reason = status.reason ?? lost ?? (record.hasMemoryKills ? PROCESS_OUT_OF_MEMORY : null);
+    const reason = status.reason ?? lost ?? (record.hasMemoryKills ? memoryKillOf(task) : null);
     const ending = { ...status, reason };
     const places = placesOf(task);
     const countedMs = task.usage?.cpuMs ?? 0;
     const { hasExited } = task.session;
+    if (record.queued?.checkpoint) this.primary.checkpoints.collectGarbage();
+    if (record.job !== undefined) this.primary.jobs.wake();
     task.state = 'ended';
     this.#hangUpChildren(task);
     // The history must not hold on to frames that were in transit.
@@ -191,6 +198,9 @@ export class Tasks {
     task.settleUsage();
     Object.assign(record, {
       ending,
+      endedAt: Date.now(),
+      isInterrupted: record.isInterrupted || lost !== undefined || undefined,
+      queued: undefined,
       restart: undefined,
       lost: undefined,
       suspended: undefined,
@@ -207,6 +217,7 @@ export class Tasks {
     if (unused.length > 0) void files.removeTemporary(unused);
     // As for a shell's children, the exit of an `on` command is reported to its caller only, unless the DRVM has ended it.
     if (record.ppid !== 0 && reason === null && !task.isTerminating) return;
+    if (record.isSilent && lost === undefined) return;
     const text = `${command} ended: ${ending.signal ?? `exit code ${ending.exitCode}`}${ending.reason ? `, ${ending.reason}` : ''}`;
     const data = { command, ending: ending.signal ?? String(ending.exitCode), ...(lost && { lost }) };
     this.primary.emit('process.exited', task, text, data);
@@ -295,3 +306,6 @@ export class Tasks {
 /** The nodes on which a container of the task may exist. */
 const placesOf = ({ record: { index, target } }: Task): number[] =>
   target === undefined ? [index] : [index, target];
+
+const memoryKillOf = ({ record }: Task): string =>
+  record.reservation ? OVER_RESERVATION : PROCESS_OUT_OF_MEMORY;

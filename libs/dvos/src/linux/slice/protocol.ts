@@ -13,6 +13,15 @@ export const SliceReport = z.object({
   /** For tasks. */
   memoryLimitBytes: z.number(),
   isStopping: z.boolean(),
+  /** Absent in releases without jobs. `gpus` are keys of devices. */
+  jobs: z
+    .object({
+      guaranteedCpuMilli: z.number(),
+      ceilingCpuMilli: z.number(),
+      ceilingMemoryBytes: z.number(),
+      gpus: z.array(z.string()),
+    })
+    .optional(),
   /** Null while the agent does not respond. */
   tasks: z.array(TaskUsage).nullable(),
 });

@@ -1,4 +1,5 @@
 /** What every supervisor does for its own node: it opens the slice, runs the tasks that the primary sends, and reports usage. */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ContainerSpec, DrvsError, msg, type SliceLayout, type TaskUsage } from '@drvs/contracts';
 import { Deadline, poll, within } from '@drvs/drvmm-core/async';
@@ -6,6 +7,7 @@ import { Changes } from '../../driver/changes.js';
 import { guestMemoryBytes } from '../../driver/container.js';
 import { logFailure } from '../../driver/log-failure.js';
 import { PoolFiles } from '../files/pool-files.js';
+import { gpuKeysOf } from '../gpu-keys.js';
 import { writeGuestSettings } from '../init/settings.js';
 import type { Agent } from './agent.js';
 import { LocalTasks } from './local-tasks.js';
@@ -198,7 +200,20 @@ export class Slice {
   #reportOf(tasks: TaskUsage[] | null): SliceReport {
     const spec = this.o.spec();
     const isStopping = this.#stopping.signal.aborted;
-    return { cpuMilli: spec.limits.cpuMilli, memoryLimitBytes: guestMemoryBytes(spec), isStopping, tasks };
+    const { guaranteed = spec.limits, ceiling = spec.limits } = spec.definition ?? {};
+    const jobs = {
+      guaranteedCpuMilli: guaranteed.cpuMilli,
+      ceilingCpuMilli: ceiling.cpuMilli,
+      ceilingMemoryBytes: guestMemoryBytes({ ...spec, limits: ceiling }),
+      gpus: gpuKeysOf(spec),
+    };
+    return {
+      cpuMilli: spec.limits.cpuMilli,
+      memoryLimitBytes: guestMemoryBytes(spec),
+      isStopping,
+      jobs,
+      tasks,
+    };
   }
 
   #report(tasks: TaskUsage[] | null = null): void {

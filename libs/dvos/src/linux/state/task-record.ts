@@ -1,8 +1,9 @@
+import { Reservation } from '@drvs/contracts';
 import { z } from 'zod';
 import { EndingShape } from '../../abi/ending.js';
 
 /** What a task needs to start again. */
-const StoredCommand = z.object({
+export const StoredCommand = z.object({
   argv: z.array(z.string()),
   env: z.record(z.string(), z.string()),
   cwd: z.string(),
@@ -57,6 +58,17 @@ export const TaskRecord = z.object({
   outputBase: z.number().optional(),
   /** Present if it was started for an attached client. `inputEnd`: the length of its input, once the client has ended that. */
   attached: z.object({ stdin: z.boolean(), inputEnd: z.number().optional() }).optional(),
+  /** The person who started it, or its ancestor. */
+  user: z.string().optional(),
+  job: z.int().optional(),
+  reservation: Reservation.optional(),
+  /** While it waits in the job queue, on no node: before its start, or saved in this checkpoint. */
+  queued: z.object({ checkpoint: z.uuid().optional() }).optional(),
+  /** Its job's record stands for the events of its start and its regular end. */
+  isSilent: z.boolean().optional(),
+  /** A failure or a stop is ending it, whatever its exit code. */
+  isInterrupted: z.boolean().optional(),
+  endedAt: z.number().optional(),
   ending: EndingShape.optional(),
 });
 export type TaskRecord = z.infer<typeof TaskRecord>;

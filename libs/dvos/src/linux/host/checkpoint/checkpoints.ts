@@ -76,7 +76,7 @@ export class Checkpoints {
     purpose: Purpose,
     areOthersFrozen = false,
     parentId?: string,
-  ): Promise<{ files: CheckpointFile[] }> {
+  ): Promise<{ files: CheckpointFile[]; holdsLocks: boolean }> {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
@@ -101,7 +101,7 @@ export class Checkpoints {
         await this.host.connect(task);
         await this.#syncHome(task.pid);
       }
-      return { files: await packState(folder.images, key, task) };
+      return { files: await packState(folder.images, key, task), holdsLocks };
     });
   }
 

@@ -24,6 +24,7 @@ import {
   IconPlayerPlay,
   IconPlayerStop,
   IconShare,
+  IconStack2,
   IconTerminal2,
   IconTrash,
 } from '@tabler/icons-react';
@@ -304,6 +305,16 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
             >
               {t('backups')}
             </Button>
+            {kind?.slurmJobs && isUsable && (
+              <Button
+                variant="light"
+                component={Link}
+                href={`/drvms/${encodeURIComponent(drvm.name)}/jobs?id=${drvm.id}`}
+                leftSection={<IconStack2 size={16} aria-hidden />}
+              >
+                {t('jobs')}
+              </Button>
+            )}
             {kind?.runHistory && access !== 'none' && (
               <Button
                 variant="light"

@@ -1,0 +1,109 @@
+import { JobAction, JobOutput, JobRow, JobUsage, type Page, SubmitJob } from '@drvs/contracts';
+import { Body, Controller, Get, HttpCode, Param, Post, Query } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { JobOutputQuery, JobQuery, JobQueueService } from './job-queue.service.js';
+
+const Control = z.object({ action: JobAction });
+
+@ApiTags('processes')
+@Controller('api/v1/drvms/:drvm')
+export class JobQueueController {
+  constructor(private readonly jobs: JobQueueService) {}
+
+  @Get('jobs')
+  @Endpoint({
+    summary: 'List the jobs of a linux DRVM, newest first',
+    query: JobQuery,
+    response: pageResponse(JobRow),
+    problems: ['StateConflict', 'ContainerUnreachable'],
+  })
+  list(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Query(new ZodPipe(JobQuery)) query: JobQuery,
+  ): Promise<Page<JobRow>> {
+    return this.jobs.list(actor, drvm, query);
+  }
+
+  @Post('jobs')
+  @Endpoint({
+    summary: 'Submit a job',
+    description: 'As `sbatch` would in `/home`, with the default environment of tasks.',
+    body: SubmitJob,
+    status: 201,
+    response: JobRow,
+    problems: ['StateConflict', 'InsufficientResources', 'ContainerUnreachable'],
+    idempotent: true,
+  })
+  submit(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Body(new ZodPipe(SubmitJob)) request: SubmitJob,
+  ): Promise<JobRow> {
+    return this.jobs.submit(actor, drvm, request);
+  }
+
+  @Get('jobs/:job')
+  @Endpoint({
+    summary: 'Show a job',
+    description: 'Of an array: a job that has not ended, or else one that has failed.',
+    response: JobRow,
+    problems: ['InvalidInput', 'StateConflict', 'ContainerUnreachable'],
+  })
+  show(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('job') job: string,
+  ): Promise<JobRow> {
+    return this.jobs.show(actor, drvm, job);
+  }
+
+  @Get('jobs/:job/output')
+  @Endpoint({
+    summary: "Show the end of a job's output",
+    query: JobOutputQuery,
+    response: JobOutput,
+    problems: ['StateConflict', 'ContainerUnreachable'],
+  })
+  output(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('job') job: string,
+    @Query(new ZodPipe(JobOutputQuery)) query: JobOutputQuery,
+  ): Promise<JobOutput> {
+    return this.jobs.output(actor, drvm, job, query);
+  }
+
+  @Post('jobs/:job/control')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'Cancel, hold, release or requeue a job, or all of an array',
+    body: Control,
+    response: JobRow,
+    problems: ['StateConflict', 'ContainerUnreachable'],
+    idempotent: true,
+  })
+  control(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('job') job: string,
+    @Body(new ZodPipe(Control)) { action }: z.infer<typeof Control>,
+  ): Promise<JobRow> {
+    return this.jobs.control(actor, drvm, job, action);
+  }
+
+  @Get('job-usage')
+  @Endpoint({
+    summary: "Show what each person's jobs took of a DRVM, by month",
+    response: pageResponse(JobUsage),
+    problems: ['StateConflict', 'ContainerUnreachable'],
+  })
+  async usage(@CurrentActor() actor: Actor, @Param('drvm') drvm: string): Promise<Page<JobUsage>> {
+    return { items: await this.jobs.usage(actor, drvm), nextCursor: null };
+  }
+}

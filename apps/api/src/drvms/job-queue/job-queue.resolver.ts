@@ -1,0 +1,79 @@
+import { JobAction, JobFilter, JobOutput, JobRow, JobUsage, SubmitJob } from '@drvs/contracts';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { Actor } from '../../platform/access/actor.js';
+import {
+  type Connection,
+  ConnectionArgs,
+  connection,
+  connectionOf,
+  pageQuery,
+} from '../../platform/graphql/connections.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { JobOutputQuery, JobQueueService } from './job-queue.service.js';
+
+const Job = objectType('Job', JobRow);
+const JobConnection = connectionOf(Job);
+const JobOutputObject = objectType('JobOutput', JobOutput);
+const JobUsageObject = objectType('JobUsage', JobUsage);
+const JobFilterInput = inputType('JobFilter', JobFilter);
+const SubmitJobInput = inputType('SubmitJobInput', SubmitJob);
+
+@Resolver()
+export class JobQueueResolver {
+  constructor(private readonly service: JobQueueService) {}
+
+  @Query(() => JobConnection, { description: 'The jobs of a linux DRVM, newest first' })
+  async jobs(
+    @Reader() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @Args() args: ConnectionArgs,
+    @Args('filter', { type: () => JobFilterInput, nullable: true }) filter?: object | null,
+  ): Promise<Connection<JobRow>> {
+    const query = { ...pageQuery(args), ...JobFilter.parse(withoutNulls(filter ?? {})) };
+    return connection(await this.service.list(actor, drvm, query), 'number');
+  }
+
+  @Query(() => Job)
+  job(@Reader() actor: Actor, @IdArg('drvm') drvm: string, @IdArg('job') job: string): Promise<JobRow> {
+    return this.service.show(actor, drvm, job);
+  }
+
+  @Query(() => JobOutputObject)
+  jobOutput(
+    @Reader() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @IdArg('job') job: string,
+    @Args('stream', { type: () => String, nullable: true, description: 'stdout (the default) or stderr' })
+    stream?: string | null,
+  ): Promise<JobOutput> {
+    return this.service.output(actor, drvm, job, JobOutputQuery.parse(withoutNulls({ stream })));
+  }
+
+  @Query(() => [JobUsageObject], { description: "What each person's jobs took of a DRVM, by month" })
+  jobUsage(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<JobUsage[]> {
+    return this.service.usage(actor, drvm);
+  }
+
+  @Mutation(() => Job, { description: 'As sbatch would in /home, with the default environment of tasks' })
+  submitJob(
+    @Changer() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @Args('input', { type: () => SubmitJobInput }) input: object,
+  ): Promise<JobRow> {
+    return this.service.submit(actor, drvm, SubmitJob.parse(withoutNulls(input)));
+  }
+
+  @Mutation(() => Job)
+  controlJob(
+    @Changer() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @IdArg('job') job: string,
+    @Args('action', { type: () => String, description: `One of: ${JobAction.options.join(', ')}` })
+    action: string,
+  ): Promise<JobRow> {
+    return this.service.control(actor, drvm, job, JobAction.parse(action));
+  }
+}

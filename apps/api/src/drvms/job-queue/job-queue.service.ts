@@ -1,0 +1,108 @@
+import { randomUUID } from 'node:crypto';
+import {
+  type JobAction,
+  JobFilter,
+  type JobOutput,
+  type JobRow,
+  JobStream,
+  type JobUsage,
+  type Page,
+  type SubmitJob,
+} from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
+import { requireQueue } from '../processes/open-nodes.js';
+import { personOf } from '../processes/person.js';
+import { PrimaryService } from '../processes/primary.service.js';
+import type { DrvmRow } from '../state/drvm-view.js';
+
+export const JobQuery = PageQuery.extend(JobFilter.shape);
+export type JobQuery = z.infer<typeof JobQuery>;
+export const JobOutputQuery = z.object({ stream: JobStream.default('stdout') });
+export type JobOutputQuery = z.infer<typeof JobOutputQuery>;
+
+/** The jobs of a DRVM. Its primary keeps them, so they run while the API is down. */
+@Injectable()
+export class JobQueueService {
+  constructor(
+    private readonly primary: PrimaryService,
+    private readonly audit: AuditService,
+  ) {}
+
+  async list(actor: Actor, drvm: string, { cursor, limit, ...filter }: JobQuery): Promise<Page<JobRow>> {
+    const params = { ...filter, before: decodeCursor(cursor, z.coerce.number().int()), limit: limit + 1 };
+    const { result } = await this.primary.call(await this.#toRead(actor, drvm), 'job.list', params);
+    return pageOf(
+      result,
+      limit,
+      ({ number }) => String(number),
+      (row) => row,
+    );
+  }
+
+  async show(actor: Actor, drvm: string, job: string): Promise<JobRow> {
+    return (await this.primary.call(await this.#toRead(actor, drvm), 'job.show', { job })).result;
+  }
+
+  async output(actor: Actor, drvm: string, job: string, { stream }: JobOutputQuery): Promise<JobOutput> {
+    requirePermission(actor, 'file:read');
+    return (await this.primary.call(await this.#toRead(actor, drvm), 'job.output', { job, stream })).result;
+  }
+
+  async usage(actor: Actor, drvm: string): Promise<JobUsage[]> {
+    return (await this.primary.call(await this.#toRead(actor, drvm), 'job.usage', {})).result;
+  }
+
+  async submit(
+    actor: Actor,
+    drvm: string,
+    { requestKey = randomUUID(), ...request }: SubmitJob,
+  ): Promise<JobRow> {
+    const found = await this.#toChange(actor, drvm);
+    const submit = async (): Promise<JobRow> =>
+      (await this.primary.call(found, 'job.submit', { ...request, requestKey, user: personOf(actor) }))
+        .result;
+    return this.audit.around(
+      actor,
+      'job.submit',
+      `drvm/${found.name}`,
+      found.tenantId,
+      {},
+      submit,
+      ({ number, name }) => ({ job: number, name }),
+    );
+  }
+
+  async control(actor: Actor, drvm: string, job: string, action: JobAction): Promise<JobRow> {
+    const found = await this.#toChange(actor, drvm);
+    const control = async (): Promise<JobRow> =>
+      (await this.primary.call(found, 'job.control', { job, action, user: personOf(actor) })).result;
+    return this.audit.around(
+      actor,
+      `job.${action}`,
+      `drvm/${found.name}`,
+      found.tenantId,
+      { job },
+      control,
+      ({ state }) => ({ job, state }),
+    );
+  }
+
+  async #toRead(actor: Actor, drvm: string): Promise<DrvmRow> {
+    requirePermission(actor, 'process:read');
+    const found = await this.primary.find(actor, drvm, 'view');
+    requireQueue(found);
+    return found;
+  }
+
+  async #toChange(actor: Actor, drvm: string): Promise<DrvmRow> {
+    requirePermission(actor, 'process:write');
+    const found = await this.primary.use(actor, drvm, 'use');
+    requireQueue(found);
+    return found;
+  }
+}

@@ -1,0 +1,62 @@
+import type { JobRow, JobUsage } from '@drvs/contracts';
+import { formatInstant, formatMiB, formatMs } from '../quantities.js';
+import { renderFacts } from './table.js';
+
+const stateOf = ({ state, reason }: JobRow): string =>
+  reason && reason !== 'None' ? `${state} (${reason})` : state;
+const instantOf = (at: string | null): string | null => at && formatInstant(at);
+
+export const JOB_COLUMNS: Readonly<Record<string, (job: JobRow) => string>> = {
+  JOB: ({ id }) => id,
+  USER: ({ user }) => user,
+  STATE: stateOf,
+  START: ({ expectedStartAt, startedAt }) =>
+    expectedStartAt ? `~${instantOf(expectedStartAt)}` : (instantOf(startedAt) ?? '-'),
+  TIME: ({ startedAt, elapsedSeconds }) => (startedAt ? formatMs(elapsedSeconds * 1_000) : '-'),
+  CPUS: ({ cpus }) => String(cpus),
+  MEMORY: ({ memoryMiB }) => (memoryMiB > 0 ? formatMiB(memoryMiB) : 'all'),
+  NODES: ({ nodes }) => nodes.join(',') || '-',
+  NAME: ({ name }) => name,
+};
+
+export const USAGE_COLUMNS: Readonly<Record<string, (usage: JobUsage) => string>> = {
+  MONTH: ({ month }) => month,
+  USER: ({ user }) => user,
+  RUNS: ({ runs }) => String(runs),
+  'CPU-H': ({ cpuHours }) => cpuHours.toFixed(2),
+  'USED CPU-H': ({ usedCpuHours }) => usedCpuHours.toFixed(2),
+  'GIB-H': ({ memoryGiBHours }) => memoryGiBHours.toFixed(2),
+  'GPU-H': ({ gpuHours }) => gpuHours.toFixed(2),
+};
+
+export function renderJob(job: JobRow): string {
+  const { startedAt, elapsedSeconds, timeLimitSeconds } = job;
+  const used = (text: string): string => (startedAt ? `${text} of ` : '');
+  return renderFacts([
+    ['Job', job.id],
+    ['Name', job.name],
+    ['User', job.user],
+    ['Comment', job.comment],
+    ['State', stateOf(job)],
+    ['Detail', job.detail],
+    ['Exit', job.signal ?? job.exitCode?.toString()],
+    ['Restarts', job.restarts > 0 ? String(job.restarts) : null],
+    ['Submitted', instantOf(job.submittedAt)],
+    ['Expected start', instantOf(job.expectedStartAt)],
+    ['Started', instantOf(startedAt)],
+    ['Ended', instantOf(job.endedAt)],
+    [
+      'Time',
+      used(formatMs(elapsedSeconds * 1_000)) +
+        (timeLimitSeconds ? formatMs(timeLimitSeconds * 1_000) : 'unlimited'),
+    ],
+    ['CPUs', used((job.usedCpuSeconds / Math.max(1, elapsedSeconds)).toFixed(2)) + job.cpus],
+    ['Memory', used(formatMiB(job.peakMemoryMiB)) + JOB_COLUMNS.MEMORY!(job)],
+    ['GPUs', job.gpus > 0 ? String(job.gpus) : null],
+    ['Nodes', job.nodes.join(', ')],
+    ['Tasks', job.pids.join(', ')],
+    ['Output', job.stdout],
+    ['Errors', job.stderr === job.stdout ? null : job.stderr],
+    ['Notices', job.notices.join('; ')],
+  ]);
+}

@@ -1,0 +1,125 @@
+'use client';
+import { Anchor, Text, Title } from '@mantine/core';
+import { useFormatter, useTranslations } from 'next-intl';
+import type { ReactNode } from 'react';
+import type { JobsQuery } from '@/gen/graphql';
+import { useAmounts } from '@/parts/amounts';
+import { ListTable } from '@/parts/list-table';
+import { Tag } from '@/parts/tag';
+import { useMoment } from '@/parts/use-moment';
+
+export type Job = JobsQuery['jobs']['nodes'][number];
+
+const COLORS: Record<string, string> = {
+  PENDING: 'yellow',
+  RUNNING: 'blue',
+  COMPLETING: 'blue',
+  COMPLETED: 'teal',
+  CANCELLED: 'gray',
+};
+
+export function JobTable({
+  jobs,
+  chosen,
+  onChoose,
+}: {
+  jobs: Job[];
+  chosen: Job | undefined;
+  onChoose: (number: number) => void;
+}): ReactNode {
+  const t = useTranslations('jobs');
+  const { amounts, duration } = useAmounts();
+  const moment = useMoment();
+  return (
+    <ListTable
+      label={t('jobs')}
+      heads={[t('id'), t('name'), t('state'), t('user'), t('start'), t('time'), t('cpu'), t('memory')]}
+      hasHover
+    >
+      {jobs.map((job) => {
+        const { number, state, reason, startedAt, expectedStartAt, elapsedSeconds, timeLimitSeconds } = job;
+        const against = (used: number, requested: number): number[] =>
+          startedAt ? [used, requested] : [requested];
+        const times = [startedAt ? elapsedSeconds : null, timeLimitSeconds].flatMap((seconds) =>
+          seconds == null ? [] : duration(seconds * 1_000),
+        );
+        return (
+          <tr key={number} data-job={number}>
+            <td className="numeric">
+              <Text size="sm" maw={160} truncate title={job.id}>
+                {job.id}
+              </Text>
+            </td>
+            <td>
+              <Anchor
+                component="button"
+                type="button"
+                size="sm"
+                display="block"
+                maw="min(260px, 35vw)"
+                truncate
+                title={job.name}
+                fw={job === chosen ? 700 : undefined}
+                aria-pressed={job === chosen}
+                onClick={() => onChoose(number)}
+              >
+                {job.name || job.id}
+              </Anchor>
+            </td>
+            <td>
+              <Tag color={COLORS[state] ?? 'red'}>{t(`states.${state}`)}</Tag>
+              {reason && t.has(`reasons.${reason}`) && (
+                <Text size="xs" c="dimmed">
+                  {t(`reasons.${reason}`)}
+                </Text>
+              )}
+            </td>
+            <td>{job.user}</td>
+            <td className="numeric">
+              {expectedStartAt
+                ? t('expected', { at: moment(expectedStartAt) })
+                : startedAt && moment(startedAt)}
+            </td>
+            <td className="numeric">{times.join(' / ')}</td>
+            <td className="numeric">
+              {amounts('cpu', against(job.usedCpuSeconds / Math.max(1, elapsedSeconds), job.cpus))}
+            </td>
+            <td className="numeric">
+              {job.memoryMiB > 0 && amounts('memoryMiB', against(job.peakMemoryMiB, job.memoryMiB))}
+            </td>
+          </tr>
+        );
+      })}
+    </ListTable>
+  );
+}
+
+const USAGE = ['runs', 'cpuHours', 'usedCpuHours', 'memoryGiBHours', 'gpuHours'] as const;
+
+export function UsageTable({ usage }: { usage: JobsQuery['jobUsage'] }): ReactNode {
+  const t = useTranslations('jobs');
+  const format = useFormatter();
+  return (
+    <>
+      <Title order={2} fz={18}>
+        {t('usage')}
+      </Title>
+      <ListTable
+        label={t('usage')}
+        heads={[t('month'), t('user'), ...USAGE.map((name) => t(`totals.${name}`))]}
+      >
+        {usage.map((row) => (
+          <tr key={`${row.month} ${row.user}`}>
+            <td className="numeric">{row.month}</td>
+            <td>{row.user}</td>
+            {USAGE.map((name) => (
+              <td key={name} className="numeric">
+                {format.number(row[name], { maximumFractionDigits: 2 })}
+              </td>
+            ))}
+          </tr>
+        ))}
+      </ListTable>
+    </>
+  );
+}

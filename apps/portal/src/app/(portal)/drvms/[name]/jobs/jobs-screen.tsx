@@ -1,0 +1,83 @@
+'use client';
+import { Button, Group, Stack, Switch } from '@mantine/core';
+import { IconPlus } from '@tabler/icons-react';
+import { useTranslations } from 'next-intl';
+import { type ReactNode, useState } from 'react';
+import { JobsQuery } from '@/graphql/jobs';
+import { Awaited } from '@/parts/awaited';
+import { Empty } from '@/parts/empty';
+import { ScreenHead } from '@/parts/screen-head';
+import { useAddress } from '@/parts/use-address';
+import { usePolledQuery } from '@/parts/use-polled-query';
+import { allows, useDrvmAccess } from '@/session/drvm-access';
+import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
+import { JobPanel } from './job-panel';
+import { JobTable, UsageTable } from './job-tables';
+import { SubmitDialog } from './submit-dialog';
+
+const REFRESH_MS = 2_000;
+const PAGE = 25;
+const MAX_SHOWN = 400;
+
+export function JobsScreen({ name, id }: { name: string; id: string | null }): ReactNode {
+  return (
+    <FoundDrvm name={name} id={id}>
+      {(drvm) => <Jobs drvm={drvm.id} name={drvm.name} />}
+    </FoundDrvm>
+  );
+}
+
+function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
+  const t = useTranslations('jobs');
+  const mayUse = allows(useDrvmAccess(drvm), 'use');
+  const { written, choose } = useAddress();
+  const [first, setFirst] = useState(PAGE);
+  const [isActiveOnly, setActiveOnly] = useState(false);
+  const [isSubmitting, setSubmitting] = useState(false);
+  const filter = isActiveOnly ? { phase: 'active' } : null;
+  const { data, error, refresh } = usePolledQuery(
+    { query: JobsQuery, variables: { drvm, first, filter } },
+    REFRESH_MS,
+  );
+  const chosen = data?.jobs.nodes.find(({ number }) => String(number) === written('job'));
+  const show = (number: number): void => {
+    choose({ job: String(number) });
+    scrollTo({ top: 0 });
+    refresh();
+  };
+  return (
+    <Stack gap="md">
+      <WayBelowDrvm drvm={drvm} name={name} here={t('jobs')} />
+      <ScreenHead title={t('title', { name })} what={t('what')} />
+      <Group justify="space-between">
+        <Switch
+          label={t('activeOnly')}
+          checked={isActiveOnly}
+          onChange={(event) => setActiveOnly(event.currentTarget.checked)}
+        />
+        {mayUse && (
+          <Button leftSection={<IconPlus size={16} aria-hidden />} onClick={() => setSubmitting(true)}>
+            {t('submitJob')}
+          </Button>
+        )}
+      </Group>
+      {chosen && (
+        <JobPanel key={chosen.number} drvm={drvm} job={chosen} mayUse={mayUse} onChanged={refresh} />
+      )}
+      {data === undefined ? (
+        <Awaited error={error} onRetry={refresh} height={300} />
+      ) : data.jobs.nodes.length === 0 ? (
+        <Empty title={t('none')} hint={t('noneHint')} />
+      ) : (
+        <JobTable jobs={data.jobs.nodes} chosen={chosen} onChoose={show} />
+      )}
+      {data?.jobs.pageInfo.hasNextPage && first < MAX_SHOWN && (
+        <Button variant="default" mx="auto" onClick={() => setFirst(first * 4)}>
+          {t('older')}
+        </Button>
+      )}
+      {data && data.jobUsage.length > 0 && <UsageTable usage={data.jobUsage} />}
+      {isSubmitting && <SubmitDialog drvm={drvm} onSubmitted={show} onClose={() => setSubmitting(false)} />}
+    </Stack>
+  );
+}

@@ -1,0 +1,153 @@
+/** The job queue of a DRVM, as its primary serves it. (jobs.ts is about the work that the API gives to agents.) */
+import { z } from 'zod';
+
+export const MAX_JOB_SCRIPT_BYTES = 512 * 1024;
+
+/** Slurm's names. */
+export const JobState = z.enum([
+  'PENDING',
+  'RUNNING',
+  'COMPLETING',
+  'COMPLETED',
+  'FAILED',
+  'CANCELLED',
+  'TIMEOUT',
+  'OUT_OF_MEMORY',
+  'NODE_FAIL',
+]);
+export type JobState = z.infer<typeof JobState>;
+
+export const JobAction = z.enum(['cancel', 'hold', 'release', 'requeue']);
+export type JobAction = z.infer<typeof JobAction>;
+
+export const JobStream = z.enum(['stdout', 'stderr']);
+
+/** What a job asks for. Its ranks (Slurm's "tasks") are grouped into parts (Slurm's "nodes"), and each part runs on one slice. */
+export const JobRequest = z.object({
+  ranks: z.int(),
+  cpusPerRank: z.int(),
+  minParts: z.int(),
+  maxParts: z.int(),
+  maxRanksPerPart: z.int().optional(),
+  /** Of each part. With neither this nor `memoryPerCpuMiB`, a part gets all that is free on its slice. */
+  memoryMiB: z.int().optional(),
+  memoryPerCpuMiB: z.int().optional(),
+  /** Of each part. */
+  gpus: z.int().optional(),
+  gpusPerRank: z.int().optional(),
+  /** Each part takes all CPUs of a slice that has no other job. */
+  isExclusive: z.boolean().optional(),
+  /** The nodes of its first parts. */
+  nodes: z.array(z.string()).optional(),
+  excludedNodes: z.array(z.string()).optional(),
+});
+export type JobRequest = z.infer<typeof JobRequest>;
+
+export const JobRow = z
+  .object({
+    id: z
+      .string()
+      .describe('12, an element of an array such as 12_3, or several waiting ones such as 12_[4-9]')
+      .meta({ example: '12' }),
+    number: z.int().describe('Unique in its DRVM'),
+    count: z.int().describe('How many jobs this row stands for'),
+    name: z.string(),
+    user: z.string(),
+    comment: z.string().nullable(),
+    state: JobState,
+    reason: z
+      .string()
+      .nullable()
+      .describe("Why it waits, in Slurm's terms, such as Resources, Priority or Dependency"),
+    detail: z.string().nullable().describe('What made it fail or go back to the queue'),
+    notices: z.array(z.string()).describe('About options that have no effect here'),
+    submittedAt: z.string(),
+    expectedStartAt: z.string().nullable().describe('If the jobs ahead of it use up their time limits'),
+    startedAt: z.string().nullable(),
+    endedAt: z.string().nullable(),
+    elapsedSeconds: z.int().describe('Without the time for which it was moving, suspended or saved'),
+    timeLimitSeconds: z.int().nullable(),
+    cpus: z.int().describe('Requested, on all its nodes together'),
+    memoryMiB: z.int().describe('Requested, on all its nodes together'),
+    gpus: z.int(),
+    usedCpuSeconds: z.number(),
+    peakMemoryMiB: z.int().describe('Sampled every second'),
+    nodes: z.array(z.string()),
+    pids: z.array(z.int()).describe('Of its tasks'),
+    restarts: z.int().describe('How often it was requeued to run from its beginning'),
+    exitCode: z.int().nullable(),
+    signal: z.string().nullable(),
+    stdout: z.string().nullable().describe('The path of its output file'),
+    stderr: z.string().nullable(),
+  })
+  .describe('A job in the queue of a DRVM');
+export type JobRow = z.infer<typeof JobRow>;
+
+const Words = z.array(z.string().max(65_536)).max(1_024);
+
+export const SubmitJob = z.object({
+  script: z.string().max(MAX_JOB_SCRIPT_BYTES).optional().describe('The text of the script'),
+  path: z
+    .string()
+    .min(1)
+    .max(4_096)
+    .optional()
+    .describe('Of the script in the DRVM; only its name if `script` is given'),
+  options: Words.default([])
+    .describe("sbatch's options, which override the script's directives")
+    .meta({ example: ['--mem=1G'] }),
+  args: Words.default([]).describe('For the script'),
+  requestKey: z.string().max(200).optional().describe('The same key twice submits one job'),
+});
+export type SubmitJob = z.infer<typeof SubmitJob>;
+
+export const JobFilter = z.object({
+  phase: z.enum(['active', 'ended']).optional(),
+  user: z.string().max(255).optional(),
+});
+export type JobFilter = z.infer<typeof JobFilter>;
+
+export const JobUsage = z
+  .object({
+    month: z.string().describe('In UTC, in which the runs ended').meta({ example: '2026-03' }),
+    user: z.string(),
+    runs: z.int(),
+    cpuHours: z.number().describe('Reserved'),
+    usedCpuHours: z.number(),
+    memoryGiBHours: z.number().describe('Reserved'),
+    gpuHours: z.number(),
+  })
+  .describe("What one person's jobs took of a DRVM in a month");
+export type JobUsage = z.infer<typeof JobUsage>;
+
+export const JobOutput = z.object({
+  text: z.string().describe('The last 256 KiB; bytes that are not UTF-8 become U+FFFD'),
+  bytes: z.number().describe('The size of the whole'),
+});
+export type JobOutput = z.infer<typeof JobOutput>;
+
+/** In a primary's status. */
+export const JobCounts = z.object({
+  /** Those that run, or will without anybody's help. */
+  active: z.int32().min(0),
+  /** Those that lack only resources. */
+  waiting: z.int32().min(0),
+});
+export type JobCounts = z.infer<typeof JobCounts>;
+
+const OfJob = z.object({ job: z.string().max(4_096) });
+
+export const JobMethods = {
+  'job.submit': { params: SubmitJob.extend({ user: z.string() }), result: JobRow },
+  /** Newest first, below the number `before`. */
+  'job.list': {
+    params: JobFilter.extend({ before: z.int().nullable(), limit: z.int().min(1) }),
+    result: z.array(JobRow),
+  },
+  'job.show': { params: OfJob, result: JobRow },
+  'job.output': { params: OfJob.extend({ stream: JobStream }), result: JobOutput },
+  'job.control': { params: OfJob.extend({ action: JobAction, user: z.string() }), result: JobRow },
+  'job.usage': { params: z.object({}), result: z.array(JobUsage) },
+  /** No job starts for this long from now, so that the room made for moving jobs stays free. */
+  'job.pause': { params: z.object({ durationMs: z.int().min(0).max(60_000) }), result: z.object({}) },
+} as const;

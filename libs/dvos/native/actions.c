@@ -1,0 +1,137 @@
+/*
+ * Carries out a list of actions, each a name and its arguments. jobs/actions.ts describes and builds them. They come in a
+ * response of the primary, or as the arguments of `drvs-job`.
+ */
+#include "job.h"
+
+#include <sys/stat.h>
+#include <sys/wait.h>
+
+static char **next;
+/* Messages keep their way after `open` has redirected standard error for ranks. */
+static int message_fd = STDERR;
+
+static char *take(void) {
+  if (!*next) fail(EXIT_OWN_FAILURE, "an action lacks an argument");
+  return *next++;
+}
+
+static void skip(int count) {
+  while (count-- > 0) take();
+}
+
+static void print(int fd) {
+  if (dprintf(fd, "%s", take()) >= 0 || fd != STDOUT) return;
+  if (errno == EPIPE) die_of(SIGPIPE);
+  fail(1, "cannot write the output: %m");
+}
+
+static void redirect(void) {
+  int stream = atoi(take()), mode = *take();
+  const char *path = take();
+  if (message_fd == STDERR) message_fd = fcntl(STDERR, F_DUPFD_CLOEXEC, STREAMS);
+  int fd = open(path, mode == 'r' ? O_RDONLY : O_WRONLY | O_CREAT | O_APPEND | (mode == 't' ? O_TRUNC : 0), 0666);
+  if (fd < 0) fail(1, "error: cannot open %s: %m", path);
+  dup2(fd, stream);
+  close(fd);
+}
+
+static void append_to_file(void) {
+  const char *path = take();
+  char *hex = take();
+  ssize_t length = strlen(hex) / 2;
+  for (ssize_t index = 0; index < length; index++) hex[index] = strtol((char[]){hex[2 * index], hex[2 * index + 1], 0}, NULL, 16);
+  int fd = open(path, O_WRONLY | O_CREAT | O_APPEND, 0700);
+  if (fd < 0 || write(fd, hex, length) != length || close(fd) < 0) fail(1, "error: cannot write %s: %m", path);
+}
+
+static void enter(const char *path) {
+  if (chdir(path) < 0) fail(1, "error: cannot enter the directory %s: %m", path);
+}
+
+static void skip_unless_rank(void) {
+  const char *rank = getenv("PMIX_RANK") ?: getenv("OMPI_COMM_WORLD_RANK") ?: getenv("PMI_RANK") ?: "";
+  bool is_own = strcmp(take(), rank) == 0;
+  int count = atoi(take());
+  if (!is_own) skip(count);
+}
+
+/* The child carries out its own actions, and then those after `common`. */
+static void fork_rank(void) {
+  const char *label = take();
+  int count = atoi(take()), distance = atoi(take());
+  if (count_of(next) < (uint32_t)(count + distance)) fail(EXIT_OWN_FAILURE, "an action lacks an argument");
+  if (!ranks_fork(strcmp(label, "-") == 0 ? NULL : label)) return skip(count);
+  next = memmove(next + distance, next, count * sizeof *next);
+}
+
+static _Noreturn void continue_on_host(void) {
+  const char *host = take();
+  bool wants_console = atoi(take());
+  next[-1] = "/.drvs/bin/drvs-job";
+  on_job_host(host, wants_console, next - 1);
+}
+
+static _Noreturn void execute_rest(void) {
+  char **arguments = next;
+  signal(SIGPIPE, SIG_DFL);
+  execvp(take(), arguments);
+  int error = errno;
+  bool lacks_interpreter = error == ENOENT && strchr(*arguments, '/') && access(*arguments, F_OK) == 0;
+  fail(error, "error: execve(): %s: %s", *arguments, lacks_interpreter ? "its interpreter was not found" : strerror(error));
+}
+
+static void answer(void) {
+  const char *kind = take(), *path = take();
+  slurm_answer(kind, path, take());
+}
+
+static void ask(void) {
+  int count = atoi(take());
+  skip(count);
+  slurm_ask(next - count, count);
+}
+
+void actions_run(char **words) {
+  for (next = words; *next;) {
+    const char *action = take();
+#define IS(name) (strcmp(action, name) == 0)
+    if IS("out") print(STDOUT);
+    else if IS("err") print(message_fd);
+    else if IS("exit") _exit(atoi(take()));
+    else if IS("answer") answer();
+    else if IS("ask") ask();
+    else if IS("set") putenv(strdup(take()));
+    else if IS("unset") unsetenv(take());
+    else if IS("cd") enter(take());
+    else if IS("umask") umask(atoi(take()));
+    else if IS("open") redirect();
+    else if IS("merge") dup2(STDOUT, STDERR);
+    else if IS("append") append_to_file();
+    else if IS("if-rank") skip_unless_rank();
+    else if IS("fork") fork_rank();
+    else if IS("common") return;
+    else if IS("raw") ranks_use_raw_terminal();
+    else if IS("kill-on-failure") ranks_kill_on_failure();
+    else if IS("signal") ranks_signal(atoi(take()), true);
+    else if IS("signal-launcher") ranks_signal(atoi(take()), false);
+    else if IS("on") continue_on_host();
+    else if IS("serve") step_server_main();
+    else if IS("exec") execute_rest();
+    else fail(EXIT_OWN_FAILURE, "unknown action %s", action);
+  }
+}
+
+int actions_main(char **words) {
+  /* A job stays within its reservation, so when the slice runs out of memory, the kernel should choose another task. */
+  int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+  dprintf(fd, "50");
+  close_fd(&fd);
+  if (!*words) fail(2, "this program starts the processes of jobs; use sbatch or srun");
+  actions_run(words);
+  const char *statuses;
+  while (!(statuses = ranks_watch())) loop_wait();
+  int status = atoi(statuses);
+  if (WIFSIGNALED(status)) die_of(WTERMSIG(status));
+  return WEXITSTATUS(status);
+}

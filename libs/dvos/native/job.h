@@ -1,0 +1,27 @@
+/* The guest's part of jobs. The primary parses and decides (src/linux/slurm), and responds with actions to carry out. */
+#pragma once
+#include "request.h"
+
+/* slurm.c: the command's conversation with the primary. */
+void slurm_answer(const char *kind, const char *path, const char *text);
+void slurm_ask(char **fields, size_t count);
+void slurm_forget(void);
+
+/* actions.c */
+void actions_run(char **words);
+
+/* ranks.c */
+bool ranks_fork(const char *label);
+void ranks_signal(int number, bool with_descendants);
+void ranks_use_raw_terminal(void);
+void ranks_kill_on_failure(void);
+/* Once, when all have ended: their wait statuses, separated by spaces. Otherwise NULL. */
+const char *ranks_watch(void);
+
+/* step-server.c */
+_Noreturn void step_server_main(void);
+
+/* on.c */
+_Noreturn void on_job_host(const char *host, bool wants_console, char **arguments);
+_Noreturn void die_of(int number);
+uint32_t count_of(char **list);

@@ -1,0 +1,6 @@
+import type { ContainerSpec } from '@drvs/contracts';
+import { CDI_PREFIX } from '../host/gpu.js';
+
+/** Of the GPUs that are attached to a slice. */
+export const gpuKeysOf = ({ definition }: ContainerSpec): string[] =>
+  definition?.deviceKeys?.filter((key) => key.startsWith(CDI_PREFIX)) ?? [];

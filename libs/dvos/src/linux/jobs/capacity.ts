@@ -1,0 +1,82 @@
+/** What the slices have for jobs. */
+import type { JobRequest } from '@drvs/contracts';
+import { type NodeAmounts, placeJob } from '@drvs/policy';
+import { slotsOf } from '../init/settings.js';
+import type { Primary } from '../primary/primary.js';
+import { JobError } from './job-error.js';
+
+const MIB = 1_048_576;
+/** Of each slice, so that a shell and `squeue` can run beside a full queue. Tasks outside jobs use half of it before they count. */
+const KEPT_MIB = 32;
+/** Tasks outside jobs take a CPU from the queue when they use this much of it. */
+const BUSY_CPU = 0.75;
+
+export interface JobSlice {
+  readonly index: number;
+  readonly isOpen: boolean;
+  readonly size: NodeAmounts;
+  /** With all that it may borrow. */
+  readonly ceiling: NodeAmounts;
+  /** Its size less what tasks outside jobs use. */
+  readonly offered: NodeAmounts;
+  /** The keys of the GPUs that no job has. */
+  readonly freeGpus: string[];
+}
+
+/** Those that respond and run a release with jobs. */
+export function jobSlices({ nodes, table }: Primary): JobSlice[] {
+  const tasks = Map.groupBy(
+    table.alive().filter(({ state }) => state !== 'lost'),
+    ({ index }) => index,
+  );
+  return nodes.usable().flatMap(({ index, name: node, isOpen, cpuMilli, memoryLimitBytes }) => {
+    const terms = nodes.reportOf(index)?.jobs;
+    if (terms === undefined) return [];
+    const amounts = (milli: number, bytes: number): NodeAmounts => ({
+      node,
+      cpus: slotsOf({ cpuMilli: Math.max(cpuMilli, milli) }),
+      memoryMiB: Math.max(0, Math.floor(Math.max(memoryLimitBytes, bytes) / MIB) - KEPT_MIB),
+      gpus: terms.gpus.length,
+    });
+    // What an idle slice has lent comes back as soon as it is used.
+    const size = amounts(terms.guaranteedCpuMilli, 0);
+    const here = tasks.get(index) ?? [];
+    const others = here.filter(({ record }) => !record.reservation);
+    const usedCpus = others.reduce((sum, { cpus }) => sum + (cpus ?? 0), 0);
+    const usedMiB = Math.ceil(others.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0) / MIB);
+    const takenGpus = here.flatMap(({ record }) => record.reservation?.gpus ?? []);
+    return {
+      index,
+      isOpen,
+      size,
+      ceiling: amounts(terms.ceilingCpuMilli, terms.ceilingMemoryBytes),
+      offered: {
+        ...size,
+        cpus: size.cpus - Math.floor(usedCpus + 1 - BUSY_CPU),
+        memoryMiB: size.memoryMiB - Math.max(0, usedMiB - KEPT_MIB / 2),
+      },
+      freeGpus: terms.gpus.filter((key) => !takenGpus.includes(key)),
+    };
+  });
+}
+
+/** Half of a CPU's share, which leaves room for the tasks outside jobs. */
+export function defaultMemoryPerCpuMiB(primary: Primary): number {
+  const shares = jobSlices(primary).map(({ size }) => Math.floor(size.memoryMiB / size.cpus / 2));
+  return Math.max(KEPT_MIB, shares.length > 0 ? Math.min(...shares) : 0);
+}
+
+/** A slice that does not respond may be large enough, so nothing is refused meanwhile. @throws JobError */
+export function requireFit(primary: Primary, request: JobRequest): void {
+  const ceilings = jobSlices(primary).map(({ ceiling }) => ({ ...ceiling, parts: 0 }));
+  if (ceilings.length < primary.peers.all().length || placeJob(request, ceilings)) return;
+  const describe = ({ cpus, memoryMiB, gpus }: NodeAmounts): string =>
+    `${cpus} CPUs, ${memoryMiB}M and ${gpus} GPUs`;
+  const sizes = [...Map.groupBy(ceilings, describe)].map(
+    ([size, same]) => `${same.length} ${same.length === 1 ? 'node' : 'nodes'} with ${size}`,
+  );
+  throw new JobError(
+    `Requested node configuration is not available\nThis DRVM offers jobs ${sizes.join('; ')}. Ask for less, or enlarge it with \`drvs drvm resize\`.`,
+    { code: 'InsufficientResources' },
+  );
+}

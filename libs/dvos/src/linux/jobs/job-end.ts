@@ -1,0 +1,122 @@
+/** Records how a job has ended: its state, a line in its output, its person's usage, and mail. */
+import type { JobState } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
+import { shareOf } from '@drvs/policy';
+import { SIGTERM } from '../../abi/signals.js';
+import { logFailure } from '../../driver/log-failure.js';
+import type { Primary } from '../primary/primary.js';
+import { jobSlices } from './capacity.js';
+import { filesOf } from './job-environment.js';
+import { mailAbout } from './job-mail.js';
+import { taskOutputOf } from './job-output.js';
+import { elapsedMsOf, hostOf, type Job, sizeOf } from './job-record.js';
+import { addUsage } from './job-usage.js';
+import { formatInstant } from './times.js';
+
+const HOUR_MS = 3_600_000;
+/** Only the removal of a task reveals its last usage, and a process that was killed for lack of memory. */
+const REMOVAL_WAIT_MS = 10_000;
+const MAX_DETAIL_CHARACTERS = 500;
+const CAUSES: Partial<Record<JobState, string>> = {
+  CANCELLED: '',
+  TIMEOUT: ' DUE TO TIME LIMIT',
+  NODE_FAIL: ' DUE TO NODE FAILURE',
+  PENDING: ' DUE TO JOB REQUEUE',
+};
+
+/** For a job whose tasks have all ended. */
+export async function finishRun(primary: Primary, job: Job): Promise<void> {
+  const { runs, table } = primary.jobs;
+  const run = job.run!;
+  const tasks = runs.tasksOf(job).filter((task) => task !== undefined);
+  const endedAt = Math.max(run.startedAt, ...tasks.map(({ record }) => record.endedAt ?? 0));
+  await within(REMOVAL_WAIT_MS, Promise.all(tasks.map(({ removed }) => removed)));
+  runs.measure(job);
+  if (run.stop!.state === undefined || run.stop!.state === 'FAILED') {
+    const hasSucceeded = !run.stop!.state && run.exit?.code === 0 && run.exit.signal === 0;
+    run.stop!.state = tasks.some(({ record }) => record.hasMemoryKills)
+      ? 'OUT_OF_MEMORY'
+      : hasSucceeded
+        ? 'COMPLETED'
+        : 'FAILED';
+  }
+  if (run.stop!.state === 'OUT_OF_MEMORY')
+    job.detail = `a process was killed at the job’s limit of ${run.parts[0]!.memoryMiB} MiB`;
+  const files = filesOf(job, table.submissionOf(job));
+  if (files && tasks[0]) {
+    // The task has output of its own only if the script's files could not be opened.
+    const own = await taskOutputOf(tasks[0]).catch(logFailure('reading why a job failed'));
+    job.detail =
+      own?.text
+        .replace(/^.*?error: /, '')
+        .trim()
+        .slice(0, MAX_DETAIL_CHARACTERS) || job.detail;
+    const note = noteOf(job);
+    if (note && files.stderr.startsWith('/home/'))
+      await primary.files
+        .append(files.stderr, `slurmstepd: error: ${note}\n`)
+        .catch(logFailure('noting the end of a job'));
+  }
+  primary.signal.throwIfAborted();
+  for (const step of run.steps.filter(({ exit }) => !exit))
+    Object.assign(step, { endedAt, exit: { code: 0, signal: SIGTERM } });
+  job.endedAt = endedAt;
+  charge(primary, job, { isLast: true });
+  if (run.stop!.state === 'PENDING') requeue(primary, job);
+  else endJob(primary, job, run.stop!.state!);
+}
+
+function noteOf({ id, run, detail }: Job): string | undefined {
+  const { at, state } = run!.stop!;
+  if (state === 'OUT_OF_MEMORY')
+    return `Detected oom-kill event(s) in StepId=${id}.batch: ${detail}. Ask for more with --mem.`;
+  const cause = CAUSES[state!];
+  if (cause === undefined) return undefined;
+  return `*** JOB ${id} ON ${hostOf(run!.parts[0]!)} CANCELLED AT ${formatInstant(at)}${cause} ***${detail ? ` (${detail})` : ''}`;
+}
+
+export function endJob(primary: Primary, job: Job, state: JobState): void {
+  job.state = state;
+  job.endedAt ??= Date.now();
+  primary.jobs.table.saveLater(job);
+  mailAbout(primary, job, 'END');
+  primary.jobs.wake();
+}
+
+/** For a job of which nothing runs. It will start from its beginning. */
+export function requeue(primary: Primary, job: Job): void {
+  const restarts = job.run ? (job.restarts ?? 0) + 1 : job.restarts;
+  Object.assign(job, { state: 'PENDING', run: undefined, pid: undefined, endedAt: undefined, restarts });
+  primary.jobs.table.saveLater(job);
+  mailAbout(primary, job, 'REQUEUE');
+}
+
+/** Adds the time since the last charge of this run to its person's account. */
+export function charge(primary: Primary, job: Job, { isLast }: { isLast: boolean }): void {
+  const { table } = primary.jobs;
+  const [run, submission] = [job.run!, table.submissionOf(job)];
+  const { user } = submission;
+  const durationMs = Math.max(0, elapsedMsOf(job) - (run.savedAtMs ?? 0));
+  const hours = durationMs / HOUR_MS;
+  const { cpus, memoryMiB, gpus } = sizeOf(job, submission);
+  const account = table.accounts.get(user) ?? { user, charge: 0, at: 0, months: [] };
+  const usage = {
+    runs: Number(isLast),
+    cpuHours: cpus * hours,
+    usedCpuHours: isLast ? run.cpuMs / HOUR_MS : 0,
+    memoryGiBHours: (memoryMiB / 1_024) * hours,
+    gpuHours: gpus * hours,
+  };
+  addUsage(
+    account,
+    durationMs *
+      shareOf(
+        run.parts,
+        jobSlices(primary).map(({ size }) => size),
+      ),
+    usage,
+    Date.now(),
+  );
+  table.accounts.set(user, account);
+  table.saveLater(account);
+}

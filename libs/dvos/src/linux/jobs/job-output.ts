@@ -1,0 +1,39 @@
+import { DrvsError, type JobOutput } from '@drvs/contracts';
+import type { Primary } from '../primary/primary.js';
+import type { Task } from '../primary/task.js';
+import { filesOf } from './job-environment.js';
+import type { Job } from './job-record.js';
+
+const MAX_BYTES = 256 * 1024;
+const NOTHING = { text: '', bytes: 0 };
+
+/** The end of a job's output. That of an interactive job went to its terminal. */
+export async function outputOf(
+  { jobs, files }: Primary,
+  job: Job,
+  stream: 'stdout' | 'stderr',
+): Promise<JobOutput> {
+  const path = filesOf(job, jobs.table.submissionOf(job))?.[stream];
+  const [head] = jobs.runs.tasksOf(job);
+  if (path === undefined) return head ? taskOutputOf(head) : NOTHING;
+  if (!path.startsWith('/home/') || !(job.run || job.restarts)) return NOTHING;
+  try {
+    const { contents, size } = await files.readEnd(path, MAX_BYTES);
+    return { text: Buffer.from(contents).toString(), bytes: size };
+  } catch (error) {
+    if (DrvsError.from(error).code === 'NotFound') return NOTHING;
+    throw error;
+  }
+}
+
+export async function taskOutputOf({ log }: Task): Promise<JobOutput> {
+  const { end } = log;
+  const pieces: Uint8Array[] = [];
+  for (let offset = Math.max(0, end - MAX_BYTES); offset < end; ) {
+    const chunks = await log.read(offset);
+    if (chunks.length === 0) break;
+    pieces.push(...chunks.map(({ bytes }) => bytes));
+    offset = chunks.at(-1)!.offset + chunks.at(-1)!.bytes.length;
+  }
+  return { text: Buffer.concat(pieces).toString(), bytes: end };
+}

@@ -1,0 +1,38 @@
+/** The script and the environment of each submission, in `state/jobs/ID.json`. They are read when a job starts. */
+import { mkdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
+import { z } from 'zod';
+import type { StateFolder } from '../../processes/state-folder.js';
+import { StoredCommand } from '../state/task-record.js';
+
+/** With `script`, which is in base64, `argv` has only its arguments. */
+const Payload = StoredCommand.extend({ script: z.string().optional(), umask: z.int().optional() });
+export type Payload = z.infer<typeof Payload>;
+
+export class JobPayloads {
+  readonly #folder: string;
+
+  constructor(private readonly state: StateFolder) {
+    this.#folder = join(state.path, 'jobs');
+  }
+
+  write(id: number, payload: Payload): Promise<void> {
+    return this.state.guard(async () => {
+      await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+      await writeDurablyAsync(this.#pathOf(id), JSON.stringify(payload));
+    });
+  }
+
+  async read(id: number): Promise<Payload> {
+    return Payload.parse(JSON.parse(await this.state.guard(() => readFile(this.#pathOf(id), 'utf8'))));
+  }
+
+  remove(id: number): Promise<void> {
+    return this.state.guard(() => rm(this.#pathOf(id), { force: true }));
+  }
+
+  #pathOf(id: number): string {
+    return join(this.#folder, `${id}.json`);
+  }
+}

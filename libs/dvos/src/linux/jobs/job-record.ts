@@ -1,0 +1,172 @@
+/** Jobs as they are stored. New fields must be optional, or the journal's version must change. Times are in ms since 1970. */
+import { JobRequest, JobState } from '@drvs/contracts';
+import { z } from 'zod';
+
+/** What one `sbatch` has asked for. The jobs of an array share it. */
+export const Submission = z.object({
+  /** That of its first job record. */
+  id: z.int(),
+  /** `interactive`: of `srun` or `salloc`. `run`: of `drvs run`. */
+  kind: z.enum(['batch', 'interactive', 'run']),
+  user: z.string(),
+  requestKey: z.string().optional(),
+  at: z.number(),
+  /** What it counts against the limits of the queue and of the history. */
+  weight: z.int(),
+  request: JobRequest,
+  cwd: z.string(),
+  command: z.string().optional(),
+  /** Only shown. */
+  partition: z.string().optional(),
+  account: z.string().optional(),
+  /** Patterns of file names. */
+  stdin: z.string().optional(),
+  stdout: z.string().optional(),
+  stderr: z.string().optional(),
+  openMode: z.enum(['append', 'truncate']).optional(),
+  /** Sent so many seconds before the time limit. */
+  warning: z.object({ signal: z.int(), seconds: z.int(), isToScript: z.boolean() }).optional(),
+  mailTypes: z.array(z.string()).optional(),
+  mayRequeue: z.boolean().optional(),
+  isSavedAtLimit: z.boolean().optional(),
+  endsOnFailedDependency: z.boolean().optional(),
+  array: z
+    .object({ count: z.int(), min: z.int(), max: z.int(), step: z.int(), maxRunning: z.int().optional() })
+    .optional(),
+  notices: z.array(z.string()).optional(),
+  /** The task in which an interactive job's command waits. */
+  callerPid: z.int().optional(),
+  /** One of its jobs that have left the history did not complete. */
+  hasForgottenFailure: z.boolean().optional(),
+});
+export type Submission = z.infer<typeof Submission>;
+
+export const Dependency = z.object({
+  /** One term suffices. */
+  isAny: z.boolean(),
+  terms: z.array(
+    z.object({
+      kind: z.enum(['after', 'afterany', 'afterok', 'afternotok', 'aftercorr', 'singleton']),
+      job: z.string(),
+      delayMinutes: z.int().optional(),
+      /** Once it is decided. */
+      isMet: z.boolean().optional(),
+    }),
+  ),
+});
+export type Dependency = z.infer<typeof Dependency>;
+
+/** One of the two is 0. */
+const Exit = z.object({ code: z.int(), signal: z.int() });
+export type Exit = z.infer<typeof Exit>;
+
+/** One `srun` within a job, or the command of `salloc`. */
+const Step = z.object({
+  /** Absent for `salloc`. */
+  number: z.int().optional(),
+  token: z.string(),
+  callerPid: z.int(),
+  name: z.string(),
+  /** By part of the job. */
+  ranks: z.array(z.int()),
+  cpusPerRank: z.int(),
+  isOverlapping: z.boolean(),
+  isMpi: z.boolean(),
+  startedAt: z.number(),
+  /** Its own time limit, in the elapsed time of the job. */
+  deadlineMs: z.number().optional(),
+  /** The signals that `srun` is to pass on, by their position among all that it got. */
+  signals: z.array(z.object({ position: z.int(), signal: z.int() })),
+  endedAt: z.number().optional(),
+  exit: Exit.optional(),
+});
+export type Step = z.infer<typeof Step>;
+
+/** One execution of a job, from its beginning. */
+const Run = z.object({
+  /** Its step servers ask for this. */
+  key: z.string(),
+  startedAt: z.number(),
+  /** The first runs the script. `node` is where each was last seen. */
+  parts: z.array(
+    z.object({
+      pid: z.int(),
+      node: z.string(),
+      ranks: z.int(),
+      cpus: z.int(),
+      memoryMiB: z.int(),
+      gpus: z.int(),
+    }),
+  ),
+  pausedMs: z.number(),
+  pausedAt: z.number().optional(),
+  /** The time that had elapsed when it was last saved. Its limit counts from there. */
+  savedAtMs: z.number().optional(),
+  isWarned: z.boolean().optional(),
+  /** Once it is ending. `state` is what follows; without it, the exit decides. */
+  stop: z.object({ at: z.number(), state: JobState.optional() }).optional(),
+  exit: Exit.optional(),
+  /** Those that run, and the latest that have ended. */
+  steps: z.array(Step),
+  nextStep: z.int(),
+  cpuMs: z.number(),
+  peakBytes: z.number(),
+});
+export type Run = z.infer<typeof Run>;
+
+/** A job, or several of an array that have not started. */
+export const Job = z.object({
+  id: z.int(),
+  submission: z.int(),
+  /** In an array. Descending, so that the next to start is last. */
+  indexes: z.array(z.int()).optional(),
+  /** The record whose indexes these were. That one is not written again for it. */
+  splitFrom: z.int().optional(),
+  state: JobState,
+  name: z.string(),
+  comment: z.string().optional(),
+  limitSeconds: z.int().optional(),
+  nice: z.int().optional(),
+  isHeld: z.boolean().optional(),
+  notBefore: z.number().optional(),
+  dependency: Dependency.optional(),
+  restarts: z.int().optional(),
+  detail: z.string().optional(),
+  /** The task that waits with it: that of `drvs run`, or one that was saved. */
+  pid: z.int().optional(),
+  run: Run.optional(),
+  endedAt: z.number().optional(),
+});
+export type Job = z.infer<typeof Job>;
+
+export const hasEnded = ({ endedAt }: Job): boolean => endedAt !== undefined;
+export const isRunning = ({ state }: Job): boolean => state === 'RUNNING' || state === 'COMPLETING';
+export const countOf = ({ indexes }: Job): number => indexes?.length ?? 1;
+export const hostOf = ({ pid }: { pid: number }): string => `task-${pid}`;
+
+export const elapsedMsOf = ({ run, endedAt }: Job): number =>
+  run ? Math.max(0, (run.pausedAt ?? endedAt ?? Date.now()) - run.startedAt - run.pausedMs) : 0;
+
+/** Until its time limit; negative after it. */
+export const leftMsOf = (job: Job): number =>
+  (job.limitSeconds ?? Number.POSITIVE_INFINITY) * 1_000 + (job.run?.savedAtMs ?? 0) - elapsedMsOf(job);
+
+/** What it has, or else what it asks for. */
+export function sizeOf(
+  { run }: Job,
+  { request }: Submission,
+): Record<'parts' | 'cpus' | 'memoryMiB' | 'gpus', number> {
+  if (run) {
+    const sum = (name: 'cpus' | 'memoryMiB' | 'gpus'): number =>
+      run.parts.reduce((all, part) => all + part[name], 0);
+    return { parts: run.parts.length, cpus: sum('cpus'), memoryMiB: sum('memoryMiB'), gpus: sum('gpus') };
+  }
+  const { ranks, minParts: parts, memoryMiB = 0, memoryPerCpuMiB = 0, gpus = 0, gpusPerRank = 0 } = request;
+  const cpus = ranks * request.cpusPerRank;
+  return {
+    parts,
+    cpus,
+    memoryMiB: memoryMiB * parts + memoryPerCpuMiB * cpus,
+    gpus: gpus * parts + gpusPerRank * ranks,
+  };
+}

@@ -1,0 +1,50 @@
+import type { JobRow } from '@drvs/contracts';
+import { signalByNumber } from '../../abi/signals.js';
+import { filesOf } from './job-environment.js';
+import { countOf, elapsedMsOf, type Job, sizeOf } from './job-record.js';
+import type { Selection } from './job-table.js';
+import type { Jobs } from './jobs.js';
+
+const instant = (at: number | undefined): string | null =>
+  at === undefined ? null : new Date(at).toISOString();
+
+/** Where it runs, or ran last. */
+export const nodesOf = ({ state, run }: Job): string[] =>
+  state === 'PENDING' ? [] : [...new Set(run?.parts.map(({ node }) => node))].sort();
+
+export function jobRow({ table, scheduling }: Jobs, { job, indexes }: Selection): JobRow {
+  const submission = table.submissionOf(job);
+  const { run, state } = job;
+  const { cpus, memoryMiB, gpus } = sizeOf(job, submission);
+  const files = filesOf(job, submission);
+  return {
+    id: table.nameOf(job, indexes),
+    number: job.id,
+    count: indexes?.length ?? countOf(job),
+    name: job.name,
+    user: submission.user,
+    comment: job.comment ?? null,
+    state,
+    reason: state === 'PENDING' ? scheduling.reasonOf(job) : null,
+    detail: job.detail ?? null,
+    notices: submission.notices ?? [],
+    submittedAt: instant(submission.at)!,
+    expectedStartAt: instant(scheduling.expectedStartOf(job)),
+    startedAt: instant(run?.startedAt),
+    endedAt: instant(job.endedAt),
+    elapsedSeconds: Math.floor(elapsedMsOf(job) / 1_000),
+    timeLimitSeconds: job.limitSeconds ?? null,
+    cpus,
+    memoryMiB,
+    gpus,
+    usedCpuSeconds: (run?.cpuMs ?? 0) / 1_000,
+    peakMemoryMiB: Math.ceil((run?.peakBytes ?? 0) / 1_048_576),
+    nodes: nodesOf(job),
+    pids: run?.parts.map(({ pid }) => pid) ?? (job.pid ? [job.pid] : []),
+    restarts: job.restarts ?? 0,
+    exitCode: run?.exit ? (run.exit.signal ? 128 + run.exit.signal : run.exit.code) : null,
+    signal: (run?.exit?.signal && signalByNumber(run.exit.signal)?.name) || null,
+    stdout: files?.stdout ?? null,
+    stderr: files?.stderr ?? null,
+  };
+}

@@ -1,0 +1,238 @@
+/**
+ * The jobs that wait or run and the latest that have ended, with their journal `state/jobs.jsonl`: a header, then one line per
+ * change of a submission, a job or an account. The waiting jobs of an array are one record, from which each is split to start.
+ */
+import { DrvsError, msg } from '@drvs/contracts';
+import { z } from 'zod';
+import { logFailure } from '../../driver/log-failure.js';
+import { PoolJournal } from '../../processes/journal.js';
+import type { StateFolder } from '../../processes/state-folder.js';
+import { JobError } from './job-error.js';
+import { JobPayloads } from './job-payloads.js';
+import { countOf, hasEnded, Job, Submission } from './job-record.js';
+import { Account } from './job-usage.js';
+import { formatIndexes, parseIndexes } from './ranges.js';
+
+const FILE = 'jobs.jsonl';
+const VERSION = 1;
+const Header = z.object({ version: z.int(), lastId: z.int().default(0) });
+
+const MAX_QUEUED_JOBS = 200_000;
+export const MAX_QUEUED_RECORDS = 10_000;
+/** Of the queue, and again of the history. Weights are about the bytes in the journal. */
+const MAX_WEIGHT = 6 * 1_048_576;
+
+/** A record, or some of the jobs that it stands for. */
+export interface Selection {
+  readonly job: Job;
+  readonly indexes?: readonly number[];
+}
+
+export class JobTable {
+  readonly payloads: JobPayloads;
+  readonly accounts = new Map<string, Account>();
+  readonly #active = new Map<number, Job>();
+  /** In the order in which they ended, each with its weight. */
+  readonly #ended = new Map<number, { job: Job; weight: number }>();
+  readonly #submissions = new Map<number, { submission: Submission; jobs: Job[] }>();
+  readonly #keys = new Map<string, number>();
+  readonly #journal: PoolJournal<object>;
+  #lastId = 0;
+  #endedWeight = 0;
+
+  private constructor(state: StateFolder) {
+    this.payloads = new JobPayloads(state);
+    this.#journal = new PoolJournal<object>(state, FILE, () => [
+      { version: VERSION, lastId: this.#lastId },
+      ...this.accounts.values(),
+      ...this.#submissions.values().map(({ submission }) => submission),
+      ...this.all(),
+    ]);
+  }
+
+  static async read(state: StateFolder): Promise<JobTable> {
+    const table = new JobTable(state);
+    const submissions = new Map<number, Submission>();
+    const jobs = new Map<number, Job>();
+    await PoolJournal.replay(state, FILE, (line) => {
+      const entry = line as { id: number; user: string };
+      if ('version' in entry) table.#lastId = lastIdIn(entry);
+      else if ('charge' in entry) table.accounts.set(entry.user, Account.parse(entry));
+      else if ('request' in entry) submissions.set(entry.id, Submission.parse(entry));
+      else jobs.set(entry.id, Job.parse(entry));
+    });
+    for (const [id, parts] of Map.groupBy(jobs.values(), ({ splitFrom }) => splitFrom ?? 0)) {
+      const taken = new Set(parts.flatMap(({ indexes }) => indexes ?? []));
+      for (let job = jobs.get(id); job; job = jobs.get(job.splitFrom ?? 0))
+        job.indexes = job.indexes?.filter((index) => !taken.has(index));
+    }
+    for (const job of [...jobs.values()].sort((a, b) => (a.endedAt ?? 0) - (b.endedAt ?? 0) || a.id - b.id)) {
+      const submission = submissions.get(job.submission);
+      table.#lastId = Math.max(table.#lastId, job.id);
+      if (submission) table.#insert(job, submission);
+    }
+    return table;
+  }
+
+  active(): Job[] {
+    return [...this.#active.values()];
+  }
+
+  all(): Job[] {
+    return [...this.#ended.values().map(({ job }) => job), ...this.#active.values()];
+  }
+
+  find(id: number): Job | undefined {
+    return this.#active.get(id) ?? this.#ended.get(id)?.job;
+  }
+
+  byKey(requestKey: string): Job | undefined {
+    const id = this.#keys.get(requestKey) ?? 0;
+    return this.find(id) ?? this.membersOf(id)[0];
+  }
+
+  submissionOf(job: Job): Submission {
+    return this.#submissions.get(job.submission)!.submission;
+  }
+
+  membersOf(submission: number): readonly Job[] {
+    return this.#submissions.get(submission)?.jobs ?? [];
+  }
+
+  /** `12`, `12_3` or `12_[4-9%2]`. */
+  nameOf(job: Job, indexes: readonly number[] | undefined = job.indexes): string {
+    if (indexes === undefined) return String(job.id);
+    if (indexes.length === 1) return `${job.submission}_${indexes[0]}`;
+    const maxRunning = this.#submissions.get(job.submission)?.submission.array?.maxRunning;
+    return `${job.submission}_[${formatIndexes(indexes)}${maxRunning ? `%${maxRunning}` : ''}]`;
+  }
+
+  /** @param name as from `nameOf`. An array's id means all its jobs. @throws JobError if it is malformed */
+  select(name: string): Selection[] {
+    const [, id, range] = /^(\d{1,10})(?:_(.+))?$/.exec(name) ?? [];
+    const wanted = range === undefined || range === '*' ? undefined : parseIndexes(range.replace(/%\d+/, ''));
+    if (id === undefined || wanted === null) throw new JobError(`Invalid job id ${name.slice(0, 100)}`);
+    const members = this.membersOf(Number(id));
+    if (wanted === undefined)
+      return (members.length > 0 ? members : [this.find(Number(id)) ?? []].flat()).map((job) => ({ job }));
+    const set = new Set(wanted);
+    return members
+      .filter(({ indexes }) => indexes?.some((index) => set.has(index)))
+      .map((job) => ({ job, indexes: job.indexes!.filter((index) => set.has(index)) }));
+  }
+
+  /** Gives the selected jobs a record of their own, which the caller saves. */
+  split({ job, indexes }: Selection): Job {
+    if (indexes === undefined || indexes.length === countOf(job)) return job;
+    const taken = new Set(indexes);
+    if (indexes.length === 1 && indexes[0] === job.indexes!.at(-1)) job.indexes!.pop();
+    else job.indexes = job.indexes!.filter((index) => !taken.has(index));
+    const part = {
+      ...job,
+      dependency: structuredClone(job.dependency),
+      id: this.nextId(),
+      indexes: [...indexes],
+      splitFrom: job.id,
+    };
+    this.#insert(part, this.submissionOf(job));
+    return part;
+  }
+
+  nextId(): number {
+    return ++this.#lastId;
+  }
+
+  /** @throws JobError past a limit of the queue */
+  requireRoom({ jobs, records, weight }: Record<'jobs' | 'records' | 'weight', number>): void {
+    for (const job of this.#active.values()) {
+      jobs += countOf(job);
+      if (job.id === job.submission) weight += this.submissionOf(job).weight;
+    }
+    if (jobs <= MAX_QUEUED_JOBS && this.#active.size + records <= MAX_QUEUED_RECORDS && weight <= MAX_WEIGHT)
+      return;
+    throw new JobError(
+      `The queue is full: it holds ${MAX_QUEUED_JOBS} jobs from ${MAX_QUEUED_RECORDS} submissions, fewer if their scripts or options are long.\nUse --array, or submit more when some have ended.`,
+      { code: 'InsufficientResources' },
+    );
+  }
+
+  /** Resolves when they are durable. After a failure, the table is without them. */
+  async add(submission: Submission, jobs: readonly Job[]): Promise<void> {
+    for (const job of jobs) this.#insert(job, submission);
+    try {
+      await this.save(submission, ...jobs);
+    } catch (error) {
+      for (const job of [...this.membersOf(submission.id)]) this.#forget(job);
+      throw error;
+    }
+  }
+
+  /** Call it after every change. Resolves when that is durable. */
+  async save(...entries: (Job | Submission | Account)[]): Promise<void> {
+    for (const entry of entries) if ('state' in entry) this.#file(entry);
+    await Promise.all(new Set(entries.map((entry) => this.#journal.append(entry))));
+  }
+
+  /** A failure is made up for by the next write. */
+  saveLater(...entries: (Job | Submission | Account)[]): void {
+    this.save(...entries).catch(logFailure('storing the job queue'));
+  }
+
+  async flush(): Promise<void> {
+    if (this.#lastId > 0) await this.#journal.flush();
+  }
+
+  /** Forgets the oldest jobs that have ended. */
+  prune(): void {
+    for (const { job } of this.#ended.values()) {
+      if (this.#endedWeight <= MAX_WEIGHT) break;
+      if (job.state !== 'COMPLETED') this.submissionOf(job).hasForgottenFailure = true;
+      this.#forget(job);
+    }
+  }
+
+  #insert(job: Job, submission: Submission): void {
+    const family = this.#submissions.get(submission.id);
+    if (family) family.jobs.push(job);
+    else this.#submissions.set(submission.id, { submission, jobs: [job] });
+    if (submission.requestKey !== undefined) this.#keys.set(submission.requestKey, submission.id);
+    this.#file(job);
+  }
+
+  #file(job: Job): void {
+    if (hasEnded(job) ? this.#ended.has(job.id) : this.#active.has(job.id)) return;
+    this.#unfile(job);
+    if (!hasEnded(job)) {
+      this.#active.set(job.id, job);
+      return;
+    }
+    const weight =
+      JSON.stringify(job).length + (job.id === job.submission ? this.submissionOf(job).weight : 0);
+    this.#ended.set(job.id, { job, weight });
+    this.#endedWeight += weight;
+  }
+
+  #unfile({ id }: Job): void {
+    this.#endedWeight -= this.#ended.get(id)?.weight ?? 0;
+    this.#ended.delete(id);
+    this.#active.delete(id);
+  }
+
+  #forget(job: Job): void {
+    const { submission, jobs } = this.#submissions.get(job.submission)!;
+    this.#unfile(job);
+    jobs.splice(jobs.indexOf(job), 1);
+    if (jobs.length > 0) return;
+    this.#submissions.delete(submission.id);
+    this.#keys.delete(submission.requestKey ?? '');
+    this.payloads.remove(submission.id).catch(logFailure('removing the script of a job'));
+  }
+}
+
+function lastIdIn(entry: unknown): number {
+  const { version, lastId } = Header.parse(entry);
+  if (version <= VERSION) return lastId;
+  throw new DrvsError('StateConflict', msg`${FILE} has format ${version}; this node reads ${VERSION}`, {
+    hint: 'Upgrade DRVS on this node.',
+  });
+}

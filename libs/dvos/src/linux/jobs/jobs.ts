@@ -1,0 +1,157 @@
+/**
+ * The job queue of a primary (docs/internals/jobs.md). Each pass compares the jobs with their tasks and asks the scheduler
+ * what to start, so a new primary needs only the two journals.
+ */
+import type { JobCounts } from '@drvs/contracts';
+import { Changes } from '../../driver/changes.js';
+import { logFailure } from '../../driver/log-failure.js';
+import type { Primary } from '../primary/primary.js';
+import { Callers } from './callers.js';
+import { requireFit } from './capacity.js';
+import { Dependencies } from './dependencies.js';
+import type { Payload } from './job-payloads.js';
+import { type Job, type Submission } from './job-record.js';
+import type { JobTable } from './job-table.js';
+import { Runs } from './runs.js';
+import { Scheduling } from './scheduling.js';
+
+const PASS_EVERY_MS = 1_000;
+/** With a long queue, the next pass waits this many times as long as the last one took. */
+const REST_FACTOR = 4;
+/** Scripts are on the pool, not in memory, so they weigh less. */
+const PAYLOAD_BYTES_PER_WEIGHT = 128;
+
+export interface NewJob {
+  submission: Omit<Submission, 'id' | 'at' | 'weight'>;
+  job: Omit<Job, 'id' | 'submission' | 'state'>;
+  payload?: Payload;
+}
+
+export class Jobs {
+  readonly runs: Runs;
+  readonly scheduling: Scheduling;
+  readonly callers: Callers;
+  /** Notified after each pass. */
+  readonly changes = new Changes();
+  /** Those that are being stored, started, saved or finished. Passes leave them alone. */
+  readonly #busy = new Set<Job>();
+  readonly #submitting = new Map<string, Promise<Job>>();
+  #timer: NodeJS.Timeout | undefined;
+  #restUntilMs = 0;
+
+  constructor(
+    private readonly primary: Primary,
+    readonly table: JobTable,
+  ) {
+    this.runs = new Runs(primary, table);
+    this.scheduling = new Scheduling(primary, table);
+    this.callers = new Callers(primary);
+    const timer = setInterval(() => this.wake(), PASS_EVERY_MS).unref();
+    primary.signal.addEventListener('abort', () => clearInterval(timer));
+  }
+
+  get counts(): JobCounts {
+    return this.scheduling.counts;
+  }
+
+  /** Resolves when it is durable. The same `requestKey` twice submits once. @throws JobError */
+  async submit(request: NewJob): Promise<Job> {
+    const { requestKey } = request.submission;
+    if (requestKey === undefined) return this.#submit(request);
+    const known = this.#submitting.get(requestKey) ?? this.table.byKey(requestKey);
+    if (known !== undefined) return known;
+    const submitting = this.#submit(request).finally(() => this.#submitting.delete(requestKey));
+    this.#submitting.set(requestKey, submitting);
+    return submitting;
+  }
+
+  async #submit({ submission, job: fields, payload }: NewJob): Promise<Job> {
+    const { table, primary } = this;
+    requireFit(primary, submission.request);
+    if (fields.dependency) new Dependencies(table).requirePossible(fields.dependency);
+    const isCorresponding = fields.dependency?.terms.some(({ kind }) => kind === 'aftercorr') === true;
+    const count = fields.indexes?.length ?? 1;
+    const records = isCorresponding ? count : 1;
+    const weight =
+      JSON.stringify(submission).length +
+      records * JSON.stringify({ ...fields, indexes: undefined }).length +
+      Math.floor(JSON.stringify(payload ?? null).length / PAYLOAD_BYTES_PER_WEIGHT);
+    table.requireRoom({ jobs: count, records, weight });
+    await primary.files.requireRoom();
+    const id = table.nextId();
+    if (payload) await table.payloads.write(id, payload);
+    const job: Job = { ...fields, id, submission: id, state: 'PENDING' };
+    const jobs = isCorresponding ? this.#elementsOf(job) : [job];
+    await this.whileBusy(jobs, () => table.add({ ...submission, id, at: Date.now(), weight }, jobs));
+    return jobs[0]!;
+  }
+
+  /** With `aftercorr`, each element of an array has a dependency of its own. */
+  #elementsOf(job: Job): Job[] {
+    const { isAny, terms } = job.dependency!;
+    const isArray = (name: string): boolean => this.table.membersOf(Number(name))[0]?.indexes !== undefined;
+    return (
+      job.indexes?.toReversed().map((index, position) => ({
+        ...job,
+        id: position === 0 ? job.id : this.table.nextId(),
+        indexes: [index],
+        dependency: {
+          isAny,
+          terms: terms.map((term) => ({
+            ...term,
+            job: term.kind === 'aftercorr' && isArray(term.job) ? `${term.job}_${index}` : term.job,
+          })),
+        },
+      })) ?? [job]
+    );
+  }
+
+  isBusy(job: Job): boolean {
+    return this.#busy.has(job);
+  }
+
+  /** A move of the primary waits for `work`, and a pass follows it. */
+  async whileBusy(jobs: readonly Job[], work: () => Promise<void>): Promise<void> {
+    for (const job of jobs) this.#busy.add(job);
+    try {
+      await this.primary.track(work());
+    } finally {
+      for (const job of jobs) this.#busy.delete(job);
+      this.wake();
+    }
+  }
+
+  /** Asks for a pass. */
+  wake(): void {
+    this.#timer ??= setTimeout(
+      () => this.#pass(),
+      Math.max(0, this.#restUntilMs - performance.now()),
+    ).unref();
+  }
+
+  /** When the primary stops. The time until the next one starts does not count for suspended jobs. */
+  flush(): Promise<void> {
+    this.runs.measureAll();
+    return this.table.flush();
+  }
+
+  #pass(): void {
+    this.#timer = undefined;
+    if (this.primary.signal.aborted) return;
+    const beganMs = performance.now();
+    try {
+      this.runs.measureAll();
+      if (this.primary.acceptsWork) {
+        this.runs.superviseAll();
+        this.callers.check();
+        this.scheduling.run();
+        this.table.prune();
+      }
+    } catch (error) {
+      logFailure('scheduling jobs')(error);
+    }
+    this.changes.notify();
+    this.#restUntilMs =
+      performance.now() + Math.min(PASS_EVERY_MS, REST_FACTOR * (performance.now() - beganMs));
+  }
+}

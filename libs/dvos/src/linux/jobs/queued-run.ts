@@ -1,0 +1,44 @@
+import type { Command } from '../init/command.js';
+import type { TaskRequest } from '../primary/launcher.js';
+import type { Primary } from '../primary/primary.js';
+import type { Task } from '../primary/task.js';
+import { defaultMemoryPerCpuMiB } from './capacity.js';
+import { TASK_USER } from './job-environment.js';
+import { JobError } from './job-error.js';
+
+/** Each holds one of the DRVM's addresses while it waits. */
+const MAX_QUEUED_RUNS = 1_000;
+const MAX_NAME_CHARACTERS = 100;
+
+/** `drvs run --cpu --memory`: makes a new task wait in the queue. It has its pid meanwhile, so a client can attach to it. */
+export async function queueRun(
+  primary: Primary,
+  task: Task,
+  { cpus = 1, memoryMiB, node, user = TASK_USER }: TaskRequest,
+  command: Command,
+): Promise<void> {
+  const { jobs, table } = primary;
+  const { argv, env, cwd, stdin, terminals } = command;
+  if (table.alive().filter(({ record }) => record.queued).length >= MAX_QUEUED_RUNS)
+    throw new JobError(`${MAX_QUEUED_RUNS} runs are waiting already. Submit a job array instead.`, {
+      code: 'InsufficientResources',
+    });
+  task.state = 'lost';
+  task.record.queued = {};
+  await table.save(task);
+  const request = {
+    ranks: 1,
+    cpusPerRank: cpus,
+    minParts: 1,
+    maxParts: 1,
+    memoryMiB: memoryMiB ?? cpus * defaultMemoryPerCpuMiB(primary),
+    nodes: node === null ? undefined : [node],
+  };
+  const { id } = await jobs.submit({
+    submission: { kind: 'run', user, request, cwd },
+    job: { name: task.command.slice(0, MAX_NAME_CHARACTERS).replace(/\p{Cc}/gu, ' '), pid: task.pid },
+    payload: { argv: [...argv], env, cwd, stdin, terminals: terminals && [...terminals] },
+  });
+  task.record.job = id;
+  await table.save(task);
+}

@@ -1,0 +1,210 @@
+/**
+ * Follows the jobs that have started, and ends them.
+ *
+ *     PENDING ─▶ RUNNING ─▶ COMPLETING ─▶ an end state
+ *        ▲          │ saved      │ requeued
+ *        └──────────┴────────────┘
+ *
+ * A job leaves COMPLETING only when all its tasks have ended, so two runs of it never overlap.
+ */
+import { DrvsError, type JobState } from '@drvs/contracts';
+import { SIGCONT, SIGTERM } from '../../abi/signals.js';
+import { logFailure } from '../../driver/log-failure.js';
+import { saveTask } from '../migration/saved-tasks.js';
+import type { Primary } from '../primary/primary.js';
+import type { Task } from '../primary/task.js';
+import { charge, endJob, finishRun } from './job-end.js';
+import { elapsedMsOf, hasEnded, isRunning, type Job, leftMsOf } from './job-record.js';
+import type { JobTable } from './job-table.js';
+import { enforceStepLimits, runningSteps, signalStep } from './steps.js';
+
+/** From SIGTERM to SIGKILL, as in Slurm's default. */
+export const KILL_WAIT_MS = 30_000;
+/** A job that cannot be saved at its limit is tried again for this long. */
+const SAVE_WITHIN_MS = 60_000;
+/** A job that is lost more often is held, as it may be the cause. */
+const MAX_RESTARTS = 10;
+
+export class Runs {
+  constructor(
+    private readonly primary: Primary,
+    private readonly table: JobTable,
+  ) {}
+
+  /** By part. A failover may have lost a task that had not started. */
+  tasksOf({ id, run }: Job): (Task | undefined)[] {
+    return (run?.parts ?? []).map(({ pid }) => {
+      const task = this.primary.table.find(pid);
+      return task?.record.job === id ? task : undefined;
+    });
+  }
+
+  /** Ends a job. @param state what follows; PENDING requeues it, and undefined leaves it to the exit code */
+  stop(job: Job, state: JobState | undefined, detail = job.detail): void {
+    if (hasEnded(job)) return;
+    if (job.state === 'PENDING') {
+      job.detail = detail;
+      endJob(this.primary, job, state ?? 'CANCELLED');
+      return;
+    }
+    const run = job.run!;
+    // Only a cancellation overrides a requeue, and a requeue a time-out: programs ask for that on SIGTERM.
+    const overrides =
+      run.stop?.state === (state === 'PENDING' ? 'TIMEOUT' : 'PENDING') &&
+      ['CANCELLED', 'PENDING'].includes(state!);
+    if (run.stop && !overrides) return;
+    if (!run.stop) this.#terminate(job);
+    run.stop = { at: run.stop?.at ?? Date.now(), state };
+    Object.assign(job, { state: 'COMPLETING', detail });
+    this.table.saveLater(job);
+    this.primary.jobs.wake();
+  }
+
+  #terminate(job: Job): void {
+    for (const task of this.tasksOf(job)) if (task?.state === 'starting') this.#kill(task);
+    this.signal(job, SIGTERM, 'all');
+    this.signal(job, SIGCONT, 'all');
+  }
+
+  signal(job: Job, signal: number, target: 'script' | 'steps' | 'all'): void {
+    const { kind } = this.table.submissionOf(job);
+    const [head] = this.tasksOf(job);
+    if (kind === 'interactive' || (kind === 'batch' && target === 'steps')) {
+      for (const step of runningSteps(job)) signalStep(this.primary, job, step, signal);
+    } else if (head?.state === 'running' || head?.state === 'migrating')
+      head.session.signal(signal, target === 'script' ? 'command' : 'all');
+  }
+
+  measureAll(): void {
+    for (const job of this.table.active()) if (isRunning(job)) this.measure(job);
+  }
+
+  /** Notes where a job is and what it uses, and stops its clock while it cannot run. */
+  measure(job: Job): void {
+    const run = job.run!;
+    const tasks = this.tasksOf(job).filter((task) => task !== undefined);
+    const sum = (of: (task: Task) => number): number => tasks.reduce((all, task) => all + of(task), 0);
+    for (const part of run.parts)
+      part.node = tasks.find(({ pid }) => pid === part.pid)?.record.node ?? part.node;
+    run.cpuMs = Math.max(
+      run.cpuMs,
+      Math.round(sum(({ record, usage }) => record.cpuMs + (usage?.cpuMs ?? 0))),
+    );
+    run.peakBytes = Math.max(
+      run.peakBytes,
+      sum(({ memoryBytes }) => memoryBytes),
+    );
+    const isPaused = tasks.some(
+      ({ state, record }) => state === 'migrating' || record.suspended || record.queued?.checkpoint,
+    );
+    if (isPaused === (run.pausedAt !== undefined)) return;
+    run.pausedMs += Date.now() - (run.pausedAt ?? Date.now());
+    run.pausedAt = isPaused ? Date.now() : undefined;
+    this.table.saveLater(job);
+  }
+
+  superviseAll(): void {
+    const { table, jobs } = this.primary;
+    for (const job of this.table.active().filter((each) => !jobs.isBusy(each))) {
+      if (isRunning(job)) this.#supervise(job);
+      else if (job.pid !== undefined && !table.find(job.pid)?.record.queued)
+        this.stop(job, 'CANCELLED', 'its task was ended while it waited');
+    }
+    // The tasks of jobs that were cancelled while they waited, and those that a failure left between the two journals.
+    for (const task of table.alive().filter(({ record }) => record.job !== undefined)) {
+      const job = this.table.find(task.record.job!);
+      if (
+        !job ||
+        hasEnded(job) ||
+        !(job.pid === task.pid || job.run?.parts.some(({ pid }) => pid === task.pid))
+      )
+        this.#kill(task);
+    }
+  }
+
+  #supervise(job: Job): void {
+    const run = job.run!;
+    const tasks = this.tasksOf(job);
+    const [head] = tasks;
+    this.#noticeEnd(job, tasks);
+    if (run.stop) this.#windDown(job, tasks);
+    else if (head!.record.queued) this.#waitAgain(job, head!);
+    else this.#enforceLimit(job, head!);
+  }
+
+  #windDown(job: Job, tasks: readonly (Task | undefined)[]): void {
+    const [head] = tasks;
+    const alive = tasks.filter((task) => task !== undefined && task.state !== 'ended') as Task[];
+    const isInteractive = this.table.submissionOf(job).kind === 'interactive';
+    const isOver =
+      alive.length < tasks.length || head!.record.queued || (isInteractive && runningSteps(job).length === 0);
+    if (isOver || Date.now() - job.run!.stop!.at > KILL_WAIT_MS) for (const task of alive) this.#kill(task);
+    if (alive.length === 0)
+      this.primary.jobs
+        .whileBusy([job], () => finishRun(this.primary, job))
+        .catch(logFailure(`ending job ${job.id}`));
+  }
+
+  #noticeEnd(job: Job, tasks: readonly (Task | undefined)[]): void {
+    const { kind, mayRequeue } = this.table.submissionOf(job);
+    const run = job.run!;
+    const ending = kind === 'interactive' ? undefined : tasks[0]?.record.ending;
+    if (ending)
+      run.exit = ending.signal
+        ? { code: 0, signal: ending.exitCode - 128 }
+        : { code: ending.exitCode, signal: 0 };
+    if (run.stop) return;
+    const lost = tasks.findIndex(
+      (task) => task === undefined || (task.state === 'ended' && task.record.isInterrupted),
+    );
+    // A script may end by itself because one of the other tasks is being interrupted.
+    const isInterrupted = lost >= 0 || (ending && tasks.some((task) => task?.record.isInterrupted));
+    if (isInterrupted) {
+      if ((job.restarts ?? 0) >= MAX_RESTARTS) job.isHeld = true;
+      this.stop(
+        job,
+        mayRequeue ? 'PENDING' : 'NODE_FAIL',
+        tasks[lost]?.record.ending?.reason ?? 'its node or the DRVM was stopped',
+      );
+    } else if (ending) this.stop(job, undefined);
+    else if (tasks.some((task) => task!.state === 'ended'))
+      this.stop(job, 'FAILED', 'one of its tasks was killed');
+  }
+
+  #enforceLimit(job: Job, head: Task): void {
+    const { warning, isSavedAtLimit } = this.table.submissionOf(job);
+    const [run, leftMs] = [job.run!, leftMsOf(job)];
+    enforceStepLimits(this.primary, job);
+    // A warning that is due at once would find no step, and no handler in the script.
+    const isWarningDue =
+      warning && leftMs <= warning.seconds * 1_000 && elapsedMsOf(job) >= Math.min(leftMs, KILL_WAIT_MS);
+    if (isWarningDue && !run.isWarned) {
+      run.isWarned = true;
+      this.signal(job, warning.signal, warning.isToScript ? 'script' : 'steps');
+      this.table.saveLater(job);
+    }
+    if (leftMs > 0) return;
+    if (!isSavedAtLimit || -leftMs > SAVE_WITHIN_MS) this.stop(job, 'TIMEOUT');
+    else
+      this.primary.jobs
+        .whileBusy([job], () => saveTask(this.primary, head))
+        .catch((error: unknown) => {
+          job.detail = `it could not be saved at its time limit: ${DrvsError.from(error).message}`;
+        });
+  }
+
+  /** Its task was saved, or has not left the queue before a failover. */
+  #waitAgain(job: Job, head: Task): void {
+    Object.assign(job, { state: 'PENDING', pid: head.pid });
+    if (head.record.queued!.checkpoint) {
+      charge(this.primary, job, { isLast: false });
+      Object.assign(job.run!, { savedAtMs: elapsedMsOf(job), isWarned: undefined });
+      job.detail = 'it was saved at its time limit, to continue from there';
+    } else job.run = undefined;
+    this.table.saveLater(job);
+  }
+
+  #kill(task: Task): void {
+    if (!task.isTerminating) this.primary.tasks.kill(task.pid, 'KILL');
+  }
+}

@@ -1,0 +1,197 @@
+/** Gives the scheduler its input, carries out its decisions, and knows why each job waits. */
+import { randomUUID } from 'node:crypto';
+import { capabilitiesOf, type JobCounts } from '@drvs/contracts';
+import {
+  expectedWaits,
+  type QueueState,
+  type RunningJob,
+  type Schedule,
+  scheduleJobs,
+  type WaitingJob,
+} from '@drvs/policy';
+import { logFailure } from '../../driver/log-failure.js';
+import type { Primary } from '../primary/primary.js';
+import type { Task } from '../primary/task.js';
+import { jobSlices } from './capacity.js';
+import { Dependencies } from './dependencies.js';
+import { countOf, isRunning, type Job, leftMsOf } from './job-record.js';
+import { startJob } from './job-start.js';
+import type { JobTable } from './job-table.js';
+import { chargeOf } from './job-usage.js';
+
+/** A task is moved for another job at most this often. */
+const MOVE_COOL_DOWN_MS = 600_000;
+/** Jobs with these reasons do not keep their DRVM from being idle. */
+const STUCK = ['JobHeldUser', 'DependencyNeverSatisfied', 'Dependency'];
+
+export class Scheduling {
+  counts: JobCounts = { active: 0, waiting: 0 };
+  /** As of the last pass. The jobs that only wait for their turn are not listed. */
+  readonly #reasons = new Map<number, string>();
+  readonly #movedAtMs = new WeakMap<Task, number>();
+  #last: { state: QueueState; at: number; waits?: Map<number, number> } | undefined;
+  #commonReason = 'None';
+  #pausedUntilMs = 0;
+  #isMoving = false;
+
+  constructor(
+    private readonly primary: Primary,
+    private readonly table: JobTable,
+  ) {}
+
+  pause(durationMs: number): void {
+    this.#pausedUntilMs = performance.now() + durationMs;
+  }
+
+  /** For a job that waits. */
+  reasonOf(job: Job): string {
+    return ownReasonOf(job) ?? this.#reasons.get(job.id) ?? this.#commonReason;
+  }
+
+  expectedStartOf(job: Job): number | undefined {
+    if (job.state !== 'PENDING' || job.isHeld || this.#last === undefined) return undefined;
+    if (ownReasonOf(job)) return job.notBefore;
+    this.#last.waits ??= expectedWaits(this.#last.state);
+    const waitMs = this.#last.waits.get(job.id);
+    return waitMs === undefined ? undefined : this.#last.at + waitMs;
+  }
+
+  run(): void {
+    const { table, primary } = this;
+    const active = table.active();
+    this.#reasons.clear();
+    const state = this.#stateOf(active);
+    this.#last = { state, at: Date.now() };
+    const isPaused = this.#isMoving || performance.now() < this.#pausedUntilMs;
+    const { starts, moves, first, tooLarge } = scheduleJobs(isPaused ? { ...state, waiting: [] } : state);
+    this.#commonReason = isPaused ? 'Resources' : first ? 'Priority' : 'None';
+    const lacksNodes = state.nodes.length < primary.peers.all().length;
+    for (const id of tooLarge) this.#reasons.set(id, lacksNodes ? 'ReqNodeNotAvail' : 'Resources');
+    if (first) this.#reasons.set(first.id, 'Resources');
+    this.counts = {
+      active: active.reduce(
+        (sum, job) => sum + (isRunning(job) || !STUCK.includes(this.reasonOf(job)) ? countOf(job) : 0),
+        0,
+      ),
+      waiting: state.waiting.reduce((sum, { count }) => sum + count, 0) - starts.length,
+    };
+    for (const { id, parts } of starts) {
+      const job = table.find(id)!;
+      if (primary.table.freeSlots >= parts.length || job.pid !== undefined)
+        startJob(primary, table.split({ job, indexes: job.indexes?.slice(-1) }), parts);
+    }
+    if (moves.length > 0) void primary.track(this.#move(moves));
+  }
+
+  #stateOf(active: readonly Job[]): QueueState {
+    const running = active.filter(isRunning);
+    const byArray = Map.groupBy(running, ({ submission }) => submission);
+    const started = new Map(byArray.entries().map(([id, jobs]) => [id, jobs.length]));
+    const dependencies = new Dependencies(this.table);
+    const waiting = active
+      .filter(
+        (job) =>
+          job.state === 'PENDING' && !this.primary.jobs.isBusy(job) && this.#isEligible(job, dependencies),
+      )
+      .sort(
+        (a, b) =>
+          (a.nice ?? 0) - (b.nice ?? 0) || Number(!!a.run) - Number(!!b.run) || a.submission - b.submission,
+      )
+      .flatMap((job) => this.#waitingOf(job, started));
+    return {
+      nodes: jobSlices(this.primary).flatMap(({ isOpen, offered }) => (isOpen ? offered : [])),
+      running: running.map((job) => this.#runningOf(job)),
+      waiting,
+      usage: new Map(
+        this.table.accounts.values().map((account) => [account.user, chargeOf(account, Date.now())]),
+      ),
+    };
+  }
+
+  #isEligible(job: Job, dependencies: Dependencies): boolean {
+    const isMet = dependencies.isMet(job);
+    if (isMet === false && this.table.submissionOf(job).endsOnFailedDependency)
+      this.primary.jobs.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
+    if (!isMet) this.#reasons.set(job.id, isMet === false ? 'DependencyNeverSatisfied' : 'Dependency');
+    return isMet === true && ownReasonOf(job) === undefined;
+  }
+
+  /** @param started by array, its jobs that run or may start */
+  #waitingOf(job: Job, started: Map<number, number>): WaitingJob | [] {
+    const { user, array, request } = this.table.submissionOf(job);
+    const others = started.get(job.submission) ?? 0;
+    const isSingleton = job.dependency?.terms.some(({ kind }) => kind === 'singleton');
+    const count = Math.min(
+      isSingleton ? 1 : countOf(job),
+      (array?.maxRunning || Number.POSITIVE_INFINITY) - others,
+    );
+    if (count <= 0) {
+      this.#reasons.set(job.id, 'JobArrayTaskLimit');
+      return [];
+    }
+    if (array) started.set(job.submission, others + count);
+    // A drain takes a node out of the DRVM.
+    const nodes = request.nodes?.filter((name) =>
+      this.primary.peers.all().some(({ nodeName }) => nodeName === name),
+    );
+    const saved = job.run && { memoryMiB: job.run.parts[0]!.memoryMiB };
+    return {
+      id: job.id,
+      user,
+      count,
+      limitMs: leftMsOf(job),
+      request: nodes || saved ? { ...request, nodes, ...saved } : request,
+    };
+  }
+
+  /** A task that is moving holds room on both nodes. */
+  #runningOf(job: Job): RunningJob {
+    const { table, peers } = this.primary;
+    const { user, request } = this.table.submissionOf(job);
+    const { parts } = job.run!;
+    const mayMove =
+      job.state === 'RUNNING' && !request.isExclusive && !request.nodes && !request.excludedNodes;
+    const own = parts.map((part) => ({
+      ...part,
+      pauseMs: mayMove && part.gpus === 0 ? this.#pauseMsOf(table.find(part.pid)) : undefined,
+    }));
+    const arriving = parts.flatMap((part) => {
+      const target = table.find(part.pid)?.destination;
+      return target === undefined || peers.nameOf(target) === part.node
+        ? []
+        : { ...part, node: peers.nameOf(target) };
+    });
+    return {
+      id: job.id,
+      user,
+      parts: [...own, ...arriving],
+      leftMs: job.state === 'RUNNING' ? Math.max(0, leftMsOf(job)) : 0,
+    };
+  }
+
+  #pauseMsOf(task: Task | undefined): number | undefined {
+    if (task?.state !== 'running' || task.record.pinned || task.destination !== undefined) return undefined;
+    if (performance.now() < (this.#movedAtMs.get(task) ?? -MOVE_COOL_DOWN_MS) + MOVE_COOL_DOWN_MS)
+      return undefined;
+    const { pauseMsFixed, pauseMsPerMiB } = capabilitiesOf('linux').migration!.cost;
+    return pauseMsFixed + (pauseMsPerMiB * task.memoryBytes) / 1_048_576;
+  }
+
+  async #move(moves: Schedule['moves']): Promise<void> {
+    const { table, migrations, jobs } = this.primary;
+    this.#isMoving = true;
+    const moving = moves.map(async ({ id, part, to }) => {
+      const { pid } = this.table.find(id)!.run!.parts[part]!;
+      this.#movedAtMs.set(table.known(pid), performance.now());
+      await migrations.migrate(pid, to, randomUUID());
+    });
+    await Promise.all(moving.map((move) => move.catch(logFailure('making room for a job'))));
+    this.#isMoving = false;
+    jobs.wake();
+  }
+}
+
+function ownReasonOf({ isHeld, notBefore = 0 }: Job): string | undefined {
+  if (isHeld) return 'JobHeldUser';
+  return notBefore > Date.now() ? 'BeginTime' : undefined;
+}

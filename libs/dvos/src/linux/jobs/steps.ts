@@ -1,0 +1,79 @@
+/** The steps of a job. `srun` starts their processes itself; the primary shares out the job's CPUs, and passes signals. */
+import { SIGKILL, SIGTERM } from '../../abi/signals.js';
+import type { Primary } from '../primary/primary.js';
+import { type Exit, elapsedMsOf, type Job, type Step } from './job-record.js';
+
+const MAX_ENDED_STEPS = 100;
+const MAX_KEPT_SIGNALS = 16;
+const STEP_KILL_WAIT_MS = 30_000;
+
+export interface StepRequest {
+  ranks: number;
+  cpusPerRank: number;
+  /** The positions of the job's parts that it may use. */
+  candidates: readonly number[];
+  minParts: number;
+  maxParts: number;
+  maxRanksPerPart: number;
+}
+
+export const runningSteps = ({ run }: Job): Step[] =>
+  run?.steps.filter(({ number, exit }) => number !== undefined && !exit) ?? [];
+
+/** By part. */
+export function freeCpusOf(job: Job): number[] {
+  const steps = runningSteps(job).filter(({ isOverlapping }) => !isOverlapping);
+  return job.run!.parts.map(({ cpus }, part) =>
+    steps.reduce((free, step) => free - step.ranks[part]! * step.cpusPerRank, cpus),
+  );
+}
+
+/** Spreads the ranks evenly over the parts with most room. @returns their number by part; null if they do not fit */
+export function placeStep(request: StepRequest, freeCpus: readonly number[]): number[] | null {
+  const room = (part: number): number =>
+    Math.min(request.maxRanksPerPart, Math.floor(freeCpus[part]! / request.cpusPerRank));
+  const parts = request.candidates
+    .filter((part) => room(part) > 0)
+    .sort((a, b) => room(b) - room(a))
+    .slice(0, request.maxParts);
+  if (parts.length < request.minParts || parts.reduce((sum, part) => sum + room(part), 0) < request.ranks)
+    return null;
+  const ranks = freeCpus.map(() => 0);
+  for (let [turn, left] = [0, request.ranks]; left > 0; turn++) {
+    const part = parts[turn % parts.length]!;
+    if (ranks[part]! === room(part)) continue;
+    ranks[part]!++;
+    left--;
+  }
+  return ranks;
+}
+
+export function signalStep({ jobs }: Primary, job: Job, step: Step, signal: number): void {
+  step.signals = [...step.signals, { position: (step.signals.at(-1)?.position ?? 0) + 1, signal }].slice(
+    -MAX_KEPT_SIGNALS,
+  );
+  jobs.table.saveLater(job);
+  jobs.wake();
+}
+
+export function enforceStepLimits(primary: Primary, job: Job): void {
+  for (const step of runningSteps(job)) {
+    const overMs = elapsedMsOf(job) - (step.deadlineMs ?? Number.POSITIVE_INFINITY);
+    const due = overMs > STEP_KILL_WAIT_MS ? SIGKILL : SIGTERM;
+    if (overMs > 0 && !step.signals.some(({ signal }) => signal === due)) signalStep(primary, job, step, due);
+  }
+}
+
+/** An interactive job ends with the command that asked for it. */
+export function endStep({ jobs }: Primary, job: Job, step: Step, exit: Exit): void {
+  const run = job.run!;
+  Object.assign(step, { exit, endedAt: Date.now(), signals: [] });
+  const forgotten = run.steps.filter((each) => each.exit).slice(0, -MAX_ENDED_STEPS);
+  run.steps = run.steps.filter((each) => !forgotten.includes(each));
+  if (step.token === jobs.table.submissionOf(job).requestKey) {
+    run.exit = exit;
+    jobs.runs.stop(job, undefined);
+  }
+  jobs.table.saveLater(job);
+  jobs.wake();
+}

@@ -1,0 +1,105 @@
+/** The job queue for the API. A submission goes through `sbatch`'s own code, as if from `/home` in a new task. */
+import { randomUUID } from 'node:crypto';
+import { resolve } from 'node:path/posix';
+import { DrvsError, MAX_JOB_SCRIPT_BYTES } from '@drvs/contracts';
+import type { OptionalMethods, Params } from '../../driver/methods.js';
+import { changeJobs, controlJobs } from '../jobs/job-control.js';
+import { JobError, unknownJob } from '../jobs/job-error.js';
+import { outputOf } from '../jobs/job-output.js';
+import { hasEnded } from '../jobs/job-record.js';
+import { jobRow } from '../jobs/job-row.js';
+import type { Selection } from '../jobs/job-table.js';
+import type { Invocation } from '../slurm/invocation.js';
+import { batchJobOf, requireOnlyOptions } from '../slurm/sbatch.js';
+import type { Primary } from './primary.js';
+
+const HOME = '/home';
+
+export function jobMethods(primary: Primary): OptionalMethods['slurmJobs'] {
+  const { jobs } = primary;
+  const { table } = jobs;
+  /** Of an array: one that waits or runs, or else one that has failed. */
+  const one = (name: string): Selection => {
+    const all = table.select(name);
+    if (all.length === 0) throw unknownJob();
+    return (
+      all.find(({ job }) => !hasEnded(job)) ?? all.find(({ job }) => job.state !== 'COMPLETED') ?? all[0]!
+    );
+  };
+  return {
+    async 'job.submit'(params) {
+      requireOnlyOptions(params.options);
+      const { options, request } = await batchJobOf(primary, invocationOf(primary, params));
+      const local = ['wait', 'test-only'].find((name) => options.has(name));
+      if (local) throw new JobError(`--${local} works only with sbatch in a task`);
+      if (params.script !== undefined) request.submission.command = undefined;
+      return jobRow(jobs, { job: await jobs.submit(request) });
+    },
+    'job.list': ({ phase, user, before, limit }) =>
+      (phase === 'active' ? table.active() : table.all())
+        .filter(
+          (job) => job.id < (before ?? Number.POSITIVE_INFINITY) && (phase !== 'ended' || hasEnded(job)),
+        )
+        .filter((job) => user === undefined || table.submissionOf(job).user === user)
+        .sort((a, b) => b.id - a.id)
+        .slice(0, limit)
+        .map((job) => jobRow(jobs, { job })),
+    'job.show': ({ job }) => jobRow(jobs, one(job)),
+    'job.output': ({ job, stream }) => outputOf(primary, one(job).job, stream),
+    async 'job.control'({ job, action, user }) {
+      one(job);
+      await controlJobs(primary, table.select(job), action, user);
+      return jobRow(jobs, one(job));
+    },
+    'job.usage': () =>
+      [...table.accounts.values()]
+        .flatMap(({ user, months }) => months.map((month) => ({ ...month, user })))
+        .sort((a, b) => b.month.localeCompare(a.month) || b.cpuHours - a.cpuHours),
+    'job.pause'({ durationMs }) {
+      jobs.scheduling.pause(durationMs);
+      return {};
+    },
+  };
+}
+
+/** They were submitted for the files that a restore replaces, and could overwrite those that it brings back. */
+export function holdJobsForRestore(primary: Primary): Promise<void> {
+  const all = primary.jobs.table.active().map((job) => ({ job }));
+  return changeJobs(primary, all, (job) =>
+    Object.assign(job, { isHeld: true, detail: 'held because /home was restored from a backup' }),
+  );
+}
+
+function invocationOf(
+  { launcher, files }: Primary,
+  {
+    script,
+    path: name = script === undefined ? undefined : 'sbatch',
+    options,
+    args,
+    user,
+    requestKey,
+  }: Params<'job.submit'>,
+): Invocation {
+  const unlessMissing = (error: unknown): null => {
+    if (DrvsError.from(error).code === 'NotFound') return null;
+    throw error;
+  };
+  return {
+    args: [...options, '--', ...(name === undefined ? [] : [name]), ...args],
+    user,
+    env: launcher.defaultEnvironment,
+    cwd: HOME,
+    umask: 0o022,
+    token: `${user} ${requestKey ?? randomUUID()}`,
+    async read(path) {
+      if (script !== undefined || path === '') return Buffer.from(script ?? '');
+      const file = await files.readEnd(resolve(HOME, path), MAX_JOB_SCRIPT_BYTES + 1).catch(unlessMissing);
+      return file && Buffer.from(file.contents);
+    },
+    // The file API does not reach the site's folders.
+    isFolder: async (path) =>
+      !path.startsWith(`${HOME}/`) ||
+      ((await files.stat(path).catch(unlessMissing))?.kind ?? 'file') !== 'file',
+  };
+}

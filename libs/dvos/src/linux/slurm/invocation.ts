@@ -1,0 +1,35 @@
+import type { Actions } from '../jobs/actions.js';
+import type { Primary } from '../primary/primary.js';
+
+/** One run of a command, in a task or for the API. */
+export interface Invocation {
+  readonly args: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+  readonly cwd: string;
+  readonly umask: number;
+  readonly user: string;
+  /** The same when the request is repeated. */
+  readonly token: string;
+  /** @param path empty for standard input. @returns null if it cannot be read */
+  read(path: string): Promise<Buffer | null>;
+  isFolder(path: string): Promise<boolean>;
+}
+
+/** Its methods may throw to ask the guest. The command then begins again, so it must change nothing before them, or be idempotent. */
+export interface GuestInvocation extends Invocation {
+  readonly name: string;
+  readonly pid: number;
+  /** Standard output and standard error are one pipe. */
+  readonly hasMergedOutput: boolean;
+  readonly signal: AbortSignal;
+  /** Whether the beginning of a file or of a command in the PATH has this text. */
+  contains(path: string, text: string): boolean;
+  /** Prints to standard error now, once for each key. */
+  say(key: string, text: string): void;
+}
+
+/** Lines go to standard output, and the command then succeeds. */
+export type Reply = Actions | { lines: Iterable<string> };
+export type SlurmCommand = (primary: Primary, invocation: GuestInvocation) => Reply | Promise<Reply>;
+
+export const SUCCESS: Actions = ['exit', '0'];

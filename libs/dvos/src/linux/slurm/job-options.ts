@@ -1,0 +1,171 @@
+/** The options that `sbatch`, `srun` and `salloc` share. */
+import { signalNamed } from '../../abi/signals.js';
+import { defaultMemoryPerCpuMiB } from '../jobs/capacity.js';
+import { definedOf, PARTITION } from '../jobs/job-environment.js';
+import { JobError } from '../jobs/job-error.js';
+import type { Dependency, Submission } from '../jobs/job-record.js';
+import type { NewJob } from '../jobs/jobs.js';
+import { parseDuration, parseInstant } from '../jobs/times.js';
+import { variablePairs } from '../primary/image-environment.js';
+import type { Primary } from '../primary/primary.js';
+import type { Invocation } from './invocation.js';
+import { REQUEST_OPTIONS, requestOf } from './job-request.js';
+import { type Options, optionsOf, parsed, parseInteger } from './options.js';
+
+/** They describe another site, or hardware that a slice does not choose. */
+const WITHOUT_EFFECT = `partition|p= account|A= qos|q= constraint|C= prefer= reservation= clusters|cluster|M= cluster-constraint= licenses|L=
+  wckey= mcs-label= network= switches= contiguous spread-job use-min-nodes hint= threads-per-core= cores-per-socket= sockets-per-node=
+  ntasks-per-core= ntasks-per-socket= extra-node-info|B= core-spec|S= thread-spec= cpu-freq= gpu-freq= mem-bind= gres-flags= acctg-freq=
+  profile= oversubscribe|s time-min= tmp= wait-all-nodes= delay-boot= power= no-kill|k? propagate? get-user-env?`;
+
+export const JOB_OPTIONS = `${REQUEST_OPTIONS} job-name|J= time|t= chdir|workdir|D= comment= dependency|d= begin|b= hold|H nice? signal=
+  mail-type= mail-user= distribution|m= quiet|Q help|h ${WITHOUT_EFFECT}`;
+export const STREAM_OPTIONS = 'output|o= error|e= input|i= open-mode= export=';
+export const REFUSED_JOB_OPTIONS = `bb= bbf= container= deadline= gid= uid= gpu-bind= gpus-per-socket= ntasks-per-gpu= nodefile|F= priority= reboot x11?`;
+
+const MAX_TEXT_CHARACTERS = 1_024;
+const MAX_TERMS = 1_000;
+const MAIL_TYPES = ['NONE', 'BEGIN', 'END', 'FAIL', 'REQUEUE', 'ALL', 'TIME_LIMIT', 'ARRAY_TASKS'];
+
+/** @throws JobError */
+export function newJobOf(
+  primary: Primary,
+  options: Options,
+  { user, token, cwd }: Invocation,
+  defaultName: string,
+): NewJob {
+  const ignored = optionsOf(WITHOUT_EFFECT).filter(
+    ({ name }) => options.has(name) && !(name === 'partition' && options.get(name) === PARTITION),
+  );
+  const notices =
+    ignored.length > 0 ? [`no effect here: ${ignored.map(({ name }) => `--${name}`).join(', ')}`] : [];
+  if (options.has('mail-user'))
+    notices.push('mail goes to the address of your DRVS account, not to --mail-user');
+  const site = {
+    nodes: primary.peers.all().map(({ nodeName }) => nodeName),
+    defaultMemoryPerCpuMiB: defaultMemoryPerCpuMiB(primary),
+  };
+  const request = requestOf(options, site, notices);
+  const mailTypes = parsed(options, 'mail-type', (text) => parseMailTypes(text, notices));
+  return {
+    submission: {
+      kind: 'batch',
+      user,
+      requestKey: token,
+      cwd,
+      request,
+      partition: textOf(options, 'partition')?.split(',')[0],
+      account: textOf(options, 'account'),
+      warning: parsed(options, 'signal', parseWarning),
+      mailTypes,
+      notices: notices.length > 0 ? notices : undefined,
+    },
+    job: {
+      name: textOf(options, 'job-name') || defaultName.slice(0, MAX_TEXT_CHARACTERS).replace(/\p{Cc}/gu, '?'),
+      comment: textOf(options, 'comment'),
+      limitSeconds: parsed(options, 'time', parseLimit) || undefined,
+      nice: parsed(options, 'nice', (text) => parseInteger(text || '100')),
+      isHeld: options.has('hold') || undefined,
+      notBefore: parsed(options, 'begin', (text) => parseInstant(text, Date.now(), true)),
+      dependency: options.get('dependency') ? parseDependency(options.get('dependency')!) : undefined,
+    },
+  };
+}
+
+export const noticeLines = (command: string, { notices = [] }: Pick<Submission, 'notices'>): string =>
+  notices.map((notice) => `${command}: notice: ${notice}\n`).join('');
+
+/** Others see it in their terminals, and programs read it by lines. @throws JobError */
+export function textOf(options: Options, name: string): string | undefined {
+  const text = options.get(name);
+  if (text === undefined || (text.length <= MAX_TEXT_CHARACTERS && !/\p{Cc}/u.test(text))) return text;
+  throw new JobError(
+    `--${name} must have at most ${MAX_TEXT_CHARACTERS} characters, and no line break or control character`,
+  );
+}
+
+/** Slurm's limits are whole minutes. */
+export function parseLimit(text: string): number | null {
+  const seconds = parseDuration(text);
+  return seconds && Math.ceil(seconds / 60) * 60;
+}
+
+/** Bytes that are not UTF-8 have been replaced on their way here. @throws JobError */
+export function requireUnicode(words: Iterable<string>): void {
+  for (const word of words)
+    if (word.includes('\ufffd'))
+      throw new JobError(`"${word.slice(0, 60)}" is not UTF-8 text. Rename or convert it.`);
+}
+
+function parseWarning(text: string): Submission['warning'] | null {
+  const [, flags = '', name = '', seconds = '60'] =
+    /^(?:([RB]{1,2}):)?(\w+)(?:@(\d{1,5}))?$/.exec(text) ?? [];
+  const signal = signalNamed(name)?.number;
+  return signal ? { signal, seconds: Number(seconds), isToScript: flags.includes('B') } : null;
+}
+
+function parseMailTypes(text: string, notices: string[]): string[] | null {
+  const types = [...new Set(text.toUpperCase().split(','))];
+  const others = types.filter((type) => !MAIL_TYPES.includes(type));
+  if (others.some((type) => !/^(TIME_LIMIT_[589]0|STAGE_OUT|INVALID_DEPEND)$/.test(type))) return null;
+  if (others.length > 0) notices.push(`no mail is sent for ${others.join(', ')}`);
+  return types;
+}
+
+export function parseDependency(text: string): Dependency {
+  const problem = (cause: string): JobError => new JobError(`Job dependency problem: ${cause}`);
+  if (text.includes(',') && text.includes('?')) throw problem('use either , or ?');
+  // A bare id continues the term before it.
+  let kind = 'afterany';
+  const terms = text.split(/[,?]/).flatMap((term): Dependency['terms'] => {
+    if (term === 'singleton') return [{ kind: term, job: '' }];
+    const words = term.split(':');
+    if (words.length > 1) kind = words.shift()!.toLowerCase();
+    return words.map((word) => {
+      const [, job, delay] = /^(\d{1,10}(?:_\d{1,7})?)(?:_\*)?(?:\+(\d{1,6}))?$/.exec(word) ?? [];
+      if (job === undefined || !/^after(|any|ok|notok|corr)$/.test(kind))
+        throw problem(`cannot read "${term.slice(0, 60)}"`);
+      return { kind: kind as 'after', job, delayMinutes: Number(delay) || undefined };
+    });
+  });
+  if (terms.length > MAX_TERMS) throw problem(`more than ${MAX_TERMS} jobs; depend on an array instead`);
+  return { isAny: text.includes('?'), terms };
+}
+
+/** The variables that repeat options, and that `srun` takes as its defaults. */
+export const optionEnvironment = (
+  options: Options,
+  { request }: Pick<Submission, 'request'>,
+  cwd: string,
+): Record<string, string> => {
+  const ranks = options.has('ntasks') || options.has('ntasks-per-node') ? request.ranks : undefined;
+  return definedOf({
+    SLURM_NTASKS: ranks,
+    SLURM_NPROCS: ranks,
+    SLURM_NTASKS_PER_NODE: request.maxRanksPerPart,
+    SLURM_CPUS_PER_TASK: options.get('cpus-per-task'),
+    SLURM_GPUS: options.get('gpus'),
+    SLURM_GPUS_PER_NODE: options.get('gpus-per-node'),
+    SLURM_GPUS_PER_TASK: options.get('gpus-per-task'),
+    SLURM_DISTRIBUTION: options.get('distribution'),
+    SLURM_SUBMIT_DIR: cwd,
+  });
+};
+
+/** What `--export` passes on of `env`. @param base what there is without `ALL` */
+export function exported(
+  options: Options,
+  env: Readonly<Record<string, string>>,
+  base: Record<string, string>,
+): Record<string, string> {
+  const words: string[] = options.get('export')?.match(/(?:"[^"]*"|'[^']*'|[^,])+/g) ?? ['ALL'];
+  const named = variablePairs(words.filter((word) => !/^(ALL|NONE|NIL)$/i.test(word)));
+  return {
+    ...(words.some((word) => /^ALL$/i.test(word)) ? env : base),
+    ...definedOf(
+      Object.fromEntries(
+        named.map(([name, value]) => [name, value ?? (Object.hasOwn(env, name) ? env[name] : undefined)]),
+      ),
+    ),
+  };
+}

@@ -1,0 +1,114 @@
+/** The options that say what a job needs. */
+import type { JobRequest } from '@drvs/contracts';
+import { JobError } from '../jobs/job-error.js';
+import { parseHosts } from '../jobs/ranges.js';
+import { type Options, parsed, parsePositive } from './options.js';
+
+export const MEMORY_OPTIONS = ['mem', 'mem-per-cpu', 'mem-per-gpu'];
+export const REQUEST_OPTIONS = `ntasks|n= nodes|N= ntasks-per-node|tasks-per-node= cpus-per-task|c= mincpus= mem= mem-per-cpu= mem-per-gpu=
+  gres= gpus|G= gpus-per-node= gpus-per-task= cpus-per-gpu= exclusive? nodelist|w= exclude|x=`;
+const MAX_PARTS = 256;
+
+export interface Site {
+  readonly nodes: readonly string[];
+  readonly defaultMemoryPerCpuMiB: number;
+}
+
+/** @param notices gets one for each wish that means nothing here. @throws JobError */
+export function requestOf(options: Options, site: Site, notices: string[]): JobRequest {
+  const [nodes, excludedNodes] = ['nodelist', 'exclude'].map((name) => {
+    const given = [...new Set(parsed(options, name, parseHosts))];
+    const known = given.filter((node) => site.nodes.includes(node));
+    if (known.length < given.length)
+      notices.push(`--${name} names nodes that this DRVM does not have; they are ignored`);
+    return known.length > 0 ? known : undefined;
+  });
+  const shape = shapeOf(options, nodes?.length ?? 1);
+  const gpus = gpusOf(options, shape, notices);
+  const ranksPerPart = Math.ceil(shape.ranks / shape.minParts);
+  const gpusPerPart = gpus.gpus ?? (gpus.gpusPerRank ?? 0) * ranksPerPart;
+  const count = (name: string): number => parsed(options, name, parsePositive) ?? 0;
+  const cpusPerPart = Math.max(count('mincpus'), count('cpus-per-gpu') * gpusPerPart);
+  const cpusPerRank = Math.max(1, count('cpus-per-task'), Math.ceil(cpusPerPart / ranksPerPart));
+  const isExclusive = options.get('exclusive') === '' || undefined;
+  if (options.get('exclusive')) notices.push('--exclusive with a value has no effect here');
+  return {
+    ...shape,
+    ...gpus,
+    cpusPerRank,
+    ...memoryOf(options, gpusPerPart, isExclusive ? 0 : site.defaultMemoryPerCpuMiB),
+    isExclusive,
+    nodes,
+    excludedNodes,
+  };
+}
+
+/** `2` or `2-4` */
+export function parseNodeCount(text: string): [min: number, max: number] | null {
+  const [, min, max = min] = /^([1-9]\d{0,5})(?:-(\d{1,6}))?$/.exec(text) ?? [];
+  return Number(min) <= Number(max) ? [Number(min), Number(max)] : null;
+}
+
+type Shape = Pick<JobRequest, 'ranks' | 'minParts' | 'maxParts' | 'maxRanksPerPart'>;
+
+function shapeOf(options: Options, namedNodes: number): Shape {
+  const [min, max] = parsed(options, 'nodes', parseNodeCount) ?? [namedNodes, MAX_PARTS];
+  const maxRanksPerPart = parsed(options, 'ntasks-per-node', parsePositive);
+  const ranks = parsed(options, 'ntasks', parsePositive) ?? min * (maxRanksPerPart ?? 1);
+  const minParts = Math.min(ranks, Math.max(min, Math.ceil(ranks / (maxRanksPerPart ?? ranks))));
+  if (minParts > MAX_PARTS)
+    throw new JobError(`Node count specification invalid: a job has at most ${MAX_PARTS} nodes`);
+  if (minParts > max) throw new JobError(`--ntasks=${ranks} is more than --nodes times --ntasks-per-node`);
+  return {
+    ranks,
+    minParts,
+    maxParts: maxRanksPerPart ? minParts : Math.min(max, ranks, MAX_PARTS),
+    maxRanksPerPart,
+  };
+}
+
+function gpusOf(options: Options, { minParts }: Shape, notices: string[]): Partial<JobRequest> {
+  /** `[TYPE:]COUNT`, or a type alone. */
+  const parseGpus = (text: string): number | null => {
+    const [isValid, type, count = '1'] =
+      /^(?:([\w.-]*[a-z][\w.-]*)(?::|$))?(\d{1,4})?$/i.exec(text.slice(0, 100)) ?? [];
+    if (type) notices.push(`the GPU type ${type} is ignored; the job gets any of the DRVM's GPUs`);
+    return isValid === undefined ? null : Number(count);
+  };
+  const generic = parsed(options, 'gres', (text) => {
+    const [gpu, ...others] = text.split(',').map((each) => each.replace(/^gres[:/]/, ''));
+    if (/^none$/i.test(text)) return 0;
+    if (/^gpu(:|$)/.test(gpu!) && others.length === 0) return parseGpus(gpu!.slice('gpu:'.length));
+    throw new JobError(
+      'Invalid generic resource (gres) specification: DRVS supports only --gres=gpu[:COUNT]',
+    );
+  });
+  const [inAll, perPart = generic, gpusPerRank] = ['gpus', 'gpus-per-node', 'gpus-per-task'].map((name) =>
+    parsed(options, name, parseGpus),
+  );
+  if (gpusPerRank) return { gpusPerRank };
+  const gpus = perPart || Math.ceil((inAll ?? 0) / minParts);
+  return gpus > 0 ? { gpus, maxParts: minParts } : {};
+}
+
+function parseMiB(text: string): number | null {
+  const [, number, unit] = /^(\d{1,13})(?:([KMGT])i?B?)?$/i.exec(text) ?? [];
+  const mib = Math.ceil(Number(number) * 1_024 ** ('KMGT'.indexOf(unit?.toUpperCase() ?? 'M') - 1));
+  return mib < 2 ** 31 ? mib : null;
+}
+
+/** 0 means all of a node's. */
+function memoryOf(options: Options, gpusPerPart: number, defaultPerCpuMiB: number): Partial<JobRequest> {
+  if (MEMORY_OPTIONS.filter((name) => options.has(name)).length > 1)
+    throw new JobError('--mem, --mem-per-cpu, and --mem-per-gpu are mutually exclusive.', {
+      prefix: 'NAME: fatal: ',
+    });
+  const [perPart, perCpu = defaultPerCpuMiB, perGpu] = MEMORY_OPTIONS.map((name) =>
+    parsed(options, name, parseMiB),
+  );
+  if (perGpu !== undefined && gpusPerPart === 0) throw new JobError('--mem-per-gpu needs a request for GPUs');
+  const memoryMiB = perGpu === undefined ? perPart : perGpu * gpusPerPart;
+  return memoryMiB === undefined
+    ? { memoryPerCpuMiB: perCpu || undefined }
+    : { memoryMiB: memoryMiB || undefined };
+}

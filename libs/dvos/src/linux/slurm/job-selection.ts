@@ -1,0 +1,110 @@
+/** The options with which `squeue`, `sacct` and `scancel` select jobs. */
+import type { JobState } from '@drvs/contracts';
+import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
+import { JobError } from '../jobs/job-error.js';
+import type { Job, Submission } from '../jobs/job-record.js';
+import { nodesOf } from '../jobs/job-row.js';
+import type { Selection } from '../jobs/job-table.js';
+import type { Jobs } from '../jobs/jobs.js';
+import { parseHosts, splitList } from '../jobs/ranges.js';
+import { type Options, wordsOf } from './options.js';
+
+export const STATE_CODES: Record<JobState, string> = {
+  PENDING: 'PD',
+  RUNNING: 'R',
+  COMPLETING: 'CG',
+  COMPLETED: 'CD',
+  FAILED: 'F',
+  CANCELLED: 'CA',
+  TIMEOUT: 'TO',
+  OUT_OF_MEMORY: 'OOM',
+  NODE_FAIL: 'NF',
+};
+/** No job has these, but tools ask for them. */
+const OTHER_STATES =
+  wordsOf(`ALL S SUSPENDED CF CONFIGURING PR PREEMPTED BF BOOT_FAIL DL DEADLINE RQ REQUEUED RS RESIZING RV REVOKED
+  SE SPECIAL_EXIT ST STOPPED RH REQUEUE_HOLD RF REQUEUE_FED RD RESV_DEL_HOLD SI SIGNALING SO STAGE_OUT`);
+const MAX_NAMED_JOBS = 20_000;
+
+/** What a listing needs of a job, also after that has left the history. */
+export interface Listed extends Selection {
+  readonly jobs: Jobs;
+  readonly submission: Submission;
+}
+
+/** @param names of jobs; all if undefined. In tasks, `$USER` is `user`, which stands for the person who asks. */
+export function selectJobs(
+  jobs: Jobs,
+  names: readonly string[] | undefined,
+  options: Options,
+  asker: string,
+): Listed[] {
+  const list = (name: string): string[] | undefined => options.get(name)?.split(',');
+  const users = options.has('me')
+    ? [asker]
+    : list('user')?.map((user) => ([TASK_USER, '1000'].includes(user) ? asker : user));
+  const states = list('states')?.map((state) => state.toUpperCase());
+  const unknown = states?.find(
+    (state) => ![...Object.entries(STATE_CODES).flat(), ...OTHER_STATES].includes(state),
+  );
+  if (unknown !== undefined) throw new JobError(`Invalid job state specified: ${unknown}`);
+  const filters: [string[] | undefined, (job: Job, submission: Submission) => string[]][] = [
+    [users, (_, { user }) => [user]],
+    [states, ({ state }) => [state, STATE_CODES[state], 'ALL']],
+    [list('name'), ({ name }) => [name]],
+    [list('partition'), (_, { partition = PARTITION }) => [partition]],
+    [list('account'), (_, { account = '' }) => [account]],
+    [options.has('nodelist') ? parseHosts(options.get('nodelist')!) : undefined, nodesOf],
+  ];
+  return (names ? named(jobs, names) : jobs.table.all().map((job): Selection => ({ job })))
+    .map(({ job, indexes = job.indexes }) => ({
+      jobs,
+      job,
+      indexes: indexes && [...indexes],
+      submission: jobs.table.submissionOf(job),
+    }))
+    .filter(({ job, submission }) =>
+      filters.every(
+        ([wanted, of]) => wanted === undefined || of(job, submission).some((value) => wanted.includes(value)),
+      ),
+    );
+}
+
+/** Each record once, however many of the names mean it. The elements of one array are looked up together. */
+function named({ table }: Jobs, names: readonly string[]): Selection[] {
+  const words = [...new Set(names.flatMap(splitList))];
+  if (words.length > MAX_NAMED_JOBS) throw new JobError(`at most ${MAX_NAMED_JOBS} jobs can be named`);
+  const selections = [...Map.groupBy(words, (word) => word.split('_')[0]!)].flatMap(([id, same]) => {
+    const ranges = same.map((word) => word.slice(id.length + 1).replace(/[[\]]|%\d+/g, ''));
+    return table.select(same.includes(id) || ranges.includes('*') ? id : `${id}_${ranges.join(',')}`);
+  });
+  return [...new Map(selections.map((selection) => [selection.job, selection])).values()];
+}
+
+/** One for each element of an array. */
+export function* elementsOf(all: readonly Listed[]): Generator<Listed> {
+  for (const listed of all) {
+    if (listed.indexes === undefined) yield listed;
+    else for (const index of listed.indexes.toReversed()) yield { ...listed, indexes: [index] };
+  }
+}
+
+export const inOrder = (a: Listed, b: Listed): number =>
+  a.submission.id - b.submission.id || (a.indexes?.at(-1) ?? 0) - (b.indexes?.at(-1) ?? 0);
+
+const END_REASONS: Partial<Record<JobState, string>> = {
+  FAILED: 'NonZeroExitCode',
+  TIMEOUT: 'TimeLimit',
+  OUT_OF_MEMORY: 'OutOfMemory',
+  NODE_FAIL: 'NodeDown',
+};
+
+export const reasonOf = ({ jobs, job }: Listed): string =>
+  job.state === 'PENDING' ? jobs.scheduling.reasonOf(job) : (END_REASONS[job.state] ?? 'None');
+
+export const startOf = ({ jobs, job }: Listed): number | undefined =>
+  jobs.scheduling.expectedStartOf(job) ?? job.run?.startedAt;
+
+/** Slurm reports a kill for lack of memory as signal 125. */
+export const exitTextOf = ({ state, run }: Job): string =>
+  state === 'OUT_OF_MEMORY' ? '0:125' : `${run?.exit?.code ?? 0}:${run?.exit?.signal ?? 0}`;

@@ -1,0 +1,99 @@
+/** Serves Slurm's commands in tasks. A command sends its invocation, and then the follow-up requests that responses name. */
+import { DrvsError } from '@drvs/contracts';
+import { type Actions, ask } from '../jobs/actions.js';
+import { TASK_USER } from '../jobs/job-environment.js';
+import { JobError } from '../jobs/job-error.js';
+import type { Primary } from '../primary/primary.js';
+import type { Task } from '../primary/task.js';
+import { Question, readInvocation } from './guest-request.js';
+import { type SlurmCommand, SUCCESS } from './invocation.js';
+import { EarlyOutput } from './options.js';
+import { sacct } from './sacct.js';
+import { awaitJob, sbatch } from './sbatch.js';
+import { scancel } from './scancel.js';
+import { scontrol } from './scontrol.js';
+import { sinfo } from './sinfo.js';
+import { squeue } from './squeue.js';
+import { salloc, srun } from './srun.js';
+import { followStep } from './step-follow.js';
+
+const COMMANDS = new Map<string, SlurmCommand>(
+  Object.entries({ sacct, salloc, sbatch, scancel, scontrol, sinfo, squeue, srun }),
+);
+const PAGE_CHARACTERS = 256 * 1024;
+const MAX_LISTINGS = 16;
+
+/** Output that is longer than a page. The last page is kept, as its request may be repeated. */
+interface Listing {
+  readonly lines: Iterator<string>;
+  last?: { number: number; actions: Actions };
+}
+
+export class SlurmRequests {
+  /** By the token of their command. */
+  readonly #listings = new Map<string, Listing>();
+
+  constructor(private readonly primary: Primary) {}
+
+  /** @returns the response as slurm.c reads it. After a rejection, the command asks again. */
+  async serve(task: Task, [kind, ...fields]: string[], signal: AbortSignal): Promise<string> {
+    const responding = kind === 'slurm' ? this.#invoke(task, fields, signal) : this.#followUp(fields, signal);
+    const actions = await responding.catch((error: unknown) => {
+      signal.throwIfAborted();
+      this.primary.signal.throwIfAborted();
+      return actionsFor(error, fields[0] ?? '');
+    });
+    return `0 ${actions.join('\0')}`;
+  }
+
+  async #invoke({ pid, record }: Task, fields: string[], signal: AbortSignal): Promise<Actions> {
+    const invocation = readInvocation(fields, { pid, user: record.user ?? TASK_USER, signal });
+    const command = COMMANDS.get(invocation.name);
+    if (command === undefined) throw new JobError('no such command', { exitCode: 2 });
+    const reply = await command(this.primary, invocation);
+    if (Array.isArray(reply)) return reply;
+    return this.#page(invocation.name, invocation.token, 0, { lines: reply.lines[Symbol.iterator]() });
+  }
+
+  async #followUp([name = '', kind, subject = '', ...rest]: string[], signal: AbortSignal): Promise<Actions> {
+    if (kind === 'wait') return awaitJob(this.primary, Number(subject), signal);
+    if (kind === 'step') return followStep(this.primary, name, [subject, ...rest], signal);
+    const listing = this.#listings.get(subject);
+    if (listing === undefined)
+      throw new JobError('the listing was interrupted, and is incomplete; run the command again');
+    return this.#page(name, subject, Number(rest[0]), listing);
+  }
+
+  #page(name: string, token: string, number: number, listing: Listing): Actions {
+    if (listing.last?.number === number) return listing.last.actions;
+    let [text, isDone] = ['', false];
+    while (!isDone && text.length < PAGE_CHARACTERS) {
+      const line = listing.lines.next();
+      if (line.done) isDone = true;
+      else text += `${line.value}\n`;
+    }
+    listing.last = {
+      number,
+      actions: ['out', text, ...(isDone ? SUCCESS : ask(name, 'page', token, number + 1))],
+    };
+    if (!isDone) this.#listings.set(token, listing);
+    if (this.#listings.size > MAX_LISTINGS) this.#listings.delete(this.#listings.keys().next().value!);
+    return listing.last.actions;
+  }
+}
+
+function actionsFor(thrown: unknown, name: string): Actions {
+  if (thrown instanceof Question) return thrown.actions;
+  if (thrown instanceof EarlyOutput) return ['out', thrown.message, ...SUCCESS];
+  const { code, message, hint } = DrvsError.from(thrown);
+  // The primary is moving.
+  if (code === 'OperationUnderWay') throw thrown;
+  const { exitCode = 1, prefix = 'NAME: error: ' } = thrown instanceof JobError ? thrown : {};
+  const lines = [...message.split('\n'), ...(hint ? [hint] : [])];
+  return [
+    'err',
+    lines.map((line) => `${prefix.replace('NAME', name)}${line}\n`).join(''),
+    'exit',
+    `${exitCode}`,
+  ];
+}

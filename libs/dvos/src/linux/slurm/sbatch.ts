@@ -1,0 +1,232 @@
+import { basename, dirname, resolve } from 'node:path/posix';
+import { type Actions, ask } from '../jobs/actions.js';
+import { requireFit } from '../jobs/capacity.js';
+import { filesOf } from '../jobs/job-environment.js';
+import { JobError, unknownJob } from '../jobs/job-error.js';
+import { hasEnded, hostOf, type Job } from '../jobs/job-record.js';
+import type { NewJob } from '../jobs/jobs.js';
+import { MAX_ARRAY_INDEX, MAX_ARRAY_JOBS, parseIndexes } from '../jobs/ranges.js';
+import type { Primary } from '../primary/primary.js';
+import { unchangedShareVariables } from '../primary/site-environment.js';
+import { type Invocation, type SlurmCommand, SUCCESS } from './invocation.js';
+import {
+  exported,
+  JOB_OPTIONS,
+  newJobOf,
+  noticeLines,
+  optionEnvironment,
+  REFUSED_JOB_OPTIONS,
+  requireUnicode,
+  STREAM_OPTIONS,
+  textOf,
+} from './job-options.js';
+import { MEMORY_OPTIONS } from './job-request.js';
+import { OptionReader, type Options, oneOf, parsed, wordsOf } from './options.js';
+import { directivesOf } from './script.js';
+
+const READER = new OptionReader(
+  'sbatch [OPTION...] [SCRIPT [ARGUMENT...]]',
+  `array|a= wrap= parsable wait|W test-only requeue no-requeue requeue-checkpoint kill-on-invalid-dep= ignore-pbs ${STREAM_OPTIONS} ${JOB_OPTIONS}`,
+  { refused: `${REFUSED_JOB_OPTIONS} batch= export-file= overcommit|O`, endsAtOperand: true, exitCode: 255 },
+);
+/** `SBATCH_NAME` overrides a directive. */
+const VARIABLES =
+  wordsOf(`account partition qos job-name output error input export gres gpus gpus-per-node signal open-mode mem-per-cpu
+  timelimit:time mem-per-node:mem array-inx:array`).map((word) => word.split(':'));
+/** With the largest script, they fit into one command. */
+const MAX_ENVIRONMENT_BYTES = 512 * 1024;
+const FAILED = 'Batch job submission failed: ';
+
+export const sbatch: SlurmCommand = async (primary, invocation) => {
+  const { options, request } = await batchJobOf(primary, invocation);
+  request.payload!.env.SLURM_SUBMIT_HOST = hostOf(invocation);
+  if (options.has('test-only')) {
+    requireFit(primary, request.submission.request);
+    return [
+      'err',
+      `${noticeLines('sbatch', request.submission)}sbatch: the job is valid, and was not submitted\n`,
+      ...SUCCESS,
+    ];
+  }
+  const { submission: id } = await primary
+    .whileUnderWay(() => primary.jobs.submit(request))
+    .catch((error: unknown) => {
+      throw error instanceof JobError ? new JobError(FAILED + error.message) : error;
+    });
+  const isQuiet = options.has('quiet');
+  return [
+    ...['out', options.has('parsable') ? `${id}\n` : isQuiet ? '' : `Submitted batch job ${id}\n`],
+    // Tools that read both streams from one pipe take all of it for the id.
+    ...['err', isQuiet || invocation.hasMergedOutput ? '' : noticeLines('sbatch', request.submission)],
+    ...(options.has('wait') ? ask('sbatch', 'wait', id) : SUCCESS),
+  ];
+};
+
+/** `--wait`: exits with the highest code of the jobs. */
+export async function awaitJob(
+  { jobs, signal: closed }: Primary,
+  id: number,
+  signal: AbortSignal,
+): Promise<Actions> {
+  await jobs.changes.until(() => jobs.table.membersOf(id).every(hasEnded), signal, closed);
+  const members = jobs.table.membersOf(id);
+  if (members.length === 0) throw unknownJob();
+  const codeOf = ({ run, state }: Job): number => run?.exit?.code || Number(state !== 'COMPLETED');
+  const forgotten = Number(jobs.table.submissionOf(members[0]!).hasForgottenFailure === true);
+  return ['exit', `${members.reduce((code, job) => Math.max(code, codeOf(job)), forgotten)}`];
+}
+
+/** @throws JobError */
+export async function batchJobOf(
+  primary: Primary,
+  invocation: Invocation,
+): Promise<{ options: Options; request: NewJob }> {
+  const {
+    options: given,
+    operands: [path, ...argv],
+  } = READER.read(invocation.args);
+  const script = await scriptOf(invocation, given.get('wrap'), path);
+  const options = merged(directivesOf(script), invocation.env, given);
+  const request = newJobOf(
+    primary,
+    options,
+    invocation,
+    given.has('wrap') ? 'wrap' : basename(path ?? 'sbatch'),
+  );
+  const { submission } = request;
+  const [stdin, stdout, stderr] = ['input', 'output', 'error'].map(
+    (name) => textOf(options, name)?.replace(/^none$/i, '/dev/null') || undefined,
+  );
+  Object.assign(submission, {
+    cwd: resolve(invocation.cwd, textOf(options, 'chdir') ?? '.'),
+    command: path && resolve(invocation.cwd, path),
+    stdin,
+    stdout,
+    stderr,
+    openMode: parsed(options, 'open-mode', oneOf('append', 'truncate')),
+    mayRequeue: !options.has('no-requeue'),
+    endsOnFailedDependency: parsed(options, 'kill-on-invalid-dep', oneOf('yes', 'no')) === 'yes' || undefined,
+  });
+  if (options.has('array')) makeArray(request, options.get('array')!);
+  if (options.has('requeue-checkpoint')) makeSavable(request);
+  const env = {
+    ...exported(options, ownVariablesOf(invocation.env), primary.launcher.defaultEnvironment),
+    ...optionEnvironment(options, submission, invocation.cwd),
+    PWD: submission.cwd,
+  };
+  const words = [...argv, ...Object.entries(env).map((pair) => pair.join('='))];
+  requireUnicode([...words, ...options.values()]);
+  if (Buffer.byteLength(words.join()) > MAX_ENVIRONMENT_BYTES)
+    throw new JobError('The arguments and environment exceed 512 KiB. See --export.');
+  await requireFolders(request, invocation);
+  request.payload = {
+    argv,
+    env,
+    cwd: submission.cwd,
+    stdin: false,
+    umask: invocation.umask,
+    script: script.toString('base64'),
+  };
+  return { options, request };
+}
+
+/** A stray word would be taken for the script. @throws JobError */
+export function requireOnlyOptions(words: readonly string[]): void {
+  const [stray = words.find((word) => word === '--')] = READER.read(words).operands;
+  if (stray !== undefined)
+    throw new JobError(`"${stray}" is not an option of sbatch. Give the script's arguments separately.`);
+}
+
+async function scriptOf(
+  { read }: Invocation,
+  wrapped: string | undefined,
+  path: string | undefined,
+): Promise<Buffer> {
+  if (wrapped !== undefined && path !== undefined)
+    throw new JobError('Script arguments not permitted with --wrap option');
+  const script = wrapped === undefined ? await read(path ?? '') : Buffer.from(`#!/bin/sh\n${wrapped}\n`);
+  if (script === null) throw new JobError(`Unable to open file ${path}`);
+  return script;
+}
+
+/** The command line overrides the environment, and that the script. */
+function merged(directives: string[], env: Invocation['env'], given: Options): Options {
+  const {
+    options,
+    operands: [stray],
+  } = READER.read(directives);
+  if (stray === 'hetjob' || stray === 'packjob')
+    throw new JobError('heterogeneous jobs (hetjob) are not supported by DRVS');
+  if (stray !== undefined || options.has('wrap'))
+    throw new JobError(`Invalid directive found in batch script: ${stray ?? '--wrap'}`, { exitCode: 255 });
+  const inherited = VARIABLES.flatMap(([variable, name = variable]): [string, string][] => {
+    const value = env[`SBATCH_${variable!.toUpperCase().replaceAll('-', '_')}`];
+    return value ? [[name!, value]] : [];
+  });
+  for (const layer of [new Map(inherited), given]) {
+    for (const rivals of [MEMORY_OPTIONS, ['requeue', 'no-requeue']].filter((names) =>
+      names.some((name) => layer.has(name)),
+    ))
+      for (const name of rivals) options.delete(name);
+    for (const [name, value] of layer) options.set(name, value);
+  }
+  return options;
+}
+
+/** Without those that describe the submitting task or its job. */
+function ownVariablesOf(env: Invocation['env']): Record<string, string> {
+  const share = unchangedShareVariables(env);
+  const isOfJob = (name: string): boolean =>
+    'DRVS_JOB_KEY' in env && /^(SLURMD?_|DRVS_JOB_|CUDA_VISIBLE_DEVICES$)/.test(name);
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !share.includes(name) && !isOfJob(name)));
+}
+
+function makeArray({ submission, job }: NewJob, text: string): void {
+  const [, ranges = '', maxRunning] = /^([^%]*)(?:%(\d{1,6}))?$/.exec(text) ?? [];
+  const indexes = parseIndexes(ranges);
+  if (indexes === null)
+    throw new JobError(
+      `${FAILED}Invalid job array specification\nWrite it as 0-99, 1-9:2 or 1,5%2, with at most ${MAX_ARRAY_JOBS} indexes up to ${MAX_ARRAY_INDEX}.`,
+    );
+  const step = Number(/^[^,]*:(\d{1,7})\]?$/.exec(ranges)?.[1] ?? 1);
+  job.indexes = indexes;
+  submission.array = {
+    count: indexes.length,
+    min: indexes.at(-1)!,
+    max: indexes[0]!,
+    step,
+    maxRunning: Number(maxRunning) || undefined,
+  };
+}
+
+function makeSavable({ submission, job }: NewJob): void {
+  const { minParts, gpus, gpusPerRank } = submission.request;
+  if (minParts > 1 || gpus || gpusPerRank || !job.limitSeconds)
+    throw new JobError('--requeue-checkpoint needs --time, one node and no GPU');
+  submission.request.maxParts = 1;
+  submission.isSavedAtLimit = true;
+}
+
+/** Slurm accepts such a job, and it fails without a trace. */
+async function requireFolders({ submission, job }: NewJob, { isFolder }: Invocation): Promise<void> {
+  const [one, other] = [1, 2].map(
+    (id) =>
+      filesOf(
+        { ...job, id, submission: id, indexes: [id], state: 'PENDING' },
+        { ...submission, id, at: 0, weight: 0 },
+      )!,
+  );
+  const streams = (['stdout', 'stderr'] as const).filter((stream) => one![stream] !== '/dev/null');
+  for (const stream of streams.filter((each) => !one![each].startsWith('/home/')))
+    throw new JobError(
+      `The job's output would be lost in ${dirname(one![stream])}: tasks share only /home.\nSubmit it from there, or set --output and --error.`,
+    );
+  // Something else may create them before it starts.
+  if (job.dependency || job.isHeld || job.notBefore) return;
+  const fixed = streams
+    .map((stream) => dirname(one![stream]))
+    .filter((folder, position) => folder === dirname(other![streams[position]!]));
+  for (const folder of new Set([submission.cwd, ...fixed]))
+    if (!(await isFolder(folder)))
+      throw new JobError(`The directory ${folder} does not exist. Create it first.`);
+}

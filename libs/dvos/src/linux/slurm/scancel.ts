@@ -1,0 +1,47 @@
+import { SIGKILL, signalNamed } from '../../abi/signals.js';
+import { controlJobs } from '../jobs/job-control.js';
+import { JobError } from '../jobs/job-error.js';
+import { isRunning } from '../jobs/job-record.js';
+import { splitList } from '../jobs/ranges.js';
+import { runningSteps, signalStep } from '../jobs/steps.js';
+import { type SlurmCommand, SUCCESS } from './invocation.js';
+import { selectJobs } from './job-selection.js';
+import { OptionReader, optionsOf, parsed } from './options.js';
+
+const FILTERS = 'user|u= me states|state|t= name|jobname|n= partition|p= account|A= nodelist|w=';
+const READER = new OptionReader(
+  'scancel [OPTION...] [JOB[_INDEX][.STEP]...]',
+  `${FILTERS} signal|s= batch|b full|f quiet|Q clusters|cluster|M=`,
+  {
+    refused: 'interactive|i qos|q= reservation|R= wckey= hurry|H',
+  },
+);
+
+export const scancel: SlurmCommand = (primary, { args, user }) => {
+  const { jobs } = primary;
+  const { options, operands } = READER.read(args);
+  const { steps = [], whole = [] } = Object.groupBy(operands.flatMap(splitList), (name) =>
+    name.includes('.') ? 'steps' : 'whole',
+  );
+  if (operands.length === 0 && !optionsOf(FILTERS).some(({ name }) => options.has(name)))
+    throw new JobError('No job identification provided');
+  // Other people's jobs must be named, by their ids or by --user.
+  if (operands.length === 0 && !options.has('user')) options.set('me', '');
+  const signal = parsed(options, 'signal', (text) => signalNamed(text)?.number ?? null) ?? SIGKILL;
+  const target = options.has('full') ? 'all' : options.has('batch') ? 'script' : 'steps';
+  return primary.whileUnderWay(async () => {
+    const selected = selectJobs(jobs, operands.length > 0 ? whole : undefined, options, user);
+    for (const [name, number] of steps.map((each) => each.split('.'))) {
+      for (const { job } of selectJobs(jobs, [name!], options, user).filter((each) => isRunning(each.job))) {
+        const step = runningSteps(job).find((each) => String(each.number) === number);
+        if (step) signalStep(primary, job, step, signal);
+        else if (number === 'batch') jobs.runs.signal(job, signal, 'script');
+      }
+    }
+    if (signal === SIGKILL) await controlJobs(primary, selected, 'cancel', user);
+    else
+      for (const { job } of selected.filter((each) => isRunning(each.job)))
+        jobs.runs.signal(job, signal, target);
+    return SUCCESS;
+  });
+};

@@ -1,0 +1,227 @@
+/** `srun` runs a step of the job that it is in. Outside a job it asks for one first, as `salloc` does. */
+
+import { basename } from 'node:path/posix';
+import { logFailure } from '../../driver/log-failure.js';
+import { jobLauncherEnvironment } from '../init/settings.js';
+import { type Actions, forkAll, setAll } from '../jobs/actions.js';
+import { jobEnvironment } from '../jobs/job-environment.js';
+import { JobError } from '../jobs/job-error.js';
+import { elapsedMsOf, hostOf, type Job, type Step } from '../jobs/job-record.js';
+import { freeCpusOf, placeStep, runningSteps } from '../jobs/steps.js';
+import type { Primary } from '../primary/primary.js';
+import type { GuestInvocation, SlurmCommand } from './invocation.js';
+import {
+  JOB_OPTIONS,
+  newJobOf,
+  noticeLines,
+  optionEnvironment,
+  parseLimit,
+  REFUSED_JOB_OPTIONS,
+  requireUnicode,
+  STREAM_OPTIONS,
+  textOf,
+} from './job-options.js';
+import { OptionReader, type Options, parsed } from './options.js';
+import { askAboutStep } from './step-follow.js';
+import { launchStep } from './step-launch.js';
+import { stepRequestOf } from './step-request.js';
+
+const SRUN = new OptionReader(
+  'srun [OPTION...] COMMAND [ARGUMENT...]',
+  `label|l unbuffered|u pty mpi= kill-on-bad-exit|K? overlap overcommit|O exact relative|r= jobid= cpu-bind|cpu_bind= preserve-env|E
+   disable-status|X quit-on-interrupt external-launcher ${STREAM_OPTIONS} ${JOB_OPTIONS}`,
+  {
+    refused: `${REFUSED_JOB_OPTIONS} multi-prog bcast? immediate|I? wait|W= prolog= epilog= task-prolog= task-epilog= het-group= test-only`,
+    endsAtOperand: true,
+    exitCode: 255,
+  },
+);
+const SALLOC = new OptionReader('salloc [OPTION...] [COMMAND [ARGUMENT...]]', JOB_OPTIONS, {
+  refused: `${REFUSED_JOB_OPTIONS} no-shell immediate|I? overcommit|O kill-command|K?`,
+  endsAtOperand: true,
+  exitCode: 255,
+});
+const MAX_RUNNING_STEPS = 256;
+const ANNOUNCE_WAIT_MS = 500;
+
+export const srun: SlurmCommand = async (primary, invocation) => {
+  const { options, operands: command } = SRUN.read(invocation.args);
+  if (options.get('mpi') === 'list')
+    return { lines: ['MPI plugin types are...', '\tnone', '\tpmi2', '\tpmix'] };
+  if (command.length === 0) throw new JobError('No command given to execute.', { prefix: 'NAME: fatal: ' });
+  requireUnicode(invocation.args);
+  const id = options.get('jobid') ?? invocation.env.SLURM_JOB_ID;
+  const isMpi = usesMpi(options, command, invocation);
+  const { job, env } =
+    id === undefined
+      ? await allocate(primary, options, invocation, basename(command[0]!))
+      : { job: ownJob(primary, id, invocation), env: {} };
+  try {
+    const inJob = { ...invocation, env: { ...invocation.env, ...env } };
+    const step = await stepOf(primary, job, options, inJob, {
+      name:
+        textOf(options, 'job-name') ??
+        basename(command[0]!)
+          .slice(0, 100)
+          .replace(/\p{Cc}/gu, '?'),
+      isMpi,
+    });
+    const actions = launchStep(primary, job, step, options, inJob, command);
+    await storeStep(primary, job, step, invocation);
+    return [...enter(env, invocation), ...actions];
+  } catch (error) {
+    if (!(error instanceof JobError)) throw error;
+    if (job.run) job.run.steps = job.run.steps.filter(({ token }) => token !== invocation.token);
+    if (id === undefined) primary.jobs.runs.stop(job, 'FAILED', error.message);
+    throw error;
+  }
+};
+
+export const salloc: SlurmCommand = async (primary, invocation) => {
+  const { options, operands } = SALLOC.read(invocation.args);
+  requireUnicode(invocation.args);
+  const { job, env } = await allocate(primary, options, invocation, basename(operands[0] ?? 'interactive'));
+  const step = newStep(invocation);
+  await storeStep(primary, job, step, invocation);
+  const command = operands.length > 0 ? operands : [invocation.env.SHELL ?? '/bin/sh'];
+  return [
+    ...['err', options.has('quiet') ? '' : `salloc: Granted job allocation ${job.id}\n`],
+    ...enter(env, invocation),
+    ...forkAll(
+      [{ label: null, own: ['cd', options.get('chdir') ?? '.'] }],
+      askAboutStep('salloc', job.id, step.token, 0),
+      ['exec', ...command],
+    ),
+  ];
+};
+
+const enter = (env: Record<string, string>, invocation: GuestInvocation): Actions =>
+  setAll({ ...jobLauncherEnvironment(invocation.env), ...env });
+
+/** Sites often make PMIx the default. Without a launcher, each rank of an MPI program would think that it is alone. */
+function usesMpi(options: Options, [program, script]: string[], { env, contains }: GuestInvocation): boolean {
+  const given = new Map([['mpi', options.get('mpi') ?? env.SLURM_MPI_TYPE ?? '']]);
+  const type = parsed(given, 'mpi', (text) =>
+    /^(|none|pmi2|pmix(_v\d)?|openmpi)$/.test(text) ? text : null,
+  );
+  const isLinked = (): boolean =>
+    contains(program!, 'libmpi') || (script?.endsWith('.py') === true && contains(script, 'mpi4py'));
+  if (
+    type === 'none' ||
+    /^(mpi(run|exec)|hydra_|orted|prted)/.test(basename(program!)) ||
+    (!type && !isLinked())
+  )
+    return false;
+  if (contains('mpirun', '')) return true;
+  if (!isLinked()) return false;
+  throw new JobError(
+    'DRVS starts MPI programs with the mpirun of their MPI, and there is none in the PATH.\nLoad its module, or use --mpi=none.',
+  );
+}
+
+function ownJob({ jobs }: Primary, id: string, { env }: GuestInvocation): Job {
+  const job = jobs.table.find(Number(id));
+  if (!job?.run || job.endedAt) throw new JobError(`Slurm job ${id} has expired or does not exist`);
+  if (job.run.key !== env.DRVS_JOB_KEY) throw new JobError('--jobid of another job is not supported by DRVS');
+  return job;
+}
+
+/** Waits until the job runs. */
+async function allocate(
+  primary: Primary,
+  options: Options,
+  invocation: GuestInvocation,
+  name: string,
+): Promise<{ job: Job; env: Record<string, string> }> {
+  const { jobs } = primary;
+  const { token, signal } = invocation;
+  const request = newJobOf(primary, options, invocation, name);
+  Object.assign(request.submission, { kind: 'interactive', callerPid: invocation.pid });
+  const say = (key: string, text: string): void => invocation.say(key, options.has('quiet') ? '' : text);
+  say('notices', noticeLines(invocation.name, request.submission));
+  const job = await primary.whileUnderWay(() => jobs.submit(request));
+  const waitsSinceMs = performance.now();
+  await jobs.callers.wait(
+    token,
+    () => job.state !== 'PENDING' || performance.now() - waitsSinceMs > ANNOUNCE_WAIT_MS,
+    signal,
+  );
+  if (job.state === 'PENDING')
+    say('queued', `${invocation.name}: job ${job.id} queued and waiting for resources\n`);
+  await jobs.callers.wait(token, () => job.state !== 'PENDING' && !jobs.isBusy(job), signal);
+  if (job.state !== 'RUNNING')
+    throw new JobError(`Job allocation ${job.id} has been revoked${job.detail ? `: ${job.detail}` : ''}`);
+  return {
+    job,
+    env: {
+      ...optionEnvironment(options, request.submission, invocation.cwd),
+      ...jobEnvironment(primary, job),
+      SLURM_SUBMIT_HOST: hostOf(invocation),
+    },
+  };
+}
+
+const newStep = ({ token, pid }: GuestInvocation): Step => ({
+  token,
+  callerPid: pid,
+  name: '',
+  ranks: [],
+  cpusPerRank: 0,
+  isOverlapping: true,
+  isMpi: false,
+  startedAt: Date.now(),
+  signals: [],
+});
+
+/** Waits until the job has CPUs for a step, and takes them. */
+async function stepOf(
+  primary: Primary,
+  job: Job,
+  options: Options,
+  invocation: GuestInvocation,
+  fields: Pick<Step, 'name' | 'isMpi'>,
+): Promise<Step> {
+  const run = job.run!;
+  const { token, signal, env } = invocation;
+  const known = run.steps.find((step) => step.token === token);
+  if (known) return known;
+  const request = stepRequestOf(job, options, env);
+  const refuse = (cause: string): JobError =>
+    new JobError(`Unable to create step for job ${job.id}: ${cause}`);
+  const all = run.parts.map(({ cpus }) =>
+    options.has('overcommit') ? request.ranks * request.cpusPerRank : cpus,
+  );
+  if (placeStep(request, all) === null) throw refuse('More processors requested than permitted');
+  // A step within a step, such as the daemons of mpirun, would wait for its own parent.
+  const isOverlapping =
+    options.has('overlap') || options.has('overcommit') || 'SLURM_OVERLAP' in env || 'SLURM_STEP_ID' in env;
+  const limitSeconds = parsed(options, 'time', parseLimit);
+  const isOver = (): boolean => job.run !== run || job.state !== 'RUNNING';
+  const place = (): number[] | null =>
+    runningSteps(job).length < MAX_RUNNING_STEPS
+      ? placeStep(request, isOverlapping ? all : freeCpusOf(job))
+      : null;
+  while (!isOver() && place() === null)
+    await primary.jobs.callers.wait(token, () => isOver() || place() !== null, signal);
+  if (isOver()) throw refuse('Job/step already completing or completed');
+  const deadlineMs = limitSeconds ? elapsedMsOf(job) + limitSeconds * 1_000 : undefined;
+  const step = {
+    ...newStep(invocation),
+    ...fields,
+    number: run.nextStep++,
+    ranks: place()!,
+    cpusPerRank: request.cpusPerRank,
+    isOverlapping,
+    deadlineMs,
+  };
+  run.steps.push(step);
+  return step;
+}
+
+async function storeStep(primary: Primary, job: Job, step: Step, { signal }: GuestInvocation): Promise<void> {
+  const { steps } = job.run!;
+  if (!steps.some(({ token }) => token === step.token)) steps.push(step);
+  await primary.jobs.callers.wait(step.token, () => true, signal);
+  // A full pool must not fail a job that runs.
+  await primary.whileUnderWay(() => primary.jobs.table.save(job).catch(logFailure('storing a job step')));
+}

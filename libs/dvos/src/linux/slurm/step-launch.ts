@@ -1,0 +1,215 @@
+/** The actions with which `srun` starts the ranks of a step: by itself, or through `mpirun`, which also serves PMIx or PMI. */
+import { resolve } from 'node:path/posix';
+import { ACTIONS_PROGRAM, type Actions, type Child, forkAll, setAll } from '../jobs/actions.js';
+import { expandPattern, partEnvironment, type RankPlace } from '../jobs/job-environment.js';
+import { JobError } from '../jobs/job-error.js';
+import { hostOf, type Job, type Step } from '../jobs/job-record.js';
+import { formatCounts, formatHosts } from '../jobs/ranges.js';
+import type { Primary } from '../primary/primary.js';
+import { shareEnvironment, unchangedShareVariables } from '../primary/site-environment.js';
+import type { GuestInvocation } from './invocation.js';
+import { exported } from './job-options.js';
+import { type Options, oneOf, parsed } from './options.js';
+import { askAboutStep } from './step-follow.js';
+
+interface Rank extends RankPlace {
+  /** Of the job. */
+  part: number;
+  /** Its position among the ranks there. */
+  local: number;
+}
+
+/** @throws JobError */
+export function launchStep(
+  primary: Primary,
+  job: Job,
+  step: Step,
+  options: Options,
+  invocation: GuestInvocation,
+  command: readonly string[],
+): Actions {
+  const submission = primary.jobs.table.submissionOf(job);
+  const ranks = ranksOf(
+    job,
+    step,
+    options.get('distribution') ?? invocation.env.SLURM_DISTRIBUTION ?? 'block',
+  );
+  const isRemote = ({ host }: Rank): boolean => host !== hostOf(invocation);
+  if (submission.kind === 'batch' && ranks.some((rank) => rank.part === 0 && isRemote(rank)))
+    throw new JobError('DRVS starts tasks on the node of the script only from there');
+  const isTerminal = options.has('pty');
+  if (isTerminal && ranks.length > 1 && step.isMpi)
+    throw new JobError('--pty with an MPI program is not supported by DRVS');
+  const mode = parsed(options, 'open-mode', oneOf('append', 'truncate')) ?? submission.openMode ?? 'truncate';
+  const width = String(ranks.length - 1).length;
+  const children = ranks.map((rank): Child => {
+    const isShown = !isTerminal || rank.rank === 0;
+    const label = options.has('label')
+      ? `${String(rank.rank).padStart(width)}: `
+      : ranks.length > 1 && !step.isMpi
+        ? ''
+        : null;
+    return {
+      before: outputsOf(job, rank, options, invocation.cwd, mode[0]!),
+      label: isTerminal ? null : label,
+      own: [
+        ...(isShown
+          ? inputOf(job, rank, options.get('input'))
+          : ['open', '0', 'r', '/dev/null', 'open', '1', 'a', '/dev/null', 'merge']),
+        ...setAll(rankEnvironment(job, step, rank, submission.request.gpusPerRank)),
+        ...(isRemote(rank) && !step.isMpi ? ['on', rank.host, isTerminal && isShown ? '1' : '0'] : []),
+      ],
+    };
+  });
+  const run = [
+    'cd',
+    resolve(invocation.cwd, options.get('chdir') ?? '.'),
+    'umask',
+    `${invocation.umask}`,
+    'exec',
+    ...command,
+  ];
+  const following = askAboutStep('srun', job.id, step.token, 0);
+  const killsOnFailure =
+    (options.get('kill-on-bad-exit') ?? invocation.env.SLURM_KILL_BAD_EXIT ?? '0') !== '0';
+  return [
+    ...setAll(stepEnvironment(primary, job, step, options, invocation)),
+    ...(killsOnFailure ? ['kill-on-failure'] : []),
+    ...(isTerminal && isRemote(ranks[0]!) ? ['raw'] : []),
+    ...(step.isMpi
+      ? throughMpirun(ranks, children, isRemote(ranks[0]!), following, run)
+      : forkAll(children, following, run)),
+  ];
+}
+
+function ranksOf(job: Job, step: Step, distribution: string): Rank[] {
+  const method = /^(\*|block|cyclic)(?:[:,]|$)/.exec(distribution)?.[1];
+  if (method === undefined)
+    throw new JobError(`--distribution=${distribution.slice(0, 60)} is not supported by DRVS`);
+  const used = [...step.ranks.keys()].filter((part) => step.ranks[part]! > 0);
+  const ranks = used.flatMap((part, node) =>
+    Array.from({ length: step.ranks[part]! }, (_, local) => ({
+      step: step.number!,
+      part,
+      node,
+      local,
+      host: hostOf(job.run!.parts[part]!),
+    })),
+  );
+  if (method === 'cyclic' && !step.isMpi) ranks.sort((a, b) => a.local - b.local);
+  return ranks.map((each, rank) => ({ ...each, rank }));
+}
+
+function outputsOf(job: Job, rank: Rank, options: Options, cwd: string, mode: string): Actions {
+  const [stdout, stderr = stdout] = ['output', 'error'].map((name) => {
+    const pattern = options.get(name);
+    if (pattern === undefined || pattern === 'all') return undefined;
+    return pattern === 'none'
+      ? '/dev/null'
+      : resolve(cwd, options.get('chdir') ?? '.', expandPattern(pattern, job, rank));
+  });
+  return [stdout, stderr].flatMap((path, position) =>
+    path === undefined ? [] : ['open', `${position + 1}`, mode, path],
+  );
+}
+
+/** `--input` is `all`, `none`, the one rank that gets it, or a file. */
+function inputOf(job: Job, rank: Rank, input = 'all'): Actions {
+  if (input === 'all' || input === String(rank.rank)) return [];
+  return ['open', '0', 'r', /^(none|\d+)$/.test(input) ? '/dev/null' : expandPattern(input, job, rank)];
+}
+
+function stepEnvironment(
+  primary: Primary,
+  job: Job,
+  step: Step,
+  options: Options,
+  { env }: GuestInvocation,
+): Record<string, string | number | undefined> {
+  const parts = job.run!.parts.filter((_, position) => step.ranks[position]! > 0);
+  const ranks = step.ranks.reduce((sum, count) => sum + count, 0);
+  const kept = exported(options, env, { ...primary.launcher.defaultEnvironment, PATH: env.PATH ?? '' });
+  const changed = Object.keys({ ...env, ...kept }).filter(
+    (name) => kept[name] !== env[name] && (name in kept || !/^(SLURM|DRVS)_/.test(name)),
+  );
+  const share = shareEnvironment({
+    cpuMilli: step.cpusPerRank * 1_000,
+    memoryLimitBytes: Math.floor(parts[0]!.memoryMiB / Math.max(...step.ranks)) * 1_048_576,
+  });
+  return {
+    ...Object.fromEntries(changed.map((name) => [name, kept[name]])),
+    ...Object.fromEntries(unchangedShareVariables({ ...env, ...kept }).map((name) => [name, share[name]])),
+    ...(!options.has('preserve-env') && {
+      SLURM_NTASKS: ranks,
+      SLURM_NPROCS: ranks,
+      SLURM_NNODES: parts.length,
+    }),
+    ...(options.has('cpus-per-task') && { SLURM_CPUS_PER_TASK: step.cpusPerRank }),
+    ...(options.has('unbuffered') && { PYTHONUNBUFFERED: 1 }),
+    SLURM_STEP_ID: step.number,
+    SLURM_STEPID: step.number,
+    SLURM_STEP_NODELIST: formatHosts(parts.map(hostOf)),
+    SLURM_STEP_NUM_NODES: parts.length,
+    SLURM_STEP_NUM_TASKS: ranks,
+    SLURM_STEP_TASKS_PER_NODE: formatCounts(step.ranks.filter((count) => count > 0)),
+  };
+}
+
+function rankEnvironment(
+  job: Job,
+  step: Step,
+  { part, rank, local, node }: Rank,
+  gpusPerRank = 0,
+): Record<string, string | number> {
+  const hasOwnGpus = gpusPerRank > 0 && gpusPerRank * step.ranks[part]! === job.run!.parts[part]!.gpus;
+  return {
+    ...partEnvironment(job, part),
+    ...(hasOwnGpus && {
+      CUDA_VISIBLE_DEVICES: Array.from({ length: gpusPerRank }, (_, nth) => local * gpusPerRank + nth).join(
+        ',',
+      ),
+    }),
+    SLURM_PROCID: rank,
+    SLURM_LOCALID: local,
+    SLURM_NODEID: node,
+  };
+}
+
+/** Open MPI and MPICH both take these options. Each rank then picks its own actions. */
+function throughMpirun(
+  ranks: readonly Rank[],
+  children: readonly Child[],
+  isRemote: boolean,
+  following: Actions,
+  run: Actions,
+): Actions {
+  const hosts = [...Map.groupBy(ranks, ({ host }) => host)].map(([host, there]) => `${host}:${there.length}`);
+  const outputs = children.map(({ before = [] }) => before);
+  const hasOneOutput = new Set(outputs.map(String)).size === 1;
+  const picks = children.flatMap(({ label, own }, rank) => {
+    // The launcher has truncated the files.
+    const reopened = hasOneOutput ? [] : outputs[rank]!.map((word) => (word === 't' ? 'a' : word));
+    const actions = [...reopened, ...(label === null ? own : forkAll([{ label, own }], [], []))];
+    return ['if-rank', `${rank}`, `${actions.length}`, ...actions];
+  });
+  const launcher = {
+    before: hasOneOutput ? outputs[0] : outputs.toReversed().flat(),
+    label: null,
+    // The job's own count of tasks per node may be lower than the step's.
+    own: [
+      ...setAll({ OMPI_MCA_rmaps_base_oversubscribe: 1 }),
+      ...(isRemote ? ['on', ranks[0]!.host, '0'] : []),
+    ],
+  };
+  return forkAll([launcher], following, [
+    'exec',
+    'mpirun',
+    '-n',
+    `${ranks.length}`,
+    '-host',
+    hosts.join(','),
+    ACTIONS_PROGRAM,
+    ...picks,
+    ...run,
+  ]);
+}

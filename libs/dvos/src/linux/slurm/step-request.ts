@@ -1,0 +1,46 @@
+import { JobError } from '../jobs/job-error.js';
+import { hostOf, type Job } from '../jobs/job-record.js';
+import { parseHosts } from '../jobs/ranges.js';
+import type { StepRequest } from '../jobs/steps.js';
+import type { Invocation } from './invocation.js';
+import { parseNodeCount } from './job-request.js';
+import { type Options, parseCount, parsed, parsePositive } from './options.js';
+
+/** As in native/ranks.c. */
+const MAX_RANKS = 1_024;
+
+/** What `srun` asks of its job. The job's variables are its defaults. @throws JobError */
+export function stepRequestOf(job: Job, options: Options, env: Invocation['env']): StepRequest {
+  const { parts } = job.run!;
+  const [named, excluded = []] = ['nodelist', 'exclude'].map((name) =>
+    parsed(options, name, parseHosts)?.flatMap((host) =>
+      parts.flatMap((part, position) => (host === hostOf(part) || host === part.node ? position : [])),
+    ),
+  );
+  const first = parsed(options, 'relative', parseCount);
+  const nodes = parsed(options, 'nodes', parseNodeCount);
+  const all = [...new Set(named ?? parts.keys())].filter((position) => !excluded.includes(position));
+  const candidates = first === undefined ? all : all.slice(first, first + (nodes?.[1] ?? all.length));
+  if (candidates.length < (nodes?.[0] ?? 1))
+    throw new JobError(`Only allocated ${candidates.length} such nodes, asked for ${nodes?.[0] ?? 1}`);
+  const maxParts = Math.min(candidates.length, nodes?.[1] ?? candidates.length);
+  const inherited = (name: string): number | undefined => parsePositive(env[name] ?? '') ?? undefined;
+  const perPart = parsed(options, 'ntasks-per-node', parsePositive);
+  const ranksPerPart = perPart ?? (maxParts < parts.length ? inherited('SLURM_NTASKS_PER_NODE') : undefined);
+  const ranks =
+    parsed(options, 'ntasks', parsePositive) ??
+    (ranksPerPart ? ranksPerPart * maxParts : (inherited('SLURM_NTASKS') ?? maxParts));
+  if (ranks > MAX_RANKS) throw new JobError(`A step has at most ${MAX_RANKS} tasks. Start more with mpirun.`);
+  const cpusOfJob = inherited('SRUN_CPUS_PER_TASK') ?? inherited('SLURM_CPUS_PER_TASK') ?? 1;
+  // Slurm's releases differ on whether a step inherits that, so it does only where it fits.
+  const fits =
+    candidates.reduce((sum, position) => sum + Math.floor(parts[position]!.cpus / cpusOfJob), 0) >= ranks;
+  return {
+    ranks,
+    cpusPerRank: parsed(options, 'cpus-per-task', parsePositive) ?? (fits ? cpusOfJob : 1),
+    candidates,
+    minParts: Math.min(ranks, nodes?.[0] ?? 1),
+    maxParts,
+    maxRanksPerPart: perPart ?? ranks,
+  };
+}

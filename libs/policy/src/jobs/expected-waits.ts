@@ -1,0 +1,28 @@
+import type { QueueState, RunningJob } from './job-state.js';
+import { scheduleJobs } from './schedule-jobs.js';
+
+const MAX_JOBS = 500;
+const MAX_PASSES = 100;
+
+/** By id, how long the next jobs will wait if every job uses up its time limit, none is moved and none is submitted. */
+export function expectedWaits(state: QueueState): Map<number, number> {
+  const waits = new Map<number, number>();
+  const waiting = new Map(state.waiting.slice(0, MAX_JOBS).map((job) => [job.id, { ...job }]));
+  const wanted = waiting.size;
+  let running = state.running.map(
+    (job): RunningJob => ({ ...job, parts: job.parts.map((part) => ({ ...part, pauseMs: undefined })) }),
+  );
+  for (let [passes, nowMs] = [0, 0]; passes < MAX_PASSES && waits.size < wanted; passes++) {
+    for (const { id, parts } of scheduleJobs({ ...state, running, waiting: [...waiting.values()] }).starts) {
+      const job = waiting.get(id)!;
+      if (!waits.has(id)) waits.set(id, nowMs);
+      if (--job.count === 0) waiting.delete(id);
+      running.push({ id, user: job.user, parts, leftMs: job.limitMs });
+    }
+    const stepMs = Math.min(...running.map(({ leftMs }) => leftMs));
+    if (!Number.isFinite(stepMs)) break;
+    nowMs += stepMs;
+    running = running.flatMap((job) => (job.leftMs > stepMs ? { ...job, leftMs: job.leftMs - stepMs } : []));
+  }
+  return waits;
+}

@@ -1,0 +1,45 @@
+import type { JobRequest } from '@drvs/contracts';
+import type { NodeAmounts } from './place-job.js';
+
+export interface WaitingJob {
+  readonly id: number;
+  readonly user: string;
+  /** How many equal jobs of an array may start. */
+  readonly count: number;
+  readonly request: JobRequest;
+  /** Infinite without a time limit. */
+  readonly limitMs: number;
+}
+
+export interface RunningPart extends NodeAmounts {
+  /** What moving it would cost; absent if it cannot move. */
+  readonly pauseMs?: number;
+}
+
+export interface RunningJob {
+  readonly id: number;
+  readonly user: string;
+  readonly parts: readonly RunningPart[];
+  /** Until its time limit. */
+  readonly leftMs: number;
+}
+
+/** The scheduler's input. */
+export interface QueueState {
+  /** What the nodes that take jobs have for them, including what running jobs hold. */
+  readonly nodes: readonly NodeAmounts[];
+  readonly running: readonly RunningJob[];
+  /** Those that lack only resources. Each person's are in the order in which they should start. */
+  readonly waiting: readonly WaitingJob[];
+  /** By person: `shareOf` their past jobs times their milliseconds, with older ones counting less. */
+  readonly usage: ReadonlyMap<string, number>;
+}
+
+/** The largest fraction of any resource of `nodes` that `parts` take. */
+export function shareOf(parts: readonly NodeAmounts[], nodes: readonly NodeAmounts[]): number {
+  const shares = (['cpus', 'memoryMiB', 'gpus'] as const).map((name) => {
+    const [taken, all] = [parts, nodes].map((list) => list.reduce((sum, each) => sum + each[name], 0));
+    return taken / Math.max(1, taken, all);
+  });
+  return Math.max(...shares);
+}

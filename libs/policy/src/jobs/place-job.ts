@@ -1,0 +1,92 @@
+import type { JobRequest } from '@drvs/contracts';
+
+/** Amounts on one node: what is free there, or what a job takes there. */
+export interface NodeAmounts {
+  node: string;
+  cpus: number;
+  memoryMiB: number;
+  gpus: number;
+}
+
+export interface Room extends NodeAmounts {
+  /** Of the jobs that are there. */
+  parts: number;
+}
+
+export interface JobPart extends NodeAmounts {
+  ranks: number;
+}
+
+/** For a part that takes all free memory. */
+const MIN_MEMORY_MIB = 16;
+
+/** @param sign 1 takes the parts from the rooms, and -1 gives them back. Parts on other nodes are ignored. */
+export function occupy(rooms: readonly Room[], parts: readonly NodeAmounts[], sign: 1 | -1 = 1): void {
+  for (const { node, cpus, memoryMiB, gpus } of parts) {
+    const room = rooms.find((each) => each.node === node);
+    if (room === undefined) continue;
+    room.cpus -= sign * cpus;
+    room.memoryMiB -= sign * memoryMiB;
+    room.gpus -= sign * gpus;
+    room.parts += sign;
+  }
+}
+
+export const copyOf = (rooms: readonly Room[]): Room[] => rooms.map((room) => ({ ...room }));
+
+/**
+ * Where a job would run now; null if it does not fit. Parts are even and on different nodes where that is possible. They may
+ * share a node, so a job still runs after a drain has merged slices.
+ */
+export function placeJob(request: JobRequest, rooms: readonly Room[]): JobPart[] | null {
+  const usable = rooms.filter((room) => ranksIn(room, request) > 0);
+  if (usable.reduce((sum, { cpus }) => sum + cpus, 0) < request.ranks * request.cpusPerRank) return null;
+  return place(request, copyOf(usable), true) ?? place(request, copyOf(usable), false);
+}
+
+function place(request: JobRequest, rooms: Room[], isEven: boolean): JobPart[] | null {
+  const { minParts, maxParts, maxRanksPerPart = request.ranks, nodes = [] } = request;
+  const parts: JobPart[] = [];
+  const used = new Set<Room>();
+  for (let left = request.ranks; left > 0; ) {
+    const partsToCome = Math.max(1, minParts - parts.length);
+    const wanted = Math.min(maxRanksPerPart, isEven ? Math.ceil(left / partsToCome) : left - partsToCome + 1);
+    const taken = (room: Room): number => Math.min(wanted, ranksIn(room, request));
+    const [room] = rooms
+      .filter((each) => taken(each) > 0 && each.node === (nodes[parts.length] ?? each.node))
+      .sort(
+        (a, b) =>
+          taken(b) - taken(a) ||
+          Number(used.has(a)) - Number(used.has(b)) ||
+          a.gpus - b.gpus ||
+          a.cpus - b.cpus,
+      );
+    if (room === undefined || parts.length === maxParts) return null;
+    const part = partOf(request, room, taken(room));
+    parts.push(part);
+    used.add(room);
+    occupy([room], [part]);
+    left -= part.ranks;
+  }
+  return parts;
+}
+
+function ranksIn(room: Room, request: JobRequest): number {
+  const { cpusPerRank, memoryMiB = MIN_MEMORY_MIB, memoryPerCpuMiB, gpus = 0, gpusPerRank } = request;
+  if (room.memoryMiB < memoryMiB || room.gpus < gpus) return 0;
+  if ((request.isExclusive && room.parts > 0) || request.excludedNodes?.includes(room.node)) return 0;
+  const cpus = Math.min(room.cpus, memoryPerCpuMiB ? room.memoryMiB / memoryPerCpuMiB : room.cpus);
+  return Math.floor(Math.min(cpus / cpusPerRank, gpusPerRank ? room.gpus / gpusPerRank : cpus));
+}
+
+function partOf(request: JobRequest, room: Room, ranks: number): JobPart {
+  const { memoryMiB, memoryPerCpuMiB, gpus = 0, gpusPerRank } = request;
+  const cpus = ranks * request.cpusPerRank;
+  return {
+    node: room.node,
+    ranks,
+    cpus: request.isExclusive ? room.cpus : cpus,
+    memoryMiB: memoryMiB ?? (memoryPerCpuMiB ? memoryPerCpuMiB * cpus : room.memoryMiB),
+    gpus: gpusPerRank ? gpusPerRank * ranks : gpus,
+  };
+}
