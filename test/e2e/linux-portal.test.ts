@@ -84,6 +84,42 @@ describeAsRoot('A linux DRVM in the portal', () => {
     );
 
     it(
+      'submits jobs, shows why one waits and what another prints, and cancels it',
+      async () => {
+        await visit(page, `${stack.url}/drvms/lab`);
+        await page.getByRole('link', { name: 'Jobs' }).click();
+        const dialog = page.getByRole('dialog');
+        await page.getByRole('button', { name: 'Submit a job' }).click();
+        await dialog
+          .getByRole('textbox', { name: 'Script' })
+          .fill('#!/bin/sh\n#SBATCH -t 90 -p long\necho "<b>$SLURM_ARRAY_TASK_ID</b>"; sleep 3000');
+        await dialog.getByRole('textbox', { name: 'Name' }).fill('<i>sweep</i>');
+        await dialog.getByRole('textbox', { name: 'Array indexes' }).fill('1-9');
+        await dialog.getByRole('textbox', { name: 'Memory' }).fill('64G');
+        await dialog.getByRole('button', { name: 'Submit' }).click();
+        await dialog.getByText('This DRVM offers jobs').waitFor();
+        await keepScreenshot(page, 'linux-job-refused');
+        await dialog.getByRole('textbox', { name: 'Memory' }).fill('64M');
+        await dialog.getByRole('button', { name: 'Submit' }).click();
+        await page.getByRole('row', { name: /1_\[3-9\].*not enough is free.*expected/ }).waitFor();
+        await page.getByRole('row', { name: '1_2' }).getByRole('button', { name: '<i>sweep</i>' }).click();
+        await page.getByText('<b>2</b>').waitFor();
+        await page.getByRole('button', { name: 'Cancel the job' }).click();
+        await dialog.getByRole('button', { name: 'Cancel the job' }).click();
+        await page.getByRole('row', { name: /1_2.*cancelled/ }).waitFor();
+        await dialog.waitFor({ state: 'detached' });
+        await keepScreenshot(page, 'linux-jobs');
+        expect(await axeViolations(page)).toEqual([]);
+        await stack.json(...words('job cancel lab 1'));
+        await eventually(
+          'they have ended',
+          async () => (await stack.list('drvms/lab/processes')).length === 0,
+        );
+      },
+      SLOW_MS,
+    );
+
+    it(
       "offers, lists and deletes the department's images",
       async () => {
         const upload = stack.spawn(words('image import tools - --tenant fisica'));

@@ -10,7 +10,7 @@ export const environmentOf = (name: string): string =>
   join(import.meta.dirname, '../../.cache/test-programs', name);
 
 const fetched = Object.keys(REQUIREMENTS)
-  .filter((name) => REQUIREMENTS[name].conda)
+  .filter((name) => REQUIREMENTS[name].conda && !REQUIREMENTS[name].isLibrary)
   .map((name) => join(environmentOf(name), 'bin'));
 // Debian keeps servers in /usr/sbin, which only root has on PATH.
 process.env.PATH = [...new Set([...process.env.PATH.split(delimiter), '/usr/sbin', ...fetched])].join(
@@ -19,5 +19,6 @@ process.env.PATH = [...new Set([...process.env.PATH.split(delimiter), '/usr/sbin
 
 export function isInstalled(name: string): boolean {
   if (!(name in REQUIREMENTS)) throw new Error(`${name} is not listed in test/support/requirements.json`);
-  return spawnSync('/bin/sh', ['-c', REQUIREMENTS[name].check], { stdio: 'ignore' }).status === 0;
+  const env = { ...process.env, ENVIRONMENT: environmentOf(name) };
+  return spawnSync('/bin/sh', ['-c', REQUIREMENTS[name].check], { stdio: 'ignore', env }).status === 0;
 }

@@ -182,6 +182,24 @@ describeWith('qemu', 'conda')('A site with NFS', () => {
       expect(await bash(script)).toBe('1\n640\n1\n160\n%PDF');
     });
 
+    test('a job is held to its memory, and another moves before it runs MPI from a module', async () => {
+      const submit = (text) =>
+        site.rest('POST', 'drvms/lab/jobs', { script: `#!/bin/bash\n#SBATCH ${text}\n` });
+      const output = async ({ id }) => (await site.rest('GET', `drvms/lab/jobs/${id}/output`)).text;
+      const show = ({ id }) => site.rest('GET', `drvms/lab/jobs/${id}`);
+      const greedy = await submit(`--mem=30\npython3 -c 'b"x" * (80 << 20)'`);
+      const mpi = await submit(`-N 2 --mem=150
+        echo ready; until ls | grep -q job.go; do sleep 2; done
+        module load openmpi; srun --mpi=pmix mpi-squares 1 10`);
+      await soon('it runs', async () => (await output(mpi)) !== '');
+      const [pid] = (await show(mpi)).pids;
+      await move(pid, (await task(pid)).node === 'node1' ? 'node2' : 'node1');
+      await touch('job.go');
+      await soon('it ends', async () => (await show(mpi)).endedAt);
+      expect(await output(mpi)).toMatch(/^ready\nrunning on 2 ranks\nnumbers 10 sum 285 /);
+      expect(await show(greedy)).toMatchObject({ state: 'OUT_OF_MEMORY' });
+    });
+
     test('an MPI program from a module and two writers of one database finish through a drain of each node', async () => {
       await touch('mpi.hold');
       const mpi = await start('node1', 'module load openmpi; mpirun mpi-squares 1 1000 mpi.hold');

@@ -161,6 +161,7 @@ const VALUES: Readonly<Record<string, string>> = {
   tenant: 'fisica',
   user: 'ana',
   pid: '12',
+  job: '12',
   id: ID,
   to: 'node2',
   from: 'node1',

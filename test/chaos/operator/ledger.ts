@@ -1,6 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Site, soon } from '../../support/site.js';
+import { QueuedJobs } from './queued-jobs.js';
 import { NODES } from './steps.js';
 import { violations } from './workload.js';
 
@@ -21,6 +22,7 @@ export class Ledger {
   private constructor(
     readonly site: Site,
     readonly home: string,
+    readonly jobs = new QueuedJobs(site, home),
   ) {}
 
   static async create(site: Site) {
@@ -53,6 +55,7 @@ export class Ledger {
       const request = { program: 'python3', args: [PROGRAM, 'write', this.#tags[index]], node };
       this.#unreported.push((await this.site.rest('POST', 'drvms/ledger/processes', request)).pid);
     }
+    await this.jobs.start(round);
     await this.untilWriting();
   }
 
@@ -102,8 +105,10 @@ export class Ledger {
     this.#unreported = this.#unreported.filter((pid) => !endings.has(pid));
   }
 
-  /** Ends the writers. @returns how the database differs from what they acknowledged */
+  /** Ends the jobs and the writers. @returns what is wrong with the jobs, or how the database differs from what was acknowledged */
   async violations() {
+    const ofJobs = await this.jobs.violations();
+    if (ofJobs.length > 0) return ofJobs;
     await soon('the writers of the ledger end', async () => {
       const running = await this.#running();
       for (const pid of running)

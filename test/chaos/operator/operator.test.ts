@@ -240,7 +240,9 @@ async function run() {
       await verifyLedger();
     }
   }
-  log(`${number} rounds; acknowledged lines: ${all.map(({ drvm, total }) => `${drvm} ${total}`).join(', ')}`);
+  log(
+    `${number} rounds; ${ledger?.jobs.total ?? 0} jobs; acknowledged lines: ${all.map(({ drvm, total }) => `${drvm} ${total}`).join(', ')}`,
+  );
 }
 
 /** The nodes' folders, with the containers' logs, and the database. */

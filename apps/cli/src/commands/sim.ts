@@ -29,7 +29,10 @@ export function registerSim(program: Command, shell: Shell): void {
     .option('--hours <count>', 'simulated duration in hours', '24')
     .option('--seed <number>', 'seed that reproduces a run exactly', '1')
     .option('--policy <file>', 'JSON file of planner parameters that override the defaults')
-    .option('--trace <file>', 'use a public cluster trace (CSV, optionally .gz) instead of synthetic load')
+    .option(
+      '--trace <file>',
+      'use a public cluster trace (CSV or SWF, optionally .gz) instead of synthetic load',
+    )
     .option('--trace-format <name>', 'trace format, if it cannot be detected from the first line')
     .option('--trace-from <hours>', 'start this many hours into the trace', '0')
     .option('--trace-share <part>', 'fraction of the trace to use, 0 to 1, for a smaller cluster', '1')
@@ -107,6 +110,7 @@ function render(report: DayReport): string {
     day.moves.gib.toFixed(0),
     `${day.switches.off}/${day.switches.on}`,
     `${day.batches.placed}/${day.batches.refused}`,
+    day.jobs?.ended ? day.jobs.meanBoundedSlowdown.toFixed(1) : '-',
   ]);
   const head = [
     'POLICY',
@@ -122,13 +126,14 @@ function render(report: DayReport): string {
     'GIB',
     'OFF/ON',
     'BATCHES',
+    'SLOWDOWN',
   ];
   return [
     `${nodes} nodes, ${virtualSeconds / 3600} hours, seed ${seed}: ${drvms.residents} DRVMs all day, ${drvms.batches} batches, ${failures} nodes fail\n`,
     trace ? `load of a trace (${trace.format}, ${trace.lines} lines, ${trace.unused} unused)\n\n` : '\n',
     renderTable(head, rows),
     '\nUSED: of the nodes that were on; DELIVERED: of CPU demand up to ceilings; MISSED: vCPU hours within guarantees;\n',
-    'MOVES: of slices and of processes; BATCHES: placed and rejected;\n',
+    'MOVES: of slices and of processes; BATCHES: placed and rejected; SLOWDOWN: of queued jobs, bounded mean;\n',
     'BOUND: least kWh for the work that this policy delivered; RATIO: KWH over BOUND.\n',
     'threshold: powers nodes off below 45 % and on above 81 %, like vSphere DPM; planned: DRVS.\n',
     ...violations.map((violation) => `violation: ${violation}\n`),

@@ -1,5 +1,5 @@
 import type { JobRow, JobUsage } from '@drvs/contracts';
-import { formatInstant, formatMiB, formatMs } from '../quantities.js';
+import { formatAgo, formatInstant, formatMiB, formatMs } from '../quantities.js';
 import { renderFacts } from './table.js';
 
 const stateOf = ({ state, reason }: JobRow): string =>
@@ -11,7 +11,11 @@ export const JOB_COLUMNS: Readonly<Record<string, (job: JobRow) => string>> = {
   USER: ({ user }) => user,
   STATE: stateOf,
   START: ({ expectedStartAt, startedAt }) =>
-    expectedStartAt ? `~${instantOf(expectedStartAt)}` : (instantOf(startedAt) ?? '-'),
+    expectedStartAt
+      ? `in ${formatMs(Math.max(0, Date.parse(expectedStartAt) - Date.now()))}`
+      : startedAt
+        ? formatAgo(startedAt, Date.now())
+        : '-',
   TIME: ({ startedAt, elapsedSeconds }) => (startedAt ? formatMs(elapsedSeconds * 1_000) : '-'),
   CPUS: ({ cpus }) => String(cpus),
   MEMORY: ({ memoryMiB }) => (memoryMiB > 0 ? formatMiB(memoryMiB) : 'all'),

@@ -1,7 +1,8 @@
-import type { ResourceAmounts } from '@drvs/contracts';
+import { DVOS_CAPABILITIES, type ResourceAmounts } from '@drvs/contracts';
 import { randomFrom } from '../plan/seed.js';
 import { bareDrvm } from '../snapshot/bare-records.js';
 import type { DrvmRecord, NodeRecord } from '../snapshot/cluster-snapshot.js';
+import { normal, type SimulatedJob, syntheticJobs } from './job-model.js';
 
 /**
  * The model of a synthetic day at a university: which nodes there are, which DRVMs departments keep, what they want at
@@ -30,9 +31,11 @@ export interface Workload {
   slices: SliceShape[];
   /** Of the guarantee, from sample to sample since `fromMs`: of a trace that records it. */
   samples?: { fromMs: number; everyMs: number; levels: Float32Array };
+  /** Of a queue. */
+  jobs?: SimulatedJob[];
 }
 
-export type WorkloadKind = 'office' | 'research' | 'service' | 'batch' | 'trace';
+export type WorkloadKind = 'office' | 'research' | 'service' | 'batch' | 'trace' | 'queue';
 
 export interface SliceShape {
   guaranteed: ResourceAmounts;
@@ -108,6 +111,52 @@ export function dayModel(nodeCount: number, hours: number, seed: number): DayMod
   return { nodes, residents, batches, failures: failuresOf(nodes, hours, random), hasPast: true };
 }
 
+const QUEUE_SLICES = 8;
+const QUEUE_SLICE_CPUS = 4;
+/** The mean demand of its jobs, over its guarantee. */
+const QUEUE_LOAD = 1.2;
+
+/** A `linux` DRVM with a job queue, for each department. They have random numbers of their own, so the rest of the day is the same without them. */
+export function withQueues(model: DayModel, hours: number, seed: number): DayModel {
+  const random = randomFrom(seed * 31 + 3);
+  const slices = Math.min(QUEUE_SLICES, Math.floor(model.nodes.length / 2));
+  const count = slices < 2 ? 0 : Math.max(1, Math.round(model.nodes.length / NODES_PER_DEPARTMENT));
+  const load = {
+    durationMs: hours * HOUR_MS,
+    meanCpus: QUEUE_LOAD * slices * QUEUE_SLICE_CPUS,
+    nodeCpus: QUEUE_SLICE_CPUS,
+  };
+  const queues = Array.from({ length: count }, (_, department) =>
+    queueWorkload(department, slices, syntheticJobs(load, random)),
+  );
+  return { ...model, residents: [...model.residents, ...queues] };
+}
+
+export function queueWorkload(department: number, slices: number, jobs: SimulatedJob[]): Workload {
+  const guaranteed = { cpuMilli: QUEUE_SLICE_CPUS * 1_000, memoryMiB: 12_288, diskGiB: 0, networkMbps: 0 };
+  const shape = {
+    guaranteed,
+    ceiling: { ...guaranteed, cpuMilli: guaranteed.cpuMilli * CEILING_FACTOR },
+    usedMiB: guaranteed.memoryMiB / 2,
+    processes: Array.from({ length: QUEUE_SLICE_CPUS }, () => ({
+      share: 1 / QUEUE_SLICE_CPUS,
+      imageBytes: 1_024 * MIB,
+    })),
+  };
+  return {
+    drvm: {
+      ...bareDrvm(`queue${department}`, `department${department}`),
+      pauseCost: DVOS_CAPABILITIES.linux.migration.cost,
+    },
+    number: -1 - department,
+    kind: 'queue',
+    peak: QUEUE_LOAD,
+    shiftHours: 0,
+    slices: Array.from({ length: slices }, () => shape),
+    jobs,
+  };
+}
+
 /** Nodes of the mixture that docs/reference/simulation.md states. */
 export function makeNodes(count: number, random: () => number): NodeRecord[] {
   return Array.from({ length: count }, (_, n) => makeNode(n, random));
@@ -144,6 +193,8 @@ export function levelAt(workload: Workload, atMs: number, seed: number): number 
       return (0.25 + (hour > 11 && hour < 14 ? 0.5 : 0)) * peak * noise;
     case 'batch':
       return peak * (0.9 + 0.1 * noise);
+    case 'queue':
+      return peak * noise;
     case 'trace': {
       if (samples === undefined) return peak * noise;
       const place = Math.floor((atMs - samples.fromMs) / samples.everyMs);
@@ -210,11 +261,6 @@ function makeSlice(cpu: number, ceilingFactor: number, random: () => number): Sl
       imageBytes: Math.round(Math.min(512, 12 * Math.exp(1.1 * normal(random))) * MIB),
     })),
   };
-}
-
-/** Standard normal, by Box and Muller. */
-function normal(random: () => number): number {
-  return Math.sqrt(-2 * Math.log(1 - random())) * Math.cos(2 * Math.PI * random());
 }
 
 /** A number in [0, 1) for three integers. */

@@ -15,6 +15,7 @@ import type { NodeRecord, ProcessRecord } from '../snapshot/cluster-snapshot.js'
 import { Ledger } from '../snapshot/ledger.js';
 import type { Contender } from './contenders.js';
 import { type DayModel, levelAt, type SliceShape, type Workload, wanderAt } from './day-model.js';
+import { DayQueue } from './day-queue.js';
 import { type DayResult, Meter } from './meter.js';
 import { POWER_OFF_WINDOW_SECONDS, thresholdPolicy } from './threshold-policy.js';
 
@@ -46,6 +47,7 @@ export class DayRun {
     string,
     { workload: Workload; processes: ProcessRecord[]; shares: number[]; untilMs: number }
   >();
+  readonly #queues = new Map<string, DayQueue>();
   readonly #booting = new Map<string, number>();
   readonly #history: number[][];
   /** The cluster's CPU demand in each tick so far. */
@@ -90,9 +92,25 @@ export class DayRun {
       this.#fail();
       this.#want();
       if (this.#contender.isPlanned) this.#manage(tick);
+      this.#runQueues();
       this.#meter.tick(this.#state, TICK_S, this.#contender.sharesIdle);
     }
-    return this.#meter.result();
+    const slowdowns = [...this.#queues.values()].flatMap(({ run }) => run.slowdowns);
+    const meanBoundedSlowdown =
+      slowdowns.reduce((sum, each) => sum + each, 0) / Math.max(1, slowdowns.length);
+    return { ...this.#meter.result(), jobs: { ended: slowdowns.length, meanBoundedSlowdown } };
+  }
+
+  #runQueues(): void {
+    const { atMs, nodes } = this.#state;
+    const all = [...nodes.keys()].flatMap((id) =>
+      [...this.#state.slicesOn(id)].filter(({ drvmId }) => this.#queues.has(drvmId)),
+    );
+    for (const { wanted } of all) wanted.cpuMilli = 0;
+    for (const [id, queue] of this.#queues) {
+      const slices = all.filter(({ drvmId, nodeId }) => drvmId === id && nodes.get(nodeId)?.state === 'up');
+      this.#meter.postponed(queue.advance(atMs, atMs + TICK_S * 1000, slices));
+    }
   }
 
   #comeAndGo(): void {
@@ -149,10 +167,10 @@ export class DayRun {
       for (const slice of this.#state.slicesOn(node.id)) slice.wanted.cpuMilli = 0;
     }
     for (const [id, { workload, processes, shares }] of this.#present) {
-      const level = levelAt(workload, atMs, this.#seed);
+      const level = this.#queues.get(id)?.level ?? levelAt(workload, atMs, this.#seed);
       const slices = new Map<string, { wanted: ResourceAmounts }>();
       for (const [place, process] of processes.entries()) {
-        const wander = wanderAt(workload.number, process.pid, atMs, this.#seed);
+        const wander = workload.jobs ? 1 : wanderAt(workload.number, process.pid, atMs, this.#seed);
         process.cpuMilli = Math.round(shares[place] * level * wander);
         let slice = slices.get(process.nodeId);
         if (slice === undefined) {
@@ -296,6 +314,7 @@ export class DayRun {
       }
     }
     this.#state.addDrvm(workload.drvm);
+    if (workload.jobs) this.#queues.set(workload.drvm.id, new DayQueue(workload, workload.jobs));
     const entry = { workload, processes: [] as ProcessRecord[], shares: [] as number[], untilMs };
     for (const [place, shape] of workload.slices.entries()) {
       this.#add(entry, shape, ledger.nodes[targets[place]].id);

@@ -1,7 +1,7 @@
 import { DrvsError, msg } from '@drvs/contracts';
 import type { PlannerPolicy } from '../planner-policy.js';
 import { CONTENDERS, type Contender, type ContenderName } from './contenders.js';
-import { dayModel } from './day-model.js';
+import { dayModel, withQueues } from './day-model.js';
 import { DayRun } from './day-run.js';
 import type { DayResult } from './meter.js';
 import { traceModel } from './trace/trace-model.js';
@@ -16,6 +16,8 @@ export interface DayOptions {
   contenders?: readonly ContenderName[];
   /** What runs, in place of the synthetic workload; nodes and their failures stay those of the model. */
   trace?: Trace;
+  /** False leaves the job queues out of the synthetic workload. */
+  hasQueues?: boolean;
 }
 
 export interface DayReport {
@@ -48,8 +50,9 @@ export function simulateDay(options: DayOptions): DayReport {
   requireWhole('nodes', nodes, 1, MAX_NODES);
   requireWhole('hours', hours, 1, MAX_HOURS);
   requireWhole('seed', seed, 0, 2 ** 32 - 1);
-  const { trace } = options;
-  const model = trace ? traceModel(nodes, hours, seed, trace.jobs) : dayModel(nodes, hours, seed);
+  const { trace, hasQueues = true } = options;
+  const base = trace ? traceModel(nodes, hours, seed, trace.jobs) : dayModel(nodes, hours, seed);
+  const model = hasQueues && !trace ? withQueues(base, hours, seed) : base;
   const wanted = options.contenders ?? CONTENDERS.map(({ name }) => name);
   const violations: string[] = [];
   const results = wanted.map((name) => {

@@ -15,7 +15,7 @@ describe('the default policy, on days of 100 nodes that it was not tuned on', ()
   beforeAll(() => {
     const contenders = ['threshold', 'planned'] as const;
     reports = HELD_OUT_SEEDS.map((seed) =>
-      simulateDay({ nodes: 100, hours: 24, seed, policy: DEFAULT_POLICY, contenders }),
+      simulateDay({ nodes: 100, hours: 24, seed, policy: DEFAULT_POLICY, contenders, hasQueues: false }),
     );
   }, 120_000);
 

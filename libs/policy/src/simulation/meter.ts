@@ -26,6 +26,8 @@ export interface DayResult {
   switches: { on: number; off: number };
   batches: { placed: number; refused: number; meanWaitSeconds: number };
   steps: number;
+  /** Of the queued jobs that ended. */
+  jobs?: { ended: number; meanBoundedSlowdown: number };
 }
 
 /** Adds up a day, tick by tick. Amounts are inside kept in vCPU seconds and joules. */
@@ -63,6 +65,11 @@ export class Meter {
 
   waitedFor(seconds: number): void {
     this.#waited += seconds;
+  }
+
+  /** Work of queued jobs that is put off; negative when it is made up for. */
+  postponed(cpuSeconds: number): void {
+    this.#wanted += cpuSeconds;
   }
 
   /** What was delivered a moment late, or paused: `cpuSeconds` of it, `guaranteed` of them within a guarantee. */

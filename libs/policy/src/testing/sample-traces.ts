@@ -12,6 +12,10 @@ export function sampleTrace(format: TraceFormatName, seed: number, count = 60): 
     return { n, from, until: from + whole(300, 4 * 3600), cpu: whole(1, 8), share: whole(5, 90) };
   });
   switch (format) {
+    case 'swf':
+      return jobs.map(
+        ({ n, from, until, cpu }) => `${n} ${from} 0 ${until - from} ${cpu}${' -1'.repeat(13)}`,
+      );
     case 'azure-vmtable':
       return jobs.map(({ n, from, until, cpu, share }) =>
         [`vm${n}+/=`, 's', 'd', from, until, 99, share, 95, 'Unknown', cpu, cpu * 2].join(','),

@@ -129,7 +129,7 @@ export class Runs {
     this.#noticeEnd(job, tasks);
     if (run.stop) this.#windDown(job, tasks);
     else if (head!.record.queued) this.#waitAgain(job, head!);
-    else this.#enforceLimit(job, head!);
+    else if (head!.state !== 'ended') this.#enforceLimit(job, head!);
   }
 
   #windDown(job: Job, tasks: readonly (Task | undefined)[]): void {
@@ -166,8 +166,11 @@ export class Runs {
         mayRequeue ? 'PENDING' : 'NODE_FAIL',
         tasks[lost]?.record.ending?.reason ?? 'its node or the DRVM was stopped',
       );
-    } else if (ending) this.stop(job, undefined);
-    else if (tasks.some((task) => task!.state === 'ended'))
+    } else if (ending) {
+      // Whether a silent node has lost its task, and so cut the script short, shows when it returns or is fenced.
+      if (tasks.every((task) => task!.state === 'ended' || this.primary.nodes.hasJoined(task!.index)))
+        this.stop(job, undefined);
+    } else if (tasks.some((task) => task!.state === 'ended'))
       this.stop(job, 'FAILED', 'one of its tasks was killed');
   }
 

@@ -21,7 +21,7 @@ const COMMANDS = new Map<string, SlurmCommand>(
   Object.entries({ sacct, salloc, sbatch, scancel, scontrol, sinfo, squeue, srun }),
 );
 const PAGE_CHARACTERS = 256 * 1024;
-const MAX_LISTINGS = 16;
+const MAX_LISTINGS = 8;
 
 /** Output that is longer than a page. The last page is kept, as its request may be repeated. */
 interface Listing {

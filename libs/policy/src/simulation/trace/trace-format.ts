@@ -14,6 +14,8 @@ export interface TraceJob {
   level: number | null;
   /** What it used from sample to sample, for those that are sampled. */
   samples?: { everyMs: number; levels: Float32Array };
+  /** Of a job that is submitted to a queue at `fromMs`. */
+  queued?: { user: string; limitMs: number };
 }
 
 /** Understands the lines of one kind of trace. It keeps only what it must to the end of what a line began. */
@@ -35,6 +37,7 @@ export interface TraceFormat {
 }
 
 export type TraceFormatName =
+  | 'swf'
   | 'azure-vmtable'
   | 'google-task-events'
   | 'alibaba-batch-instance'

@@ -1,7 +1,14 @@
-import { MIN_SLICE_CPU_MILLI, MIN_SLICE_MEMORY_MIB } from '@drvs/contracts';
+import { DrvsError, MIN_SLICE_CPU_MILLI, MIN_SLICE_MEMORY_MIB } from '@drvs/contracts';
 import { randomFrom } from '../../plan/seed.js';
 import { bareDrvm } from '../../snapshot/bare-records.js';
-import { type DayModel, failuresOf, makeNodes, type SliceShape } from '../day-model.js';
+import {
+  type DayModel,
+  failuresOf,
+  makeNodes,
+  queueWorkload,
+  type SliceShape,
+  type Workload,
+} from '../day-model.js';
 import type { TraceJob } from './trace-format.js';
 
 /** A DRVM of a trace has a slice for every so much, since no single node need hold it. */
@@ -32,6 +39,14 @@ export function traceModel(
   const ofNodes = randomFrom(seed * 31 + OF_NODES);
   const random = randomFrom(seed * 31 + OF_JOBS);
   const nodes = makeNodes(nodeCount, ofNodes);
+  if (jobs[0]?.queued)
+    return {
+      nodes,
+      residents: [queueOf(nodeCount, jobs)],
+      batches: [],
+      failures: failuresOf(nodes, hours, ofNodes),
+      hasPast: false,
+    };
   const batches = jobs.map((job, number) => {
     // What ran before the day began is there at its beginning.
     const fromMs = Math.max(0, job.fromMs);
@@ -50,6 +65,36 @@ export function traceModel(
   });
   batches.sort((a, b) => a.fromMs - b.fromMs);
   return { nodes, residents: [], batches, failures: failuresOf(nodes, hours, ofNodes), hasPast: false };
+}
+
+/** One DRVM with a slice for each node. @throws DrvsError if a job could never start in it */
+function queueOf(nodeCount: number, jobs: readonly TraceJob[]): Workload {
+  const queued = jobs.map(({ fromMs, untilMs, cpuMilli, memoryMiB, queued }) => {
+    const [ranks, submittedAtMs] = [cpuMilli / 1_000, Math.max(0, fromMs)];
+    const request = {
+      ranks,
+      cpusPerRank: 1,
+      minParts: 1,
+      maxParts: ranks,
+      memoryPerCpuMiB: Math.ceil(memoryMiB / ranks) || 1,
+    };
+    return { ...queued!, submittedAtMs, runMs: untilMs - submittedAtMs, request };
+  });
+  const workload = queueWorkload(0, nodeCount, queued);
+  const { cpuMilli, memoryMiB } = workload.slices[0].ceiling;
+  const tooLarge = queued.findIndex(
+    ({ request }) =>
+      request.ranks > nodeCount * Math.floor(Math.min(cpuMilli / 1_000, memoryMiB / request.memoryPerCpuMiB)),
+  );
+  if (tooLarge < 0) return workload;
+  throw new DrvsError(
+    'InvalidInput',
+    `job ${jobs[tooLarge].name} of the trace does not fit on ${nodeCount} slices of ${cpuMilli / 1_000} vCPUs and ${memoryMiB} MiB`,
+    {
+      field: 'trace',
+      hint: 'Simulate more nodes (--nodes), or remove that line.',
+    },
+  );
 }
 
 function slicesOf({ cpuMilli, memoryMiB }: TraceJob): SliceShape[] {

@@ -141,8 +141,8 @@ describe('a day after a trace', () => {
     expect(simulateDay(options)).toEqual(report);
     expect(report.violations).toEqual([]);
     expect(report.trace).toMatchObject({ format });
-    for (const { batches, cpuHours } of report.contenders) {
-      expect(batches.placed).toBeGreaterThan(0);
+    for (const { batches, jobs, cpuHours } of report.contenders) {
+      expect(format === 'swf' ? jobs.ended : batches.placed).toBeGreaterThan(0);
       expect(cpuHours.wanted).toBeGreaterThan(0);
     }
   });

@@ -3,6 +3,7 @@ import { fingerprint, randomFrom } from '../../plan/seed.js';
 import { alibabaBatchInstance, alibabaBatchTask, alibabaMachineUsage } from './alibaba.js';
 import { azureVmTable } from './azure-vmtable.js';
 import { googleTaskEvents } from './google-task-events.js';
+import { standardWorkload } from './standard-workload.js';
 import type { TraceFormat, TraceFormatName, TraceJob, TraceParser } from './trace-format.js';
 import { TraceRow } from './trace-row.js';
 
@@ -12,6 +13,7 @@ const FORMATS: readonly TraceFormat[] = [
   alibabaBatchInstance,
   alibabaBatchTask,
   alibabaMachineUsage,
+  standardWorkload,
 ];
 export const TRACE_FORMATS: readonly TraceFormatName[] = FORMATS.map(({ name }) => name);
 
@@ -62,8 +64,8 @@ export class TraceReader {
     if (text.length > MAX_LINE_LENGTH)
       throw new TraceRow(this.#lines, []).fault('the line', `is longer than ${MAX_LINE_LENGTH} characters`);
     const trimmed = text.trim();
-    if (trimmed === '') return;
-    const row = new TraceRow(this.#lines, trimmed.split(','));
+    if (trimmed === '' || trimmed.startsWith(';')) return;
+    const row = new TraceRow(this.#lines, trimmed.split(trimmed.includes(',') ? ',' : /\s+/));
     if (this.#lines === 1 && isHeader(row.fields)) return;
     this.#format ??= detect(row);
     this.#parser ??= this.#format.parser();

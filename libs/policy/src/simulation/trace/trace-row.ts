@@ -1,6 +1,6 @@
 import { DrvsError } from '@drvs/contracts';
 
-/** One line of a trace: fields parted by commas, without quotes, as the public traces have them. */
+/** One line of a trace: fields separated by commas or blanks, without quotes, as the public traces have them. */
 export class TraceRow {
   constructor(
     readonly line: number,

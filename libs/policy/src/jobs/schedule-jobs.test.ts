@@ -1,0 +1,118 @@
+import { expect, test } from '@jest/globals';
+import { randomFrom } from '../plan/seed.js';
+import { syntheticJobs } from '../simulation/job-model.js';
+import { QueueRun } from '../simulation/queue-run.js';
+import { expectedWaits } from './expected-waits.js';
+import { occupy, placeJob } from './place-job.js';
+import { scheduleJobs } from './schedule-jobs.js';
+
+const HOUR_MS = 3_600_000;
+const nodesOf = (...sizes) =>
+  sizes.map((cpus, index) => ({
+    node: `n${index}`,
+    cpus,
+    memoryMiB: 1_536 * cpus + 4_096,
+    gpus: 0,
+    parts: 0,
+  }));
+const request = (cpusPerRank, more = {}) => ({
+  ranks: 1,
+  cpusPerRank,
+  minParts: 1,
+  maxParts: 1,
+  memoryMiB: 100,
+  ...more,
+});
+const job = (id, cpus, hours, more = {}) => ({
+  id,
+  user: 'a',
+  count: 1,
+  request: request(cpus),
+  limitMs: hours * HOUR_MS,
+  ...more,
+});
+const running = (id, node, hours, pauseMs?) => ({
+  id,
+  user: 'c',
+  leftMs: hours * HOUR_MS,
+  parts: [{ node, cpus: 1, memoryMiB: 100, gpus: 0, pauseMs }],
+});
+const stateOf = (fields) => ({ nodes: nodesOf(4), running: [], usage: new Map(), ...fields });
+const started = (fields) => scheduleJobs(stateOf(fields)).starts.map(({ id }) => id);
+
+test.each([
+  [[4, 4], 'n0:2 n1:2'],
+  [[3, 1], 'n0:3 n1:1'],
+  [[4], 'n0:2 n0:2'],
+  [[2, 1, 1], undefined],
+])('four ranks in two parts on %j are %s', (sizes, places) => {
+  const parts = placeJob(request(1, { ranks: 4, minParts: 2, maxParts: 2 }), nodesOf(...sizes));
+  expect(parts?.map(({ node, ranks }) => `${node}:${ranks}`).join(' ')).toBe(places);
+});
+
+test('two people’s arrays take turns, unless one has used more', () => {
+  const waiting = [job(1, 1, 1, { count: 100 }), job(2, 1, 1, { count: 100, user: 'b' })];
+  expect(started({ waiting })).toEqual([1, 2, 1, 2]);
+  expect(started({ waiting, usage: new Map([['a', 10 * HOUR_MS]]) })).toEqual([2, 2, 2, 2]);
+});
+
+test('a job that is too large holds up nobody', () => {
+  expect(started({ waiting: [job(1, 8, 1), job(2, 1, Infinity)] })).toEqual([2]);
+});
+
+test('a job without a limit does not take what the first in line needs', () => {
+  expect(
+    started({ running: [running(1, 'n0', Infinity)], waiting: [job(2, 4, 1), job(3, 1, Infinity)] }),
+  ).toEqual([]);
+});
+
+test.each([
+  [1_000, 1],
+  [HOUR_MS, 0],
+  [undefined, 0],
+])('with pauses of %s ms, %i jobs move for a wide one', (pauseMs, count) => {
+  const state = stateOf({
+    nodes: nodesOf(2, 2),
+    running: [running(1, 'n0', 2, pauseMs), running(2, 'n1', 2, pauseMs)],
+    waiting: [job(3, 2, 1)],
+  });
+  expect(scheduleJobs(state).moves).toHaveLength(count);
+});
+
+test('expected waits follow the time limits, as far as there are any', () => {
+  const waits = expectedWaits(
+    stateOf({ running: [running(1, 'n0', 2)], waiting: [job(2, 4, 1), job(3, 4, Infinity), job(4, 4, 1)] }),
+  );
+  expect([...waits]).toEqual([
+    [2, 2 * HOUR_MS],
+    [3, 3 * HOUR_MS],
+  ]);
+});
+
+test.each([1, 2, 3])(
+  'on a day of seed %i all jobs end, no node is overfull, and the first in line keeps its room',
+  (seed) => {
+    const jobs = syntheticJobs({ durationMs: 12 * HOUR_MS, meanCpus: 22, nodeCpus: 8 }, randomFrom(seed));
+    const run = new QueueRun(jobs, (state) => {
+      const schedule = scheduleJobs(state);
+      const all = [
+        ...state.running,
+        ...schedule.starts.map(({ id, parts }) => ({ parts, leftMs: jobs[id].limitMs })),
+      ];
+      const roomsAfter = (waitMs) => {
+        const rooms = nodesOf(8, 8, 4, 4);
+        occupy(
+          rooms,
+          all.flatMap(({ parts, leftMs }) => (leftMs > waitMs ? parts : [])),
+        );
+        return rooms;
+      };
+      expect(roomsAfter(0).filter(({ cpus, memoryMiB }) => cpus < 0 || memoryMiB < 0)).toEqual([]);
+      if (schedule.first)
+        expect(placeJob(jobs[schedule.first.id].request, roomsAfter(schedule.first.waitMs))).not.toBeNull();
+      return schedule;
+    });
+    run.advance(Infinity, nodesOf(8, 8, 4, 4));
+    expect(run.slowdowns).toHaveLength(jobs.length);
+  },
+);

@@ -1,0 +1,29 @@
+import { beforeAll, describe } from '@jest/globals';
+import { describeAsRoot } from '../support/requirements.js';
+import { commandTests } from './jobs/commands.js';
+import { drainTests } from './jobs/drains.js';
+import { failureTests } from './jobs/failures.js';
+import { growthTests } from './jobs/growth.js';
+import { limitTests } from './jobs/limits.js';
+import { setUpQueue } from './jobs/queue.js';
+import { stepTests } from './jobs/steps.js';
+import { NODES, SLOW_MS, setUpStack, stack } from './linux-cluster/lab.js';
+
+describeAsRoot('The job queue', () => {
+  setUpStack();
+  beforeAll(async () => {
+    for (const node of NODES) await stack.json('node', 'inventory', node, 'set', 'cpu.ratio=12');
+  }, SLOW_MS);
+  describe('on one slice of two CPUs', () => {
+    setUpQueue({ nodes: ['node1'], cpu: 2, memoryMiB: 900 });
+    commandTests();
+  });
+  describe('on a slice that may borrow', growthTests);
+  describe('on three slices of two CPUs', () => {
+    setUpQueue({ nodes: ['node1', 'node2', 'node3'], cpu: 6, memoryMiB: 3_072 });
+    limitTests();
+    stepTests();
+    failureTests();
+    drainTests();
+  });
+});

@@ -1,0 +1,131 @@
+import { execFileSync } from 'node:child_process';
+import { chmodSync, cpSync, globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { expect, jest, test } from '@jest/globals';
+import { environmentOf } from '../../support/installed-programs.js';
+import { labDescribe, scaled } from '../../support/lab.js';
+import { testWith } from '../../support/requirements.js';
+import { ROOT } from '../../support/stack.js';
+import { exitOf, primaryNode, SLOW_MS, stack, start, tasks, until } from '../linux-cluster/lab.js';
+import {
+  bash,
+  completed,
+  gate,
+  home,
+  open,
+  outputOf,
+  submit,
+  untilEmpty,
+  untilJob,
+  untilPrinted,
+} from './queue.js';
+
+jest.setTimeout(SLOW_MS);
+
+async function drain(node) {
+  await stack.json('node', 'drain', node);
+  expect((await tasks()).filter((task) => task.node === node)).toEqual([]);
+  await stack.json('node', 'restore', node, '--mode', 'stay');
+}
+
+/** Runs one of test/slurm/workflows, whose jobs each create `began-N` and wait for `go`. */
+async function sumSquares(name, command) {
+  await bash(`mkdir ${name}`);
+  const folder = `${home}/${name}`;
+  cpSync(`${ROOT}/test/slurm/workflows`, folder, { recursive: true });
+  const { pid } = await start(`cd ${name}; export PYTHONPATH=$PWD; ${command} 2>errors || cat errors`);
+  await until('two jobs work', async () => {
+    if (globSync(`${folder}/began-*`).length >= 2) return true;
+    throw new Error(await stack.printed('lab', pid));
+  });
+  await drain((await tasks()).find(({ job }) => job).node);
+  writeFileSync(`${folder}/go`, '');
+  await exitOf(pid);
+  expect(await stack.printed('lab', pid)).toBe('140\n');
+  await untilEmpty();
+  expect((await bash(`cat ${name}/began-*`)).stdout).toBe('once\n'.repeat(8));
+}
+
+/** A conda environment as a folder of the site. The checkout's own may be private. */
+async function withEnvironment(name, work) {
+  const folder = mkdtempSync('/opt/drvs-test-');
+  try {
+    execFileSync('cp', ['-a', `${environmentOf(name)}/.`, folder]);
+    execFileSync('sh', [
+      '-c',
+      'grep -lI "^#!$0" "$1"/bin/* | xargs sed -i "1s|$0|$1|"',
+      environmentOf(name),
+      folder,
+    ]);
+    chmodSync(folder, 0o755);
+    await stack.json('folder', 'add', folder, '--tenant', 'fisica');
+    await until(
+      'tasks see it',
+      async () =>
+        (await bash(`for node in $(nodes -q); do on $node test -e ${folder}/bin || exit; done`)).code === 0,
+    );
+    await work(`PATH=${folder}/bin:$PATH python`);
+  } finally {
+    await stack.rest('PATCH', 'tenants/fisica/site-access', { folders: [] });
+    rmSync(folder, { recursive: true });
+  }
+}
+
+export function drainTests() {
+  test('a full queue passes through a drain of the primary’s node, and every job runs once', async () => {
+    const wide = await submit(
+      '-N 3 --mem=400',
+      `srun sh -c 'echo before; ${gate('drained')}'; srun echo after`,
+    );
+    const array = await submit('-a 1-9 --mem=400 --open-mode=append', `echo once; ${gate('drained')}`);
+    await untilPrinted(wide, 'before\n'.repeat(3));
+    await untilJob(`${array}_4`, { reason: 'Resources' });
+    for (let round = 0; round < scaled({ ci: 1, lab: 3 }); round++) await drain(await primaryNode());
+    open('drained');
+    expect(await completed(wide)).toBe('before\n'.repeat(3) + 'after\n'.repeat(3));
+    await untilEmpty();
+    for (let index = 1; index <= 9; index++) expect(outputOf(`${array}_${index}`)).toBe('once\n');
+  });
+
+  testWith('submitit')(
+    'submitit finishes through a drain',
+    () => withEnvironment('submitit', (python) => sumSquares('submitit-run', `${python} with_submitit.py`)),
+    SLOW_MS,
+  );
+
+  labDescribe('through a drain', () => {
+    testWith('workflow-tools')(
+      'dask-jobqueue and Parsl finish',
+      () =>
+        withEnvironment('workflow-tools', async (python) => {
+          for (const tool of ['dask', 'parsl']) await sumSquares(`${tool}-run`, `${python} with_${tool}.py`);
+        }),
+      SLOW_MS,
+    );
+
+    testWith('snakemake')(
+      'Snakemake finishes',
+      () => sumSquares('snakemake-run', '{ snakemake -j 3 --cluster "sbatch --mem=200" >&2 && cat sum; }'),
+      SLOW_MS,
+    );
+
+    testWith('openmpi')(
+      'an MPI job finishes',
+      async () => {
+        cpSync(`${ROOT}/test/support/mpi-squares.c`, `${home}/ring.c`);
+        const id = await submit(
+          '-N 3',
+          `mpicc -o ring ring.c; touch ring.on; srun --mpi=pmix ./ring 1 1000 ring.on`,
+        );
+        await untilPrinted(id, 'running on 3 ranks');
+        for (const { node } of (await tasks()).slice(0, 2)) await drain(node);
+        rmSync(`${home}/ring.on`);
+        const [n, sum] = /numbers (\d+) sum (\d+)/
+          .exec(await completed(id))
+          .slice(1)
+          .map(BigInt);
+        expect(sum).toBe(BigInt.asUintN(64, ((n - 1n) * n * (2n * n - 1n)) / 6n));
+      },
+      SLOW_MS,
+    );
+  });
+}

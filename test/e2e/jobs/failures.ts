@@ -1,0 +1,61 @@
+import { expect, jest, test } from '@jest/globals';
+import { signalSupervisor } from '../linux-cluster/failover.js';
+import { exitOf, SLOW_MS, stack, start, untilWhole } from '../linux-cluster/lab.js';
+import { completed, gate, open, outputOf, submit, untilEmpty, untilJob, untilPrinted } from './queue.js';
+
+jest.setTimeout(SLOW_MS);
+
+async function startJob(options, name) {
+  const id = await submit(
+    options,
+    `trap "exit 0" TERM; srun sh -c 'echo run $SLURM_RESTART_COUNT; ${gate(name)}' & wait $!`,
+  );
+  await untilPrinted(id, 'run');
+  return id;
+}
+
+export function failureTests() {
+  test('with the primary’s node, only the jobs there are lost, and requeued unless they refuse', async () => {
+    const requeued = await startJob('-w node1', 'lost');
+    const refusing = await startJob('-w node1 --no-requeue', 'lost');
+    const elsewhere = await startJob('-w node2,node3', 'lost');
+    const waiting = await submit(`-a 1-3 -d afterok:${requeued}`, 'echo later');
+    await signalSupervisor('node1', 'SIGKILL');
+    await untilJob(refusing, { state: 'NODE_FAIL' });
+    await untilPrinted(requeued, 'run 1');
+    open('lost');
+    expect(await completed(requeued)).toMatch(/^run\n.*DUE TO JOB REQUEUE.*node lost.*\nrun 1\n$/);
+    expect(await completed(elsewhere)).toBe('run\nrun\n');
+    expect(await completed(`${waiting}_3`)).toBe('later\n');
+    await untilEmpty();
+    await untilWhole();
+  });
+
+  test('a job whose second node is lost is requeued, though its script has gone on', async () => {
+    const id = await submit(
+      '-w node2,node3',
+      `srun -K sh -c 'echo run $SLURM_RESTART_COUNT; ${gate('second')}'; true`,
+    );
+    await untilPrinted(id, 'run\nrun\n');
+    await signalSupervisor('node3', 'SIGKILL');
+    await untilPrinted(id, 'run 1\nrun 1\n');
+    open('second');
+    await untilJob(id, { state: 'COMPLETED', restarts: 1 });
+  });
+
+  test('a job continues after a suspension, and runs again after a stop', async () => {
+    const suspended = await startJob('-w node2,node3', 'resumed');
+    const stopped = await startJob('-w node1 -c 2', 'started');
+    const { pid } = await start('exit 6', { cpus: 1, node: 'node1' });
+    await stack.json('drvm', 'suspend', 'lab');
+    await stack.json('drvm', 'resume', 'lab');
+    open('resumed');
+    expect(await completed(suspended)).toBe('run\nrun\n');
+    await stack.json('drvm', 'stop', 'lab');
+    await stack.json('drvm', 'start', 'lab');
+    open('started');
+    await untilJob(stopped, { state: 'COMPLETED', restarts: 1 });
+    expect(outputOf(stopped)).toMatch(/\nrun 1\n$/);
+    expect(await exitOf(pid)).toMatchObject({ exitCode: 6 });
+  });
+}

@@ -1,0 +1,77 @@
+import { execFileSync } from 'node:child_process';
+import { expect, jest, test } from '@jest/globals';
+import { testWith } from '../../support/requirements.js';
+import { ROOT } from '../../support/stack.js';
+import { SLOW_MS, stack, succeeded } from '../linux-cluster/lab.js';
+import { bash, completed, home, submit, untilEmpty } from './queue.js';
+
+jest.setTimeout(SLOW_MS);
+
+/** Runs `srun --pty` on a terminal of 40 by 100, interrupts a command in it, and prints the exit code. */
+const TYPIST = `
+import fcntl, os, pty, struct, termios
+pid, terminal = pty.fork()
+if pid == 0:
+    fcntl.ioctl(0, termios.TIOCSWINSZ, struct.pack("4H", 40, 100, 0, 0))
+    os.execlp("srun", "srun", "--pty", "bash")
+for awaited, keys in [(b"$ ", b"sh -c 'stty size; exec sleep 3000'\\r"), (b"40 100", b"\\x03"), (b"$ ", b"exit 4\\r")]:
+    screen = b""
+    while awaited not in screen:
+        screen += os.read(terminal, 999)
+    os.write(terminal, keys)
+print(os.waitstatus_to_exitcode(os.wait()[1]))`;
+
+export function stepTests() {
+  test('ranks run on the hosts of the node list, and each gets all the input', async () => {
+    const id = await submit(
+      '-N 3 --ntasks-per-node=2',
+      `diff <(srun hostname | sort -u) <(scontrol show hostnames | sort)
+      seq 100000 | srun -l sh -c 'echo $SLURM_NODEID $(nproc) $(wc -l)' | sort`,
+    );
+    expect(await completed(id)).toBe(
+      [0, 1, 2, 3, 4, 5].map((rank) => `${rank}: ${rank >> 1} 1 100000\n`).join(''),
+    );
+  });
+
+  test('steps wait for the job’s CPUs, also for those of an srun that was killed', async () => {
+    const step = `srun -n 1 -N 1 --exclusive sh -c 'mkdir /tmp/busy && sleep 0.3 && rmdir /tmp/busy && echo alone'`;
+    const id = await submit(
+      '-N 2',
+      `for n in 1 2 3 4 5; do ${step} & done; wait
+      srun sh -c 'touch began; exec sleep 3000' & disown; until [ -e began ]; do sleep 0.1; done; kill -KILL $!
+      srun sh -c 'while pgrep sleep >/dev/null; do :; done; echo free'`,
+    );
+    expect(await completed(id)).toBe(`${'alone\n'.repeat(5)}free\nfree\n`);
+  });
+
+  test('srun --pty gives a terminal', async () => {
+    expect(await stack.drvs('run', 'lab', 'timeout', '200', 'python3', '-c', TYPIST)).toEqual(
+      succeeded('4\n'),
+    );
+    await untilEmpty();
+  });
+
+  test('an srun that is interrupted while it waits leaves the queue', async () => {
+    const script =
+      'srun -H true 2>said & until [ -s said ]; do sleep 0.1; done; kill $!; while squeue -h | grep -q .; do sleep 0.3; done; cat said';
+    expect((await bash(script)).stdout).toMatch(/^srun: job \d+ queued and waiting for resources\n$/);
+  });
+
+  testWith('openmpi')(
+    'an MPI program has all the job’s ranks, however it is started',
+    async () => {
+      execFileSync('/usr/bin/mpicc', ['-o', `${home}/squares`, `${ROOT}/test/support/mpi-squares.c`]);
+      const id = await submit(
+        '-N 2 -n 3',
+        'for start in "srun --mpi=pmix" "srun -l" mpirun; do $start ./squares 1 10; done',
+      );
+      const result = 'running on 3 ranks\nnumbers 10 sum 285\n';
+      const withoutTimes = (text) => text.replace(/ seconds.*/g, '');
+      expect(withoutTimes(await completed(id))).toBe(result + result.replace(/^(?=.)/gm, '0: ') + result);
+      expect(withoutTimes((await bash('srun -Q -N 2 -n 3 --mpi=pmi2 ./squares 1 10 2>&1')).stdout)).toBe(
+        result,
+      );
+    },
+    SLOW_MS,
+  );
+}
