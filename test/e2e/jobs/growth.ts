@@ -1,13 +1,16 @@
+import { availableParallelism } from 'node:os';
 import { text } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, expect, jest, test } from '@jest/globals';
 import { SMTPServer } from 'smtp-server';
 import { labTest } from '../../support/lab.js';
 import { freePort } from '../../support/ports.js';
 import { words } from '../../support/stack.js';
-import { SLOW_MS, stack, until } from '../linux-cluster/lab.js';
+import { NODES, SLOW_MS, stack, tasks, until } from '../linux-cluster/lab.js';
 import {
   bash,
   completed,
+  control,
   gate,
   open,
   setUpQueue,
@@ -20,8 +23,16 @@ import {
 
 jest.setTimeout(SLOW_MS);
 
+const GPU = 'node1/cdi:nvidia.com/gpu=0';
+
 export function growthTests() {
-  setUpQueue({ nodes: ['node1'], cpu: 0.3, memoryMiB: 512, ceiling: { cpu: 3, memoryMiB: 1_024 } });
+  // The ceiling is all of a node's CPU.
+  setUpQueue({
+    nodes: ['node1'],
+    cpu: 0.3,
+    memoryMiB: 512,
+    ceiling: { cpu: 3 * availableParallelism(), memoryMiB: 1_024 },
+  });
   const mails = [];
   const smtp = new SMTPServer({
     authOptional: true,
@@ -53,7 +64,7 @@ export function growthTests() {
   });
 
   test('a GPU goes to one job at a time, and to none that has not asked', async () => {
-    await stack.json('drvm', 'attach', 'lab', 'node1/cdi:nvidia.com/gpu=0');
+    await stack.json('drvm', 'attach', 'lab', GPU);
     await until('the queue has it', async () => (await bash('sinfo -h -o %G')).stdout === 'gpu:1\n');
     const look = 'echo /dev/nvidia? $CUDA_VISIBLE_DEVICES';
     const first = await submit('--gres=gpu:1 --mem=50', `${look}; ${gate('gpu')}`);
@@ -82,4 +93,43 @@ export function growthTests() {
       expect.stringMatching(/To: owner@example.org.*\(sweep\) in lab ended: .*FAILED/s),
     ]);
   });
+
+  labTest('a job that only waits keeps its DRVM from being idle', async () => {
+    await stack.rest('PUT', 'drvms/lab/lease', {
+      forSeconds: 86_400,
+      idleAction: 'stop',
+      idleAfterSeconds: 3_600,
+    });
+    const idleSince = async () => (await stack.rest('GET', 'drvms/lab/lease')).body.idleSince;
+    await until('it is idle', idleSince);
+    const later = await submit('--begin=now+1day', 'true');
+    await until('it is no longer', async () => (await idleSince()) === null);
+    await delay(20_000);
+    expect(await idleSince()).toBeNull();
+    await control(later, 'cancel');
+  });
+
+  labTest(
+    'jobs on borrowed memory pass through a drain, and those that wait make a node power on',
+    async () => {
+      await stack.json('drvm', 'detach', 'lab', GPU);
+      const id = await submit('-a 1-3 --mem=400', gate('lent'));
+      await until('two run', async () => {
+        await stack.json('plan', 'reallocate', '--apply');
+        return (await tasks()).length === 2;
+      });
+      await stack.json('node', 'drain', 'node1');
+      await stack.json(...words('node restore node1 --mode stay'));
+      const [{ node }] = await tasks();
+      const others = NODES.filter((name) => name !== node);
+      for (const name of others) await stack.json('node', 'power', 'off', name);
+      const actions = async () => (await stack.json('plan', 'power')).steps.map(({ action }) => action);
+      expect(await actions()).toContain('power-on');
+      open('lent');
+      await untilEmpty();
+      await untilJob(id, { state: 'COMPLETED', restarts: 0 });
+      await until('no node is needed', async () => (await actions()).length === 0);
+      for (const name of others) await stack.json('node', 'power', 'on', name);
+    },
+  );
 }

@@ -85,7 +85,11 @@ export function registerProcess(program: Command, shell: Shell): void {
           body: { to: options.to, mode: options.mode },
         });
         const ended = await shell.ended(operation, options.wait);
-        if (ended) shell.result(ended.result as MigrationResult, renderMigration);
+        if (!ended) return;
+        const result = ended.result as MigrationResult;
+        shell.result(result, renderMigration);
+        if (options.mode === 'pre-copy' && result.rounds === 1 && !shell.isJson)
+          shell.note('drvs: it moved without a pre-copy');
       },
     );
 

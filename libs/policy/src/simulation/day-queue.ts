@@ -38,7 +38,7 @@ export class DayQueue {
     }));
     const usedMs = this.run.advance(untilMs, nodes, cpus);
     for (const { wanted, held } of slices)
-      wanted.cpuMilli = (held.cpuMilli * usedMs) / (untilMs - fromMs) / cpus;
+      wanted.cpuMilli = Math.round((held.cpuMilli * usedMs) / (untilMs - fromMs) / cpus);
     return (workWithin(this.jobs, fromMs, untilMs) - usedMs) / 1_000;
   }
 }
