@@ -1,11 +1,11 @@
 import { execFile } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { expect, jest, test } from '@jest/globals';
-import { labDescribe } from '../../support/lab.js';
+import { labDescribe, labTest } from '../../support/lab.js';
 import { testWith } from '../../support/requirements.js';
 import { ROOT } from '../../support/stack.js';
-import { SLOW_MS, spawn, stack, succeeded, until } from '../linux-cluster/lab.js';
+import { drvm, SLOW_MS, spawn, stack, succeeded, until } from '../linux-cluster/lab.js';
 import {
   activeJobs,
   bash,
@@ -82,6 +82,31 @@ export function commandTests() {
     expect((await untilJob(id, { state: 'FAILED' })).detail).toBe(
       'cannot open /home/later/out: No such file or directory',
     );
+  });
+
+  test('an array whose script is gone is held as a whole', async () => {
+    const id = await submit('-H -a 1-1000', 'true');
+    rmSync(`${home}/../state/jobs/${id}.json`);
+    await control(id, 'release');
+    await untilJob(`${id}_1000`, { reason: 'JobHeldUser' });
+    expect(await activeJobs()).toHaveLength(3);
+    await control(id, 'cancel');
+    await untilEmpty();
+  });
+
+  labTest('while /home is full, submissions are refused and jobs wait', async () => {
+    const id = await submit('-H -a 1-20', 'true');
+    await bash('fallocate -l 1100M ballast');
+    await until('it is noticed', async () => (await drvm()).state === 'degraded');
+    expect((await stack.rest('POST', 'drvms/lab/jobs', { script: '#!/bin/sh\n' })).body.code).toBe(
+      'InsufficientResources',
+    );
+    await control(id, 'release');
+    expect((await untilJob(`${id}_1`, { reason: 'BeginTime' })).detail).toContain('could not be started');
+    await untilJob(`${id}_3`, { reason: 'ReqNodeNotAvail' });
+    expect(await activeJobs()).toHaveLength(3);
+    rmSync(`${home}/ballast`);
+    await untilJob(id, { state: 'COMPLETED', restarts: 0 });
   });
 
   test('the queue takes 200,000 jobs, lists them, and refuses more', async () => {

@@ -135,12 +135,12 @@ async function putBack(primary: Primary, job: Job, tasks: readonly Task[], error
     'PayloadTooLarge',
     'InvalidInput',
   ].includes(code);
-  Object.assign(job, {
-    state: 'PENDING',
-    detail,
-    notBefore: Date.now() + RETRY_MS,
-    isHeld: job.isHeld || isLasting,
-  });
+  const { table, scheduling } = primary.jobs;
+  const notBefore = Date.now() + RETRY_MS;
+  if (!isLasting) for (const { node } of job.run!.parts) scheduling.avoid(node, notBefore);
+  Object.assign(job, { state: 'PENDING', detail, notBefore });
   if (!tasks[0]!.record.queued?.checkpoint) job.run = undefined;
-  await primary.jobs.table.save(job);
+  const alike = job.run ? [job] : table.membersOf(job.submission).filter(({ state }) => state === 'PENDING');
+  const held = isLasting ? alike.map((each) => Object.assign(each, { isHeld: true, detail })) : [];
+  await table.save(job, ...held);
 }

@@ -21,6 +21,8 @@ import { chargeOf } from './job-usage.js';
 
 /** A task is moved for another job at most this often. */
 const MOVE_COOL_DOWN_MS = 600_000;
+/** Saved jobs take room on the pool. Once there are this many, they go before those that have not started. */
+const MAX_SAVED_JOBS = 32;
 /** Jobs with these reasons do not keep their DRVM from being idle. */
 const STUCK = ['JobHeldUser', 'DependencyNeverSatisfied', 'Dependency'];
 
@@ -29,6 +31,8 @@ export class Scheduling {
   /** As of the last pass. The jobs that only wait for their turn are not listed. */
   readonly #reasons = new Map<number, string>();
   readonly #movedAtMs = new WeakMap<Task, number>();
+  /** By node on which a start has failed. */
+  readonly #avoidedUntil = new Map<string, number>();
   #last: { state: QueueState; at: number; waits?: Map<number, number> } | undefined;
   #commonReason = 'None';
   #pausedUntilMs = 0;
@@ -41,6 +45,11 @@ export class Scheduling {
 
   pause(durationMs: number): void {
     this.#pausedUntilMs = performance.now() + durationMs;
+  }
+
+  /** Otherwise the whole queue would fail there, one job after another. */
+  avoid(node: string, until: number): void {
+    this.#avoidedUntil.set(node, until);
   }
 
   /** For a job that waits. */
@@ -88,6 +97,9 @@ export class Scheduling {
     const byArray = Map.groupBy(running, ({ submission }) => submission);
     const started = new Map(byArray.entries().map(([id, jobs]) => [id, jobs.length]));
     const dependencies = new Dependencies(this.table);
+    const savedRank =
+      active.filter(({ state, run }) => state === 'PENDING' && run).length < MAX_SAVED_JOBS ? 1 : -1;
+    const isAvoided = (node: string): boolean => (this.#avoidedUntil.get(node) ?? 0) > Date.now();
     const waiting = active
       .filter(
         (job) =>
@@ -95,11 +107,16 @@ export class Scheduling {
       )
       .sort(
         (a, b) =>
-          (a.nice ?? 0) - (b.nice ?? 0) || Number(!!a.run) - Number(!!b.run) || a.submission - b.submission,
+          (a.nice ?? 0) - (b.nice ?? 0) ||
+          savedRank * (Number(!!a.run) - Number(!!b.run)) ||
+          a.submission - b.submission ||
+          (a.indexes?.at(-1) ?? 0) - (b.indexes?.at(-1) ?? 0),
       )
       .flatMap((job) => this.#waitingOf(job, started));
     return {
-      nodes: jobSlices(this.primary).flatMap(({ isOpen, offered }) => (isOpen ? offered : [])),
+      nodes: jobSlices(this.primary).flatMap(({ isOpen, offered }) =>
+        isOpen && !isAvoided(offered.node) ? offered : [],
+      ),
       running: running.map((job) => this.#runningOf(job)),
       waiting,
       usage: new Map(
