@@ -120,6 +120,7 @@ export function growthTests() {
       });
       await stack.json('node', 'drain', 'node1');
       await stack.json(...words('node restore node1 --mode stay'));
+      expect(await tasks()).toHaveLength(2);
       const [{ node }] = await tasks();
       const others = NODES.filter((name) => name !== node);
       for (const name of others) await stack.json('node', 'power', 'off', name);

@@ -25,7 +25,11 @@ export const SliceMove = z.object({
   /** Names the tasks that could not leave. Their slice stays, less the part that went with the others. */
   stayed: z.string().optional(),
   part: z
-    .object({ guaranteed: z.custom<ResourceAmounts>(), ceiling: z.custom<ResourceAmounts>() })
+    .object({
+      guaranteed: z.custom<ResourceAmounts>(),
+      ceiling: z.custom<ResourceAmounts>(),
+      borrowedMiB: z.int().optional(),
+    })
     .optional(),
 });
 export type SliceMove = z.infer<typeof SliceMove>;

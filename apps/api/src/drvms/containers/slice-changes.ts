@@ -3,7 +3,6 @@ import { Injectable, Logger } from '@nestjs/common';
 import { isFenced } from '../../cluster/nodes/fenced.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { cancellable, compensating, retry } from '../../operations/retry.js';
-import { eachClass } from '../../platform/resources/amounts.js';
 import {
   isEvicted,
   type SliceTerms,
@@ -28,22 +27,24 @@ import { whileJobsPause } from './job-pause.js';
 import { ReplicaHandover } from './replica-handover.js';
 import { SliceDrain, successorIdOf } from './slice-drain.js';
 import {
+  addSizes,
   claimingCapacity,
   endLoansOn,
   insertSlice,
   largest,
   requireSound,
+  type SliceSize,
   shifted,
+  sizeFrom,
+  termsFrom,
   writeTerms,
 } from './slice-terms.js';
 import { StoppedContainers } from './stopped-containers.js';
 
-export interface SliceResize {
+export interface SliceResize extends Partial<SliceSize> {
   drvmId: string;
   nodeId: string;
-  guaranteed?: ResourceAmounts;
-  ceiling?: ResourceAmounts;
-  /** Without it: what is guaranteed; what was borrowed or lent ends. */
+  /** Without it: what is guaranteed, and `borrowedMiB`; other loans end. */
   held?: ResourceAmounts;
   /** What the slice had before its growth was taken in the ledger, when somebody has taken it already. */
   before?: SliceTerms;
@@ -51,14 +52,12 @@ export interface SliceResize {
   keepsLedger?: boolean;
 }
 
-export interface SliceAddition {
+export interface SliceAddition extends SliceSize {
   drvmId: string;
   nodeId: string;
-  guaranteed: ResourceAmounts;
-  ceiling: ResourceAmounts;
 }
 
-export interface SliceExchange {
+export interface SliceExchange extends Pick<SliceSize, 'borrowedMiB'> {
   drvmId: string;
   from: string;
   to: string;
@@ -135,7 +134,8 @@ export class SliceChanges {
           const before = change.before ?? termsOf(slice);
           const guaranteed = change.guaranteed ?? before.guaranteed;
           const ceiling = change.ceiling ?? shifted(before, guaranteed);
-          const after = { guaranteed, ceiling, held: change.held ?? guaranteed };
+          const held = change.held ?? termsFrom({ ...change, guaranteed, ceiling }).held;
+          const after = { guaranteed, ceiling, held };
           requireSound(after);
           await endLoansOn(tx, nodeId);
           await writeTerms(tx, slice.id, largest(termsOf(slice), after));
@@ -161,7 +161,7 @@ export class SliceChanges {
 
   /** Brings the DRVM to one more node. The slice may be in the ledger already, without a container. */
   async add(change: SliceAddition, options: SliceChangeOptions): Promise<void> {
-    const { drvmId, nodeId, guaranteed, ceiling } = change;
+    const { drvmId, nodeId } = change;
     const record = await this.records.begin({
       kind: 'add',
       drvmId,
@@ -174,7 +174,7 @@ export class SliceChanges {
           if (taken && taken.certificate !== null && !taken.leaving) {
             throw new DrvsError('StateConflict', msg`${drvm.name} is on ${taken.node.name} already`);
           }
-          const sliceId = taken?.id ?? (await insertSlice(tx, drvm, nodeId, { guaranteed, ceiling }));
+          const sliceId = taken?.id ?? (await insertSlice(tx, drvm, nodeId, change));
           await replaceFencedPrimary(tx, drvmId);
           return { sliceId, nodeId, ...needsOf(drvm, 'add') };
         }),
@@ -241,16 +241,13 @@ export class SliceChanges {
     const { drvmId } = record;
     const { sliceId, sourceId, sourceNodeId } = record.details;
     const whole = termsOf(sliceOn(await this.work.drvm(drvmId), sourceNodeId!));
-    const part = moved.part!;
-    const rest = {
-      guaranteed: eachClass((name) => whole.guaranteed[name] - part.guaranteed[name]),
-      ceiling: eachClass((name) => whole.ceiling[name] - part.ceiling[name]),
-    };
-    await this.work.update(drvmId, sliceId, options, part.guaranteed);
-    await this.work.update(drvmId, sourceId!, options, rest.guaranteed);
+    const part = termsFrom(moved.part!);
+    const rest = termsFrom(addSizes(sizeFrom(whole), moved.part!, -1));
+    await this.work.update(drvmId, sliceId, options, part.held);
+    await this.work.update(drvmId, sourceId!, options, rest.held);
     await this.records.end(record, 'done', moved, async (tx) => {
-      await writeTerms(tx, sliceId, { ...part, held: part.guaranteed });
-      await writeTerms(tx, sourceId!, { ...rest, held: rest.guaranteed });
+      await writeTerms(tx, sliceId, part);
+      await writeTerms(tx, sourceId!, rest);
       await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
     });
     return moved;
@@ -323,7 +320,7 @@ export class SliceChanges {
 
   async #beginExchange(
     kind: 'move' | 'rebuild',
-    { drvmId, from, to, claims }: SliceExchange,
+    { drvmId, from, to, claims, borrowedMiB }: SliceExchange,
     { operationId }: SliceChangeOptions,
   ): Promise<ChangeRecord> {
     const isSpread = await this.#extents.isSpread(drvmId, from);
@@ -354,8 +351,8 @@ export class SliceChanges {
               { hint: 'Bring the node back, or restore a snapshot of the DRVM.' },
             );
           }
-          const terms = termsOf(source);
-          const sliceId = await insertSlice(tx, drvm, to, terms, source.exclusive);
+          const size = { ...termsOf(source), borrowedMiB };
+          const sliceId = await insertSlice(tx, drvm, to, size, source.exclusive);
           if (claims) await sliceRepository.claim(tx, sliceId);
           await replaceFencedPrimary(tx, drvmId);
           return {

@@ -9,12 +9,37 @@ import { drvmRepository } from '../state/drvm.repository.js';
 /** Indexes of slices; see ContainerPeer. */
 const MAX_INDEX = 1_023;
 
+export interface SliceSize {
+  guaranteed: ResourceAmounts;
+  ceiling: ResourceAmounts;
+  /** Memory held above the guarantee. Programs live in it, so it moves with them; borrowed CPU does not. */
+  borrowedMiB?: number;
+}
+
+export const sizeFrom = ({ guaranteed, ceiling, held }: SliceTerms): Required<SliceSize> => ({
+  guaranteed,
+  ceiling,
+  borrowedMiB: Math.max(0, held.memoryMiB - guaranteed.memoryMiB),
+});
+
+export const termsFrom = ({ guaranteed, ceiling, borrowedMiB = 0 }: SliceSize): SliceTerms => ({
+  guaranteed,
+  ceiling,
+  held: { ...guaranteed, memoryMiB: Math.min(ceiling.memoryMiB, guaranteed.memoryMiB + borrowedMiB) },
+});
+
+export const addSizes = (a: SliceSize, b: SliceSize, sign: 1 | -1): SliceSize => ({
+  guaranteed: eachClass((name) => a.guaranteed[name] + sign * b.guaranteed[name]),
+  ceiling: eachClass((name) => a.ceiling[name] + sign * b.ceiling[name]),
+  borrowedMiB: Math.max(0, (a.borrowedMiB ?? 0) + sign * (b.borrowedMiB ?? 0)),
+});
+
 /** @returns the id of the new slice */
 export async function insertSlice(
   tx: Transaction,
   drvm: SpecifiedDrvm,
   nodeId: string,
-  { guaranteed, ceiling }: Pick<SliceTerms, 'guaranteed' | 'ceiling'>,
+  size: SliceSize,
   exclusive = drvm.slices.some((slice) => slice.exclusive),
 ): Promise<string> {
   const index = await takeIndex(tx, drvm);
@@ -23,7 +48,7 @@ export async function insertSlice(
     tenantId: drvm.tenantId,
     nodeId,
     index,
-    ...termColumns({ guaranteed, ceiling, held: guaranteed }),
+    ...termColumns(termsFrom(size)),
     exclusive,
   });
   return id;

@@ -12,7 +12,8 @@ import { type SliceMove as Moved, NOTHING_MOVED } from '../../drvms/containers/c
 import type { SliceChangeOptions } from '../../drvms/containers/container-work.js';
 import { SliceChanges } from '../../drvms/containers/slice-changes.js';
 import { MIGRATIONS_AT_ONCE } from '../../drvms/containers/slice-drain.js';
-import { ceilingOf, guaranteedOf, heldOf } from '../../drvms/state/container-spec.js';
+import { addSizes, type SliceSize, sizeFrom } from '../../drvms/containers/slice-terms.js';
+import { guaranteedOf, heldOf, termsOf } from '../../drvms/state/container-spec.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { Prisma } from '../../gen/client.js';
 import { operationRepository } from '../../operations/operation.repository.js';
@@ -38,14 +39,10 @@ const BUSY_RETRY: RetryPolicy = { pauseMs: 1_000, isRetryable: ({ code }) => cod
 const ROLLBACK_MS = 60_000;
 /** What a step needs when it is taken up again after a crash: the sizes that it set out to reach. */
 const Aims = z.object({
-  target: z.custom<Size>().nullable(),
-  source: z.custom<Size>().nullable(),
+  target: z.custom<SliceSize>().nullable(),
+  source: z.custom<SliceSize>().nullable(),
 });
 type Aims = z.infer<typeof Aims>;
-interface Size {
-  guaranteed: ResourceAmounts;
-  ceiling: ResourceAmounts;
-}
 
 /** What a move leaves behind. With `drvmId`, `toId` and `pids` the next plan knows what has moved lately. */
 export const MovedSlice = z.object({
@@ -136,7 +133,8 @@ export class PlanSlices {
       step.merges || step.isPart
         ? await this.#exchange(step, position, { ...options, operationId }, aims, moveTasks)
         : await whenFree({ ...options, operationId }, async (own) => {
-            const change = { drvmId, from: fromId, to: toId, moveTasks };
+            const { borrowedMiB } = plannedSize(step);
+            const change = { drvmId, from: fromId, to: toId, borrowedMiB, moveTasks };
             if (step.action === 'move-slice') return this.changes.move(change, own);
             await this.changes.rebuild(change, own);
             return NOTHING_MOVED;
@@ -168,15 +166,16 @@ export class PlanSlices {
   }
 
   /** @throws DrvsError MigrationFailed if a task stays and the slice cannot be divided */
-  async #moveTasks(step: SliceMove, whole: Size, options: SliceChangeOptions): Promise<Moved> {
+  async #moveTasks(step: SliceMove, whole: SliceSize, options: SliceChangeOptions): Promise<Moved> {
     const moved = await this.tasks.move(step, options);
     if (moved.stayed === undefined) return moved;
     const part = await this.tasks.partFor(step, whole, options);
     if (part === null) throw tasksStay(step.from, moved.stayed);
     // The target has room for what was planned, and no more.
-    const least = (term: keyof Size) =>
+    const least = (term: 'guaranteed' | 'ceiling') =>
       eachClass((name) => Math.min(part[term][name], fromAmounts(step[term])[name]));
-    return { ...moved, part: { guaranteed: least('guaranteed'), ceiling: least('ceiling') } };
+    const borrowedMiB = Math.min(part.borrowedMiB ?? 0, plannedSize(step).borrowedMiB);
+    return { ...moved, part: { guaranteed: least('guaranteed'), ceiling: least('ceiling'), borrowedMiB } };
   }
 
   /** Gives room at the target, brings the processes, and takes the room at the source back. */
@@ -192,12 +191,12 @@ export class PlanSlices {
     if (!row) throw new DrvsError('NotFound', msg`${step.drvm} was deleted meanwhile`);
     const target = row.slices.find((slice) => slice.nodeId === toId);
     const source = row.slices.find((slice) => slice.nodeId === fromId);
-    const planned: Size = { guaranteed: fromAmounts(step.guaranteed), ceiling: fromAmounts(step.ceiling) };
+    const planned = plannedSize(step);
     // A plan counts no CPU or memory for a released slice, but the DRVM keeps its size.
-    const part = source && !step.isPart ? sizeOf(source) : planned;
+    const part = source && !step.isPart ? { ...sizeOf(source), borrowedMiB: planned.borrowedMiB } : planned;
     const aims = known ?? {
-      target: target ? sum(sizeOf(target), part, 1) : null,
-      source: step.isPart && source ? sum(sizeOf(source), part, -1) : null,
+      target: target ? addSizes(sizeOf(target), part, 1) : null,
+      source: step.isPart && source ? addSizes(sizeOf(source), part, -1) : null,
     };
     if (known === null) await this.#remember(options.operationId, position, aims);
     await whenFree(options, (own) =>
@@ -208,10 +207,10 @@ export class PlanSlices {
     const transfer = async (own: SliceChangeOptions): Promise<Moved> => {
       const tasks = await moveTasks?.(cancellable(own));
       if (tasks?.part) {
-        const back = sum(part, tasks.part, -1);
+        const back = addSizes(part, tasks.part, -1);
         const [gives, keeps] = [
-          sum(aims.target ?? part, back, -1),
-          aims.source ? sum(aims.source, back, 1) : back,
+          addSizes(aims.target ?? part, back, -1),
+          aims.source ? addSizes(aims.source, back, 1) : back,
         ];
         await this.changes.resize({ drvmId, nodeId: toId, ...gives }, own);
         await this.changes.resize({ drvmId, nodeId: fromId, ...keeps }, own);
@@ -233,7 +232,11 @@ export class PlanSlices {
     );
   }
 
-  async #grow({ drvmId, toId, to, drvm }: SliceMove, aim: Size, options: SliceChangeOptions): Promise<void> {
+  async #grow(
+    { drvmId, toId, to, drvm }: SliceMove,
+    aim: SliceSize,
+    options: SliceChangeOptions,
+  ): Promise<void> {
     await this.changes.resize({ drvmId, nodeId: toId, ...aim }, options);
     const slice = await this.database.unrestricted.slice.findUnique({
       where: { drvmId_nodeId: { drvmId, nodeId: toId } },
@@ -249,13 +252,13 @@ export class PlanSlices {
     { drvmId, toId }: SliceMove,
     position: number,
     aims: Aims,
-    part: Size,
+    part: SliceSize,
     options: SliceChangeOptions,
   ): Promise<void> {
     const { operationId } = options;
     await whenFree(options, async (own) => {
       if (aims.target === null) await this.changes.remove({ drvmId, nodeId: toId }, own);
-      else await this.changes.resize({ drvmId, nodeId: toId, ...sum(aims.target, part, -1) }, own);
+      else await this.changes.resize({ drvmId, nodeId: toId, ...addSizes(aims.target, part, -1) }, own);
     });
     const output = Prisma.DbNull;
     await operationRepository.updateStep(this.database.unrestricted, operationId, position, { output });
@@ -360,18 +363,14 @@ const together = (a: Moved, b: Moved): Moved => ({
   home: a.home || b.home,
 });
 
-const sizeOf = (slice: Parameters<typeof guaranteedOf>[0]): Size => ({
-  guaranteed: guaranteedOf(slice),
-  ceiling: ceilingOf(slice),
-});
+const sizeOf = (slice: Parameters<typeof termsOf>[0]): Required<SliceSize> => sizeFrom(termsOf(slice));
 
-const sum = (a: Size, b: Size, sign: 1 | -1): Size => ({
-  guaranteed: eachClass((name) => a.guaranteed[name] + sign * b.guaranteed[name]),
-  ceiling: eachClass((name) => a.ceiling[name] + sign * b.ceiling[name]),
-});
+const plannedSize = ({ guaranteed, ceiling, held }: SliceMove): Required<SliceSize> =>
+  sizeFrom({ guaranteed: fromAmounts(guaranteed), ceiling: fromAmounts(ceiling), held: fromAmounts(held) });
 
 /** As it was before the database put its names into another order: a change is known again by how it is written. */
-const ordered = ({ guaranteed, ceiling }: Size): Size => ({
+const ordered = ({ guaranteed, ceiling, borrowedMiB }: SliceSize): SliceSize => ({
+  borrowedMiB,
   guaranteed: eachClass((name) => guaranteed[name]),
   ceiling: eachClass((name) => ceiling[name]),
 });

@@ -8,7 +8,6 @@ import {
   MigrationResult,
   msg,
   type ProcessRow,
-  type ResourceAmounts,
 } from '@drvs/contracts';
 import { partForTasks } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
@@ -21,6 +20,7 @@ import { ContainerWork, type SliceChangeOptions } from '../../drvms/containers/c
 import { whileJobsPause } from '../../drvms/containers/job-pause.js';
 import { roomsOf, spreadProcesses } from '../../drvms/containers/process-moves.js';
 import { MIGRATION_ATTEMPTS, MIGRATIONS_AT_ONCE } from '../../drvms/containers/slice-drain.js';
+import { type SliceSize, sizeFrom, termsFrom } from '../../drvms/containers/slice-terms.js';
 import type { SpecifiedDrvm } from '../../drvms/state/container-spec.js';
 import { isHeard } from '../../drvms/state/pool-failover.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
@@ -29,7 +29,6 @@ import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.j
 import { eachClass } from '../../platform/resources/amounts.js';
 
 type Step = Extract<ClusterPlanStep, { action: 'move-slice' | 'rebuild-slice' }>;
-type Size = Record<'guaranteed' | 'ceiling', ResourceAmounts>;
 
 const MAX_TASKS_NAMED = 10;
 const MAX_COMMAND_LENGTH = 60;
@@ -76,7 +75,7 @@ export class TaskMoves {
    * After a move that left tasks behind: the part of the source's size that belongs with those that arrived.
    * @returns null if none did, or if the slice is too small to become two; they then go on to the DRVM's other slices
    */
-  async partFor(step: Step, whole: Size, options: SliceChangeOptions): Promise<Size | null> {
+  async partFor(step: Step, whole: SliceSize, options: SliceChangeOptions): Promise<SliceSize | null> {
     const drvm = await this.work.drvm(step.drvmId);
     const rows = await this.work.processes(step.drvmId, options);
     const arrived = rows.filter(
@@ -84,22 +83,28 @@ export class TaskMoves {
     );
     if (arrived.length === 0) return null;
     const loadOf = (row: ProcessRow) => ({ imageBytes: committedBytes(row) });
-    const guaranteed = partForTasks(
-      whole.guaranteed,
+    const overheadMiB = capabilitiesOf(drvm.dvos).memoryOverheadMiB;
+    const { held } = termsFrom(whole);
+    const part = partForTasks(
+      held,
       { leaving: arrived.map(loadOf), staying: rows.filter(({ node }) => node === step.from).map(loadOf) },
-      { overheadMiB: capabilitiesOf(drvm.dvos).memoryOverheadMiB, isNewSlice: !step.merges },
+      { overheadMiB, isNewSlice: !step.merges },
     );
-    if (guaranteed === null) {
+    // Each gets a like share of the guarantee, which must be enough to start on.
+    const memoryMiB = Math.ceil(((part?.memoryMiB ?? 0) * whole.guaranteed.memoryMiB) / held.memoryMiB);
+    const smallestMiB = Math.min(whole.guaranteed.memoryMiB - memoryMiB, step.merges ? Infinity : memoryMiB);
+    if (part === null || smallestMiB < overheadMiB) {
       const others = openSlices(drvm).filter(({ nodeId }) => nodeId !== step.toId && nodeId !== step.fromId);
       const rooms = roomsOf(drvm, await this.work.suitedTo(drvm, step.toId, others), rows);
       await this.#migrate(drvm.id, spreadProcesses(arrived, rooms), { ...NOTHING_MOVED }, new Map(), options);
       return null;
     }
+    const guaranteed = { ...part, memoryMiB };
     const ceiling = eachClass((name) => {
       const share = guaranteed[name] / Math.max(1, whole.guaranteed[name]);
       return guaranteed[name] + Math.floor((whole.ceiling[name] - whole.guaranteed[name]) * share);
     });
-    return { guaranteed, ceiling };
+    return sizeFrom({ guaranteed, ceiling, held: part });
   }
 
   /** The primary does not stay on a drained node with a task that is pinned. */
