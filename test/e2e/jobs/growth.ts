@@ -119,10 +119,10 @@ export function growthTests() {
         return (await tasks()).length === 2;
       });
       await stack.json('node', 'drain', 'node1');
-      await stack.json(...words('node restore node1 --mode stay'));
       expect(await tasks()).toHaveLength(2);
       const [{ node }] = await tasks();
       const others = NODES.filter((name) => name !== node);
+      for (const name of others.slice(1)) await stack.json('node', 'drain', name);
       for (const name of others) await stack.json('node', 'power', 'off', name);
       const actions = async () => (await stack.json('plan', 'power')).steps.map(({ action }) => action);
       expect(await actions()).toContain('power-on');
@@ -130,7 +130,10 @@ export function growthTests() {
       await untilEmpty();
       await untilJob(id, { state: 'COMPLETED', restarts: 0 });
       await until('no node is needed', async () => (await actions()).length === 0);
-      for (const name of others) await stack.json('node', 'power', 'on', name);
+      for (const name of others) {
+        await stack.json('node', 'power', 'on', name);
+        await stack.json('node', 'restore', name, '--mode', 'stay');
+      }
     },
   );
 }
