@@ -661,6 +661,21 @@ describe('The disk of a linux DRVM', () => {
   );
 
   test(
+    'is not given twice to resizes that race',
+    async () => {
+      await onPool('a', 'b');
+      for (const name of ['a', 'b']) await create({ name: `on-${name}`, nodes: [name], diskGiB: 1 });
+      const outcomes = await Promise.allSettled(
+        ['a', 'b'].map(async (name) => ended(await rest('PATCH', `drvms/on-${name}`, { diskGiB: 30_000 }))),
+      );
+      expect(outcomes.flatMap(({ reason }) => reason?.message ?? [])).toEqual([
+        expect.stringContaining('pool has 19999 GiB left'),
+      ]);
+    },
+    TEST_MS,
+  );
+
+  test(
     'is not given twice to creations that race',
     async () => {
       await onPool('a', 'b', 'c');

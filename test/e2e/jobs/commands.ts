@@ -132,6 +132,15 @@ export function commandTests() {
     await completed(next);
   });
 
+  test('the rest of an array is expected to start when its first jobs end', async () => {
+    const id = await submit('-a 1-3 -t 60', gate('rest'));
+    const { startedAt } = await untilJob(`${id}_1`, { state: 'RUNNING' });
+    const { expectedStartAt } = await untilJob(`${id}_3`, { state: 'PENDING' });
+    expect((Date.parse(expectedStartAt) - Date.parse(startedAt)) / 60_000).toBeCloseTo(60, 0);
+    open('rest');
+    await untilEmpty();
+  });
+
   test('a short job passes one that waits, a long one does not, and another person goes first', async () => {
     const asAna = await signIn('ana');
     const { startedAt } = await untilJob(await submit('-t 60', gate('order')), { state: 'RUNNING' });

@@ -75,8 +75,8 @@ export function requireFit(primary: Primary, request: JobRequest): void {
   const sizes = [...Map.groupBy(ceilings, describe)].map(
     ([size, same]) => `${same.length} ${same.length === 1 ? 'node' : 'nodes'} with ${size}`,
   );
-  throw new JobError(
-    `Requested node configuration is not available\nThis DRVM offers jobs ${sizes.join('; ')}. Ask for less, or enlarge it with \`drvs drvm resize\`.`,
-    { code: 'InsufficientResources' },
-  );
+  throw new JobError('Requested node configuration is not available', {
+    code: 'InsufficientResources',
+    hint: `This DRVM offers jobs ${sizes.join('; ')}. Ask for less, or enlarge it with \`drvs drvm resize\`.`,
+  });
 }

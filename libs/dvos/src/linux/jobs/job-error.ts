@@ -6,8 +6,11 @@ export class JobError extends DrvsError {
   /** A command prints this before each line, in place of `NAME: error: `. `NAME` stands for its name. */
   readonly prefix: string | undefined;
 
-  constructor(message: string, options: { code?: ErrorCode; exitCode?: number; prefix?: string } = {}) {
-    super(options.code ?? 'InvalidInput', message);
+  constructor(
+    message: string,
+    options: { code?: ErrorCode; hint?: string; exitCode?: number; prefix?: string } = {},
+  ) {
+    super(options.code ?? 'InvalidInput', message, { hint: options.hint });
     this.exitCode = options.exitCode ?? 1;
     this.prefix = options.prefix;
   }

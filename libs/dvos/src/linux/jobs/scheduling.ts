@@ -33,7 +33,8 @@ export class Scheduling {
   readonly #movedAtMs = new WeakMap<Task, number>();
   /** By node on which a start has failed. */
   readonly #avoidedUntil = new Map<string, number>();
-  #last: { state: QueueState; at: number; waits?: Map<number, number> } | undefined;
+  /** Computed on demand, at most once between two passes. */
+  #forecast: { at: number; waits: Map<number, number> } | undefined;
   #commonReason = 'None';
   #pausedUntilMs = 0;
   #isMoving = false;
@@ -58,11 +59,11 @@ export class Scheduling {
   }
 
   expectedStartOf(job: Job): number | undefined {
-    if (job.state !== 'PENDING' || job.isHeld || this.#last === undefined) return undefined;
+    if (job.state !== 'PENDING' || job.isHeld) return undefined;
     if (ownReasonOf(job)) return job.notBefore;
-    this.#last.waits ??= expectedWaits(this.#last.state);
-    const waitMs = this.#last.waits.get(job.id);
-    return waitMs === undefined ? undefined : this.#last.at + waitMs;
+    this.#forecast ??= { at: Date.now(), waits: expectedWaits(this.#stateOf(this.table.active())) };
+    const waitMs = this.#forecast.waits.get(job.id);
+    return waitMs === undefined ? undefined : this.#forecast.at + waitMs;
   }
 
   run(): void {
@@ -70,7 +71,7 @@ export class Scheduling {
     const active = table.active();
     this.#reasons.clear();
     const state = this.#stateOf(active);
-    this.#last = { state, at: Date.now() };
+    this.#forecast = undefined;
     const isPaused = this.#isMoving || performance.now() < this.#pausedUntilMs;
     const { starts, moves, first, tooLarge } = scheduleJobs(isPaused ? { ...state, waiting: [] } : state);
     this.#commonReason = isPaused ? 'Resources' : first ? 'Priority' : 'None';

@@ -51,7 +51,7 @@ export const sbatch: SlurmCommand = async (primary, invocation) => {
   const { submission: id } = await primary
     .whileUnderWay(() => primary.jobs.submit(request))
     .catch((error: unknown) => {
-      throw error instanceof JobError ? new JobError(FAILED + error.message) : error;
+      throw error instanceof JobError ? new JobError(FAILED + error.message, { hint: error.hint }) : error;
     });
   const isQuiet = options.has('quiet');
   return [
