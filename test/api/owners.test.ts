@@ -178,9 +178,10 @@ describe('the permission matrix', () => {
       view: `consoles.list files.look files.read fileTree.read processes.list processes.show processes.output
         processes.wait processes.previewMigration snapshots.list
         runs.list runs.show runs.output runs run runOutput fileTree.archive files.readText textFile
+        jobQueue.list jobQueue.show jobQueue.output jobQueue.usage jobs job jobOutput jobUsage
         consoles endedProcesses file files migrationPreview output snapshots processes processPage`,
       use: `consoles.open consoles.close consoles.ticket files.remove files.write files.makeDirectory files.rename
-        files.saveText saveTextFile
+        files.saveText saveTextFile jobQueue.submit jobQueue.control submitJob controlJob
         fileTree.write processes.start processes.kill processes.migrate attachment.acknowledge attachment.input
         snapshots.create openConsole closeConsole consoleTicket removeFile makeDirectory renameFile runProgram
         killProcess migrateProcess createSnapshot snapshots.remove snapshots.restore deleteSnapshot restoreSnapshot`,
@@ -238,7 +239,7 @@ describe('the permission matrix', () => {
         to: 'node1',
         program: '/bin/true',
       },
-      ...{ grantee: 'nobody', access: 'view', bySeconds: 3_600, owner: 'ana' },
+      ...{ grantee: 'nobody', access: 'view', bySeconds: 3_600, owner: 'ana', action: 'cancel' },
       LeaseInput: { forSeconds: 3_600 },
       ResizeDrvmInput: { cpu: 0.2 },
       DrvmRulesInput: { require: [] },

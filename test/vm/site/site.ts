@@ -1,6 +1,6 @@
 // An NFS server and two nodes, as QEMU guests on a network of their own. The API runs on this machine, because emulation is slow.
 import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -46,6 +46,7 @@ export async function startSite(resources: AsyncDisposableStack) {
   await rest('PUT', 'failures/settings', { mode: 'off' });
 
   const [server, ...nodes] = await boot(resources, folder, new URL(api.url).port);
+  resources.defer(() => keepLogs(nodes));
   await server.sh(`mkdir /export/pool; nfsconf --set nfsd grace-time 20; nfsconf --set lockd grace-time 20
     ${exportPool('no_root_squash')}; systemctl start nfs-server`);
   await Promise.all(
@@ -66,6 +67,15 @@ export async function startSite(resources: AsyncDisposableStack) {
     if (probation === 'failed') await drvs('node', 'accept', node.name);
   }
   return { url: api.url, token, drvs, rest, server, nodes };
+}
+
+/** The guests' disks are discarded, and with them the cause of a failure. */
+async function keepLogs(nodes) {
+  const folder = join(ROOT, 'test/artifacts/site');
+  mkdirSync(folder, { recursive: true });
+  const script = 'journalctl -n 10000; find /var/lib/drvs-agent -name container.log -exec cat {} +';
+  for (const node of nodes)
+    writeFileSync(join(folder, `${node.name}.log`), await node.sh(script).catch(String));
 }
 
 /** The server is also the switch, with a cable to each node and one to the API. */
