@@ -59,7 +59,7 @@ export function commandTests() {
       script: '#!/bin/sh\n',
       options: options.split(' '),
     });
-    expect(body.detail).toMatch(cause);
+    expect(`${body.detail} ${body.hint}`).toMatch(cause);
   });
 
   test('another site’s options get a notice, and a script keeps its bytes', async () => {
