@@ -85,14 +85,15 @@ test('with cgroup v2, each task may use what the older ones leave, and a shrink 
   use('all', 300);
   use('all/1', 200);
   use('all/2', 100);
-  const limits = new TaskLimits(tree.group('all'), () => ['1', '2'].map((pid) => tree.group('all', pid)));
+  const task = (pid) => ({ group: tree.group('all', pid), identity: {} });
+  const limits = new TaskLimits(tree.group('all'), () => ['1', '2'].map(task));
   limits.set(512);
-  limits.admit(tree.group('all', '3'));
+  limits.admit(task('3'), true);
   expect(['all', 'all/1', 'all/2', 'all/3'].map(limit)).toEqual([512, 512, 308, 208]);
   expect(() => limits.set(256)).toThrow('use 300 MiB');
   expect(limit('all')).toBe(512);
   use('all', 505);
-  expect(() => limits.admit(tree.group('all', '4'))).toThrow('use all of their 512 MiB');
+  expect(() => limits.admit(task('4'), true)).toThrow('use all of their 512 MiB');
   expect(existsSync(at('all/4'))).toBe(false);
 });
 

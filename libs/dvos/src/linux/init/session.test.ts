@@ -101,7 +101,7 @@ test('requests are limited in size and number, and so are frames that the init n
   const { session, seen } = attached();
   session.receive(Buffer.concat([HELLO, encodeFrame(Frame.open, 4)]));
   await setImmediate();
-  session.receive(encodeFrame(Frame.data, 4, words(1 << 20)));
+  session.receive(encodeFrame(Frame.data, 4, words((2 << 20) + 1)));
   await setImmediate();
   expect(seen).toMatchObject({ closed: 1, requests: [], violations: [] });
   const flood = (from: number, length: number) =>
