@@ -1,5 +1,8 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import type { OperationView } from '@drvs/contracts';
 import { afterEach, describe, expect, test } from '@jest/globals';
 import {
@@ -61,6 +64,29 @@ function problem(response: ServerResponse, status: number, code: string, details
 }
 
 describe('a request', () => {
+  test('can be aborted after a garbage collection, before its response and during it', async () => {
+    setFlagsFromString('--expose-gc');
+    const arrived = Promise.withResolvers<void>();
+    const { drvs } = await clientOf(({ url }, response) => {
+      if (url === '/api/v1/events') response.write('data: {"id":"1"}\n\n');
+      else arrived.resolve();
+    });
+    const abort = new AbortController();
+    const events = drvs.events({ signal: abort.signal });
+    await events.next();
+    const pending = Promise.all([
+      events.next(),
+      drvs.rest.GET('/api/v1/auth/me', { signal: abort.signal }).catch(({ name }) => name),
+    ]);
+    await arrived.promise;
+    for (let round = 0; round < 3; round++) {
+      await nextTurn();
+      runInNewContext('gc')();
+    }
+    abort.abort();
+    expect(await pending).toEqual([{ done: true }, 'AbortError']);
+  }, 20_000);
+
   test('carries the token, and a change an Idempotency-Key that stays the same when it is sent again', async () => {
     const { drvs, asked } = await clientOf((_, response, times) => {
       if (times === 1) response.socket?.destroy();

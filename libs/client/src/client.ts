@@ -49,6 +49,9 @@ const RECONNECT_PAUSE_MS = 500;
 const CHANGES = new Set(['POST', 'PUT', 'PATCH', 'DELETE']);
 const NOT_READY = new Set([502, 503, 504]);
 
+/** In Node.js, a Request that is garbage-collected stops following its signal, and its response could not be aborted. */
+const requestsOfBodies = new WeakMap<object, Request[]>();
+
 /** An operation that has ended otherwise than it should. */
 export class OperationFailed extends Error {
   override readonly name = 'OperationFailed';
@@ -97,7 +100,9 @@ export class DrvsClient {
           const token = typeof this.#token === 'function' ? await this.#token() : this.#token;
           if (token !== undefined) request.headers.set('authorization', `Bearer ${token}`);
           // The body can be read once only; the original stays for another try.
-          const response = await this.#fetch(request.clone());
+          const attempt = new Request(request.clone(), { signal });
+          const response = await this.#fetch(attempt);
+          if (response.body) requestsOfBodies.set(response.body, [request, attempt]);
           if (response.status >= 400) throw await this.#failureOf(response);
           return response;
         },
