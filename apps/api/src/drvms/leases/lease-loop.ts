@@ -145,6 +145,9 @@ export class LeaseLoop extends RecurringService {
   async #idle(lease: LeaseRow, wanted: IdleAction, at: Date): Promise<void> {
     const { name, dvos } = lease.drvm;
     const action = wanted === 'suspend' && !capabilitiesOf(dvos).suspension ? 'stop' : wanted;
+    // Somebody may have come back since the leases were read.
+    const unchanged = { drvmId: lease.drvmId, idleSince: lease.idleSince };
+    if ((await this.database.unrestricted.lease.count({ where: unchanged })) === 0) return;
     const since = lease.idleSince?.toISOString() ?? 'some time ago';
     const summary = `${name} has been idle since ${since}`;
     if (action === 'stop') await this.drvms.stop(SYSTEM, lease.drvmId, null);
