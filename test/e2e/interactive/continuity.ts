@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, expect, test } from '@jest/globals';
 import { labTest } from '../../support/lab.js';
@@ -9,9 +10,9 @@ import { begin, rest, run, SLOW_MS, stack } from './site.js';
 const lab = () => rest('GET', 'drvms/lab');
 
 export function continuityTests() {
-  let shell;
-  let app;
-  let socket;
+  let shell: ReturnType<typeof begin>;
+  let app: Awaited<ReturnType<typeof enter>>;
+  let socket: Socket;
   let turn = 0;
 
   async function expectShell() {

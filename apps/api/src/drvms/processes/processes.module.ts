@@ -1,4 +1,5 @@
 import { Module } from '@nestjs/common';
+import { LinksModule } from '../../cluster/agents/links.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
 import { AgentsModule } from '../agent-channel/agents.module.js';
 import { DrvmsModule } from '../lifecycle/drvms.module.js';
@@ -12,7 +13,7 @@ import { ProcessesController } from './processes.controller.js';
 import { ProcessesService } from './processes.service.js';
 
 @Module({
-  imports: [AgentsModule, DrvmsModule, OperationsModule, RunsModule],
+  imports: [AgentsModule, LinksModule, DrvmsModule, OperationsModule, RunsModule],
   controllers: [ProcessesController, AttachmentController],
   providers: [Activity, AttachmentService, PoolFiles, PrimaryService, ProcessesService],
   exports: [PoolFiles, PrimaryService, ProcessesService],
