@@ -205,8 +205,8 @@ describe('a roster', () => {
       },
     });
     const report = await create('clash', people('k1', 'k2'));
-    expect(outcomes(report)).toEqual(['k1 added clash-k1-2', 'k2 refused null']);
-    expect(report.invitations.items).toMatchObject([{ user: 'k1' }]);
+    expect(outcomes(report)).toEqual(['k1 added clash-k1-2', 'physics.k2 added clash-k2']);
+    expect(report.invitations.items).toMatchObject([{ user: 'k1' }, { user: 'physics.k2' }]);
     (await teacher.post('/groups', { name: 'staff' })).expect(201);
     const refused = await teacher.post('/courses', { name: 'staff', template: 'small', file: people('k3') });
     expect(refused.body).toMatchObject({ code: 'AlreadyExists', field: 'name' });
@@ -287,7 +287,7 @@ test('invitations are reissued for expired links, and never for a person who has
     { user: 'i2', url: expect.any(String), mailedTo: null },
   ]);
   expect((await site.database.pool.query('SELECT recipients, subject FROM mail_outbox')).rows).toEqual([
-    { recipients: ['i1@example.edu'], subject: 'Su cuenta de DRVS' },
+    { recipients: ['i1@example.edu'], subject: 'Su cuenta de DRVS: inv' },
   ]);
   expect((await accept(items[1].url)).body).toMatchObject({ details: { reason: 'revoked' } });
 });

@@ -51,9 +51,9 @@ export function continuityTests() {
       const copies = begin(
         'until test -e drained; do scp -l 80000 big lab@drvs:copy; ssh lab@drvs cat copy | cmp - big; done',
       );
-      const [from] = (await lab()).nodes;
+      const [{ node: from }] = (await lab()).nodes;
       await stack.json('node', 'drain', from);
-      expect((await lab()).nodes).not.toContain(from);
+      expect((await lab()).nodes[0].node).not.toBe(from);
       await run('touch drained');
       for (const each of [traffic, copies])
         expect(await each.ended).toEqual({ code: 0, stdout: '', stderr: '' });
@@ -66,7 +66,7 @@ export function continuityTests() {
       await again.shows('done-0');
       again.kill();
       expect(await run('scp lab@drvs:project/result .; cat result')).toBe('42\n');
-      await stack.json('node', 'uncordon', from);
+      await stack.json('node', 'restore', from);
     },
     SLOW_MS,
   );

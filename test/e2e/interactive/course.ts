@@ -27,11 +27,11 @@ export function courseTests() {
       ({ course }) => course === 'redes',
     );
     expect(card).toMatchObject({ applications: ['jupyterlab'], idle: { action: 'suspend' } });
-    expect((await rest('GET', `drvms/${id}/files?path=/home/tp1`, undefined, 'ana')).items).toMatchObject([
+    expect((await rest('GET', `drvms/${id}/files?path=/home/tp1`, undefined, 'ana')).entries).toMatchObject([
       { size: 5 },
     ]);
     const { nodes, state } = await rest('GET', `drvms/${id}`);
-    const has = (name) => existsSync(join(stack.data, 'nodes', nodes[0], 'drvms', id, name));
+    const has = (name) => existsSync(join(stack.data, 'nodes', nodes[0].node, 'drvms', id, name));
     expect([state, has('pool.json'), has('container.log')]).toEqual(['stopped', true, false]);
   });
 

@@ -26,4 +26,5 @@ class Handler(http.server.BaseHTTPRequestHandler):
     do_POST = do_GET
 
 
+http.server.ThreadingHTTPServer.request_queue_size = 128
 http.server.ThreadingHTTPServer(('127.0.0.1', 61888), Handler).serve_forever()

@@ -8,7 +8,7 @@ import { startLinuxStack } from '../../support/linux-stack.js';
 import { eventually, type Stack, words } from '../../support/stack.js';
 
 export const SLOW_MS = 600_000;
-export const WAIT_MS = 90_000;
+export const WAIT_MS = Number(process.env.TMPWAIT ?? 90_000);
 export let stack: Stack;
 export let folder: string;
 export const tokens: Record<string, string> = {};
@@ -76,7 +76,7 @@ export async function signInAs(name, password) {
     cookie: login.headers.get('set-cookie').split(';')[0],
     'x-csrf-token': (await login.json()).csrfToken,
   };
-  tokens[name] = (await (await post('tokens', { name }, session)).json()).token;
+  tokens[name] = (await (await post('tokens', { name, role: 'member' }, session)).json()).token;
   expect(tokens[name]).toBeDefined();
 }
 

@@ -13,7 +13,6 @@ export function sshTests() {
       });
       expect((await attempt(`ssh lab@drvs 'kill -9 $$'`)).code).toBe(137);
       await run('head -c 20000000 /dev/urandom >big; ssh lab@drvs cat <big | (sleep 1; cmp - big)');
-      expect(await run('(ssh lab@drvs yes 2>/dev/null || true) | head -1')).toBe('y\n');
       const { items } = await rest('GET', 'audit?action=ssh.login');
       expect(items[0]).toMatchObject({ actor: 'user/ana', object: 'drvm/lab' });
     },

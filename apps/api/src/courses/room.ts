@@ -71,10 +71,10 @@ export async function countAtOnce(
   const seats = courseId
     ? await tx.courseSeat.findMany({
         where: { courseId },
-        select: { drvm: { select: { wantedState: true } } },
+        select: { drvm: { select: { isReleased: true } } },
       })
     : [];
-  const running = seats.filter(({ drvm }) => drvm?.wantedState === 'running').length;
+  const running = seats.filter(({ drvm }) => drvm?.isReleased === false).length;
   const byQuota = (['cpuMilli', 'memoryMiB'] as const).map(
     (name) => ((quota[name] ?? Number.POSITIVE_INFINITY) - used[name]) / placement.total[name],
   );

@@ -36,6 +36,7 @@ export class TeachingController {
   @Put('staff/:user')
   @Endpoint({
     summary: 'Make a user of the department a teacher or an assistant',
+    problems: ['StateConflict', 'OperationUnderWay'],
     body: StaffChoice,
     response: listResponse(CourseStaffView),
     idempotent: true,
@@ -53,6 +54,7 @@ export class TeachingController {
   @HttpCode(204)
   @Endpoint({
     summary: 'Remove a student, a teacher or an assistant from a course; no file is deleted',
+    problems: ['StateConflict', 'OperationUnderWay'],
     status: 204,
     idempotent: true,
   })
@@ -76,6 +78,7 @@ export class TeachingController {
   @Post('assignments')
   @Endpoint({
     summary: 'Create an assignment, whose folder is copied at the deadline',
+    problems: ['StateConflict', 'AlreadyExists'],
     body: NewAssignment,
     response: AssignmentView,
     status: 201,

@@ -26,6 +26,7 @@ export class DepartmentsController {
   @HttpCode(200)
   @Endpoint({
     summary: "Accept another department's invitation with this account",
+    problems: ['StateConflict', 'LinkNotValid', 'AccountInactive'],
     body: LinkToken,
     response: DepartmentView,
   })
@@ -39,6 +40,7 @@ export class DepartmentsController {
   @Put('current')
   @Endpoint({
     summary: 'Switch the session to another of its departments',
+    problems: ['StateConflict', 'NotFound'],
     body: DepartmentChoice,
     response: DepartmentView,
   })

@@ -26,15 +26,12 @@ const CONTROL_FRAME = 0x08;
 class StreamAgent extends Agent {
   readonly #idle = new WeakMap<Duplex, NodeJS.Timeout>();
 
-  constructor(private readonly open: () => Promise<DrvmStream>) {
+  constructor(private readonly open: () => DrvmStream) {
     super({ keepAlive: true, maxSockets: MAX_CONNECTIONS });
   }
 
-  override createConnection(
-    _options: unknown,
-    done?: (error: Error | null, stream: Duplex) => void,
-  ): undefined {
-    this.open().then((stream) => done?.(null, stream), done as (error: Error) => void);
+  override createConnection(): Duplex {
+    return this.open();
   }
 
   override keepSocketAlive(stream: Duplex): boolean {
@@ -124,9 +121,9 @@ export class ApplicationVisit {
     return httpRequest({ agent: this.#agent, method, path, headers });
   }
 
-  #connect(): Promise<DrvmStream> {
+  #connect(): DrvmStream {
     const { link, name } = this;
-    return DrvmStream.open(
+    return new DrvmStream(
       link,
       typeof name === 'number'
         ? { kind: 'port', port: name, user: link.user }

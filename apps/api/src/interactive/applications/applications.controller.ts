@@ -17,6 +17,15 @@ export class ApplicationsController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Start or resume a DRVM, in line if there is no room; repeat until it is ready',
+    problems: [
+      'StateConflict',
+      'QuotaExceeded',
+      'InsufficientResources',
+      'OperationUnderWay',
+      'NodeUnreachable',
+      'ContainerUnreachable',
+      'StorageLost',
+    ],
     response: StartProgressView,
   })
   wake(@CurrentActor() actor: Actor, @Param('drvm') drvm: string): Promise<StartProgressView> {
@@ -27,6 +36,15 @@ export class ApplicationsController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Get a link to jupyterlab, vscode or a port; repeat until it is ready',
+    problems: [
+      'StateConflict',
+      'QuotaExceeded',
+      'InsufficientResources',
+      'OperationUnderWay',
+      'NodeUnreachable',
+      'ContainerUnreachable',
+      'StorageLost',
+    ],
     response: StartProgressView,
   })
   open(
@@ -46,7 +64,12 @@ export class ApplicationsController {
 
   @Delete('applications/:application')
   @HttpCode(204)
-  @Endpoint({ summary: 'Stop an application', status: 204, idempotent: true })
+  @Endpoint({
+    summary: 'Stop an application',
+    problems: ['StateConflict', 'NodeUnreachable', 'ContainerUnreachable'],
+    status: 204,
+    idempotent: true,
+  })
   stop(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,

@@ -3,8 +3,9 @@ import { DrvsError, type Localizable, msg } from '@drvs/contracts';
 import ssh2, { type ParsedKey } from 'ssh2';
 
 const MIN_RSA_BITS = 2_048;
-const KEY_LINE =
-  /^(ssh-ed25519|ssh-rsa|ecdsa-sha2-nistp(?:256|384|521))[ \t]+([A-Za-z0-9+/]+={0,2})(?:[ \t]+(.*))?$/;
+const KEY_LINE = /^(?:ssh|ecdsa)-[\w-]+[ \t]+(?<base64>[A-Za-z0-9+/]+={0,2})(?:[ \t]+(?<comment>.*))?$/;
+const KEY_BLOCK =
+  /^---- BEGIN SSH2 PUBLIC KEY ----\n(?:Comment: "?(?<comment>.*?)"?\n)?(?<base64>[A-Za-z0-9+/=\n]+)---- END SSH2 PUBLIC KEY ----$/;
 /** Of an Ed25519 key, up to its seed (RFC 8410). */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
 
@@ -23,10 +24,10 @@ export function readPublicKey(input: string): { type: string; fingerprint: strin
       'this is a private key; it was not stored',
       'Give the file whose name ends in .pub, and keep the other secret.',
     );
-  const line = KEY_LINE.exec(text);
-  const key =
-    line || text.startsWith('---- BEGIN SSH2') ? parsedKey(line ? `${line[1]} ${line[2]}` : text) : null;
-  if (key === null || (line && !key.getPublicSSH().equals(Buffer.from(line[2]!, 'base64'))))
+  const { base64 = '', comment = '' } = (KEY_LINE.exec(text) ?? KEY_BLOCK.exec(text))?.groups ?? {};
+  const blob = Buffer.from(base64, 'base64');
+  const key = parsedKey(blob);
+  if (!key?.getPublicSSH().equals(blob))
     throw invalid(
       'this is not one Ed25519, ECDSA or RSA public key',
       'Give the whole line of a file such as ~/.ssh/id_ed25519.pub, without options.',
@@ -39,12 +40,12 @@ export function readPublicKey(input: string): { type: string; fingerprint: strin
     );
   return {
     type: key.type,
-    fingerprint: sshFingerprint(key.getPublicSSH()),
-    comment: line?.[3] ?? key.comment,
+    fingerprint: sshFingerprint(blob),
+    comment,
   };
 }
 
-export function parsedKey(data: string | Buffer): ParsedKey | null {
+export function parsedKey(data: Buffer): ParsedKey | null {
   try {
     const key = ssh2.utils.parseKey(data);
     if (key instanceof Error || key.type === 'ssh-dss') return null;

@@ -2,8 +2,9 @@ import { constants } from 'node:os';
 import type { Writable } from 'node:stream';
 import { DrvsError, LoginFrame, loginFrame } from '@drvs/contracts';
 import type { ServerChannel, Session } from 'ssh2';
+import { isUp } from '../../drvms/lifecycle/first-use.js';
 import { toDrvsError } from '../../platform/http/problem.filter.js';
-import { DrvmLink } from '../streams/drvm-link.js';
+import { DrvmLink, hasStopped } from '../streams/drvm-link.js';
 import { DrvmStream } from '../streams/drvm-stream.js';
 import { loginFrames } from './login-frames.js';
 
@@ -119,7 +120,10 @@ export class ShellChannel {
       if (!terminal) link.noteDownload();
       await write(type === LoginFrame.stderr ? channel.stderr : channel, body);
     }
-    throw new DrvsError('StateConflict', 'the login task has ended');
+    await link.refresh();
+    throw isUp(link.drvm)
+      ? new DrvsError('StateConflict', 'the login task has ended')
+      : hasStopped(link.drvm);
   }
 
   async #wake(link: DrvmLink, channel: ServerChannel): Promise<void> {

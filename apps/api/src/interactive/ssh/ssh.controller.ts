@@ -29,7 +29,12 @@ export class SshController {
   }
 
   @Get('keys')
-  @Endpoint({ summary: 'List SSH keys', query: OwnerQuery, response: listResponse(SshKeyView) })
+  @Endpoint({
+    summary: 'List SSH keys',
+    problems: ['NotFound'],
+    query: OwnerQuery,
+    response: listResponse(SshKeyView),
+  })
   async list(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(OwnerQuery)) { user }: OwnerQuery,
@@ -40,6 +45,7 @@ export class SshController {
   @Post('keys')
   @Endpoint({
     summary: "Add an SSH key to the caller's account",
+    problems: ['StateConflict', 'AlreadyExists'],
     body: NewSshKey,
     response: SshKeyView,
     status: 201,

@@ -144,7 +144,7 @@ function isWorthRepeating(error: unknown, asked: DrvmRow, now: DrvmRow): boolean
   return hasChanged || TRANSIENT.has(code) || details?.reason === 'suspended';
 }
 
-const hasStopped = ({ name }: DrvmRow): DrvsError =>
+export const hasStopped = ({ name }: DrvmRow): DrvsError =>
   new DrvsError('StateConflict', msg`${name} was stopped, which ended its programs`, {
     hint: msg`\`drvs events --drvm ${name}\` shows why.`,
   });

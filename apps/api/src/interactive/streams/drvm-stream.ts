@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { Duplex } from 'node:stream';
 import { type ContainerMethod, STREAM_ABANDONED_MS, StreamTarget } from '@drvs/contracts';
 import type { ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
@@ -13,11 +14,16 @@ export class DrvmStream extends Duplex {
   readonly #abort = (): void => void this.destroy(this.link.signal.reason);
   /** While its reader is stalled, no other call shows the primary that it is still wanted. */
   readonly #keepAlive = setInterval(() => this.#touch(), STREAM_ABANDONED_MS / 3).unref();
-  #calls = 0;
+  /** Its opening counts. */
+  #calls = 1;
   #readOffset = 0;
   #writeOffset = 0;
 
-  private constructor(private readonly link: DrvmLink) {
+  /** It connects in the background, as a socket does. */
+  constructor(
+    private readonly link: DrvmLink,
+    private readonly target: StreamTarget,
+  ) {
     super({ highWaterMark: BUFFER_BYTES });
     // It can fail before its user has it. The user still sees `errored`.
     this.on('error', () => {});
@@ -25,15 +31,17 @@ export class DrvmStream extends Duplex {
   }
 
   static async open(link: DrvmLink, target: StreamTarget): Promise<DrvmStream> {
-    link.signal.throwIfAborted();
-    const opened = new DrvmStream(link);
-    try {
-      await opened.#call('stream.open', { stream: opened.#stream, target });
-      return opened;
-    } catch (error) {
-      opened.destroy();
-      throw error;
-    }
+    const opened = new DrvmStream(link, target);
+    await once(opened, 'connect');
+    return opened;
+  }
+
+  override _construct(done: (error?: Error) => void): void {
+    this.link.call('stream.open', { stream: this.#stream, target: this.target }).then(() => {
+      this.#calls--;
+      done();
+      this.emit('connect');
+    }, done);
   }
 
   override _read(): void {

@@ -280,7 +280,6 @@ test("GraphQL lacks only byte streams, the operator's diagnosis and metrics, the
     'attachment.acknowledge',
     'attachment.input',
     'courseFiles.collect',
-    'teaching.archive',
     'diagnosis.diagnose',
     'enrolment.enrol',
     'enrolment.status',
@@ -294,6 +293,7 @@ test("GraphQL lacks only byte streams, the operator's diagnosis and metrics, the
     'openapi.show',
     'singleSignOn.begin',
     'singleSignOn.finish',
+    'teaching.archive',
   ]);
 });
 
