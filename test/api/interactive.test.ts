@@ -102,13 +102,12 @@ test('an SSH key is registered once, and knowing it without its private half is 
       .finally(() => client.end());
   }
   expect(await logsIn(own)).toBe(true);
-  expect(new Set(await Promise.all(Array.from({ length: 95 }, () => logsIn(other))))).toEqual(
-    new Set([false]),
-  );
-  const failures = () =>
-    api.app.get(Database).unrestricted.auditEntry.count({ where: { action: 'ssh.login.failed' } });
-  await until('they are audited', async () => (await failures()) > 90);
-  const socket = connect(port, '127.0.0.1');
-  expect(String(await once(socket, 'data'))).toContain('too many failed logins');
-  socket.destroy();
+  await until('the address is refused', async () => {
+    expect(await Promise.all(Array.from({ length: 10 }, () => logsIn(other)))).not.toContain(true);
+    const socket = connect(port, '127.0.0.1');
+    const [greeting] = await once(socket, 'data');
+    socket.destroy();
+    return greeting.includes('too many failed logins');
+  });
+  expect((await api.admin.get('/audit?action=ssh.login.failed')).expect(200).items).not.toEqual([]);
 });

@@ -16,6 +16,7 @@ let browser: Browser;
 let admin: Page;
 let student: Page;
 let notebook: Page;
+let editor: Page;
 
 const drvs = (line) => stack.json(...words(line));
 const hers = async () => (await stack.rest('GET', 'drvms/redes-irene')).body;
@@ -112,6 +113,8 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
     });
 
     test('the next cell has its variables after a drain', async () => {
+      editor = await open('VS Code');
+      await editor.getByRole('treeitem', { name: 'tp1' }).waitFor();
       const [{ node }] = (await hers()).nodes;
       await drvs(`node drain ${node}`);
       expect((await hers()).nodes[0].node).not.toBe(node);
@@ -121,6 +124,9 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
     test('and after an idle suspension', async () => {
       await drvs('drvm lease redes-irene --idle suspend:1m');
       await eventually('it is suspended', async () => (await hers()).suspended, 400_000);
+      // Long enough for both tabs to poll and to reconnect.
+      await notebook.waitForTimeout(40_000);
+      expect((await hers()).suspended).toBe(true);
       await drvs('drvm lease redes-irene --idle suspend:1h');
       await compute('print(x, file=open("tp1/respuesta", "w")); x + 2', '44');
       await keepScreenshot(notebook, 'course-notebook');
@@ -146,15 +152,11 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
       await inspect(admin, 'course-submissions');
     });
 
-    test('VS Code opens too, and is there after a suspension', async () => {
-      await notebook.close();
-      const editor = await open('VS Code');
-      await editor.getByRole('treeitem', { name: 'tp1' }).waitFor();
-      await drvs('drvm suspend redes-irene');
+    test('VS Code is there after both', async () => {
       await editor.reload();
       await editor.getByRole('treeitem', { name: 'tp1' }).waitFor();
       await keepScreenshot(editor, 'course-vscode');
-      await editor.close();
+      for (const tab of [editor, notebook]) await tab.close();
     });
 
     test("the portal's editor creates a file, and its terminals share one task", async () => {

@@ -28,7 +28,8 @@ import { TenantsModule } from './identity/tenants/tenants.module.js';
 import { TokensModule } from './identity/tokens/tokens.module.js';
 import { TotpModule } from './identity/totp/totp.module.js';
 import { UsersModule } from './identity/users/users.module.js';
-import { InteractiveModule } from './interactive/interactive.module.js';
+import { ApplicationsModule } from './interactive/applications/applications.module.js';
+import { SshModule } from './interactive/ssh/ssh.module.js';
 import { AlertsModule } from './monitoring/alerts/alerts.module.js';
 import { DiagnosisModule } from './monitoring/diagnosis/diagnosis.module.js';
 import { EnergyModule } from './monitoring/energy/energy.module.js';
@@ -104,7 +105,8 @@ export class AppModule {
         ProcessesModule,
         ConsolesModule,
         PortsModule,
-        InteractiveModule,
+        ApplicationsModule,
+        SshModule,
         DepartmentsModule,
         FilesModule,
         JobQueueModule,

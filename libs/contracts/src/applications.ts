@@ -35,8 +35,8 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
       '--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate',
     ],
     packages: ['jupyterlab', 'pip'],
-    polls:
-      /^\/(api\/(kernels|kernelspecs|me|sessions|status|terminals)|lsp\/status)(\?|$)|^\/api\/contents[^?]*\?content=1/,
+    // Any reading of its API, but for opening a file or a kernel's channel.
+    polls: /^\/(api|lab\/api|lsp)\/(?!contents\/.*[?&]type=|kernels\/[^/]+\/channels)/,
   },
   vscode: {
     title: 'VS Code',
@@ -50,6 +50,7 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
       '/home',
     ],
     packages: ['code-server'],
+    polls: /[?&]reconnection=true/,
     keepAliveBytes: 24,
   },
 };

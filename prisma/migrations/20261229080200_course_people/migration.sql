@@ -65,6 +65,7 @@ CREATE TABLE "submission" (
   "entries" JSONB NOT NULL DEFAULT '[]',
   PRIMARY KEY ("assignment_id", "seat_id")
 );
+CREATE INDEX "submission_extension" ON "submission" ("extended_to") WHERE "extended_to" IS NOT NULL;
 
 -- Equal files of different people are stored once.
 CREATE TABLE "submitted_file" (

@@ -27,9 +27,9 @@ export function courseTests() {
       ({ course }) => course === 'redes',
     );
     expect(card).toMatchObject({ applications: ['jupyterlab'], idle: { action: 'suspend' } });
-    expect((await rest('GET', `drvms/${id}/files?path=/home/tp1`, undefined, 'ana')).entries).toMatchObject([
-      { size: 5 },
-    ]);
+    expect(
+      (await rest('GET', `drvms/${id}/files?list=true&path=/home/tp1`, undefined, 'ana')).items,
+    ).toMatchObject([{ size: 5 }]);
     const { nodes, state } = await rest('GET', `drvms/${id}`);
     const has = (name) => existsSync(join(stack.data, 'nodes', nodes[0].node, 'drvms', id, name));
     expect([state, has('pool.json'), has('container.log')]).toEqual(['stopped', true, false]);

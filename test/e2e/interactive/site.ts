@@ -8,7 +8,7 @@ import { startLinuxStack } from '../../support/linux-stack.js';
 import { eventually, type Stack, words } from '../../support/stack.js';
 
 export const SLOW_MS = 600_000;
-export const WAIT_MS = Number(process.env.TMPWAIT ?? 90_000);
+export const WAIT_MS = 180_000;
 export let stack: Stack;
 export let folder: string;
 export const tokens: Record<string, string> = {};

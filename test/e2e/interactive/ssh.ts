@@ -79,6 +79,20 @@ export function sshTests() {
     server.kill();
   });
 
+  test('frees what a client leaves behind when it is killed in the middle of a transfer', async () => {
+    const clients = [
+      'ssh lab@drvs yes | (head -1; sleep 99)',
+      `yes | ssh lab@drvs 'echo y; sleep 1; exec yes >/dev/stderr' 2>/dev/null`,
+      'scp -l 8000 big lab@drvs:cut & sleep 1; echo y; wait',
+      'scp -l 8000 lab@drvs:other/big cut & sleep 1; echo y; wait',
+    ].map((line) => begin(line));
+    const bystander = begin(`ssh lab@drvs 'echo y; read; while pgrep -x yes >/dev/null; do sleep 0.1; done'`);
+    await Promise.all([...clients, bystander].map(({ shows }) => shows('y')));
+    for (const { kill } of clients) kill();
+    bystander.close();
+    expect((await bystander.ended).code).toBe(0);
+  });
+
   test('refuses an unknown key, and says why a known one cannot use a DRVM', async () => {
     expect(
       (await attempt(`ssh-keygen -q -t ed25519 -N '' -f eva.key; ssh lab@drvs true`, 'eva')).stderr,

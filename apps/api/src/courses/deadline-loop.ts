@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { CollectionView, msg } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { Prisma } from '../gen/client.js';
 import { Database, type Transaction } from '../platform/database/database.js';
@@ -36,6 +37,8 @@ interface Due {
 /** Copies each person's folder at their deadline. Running DRVMs come first, because only those can still change. */
 @Injectable()
 export class DeadlineLoop extends RecurringService {
+  /** Until then, the seats of old assignments are not searched again. */
+  #sweep: Deadline | undefined;
   protected readonly rounds = new Recurring(
     CHECK_EVERY_MS,
     (signal) => this.#round(signal),
@@ -51,6 +54,8 @@ export class DeadlineLoop extends RecurringService {
   }
 
   async #round(stop: AbortSignal): Promise<void> {
+    if (this.#sweep?.hasPassed === false && !(await this.#hasRecentDeadline())) return;
+    this.#sweep = new Deadline(RETRY_AFTER_MS);
     const copy = async (signal: AbortSignal): Promise<void> => {
       const due = await this.#due();
       const quick = due.filter(({ needsContainer }) => !needsContainer);
@@ -59,6 +64,13 @@ export class DeadlineLoop extends RecurringService {
       await forEachConcurrently(COPIES_AT_ONCE, next, (each) => this.#copy(each, signal));
     };
     while ((await this.#due()).length > 0 && (await this.session.alone('deadlines', copy, stop)));
+  }
+
+  async #hasRecentDeadline(): Promise<boolean> {
+    const rows = await this.database.unrestricted.$queryRaw<unknown[]>`
+      SELECT 1 FROM (SELECT due_at FROM assignment UNION ALL SELECT extended_to FROM submission) AS deadlines
+      WHERE due_at BETWEEN now() - interval '1 minute' AND now() LIMIT 1`;
+    return rows.length > 0;
   }
 
   #due(): Promise<Due[]> {

@@ -17,8 +17,8 @@ import { requestHeaders, responseHeaders } from './proxy-headers.js';
 
 /** Of one browser. Further requests wait. */
 const MAX_CONNECTIONS = 16;
-/** Below the 5 s after which Node.js and Apache close an idle connection, so that no request meets that close. */
-const KEEP_IDLE_MS = 2_000;
+/** Below the 2 s after which the quickest servers close an idle connection, so that no request meets that close. */
+const KEEP_IDLE_MS = 1_500;
 /** The first byte of a WebSocket's close, ping and pong frames has this bit (RFC 6455, section 5.5). */
 const CONTROL_FRAME = 0x08;
 
@@ -31,7 +31,9 @@ class StreamAgent extends Agent {
   }
 
   override createConnection(): Duplex {
-    return this.open();
+    const stream = this.open();
+    // One that the application has closed must leave the pool.
+    return stream.once('end', () => setImmediate(() => stream.destroy()));
   }
 
   override keepSocketAlive(stream: Duplex): boolean {

@@ -37,7 +37,8 @@ import { TenantsModule } from '../../identity/tenants/tenants.module.js';
 import { TokensModule } from '../../identity/tokens/tokens.module.js';
 import { TotpModule } from '../../identity/totp/totp.module.js';
 import { UsersModule } from '../../identity/users/users.module.js';
-import { InteractiveModule } from '../../interactive/interactive.module.js';
+import { ApplicationsModule } from '../../interactive/applications/applications.module.js';
+import { SshModule } from '../../interactive/ssh/ssh.module.js';
 import { AlertsModule } from '../../monitoring/alerts/alerts.module.js';
 import { ClusterHistory } from '../../monitoring/cluster-map/cluster-history.service.js';
 import { ClusterMaps } from '../../monitoring/cluster-map/cluster-map.service.js';
@@ -106,7 +107,8 @@ const MAX_COMPILED_FIELDS = 300;
     SchedulesModule,
     SingleSignOnModule,
     TemplatesModule,
-    InteractiveModule,
+    ApplicationsModule,
+    SshModule,
     DepartmentsModule,
     SharingModule,
     CoursesModule,

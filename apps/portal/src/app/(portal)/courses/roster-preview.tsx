@@ -27,7 +27,12 @@ export function RosterPreview({
   const isSpecial = (row: Row): boolean => !!row.staff || (row.isNewUser && row.role !== 'member');
   const role = [
     t('staff.role'),
-    (row: Row) => isSpecial(row) && <b>{row.staff ? t(`staff.${row.staff}`) : tRoles(String(row.role))}</b>,
+    (row: Row) =>
+      isSpecial(row) && (
+        <b style={{ overflowWrap: 'normal' }}>
+          {row.staff ? t(`staff.${row.staff}`) : tRoles(String(row.role))}
+        </b>
+      ),
   ] as const;
   const guests = rows.filter(({ account, isNewUser }) => account && isNewUser).length;
   const drvms = new Set(rows.flatMap(({ drvm, isNewDrvm }) => (isNewDrvm ? [drvm] : []))).size;
