@@ -72,7 +72,7 @@ try {
     async (host) => 1_000 * (await seconds(`ssh -F config ${host} true`)),
   );
 
-  await seconds('drvs status --json >status');
+  await seconds('drvs status --data data --json >status');
   const { pid } = JSON.parse(readFileSync(file('status'), 'utf8')).parts.find(({ name }) => name === 'api');
   const peakMiB = () =>
     Math.round(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1] / 1_024);

@@ -36,7 +36,7 @@ interface Peer {
 @Injectable()
 export class SshServer implements OnApplicationBootstrap, BeforeApplicationShutdown {
   readonly #logger = new Logger('SSH');
-  readonly #listener = createServer({ noDelay: true });
+  readonly #listener = createServer({ noDelay: true, highWaterMark: 512 * 1024 });
   readonly #failures = new TokenBuckets();
   /** By address and port. */
   readonly #peers = new Map<string, Peer>();
@@ -71,7 +71,10 @@ export class SshServer implements OnApplicationBootstrap, BeforeApplicationShutd
       },
       (client, { ip, port }) => this.#authenticate(client, this.#peers.get(`${ip} ${port}`)),
     );
-    this.#listener.on('connection', (socket) => this.#admit(socket) && server.injectSocket(socket));
+    this.#listener.on(
+      'connection',
+      (socket) => this.#admit(socket) && server.injectSocket(withBatchedWrites(socket)),
+    );
     this.#listener.on('error', ({ message }) => this.#logger.warn(`${message}; check DRVS_SSH_PORT`));
     await new Promise((settled) =>
       this.#listener.once('error', settled).once('listening', settled).listen(sshPort, host),
@@ -142,4 +145,17 @@ export class SshServer implements OnApplicationBootstrap, BeforeApplicationShutd
       }),
     );
   }
+}
+
+/** ssh2 writes each packet in three pieces, and a system call for each would cost more than the encryption. */
+function withBatchedWrites(socket: Socket): Socket {
+  const write = socket.write.bind(socket);
+  socket.write = (bytes: Uint8Array): boolean => {
+    if (socket.writableCorked === 0) {
+      socket.cork();
+      setImmediate(() => socket.uncork());
+    }
+    return write(bytes);
+  };
+  return socket;
 }
