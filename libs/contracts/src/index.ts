@@ -1,6 +1,5 @@
 export * from './agent-channel.js';
 export * from './api-trust.js';
-export * from './applications.js';
 export * from './attachment.js';
 export * from './audit-archive.js';
 export * from './backups.js';
@@ -29,6 +28,5 @@ export * from './rpc.js';
 export * from './site-folder.js';
 export * from './storage.js';
 export * from './suspension.js';
-export * from './task-streams.js';
 export * from './tuning.js';
 export * from './views/index.js';

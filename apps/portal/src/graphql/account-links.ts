@@ -21,7 +21,6 @@ export const AccountLinkQuery = graphql(`
     accountLink(token: $token) {
       user
       purpose
-      course
     }
   }
 `);

@@ -44,9 +44,6 @@ graphql(`
       team
       drvm
       outcome
-      role
-      staff
-      account
       isNewUser
       isNewDrvm
       column
@@ -61,8 +58,6 @@ graphql(`
       }
     }
     absent
-    atOnce
-    headers
     noticeTexts
     each {
       cpu
@@ -95,11 +90,6 @@ export const CourseQuery = graphql(`
     course(course: $course) {
       ...CourseFields
     }
-    courseStaff(course: $course) {
-      user
-      displayName
-      role
-    }
     courseMembers(course: $course) {
       user
       displayName
@@ -114,8 +104,6 @@ export const CourseQuery = graphql(`
         at
         outcome
         files
-        changed
-        leftOut
         detail
         detailText
       }

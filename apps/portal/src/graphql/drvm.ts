@@ -43,7 +43,6 @@ export const DvosKindsQuery = graphql(`
       snapshots
       runHistory
       slurmJobs
-      logins
       suspension
       nativePrograms
       pooledFiles

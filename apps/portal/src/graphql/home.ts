@@ -14,17 +14,6 @@ export const HomeQuery = graphql(`
         access
         expiresAt
         deletesAt
-        applications
-        course
-        idle {
-          action
-          afterSeconds
-        }
-        assignments {
-          name
-          path
-          dueAt
-        }
       }
       total
       personalQuota {
@@ -40,7 +29,6 @@ export const HomeQuery = graphql(`
         diskGiB
       }
       templates
-      teaches
     }
   }
 `);

@@ -1,2 +1,1 @@
-export { readAddressList } from './addresses.js';
-export { type Cell, type Columns, likelyHeaders, readTable, type Table, type TableRow } from './table.js';
+export { type Cell, type Columns, readTable, type Table, type TableRow } from './table.js';

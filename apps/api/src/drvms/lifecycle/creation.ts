@@ -102,7 +102,6 @@ export class Creation {
           ...requestColumn(request),
           replicas,
           image,
-          applications: input.applications,
           ownerId: owner?.id,
           ...(onDemand && { onDemand }),
           ...(replicate && { replicate }),

@@ -20,18 +20,13 @@ export async function readTree(
   home: HomeFolder,
   root: string,
   after: string | null,
-  changedAfterMs?: number,
-): Promise<{ page: TreePage & { changed?: string[] }; contents: Uint8Array }> {
+): Promise<{ page: TreePage; contents: Uint8Array }> {
   await using found = await Lookup.of(home, root, 'read', { follow: true });
   await using directory = await found.directory.enter(found.name, 'read');
   const batch = new TreeBatchBuilder();
-  const watch = changedAfterMs === undefined ? undefined : { afterMs: changedAfterMs, changed: [] };
-  await fill(batch, directory, '', after?.split('/') ?? [], watch);
+  await fill(batch, directory, '', after?.split('/') ?? []);
   const { entries, isFull, contents } = batch;
-  return {
-    page: { entries, next: isFull ? entries.at(-1)!.path : null, changed: watch?.changed },
-    contents: Buffer.concat(contents),
-  };
+  return { page: { entries, next: isFull ? entries.at(-1)!.path : null }, contents: Buffer.concat(contents) };
 }
 
 async function fill(
@@ -39,7 +34,6 @@ async function fill(
   directory: Directory,
   prefix: string,
   [resumeAt = '', ...resumeBelow]: readonly string[],
-  watch?: { afterMs: number; changed: string[] },
 ): Promise<void> {
   for (const name of await directory.names()) {
     if (batch.isFull) return;
@@ -56,12 +50,10 @@ async function fill(
         kind === 'file' && size <= TREE_BATCH_BYTES && (await small(directory, name).catch(() => null));
       const entry = { path, kind, mode: modeOf(stats), modifiedMs: modifiedMsOf(stats), size, target };
       batch.add(entry, content || undefined);
-      if (watch && kind === 'file' && Number(((await directory.stat(name)) ?? stats).ctimeMs) > watch.afterMs)
-        watch.changed.push(path);
     }
     if (kind !== 'directory' || batch.isFull) continue;
     await using below = await directory.enter(name, 'read').catch(unless('ENOENT', 'ENOTDIR'));
-    if (below) await fill(batch, below, `${path}/`, name === resumeAt ? resumeBelow : [], watch);
+    if (below) await fill(batch, below, `${path}/`, name === resumeAt ? resumeBelow : []);
   }
 }
 

@@ -64,10 +64,6 @@ export class Slice {
     );
   }
 
-  get agent(): Agent {
-    return this.o.agent;
-  }
-
   get isOpen(): boolean {
     return this.#opened !== null;
   }

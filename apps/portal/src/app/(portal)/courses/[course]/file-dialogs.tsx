@@ -28,10 +28,10 @@ interface Props {
   onClose: () => void;
 }
 
-export const urlOf = ({ id }: Course, what: string, query: Record<string, string>): string =>
+const urlOf = ({ id }: Course, what: string, query: Record<string, string>): string =>
   `${BASE_PATH}/api/v1/courses/${id}/${what}?${new URLSearchParams(query)}`;
 
-export function FolderField({ value, onChange }: { value: string; onChange: (value: string) => void }) {
+function FolderField({ value, onChange }: { value: string; onChange: (value: string) => void }) {
   const t = useTranslations('courses');
   return (
     <TextInput
@@ -46,11 +46,11 @@ export function FolderField({ value, onChange }: { value: string; onChange: (val
   );
 }
 
-export function HandOutDialog({ course, into = '/home', onClose }: Props & { into?: string }) {
+export function HandOutDialog({ course, onClose }: Props) {
   const t = useTranslations('courses.handOut');
   const { bytes } = useAmounts();
   const [chosen, setChosen] = useState<Chosen[]>([]);
-  const [path, setPath] = useState(into);
+  const [path, setPath] = useState('/home');
   const [replace, setReplace] = useState(false);
   const [isSending, setSending] = useState(false);
   const [error, setError] = useState<CombinedError>();

@@ -26,13 +26,11 @@ export function MembersPanel({
   members,
   mayManage,
   onInvite,
-  onRemove,
   onChanged,
 }: {
   members: Members;
   mayManage: boolean;
   onInvite: (users: string[]) => void;
-  onRemove?: (user: string) => void;
   onChanged: () => void;
 }) {
   const t = useTranslations('courses');
@@ -53,7 +51,7 @@ export function MembersPanel({
   const byCollection: Filter<Members[number]> = {
     name: 'collected',
     label: t('collection.title'),
-    pick: ({ collection }) => collection && outcomeOf(collection),
+    pick: ({ collection }) => collection?.outcome,
     labelOf: (outcome) => (t.has(`collection.${outcome}`) ? t(`collection.${outcome}`) : outcome),
   };
   const list = useList(people, {
@@ -117,7 +115,6 @@ export function MembersPanel({
             t('invitation'),
             'DRVM',
             hasCollected ? t('collection.title') : null,
-            onRemove ? t('assignments.actions') : null,
           ]}
         >
           {list.shown.map((person) => (
@@ -141,11 +138,6 @@ export function MembersPanel({
                 {person.drvmState && <StateBadge state={person.drvmState} />}
               </td>
               {hasCollected && <td>{person.collection && <Collection {...person.collection} />}</td>}
-              {onRemove && (
-                <td>
-                  <RemoveButton user={person.user} onRemove={onRemove} />
-                </td>
-              )}
             </tr>
           ))}
         </ListTable>
@@ -155,38 +147,17 @@ export function MembersPanel({
   );
 }
 
-export function RemoveButton({ user, onRemove }: { user: string; onRemove: (user: string) => void }) {
-  const t = useTranslations('courses.remove');
-  return (
-    <Button
-      size="compact-xs"
-      variant="subtle"
-      color="red"
-      aria-label={t('title', { name: user })}
-      onClick={() => onRemove(user)}
-    >
-      {t('does')}
-    </Button>
-  );
-}
-
-const outcomeOf = ({ outcome, changed }: { outcome: string; changed?: number | null }): string =>
-  outcome === 'collected' && changed === 0 ? 'untouched' : outcome;
-
-export function Collection({
+function Collection({
   path,
   at,
-  outcome: stored,
+  outcome,
   files,
-  changed,
-  leftOut,
   detail,
   detailText,
 }: NonNullable<Members[number]['collection']>) {
   const t = useTranslations('courses');
   const format = useFormatter();
   const translate = useErrorText();
-  const outcome = outcomeOf({ outcome: stored, changed });
   return (
     <>
       <Tag color={COLORS[outcome] ?? 'gray'}>
@@ -194,8 +165,6 @@ export function Collection({
       </Tag>
       <Text size="xs" c="dimmed" maw={260} style={{ overflowWrap: 'anywhere' }}>
         {path} · {format.dateTime(new Date(at), { dateStyle: 'short', timeStyle: 'short' })}
-        {!!changed && ` · ${t('collection.changed', { count: changed })}`}
-        {!!leftOut?.length && ` · ${t('collection.leftOut', { names: leftOut.join(', ') })}`}
         {(outcome === 'partial' || outcome === 'failed') && ` · ${translate(detailText ?? detail)}`}
       </Text>
     </>

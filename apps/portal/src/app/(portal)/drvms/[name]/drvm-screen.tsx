@@ -14,7 +14,6 @@ import {
 import { useDebouncedValue } from '@mantine/hooks';
 import {
   IconAdjustmentsHorizontal,
-  IconApps,
   IconArchive,
   IconArrowsMaximize,
   IconChevronDown,
@@ -42,7 +41,6 @@ import {
   StopDrvmMutation,
   SuspendDrvmMutation,
 } from '@/graphql/drvm';
-import { HomeQuery } from '@/graphql/home';
 import Link from '@/parts/link';
 import { LiveBadge } from '@/parts/live-badge';
 import { Menu, MenuItem } from '@/parts/menu';
@@ -71,10 +69,6 @@ const HistoryPanel = dynamic(() => import('@/parts/history-panel').then((loaded)
 const OutputPanel = dynamic(() => import('./output-panel').then((loaded) => loaded.OutputPanel), {
   ssr: false,
 });
-const ApplicationsDialog = dynamic(
-  () => import('./applications-dialog').then((loaded) => loaded.ApplicationsDialog),
-  { ssr: false },
-);
 const DeleteDialog = dynamic(() => import('./delete-dialog').then((loaded) => loaded.DeleteDialog), {
   ssr: false,
 });
@@ -108,14 +102,6 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   const t = useTranslations('drvm');
   const tSharing = useTranslations('sharing');
   const access = useDrvmAccess(drvm.id);
-  // An owner deletes only where members create their own DRVMs, and a course keeps its own.
-  const home = usePolledQuery({ query: HomeQuery, pause: access !== 'owner' }).data?.home;
-  const mayDelete =
-    access === 'admin' ||
-    (access === 'owner' &&
-      !!home?.personalQuota &&
-      !home.drvms.some((each) => each.id === drvm.id && each.course));
-  const [isOpeningApplication, setOpeningApplication] = useState(false);
   const address = useAddress();
   const { phrase } = useWords();
   const [updatedAt, setUpdatedAt] = useState<Date | null>(null);
@@ -262,7 +248,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
                   </MenuItem>
                 </>
               )}
-              {mayDelete && (
+              {allows(access, 'owner') && (
                 <>
                   <hr />
                   <MenuItem isDanger icon={IconTrash} onClick={() => setDeleting(true)}>
@@ -275,14 +261,6 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
         </Group>
       </Group>
       {operation && <OperationProgress key={operation} id={operation} onClose={() => setOperation(null)} />}
-      {isOpeningApplication && (
-        <ApplicationsDialog
-          drvm={drvm.id}
-          name={drvm.name}
-          isRunning={drvm.state !== 'stopped'}
-          onClose={() => setOpeningApplication(false)}
-        />
-      )}
       {access === 'none' && <Text>{tSharing('recordsOnly')}</Text>}
       <SimpleGrid cols={{ base: 1, sm: 2, lg: Math.min(4, Math.max(3, drvm.slices.length)) }}>
         {drvm.slices.map((slice) => (
@@ -327,15 +305,6 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
             >
               {t('backups')}
             </Button>
-            {kind?.logins && mayRun && (
-              <Button
-                variant="light"
-                leftSection={<IconApps size={16} aria-hidden />}
-                onClick={() => setOpeningApplication(true)}
-              >
-                {t('applications')}
-              </Button>
-            )}
             {kind?.slurmJobs && isUsable && (
               <Button
                 variant="light"

@@ -1,4 +1,4 @@
-/** The editor turns every line end into LF. This takes a file's text there and back without changing anything else. */
+/** A textarea turns every line end into LF. This takes a file's text there and back without changing anything else. */
 
 const BOM = '\uFEFF';
 

@@ -14,7 +14,6 @@ import {
   IconDownload,
   IconEye,
   IconFile,
-  IconFilePlus,
   IconFolder,
   IconFolderPlus,
   IconFolderUp,
@@ -54,8 +53,8 @@ const FileDialog = dynamic(() => import('./file-dialog').then((loaded) => loaded
 
 type File = QueryData['files'][number];
 type Asked =
-  | { about: 'folder' | 'file' }
-  | { about: 'open' | 'rename' | 'remove'; file: Pick<File, 'path' | 'kind'> }
+  | { about: 'folder' }
+  | { about: 'open' | 'rename' | 'remove'; file: File }
   | { about: 'replace'; files: Chosen[]; names: string[] };
 
 export function FilesScreen({ name, id }: { name: string; id: string | null }) {
@@ -67,7 +66,7 @@ export function FilesScreen({ name, id }: { name: string; id: string | null }) {
           drvm={drvm.id}
           name={drvm.name}
           department={drvm.tenant}
-          isOnDemand={drvm.onDemand && !kinds.find((kind) => kind.name === drvm.dvos)?.pooledFiles}
+          isOnDemand={drvm.onDemand}
           isStopped={drvm.state === 'stopped'}
           root={kinds.find((kind) => kind.name === drvm.dvos)?.filesRoot ?? '/'}
         />
@@ -94,18 +93,11 @@ function Files({
   const t = useTranslations('files');
   const { written, choose } = useAddress();
   const folder = written('path') ?? root;
-  const {
-    data: listed,
-    error,
-    fetching,
-    refresh,
-  } = usePolledQuery(
-    { query: FilesQuery, variables: { drvm, path: folder }, requestPolicy: 'network-only' },
+  const { data, error, refresh } = usePolledQuery(
+    { query: FilesQuery, variables: { drvm, path: folder } },
     // Listing starts a DRVM on demand, so a page that is left open would undo each stop.
     isOnDemand ? undefined : REFRESH_MS,
   );
-  // A listing from before the DRVM stopped says nothing about now.
-  const data = isStopped && isOnDemand && fetching ? undefined : listed;
   const [asked, setAsked] = useState<Asked | null>(null);
   const [isOver, setOver] = useState(false);
   const [isUnreadable, setUnreadable] = useState(false);
@@ -151,13 +143,6 @@ function Files({
           </Button>
           {mayChange && (
             <>
-              <Button
-                variant="default"
-                leftSection={<IconFilePlus size={16} aria-hidden />}
-                onClick={() => setAsked({ about: 'file' })}
-              >
-                {t('newFile')}
-              </Button>
               <Button
                 variant="default"
                 leftSection={<IconFolderPlus size={16} aria-hidden />}
@@ -241,15 +226,6 @@ function Files({
       </div>
       {asked?.about === 'folder' && (
         <NameDialog drvm={drvm} folder={folder} onClose={() => setAsked(null)} onDone={done} />
-      )}
-      {asked?.about === 'file' && (
-        <NameDialog
-          drvm={drvm}
-          folder={folder}
-          isFile
-          onClose={() => setAsked(null)}
-          onDone={(path) => setAsked({ about: 'open', file: { path, kind: 'file' } })}
-        />
       )}
       {asked?.about === 'open' && (
         <FileDialog drvm={drvm} path={asked.file.path} mayChange={mayChange} onClose={done} />
