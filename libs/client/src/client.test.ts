@@ -87,6 +87,15 @@ describe('a request', () => {
     expect(await pending).toEqual([{ done: true }, 'AbortError']);
   }, 20_000);
 
+  test('follows its own signal when its retries have another', async () => {
+    const { drvs, asked } = await clientOf((_, response) => void response.end('{}'));
+    const request = new Request(`${drvs.url}/api/v1/auth/me`, { signal: AbortSignal.abort() });
+    await expect(drvs.send(request, { signal: new AbortController().signal })).rejects.toMatchObject({
+      name: 'AbortError',
+    });
+    expect(asked).toEqual([]);
+  });
+
   test('carries the token, and a change an Idempotency-Key that stays the same when it is sent again', async () => {
     const { drvs, asked } = await clientOf((_, response, times) => {
       if (times === 1) response.socket?.destroy();

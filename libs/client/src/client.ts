@@ -100,7 +100,7 @@ export class DrvsClient {
           const token = typeof this.#token === 'function' ? await this.#token() : this.#token;
           if (token !== undefined) request.headers.set('authorization', `Bearer ${token}`);
           // The body can be read once only; the original stays for another try.
-          const attempt = new Request(request.clone(), { signal });
+          const attempt = new Request(request.clone(), { signal: request.signal });
           const response = await this.#fetch(attempt);
           if (response.body) requestsOfBodies.set(response.body, [request, attempt]);
           if (response.status >= 400) throw await this.#failureOf(response);
