@@ -48,6 +48,7 @@ const apiLayers = {
   ],
   orchestration: ['failure', 'maintenance', 'schedules', 'plans', 'power'],
   courses: [],
+  interactive: ['applications', 'ssh', 'streams'],
   backups: ['api', 'steps', 'control-plane', 'repository'],
   drvms: [
     'ports',
@@ -75,6 +76,7 @@ const apiLayers = {
   operations: [],
   identity: [
     'viewer',
+    'departments',
     'single-sign-on',
     'first-start',
     'quota-requests',

@@ -65,6 +65,8 @@ services:
       # Such as /drvs, when that proxy shows it below a path; the images are built for it.
       DRVS_BASE_PATH: ${DRVS_BASE_PATH:-}
       DRVS_TLS: ${DRVS_TLS:-}
+      DRVS_SSH_PORT: ${DRVS_SSH_PORT:-2222}
+      DRVS_APPLICATIONS_URL: ${DRVS_APPLICATIONS_URL:-}
       DRVS_TLS_NAMES: ${DRVS_TLS_NAMES:-}
       # Paths below /certificates.
       DRVS_TLS_CERT: ${DRVS_TLS_CERT:-}
@@ -73,6 +75,7 @@ services:
       DRVS_PLAIN_HTTP_FROM: ${DRVS_SUBNET:-172.30.57.0/24}
     ports:
       - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_PORT:-3000}:3000"
+      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_SSH_PORT:-2222}:${DRVS_SSH_PORT:-2222}"
     volumes:
       - api:/data
       # Better a folder on another disk, owned by uid 1000: `down --volumes` deletes the volume.

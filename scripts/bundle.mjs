@@ -25,6 +25,7 @@ export const apps = {
       container: 'apps/node-agent/src/container/main.ts',
       loader: 'libs/dvos/src/loader/main.ts',
       'image-converter': 'libs/dvos/src/host/images/converter/main.ts',
+      'offline-files': 'libs/dvos/src/linux/files/offline-main.ts',
     },
     libraries: ['client', 'contracts', 'drvmm-core', 'dvos', 'input', 'policy'],
   },
@@ -46,6 +47,7 @@ const external = [
   // ws masks frames with it where it has a build, ten times as fast as in JavaScript.
   /^bufferutil$/,
   /^msgpackr$/,
+  /^ssh2$/,
   /^(pino|thread-stream)$/,
   /^@nestjs\/(microservices|websockets|platform-express)/,
   /^(class-validator|class-transformer|ts-morph|@apollo\/.*|@fastify\/(multipart|view)|@mercuriusjs\/gateway)$/,

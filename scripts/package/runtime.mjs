@@ -33,7 +33,7 @@ const PARTS = {
   },
   server: {
     app: 'apps/api',
-    packages: ['@node-rs/argon2', 'bufferutil', 'msgpackr', 'pino'],
+    packages: ['@node-rs/argon2', 'bufferutil', 'msgpackr', 'pino', 'ssh2'],
     packageFiles: ['package.json', 'LICENSE', 'swagger-ui.css', 'swagger-ui-bundle.js'].map(
       (name) => `swagger-ui-dist/${name}`,
     ),

@@ -205,8 +205,8 @@ describe('a roster', () => {
       },
     });
     const report = await create('clash', people('k1', 'k2'));
-    expect(outcomes(report)).toEqual(['k1 added clash-k1-2', 'k2 refused null']);
-    expect(report.invitations.items).toMatchObject([{ user: 'k1' }]);
+    expect(outcomes(report)).toEqual(['k1 added clash-k1-2', 'physics.k2 added clash-k2']);
+    expect(report.invitations.items).toMatchObject([{ user: 'k1' }, { user: 'physics.k2' }]);
     (await teacher.post('/groups', { name: 'staff' })).expect(201);
     const refused = await teacher.post('/courses', { name: 'staff', template: 'small', file: people('k3') });
     expect(refused.body).toMatchObject({ code: 'AlreadyExists', field: 'name' });
@@ -287,7 +287,7 @@ test('invitations are reissued for expired links, and never for a person who has
     { user: 'i2', url: expect.any(String), mailedTo: null },
   ]);
   expect((await site.database.pool.query('SELECT recipients, subject FROM mail_outbox')).rows).toEqual([
-    { recipients: ['i1@example.edu'], subject: 'Su cuenta de DRVS' },
+    { recipients: ['i1@example.edu'], subject: 'Su cuenta de DRVS: inv' },
   ]);
   expect((await accept(items[1].url)).body).toMatchObject({ details: { reason: 'revoked' } });
 });
@@ -536,6 +536,7 @@ test('every route and field of a course refuses members and other departments, a
   await site.cluster.tenant('geology');
   const samples = {
     ...{ course: 'physics~closed', handOut: handOutId, path: '/home', file: people('m2') },
+    ...{ assignment: 'absent', user: 'nobody', role: 'teacher', dueAt: '2020-01-01T00:00:00Z' },
     CourseExtensionInput: { bySeconds: DAY_S },
   };
   const bodies = {
@@ -543,19 +544,38 @@ test('every route and field of a course refuses members and other departments, a
     'courses.extend': samples.CourseExtensionInput,
     'courses.end': {},
     'courses.invite': {},
+    'teaching.create': { name: 'tp', path: '/home', dueAt: samples.dueAt },
   };
   const calls = [...restCalls(bodies), ...graphqlCalls()].filter(({ required }) =>
     required.includes('course'),
   );
-  expect(calls).toHaveLength(23);
+  expect(calls).toHaveLength(40);
   const [member, auditor] = [await clientOf('m1'), await site.api.clientFor('auditor', 'physics')];
   const outsider = await site.api.clientFor('tenant-admin', 'geology');
   for (const { name, isRead, send } of calls) {
     const codes = [];
     for (const { token } of [member, outsider, auditor])
       codes.push((await send(site.api.url, token, samples)).code);
-    const isAudited = isRead && name !== 'courseFiles.collect';
+    const isAudited = isRead && !/collect|archive|submissions/.test(name);
     expect([name, ...codes]).toEqual([name, 'NotAllowed', 'NotFound', isAudited ? null : 'NotAllowed']);
   }
   expect((await outsider.get('/courses')).expect(200).items).toEqual([]);
+
+  await sync('closed', csv('username,role', 'prof,Profesora', 'aide,Ayudante'));
+  await create('beside', csv('username,role', 'peer,Teacher'));
+  const staff = await Promise.all(['aide', 'prof', 'peer'].map(clientOf));
+  for (const { name, isRead, send } of calls) {
+    const isTeaching = /handOut|retry|assignment|^teaching\.(create|extend|remove)|removeFromCourse/i.test(
+      name,
+    );
+    const refused = [];
+    for (const { token } of staff) {
+      const { code, text } = await send(site.api.url, token, samples);
+      refused.push(code === 'NotAllowed' || /there is no course|"result":null/.test(text));
+    }
+    expect([name, ...refused]).toEqual([name, !isRead, !isRead && !isTeaching, true]);
+  }
+  expect(
+    [await seenBy('aide'), await seenBy('peer')].map((names) => names.filter((name) => name.includes('-'))),
+  ).toEqual([['closed-m1'], []]);
 });

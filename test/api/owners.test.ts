@@ -6,6 +6,7 @@ import { WebSocket } from 'ws';
 import { BackupCatalog } from '../../apps/api/src/backups/repository/backup-catalog.js';
 import { definitionOf } from '../../apps/api/src/backups/steps/drvm-definition.js';
 import { findDrvm } from '../../apps/api/src/drvms/state/drvm-view.js';
+import { SshLogins } from '../../apps/api/src/interactive/ssh/ssh-logins.js';
 import { AlertWatch } from '../../apps/api/src/monitoring/alerts/alert-watch.js';
 import { newApiToken } from '../../apps/api/src/platform/access/secrets.js';
 import type { AgentPeer } from '../support/agent-peer.js';
@@ -182,6 +183,7 @@ describe('the permission matrix', () => {
         consoles endedProcesses file files migrationPreview output snapshots processes processPage`,
       use: `consoles.open consoles.close consoles.ticket files.remove files.write files.makeDirectory files.rename
         files.saveText saveTextFile jobQueue.submit jobQueue.control submitJob controlJob
+        applications.wake applications.open applications.stop wakeDrvm openApplication stopApplication
         fileTree.write processes.start processes.kill processes.migrate attachment.acknowledge attachment.input
         snapshots.create openConsole closeConsole consoleTicket removeFile makeDirectory renameFile runProgram
         killProcess migrateProcess createSnapshot snapshots.remove snapshots.restore deleteSnapshot restoreSnapshot`,
@@ -220,10 +222,28 @@ describe('the permission matrix', () => {
     ({ name, required }) =>
       required.includes('drvm') || (required.includes('id') && /Drvm$|Resize$/.test(name)),
   );
+  const PEOPLE = { ...ACCESS, lecturer: 'use', assistant: 'view', colleague: 'hidden', abroad: 'hidden' };
   let samples: Samples;
 
   beforeAll(async () => {
     const id = await createShared('matrix', { lease: { forSeconds: 86_400 } });
+    const db = site.database.unrestricted;
+    const terms = { tenantId: site.tenantId, template: 'none', request: {}, perTeam: false, keepSeconds: 1 };
+    const course = await db.course.create({
+      data: { ...terms, name: 'own', seats: { create: { id, drvmName: 'own-ana', drvmId: id } } },
+    });
+    const other = await db.course.create({ data: { ...terms, name: 'other' } });
+    for (const [who, { id: courseId }, role] of [
+      ['lecturer', course, 'teacher'],
+      ['assistant', course, 'assistant'],
+      ['colleague', other, 'teacher'],
+    ]) {
+      await addPerson(who);
+      await db.courseStaff.create({ data: { courseId, role, userId: actors[who].userId } });
+    }
+    // The account behind `ana`, in its own department.
+    await addPerson('abroad', 'member', actors.outsider.tenantId);
+    await db.user.update({ where: { name: 'ana' }, data: { accountId: actors.abroad.userId } });
     samples = {
       ...{
         drvm: id,
@@ -232,6 +252,7 @@ describe('the permission matrix', () => {
         pids: 1,
         run: 1,
         job: 1,
+        application: 'jupyterlab',
         console: 1,
         offset: 0,
         path: '/a',
@@ -252,7 +273,7 @@ describe('the permission matrix', () => {
     expect([...new Set(calls.map(({ name }) => name))].sort()).toEqual(Object.keys(NEEDED).sort());
   });
 
-  test.each(Object.entries(ACCESS))(
+  test.each(Object.entries(PEOPLE))(
     'holds for %s, whose access is %s',
     async (who, access) => {
       const wrong = [];
@@ -323,6 +344,22 @@ describe('the permission matrix', () => {
     await ended(as.teacher, (await as.teacher.delete('/drvms/matrix-open')).expect(202));
     await db.backup.deleteMany({ where: { drvmId: open } });
   }, 120_000);
+
+  test('lets only those who may use a DRVM log in by SSH, from any of their departments', async () => {
+    for (const [who, access] of Object.entries({ ...PEOPLE, abroad: 'owner' }).filter(
+      ([name]) => name !== 'robot',
+    )) {
+      const user = await site.database.unrestricted.user.findUniqueOrThrow({ where: { name: who } });
+      const refusal = await site.api.app
+        .get(SshLogins)
+        .admit({ userId: user.id, user }, 'matrix', '', new AbortController())
+        .catch((error) => error);
+      // Who is let through learns that this kind of DRVM has no logins.
+      const code =
+        access === 'hidden' ? 'NotFound' : includesAccess(access, 'use') ? 'StateConflict' : 'NotAllowed';
+      expect([who, refusal.code]).toEqual([who, code]);
+    }
+  });
 
   test('lets only those who may use a DRVM forward a port', async () => {
     const refusals = {};

@@ -17,6 +17,7 @@ import { ReconfigureModule } from './drvms/resize/reconfigure.module.js';
 import { SharingModule } from './drvms/sharing/sharing.module.js';
 import { TemplatesModule } from './drvms/templates/templates.module.js';
 import { AuthModule } from './identity/auth/auth.module.js';
+import { DepartmentsModule } from './identity/departments/departments.module.js';
 import { FirstStartModule } from './identity/first-start/first-start.module.js';
 import { GroupsModule } from './identity/groups/groups.module.js';
 import { LinksModule } from './identity/links/links.module.js';
@@ -27,6 +28,8 @@ import { TenantsModule } from './identity/tenants/tenants.module.js';
 import { TokensModule } from './identity/tokens/tokens.module.js';
 import { TotpModule } from './identity/totp/totp.module.js';
 import { UsersModule } from './identity/users/users.module.js';
+import { ApplicationsModule } from './interactive/applications/applications.module.js';
+import { SshModule } from './interactive/ssh/ssh.module.js';
 import { AlertsModule } from './monitoring/alerts/alerts.module.js';
 import { DiagnosisModule } from './monitoring/diagnosis/diagnosis.module.js';
 import { EnergyModule } from './monitoring/energy/energy.module.js';
@@ -102,6 +105,9 @@ export class AppModule {
         ProcessesModule,
         ConsolesModule,
         PortsModule,
+        ApplicationsModule,
+        SshModule,
+        DepartmentsModule,
         FilesModule,
         JobQueueModule,
         BackupsModule,

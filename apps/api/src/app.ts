@@ -1,3 +1,4 @@
+import { mirrorSessionCookie } from './identity/auth/session-cookie.js';
 import { validateInput } from './platform/http/valid-input.js';
 import 'reflect-metadata';
 import cookie from '@fastify/cookie';
@@ -66,6 +67,7 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   sendETags(fastify);
   validateInput(fastify);
   await fastify.register(cookie);
+  if (config.applicationsUrl) mirrorSessionCookie(fastify);
   fastify.setErrorHandler((error, _request, reply) => {
     sendProblem(reply, error, (message, cause) => logger.error(message, cause, 'Problem'));
   });

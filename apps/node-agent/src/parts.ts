@@ -87,6 +87,7 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     privateFolders,
     findGpus: () => findGpus(config.cdiFolders),
     allowsAmx: config.allowsAmx === true,
+    programPath: programBeside,
     onFingerprintChange: hooks.onFingerprintChange,
     log,
   });

@@ -221,6 +221,13 @@ export const AgentMethods = {
     params: z.object({ drvmId: z.string() }),
     result: z.object({ wasFound: z.boolean() }),
   },
+  /** For a new DRVM that stays stopped: stores its spec and creates its folder in the storage pool, without a container. */
+  'drvm.provision': { params: ContainerSpec, result: z.object({}) },
+  /** A `file.…` method of ContainerMethods on the folder of a stopped DRVM. Any node of its storage pool serves it. */
+  'pool.callFiles': {
+    params: z.object({ drvmId: z.string(), dvos: z.string(), method: z.string(), params: z.unknown() }),
+    result: z.unknown(),
+  },
   /** The burn-in check of CPU, memory, disk and clock: seconds, and harmless beside running containers. */
   'node.check': { params: z.object({}), result: NodeCheck },
   /** The checks of `drvs doctor` that only the node can make. One that does not apply is left out. */

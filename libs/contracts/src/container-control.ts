@@ -10,6 +10,7 @@ import { ResourceAmounts, WireGuardKey } from './resources.js';
 import { MAX_SITE_FOLDERS, SiteFolder } from './site-folder.js';
 import { ExtentStatus, StorageSpec, StorageStatus, StorageVersion } from './storage.js';
 import { ResumeRefusal, SuspendMethods } from './suspension.js';
+import { StreamMethods } from './task-streams.js';
 import { Tuning } from './tuning.js';
 import { SHARE_ACCESS } from './views/enumerations.js';
 
@@ -316,6 +317,10 @@ export const OpenConsole = z.object({
   columns: TerminalSide.default(80),
   /** Whether what is typed is shown, and lines end as on a screen: not where a program types and reads. */
   echo: z.boolean().default(true),
+  login: z
+    .boolean()
+    .optional()
+    .describe("In a linux DRVM: the shell joins the person's login task, so tmux and nohup outlive it"),
 });
 export type OpenConsole = z.infer<typeof OpenConsole>;
 
@@ -560,6 +565,10 @@ export const ContainerMethods = {
       path: z.string(),
       offset: z.number().default(0),
       truncate: z.boolean().default(false),
+      /** In a storage pool: the size of the file afterwards. */
+      size: z.int().min(0).optional(),
+      /** In a storage pool: a file that was removed meanwhile does not come back with a hole. */
+      mustExist: z.boolean().optional(),
       parents: z.boolean().default(false),
       mode: z.int().default(0o644),
     }),
@@ -590,9 +599,11 @@ export const ContainerMethods = {
     result: z.object({ isAwaited: z.boolean() }),
   },
   ...PortMethods,
+  ...StreamMethods,
   ...JobMethods,
   ...FileTreeMethods,
-  'file.stat': { params: z.object({ path: z.string() }), result: FileStat },
+  /** `ofLink`, in a storage pool: a link is not followed. */
+  'file.stat': { params: z.object({ path: z.string(), ofLink: z.boolean().optional() }), result: FileStat },
   'file.list': { params: z.object({ path: z.string() }), result: z.array(FileStat) },
   'file.makeDirectory': {
     params: z.object({ path: z.string(), parents: z.boolean().default(false) }),

@@ -58,6 +58,8 @@ export interface DvosCapabilities {
   readonly runHistory: boolean;
   /** It has a queue that takes Slurm's scripts. */
   readonly slurmJobs?: boolean;
+  /** People reach it with SSH and web applications. */
+  readonly logins?: boolean;
   /**
    * Its programs run on the host's kernel. They are commands in a PATH, scripts or executables; a department needs permission
    * for the kind; and its nodes need the trait `dvos:KIND` and one architecture.
@@ -76,6 +78,7 @@ export interface DvosCapabilities {
 const WASM_SYSTEM = {
   nativePrograms: false,
   slurmJobs: false,
+  logins: false,
   pooledFiles: false,
   spreadFiles: false,
   filesRoot: '/',
@@ -155,6 +158,7 @@ export const DVOS_CAPABILITIES = {
     suspension: true,
     portForwarding: true,
     slurmJobs: true,
+    logins: true,
     runHistory: true,
   },
 } as const satisfies Record<string, DvosCapabilities>;
@@ -182,6 +186,7 @@ const FEATURE_NAMES = {
   portForwarding: 'port forwarding',
   suspension: 'suspension',
   slurmJobs: 'Slurm jobs',
+  logins: 'SSH and applications',
 } as const;
 export type DvosFeature = keyof typeof FEATURE_NAMES;
 

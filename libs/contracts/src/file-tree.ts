@@ -70,8 +70,13 @@ export function splitContents(
 export const FileTreeMethods = {
   /** (home) What is below a directory, depth first and sorted by name. Links are not followed. */
   'file.readTree': {
-    params: z.object({ path: z.string(), after: RelativePath.nullable().default(null) }),
-    result: TreePage,
+    params: z.object({
+      path: z.string(),
+      after: RelativePath.nullable().default(null),
+      changedAfterMs: z.number().optional(),
+    }),
+    /** `changed`, in a storage pool: the files with a later inode change time, which no guest can set. */
+    result: TreePage.extend({ changed: z.array(RelativePath).optional() }),
   },
   /** (home) Creates or replaces entries below a directory, never through a link. Idempotent. */
   'file.writeTree': { params: TreeBatch.extend({ path: z.string() }), result: z.object({}) },

@@ -1,5 +1,6 @@
 export * from './agent-channel.js';
 export * from './api-trust.js';
+export * from './applications.js';
 export * from './attachment.js';
 export * from './audit-archive.js';
 export * from './backups.js';
@@ -28,5 +29,6 @@ export * from './rpc.js';
 export * from './site-folder.js';
 export * from './storage.js';
 export * from './suspension.js';
+export * from './task-streams.js';
 export * from './tuning.js';
 export * from './views/index.js';

@@ -1,5 +1,7 @@
 /** The `linux` DVOS: its part of a container's spec, and the privileged requests that its supervisor sends to the agent. */
+
 import { z } from 'zod';
+import { ApplicationName } from './applications.js';
 
 /** Each DRVM has this many host uids and gids, mapped to 0 and up in its tasks. */
 export const LINUX_UIDS_PER_DRVM = 65_536;
@@ -110,6 +112,8 @@ export const LinuxServices = {
   'task.start': { params: TaskIdentity, result: z.object({ environment: z.array(z.string()).optional() }) },
   /** Kills what is left of a task, and removes its container, cgroup, link and folders. Returns its last usage. */
   'task.remove': { params: z.object({ pid: Pid }), result: TaskUsage.nullable() },
+  /** Installs it in the storage pool for all DRVMs, unless it is there. */
+  'application.install': { params: z.object({ name: ApplicationName }), result: Done },
   'task.usage': { params: z.object({}), result: z.array(TaskUsage) },
 } as const;
 export type LinuxService = keyof typeof LinuxServices;

@@ -57,3 +57,5 @@ int remote_shell_main(char **arguments);
 int query_main(const char *name, char **arguments);
 int slurm_main(const char *name, char **arguments);
 int actions_main(char **words);
+int login_server_main(void);
+int login_client_main(char **variables);

@@ -70,7 +70,7 @@ export function resultTests() {
     await keepScreenshot(page, 'editor-light-en');
     await dialog.getByRole('button', { name: 'Discard my changes and reload' }).click();
     await dialog.getByRole('alert').waitFor({ state: 'detached' });
-    expect(await dialog.getByRole('textbox').inputValue()).toBe('theirs\n');
+    expect(await dialog.locator('.cm-line').allTextContents()).toEqual(['theirs', '']);
     await dialog.getByRole('textbox').fill('theirs\nmine\n');
     await dialog.getByRole('button', { name: 'Save' }).click();
     await dialog.getByText('Saved', { exact: true }).waitFor();

@@ -1,13 +1,15 @@
 /** A course's end is the lease of each of its DRVMs. The lease loop stops them, and deletes them after the keep period. */
 
+import { capabilitiesOf } from '@drvs/contracts';
 import { marksBehind } from '../drvms/placement/lease-machine.js';
 import { keepAndIdleColumns, LeaseTerms } from '../drvms/placement/lease-request.js';
 import { leaseRepository } from '../drvms/state/lease.repository.js';
 import type { Transaction } from '../platform/database/database.js';
 import type { CourseRow } from './course.repository.js';
 
-/** Unless the template has an idle action: a DRVM that nobody uses must leave room for the others. */
-const DEFAULT_IDLE = { idleAction: 'stop', idleAfterSeconds: 3_600 } as const;
+/** Unless the template has an idle action: a DRVM that nobody uses must leave room for the others. Only one in a storage pool takes hand-outs while it is suspended. */
+const defaultIdle = ({ dvos }: { dvos?: string }) =>
+  ({ idleAction: capabilitiesOf(dvos).pooledFiles ? 'suspend' : 'stop', idleAfterSeconds: 3_600 }) as const;
 
 const warningsPassed = (endsAt: Date): number | null => marksBehind((endsAt.getTime() - Date.now()) / 1000);
 
@@ -21,7 +23,7 @@ export async function addLeases(
   if (endsAt === null || drvmIds.length === 0) return;
   const terms = LeaseTerms.parse((request as { lease?: unknown }).lease ?? {});
   const columns = {
-    ...keepAndIdleColumns({ ...(terms.idleAction ? terms : DEFAULT_IDLE), keepSeconds }),
+    ...keepAndIdleColumns({ ...(terms.idleAction ? terms : defaultIdle(request as object)), keepSeconds }),
     startsAt: new Date(Math.min(Date.now(), endsAt.getTime() - 1)),
     endsAt,
     warnedSeconds: warningsPassed(endsAt),

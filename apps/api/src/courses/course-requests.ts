@@ -1,9 +1,10 @@
-import { MAX_HAND_OUT_FILES, RelativePath } from '@drvs/contracts';
+import { MAX_HAND_OUT_FILES, RelativePath, StaffRole } from '@drvs/contracts';
 import { z } from 'zod';
 import { Path } from '../drvms/files/file-requests.js';
 import { LeaseExtension, LeaseTerms } from '../drvms/placement/lease-request.js';
 import { NewLink } from '../identity/links/links.service.js';
 import { Name } from '../identity/tenants/tenants.service.js';
+import { RosterColumns } from '../identity/users/roster-table.js';
 import { PageQuery } from '../platform/http/paging.js';
 import { TableFile } from '../platform/http/table-file.js';
 
@@ -23,6 +24,7 @@ export type CourseQuery = z.infer<typeof CourseQuery>;
 
 export const CourseSync = z.strictObject({
   file: TableFile,
+  columns: RosterColumns.optional(),
   invite: z
     .enum(['links', 'mail', 'none'])
     .default('links')
@@ -85,3 +87,19 @@ export const NewHandOut = z.strictObject({
     .min(1)
     .max(MAX_HAND_OUT_FILES),
 });
+
+export const StaffChoice = z.strictObject({ role: StaffRole });
+
+export const Due = z.strictObject({ dueAt: z.iso.datetime({ offset: true }) });
+
+export const NewAssignment = z.strictObject({
+  name: Name,
+  path: Path.describe('The folder of each DRVM that is copied at the deadline'),
+  ...Due.shape,
+});
+export type NewAssignment = z.infer<typeof NewAssignment>;
+
+export const AssignmentExtension = Due.extend({
+  user: z.string().max(100).optional().describe('Only for this person and their team'),
+});
+export type AssignmentExtension = z.infer<typeof AssignmentExtension>;

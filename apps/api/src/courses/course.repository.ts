@@ -1,4 +1,11 @@
-import { type CollectionView, type CourseMemberView, type CourseView, DrvsError, msg } from '@drvs/contracts';
+import {
+  type CollectionView,
+  type CourseMemberView,
+  type CourseView,
+  DrvsError,
+  msg,
+  StaffRole,
+} from '@drvs/contracts';
 import type { Prisma } from '../gen/client.js';
 import type { Transaction } from '../platform/database/database.js';
 import { byReference } from '../platform/http/reference.js';
@@ -14,6 +21,7 @@ export interface Seat {
   team: string | null;
   drvmName: string;
   drvmId: string | null;
+  removedUserId?: string | null;
 }
 
 export interface Member extends Omit<CourseMemberView, 'invitationExpiresAt'> {
@@ -55,15 +63,18 @@ export const hasEnded = ({ name }: Pick<CourseRow, 'name'>): DrvsError =>
     hint: msg`Extend it first: \`drvs course extend ${name} --by 7d\`.`,
   });
 
-export function membersOf(tx: Transaction, courseId: string): Promise<Member[]> {
+/** @param withStaff they have no seat */
+export function membersOf(tx: Transaction, courseId: string, withStaff = false): Promise<Member[]> {
   return tx.$queryRaw<Member[]>`
     SELECT u.id::text AS "userId", u.name AS "user", u.display_name AS "displayName", u.email,
       s.id::text AS "seatId", s.team, s.collection, d.name AS drvm, d.id::text AS "drvmId", d.state::text AS "drvmState",
       NOT u.disabled AND coalesce(u.expires_at > now(), true) AS "isActive",
-      CASE WHEN u.password_hash <> '' OR u.oidc_subject IS NOT NULL THEN 'accepted'
+      CASE WHEN u.password_hash <> '' OR u.oidc_subject IS NOT NULL OR u.account_id IS NOT NULL THEN 'accepted'
         WHEN l.expires_at IS NULL THEN 'none' WHEN l.expires_at > now() THEN 'pending' ELSE 'expired' END AS invitation,
       l.expires_at AS "invitationExpiresAt"
-    FROM course_member m JOIN app_user u ON u.id = m.user_id JOIN course_seat s ON s.id = m.seat_id
+    FROM (SELECT course_id, user_id, seat_id FROM course_member
+        UNION ALL SELECT course_id, user_id, NULL FROM course_staff WHERE ${withStaff}) m
+      JOIN app_user u ON u.id = m.user_id LEFT JOIN course_seat s ON s.id = m.seat_id
       LEFT JOIN drvm d ON d.id = s.drvm_id
       LEFT JOIN LATERAL (SELECT max(expires_at) AS expires_at FROM account_link
         WHERE user_id = u.id AND used_at IS NULL AND revoked_at IS NULL) l ON true
@@ -75,7 +86,7 @@ export async function courseViewOf(tx: Transaction, row: CourseRow): Promise<Cou
   const [counts] = await tx.$queryRaw<Pick<CourseView, 'people' | 'accepted' | 'drvms' | 'running'>[]>`
     SELECT * FROM (
       SELECT count(*)::int AS people,
-        count(*) FILTER (WHERE u.password_hash <> '' OR u.oidc_subject IS NOT NULL)::int AS accepted
+        count(*) FILTER (WHERE u.password_hash <> '' OR u.oidc_subject IS NOT NULL OR u.account_id IS NOT NULL)::int AS accepted
       FROM course_member m JOIN app_user u ON u.id = m.user_id WHERE m.course_id = ${id}::uuid
     ) members, (
       SELECT count(*)::int AS drvms, count(*) FILTER (WHERE d.state IN ('running', 'degraded'))::int AS running
@@ -98,7 +109,7 @@ export async function courseViewOf(tx: Transaction, row: CourseRow): Promise<Cou
   };
 }
 
-/** The writes to the tables `course`, `course_seat` and `course_member`. The caller owns the transaction. */
+/** The writes to the tables `course`, `course_seat`, `course_member` and `course_staff`. The caller owns the transaction. */
 export const courseRepository = {
   create: (tx: Transaction, data: Prisma.CourseUncheckedCreateInput): Promise<CourseRow> =>
     tx.course.create({ data, include: WITH_NAMES }),
@@ -125,6 +136,22 @@ export const courseRepository = {
   ): Promise<unknown> => tx.$executeRaw`
     UPDATE course_seat SET collection = each.value
     FROM jsonb_each(${JSON.stringify(Object.fromEntries(bySeat))}::jsonb) AS each WHERE id = each.key::uuid`,
+
+  putStaff: (tx: Transaction, courseId: string, userId: string, role: StaffRole): Promise<unknown> =>
+    tx.courseStaff.upsert({
+      where: { courseId_userId: { courseId, userId } },
+      create: { courseId, userId, role },
+      update: { role },
+    }),
+
+  async removePerson(tx: Transaction, courseId: string, userId: string): Promise<void> {
+    await tx.courseSeat.updateMany({
+      where: { courseId, team: null, members: { some: { userId } } },
+      data: { removedUserId: userId },
+    });
+    await tx.courseStaff.deleteMany({ where: { courseId, userId } });
+    await tx.courseMember.deleteMany({ where: { courseId, userId } });
+  },
 
   putMembers: (
     tx: Transaction,

@@ -4,19 +4,23 @@ import { ProcessesModule } from '../drvms/processes/processes.module.js';
 import { TemplatesModule } from '../drvms/templates/templates.module.js';
 import { LinksModule } from '../identity/links/links.module.js';
 import { OperationsModule } from '../operations/operations.module.js';
+import { AssignmentsService } from './assignments.service.js';
 import { CollectionService } from './collection.service.js';
 import { CourseFilesController } from './course-files.controller.js';
+import { CoursePeopleService } from './course-people.service.js';
 import { CoursesController } from './courses.controller.js';
 import { CoursesService } from './courses.service.js';
+import { DeadlineLoop } from './deadline-loop.js';
 import { DrvmVisits } from './drvm-visits.js';
 import { EnrolmentService } from './enrolment.service.js';
 import { HandOutLoop } from './hand-out-loop.js';
 import { HandOutsService } from './hand-outs.service.js';
 import { OpenExecutor } from './open-executor.js';
+import { TeachingController } from './teaching.controller.js';
 
 @Module({
   imports: [DrvmsModule, LinksModule, OperationsModule, ProcessesModule, TemplatesModule],
-  controllers: [CoursesController, CourseFilesController],
+  controllers: [CoursesController, CourseFilesController, TeachingController],
   providers: [
     CoursesService,
     EnrolmentService,
@@ -25,7 +29,10 @@ import { OpenExecutor } from './open-executor.js';
     CollectionService,
     DrvmVisits,
     OpenExecutor,
+    AssignmentsService,
+    CoursePeopleService,
+    DeadlineLoop,
   ],
-  exports: [CoursesService, EnrolmentService, HandOutsService],
+  exports: [AssignmentsService, CoursePeopleService, CoursesService, EnrolmentService, HandOutsService],
 })
 export class CoursesModule {}

@@ -13,7 +13,7 @@ import { credentialRepository } from '../identity/auth/credential.repository.js'
 import { LinksService, type NewLink } from '../identity/links/links.service.js';
 import { findTenant } from '../identity/tenants/tenants.service.js';
 import type { Actor } from '../platform/access/actor.js';
-import { requirePermission } from '../platform/access/permissions.js';
+import { type Permission, requirePermission } from '../platform/access/permissions.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { requireGeneration } from '../platform/http/etag.js';
@@ -43,7 +43,7 @@ export class CoursesService {
   ) {}
 
   async list(actor: Actor, query: CourseQuery): Promise<Page<CourseView>> {
-    requirePermission(actor, 'course:read');
+    await this.#requireRoleOrStaff(actor, 'course:read');
     const page = keyset(query, 'id', 'asc', z.uuid());
     const rows = await this.database.as(actor, async (tx) => {
       const tenantId = query.tenant === undefined ? undefined : (await findTenant(tx, query.tenant)).id;
@@ -55,9 +55,27 @@ export class CoursesService {
     return { items: views, nextCursor };
   }
 
-  async find(actor: Actor, reference: string, need: 'read' | 'write'): Promise<CourseRow> {
-    requirePermission(actor, `course:${need}`);
-    return this.database.as(actor, (tx) => findCourse(tx, reference));
+  /** @param need an assistant may `read` and `collect`, a teacher also `teach`, and an administrator also `write` */
+  async find(
+    actor: Actor,
+    reference: string,
+    need: 'read' | 'collect' | 'teach' | 'write',
+  ): Promise<CourseRow> {
+    const permission = need === 'read' ? 'course:read' : 'course:write';
+    const roles = await this.#requireRoleOrStaff(actor, permission);
+    const course = await this.database.as(actor, (tx) => findCourse(tx, reference));
+    const role = roles.get(course.id);
+    if (role === undefined || need === 'write' || (need === 'teach' && role !== 'teacher'))
+      requirePermission(actor, permission);
+    return course;
+  }
+
+  /** @returns a member's roles, by course */
+  async #requireRoleOrStaff(actor: Actor, permission: Permission): Promise<Map<string, string>> {
+    const rows =
+      actor.role === 'member' ? await this.database.as(actor, (tx) => tx.courseStaff.findMany()) : [];
+    if (rows.length === 0) requirePermission(actor, permission);
+    return new Map(rows.map(({ courseId, role }) => [courseId, role]));
   }
 
   async show(actor: Actor, reference: string): Promise<CourseView> {
@@ -109,8 +127,9 @@ export class CoursesService {
     return this.database.system(async (tx) => {
       // Nobody leaves the department or sets a password between the check and the link.
       await tx.$executeRaw`SELECT FROM app_user
-        WHERE id IN (SELECT user_id FROM course_member WHERE course_id = ${id}::uuid) AND password_hash = '' ORDER BY id FOR SHARE`;
-      const invited = choose(await membersOf(tx, id)).filter(
+        WHERE id IN (SELECT user_id FROM course_member WHERE course_id = ${id}::uuid
+          UNION SELECT user_id FROM course_staff WHERE course_id = ${id}::uuid) AND password_hash = '' ORDER BY id FOR SHARE`;
+      const invited = choose(await membersOf(tx, id, true)).filter(
         ({ invitation, isActive, userId }) =>
           invitation !== 'accepted' && isActive && userId !== actor.userId,
       );
@@ -119,7 +138,12 @@ export class CoursesService {
       if (replaced.length > 0)
         await credentialRepository.revokeLinksOf(tx, ...replaced.map(({ userId }) => userId));
       const users = invited.map((member) => ({ ...member, id: member.userId, name: member.user, tenantId }));
-      const links = await this.links.issueAll(tx, users, { purpose: 'invitation', ...how }, portalUrl);
+      const links = await this.links.issueAll(
+        tx,
+        users,
+        { purpose: 'invitation', ...how, course: name },
+        portalUrl,
+      );
       await this.audit.append(tx, actor, 'course.invite', `course/${name}`, tenantId, {
         users: users.map((user) => user.name),
         mail: how.mail,

@@ -1,6 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ContainerMethod, DrvsError, type ErrorBody, type FileStat, msg } from '@drvs/contracts';
+import {
+  type ContainerMethod,
+  capabilitiesOf,
+  DrvsError,
+  type ErrorBody,
+  type FileStat,
+  msg,
+} from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult, Reply } from '../cluster/agents/agent-link.js';
@@ -8,6 +15,7 @@ import { nodeState } from '../cluster/nodes/node-view.js';
 import { requireNothingUnderWay } from '../drvms/containers/change-records.js';
 import { refuseUnfinishedRestore } from '../drvms/lifecycle/start-request.js';
 import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
+import { PoolFiles } from '../drvms/processes/pool-files.js';
 import { PrimaryService } from '../drvms/processes/primary.service.js';
 import { type DrvmRow, findDrvm } from '../drvms/state/drvm-view.js';
 import type { Prisma } from '../gen/client.js';
@@ -61,15 +69,18 @@ export class DrvmVisits {
     private readonly session: LedgerSession,
     private readonly operations: OperationsService,
     private readonly primary: PrimaryService,
+    private readonly poolFiles: PoolFiles,
   ) {}
 
-  /** A stopped DRVM is opened for the length of the work; see `OpenExecutor`. @throws DrvsError if it cannot be reached */
+  /** Without a storage pool, a stopped DRVM is opened for the length of the work; see `OpenExecutor`. @throws DrvsError if it cannot be reached */
   async visit(
     drvmId: string,
     signal: AbortSignal,
     work: (call: Call, drvm: DrvmRow) => Promise<void>,
     access: Access = 'read',
   ): Promise<void> {
+    signal.throwIfAborted();
+    if (await this.#visitPool(drvmId, signal, work, access)) return;
     const lock = `visit/${randomUUID()}`;
     let operationId: string | undefined;
     const visit = async (held: AbortSignal): Promise<void> => {
@@ -85,10 +96,33 @@ export class DrvmVisits {
         drvm,
       );
     };
-    signal.throwIfAborted();
     if (!(await this.session.alone(lock, visit, signal)))
       throw new DrvsError('Timeout', 'the database did not grant a lock', { hint: 'Try again in a moment.' });
     if (operationId !== undefined) await this.operations.wait(SYSTEM, operationId, MAX_WAIT_MS, signal);
+  }
+
+  /** Reading waits for no start, stop or move. Writing to a running DRVM is left to its primary, which knows its tasks' moves. */
+  async #visitPool(
+    drvmId: string,
+    signal: AbortSignal,
+    work: (call: Call, drvm: DrvmRow) => Promise<void>,
+    access: Access,
+  ): Promise<boolean> {
+    const { unrestricted } = this.database;
+    let drvm = await findDrvm(unrestricted, drvmId);
+    if (!capabilitiesOf(drvm.dvos).pooledFiles) return false;
+    const underWay = () =>
+      unrestricted.operation.findFirst({ where: { drvmId, state: { in: ['queued', 'running'] } } });
+    const operation = await underWay();
+    if (operation && (access === 'write' || ['drvm.create', 'drvm.restore'].includes(operation.kind))) {
+      await this.operations.wait(SYSTEM, operation.id, MAX_WAIT_MS, signal);
+      if (await underWay()) return false;
+      drvm = await findDrvm(unrestricted, drvmId);
+    }
+    const call =
+      access === 'write' && drvm.wantedState === 'running' ? null : await this.poolFiles.open(drvm);
+    if (call) await work((method, params, body) => call(method, params, { body, signal }), drvm);
+    return call !== null;
   }
 
   /** A DRVM that runs after the end of its lease is about to be stopped, which would cut the visit off. */

@@ -18,7 +18,7 @@ import { createGroup, joinGroup } from '../identity/groups/groups.service.js';
 import { LinksService } from '../identity/links/links.service.js';
 import { findTenant } from '../identity/tenants/tenants.service.js';
 import { readRoster } from '../identity/users/roster-file.js';
-import { matchRoster } from '../identity/users/roster-match.js';
+import { matchWithGuests } from '../identity/users/roster-match.js';
 import type { Actor } from '../platform/access/actor.js';
 import { requirePermission } from '../platform/access/permissions.js';
 import { AuditService } from '../platform/audit/audit.service.js';
@@ -38,7 +38,7 @@ import { type CourseSync, MAX_COURSE_PEOPLE, type NewCourse } from './course-req
 import { type CourseTerms, drvmRequestOf, requireSameTerms, termsOf } from './course-terms.js';
 import { CoursesService } from './courses.service.js';
 import { handOutRepository } from './hand-out.repository.js';
-import { roomFor } from './room.js';
+import { countAtOnce, roomFor } from './room.js';
 import {
   type CourseState,
   type PlannedRow,
@@ -64,7 +64,7 @@ export class EnrolmentService {
   /** For a course that exists with the same terms, this is `sync`. */
   async create(actor: Actor, input: NewCourse, origin: string): Promise<CourseImportView> {
     requirePermission(actor, 'course:write');
-    const template = await this.templates.show(actor, input.template);
+    const template = await this.templates.show(actor, input.template, input.tenant);
     const asked = tenantAsked(actor, { tenant: input.tenant ?? template.tenant ?? undefined });
     const { id: tenantId } = await this.database.as(actor, (tx) => findTenant(tx, asked));
     return this.#import(actor, { tenantId, name: input.name }, input, origin, (course) =>
@@ -83,7 +83,7 @@ export class EnrolmentService {
   async #import(
     actor: Actor,
     { tenantId, name }: Pick<CourseRow, 'tenantId' | 'name'>,
-    { file, invite, language, dryRun }: CourseSync,
+    { file, columns, invite, language, dryRun }: CourseSync,
     origin: string,
     termsFor: (course: CourseRow | null) => CourseTerms,
   ): Promise<CourseImportView> {
@@ -96,12 +96,12 @@ export class EnrolmentService {
         include: WITH_NAMES,
       });
       const terms = termsFor(course);
-      const plan = await this.#plan(actor, course, terms, file);
+      const plan = await this.#plan(actor, course, terms, { file, columns });
       let invitations: CourseImportView['invitations'] = { items: [], csv: null };
-      if (!dryRun && plan.seats.length > 0) {
+      if (!dryRun && plan.rows.some(({ place, post }) => place ?? post)) {
         course = await this.#enrol(actor, course, terms, plan);
         await this.#createDrvms(actor, course, plan);
-        const listed = new Set(plan.rows.map(({ place }) => place?.userId));
+        const listed = new Set(plan.rows.map(({ place, post }) => (place ?? post)?.userId));
         if (invite !== 'none') {
           invitations = await this.courses.inviteMembers(
             actor,
@@ -119,6 +119,8 @@ export class EnrolmentService {
         rows: plan.rows.map((row) => rowViewOf(row, dryRun)),
         absent: plan.absent,
         ...noticeFields(plan.notices),
+        headers: plan.headers,
+        atOnce: await countAtOnce(unrestricted, terms, course?.id, plan.seats.length),
         each: { cpu, memoryMiB, diskGiB },
         endsAt: terms.endsAt?.toISOString() ?? null,
         invitations,
@@ -127,11 +129,21 @@ export class EnrolmentService {
     return dryRun ? work() : this.courses.exclusively({ tenantId, name }, work);
   }
 
-  async #plan(actor: Actor, course: CourseRow | null, terms: CourseTerms, file: string): Promise<RosterPlan> {
+  async #plan(
+    actor: Actor,
+    course: CourseRow | null,
+    terms: CourseTerms,
+    { file, columns }: Pick<CourseSync, 'file' | 'columns'>,
+  ): Promise<RosterPlan & { headers: string[] }> {
     const { unrestricted: tx } = this.database;
     requireNotOver(terms);
     if (!course?.groupId) await requireFreeGroupName(tx, terms);
-    const roster = await readRoster(file, { hasTeams: terms.perTeam, maxRows: MAX_COURSE_PEOPLE });
+    const roster = await readRoster(file, {
+      hasTeams: terms.perTeam,
+      hasStaff: true,
+      columns,
+      maxRows: MAX_COURSE_PEOPLE,
+    });
     if (terms.perTeam && roster.entries.every(({ team }) => team === null)) {
       throw new DrvsError(
         'InvalidInput',
@@ -139,16 +151,21 @@ export class EnrolmentService {
         {
           field: 'file',
           hint: 'Add a column `team` or `group`.',
+          details: { headers: roster.headers },
         },
       );
     }
     const [entries, state, reserve] = await Promise.all([
-      matchRoster(tx, terms.tenantId, roster.entries),
+      matchWithGuests(tx, terms.tenantId, roster.entries),
       stateOf(tx, course, terms),
       roomFor(tx, actor, terms.tenantId, drvmRequestOf(terms)),
     ]);
     const plan = planRoster(state, entries, reserve);
-    return { ...plan, notices: [...roster.notices, ...plan.notices, ...(terms.endsAt ? [] : [NO_END])] };
+    return {
+      ...plan,
+      headers: roster.headers,
+      notices: [...roster.notices, ...plan.notices, ...(terms.endsAt ? [] : [NO_END])],
+    };
   }
 
   async #enrol(
@@ -160,7 +177,8 @@ export class EnrolmentService {
     const { tenantId, name } = terms;
     const placed = plan.rows.flatMap(({ entry, place }) => (place ? [{ entry, ...place }] : []));
     const joining = placed.filter(({ isJoining }) => isJoining);
-    const users = placed
+    const staff = plan.rows.flatMap(({ entry, post }) => (post?.isNew ? [{ entry, ...post }] : []));
+    const users = [...placed, ...staff]
       .filter(({ entry }) => entry.userId === null)
       .map(({ entry, userId }) => ({
         id: userId,
@@ -176,6 +194,7 @@ export class EnrolmentService {
         ? await courseRepository.revise(tx, before.id, { groupId })
         : await courseRepository.create(tx, { ...terms, request, groupId });
       await userRepository.createInvited(tx, tenantId, users);
+      for (const { userId, role } of staff) await courseRepository.putStaff(tx, course.id, userId, role);
       await joinGroup(
         tx,
         groupId,
@@ -209,6 +228,7 @@ export class EnrolmentService {
         `course/${name}`,
         tenantId,
         {
+          ...(staff.length > 0 && { staff: staff.map(({ entry, role }) => `${entry.name} (${role})`) }),
           joined: joining.map(({ entry }) => entry.name),
           created: users.map((user) => (user.role === 'member' ? user.name : `${user.name} (${user.role})`)),
         },
@@ -275,7 +295,8 @@ async function stateOf(
     WHERE d.tenant_id = ${tenantId}::uuid AND starts_with(d.name, ${`${name}-`})`;
   if (course === null) return { name, drvms, seats: [], members: [] };
   const seats = await tx.courseSeat.findMany({ where: { courseId: course.id } });
-  return { name, drvms, seats, members: await membersOf(tx, course.id) };
+  const staff = await tx.courseStaff.findMany({ where: { courseId: course.id } });
+  return { name, drvms, seats, staff, members: await membersOf(tx, course.id) };
 }
 
 /** Joining a group that exists would give the course's people its shares. */
@@ -291,9 +312,9 @@ async function requireFreeGroupName(tx: Transaction, { tenantId, name }: CourseT
   );
 }
 
-function rowViewOf({ entry, place }: PlannedRow, isDryRun: boolean): CourseRowView {
+function rowViewOf({ entry, place, post }: PlannedRow, isDryRun: boolean): CourseRowView {
   const { line, name, displayName, email, role, team, userId, fault } = entry;
-  const isAdded = place !== null && (place.isJoining || place.seat.step !== 'none');
+  const isAdded = place === null ? post?.isNew : place.isJoining || place.seat.step !== 'none';
   const added = isDryRun ? 'new' : 'added';
   return {
     line,
@@ -302,10 +323,12 @@ function rowViewOf({ entry, place }: PlannedRow, isDryRun: boolean): CourseRowVi
     email,
     role,
     team: place?.seat.team ?? team,
-    drvm: fault ? null : place!.seat.drvmName,
+    drvm: fault ? null : (place?.seat.drvmName ?? null),
     outcome: fault ? 'refused' : isAdded ? added : 'exists',
-    isNewUser: place !== null && userId === null,
-    isNewDrvm: !fault && place!.seat.step === 'create',
+    staff: post?.role,
+    account: entry.account,
+    isNewUser: Boolean(place ?? post) && userId === null,
+    isNewDrvm: !fault && place?.seat.step === 'create',
     column: fault?.column ?? null,
     error: fault && errorSummary(fault.error),
   };

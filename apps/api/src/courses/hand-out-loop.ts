@@ -1,5 +1,7 @@
 import { DrvsError, type ErrorCode } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
+import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
+import type { DrvmRow } from '../drvms/state/drvm-view.js';
 import type { HandOut } from '../gen/client.js';
 import { Database } from '../platform/database/database.js';
 import { errorSummary } from '../platform/http/error-summary.js';
@@ -56,13 +58,13 @@ export class HandOutLoop extends RecurringService {
   async #deliver(drvmId: string, filesOf: Files, signal: AbortSignal): Promise<void> {
     const { unrestricted } = this.database;
     const pending = { drvmId, state: 'pending' };
-    const deliver = async (call: Call): Promise<void> => {
+    const deliver = async (call: Call, drvm: DrvmRow): Promise<void> => {
       const handOuts = await unrestricted.handOut.findMany({
         where: { deliveries: { some: pending } },
         orderBy: { number: 'asc' },
       });
       for (const handOut of handOuts) {
-        const outcome = await putAll(call, await filesOf(handOut), handOut.replace, signal);
+        const outcome = await putAll(call, drvm, await filesOf(handOut), handOut.replace, signal);
         await handOutRepository.reviseDeliveries(unrestricted, { drvmId, handOutId: handOut.id }, outcome);
       }
     };
@@ -95,14 +97,27 @@ export class HandOutLoop extends RecurringService {
   }
 }
 
-async function putAll(call: Call, files: readonly HandedOutFile[], replace: boolean, signal: AbortSignal) {
+async function putAll(
+  call: Call,
+  drvm: DrvmRow,
+  files: readonly HandedOutFile[],
+  replace: boolean,
+  signal: AbortSignal,
+) {
   const changed: string[] = [];
+  let isWaiting = false;
+  // A suspended program can only continue with the files that it has open.
+  const beforeReplacing = (): void => {
+    isWaiting = drvm.suspendedAt !== null;
+    refuseSuspended(drvm);
+  };
   try {
-    for (const file of files) if (await putFile(call, file, replace)) changed.push(file.path);
+    for (const file of files)
+      if (await putFile(call, file, replace, beforeReplacing)) changed.push(file.path);
     return { state: 'delivered', changed: changed.sort() };
   } catch (thrown) {
     const error = DrvsError.from(thrown);
-    if (signal.aborted || TRANSIENT.has(error.code)) throw error;
+    if (signal.aborted || isWaiting || TRANSIENT.has(error.code)) throw error;
     return { state: 'failed', changed: changed.sort(), error: errorSummary(error) };
   }
 }

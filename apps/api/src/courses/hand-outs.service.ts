@@ -45,7 +45,7 @@ export class HandOutsService {
 
   /** @param read called once the actor is known to administer the course */
   async create(actor: Actor, reference: string, read: () => Promise<HandOutRequest>): Promise<HandOutView> {
-    const course = await this.courses.find(actor, reference, 'write');
+    const course = await this.courses.find(actor, reference, 'teach');
     requireNotOver(course);
     const { path, replace, files: given } = await read();
     requireDistinctPaths(given.map((file) => file.path));
@@ -84,7 +84,7 @@ export class HandOutsService {
 
   /** Queues the deliveries that failed, and ends the pause of those that wait. */
   async retry(actor: Actor, reference: string, id: string): Promise<HandOutView> {
-    const course = await this.courses.find(actor, reference, 'write');
+    const course = await this.courses.find(actor, reference, 'teach');
     requireNotOver(course);
     await this.#view(course, id);
     await this.database.system(async (tx) => {

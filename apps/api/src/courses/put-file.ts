@@ -18,9 +18,15 @@ export interface HandedOutFile extends Version {
 
 /**
  * Writes a file unless something other than a handed-out version is in its place. With `replace`, that is renamed first.
+ * @param beforeReplacing may refuse that a file is replaced
  * @returns whether there was such a changed file
  */
-export async function putFile(call: Call, file: HandedOutFile, replace: boolean): Promise<boolean> {
+export async function putFile(
+  call: Call,
+  file: HandedOutFile,
+  replace: boolean,
+  beforeReplacing = (): void => {},
+): Promise<boolean> {
   const { path } = file;
   const found = await statOf(call, path);
   const version = found && (await versionOf(call, found, file));
@@ -28,6 +34,7 @@ export async function putFile(call: Call, file: HandedOutFile, replace: boolean)
   let isChanged = found !== null && version === undefined;
   if (isChanged && !replace) return true;
 
+  if (found !== null) beforeReplacing();
   const draft = posix.join(posix.dirname(path), `.${randomUUID()}.part`);
   const discard = () => call('file.remove', { path: draft });
   try {

@@ -10,6 +10,7 @@ import type { Actor } from '../platform/access/actor.js';
 import { seesWholeCluster } from '../platform/access/permissions.js';
 import type { Transaction } from '../platform/database/database.js';
 import { sumAmounts } from '../platform/resources/amounts.js';
+import { type CourseTerms, drvmRequestOf } from './course-terms.js';
 
 /**
  * Counts DRVMs of one size against the department's quota and the nodes, without taking anything.
@@ -54,4 +55,47 @@ export async function roomFor(
       throw refusal;
     }
   };
+}
+
+/** How many of a course's DRVMs could run together now: those that do, and what the quota and the nodes have left. */
+export async function countAtOnce(
+  tx: Transaction,
+  terms: CourseTerms,
+  courseId: string | undefined,
+  planned: number,
+): Promise<number> {
+  const request = drvmRequestOf(terms);
+  const placement = placementRequestOf({ ...request, diskGiB: 0, networkMbps: 0 });
+  const quota = quotaOf(await tx.tenant.findUniqueOrThrow({ where: { id: terms.tenantId } }));
+  const used = await usedBy(tx, terms.tenantId);
+  const seats = courseId
+    ? await tx.courseSeat.findMany({
+        where: { courseId },
+        select: { drvm: { select: { isReleased: true } } },
+      })
+    : [];
+  const running = seats.filter(({ drvm }) => drvm?.isReleased === false).length;
+  const byQuota = (['cpuMilli', 'memoryMiB'] as const).map(
+    (name) => ((quota[name] ?? Number.POSITIVE_INFINITY) - used[name]) / placement.total[name],
+  );
+  const limit = Math.min(Math.max(planned, seats.length) - running, ...byQuota.map(Math.floor));
+  const nodes = (await clusterSnapshot(tx, undefined, Date.now(), [], [])).map((node) => ({
+    ...node,
+    free: { ...node.free },
+  }));
+  let more = 0;
+  try {
+    for (; more < limit; more++)
+      for (const { nodeId, amounts, exclusive } of placeNew({}, placement, nodes).slices) {
+        const node = nodes.find(({ id }) => id === nodeId)!;
+        Object.assign(node, {
+          free: takeFrom(node, { dvos: request.dvos }, amounts),
+          slices: node.slices + 1,
+          isExclusive: exclusive,
+        });
+      }
+  } catch (error) {
+    if (!(error instanceof DrvsError)) throw error;
+  }
+  return running + more;
 }

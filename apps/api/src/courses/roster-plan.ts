@@ -1,5 +1,5 @@
 /** What a roster adds to a course, without I/O. A preview shows this plan, and an import carries it out. */
-import { DrvsError, type Localizable, msg } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, StaffRole } from '@drvs/contracts';
 import { suggestName } from '@drvs/input';
 import { MAX_SHARES } from '../drvms/sharing/sharing.service.js';
 import type { RosterMatch } from '../identity/users/roster-match.js';
@@ -13,6 +13,7 @@ export interface CourseState {
   name: string;
   seats: readonly Seat[];
   members: readonly Pick<Member, 'userId' | 'user' | 'seatId'>[];
+  staff?: readonly { userId: string; role: string }[];
   /** The department's DRVMs whose names begin with the course's. */
   drvms: readonly { id: string; name: string; ownerId: string | null; hasSeat: boolean }[];
 }
@@ -26,7 +27,9 @@ export interface PlannedSeat extends Seat {
 
 export interface PlannedRow {
   entry: RosterMatch;
-  /** Null if the row is refused. */
+  /** Of a teacher or an assistant. */
+  post?: { userId: string; role: StaffRole; isNew: boolean };
+  /** Null if the row is refused, and for staff. */
   place: { userId: string; seat: PlannedSeat; isJoining: boolean } | null;
 }
 
@@ -52,17 +55,18 @@ export function planRoster(
   const seatOfUser = new Map(course.members.map(({ userId, seatId }) => [userId, seats.get(seatId)!]));
   const drvms = new Map(course.drvms.map((drvm) => [drvm.name, drvm]));
   const taken = new Set([...drvms.keys(), ...course.seats.map(({ drvmName }) => drvmName)]);
+  const formerSeats = new Map(course.seats.map((seat) => [seat.removedUserId, seat]));
   const planned = new Map<string, PlannedSeat>();
   const notices: Localizable[] = [];
   let people = course.members.length;
 
-  function planSeat(seat: Seat | undefined, { name, team }: RosterMatch): PlannedSeat {
+  function planSeat(seat: Seat | undefined, { name, team, account }: RosterMatch): PlannedSeat {
     if (seat?.drvmId) return { ...seat, step: 'none', userIds: [] };
     const found = seat && drvms.get(seat.drvmName);
     if (seat && found && !found.hasSeat && seatOfUser.get(found.ownerId ?? '') === seat)
       return { ...seat, drvmId: found.id, step: 'adopt', userIds: [] };
     const drvmName =
-      seat && !found ? seat.drvmName : freeName(course.name, team ?? name.split('@')[0]!, taken);
+      seat && !found ? seat.drvmName : freeName(course.name, team ?? (account ?? name).split('@')[0]!, taken);
     reserve();
     taken.add(drvmName);
     return { id: newId(), team, ...seat, drvmName, drvmId: null, step: 'create', userIds: [] };
@@ -72,7 +76,7 @@ export function planRoster(
     const userId = entry.userId ?? newId();
     const before = seatOfUser.get(userId);
     if (!before && people >= MAX_COURSE_PEOPLE) throw courseIsFull();
-    const known = entry.team === null ? before : teams.get(teamKey(entry.team));
+    const known = entry.team === null ? (before ?? formerSeats.get(userId)) : teams.get(teamKey(entry.team));
     const seat = (known && planned.get(known.id)) ?? planSeat(known, entry);
     if (seat.userIds.length >= MAX_SHARES) throw teamIsFull();
     planned.set(seat.id, seat);
@@ -88,6 +92,12 @@ export function planRoster(
 
   const rows = entries.map((entry): PlannedRow => {
     try {
+      const held = course.staff?.find(({ userId }) => userId === entry.userId)?.role as StaffRole | undefined;
+      const role = entry.staff ?? held;
+      if (role && !entry.fault) {
+        if (seatOfUser.has(entry.userId ?? '')) throw isStudent(entry.name);
+        return { entry, place: null, post: { userId: entry.userId ?? newId(), role, isNew: role !== held } };
+      }
       return { entry, place: entry.fault ? null : place(entry) };
     } catch (error) {
       if (!(error instanceof DrvsError)) throw error;
@@ -117,4 +127,9 @@ const courseIsFull = (): DrvsError =>
 const teamIsFull = (): DrvsError =>
   new DrvsError('InvalidInput', msg`a team has at most ${MAX_SHARES} people`, {
     hint: 'Put this person in another team.',
+  });
+
+export const isStudent = (name: string): DrvsError =>
+  new DrvsError('StateConflict', msg`${name} is a student of this course`, {
+    hint: 'Remove them from it first.',
   });

@@ -1,4 +1,6 @@
+import { OPERATION_KINDS, OPERATION_STATES } from '@drvs/contracts';
 import { Args, Context, ID, Mutation, Query, Resolver, Subscription } from '@nestjs/graphql';
+import { z } from 'zod';
 import type { GraphqlContext } from '../identity/auth/graphql-session.js';
 import { live } from '../identity/auth/graphql-subscription.js';
 import type { Actor } from '../platform/access/actor.js';
@@ -6,9 +8,12 @@ import { type Connection, ConnectionArgs, connection, pageQuery } from '../platf
 import { Changer, Reader } from '../platform/graphql/current-actor.js';
 import { IdArg } from '../platform/graphql/id-argument.js';
 import { orNull } from '../platform/graphql/or-null.js';
+import { withoutNulls } from '../platform/graphql/without-nulls.js';
 import { OperationLogs } from './operation-logs.js';
 import { OperationsService } from './operations.service.js';
 import { Operation, OperationConnection, OperationLog, operationObject } from './operations.types.js';
+
+const Filter = z.object({ state: z.enum(OPERATION_STATES), kind: z.enum(OPERATION_KINDS) }).partial();
 
 @Resolver()
 export class OperationsResolver {
@@ -22,8 +27,14 @@ export class OperationsResolver {
     @Reader() actor: Actor,
     @Args() args: ConnectionArgs,
     @Args('drvm', { type: () => ID, nullable: true }) drvm?: string,
+    @Args('state', { type: () => String, nullable: true }) state?: string,
+    @Args('kind', { type: () => String, nullable: true }) kind?: string,
   ): Promise<Connection<Operation>> {
-    const page = await this.work.list(actor, { ...pageQuery(args), drvm: drvm ?? undefined });
+    const page = await this.work.list(actor, {
+      ...pageQuery(args),
+      drvm: drvm ?? undefined,
+      ...Filter.parse(withoutNulls({ state, kind })),
+    });
     return connection(page, 'id', operationObject);
   }
 

@@ -10,8 +10,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
+import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import {
+  CollectionView,
   type CourseMemberView,
   encodeFrame,
   type HandOutView,
@@ -90,11 +92,21 @@ export function registerCourseFiles(course: Command, shell: Shell): void {
     .option('-o, --output <file>', 'a new file for the archive (default: COURSE.zip)')
     .action(async (name: string, path: string, { output }: { output?: string }) => {
       const file = output ?? `${name.replace(/[^\w-]/g, '-')}.zip`;
-      await download(shell, name, path, file);
+      await download(shell, file, () =>
+        shell.api.open('get', '/courses/{course}/archive', {
+          course: name,
+          query: { path },
+          silenceMs: SILENCE_MS,
+        }),
+      );
       const { items: members } = await shell.api.get('/courses/{course}/members', { course: name });
       const lacking = members.filter(({ collection }) => collection?.outcome !== 'collected');
       const summary = `${file}: complete for ${members.length - lacking.length} of ${members.length} people\n`;
-      shell.result({ file, members }, () => renderLacking(lacking) + summary);
+      shell.result(
+        { file, members },
+        () =>
+          renderLacking(members.filter(({ collection }) => outcomeOf(collection) !== 'collected')) + summary,
+      );
       if (lacking.some(({ collection }) => collection?.outcome === 'failed')) {
         throw new Failure('OperationFailed', 'some DRVMs could not be read', {
           hint: `${file} has the files of the others. Collect again when the cause is removed.`,
@@ -104,7 +116,7 @@ export function registerCourseFiles(course: Command, shell: Shell): void {
 }
 
 /** Links are followed. A folder keeps its name, unless it is written `FOLDER/.`. */
-function batchOf(sources: readonly string[]): Buffer {
+export function batchOf(sources: readonly string[]): Buffer {
   const batch = new TreeBatchBuilder();
   let bytes = 0;
   const add = (local: string, path: string, depth: number): void => {
@@ -166,7 +178,7 @@ function renderHandOut({ path, files, replace, delivered, deliveries }: HandOutV
 }
 
 /** The file appears only when it is whole. */
-async function download(shell: Shell, course: string, path: string, file: string): Promise<void> {
+export async function download(shell: Shell, file: string, open: () => Promise<Readable>): Promise<void> {
   if (existsSync(file)) throw usage(`${file} exists`, 'Name a new file with --output.');
   const draft = `${file}.${randomUUID()}.part`;
   try {
@@ -181,11 +193,7 @@ async function download(shell: Shell, course: string, path: string, file: string
   const discard = (): void => rmSync(draft, { force: true });
   process.once('exit', discard);
   try {
-    const response = await shell.api.open('get', '/courses/{course}/archive', {
-      course,
-      query: { path },
-      silenceMs: SILENCE_MS,
-    });
+    const response = await open();
     const target = createWriteStream(draft, { flags: 'r+' });
     response.on('data', () => progress.show(`collecting: ${Math.round(target.bytesWritten / 1024)} KiB`));
     await pipeline(response, target).catch((error: Error) => {
@@ -204,7 +212,10 @@ async function download(shell: Shell, course: string, path: string, file: string
 function renderLacking(members: readonly CourseMemberView[]): string {
   if (members.length === 0) return '';
   const rows = members.map(({ user, displayName, collection }) =>
-    [user, displayName, collection?.outcome, collection?.detail].map((cell) => cell || '-'),
+    [user, displayName, outcomeOf(collection), collection?.detail].map((cell) => cell || '-'),
   );
   return `${renderTable(['USER', 'DISPLAY NAME', 'OUTCOME', 'DETAIL'], rows)}\n`;
 }
+
+export const outcomeOf = (copy: CollectionView | null): string =>
+  copy?.outcome === 'collected' && copy.changed === 0 ? 'untouched' : (copy?.outcome ?? 'missing');

@@ -29,6 +29,7 @@ interface InvitationOptions {
 
 interface RosterOptions extends InvitationOptions {
   roster: string;
+  column?: Record<string, string>;
   dryRun?: boolean;
   yes?: boolean;
   wait: boolean;
@@ -44,6 +45,12 @@ interface CreateOptions extends RosterOptions {
 
 type Sync = { file: string; invite: 'links' | 'mail' | 'none'; language?: 'en' | 'es'; dryRun: boolean };
 
+function parseColumn(text: string, before: Record<string, string> = {}): Record<string, string> {
+  const at = text.indexOf('=');
+  if (at < 1) throw usage(`${text} is not NAME=HEADER`, 'For instance: --column email=Contacto');
+  return { ...before, [text.slice(0, at)]: text.slice(at + 1) };
+}
+
 const withInvitationOptions = (command: Command): Command =>
   command
     .option('--invitations <file>', 'write the links to this new CSV file (default: COURSE-invitations.csv)')
@@ -54,9 +61,14 @@ const withRosterOptions = (command: Command): Command =>
   withInvitationOptions(
     command.requiredOption(
       '--roster <file>',
-      'a CSV or xlsx file with user names or e-mail addresses (- for standard input)',
+      'a CSV, xlsx or ods file, or a list of e-mail addresses (- for standard input)',
     ),
   )
+    .option(
+      '--column <name=header>',
+      'the header of username, email, fullName, givenName, surname, role or team (repeatable)',
+      parseColumn,
+    )
     .option('--no-invitations', 'invite nobody, for instance with single sign-on')
     .option('--dry-run', 'show what would be added, and change nothing')
     .option('--no-wait', 'do not wait until the DRVMs have been created')
@@ -120,7 +132,12 @@ async function importRoster(
   if (mail && invitations === false) throw usage('--mail and --no-invitations contradict each other');
   const target = dryRun ? null : invitationFile(name, options);
   const file = (await readInputFile(shell, roster, MAX_TABLE_BYTES)).toString('base64');
-  const sync = { file, language, invite: invitations === false ? 'none' : mail ? 'mail' : 'links' } as const;
+  const sync = {
+    file,
+    columns: options.column,
+    language,
+    invite: invitations === false ? 'none' : mail ? 'mail' : 'links',
+  } as const;
   const isAsked = !dryRun && !yes && shell.stdin.isTTY && shell.stderr.isTTY;
   if (isAsked) {
     shell.note(render(await send({ ...sync, dryRun: true }), true));
@@ -157,13 +174,16 @@ async function awaitDrvms(shell: Shell, { course, rows }: CourseImportView): Pro
   }
 }
 
-function render({ rows, absent, notices, each, endsAt }: CourseImportView, withRows: boolean): string {
+function render(
+  { rows, absent, notices, each, endsAt, atOnce }: CourseImportView,
+  withRows: boolean,
+): string {
   const count = (isCounted: (row: CourseRowView) => boolean): number => rows.filter(isCounted).length;
   const drvms = new Set(rows.filter(({ isNewDrvm }) => isNewDrvm).map(({ drvm }) => drvm)).size;
   const table = renderTable(
     ['LINE', 'USER', 'DISPLAY NAME', 'E-MAIL', 'ROLE', 'TEAM', 'DRVM', 'OUTCOME'],
-    rows.map(({ line, name, displayName, email, role, team, drvm, outcome }) =>
-      [String(line), name, displayName, email, role, team, drvm, outcome].map((cell) => cell || '-'),
+    rows.map(({ line, name, displayName, email, role, staff, team, drvm, outcome }) =>
+      [String(line), name, displayName, email, staff ?? role, team, drvm, outcome].map((cell) => cell || '-'),
     ),
   );
   const lines = [
@@ -172,6 +192,7 @@ function render({ rows, absent, notices, each, endsAt }: CourseImportView, withR
     ...(absent.length === 0 ? [] : [`not in this file, and kept: ${absent.join(', ')}`]),
     `new users: ${count(({ isNewUser }) => isNewUser)}; ` +
       `new DRVMs: ${drvms}, each with ${each.cpu} vCPU, ${each.memoryMiB} MiB of memory and ${each.diskGiB} GiB of disk`,
+    `DRVMs that can run at once: ${atOnce}; further starts wait in line`,
     ...(endsAt === null ? [] : [`the course ends ${formatInstant(endsAt)}`]),
   ];
   return `${withRows ? `${table}\n` : ''}${lines.join('\n')}\n`;

@@ -6,6 +6,7 @@ import { renderFacts, renderTable } from '../output/table.js';
 import { formatInstant, formatMs, parseTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { registerCourseFiles } from './course-files.js';
+import { registerCoursePeople } from './course-people.js';
 import { COURSE, registerCourseRoster } from './course-roster.js';
 
 export function registerCourse(program: Command, shell: Shell): void {
@@ -44,6 +45,7 @@ export function registerCourse(program: Command, shell: Shell): void {
       shell.result({ ...view, members }, () => `${renderCourse(view)}\n${renderMembers(members)}`);
     });
 
+  registerCoursePeople(course, shell);
   registerCourseFiles(course, shell);
 
   course

@@ -4,6 +4,7 @@ import { Failure } from '../failure.js';
 import { renderDrvm } from '../output/drvm-text.js';
 import { formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
+import { registerWake } from './application.js';
 import { registerCreate } from './create.js';
 import { registerLimits } from './limits.js';
 import { registerNetwork } from './network.js';
@@ -56,6 +57,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
       shell.result(await shell.api.get('/drvms/{drvm}', { drvm: name }), renderDrvm);
     });
 
+  registerWake(drvm, shell);
   registerSharing(drvm, shell);
   registerResize(drvm, shell);
   registerRules(drvm, shell);

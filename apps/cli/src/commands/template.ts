@@ -6,15 +6,31 @@ import type { Shell } from '../shell.js';
 import { type LeaseOptions, leaseBody, noteLease, wholeLease } from './lease.js';
 import { addPlacementOptions, type PlacementOptions, placementBody } from './placement-options.js';
 
-type TemplateOptions = PlacementOptions & LeaseOptions & { description?: string };
+type TemplateOptions = PlacementOptions &
+  LeaseOptions & { description?: string; dvos?: string; image?: string; applications?: string };
+
+const systemOf = ({ dvos, image, applications }: TemplateOptions) => ({
+  dvos: dvos ?? ((image ?? applications) === undefined ? undefined : 'linux'),
+  image,
+  applications: applications
+    ?.split(',')
+    .map((name) => name.trim())
+    .filter((name) => name !== 'none'),
+});
 
 const addTemplateOptions = (command: Command): Command =>
   addPlacementOptions(command)
     .option('--description <text>', 'a description of the template')
+    .option('--dvos <kind>', 'the operating system: mol (default), batch or linux')
+    .option('--image <image>', 'the root file system; implies --dvos linux')
+    .option(
+      '--applications <names>',
+      'the buttons on its card: jupyterlab,vscode (default) or none; implies --dvos linux',
+    )
     .option('--lease <duration>', 'lease duration of each DRVM, such as 12h or 120d', parseDurationSeconds)
     .option('--lease-end <time>', 'end time of all leases', parseTime)
     .option('--keep <duration>', 'how long to keep files after the lease ends', parseDurationSeconds)
-    .option('--idle <action>', 'action when idle: stop:2h, shrink:30m or notify:1d');
+    .option('--idle <action>', 'action when idle: suspend:1h, stop:2h, shrink:30m or notify:1d');
 
 export function registerTemplate(program: Command, shell: Shell): void {
   const template = program
@@ -29,7 +45,11 @@ export function registerTemplate(program: Command, shell: Shell): void {
           name,
           tenant,
           description: options.description,
-          body: { ...given, lease: wholeLease(options) },
+          body: {
+            ...given,
+            ...systemOf(options),
+            lease: options.idle ? leaseBody(options) : wholeLease(options),
+          },
         },
       });
       noteLease(shell, options);
@@ -55,7 +75,10 @@ export function registerTemplate(program: Command, shell: Shell): void {
       const removed = Object.fromEntries((options.unset ?? []).map((field) => [field, null]));
       const changed = await shell.api.patch('/templates/{template}', {
         template: matches[0]?.id ?? name,
-        body: { description: options.description, body: { ...given, lease: leaseBody(options), ...removed } },
+        body: {
+          description: options.description,
+          body: { ...given, ...systemOf(options), lease: leaseBody(options), ...removed },
+        },
       });
       noteLease(shell, options);
       shell.result(changed, () => `${name} changed\n`);

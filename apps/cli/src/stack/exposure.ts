@@ -33,6 +33,8 @@ export const exposureVariables = (exposure: Exposure | undefined, env: Environme
   DRVS_TLS: exposure?.tls ? 'on' : undefined,
   DRVS_TLS_CERT: exposure?.tlsCert,
   DRVS_TLS_KEY: exposure?.tlsKey,
+  DRVS_SSH_PORT: env.DRVS_SSH_PORT || '2222',
+  DRVS_APPLICATIONS_URL: env.DRVS_APPLICATIONS_URL,
   DRVS_TLS_NAMES: env.DRVS_TLS_NAMES,
   DRVS_PLAIN_HTTP_FROM: env.DRVS_PLAIN_HTTP_FROM,
 });

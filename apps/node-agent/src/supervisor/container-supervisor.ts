@@ -76,6 +76,16 @@ export class ContainerSupervisor {
     if (this.#spec && this.store.wanted() === 'running') this.#watch.begin();
   }
 
+  /** Records the spec of a new DRVM that stays stopped. */
+  provision(spec: ContainerSpec): Promise<void> {
+    return this.#queue.run(async () => {
+      checkSpec(this.store, this.#spec, spec);
+      this.store.setWanted('stopped');
+      this.store.setSpec(spec);
+      this.#spec = spec;
+    });
+  }
+
   async start(spec: ContainerSpec): Promise<ContainerState> {
     // The wait is outside the queue: a stop must not queue behind a start that takes long.
     const { up } = await this.#queue.run(async () => {

@@ -1,4 +1,5 @@
 import type { ContainerSpec, Verdict } from '@drvs/contracts';
+import { DrvsError } from '@drvs/contracts';
 import { DVOS_DRIVERS, type DvosHost, type HostSlice } from '@drvs/dvos';
 import type { ImageBuilder, NodeResources } from '@drvs/dvos/host';
 
@@ -30,6 +31,13 @@ export class Drivers {
 
   async admit(spec: ContainerSpec, signal: AbortSignal): Promise<void> {
     await this.#hosts.get(spec.dvos)?.admit(spec, signal);
+  }
+
+  /** @throws DrvsError NotFound for a kind whose files only a container reaches */
+  offlineStorageOf(kind: string): Required<Pick<DvosHost, 'provision' | 'callFiles'>> {
+    const host = this.#hosts.get(kind);
+    if (host?.provision && host.callFiles) return host as Required<DvosHost>;
+    throw new DrvsError('NotFound', `the files of a ${kind} DRVM need its container`);
   }
 
   sliceOf(spec: ContainerSpec | null): HostSlice | null {

@@ -21,6 +21,7 @@ export const AccountLinkQuery = graphql(`
     accountLink(token: $token) {
       user
       purpose
+      course
     }
   }
 `);

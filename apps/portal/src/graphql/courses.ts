@@ -44,6 +44,9 @@ graphql(`
       team
       drvm
       outcome
+      role
+      staff
+      account
       isNewUser
       isNewDrvm
       column
@@ -58,6 +61,8 @@ graphql(`
       }
     }
     absent
+    atOnce
+    headers
     noticeTexts
     each {
       cpu
@@ -90,6 +95,11 @@ export const CourseQuery = graphql(`
     course(course: $course) {
       ...CourseFields
     }
+    courseStaff(course: $course) {
+      user
+      displayName
+      role
+    }
     courseMembers(course: $course) {
       user
       displayName
@@ -104,6 +114,8 @@ export const CourseQuery = graphql(`
         at
         outcome
         files
+        changed
+        leftOut
         detail
         detailText
       }

@@ -43,6 +43,7 @@ export const DvosKindsQuery = graphql(`
       snapshots
       runHistory
       slurmJobs
+      logins
       suspension
       nativePrograms
       pooledFiles

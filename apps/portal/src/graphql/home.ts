@@ -14,6 +14,17 @@ export const HomeQuery = graphql(`
         access
         expiresAt
         deletesAt
+        applications
+        course
+        idle {
+          action
+          afterSeconds
+        }
+        assignments {
+          name
+          path
+          dueAt
+        }
       }
       total
       personalQuota {
@@ -29,6 +40,7 @@ export const HomeQuery = graphql(`
         diskGiB
       }
       templates
+      teaches
     }
   }
 `);

@@ -33,8 +33,8 @@ graphql(`
 `);
 
 export const OperationsQuery = graphql(`
-  query Operations($first: Int) {
-    operations(first: $first) {
+  query Operations($first: Int, $state: String, $kind: String) {
+    operations(first: $first, state: $state, kind: $kind) {
       nodes {
         ...OperationFields
       }

@@ -50,3 +50,6 @@ export function toApiError(error: CombinedError | ApiError): ApiError {
   if (status === 401) return { code: 'NotAuthenticated', message: error.message };
   return { code: 'ApiAway', ...AWAY[document.documentElement.lang as Locale] };
 }
+
+export const isSuspension = (error: CombinedError | undefined): boolean =>
+  !!error && (toApiError(error).details as { reason?: string } | undefined)?.reason === 'suspended';

@@ -3,6 +3,9 @@ import { ErrorSummary, LocalizableView, Timestamp } from './common.js';
 import { DrvmView } from './drvms.js';
 import { RosterRowView } from './roster.js';
 
+export const StaffRole = z.enum(['teacher', 'assistant']);
+export type StaffRole = z.infer<typeof StaffRole>;
+
 export const CourseView = z.object({
   id: z.string(),
   name: z.string(),
@@ -34,6 +37,12 @@ export const CollectionView = z.object({
   at: Timestamp,
   outcome: z.enum(['collected', 'partial', 'missing', 'failed']),
   files: z.int(),
+  changed: z.int().optional().describe('The files that are not as they were handed out'),
+  late: z.int().optional().describe('The files that were written between the deadline and the copy'),
+  leftOut: z
+    .array(z.string())
+    .optional()
+    .describe('The first of the environments and caches that were left out'),
   detail: z.string().describe('What was left out, and why'),
   detailText: LocalizableView.optional().describe('The detail, for translation'),
 });
@@ -78,6 +87,11 @@ export const CourseRowView = RosterRowView.pick({
     .describe('`new` in a dry run; `exists` if there was nothing to add'),
   isNewUser: z.boolean(),
   isNewDrvm: z.boolean(),
+  staff: StaffRole.optional().describe('Staff get no DRVM'),
+  account: z
+    .string()
+    .optional()
+    .describe('An account of another department, with which the invitation can be accepted'),
 });
 export type CourseRowView = z.infer<typeof CourseRowView>;
 
@@ -88,6 +102,8 @@ export const CourseImportView = z.object({
   notices: z.array(z.string()),
   noticeTexts: z.array(LocalizableView).optional().describe('The notices, for translation'),
   each: z.object({ cpu: z.number(), memoryMiB: z.int(), diskGiB: z.int() }).describe('The size of each DRVM'),
+  atOnce: z.int().describe("How many of its DRVMs can run at the same time, beside today's other DRVMs"),
+  headers: z.array(z.string()).describe("The file's headers, for `columns`"),
   endsAt: CourseView.shape.endsAt,
   invitations: CourseInvitationsView,
 });
@@ -116,3 +132,25 @@ export const HandOutView = z.object({
   ),
 });
 export type HandOutView = z.infer<typeof HandOutView>;
+
+export const CourseStaffView = Person.extend({ role: StaffRole });
+export type CourseStaffView = z.infer<typeof CourseStaffView>;
+
+export const AssignmentView = z.object({
+  id: z.string(),
+  name: z.string(),
+  path: z.string().describe('The folder that is copied at the deadline'),
+  dueAt: Timestamp,
+  copies: z.int(),
+  changed: z.int().describe('The copies with a file that is not as it was handed out'),
+});
+export type AssignmentView = z.infer<typeof AssignmentView>;
+
+export const SubmissionView = z.object({
+  folder: z.string().describe('In the archive'),
+  users: z.array(z.string()),
+  dueAt: Timestamp.describe('With any extension'),
+  isPending: z.boolean().describe('The copy for this deadline is still to be taken'),
+  copy: CollectionView.nullable(),
+});
+export type SubmissionView = z.infer<typeof SubmissionView>;

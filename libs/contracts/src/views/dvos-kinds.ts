@@ -11,6 +11,7 @@ export const DvosKindView = z
     snapshots: z.boolean(),
     runHistory: z.boolean().describe('The programs that users start are recorded, with their output'),
     slurmJobs: z.boolean().optional().describe("It has a queue that takes Slurm's scripts"),
+    logins: z.boolean().optional().describe('People reach it with SSH and web applications'),
     suspension: z.boolean().describe('A DRVM can be suspended and resumed with its programs'),
     nativePrograms: z
       .boolean()

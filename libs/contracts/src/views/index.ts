@@ -17,6 +17,7 @@ export * from './energy.js';
 export * from './enumerations.js';
 export * from './events.js';
 export * from './images.js';
+export * from './interactive.js';
 export * from './inventory.js';
 export * from './nodes.js';
 export * from './operations.js';

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { ApplicationName } from '../applications.js';
 import { Timestamp } from './common.js';
 import { DrvmView } from './drvms.js';
 import { DRVM_ACCESS, SHARE_ACCESS } from './enumerations.js';
@@ -65,6 +66,15 @@ export const HomeView = z.object({
         access: Access,
         expiresAt: Timestamp.nullable().describe('When its lease ends and it is stopped'),
         deletesAt: Timestamp.nullable().describe('When it is deleted with its files'),
+        applications: z.array(ApplicationName),
+        idle: z
+          .object({ action: z.string(), afterSeconds: z.int() })
+          .nullable()
+          .describe('What happens when nobody uses it'),
+        course: z.string().nullable(),
+        assignments: z
+          .array(z.object({ name: z.string(), path: z.string(), dueAt: Timestamp }))
+          .describe('Those that are not due yet'),
       }),
     )
     .describe("The caller's own, those shared with the caller, then those without an owner"),
@@ -72,6 +82,7 @@ export const HomeView = z.object({
   personalQuota: PersonalQuotaView.nullable().describe(
     'Null unless the caller is a member who may create DRVMs',
   ),
+  teaches: z.array(z.string()).describe('The courses of which the caller is a teacher or an assistant'),
   owned: z.object({ drvms: z.int(), cpu: z.number(), memoryMiB: z.int(), diskGiB: z.int() }),
   templates: z.array(z.string()).describe('Those from which the caller may create within the personal quota'),
 });

@@ -50,6 +50,7 @@ export type SessionView = z.infer<typeof SessionView>;
 export const AccountLinkView = z.object({
   user: z.string(),
   purpose: z.enum(['invitation', 'reset']),
+  course: z.string().optional().describe('The latest course of an invited person'),
   expiresAt: Timestamp,
 });
 export type AccountLinkView = z.infer<typeof AccountLinkView>;

@@ -9,6 +9,10 @@ export const WAITING_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'console.attach',
   'port.connect',
   'port.write',
+  'stream.open',
+  'stream.read',
+  'stream.write',
+  'application.start',
   'home.move',
   'system.suspend',
 ]);

@@ -2,7 +2,9 @@
  * The host half of a driver. It runs in the agent, with the agent's privileges, for a kind whose guests run outside the
  * container's process. The agent restarts while containers run on, so all state must be in the kernel or in files.
  */
+
 import type { ContainerSpec, GivenDevice, RpcHandler, Verdict } from '@drvs/contracts';
+import { type RpcContext } from '@drvs/contracts';
 import type { Cgroup } from '../host/cgroups/cgroup-tree.js';
 import type { ImageBuilder } from '../host/images/image-job.js';
 import type { NetworkStatus } from '../host/network/slice-network.js';
@@ -15,6 +17,10 @@ export interface DvosHost {
   checkMigration?(): Promise<Verdict | undefined>;
   /** Quick checks before a start is accepted. @throws DrvsError */
   admit(spec: ContainerSpec, signal: AbortSignal): Promise<void>;
+  /** Creates the storage of a new DRVM without a container. */
+  provision?(spec: ContainerSpec): Promise<void>;
+  /** A method of the file API on a DRVM that is stopped, and that may have no slice here. */
+  callFiles?(drvmId: string, method: string, params: unknown, context: RpcContext): Promise<unknown>;
   /** The same object until `remove`. Null for a spec without this kind's settings, which its container rejects. */
   sliceOf(spec: ContainerSpec): HostSlice | null;
   /** The DRVMs that have left something on this host, also under a former agent. */

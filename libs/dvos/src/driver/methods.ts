@@ -44,6 +44,7 @@ export interface OptionalMethods {
   pooledFiles: Group<'pool.usage'>;
   suspension: Group<'system.suspend'>;
   slurmJobs: Group<`job.${string}`>;
+  logins: Group<`${'stream' | 'application'}.${string}`>;
 }
 
 export type DrvmMethods = ProcessMethods &
@@ -66,6 +67,12 @@ const FEATURE_OF: Partial<Record<DrvmMethod, DvosFeature & keyof OptionalMethods
   'port.connect': 'portForwarding',
   'port.write': 'portForwarding',
   'system.suspend': 'suspension',
+  'stream.open': 'logins',
+  'stream.read': 'logins',
+  'stream.write': 'logins',
+  'stream.close': 'logins',
+  'application.start': 'logins',
+  'application.stop': 'logins',
 };
 
 /** @throws DrvsError StateConflict when the kind lacks the method's capability */

@@ -27,6 +27,7 @@ const LISTING: ReadonlySet<DrvmMethod> = new Set(['process.list', 'process.listE
 export const suspendedError = (drvm: string): DrvsError =>
   new DrvsError('StateConflict', msg`${drvm} is suspended`, {
     hint: msg`Resume it with \`drvs drvm resume ${drvm}\`.`,
+    details: { reason: 'suspended' },
   });
 
 /**

@@ -23,6 +23,8 @@ export interface NodeResources {
   readonly allowsAmx: boolean;
   /** As the node's CDI files describe them now. */
   findGpus?(): GpuFindings;
+  /** The path of one of the agent's own bundled programs. */
+  programPath(name: string): string;
   readonly log: HostLog;
   /** Makes the agent take the fingerprints again now. */
   onFingerprintChange(): void;

@@ -1,1 +1,2 @@
-export { type Cell, type Columns, readTable, type Table, type TableRow } from './table.js';
+export { readAddressList } from './addresses.js';
+export { type Cell, type Columns, likelyHeaders, readTable, type Table, type TableRow } from './table.js';

@@ -7,9 +7,16 @@ export interface SheetRow {
   cells: string[];
 }
 
+export interface Sheet {
+  name: string;
+  rows: SheetRow[];
+}
+
 /** Bounds the work for one file. Callers have lower limits of their own. */
 export const MAX_LINES = 10_000;
 export const MAX_COLUMNS = 256;
+export const MAX_SHEETS = 20;
+export const MAX_CELLS = 500_000;
 
 export const tooLarge = (what: Localizable): InputError =>
   new InputError(
@@ -21,3 +28,9 @@ export const tooLarge = (what: Localizable): InputError =>
 /** The column's letters in a spreadsheet: A for 0, AA for 26. */
 export const columnLetters = (index: number): string =>
   (index < 26 ? '' : columnLetters(Math.floor(index / 26) - 1)) + String.fromCharCode(65 + (index % 26));
+
+export function formatOf(bytes: Uint8Array): 'xls' | 'zip' | 'text' {
+  const begins = (...magic: number[]): boolean => magic.every((byte, at) => bytes[at] === byte);
+  if (begins(0xd0, 0xcf, 0x11, 0xe0)) return 'xls';
+  return begins(0x50, 0x4b, 3, 4) ? 'zip' : 'text';
+}

@@ -3,7 +3,7 @@ import { InputError, MAX_VALUE_LENGTH, quoted } from '../input-error.js';
 import { plain } from '../spelling.js';
 import { decodeText } from '../text-files.js';
 import { csvLines, DELIMITERS, parseCsv } from './csv.js';
-import { columnLetters, type SheetRow } from './sheet.js';
+import { columnLetters, formatOf, type SheetRow } from './sheet.js';
 import { readSheets } from './xlsx.js';
 
 export interface Columns<Key extends string> {
@@ -48,16 +48,27 @@ const HEADER_WITHIN_LINES = 50;
 const MAX_CELL_LENGTH = 1_000;
 
 /**
- * Reads CSV or xlsx, told apart by content. The header is the row that names the most known columns.
+ * Reads CSV, xlsx or ods, told apart by content. The header is the row that names the most known columns.
  * @throws InputError for a fault of the whole file
  */
 export function readTable<Key extends string>(bytes: Uint8Array, columns: Columns<Key>): Table<Key> {
-  const begins = (...magic: number[]): boolean => magic.every((byte, at) => bytes[at] === byte);
-  if (begins(0xd0, 0xcf, 0x11, 0xe0)) {
+  if (formatOf(bytes) === 'xls') {
     const message = 'the file is an .xls workbook, or has a password';
     throw new InputError('UnreadableFile', message, 'Save it as .xlsx or CSV, without a password.');
   }
-  return begins(0x50, 0x4b, 3, 4) ? fromWorkbook(bytes, columns) : fromText(decodeText(bytes), columns);
+  return formatOf(bytes) === 'zip' ? fromWorkbook(bytes, columns) : fromText(decodeText(bytes), columns);
+}
+
+/** The cells of the row that looks like a header, for a person to choose from: the first of the fullest rows near the top. */
+export function likelyHeaders(bytes: Uint8Array): string[] {
+  const top = (): string[] => csvLines(decodeText(bytes)).slice(0, HEADER_WITHIN_LINES);
+  if (formatOf(bytes) === 'xls') return [];
+  const tables =
+    formatOf(bytes) === 'zip' ? readSheets(bytes) : DELIMITERS.map((delimiter) => parseCsv(top(), delimiter));
+  return tables
+    .flatMap(({ rows }) => rows.filter(({ line }) => line <= HEADER_WITHIN_LINES))
+    .map(({ cells }) => cells.filter((cell) => cell !== '' && cell.length <= MAX_VALUE_LENGTH))
+    .reduce((best, cells) => (cells.length > best.length ? cells : best), []);
 }
 
 function fromWorkbook<Key extends string>(bytes: Uint8Array, columns: Columns<Key>): Table<Key> {

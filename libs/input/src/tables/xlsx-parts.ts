@@ -38,6 +38,7 @@ export type Attributes = Record<string, string | undefined>;
 
 export interface XmlVisitor {
   open?(name: string, attributes: Attributes): void;
+  text?(piece: string): void;
   /** @param text what stands between this end tag and the tag before it */
   close?(name: string, text: string): void;
 }
@@ -45,7 +46,7 @@ export interface XmlVisitor {
 const localName = (name: string): string => name.slice(name.indexOf(':') + 1);
 
 /** Names are given without their prefixes. Entities that a document defines are not expanded. */
-export function visitXml(part: Uint8Array | undefined, { open, close }: XmlVisitor): void {
+export function visitXml(part: Uint8Array | undefined, { open, close, text: onText }: XmlVisitor): void {
   if (part === undefined) return;
   let text = '';
   const parser = new Parser();
@@ -56,6 +57,7 @@ export function visitXml(part: Uint8Array | undefined, { open, close }: XmlVisit
   });
   parser.on('text', (more, decode) => {
     text += decode(more);
+    onText?.(decode(more));
   });
   parser.on('cdata', (more) => {
     text += more;

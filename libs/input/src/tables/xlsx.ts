@@ -5,13 +5,17 @@
 
 import { msg } from '@drvs/contracts/localizable';
 import { InputError } from '../input-error.js';
-import { MAX_COLUMNS, MAX_LINES, type SheetRow, tooLarge } from './sheet.js';
+import { odsSheets } from './ods.js';
+import {
+  MAX_CELLS,
+  MAX_COLUMNS,
+  MAX_LINES,
+  MAX_SHEETS,
+  type Sheet,
+  type SheetRow,
+  tooLarge,
+} from './sheet.js';
 import { type Attributes, unpackParts, visitXml } from './xlsx-parts.js';
-
-export interface Sheet {
-  name: string;
-  rows: SheetRow[];
-}
 
 interface Workbook {
   strings: string[];
@@ -22,8 +26,6 @@ interface Workbook {
   cells: number;
 }
 
-const MAX_SHEETS = 20;
-const MAX_CELLS = 500_000;
 const DAY_MS = 86_400_000;
 /** Spreadsheets show no more digits; the rest is floating-point noise. */
 const SIGNIFICANT_DIGITS = 15;
@@ -31,7 +33,9 @@ const SIGNIFICANT_DIGITS = 15;
 /** The visible sheets, in their order. @throws InputError */
 export function readSheets(bytes: Uint8Array): Sheet[] {
   try {
-    return sheetsOf(unpackParts(bytes));
+    const parts = unpackParts(bytes);
+    const ods = parts.get('content.xml');
+    return ods ? odsSheets(ods) : sheetsOf(parts);
   } catch (error) {
     if (error instanceof InputError) throw error;
     const message = 'the file is not an .xlsx workbook, or is damaged';

@@ -57,6 +57,11 @@ import { AgentJobProcessor } from './agent-jobs.js';
 import { NodeReports } from './node-reports.js';
 import { Reconciliation } from './reconciliation.js';
 
+/** Asked for every call to a container, and so for every piece of a stream. */
+const NODE_OF_SLICE = {
+  name: 'node-of-slice',
+  text: 'SELECT n.id, n.name FROM slice s JOIN node n ON n.id = s.node_id WHERE s.drvm_id = $1 AND s.slice_index = $2',
+};
 export const CHANNEL_PATH = '/agent/v1/channel';
 /** A connection over which nothing came for this long is dead, whatever TCP says. */
 const SILENT_FOR_MS = 2 * NODE_DOWN_AFTER_MS;
@@ -133,12 +138,12 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     params: ContainerParams<M>,
     options: RpcCallOptions = {},
   ): Promise<Reply<ContainerResult<M>>> {
-    const slice = await this.database.unrestricted.slice.findUnique({
-      where: { drvmId_index: { drvmId, index } },
-      select: { node: { select: { id: true, name: true } } },
-    });
-    if (!slice) throw new DrvsError('NotFound', msg`The DRVM has no container ${index}`);
-    return this.links.callContainer(slice.node, drvmId, method, params, options);
+    const [node] = await this.database.readSystem<{ id: string; name: string }>(NODE_OF_SLICE, [
+      drvmId,
+      index,
+    ]);
+    if (!node) throw new DrvsError('NotFound', msg`The DRVM has no container ${index}`);
+    return this.links.callContainer(node, drvmId, method, params, options);
   }
 
   async #open(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {

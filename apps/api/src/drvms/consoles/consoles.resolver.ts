@@ -27,8 +27,14 @@ export class ConsolesResolver {
     @Changer() actor: Actor,
     @IdArg('drvm') drvm: string,
     @Args('command', { type: () => [String], nullable: true }) command: string[] | null,
+    @Args('login', { type: () => Boolean, nullable: true, description: OpenConsole.shape.login.description })
+    login: boolean | null,
   ): Promise<ConsoleRow> {
-    return this.service.open(actor, drvm, OpenConsole.parse({ command: command ?? [] }));
+    return this.service.open(
+      actor,
+      drvm,
+      OpenConsole.parse({ command: command ?? [], login: login ?? undefined }),
+    );
   }
 
   @Mutation(() => ConsoleTicket)

@@ -21,7 +21,7 @@ export class FileTreeService {
 
   async read(actor: Actor, drvm: string, path: string, after: string | null): Promise<Reply<TreePage>> {
     requirePermission(actor, 'file:read');
-    const found = await this.primary.use(actor, drvm, 'view');
+    const found = await this.primary.findToRead(actor, drvm);
     await this.audit.record(actor, 'file.read', `drvm/${found.name}`, found.tenantId, {
       path,
       recursive: true,
@@ -45,7 +45,7 @@ export class FileTreeService {
     if (kind !== 'directory')
       throw new DrvsError('InvalidInput', msg`${path} is not a directory`, { field: 'path' });
     const first = await this.read(actor, drvm, path, null);
-    const below = this.#below(await this.primary.find(actor, drvm, 'view'), path, first, signal);
+    const below = this.#below(await this.primary.findToRead(actor, drvm), path, first, signal);
     return (async function* (): AsyncGenerator<ZipEntry> {
       yield { name: prefix, kind, mode, modifiedMs: Date.parse(modifiedAt) };
       for await (const entry of below) yield { ...entry, name: `${prefix}/${entry.name}` };

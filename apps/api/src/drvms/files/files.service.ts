@@ -186,7 +186,7 @@ export class FilesService {
 
   #readable(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'file:read');
-    return this.primary.use(actor, drvm, 'view');
+    return this.primary.findToRead(actor, drvm);
   }
 
   writable(actor: Actor, drvm: string): Promise<DrvmRow> {

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { isIdle } from './idle.js';
+import { isIdle, QuietWatch } from './idle.js';
 
 test.each([
   [50, [50, 2, 2], false],
@@ -9,4 +9,18 @@ test.each([
   [8_000, [100, 100], true],
 ])('slices of %i mCPU that use %j are idle: %s', (cpuMilli, used, expected) => {
   expect(isIdle(used.map((usedCpuMilli) => ({ cpuMilli, usedCpuMilli })))).toBe(expected);
+});
+
+test('the polls of a forgotten notebook are quiet, and a computation is not', () => {
+  const watch = new QuietWatch();
+  const samples = [30, 90, 30, 90, 90, 30, 450];
+  expect(samples.map((usedCpuMilli) => watch.isQuiet('a', [{ cpuMilli: 500, usedCpuMilli }]))).toEqual([
+    true,
+    true,
+    true,
+    true,
+    false,
+    true,
+    false,
+  ]);
 });

@@ -7,11 +7,30 @@ const IDLE_CPU_MILLI = 20;
 const BUSY_CPU_MILLI = 250;
 const BUSY_SHARE = 0.8;
 
-export function isIdle(slices: readonly Pick<Slice, 'cpuMilli' | 'usedCpuMilli'>[]): boolean {
+export function isIdle(
+  slices: readonly Pick<Slice, 'cpuMilli' | 'usedCpuMilli'>[],
+  allowedCpuMilli = IDLE_CPU_MILLI,
+): boolean {
   const held = slices.reduce((sum, { cpuMilli }) => sum + cpuMilli, 0);
   const used = slices.reduce((sum, { usedCpuMilli }) => sum + usedCpuMilli, 0);
   const hasBusySlice = slices.some(
     ({ cpuMilli, usedCpuMilli }) => usedCpuMilli > Math.min(BUSY_CPU_MILLI, cpuMilli * BUSY_SHARE),
   );
-  return !hasBusySlice && used <= Math.max(IDLE_CPU_MILLI * slices.length, held * IDLE_SHARE);
+  return !hasBusySlice && used <= Math.max(allowedCpuMilli * slices.length, held * IDLE_SHARE);
+}
+
+/** An open notebook that nobody uses takes this much with its supervisor, and more for a moment whenever its page polls. */
+const QUIET_CPU_MILLI = 50;
+
+/** For a suspension, which loses nothing. One sample above the limit does not count, unless a program is busy. */
+export class QuietWatch {
+  readonly #loud = new Set<string>();
+
+  /** Call it once for each sample. */
+  isQuiet(drvmId: string, slices: Parameters<typeof isIdle>[0]): boolean {
+    const wasLoud = this.#loud.delete(drvmId);
+    if (isIdle(slices, QUIET_CPU_MILLI)) return true;
+    this.#loud.add(drvmId);
+    return !wasLoud && isIdle(slices, BUSY_CPU_MILLI);
+  }
 }

@@ -19,7 +19,7 @@ import {
 } from '../placement/lease-machine.js';
 import { ResizeService } from '../resize/resize.service.js';
 import { type LeaseChange, leaseRepository } from '../state/lease.repository.js';
-import { isIdle } from './idle.js';
+import { isIdle, QuietWatch } from './idle.js';
 import { shrunkTo } from './shrink.js';
 
 const POLL_INTERVAL_MS = 5_000;
@@ -45,6 +45,7 @@ type LeaseRow = Prisma.LeaseGetPayload<{ include: typeof WITH_DRVM }>;
 @Injectable()
 export class LeaseLoop extends RecurringService {
   readonly #logger = new Logger('Leases');
+  readonly #quiet = new QuietWatch();
   protected readonly rounds = new Recurring(POLL_INTERVAL_MS, () => this.check(), this.#logger);
 
   constructor(
@@ -70,7 +71,7 @@ export class LeaseLoop extends RecurringService {
       for (const lease of leases.filter(({ drvm }) => drvm !== null)) {
         for (const effect of evaluateLease(
           factsOf(lease),
-          drvmFactsOf(lease),
+          drvmFactsOf(lease, this.#quiet),
           nowMs,
           isSure && !lease.isHeld,
         )) {
@@ -145,6 +146,9 @@ export class LeaseLoop extends RecurringService {
   async #idle(lease: LeaseRow, wanted: IdleAction, at: Date): Promise<void> {
     const { name, dvos } = lease.drvm;
     const action = wanted === 'suspend' && !capabilitiesOf(dvos).suspension ? 'stop' : wanted;
+    // Somebody may have come back since the leases were read.
+    const unchanged = { drvmId: lease.drvmId, idleSince: lease.idleSince };
+    if ((await this.database.unrestricted.lease.count({ where: unchanged })) === 0) return;
     const since = lease.idleSince?.toISOString() ?? 'some time ago';
     const summary = `${name} has been idle since ${since}`;
     if (action === 'stop') await this.drvms.stop(SYSTEM, lease.drvmId, null);
@@ -201,13 +205,14 @@ function factsOf(lease: Lease) {
   };
 }
 
-function drvmFactsOf({ drvm }: LeaseRow): DrvmFacts {
+function drvmFactsOf({ drvm, idleAction }: LeaseRow, quiet: QuietWatch): DrvmFacts {
+  const mayHaveNotebook = idleAction === 'suspend' && capabilitiesOf(drvm.dvos).logins;
   return {
     isRunning: drvm.wantedState === 'running' && (drvm.state === 'running' || drvm.state === 'degraded'),
     // A degraded one may be waiting to resume programs, which an idle stop would end.
     isIdle:
       drvm.state === 'running' &&
-      isIdle(drvm.slices) &&
+      (mayHaveNotebook ? quiet.isQuiet(drvm.id, drvm.slices) : isIdle(drvm.slices)) &&
       drvm.slices.every(({ activeJobs }) => activeJobs === 0),
     isBusy: drvm.operations.length > 0,
   };

@@ -102,6 +102,7 @@ export class Creation {
           ...requestColumn(request),
           replicas,
           image,
+          applications: input.applications,
           ownerId: owner?.id,
           ...(onDemand && { onDemand }),
           ...(replicate && { replicate }),

@@ -457,6 +457,13 @@ export class DrvmsService {
       if (!drvm.isPrivate) requirePermission(actor, 'drvm:write');
       await requireAccess(tx, actor, drvm, kind === 'drvm.delete' ? 'owner' : 'manage');
       const isOwnersDeletion = kind === 'drvm.delete' && !administersDrvms(actor);
+      if (
+        isOwnersDeletion &&
+        (await tx.courseSeat.count({ where: { drvmId: drvm.id, team: { not: null } } })) > 0
+      )
+        throw new DrvsError('NotAllowed', msg`${drvm.name} belongs to a team of a course`, {
+          hint: 'Ask an administrator of the department.',
+        });
       if (isOwnersDeletion && (await personalQuotaOf(tx, drvm.tenantId)) === null) throw noSelfService();
       return drvm;
     });

@@ -1,4 +1,4 @@
-import { DrvsError, type ErrorBody, msg } from '@drvs/contracts';
+import { DrvsError, type ErrorBody, msg, StartProgressView } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { OperationsService } from '../../operations/operations.service.js';
@@ -6,9 +6,12 @@ import { type Actor, SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { DrvmsService } from './drvms.service.js';
+import { startLine } from './start-line.js';
 
 /** A request waits this long for the start, which goes on without it. */
 const MAX_WAIT_MS = 50_000;
+const STEP_WAIT_MS = 2_000;
+const FAILURE_SHOWN_MS = 5_000;
 /** Another request, or another operation, came first. */
 const OVERTAKEN = new Set(['OperationUnderWay', 'StateConflict']);
 
@@ -26,10 +29,10 @@ export class FirstUse {
    * @returns the DRVM as it is once it runs
    * @throws DrvsError why it does not start; OperationUnderWay if it has not started in time
    */
-  async start(actor: Actor, drvm: DrvmRow): Promise<DrvmRow> {
-    const deadline = new Deadline(MAX_WAIT_MS);
+  async start(actor: Actor, drvm: DrvmRow, waitMs = MAX_WAIT_MS): Promise<DrvmRow> {
+    const deadline = new Deadline(waitMs);
     for (let now = drvm; !isUp(now); now = await this.database.system((tx) => findDrvm(tx, drvm.id))) {
-      const id = (await this.#underWay(now.id)) ?? (await this.#begin(actor, now.id));
+      const id = (await this.#underWay(now.id)) ?? (await this.#begin(actor, now));
       if (id === undefined) continue;
       const { kind, state, error } = await this.operations.wait(
         SYSTEM,
@@ -48,6 +51,42 @@ export class FirstUse {
     return this.database.as(actor, (tx) => findDrvm(tx, drvm.id));
   }
 
+  /**
+   * One step of a start that a person waits for, in line if there is no room. The caller asks again until it is `ready`.
+   * A DRVM that is not on demand starts only for those who may start it.
+   */
+  async advance(actor: Actor, drvm: DrvmRow): Promise<StartProgressView> {
+    const { unrestricted } = this.database;
+    const progress = (state: StartProgressView['state'], position: number | null = null) => ({
+      state,
+      position,
+      url: null,
+    });
+    if (isUp(drvm)) return progress('ready');
+    try {
+      await this.#reportFailedStart(drvm.id);
+      await this.start(actor, drvm, STEP_WAIT_MS);
+      return progress('ready');
+    } catch (error) {
+      const { code, details } = DrvsError.from(error);
+      if (code === 'OperationUnderWay') return progress('starting');
+      if (details?.reason !== 'start') throw error;
+      await startLine.stay(unrestricted, drvm.id);
+      return progress('waiting', 1 + (await startLine.countAhead(unrestricted, drvm.id)));
+    }
+  }
+
+  /** It may have failed between two steps, and would otherwise be tried for ever. */
+  async #reportFailedStart(drvmId: string): Promise<void> {
+    const latest = await this.database.unrestricted.operation.findFirst({
+      where: { drvmId },
+      orderBy: { id: 'desc' },
+    });
+    const isRecent = Date.now() - (latest?.endedAt?.getTime() ?? 0) < FAILURE_SHOWN_MS;
+    if (latest?.kind === 'drvm.start' && latest.error && isRecent)
+      throw DrvsError.fromBody(latest.error as unknown as ErrorBody);
+  }
+
   async #underWay(drvmId: string): Promise<string | undefined> {
     const { operation, sliceChange } = this.database.unrestricted;
     const own = await operation.findFirst({
@@ -63,9 +102,23 @@ export class FirstUse {
   }
 
   /** Undefined when it was overtaken. */
-  async #begin(actor: Actor, drvmId: string): Promise<string | undefined> {
+  async #begin(actor: Actor, { id: drvmId, name, onDemand }: DrvmRow): Promise<string | undefined> {
+    const { unrestricted } = this.database;
+    if (onDemand && (await startLine.countAhead(unrestricted, drvmId)) > 0)
+      throw new DrvsError(
+        'InsufficientResources',
+        msg`${name} cannot start now: others are waiting for room`,
+        {
+          hint: msg`Wait in line: \`drvs drvm wake ${name}\`.`,
+          details: { reason: 'start', drvm: name },
+        },
+      );
     try {
-      return await this.drvms.startForUse(actor, drvmId);
+      const id = onDemand
+        ? await this.drvms.startForUse(actor, drvmId)
+        : (await this.drvms.start(actor, drvmId, null)).id;
+      await startLine.leave(unrestricted, drvmId);
+      return id;
     } catch (error) {
       if (!OVERTAKEN.has(DrvsError.from(error).code)) throw error;
       const underWay = await this.#underWay(drvmId);

@@ -65,6 +65,7 @@ import {
   servesWithoutThem,
   unlessLeftOut,
 } from './partial-start.js';
+import { isProvisioned, PROVISIONED, provision } from './provision.js';
 import { endUnwantedTasks } from './resume-without.js';
 import { makeRoom } from './room-to-start.js';
 import { isLasting, programsLost, resumeError, saveWithinMs } from './suspension.js';
@@ -341,6 +342,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   ): Promise<StepOutcome> {
     if (isLeftOut(context, slice.index)) return { skipped: STARTED_LATER };
     const drvm = await this.#drvm(context.drvmId);
+    if (await provision(this.links, context, startSpecOf(drvm, slice.index, context.params), options))
+      return { skipped: 'it needs only its folder in the storage pool', output: PROVISIONED };
     const start = (each: PlannedSlice, own: NodeJobOptions) => {
       const spec = startSpecOf(drvm, each.index, context.params);
       return this.#run(each, 'drvm.start', { operationId: context.operationId, spec }, own);
@@ -360,6 +363,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   }
 
   async #awaitRunning(planned: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
+    if (isProvisioned(planned)) return { skipped: 'no container was started' };
     let context = planned;
     const deadline = new Deadline(options.withinMs);
     const losses: string[] = [];

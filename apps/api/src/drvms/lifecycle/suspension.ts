@@ -39,6 +39,7 @@ export function refuseSuspended({ name, state, suspendedAt }: DrvmRow): void {
   if (state !== 'stopped' || suspendedAt === null) return;
   throw new DrvsError('StateConflict', msg`${name} is suspended`, {
     hint: msg`Resume it with \`drvs drvm resume ${name}\`.`,
+    details: { reason: 'suspended' },
   });
 }
 

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import {
+  ApplicationName,
   capabilitiesOf,
   DEFAULT_DVOS,
   DrvsError,
@@ -40,6 +41,11 @@ export const NewDrvm = z.strictObject({
     .regex(/^[a-z0-9-]{1,63}(@sha256:[0-9a-f]{64})?$/, 'expected NAME or NAME@DIGEST')
     .optional()
     .describe("For linux: one of the tenant's images, NAME or NAME@DIGEST; by default `host`"),
+  applications: z
+    .array(ApplicationName)
+    .max(10)
+    .optional()
+    .describe('For linux: those that its card offers; by default all'),
   /** vCPUs over all nodes. */
   cpu: z
     .number()

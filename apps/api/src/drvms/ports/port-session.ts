@@ -93,6 +93,7 @@ export class PortSession {
 
   async #pass(drvm: DrvmRow, params: unknown, bytes: Uint8Array): Promise<void> {
     const { pid, isEnd } = PortChunk.parse(params);
+    this.primary.activity.note(drvm.id);
     if (pid !== undefined) {
       this.#drvm = drvm;
       return this.#sendControl({ connected: { pid } });

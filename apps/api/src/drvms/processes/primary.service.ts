@@ -17,6 +17,8 @@ import { AgentsService } from '../agent-channel/agents.service.js';
 import { FirstUse, isUp } from '../lifecycle/first-use.js';
 import { refuseSuspended } from '../lifecycle/suspension.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { ACTIVE_METHODS, Activity } from './activity.js';
+import { type FileCall, PoolFiles } from './pool-files.js';
 
 /** The container was not reached, or went while it was asked. */
 const LOST: ReadonlySet<ErrorCode> = new Set(['NodeUnreachable', 'ContainerUnreachable']);
@@ -26,12 +28,16 @@ const LOST: ReadonlySet<ErrorCode> = new Set(['NodeUnreachable', 'ContainerUnrea
 export class PrimaryService {
   /** Calls under way to replicated DRVMs: each is notified when a container of its DRVM takes over as primary. */
   readonly #takeovers = new EventEmitter<Record<string, [index: number]>>().setMaxListeners(0);
+  /** The rows that `findToRead` has opened in their pools. */
+  readonly #offline = new WeakMap<DrvmRow, FileCall>();
 
   constructor(
     private readonly database: Database,
     private readonly agents: AgentsService,
     private readonly firstUse: FirstUse,
     ledger: LedgerSession,
+    readonly activity: Activity,
+    private readonly poolFiles: PoolFiles,
   ) {
     ledger.onNotice('drvs_takeover', (notice) => {
       const [id, index] = notice.split('/');
@@ -54,7 +60,19 @@ export class PrimaryService {
 
   /** As `find`, and a DRVM on demand is started first if the actor may use it. */
   async use(actor: Actor, reference: string, needed: 'view' | 'use'): Promise<DrvmRow> {
-    const drvm = await this.find(actor, reference, needed);
+    return this.#started(actor, await this.find(actor, reference, needed));
+  }
+
+  /** As `use`, for reading files. Those in a storage pool need no start. */
+  async findToRead(actor: Actor, reference: string): Promise<DrvmRow> {
+    const drvm = await this.find(actor, reference, 'view');
+    const call = isUp(drvm) ? null : await this.poolFiles.open(drvm);
+    if (call === null) return this.#started(actor, drvm);
+    this.#offline.set(drvm, call);
+    return drvm;
+  }
+
+  async #started(actor: Actor, drvm: DrvmRow): Promise<DrvmRow> {
     if (!drvm.onDemand || isUp(drvm)) return drvm;
     const access = await this.database.as(actor, (tx) => accessTo(tx, actor, [drvm.id]));
     return includesAccess(access(drvm.id), 'use') ? this.firstUse.start(actor, drvm) : drvm;
@@ -67,7 +85,10 @@ export class PrimaryService {
     params: ContainerParams<M>,
     options: RpcCallOptions = {},
   ): Promise<Reply<ContainerResult<M>>> {
+    const offline = this.#offline.get(drvm);
+    if (offline) return offline(method, params, options);
     requireUp(drvm);
+    if (ACTIVE_METHODS.has(method)) this.activity.note(drvm.id);
     const { id, homeIndex, replicas } = drvm;
     if (replicas === 1) return this.agents.containerCall(id, homeIndex, method, params, options);
     // A stream that is asked for again goes on behind its last chunk.

@@ -1,4 +1,10 @@
-import { type HomeView, type PersonalQuotaView, type SelfServiceView } from '@drvs/contracts';
+import {
+  ApplicationName,
+  capabilitiesOf,
+  type HomeView,
+  type PersonalQuotaView,
+  type SelfServiceView,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Lease } from '../../gen/client.js';
@@ -49,9 +55,9 @@ export class SelfServiceService {
     });
   }
 
-  home(actor: Actor): Promise<HomeView> {
+  async home(actor: Actor): Promise<HomeView> {
     requirePermission(actor, 'drvm:read');
-    return this.database.as(actor, async (tx) => {
+    const home: HomeView = await this.database.as(actor, async (tx) => {
       const person = await personOf(tx);
       const tenantId = person !== null && actor.role === 'member' ? actor.tenantId : null;
       const personalQuota = tenantId === null ? null : await personalQuotaOf(tx, tenantId);
@@ -66,10 +72,17 @@ export class SelfServiceService {
       return {
         ...(await homeDrvms(tx, actor, person)),
         personalQuota,
+        teaches: (
+          await tx.$queryRaw<
+            { name: string }[]
+          >`SELECT name FROM course WHERE id IN (SELECT course_id FROM course_staff) ORDER BY name`
+        ).map(({ name }) => name),
         owned: person === null ? { drvms: 0, cpu: 0, memoryMiB: 0, diskGiB: 0 } : await ownedBy(tx, person),
         templates: templates.map(({ name }) => name),
       };
     });
+    await addCourses(this.database.unrestricted, home.drvms);
+    return home;
   }
 }
 
@@ -81,6 +94,7 @@ async function homeDrvms(
   const first = await tx.$queryRaw<{ id: string; total: number }[]>`
     SELECT id::text, count(*) OVER ()::int AS total FROM drvm
     WHERE NOT is_private OR id IN (SELECT id FROM app_grants())
+      AND (owner_id = ${person}::uuid OR NOT EXISTS (SELECT FROM course_seat s JOIN course_staff USING (course_id) WHERE s.drvm_id = drvm.id))
     ORDER BY (owner_id = ${person}::uuid) IS TRUE DESC, is_private DESC, name, id LIMIT ${MAX_HOME_DRVMS}`;
   const ids = first.map(({ id }) => id);
   const rows = await tx.drvm.findMany({
@@ -90,7 +104,7 @@ async function homeDrvms(
   const access = await accessTo(tx, actor, ids);
   const drvms = rows
     .sort((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id))
-    .map(({ id, name, tenant, dvos, state, suspendedAt, owner, onDemand, lease }) => ({
+    .map(({ id, name, tenant, dvos, state, suspendedAt, owner, onDemand, lease, request }) => ({
       id,
       name,
       tenant: tenant.name,
@@ -102,9 +116,35 @@ async function homeDrvms(
       access: access(id),
       expiresAt: lease?.endsAt.toISOString() ?? null,
       deletesAt: lease && !lease.isHeld ? deletionOf(lease) : null,
+      applications: capabilitiesOf(dvos).logins
+        ? ((request as { applications?: ApplicationName[] }).applications ?? ApplicationName.options)
+        : [],
+      idle:
+        lease?.idleAction && lease.idleAfterSeconds
+          ? { action: lease.idleAction, afterSeconds: lease.idleAfterSeconds }
+          : null,
+      course: null,
+      assignments: [],
     }));
   return { drvms, total: first[0]?.total ?? 0 };
 }
 
 const deletionOf = ({ endsAt, endedAt, keepSeconds }: Lease): string =>
   new Date((endedAt ?? endsAt).getTime() + keepSeconds * 1000).toISOString();
+
+/** Students do not see courses, so this is read without row-level security. */
+async function addCourses(tx: Transaction, drvms: HomeView['drvms']): Promise<void> {
+  const rows = await tx.$queryRaw<
+    { id: string; course: string; name: string; path: string; dueAt: Date | null }[]
+  >`
+    SELECT s.drvm_id::text AS id, c.name AS course, a.name, a.path, greatest(a.due_at, u.extended_to) AS "dueAt"
+    FROM course_seat s JOIN course c ON c.id = s.course_id LEFT JOIN assignment a ON a.course_id = c.id
+      LEFT JOIN submission u ON u.assignment_id = a.id AND u.seat_id = s.id
+    WHERE s.drvm_id = ANY(${drvms.map(({ id }) => id)}::uuid[]) ORDER BY "dueAt"`;
+  for (const { id, course, name, path, dueAt } of rows) {
+    const drvm = drvms.find((each) => each.id === id)!;
+    drvm.course = course;
+    if (dueAt !== null && dueAt > new Date())
+      drvm.assignments.push({ name, path, dueAt: dueAt.toISOString() });
+  }
+}

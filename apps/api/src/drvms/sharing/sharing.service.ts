@@ -17,7 +17,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { accessTo, requireAccess } from '../../platform/grants/drvm-access.js';
+import { accessTo, administersDrvms, requireAccess } from '../../platform/grants/drvm-access.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { OwnerReference } from '../state/drvm-owner.js';
@@ -95,6 +95,7 @@ export class SharingService {
         );
       }
       const { name, share } = await findGrantee(tx, drvm, grantee);
+      await refuseTeammate(tx, actor, name, share);
       await shareRepository.remove(tx, share);
       if ((await tx.drvmShare.count({ where: { drvmId: drvm.id } })) >= MAX_SHARES) {
         throw new DrvsError('StateConflict', msg`${drvm.name} has ${MAX_SHARES} shares, which is the limit`, {
@@ -111,6 +112,7 @@ export class SharingService {
     const by = actorLabel(actor);
     return this.#change(actor, reference, generation, async (tx, drvm) => {
       const { name, share } = await findGrantee(tx, drvm, grantee);
+      await refuseTeammate(tx, actor, name, share);
       if ((await shareRepository.remove(tx, share)) === 0) {
         throw new DrvsError('NotFound', msg`${drvm.name} is not shared with ${name}`, {
           hint: msg`See \`drvs drvm shares ${drvm.name}\`: the access may come from a group.`,
@@ -188,4 +190,24 @@ async function sharingOf(tx: Transaction, drvm: DrvmRow): Promise<Omit<SharingVi
     shares: shares.sort((a, b) => a.grantee.localeCompare(b.grantee)),
     generation: drvm.generation,
   };
+}
+
+/** A team's shares come from its course. */
+async function refuseTeammate(
+  tx: Transaction,
+  actor: Actor,
+  name: string,
+  { drvmId, userId }: { drvmId: string; userId?: string },
+): Promise<void> {
+  if (
+    userId === undefined ||
+    administersDrvms(actor) ||
+    (await tx.courseMember.count({ where: { userId, seat: { drvmId } } })) === 0
+  )
+    return;
+  throw new DrvsError(
+    'NotAllowed',
+    msg`${name} is in the team of this DRVM, so you cannot change their access`,
+    { hint: 'Ask a teacher of the course.' },
+  );
 }

@@ -148,6 +148,11 @@ const STORAGE_VERSIONS = {
  * The caller owns the transaction. A method fails when the DRVM is gone, unless it says otherwise.
  */
 export const drvmRepository = {
+  /** It stays private, also without an owner. */
+  async passOn(tx: Transaction, id: string, ownerId: string | null): Promise<void> {
+    await tx.drvm.update({ where: { id }, data: { ownerId } });
+  },
+
   /** A change that clients and containers must notice: it raises the generation. */
   async revise(
     tx: Writer,

@@ -74,7 +74,8 @@ const merged = (before: unknown, change: Fields): Fields =>
 export function changedBody(before: Fields, change: Fields): Fields {
   const { lease, ceiling } = change;
   const hasEnd = isFields(lease) && (lease.endsAt ?? lease.forSeconds ?? null) !== null;
-  if (isFields(lease) && !hasEnd && before.lease === undefined) {
+  // An idle rule alone suits a course, which has its own end.
+  if (isFields(lease) && !hasEnd && !lease.idleAction && before.lease === undefined) {
     throw new DrvsError('InvalidInput', 'a lease needs either an end time or a duration', {
       field: 'lease.endsAt',
       hint: 'Give endsAt or forSeconds.',

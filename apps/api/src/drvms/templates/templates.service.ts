@@ -4,6 +4,7 @@ import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Prisma, Template, Tenant } from '../../gen/client.js';
 import { noSelfService, personalQuotaOf } from '../../identity/tenants/personal-quota.js';
+import { findInTenants } from '../../identity/tenants/tenant-names.js';
 import { findTenant, Name } from '../../identity/tenants/tenants.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -13,7 +14,6 @@ import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js
 import { errorSummary, noticeFields } from '../../platform/http/error-summary.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { toDrvsError } from '../../platform/http/problem.filter.js';
-import { isId } from '../../platform/http/reference.js';
 import { QueueService } from '../lifecycle/queue.service.js';
 import type { NewDrvm } from '../placement/drvm-request.js';
 import { leaseColumns } from '../placement/lease-request.js';
@@ -47,10 +47,11 @@ export class TemplatesService {
     });
   }
 
-  async show(actor: Actor, reference: string): Promise<TemplateView> {
+  /** @param tenant the department for which it is wanted */
+  async show(actor: Actor, reference: string, tenant?: unknown): Promise<TemplateView> {
     requirePermission(actor, 'template:read');
     return this.database.as(actor, async (tx) => {
-      const row = await findTemplate(tx, actor, reference);
+      const row = await findTemplate(tx, actor, reference, tenant);
       return viewOf(row, await tenantNames(tx, [row]));
     });
   }
@@ -139,7 +140,7 @@ export class TemplatesService {
     reference: string,
     over: Readonly<Record<string, unknown>>,
   ): Promise<NewDrvm> {
-    return requestFrom(await this.#requestOf(actor, reference), over);
+    return requestFrom(await this.#requestOf(actor, reference, over.tenant), over);
   }
 
   /** A member's creation: a template of the department as it is, with a name. */
@@ -170,8 +171,8 @@ export class TemplatesService {
   }
 
   /** What a template says; one of a department also says for whom, to who belongs to none. */
-  async #requestOf(actor: Actor, reference: string): Promise<Record<string, unknown>> {
-    const { body, tenant } = await this.show(actor, reference);
+  async #requestOf(actor: Actor, reference: string, wantedFor?: unknown): Promise<Record<string, unknown>> {
+    const { body, tenant } = await this.show(actor, reference, wantedFor);
     return { ...(tenant !== null && actor.tenantId === null ? { tenant } : {}), ...body };
   }
 
@@ -281,13 +282,14 @@ function valuesOf({
 }
 
 /** By id or name; a department's own before one of the same name that is for all. */
-async function findTemplate(tx: Transaction, actor: Actor, reference: string): Promise<Template> {
-  const rows = await tx.template.findMany({
-    where: isId(reference) ? { id: reference } : { name: reference },
-    take: 50,
-  });
-  const own = rows.find(({ tenantId }) => tenantId === actor.tenantId);
-  const row = own ?? (rows.length === 1 ? rows[0] : rows.find(({ tenantId }) => tenantId === null));
+async function findTemplate(
+  tx: Transaction,
+  actor: Actor,
+  reference: string,
+  tenant?: unknown,
+): Promise<Template> {
+  const preferred = typeof tenant === 'string' ? tenant : actor.tenantId;
+  const row = await findInTenants(tx, reference, preferred, (where) => tx.template.findMany({ where }));
   if (row) return row;
   throw new DrvsError('NotFound', msg`there is no template ${reference}`, {
     hint: 'See `drvs template list`.',

@@ -33,6 +33,8 @@ const VIEW_AS_MS = 15 * 60_000;
 export interface Credentials {
   authorization?: string;
   sessionCookie?: string;
+  /** A credential that is no header: an SSH key, or an application's cookie. Equal keys give equal results. */
+  other?: { key: string; authenticate(): Promise<Authenticated> };
 }
 
 /** Where a sign-in comes from. */
@@ -96,6 +98,7 @@ interface SessionRow {
   userDisabled: boolean;
   userExpiresAt: Date | null;
   userTenantId: string | null;
+  actingUserId: string | null;
   viewAsTenantId: string | null;
   viewedUserId: string | null;
   viewedName: string | null;
@@ -110,12 +113,22 @@ export const TOKENS = {
       u.name AS owner, u.disabled AS "ownerDisabled", u.expires_at AS "ownerExpiresAt"
     FROM api_token t LEFT JOIN app_user u ON u.id = t.created_by_id WHERE t.id = ANY($1)`,
 };
+type LinkedRow = Pick<
+  User,
+  'id' | 'name' | 'role' | 'tenantId' | 'accountId' | 'generation' | 'disabled' | 'expiresAt'
+>;
+/** A link never leads to an administrator's rights, which may need a second factor of their own. */
+const LINKED = {
+  name: 'auth-linked',
+  text: `SELECT id, name, role, tenant_id AS "tenantId", account_id AS "accountId", generation, disabled, expires_at AS "expiresAt"
+    FROM app_user WHERE id = ANY($1) AND role = 'member'`,
+};
 const SESSIONS = {
   name: 'auth-sessions',
   text: `SELECT s.hash, s.csrf_token AS "csrfToken", s.expires_at AS "expiresAt", u.id AS "userId", u.name AS "userName",
       u.role AS "userRole", u.tenant_id AS "userTenantId", s.view_as_tenant_id AS "viewAsTenantId",
       v.id AS "viewedUserId", v.name AS "viewedName", v.role AS "viewedRole", v.tenant_id AS "viewedTenantId",
-      s.view_until AS "viewUntil", u.generation AS "userGeneration",
+      s.view_until AS "viewUntil", s.acting_user_id AS "actingUserId", u.generation AS "userGeneration",
       s.method, s.created_at AS "createdAt", u.disabled AS "userDisabled", u.expires_at AS "userExpiresAt"
     FROM session s JOIN app_user u ON u.id = s.user_id LEFT JOIN app_user v ON v.id = s.view_as_user_id WHERE s.hash = ANY($1)`,
 };
@@ -127,6 +140,7 @@ const SESSIONS = {
 @Injectable()
 export class AuthService {
   readonly #tokens = this.#loader<TokenRow>(TOKENS, ({ id }) => id);
+  readonly #linked = this.#loader<LinkedRow>(LINKED, ({ id }) => id);
   readonly #sessions = this.#loader<SessionRow>(SESSIONS, ({ hash }) => hash);
 
   constructor(
@@ -139,8 +153,9 @@ export class AuthService {
 
   /** Null without credentials. @throws DrvsError NotAuthenticated when they are there and do not hold. */
   async authenticate(credentials: Credentials): Promise<Authenticated | null> {
+    if (credentials.other) return credentials.other.authenticate();
     if (credentials.authorization !== undefined) return this.#byToken(credentials.authorization);
-    if (credentials.sessionCookie) return this.#bySession(credentials.sessionCookie);
+    if (credentials.sessionCookie) return this.bySessionHash(sha256(credentials.sessionCookie));
     return null;
   }
 
@@ -348,6 +363,17 @@ export class AuthService {
     const token = parseApiToken(/^Bearer +(\S+)$/i.exec(authorization)?.[1] ?? '');
     const row = token && (await this.#tokens.load('', null, token.id));
     if (!token || !row || !isSecretOf(row.hash, token.secret)) throw staleToken('is unknown');
+    return this.#byTokenRow(row);
+  }
+
+  /** For a caller who has proven to have the token before. */
+  async byTokenId(id: string): Promise<Authenticated> {
+    const row = await this.#tokens.load('', null, id);
+    if (!row) throw staleToken('is unknown');
+    return this.#byTokenRow(row);
+  }
+
+  async #byTokenRow(row: TokenRow): Promise<Authenticated> {
     if (row.revokedAt !== null) throw staleToken('has been revoked');
     if (row.expiresAt !== null && row.expiresAt <= new Date()) throw staleToken('has expired');
     if (!isActive({ disabled: row.ownerDisabled ?? false, expiresAt: row.ownerExpiresAt }))
@@ -365,8 +391,15 @@ export class AuthService {
     };
   }
 
-  async #bySession(cookie: string): Promise<Authenticated> {
-    const hash = sha256(cookie);
+  /** The actor of an account as one of its linked users; null if the link does not hold. */
+  async linkedActor(accountId: string, userId: string): Promise<Actor | null> {
+    const user = await this.#linked.load('', null, userId);
+    if (user?.accountId !== accountId || !isActive(user)) return null;
+    return { ...actorOf(user), accountId, userGeneration: user.generation };
+  }
+
+  /** @param actingUserId in place of the department that the session has chosen */
+  async bySessionHash(hash: string, actingUserId?: string | null): Promise<Authenticated> {
     const session = await this.#sessions.load('', null, hash);
     if (
       !session ||
@@ -398,8 +431,10 @@ export class AuthService {
       viewedRole === null
         ? { role: 'auditor', tenantId: viewAsTenantId }
         : { role: roleOf(viewedRole), tenantId: session.viewedTenantId, viewedUserId: session.viewedUserId };
+    const acting = actingUserId ?? session.actingUserId ?? userId;
+    const linked = acting === userId ? null : await this.linkedActor(userId, acting);
     return {
-      actor: isViewing ? { ...actor, ...eyes } : actor,
+      actor: isViewing ? { ...actor, ...eyes } : (linked ?? actor),
       csrfToken: session.csrfToken,
       sessionHash: hash,
       viewUntil,
@@ -408,7 +443,12 @@ export class AuthService {
   }
 }
 
-export function actorOf({ id, name, role, tenantId }: User): Actor {
+export function actorOf({
+  id,
+  name,
+  role,
+  tenantId,
+}: Pick<User, 'id' | 'name' | 'role' | 'tenantId'>): Actor {
   return { userId: id, tokenId: null, name, role: roleOf(role), tenantId };
 }
 

@@ -51,7 +51,10 @@ export class CredentialWatch extends RecurringService {
 
   async #checkAll(): Promise<void> {
     const due = [...this.#watched].filter(({ sinceMs }) => performance.now() - sinceMs >= CHECK_EVERY_MS);
-    const groups = Map.groupBy(due, ({ admitted }) => admitted.sessionHash ?? admitted.actor.tokenId);
+    const groups = Map.groupBy(
+      due,
+      ({ admitted, credentials }) => credentials.other?.key ?? admitted.sessionHash ?? admitted.actor.tokenId,
+    );
     await Promise.all([...groups.values()].map((group) => this.#check(group)));
   }
 

@@ -1,4 +1,4 @@
-import type { Prisma } from '../../gen/client.js';
+import type { Prisma, SshKey } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 
 const MAX_SESSIONS_PER_USER = 50;
@@ -7,7 +7,7 @@ type SessionSelection = { hash: string } | { userId: string; id?: string; hash?:
 type SessionView = { viewAsTenantId: string | null; viewAsUserId: string | null; viewUntil: Date | null };
 
 /**
- * The writes to the tables `session`, `api_token`, `account_link` and `enrolment_token`. The caller owns the transaction, and issues and
+ * The writes to the tables `session`, `api_token`, `ssh_key`, `account_link` and `enrolment_token`. The caller owns the transaction, and issues and
  * revokes under `lockCredentials`.
  */
 export const credentialRepository = {
@@ -27,7 +27,11 @@ export const credentialRepository = {
     await tx.session.updateMany({ where: { hash }, data: { expiresAt } });
   },
 
-  async setSessionView(tx: Transaction, hash: string, data: SessionView): Promise<void> {
+  async setSessionView(
+    tx: Transaction,
+    hash: string,
+    data: SessionView | { actingUserId: string },
+  ): Promise<void> {
     await tx.session.update({ where: { hash }, data });
   },
 
@@ -56,11 +60,23 @@ export const credentialRepository = {
     await tx.accountLink.updateMany({ where, data: { revokedAt: new Date() } });
   },
 
-  /** Ends the user's sessions, tokens and links. @returns how many API tokens were revoked */
+  /** Ends the user's sessions, tokens, SSH keys and links. @returns how many API tokens were revoked */
   async revokeAllOf(tx: Transaction, userId: string): Promise<number> {
     await this.endSessions(tx, { userId });
     await this.revokeLinksOf(tx, userId);
+    await this.removeSshKeys(tx, { userId });
     return this.revokeTokensOf(tx, userId);
+  },
+
+  createSshKey: (tx: Transaction, data: Prisma.SshKeyCreateManyInput): Promise<SshKey> =>
+    tx.sshKey.create({ data }),
+
+  async markSshKeyUsed(tx: Transaction, id: string): Promise<void> {
+    await tx.sshKey.updateMany({ where: { id }, data: { lastUsedAt: new Date() } });
+  },
+
+  async removeSshKeys(tx: Transaction, where: { userId: string; id?: string }): Promise<void> {
+    await tx.sshKey.deleteMany({ where });
   },
 
   async createToken(tx: Transaction, data: Prisma.ApiTokenCreateManyInput): Promise<void> {

@@ -50,6 +50,15 @@ export const userRepository = {
     return tx.user.update({ where: { id }, data, include: WITH_TENANT });
   },
 
+  /**
+   * For an account that somebody else may now control: it loses its users in other departments, until they invite it again.
+   * @param provenEmail spares the users whose department knows this address too
+   */
+  async unlinkFrom(tx: Transaction, accountId: string, provenEmail: string | null = null): Promise<void> {
+    await tx.$executeRaw`UPDATE app_user SET account_id = NULL, generation = generation + 1
+      WHERE account_id = ${accountId}::uuid AND (email = ${provenEmail}) IS NOT TRUE`;
+  },
+
   async setTotp(tx: Transaction, id: string, data: Partial<TotpColumns>): Promise<void> {
     await tx.user.update({ where: { id }, data });
   },

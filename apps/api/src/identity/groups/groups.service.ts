@@ -175,3 +175,8 @@ function viewOf({ id, name, tenant, members, createdAt, generation }: GroupRow):
     generation,
   };
 }
+
+export async function leaveGroup(tx: Transaction, groupId: string, userId: string): Promise<void> {
+  await tx.groupMember.deleteMany({ where: { groupId, userId } });
+  await tx.userGroup.update({ where: { id: groupId }, data: { generation: { increment: 1 } } });
+}

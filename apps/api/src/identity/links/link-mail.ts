@@ -6,6 +6,8 @@ export type MailLanguage = (typeof MAIL_LANGUAGES)[number];
 const WORDS = {
   en: {
     greeting: 'Hello',
+    invitedTo: (course: string) =>
+      `You are invited to the course ${course}. If you have a DRVS account already, the link can add the course to it.`,
     invitation: {
       subject: 'Your DRVS account',
       lead: (user: string) => `The account ${user} was created for you. Choose its password here:`,
@@ -19,6 +21,8 @@ const WORDS = {
   },
   es: {
     greeting: 'Hola',
+    invitedTo: (course: string) =>
+      `Tiene una invitación al curso ${course}. Si ya tiene una cuenta de DRVS, el enlace puede agregarle el curso.`,
     invitation: {
       subject: 'Su cuenta de DRVS',
       lead: (user: string) => `Se creó la cuenta ${user} para usted. Elija su contraseña aquí:`,
@@ -34,13 +38,22 @@ const WORDS = {
 
 /** Plain text, so that a name stays text. */
 export function linkMail(
-  { user, purpose, expiresAt }: AccountLinkView,
+  { user, purpose, expiresAt, course }: AccountLinkView,
   url: string,
   displayName: string | null,
   language: MailLanguage,
 ): { subject: string; body: string } {
-  const { greeting, end, [purpose]: words } = WORDS[language];
+  const { greeting, end, invitedTo, [purpose]: words } = WORDS[language];
   const until = new Date(expiresAt).toLocaleString(language, { dateStyle: 'long', timeStyle: 'long' });
-  const paragraphs = [`${greeting} ${displayName ?? user},`, words.lead(user), url, end(until)];
-  return { subject: words.subject, body: `${paragraphs.join('\n\n')}\n` };
+  const paragraphs = [
+    `${greeting} ${displayName ?? user},`,
+    ...(course ? [invitedTo(course)] : []),
+    words.lead(user),
+    url,
+    end(until),
+  ];
+  return {
+    subject: course ? `${words.subject}: ${course}` : words.subject,
+    body: `${paragraphs.join('\n\n')}\n`,
+  };
 }

@@ -109,7 +109,13 @@ export class LinksService {
   async issueAll(
     tx: Transaction,
     users: readonly Pick<User, 'id' | 'name' | 'displayName' | 'email' | 'tenantId'>[],
-    { purpose, mail, language, expiresInHours = DEFAULT_HOURS[purpose] }: NewLink,
+    {
+      purpose,
+      mail,
+      language,
+      expiresInHours = DEFAULT_HOURS[purpose],
+      course,
+    }: NewLink & { course?: string },
     portalUrl: string,
   ): Promise<NewAccountLinkView[]> {
     const expiresAt = new Date(Date.now() + expiresInHours * HOUR_MS);
@@ -123,7 +129,7 @@ export class LinksService {
       const url = `${portalUrl.replace(/\/$/, '')}/set-password#${token}`;
       const mailedTo = mail ? user.email : null;
       if (mailedTo !== null) {
-        const text = linkMail(view, url, user.displayName, language);
+        const text = linkMail({ ...view, course }, url, user.displayName, language);
         await queueSecretMail(tx, this.secrets, { tenantId: user.tenantId, to: mailedTo, ...text });
       }
       links.push({ ...view, url: mailedTo === null ? url : null, mailedTo });
@@ -160,7 +166,8 @@ export class LinksService {
       await this.database.system(async (tx) => {
         const user = await userRepository.lock(tx, id);
         // A password would let somebody in whom the identity provider has since shut out.
-        if (user.email === null || user.oidcSubject !== null || !isActive(user)) return;
+        if (user.email === null || user.oidcSubject !== null || user.accountId !== null || !isActive(user))
+          return;
         const createdAt = { gt: new Date(Date.now() - HOUR_MS) };
         const recent = await tx.accountLink.count({ where: { userId: id, purpose: 'reset', createdAt } });
         if (recent < MAX_RESETS_PER_HOUR) await this.issue(tx, ANONYMOUS, user, wanted, portalUrl);
@@ -170,7 +177,11 @@ export class LinksService {
 
   /** Does not use the link up. */
   async inspect(token: string): Promise<AccountLinkView> {
-    return (await validLink(this.database.unrestricted, token)).view;
+    const { user, view } = await validLink(this.database.unrestricted, token);
+    const [course] = await this.database.unrestricted.$queryRaw<{ name: string }[]>`
+      SELECT name FROM course WHERE id IN (SELECT course_id FROM course_member WHERE user_id = ${user.id}::uuid
+        UNION SELECT course_id FROM course_staff WHERE user_id = ${user.id}::uuid) ORDER BY created_at DESC LIMIT 1`;
+    return { ...view, ...(course && view.purpose === 'invitation' && { course: course.name }) };
   }
 
   /** Sets the password and ends the user's other credentials. It opens no session, so a second factor still applies. */
@@ -181,7 +192,8 @@ export class LinksService {
       await userRepository.lock(tx, user.id);
       await validLink(tx, token);
       await credentialRepository.useLink(tx, sha256(token));
-      await userRepository.revise(tx, user.id, { passwordHash });
+      await userRepository.revise(tx, user.id, { passwordHash, hasOwnPassword: true, accountId: null });
+      await userRepository.unlinkFrom(tx, user.id, user.email);
       const revokedTokens = await credentialRepository.revokeAllOf(tx, user.id);
       await this.audit.append(tx, actorOf(user), 'user.link.use', `user/${user.name}`, user.tenantId, {
         purpose: view.purpose,
@@ -199,7 +211,10 @@ export class LinksService {
 }
 
 /** @throws DrvsError LinkNotValid with `details.reason`; AccountInactive */
-async function validLink(tx: Transaction, token: string): Promise<{ user: User; view: AccountLinkView }> {
+export async function validLink(
+  tx: Transaction,
+  token: string,
+): Promise<{ user: User; view: AccountLinkView }> {
   const link = await tx.accountLink.findUnique({ where: { hash: sha256(token) }, include: { user: true } });
   if (!link) throw refusal('unknown');
   const { user, usedAt, revokedAt, expiresAt } = link;

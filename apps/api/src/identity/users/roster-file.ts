@@ -1,10 +1,10 @@
-/** The people in a CSV or xlsx file, such as Moodle's exports of participants and grades. */
-import { DrvsError, type Localizable, msg, type Role } from '@drvs/contracts';
+/** The people of a roster: an export of Moodle, Canvas or Guaraní, or a list of addresses. */
+import { DrvsError, type Localizable, msg, type Role, StaffRole } from '@drvs/contracts';
 import { suggestName } from '@drvs/input';
-import type { Columns, TableRow } from '@drvs/input/tables';
+import type { TableRow } from '@drvs/input/tables';
 import { z } from 'zod';
 import { issueText } from '../../platform/http/issue-text.js';
-import { readTableFile } from '../../platform/http/table-file.js';
+import { type RosterColumn, type RosterOptions, readRosterTable } from './roster-table.js';
 import { DisplayName, Email, UserName } from './user-input.js';
 
 export interface RosterEntry {
@@ -13,37 +13,11 @@ export interface RosterEntry {
   displayName: string | null;
   email: string | null;
   role: Role | null;
+  /** In a course. Such a person is a member of the department. */
+  staff?: StaffRole;
   team: string | null;
   fault: { error: DrvsError; column: string | null } | null;
 }
-
-const HEADERS = {
-  username: ['username', 'user', 'login', 'usuario', 'nombre de usuario'],
-  email: [
-    'email',
-    'email address',
-    'mail',
-    'correo',
-    'correo electrónico',
-    'dirección de correo',
-    'dirección de correo electrónico',
-    'dirección email',
-  ],
-  fullName: [
-    'full name',
-    'display name',
-    'nombre completo',
-    'nombre y apellido',
-    'nombre y apellidos',
-    'apellido y nombre',
-    'apellidos y nombre',
-  ],
-  givenName: ['first name', 'given name', 'name', 'nombre', 'nombres'],
-  surname: ['last name', 'surname', 'family name', 'apellido', 'apellidos'],
-  role: ['role', 'roles', 'rol'],
-} as const;
-const TEAM_HEADERS = ['team', 'group', 'groups', 'equipo', 'grupo', 'grupos'] as const;
-type Column = keyof typeof HEADERS | 'team';
 
 const TeamName = z
   .string()
@@ -59,33 +33,54 @@ const ROLE_WORDS = new Map<string, Role>([
   ['tenant-admin', 'tenant-admin'],
 ]);
 
-/** @param hasTeams without it, a column of teams is reported as not used */
+const STAFF_WORDS = [
+  ['teacher', /^((editing ?)?teacher|instructor|lecturer|professor|profesora?|docente)$/],
+  [
+    'assistant',
+    /^((teaching )?assistant|ta|tutora?|non-editing teacher|ayudante|auxiliar|jtp|profesora? sin permiso de edición)$/,
+  ],
+] as const;
+/** Canvas adds these to a gradebook. */
+const NO_PERSON =
+  /^(points possible|puntos posibles|student, test|test student|(de )?prueba, estudiante( de)?)$/i;
+const TEAM_WORD = /^(team|equipo|group|grupo)\b/i;
+
 export async function readRoster(
   file: string,
-  { hasTeams = false, maxRows }: { hasTeams?: boolean; maxRows?: number } = {},
-): Promise<{ entries: RosterEntry[]; notices: Localizable[] }> {
-  const headers = { ...HEADERS, ...(hasTeams && { team: TEAM_HEADERS }) } as Columns<Column>['headers'];
-  const { rows, noticeTexts: notices } = await readTableFile(
-    file,
-    { headers, required: ['username', 'email'] },
-    maxRows,
-  );
-  return { entries: rows.map(entryOf), notices };
+  options: RosterOptions = {},
+): Promise<{ entries: RosterEntry[]; notices: Localizable[]; headers: string[] }> {
+  const { rows, noticeTexts: notices, headers } = await readRosterTable(file, options);
+  const entries = rows.flatMap((row) => {
+    if (!NO_PERSON.test(row.cells.student?.text ?? '')) return entryOf(row, options);
+    notices.push(msg`line ${row.line} is not a person, and is left out`);
+    return [];
+  });
+  return { entries, notices, headers };
 }
 
-function entryOf({ line, cells, fault: rowFault }: TableRow<Column>): RosterEntry {
+/** Moodle lists all of a person's groups in one cell. If just one of them is named as a team, that is the team. */
+function teamOf(groups: string): string {
+  const [team, other] = groups.split(', ').filter((group) => TEAM_WORD.test(group));
+  return team !== undefined && other === undefined ? team : groups;
+}
+
+function entryOf(
+  { line, cells, fault: rowFault }: TableRow<RosterColumn>,
+  { hasStaff }: RosterOptions,
+): RosterEntry {
   let fault: RosterEntry['fault'] = null;
-  const refuse = (column: Column | null, message: Localizable, hint?: string): void => {
+  const refuse = (column: RosterColumn | null, message: Localizable, hint?: string): void => {
     const error = new DrvsError('InvalidInput', message, { hint });
     fault ??= { error, column: (column && cells[column]?.column) ?? null };
   };
-  const check = (column: Column, schema: z.ZodType, text: string | null, hint?: string): void => {
+  const check = (column: RosterColumn, schema: z.ZodType, text: string | null, hint?: string): void => {
     const issue = text === null ? undefined : schema.safeParse(text).error?.issues[0];
     if (issue) refuse(column, msg`"${text}" is not valid: ${issueText(issue)}`, hint);
   };
   if (rowFault) refuse(null, rowFault.texts.message, rowFault.hint);
 
   const names = cells.fullName ? [cells.fullName] : [cells.givenName, cells.surname];
+  if (!names.some(Boolean)) names.push(cells.student);
   const displayName =
     names
       .map((cell) => cell?.text ?? '')
@@ -93,9 +88,17 @@ function entryOf({ line, cells, fault: rowFault }: TableRow<Column>): RosterEntr
       .replace(/\s+/g, ' ')
       .trim()
       .normalize() || null;
-  const email = cells.email?.text.toLowerCase() ?? null;
+  const address =
+    cells.email ??
+    (/login id$/i.test(cells.username?.column ?? '') && cells.username!.text.includes('@')
+      ? cells.username
+      : undefined);
+  // Of several addresses, the first.
+  const email = address?.text.toLowerCase().replace(/^([^\s,;]+@[^\s,;]+)[\s,;]+\S+@.*/s, '$1') ?? null;
   const name = cells.username?.text.toLowerCase() ?? email ?? '';
-  const role = ROLE_WORDS.get(cells.role?.text.toLowerCase() ?? 'member') ?? null;
+  const word = cells.role?.text.toLowerCase().normalize() ?? 'member';
+  const staff = hasStaff ? STAFF_WORDS.find(([, pattern]) => pattern.test(word))?.[0] : undefined;
+  const role = staff ? 'member' : (ROLE_WORDS.get(word) ?? null);
 
   check('email', Email, email);
   if (name === '') refuse(null, 'the row has neither a user name nor an e-mail address', 'Give one of them.');
@@ -108,8 +111,12 @@ function entryOf({ line, cells, fault: rowFault }: TableRow<Column>): RosterEntr
   );
   check(cells.fullName ? 'fullName' : 'givenName', DisplayName, displayName);
   if (role === null)
-    refuse('role', msg`"${cells.role?.text}" is not a role`, 'Write member, auditor or tenant-admin.');
-  const team = cells.team?.text.replace(/\s+/g, ' ').normalize() ?? null;
+    refuse(
+      'role',
+      msg`"${cells.role?.text}" is not a role`,
+      hasStaff ? 'Write student, teacher or assistant.' : 'Write member, auditor or tenant-admin.',
+    );
+  const team = cells.team ? teamOf(cells.team.text.replace(/\s+/g, ' ').normalize()) : null;
   check('team', TeamName, team);
-  return { line, name, displayName, email, role, team, fault };
+  return { line, name, displayName, email, role, team, fault, ...(staff && { staff }) };
 }

@@ -2,10 +2,13 @@ import { DrvsError, msg } from '@drvs/contracts';
 import type { User } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import type { RosterEntry } from './roster-file.js';
+import { UserName } from './user-input.js';
 
 export interface RosterMatch extends RosterEntry {
   /** Of a person who has an account in the department; `name` is then that account's. */
   userId: string | null;
+  /** The name in the roster, if that is an account of another department. `name` is then the person's user in this one. */
+  account?: string;
 }
 
 /** Finds the accounts of a roster's people, and refuses rows that repeat a person or take another's name. */
@@ -55,4 +58,22 @@ export async function matchRoster(
       }),
     );
   });
+}
+
+/** As `matchRoster`, but a person whose name is in use in another department gets the user DEPARTMENT.NAME in this one. */
+export async function matchWithGuests(
+  tx: Transaction,
+  tenantId: string,
+  entries: readonly RosterEntry[],
+): Promise<RosterMatch[]> {
+  const rows = await tx.$queryRaw<{ name: string; guest: string }[]>`
+    SELECT u.name, t.name || '.' || u.name AS guest FROM app_user u JOIN tenant t ON t.id = ${tenantId}::uuid
+    WHERE u.name = ANY(${entries.flatMap(({ name, fault }) => (fault ? [] : name))}::text[]) AND u.tenant_id <> t.id`;
+  const guests = new Map(
+    rows.filter(({ guest }) => UserName.safeParse(guest).success).map(({ name, guest }) => [name, guest]),
+  );
+  const renamed = entries.map((entry) =>
+    guests.has(entry.name) ? { ...entry, name: guests.get(entry.name)!, account: entry.name } : entry,
+  );
+  return matchRoster(tx, tenantId, renamed);
 }

@@ -16,6 +16,7 @@ import { findUser, hasTotp, type UserRow, userRepository, WITH_TENANT } from '..
 import { findTenant } from '../tenants/tenants.service.js';
 import { AccountProof } from './account-proof.js';
 import { requireOwnsNothing } from './department-users.js';
+import { refuseFellow } from './other-user.js';
 import type { NewUser, UserChange } from './user-input.js';
 
 @Injectable()
@@ -93,7 +94,10 @@ export class UsersService {
       if (oidcSubject) await requireUnlinked(tx, oidcSubject, row.id);
       const rights = changesRole(change) ? await this.#newRights(tx, actor, row, change) : {};
       const profile = { displayName, email, disabled, expiresAt, oidcSubject };
-      const after = await userRepository.revise(tx, row.id, { ...rights, passwordHash, ...profile });
+      const isOwn = row.id === actor.userId;
+      const credentials = passwordHash && { passwordHash, hasOwnPassword: isOwn };
+      const after = await userRepository.revise(tx, row.id, { ...rights, ...credentials, ...profile });
+      if (!isOwn && changesAccess(row, change)) await userRepository.unlinkFrom(tx, row.id);
       const revokedTokens = await endCredentials(tx, row, after, change);
       await this.audit.append(tx, actor, 'user.change', `user/${row.name}`, after.tenantId, {
         role: after.role,
@@ -111,6 +115,7 @@ export class UsersService {
       requirePermission(actor, 'user:write');
     // An identity that is in an administrators' group would bring that role along.
     if (change.oidcSubject) requirePermission(actor, 'setting:write');
+    if (changesAccess(user, change)) refuseFellow(actor, user);
     if (!isOwn) return;
     if (change.disabled !== undefined || change.expiresAt !== undefined)
       throw new DrvsError('NotAllowed', 'you cannot disable your own account or change its expiry', {

@@ -10,6 +10,7 @@ import {
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Alert, AlertRule, Prisma } from '../../gen/client.js';
+import { findInTenants } from '../../identity/tenants/tenant-names.js';
 import { findTenant, Name } from '../../identity/tenants/tenants.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -153,7 +154,7 @@ export class AlertsService {
   async change(actor: Actor, reference: string, change: AlertRuleChange): Promise<AlertRuleView> {
     requirePermission(actor, 'alert:write');
     return this.database.as(actor, async (tx) => {
-      const before = await findRule(tx, reference);
+      const before = await findRule(tx, actor, reference);
       requireWritable(actor, before);
       const { webhooks, ...fields } = change;
       const after = { ...before, ...fields };
@@ -172,7 +173,7 @@ export class AlertsService {
   async remove(actor: Actor, reference: string): Promise<void> {
     requirePermission(actor, 'alert:write');
     await this.database.as(actor, async (tx) => {
-      const row = await findRule(tx, reference);
+      const row = await findRule(tx, actor, reference);
       requireWritable(actor, row);
       if (row.isDefault) {
         throw new DrvsError('StateConflict', msg`${row.name} is a default rule and cannot be deleted`, {
@@ -216,10 +217,8 @@ export class AlertsService {
   }
 }
 
-async function findRule(tx: Transaction, reference: string): Promise<AlertRule> {
-  const row = isId(reference)
-    ? await tx.alertRule.findUnique({ where: { id: reference } })
-    : await tx.alertRule.findFirst({ where: { name: reference }, orderBy: { tenantId: 'asc' } });
+async function findRule(tx: Transaction, actor: Actor, reference: string): Promise<AlertRule> {
+  const row = await findInTenants(tx, reference, actor.tenantId, (where) => tx.alertRule.findMany({ where }));
   if (row) return row;
   throw new DrvsError('NotFound', msg`there is no alert rule ${reference.slice(0, 64)}`, {
     hint: 'See `drvs alert rules`.',

@@ -12,6 +12,8 @@ export interface Actor {
   readonly userGeneration?: number;
   /** The person whose private DRVMs a supra-administrator sees while viewing as that person. */
   readonly viewedUserId?: string | null;
+  /** The account that has signed in, while it acts as its linked user in another department. */
+  readonly accountId?: string;
   readonly role: Role;
   /** Null: the whole cluster. */
   readonly tenantId: string | null;

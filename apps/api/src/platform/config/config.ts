@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { SettingsError, SettingsFile } from '@drvs/input';
 import { z } from 'zod';
+import { ApplicationsUrl } from './applications-url.js';
 
 const port = z.coerce.number().int().min(0).max(65_535);
 const address = z.url({ protocol: /^https?$/, error: 'must be a URL that begins with http:// or https://' });
@@ -25,6 +26,10 @@ const Environment = z.object({
   REDIS_URL: z.url({ protocol: /^rediss?$/, error: 'must be a URL such as redis://HOST:6379' }).optional(),
   PORT: port.default(3000),
   HOST: z.string().default('127.0.0.1'),
+  /** SSH into DRVMs, on HOST. Without it there is none. */
+  DRVS_SSH_PORT: port.optional(),
+  /** The origins of applications. Without it they work only in a browser on the API's own machine. */
+  DRVS_APPLICATIONS_URL: ApplicationsUrl.optional(),
   /** `on` serves HTTPS with a certificate of the cluster's own authority. */
   DRVS_TLS: z.enum(['on', 'off']).optional(),
   /** The site's certificate, followed by its chain, and its key: PEM files. They turn TLS on. */
@@ -83,6 +88,8 @@ export interface Config {
   redisUrl: string | null;
   port: number;
   host: string;
+  sshPort?: number;
+  applicationsUrl?: ApplicationsUrl;
   tls: TlsConfig | null;
   portalUrl: string | null;
   /** Empty at the root of its host. */
@@ -152,6 +159,8 @@ function configOf(env: z.infer<typeof Environment>): Config {
     databaseUrl: env.DATABASE_URL,
     redisUrl: env.REDIS_URL ?? null,
     port: env.PORT,
+    sshPort: env.DRVS_SSH_PORT,
+    applicationsUrl: env.DRVS_APPLICATIONS_URL,
     // For `localhost`, Fastify would open a second server, without TLS.
     host: tls !== null && env.HOST === 'localhost' ? '127.0.0.1' : env.HOST,
     tls,

@@ -1,4 +1,4 @@
-import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
+import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
 import { link, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
@@ -20,6 +20,11 @@ export class SecretBox {
     if (key.length !== SECRET_BYTES)
       throw new RangeError(`the secret has ${key.length} bytes, not ${SECRET_BYTES}`);
     this.#key = Buffer.from(key);
+  }
+
+  /** 32 secret bytes that are the same in every API process. */
+  derive(purpose: string): Buffer {
+    return Buffer.from(hkdfSync('sha256', this.#key, '', purpose, SECRET_BYTES));
   }
 
   seal(plain: Uint8Array, context: string): Uint8Array<ArrayBuffer> {

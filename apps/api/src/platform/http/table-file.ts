@@ -8,7 +8,7 @@ export const MAX_IMPORT_ROWS = 500;
 export const TableFile = z
   .base64()
   .max(Math.ceil(MAX_TABLE_BYTES / 3) * 4, `a file has at most ${MAX_TABLE_BYTES / 1024} KiB`)
-  .describe('A CSV or xlsx file in base64');
+  .describe('A CSV, xlsx or ods file in base64');
 
 /** @throws InputError or DrvsError for a fault of the whole file; a row's own fault is in the row */
 export async function readTableFile<Key extends string>(
@@ -17,7 +17,10 @@ export async function readTableFile<Key extends string>(
   maxRows = MAX_IMPORT_ROWS,
 ): Promise<Table<Key>> {
   const { readTable } = await import('@drvs/input/tables');
-  const table = readTable(Buffer.from(file, 'base64'), columns);
+  return withinRowLimit(readTable(Buffer.from(file, 'base64'), columns), maxRows);
+}
+
+export function withinRowLimit<T extends { rows: unknown[] }>(table: T, maxRows = MAX_IMPORT_ROWS): T {
   if (table.rows.length >= 1 && table.rows.length <= maxRows) return table;
   throw new DrvsError('InvalidInput', msg`the file has ${table.rows.length} rows below its header`, {
     field: 'file',

@@ -98,6 +98,8 @@ const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: s
   drvm: { description: 'Id, name, or tenant~name', example: 'aula' },
   group: { description: 'Id, name, or tenant~name', example: 'lab-a' },
   course: { description: 'Id, name, or tenant~name', example: 'redes' },
+  assignment: { description: 'The name or id of an assignment', example: 'tp1' },
+  application: { description: 'jupyterlab, vscode or a port', example: 'jupyterlab' },
   handOut: { description: 'The id of a hand-out', example: '019b5a1e-7c2d-7e41-9a3b-5d6f8c0e2a47' },
   grantee: { description: "A user's name, or group:NAME", example: 'ana' },
   node: { description: 'Name or id', example: 'node1' },

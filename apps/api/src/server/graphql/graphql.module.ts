@@ -27,6 +27,7 @@ import { TemplatesModule } from '../../drvms/templates/templates.module.js';
 import { AuthService } from '../../identity/auth/auth.service.js';
 import { CredentialWatch } from '../../identity/auth/credential-watch.js';
 import { type GraphqlContext, GraphqlSession } from '../../identity/auth/graphql-session.js';
+import { DepartmentsModule } from '../../identity/departments/departments.module.js';
 import { GroupsModule } from '../../identity/groups/groups.module.js';
 import { LinksModule } from '../../identity/links/links.module.js';
 import { QuotaRequestsModule } from '../../identity/quota-requests/quota-requests.module.js';
@@ -36,6 +37,8 @@ import { TenantsModule } from '../../identity/tenants/tenants.module.js';
 import { TokensModule } from '../../identity/tokens/tokens.module.js';
 import { TotpModule } from '../../identity/totp/totp.module.js';
 import { UsersModule } from '../../identity/users/users.module.js';
+import { ApplicationsModule } from '../../interactive/applications/applications.module.js';
+import { SshModule } from '../../interactive/ssh/ssh.module.js';
 import { AlertsModule } from '../../monitoring/alerts/alerts.module.js';
 import { ClusterHistory } from '../../monitoring/cluster-map/cluster-history.service.js';
 import { ClusterMaps } from '../../monitoring/cluster-map/cluster-map.service.js';
@@ -104,6 +107,9 @@ const MAX_COMPILED_FIELDS = 300;
     SchedulesModule,
     SingleSignOnModule,
     TemplatesModule,
+    ApplicationsModule,
+    SshModule,
+    DepartmentsModule,
     SharingModule,
     CoursesModule,
     GroupsModule,

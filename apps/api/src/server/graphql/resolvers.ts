@@ -3,6 +3,7 @@ import { EnrolmentTokensResolver } from '../../cluster/nodes/enrolment-tokens.re
 import { InventoryResolver } from '../../cluster/nodes/inventory.resolver.js';
 import { NodesResolver } from '../../cluster/nodes/nodes.resolver.js';
 import { CoursesResolver } from '../../courses/courses.resolver.js';
+import { TeachingResolver } from '../../courses/teaching.resolver.js';
 import { DrvmContainersResolver } from '../../drvms/configuration/drvm-containers.resolver.js';
 import { DrvmNetworkResolver } from '../../drvms/configuration/drvm-network.resolver.js';
 import { DrvmRulesResolver } from '../../drvms/configuration/drvm-rules.resolver.js';
@@ -24,6 +25,7 @@ import { ReconfigureResolver } from '../../drvms/resize/reconfigure.resolver.js'
 import { RunsResolver } from '../../drvms/runs/runs.resolver.js';
 import { SharingResolver } from '../../drvms/sharing/sharing.resolver.js';
 import { TemplatesResolver } from '../../drvms/templates/templates.resolver.js';
+import { DepartmentsResolver } from '../../identity/departments/departments.resolver.js';
 import { GroupsResolver } from '../../identity/groups/groups.resolver.js';
 import { LinksResolver } from '../../identity/links/links.resolver.js';
 import { QuotaRequestsResolver } from '../../identity/quota-requests/quota-requests.resolver.js';
@@ -33,6 +35,8 @@ import { TokensResolver } from '../../identity/tokens/tokens.resolver.js';
 import { TotpResolver } from '../../identity/totp/totp.resolver.js';
 import { UsersResolver } from '../../identity/users/users.resolver.js';
 import { ViewerResolver } from '../../identity/viewer/viewer.resolver.js';
+import { ApplicationsResolver } from '../../interactive/applications/applications.resolver.js';
+import { SshResolver } from '../../interactive/ssh/ssh.resolver.js';
 import { AlertsResolver } from '../../monitoring/alerts/alerts.resolver.js';
 import { ClusterMapResolver } from '../../monitoring/cluster-map/cluster-map.resolver.js';
 import { EnergyResolver } from '../../monitoring/energy/energy.resolver.js';
@@ -81,6 +85,10 @@ export const RESOLVERS = [
   LeasesResolver,
   DrvmRulesResolver,
   TemplatesResolver,
+  ApplicationsResolver,
+  SshResolver,
+  DepartmentsResolver,
+  TeachingResolver,
   SharingResolver,
   CoursesResolver,
   GroupsResolver,

@@ -183,6 +183,19 @@ const COUNTERPARTS = {
     withdraw: 'withdrawQuotaRequest',
   },
   resize: { resize: 'resizeDrvm' },
+  applications: { wake: 'wakeDrvm', open: 'openApplication', stop: 'stopApplication' },
+  departments: { list: 'myDepartments', join: 'joinDepartment', switch: 'switchDepartment' },
+  ssh: { show: 'sshServer', list: 'sshKeys', add: 'addSshKey', remove: 'removeSshKey' },
+  teaching: {
+    staff: 'courseStaff',
+    appoint: 'setCourseStaff',
+    removePerson: 'removeFromCourse',
+    list: 'assignments',
+    create: 'createAssignment',
+    extend: 'extendAssignment',
+    remove: 'deleteAssignment',
+    submissions: 'submissions',
+  },
   jobQueue: {
     list: 'jobs',
     submit: 'submitJob',
@@ -280,6 +293,7 @@ test("GraphQL lacks only byte streams, the operator's diagnosis and metrics, the
     'openapi.show',
     'singleSignOn.begin',
     'singleSignOn.finish',
+    'teaching.archive',
   ]);
 });
 

@@ -1,5 +1,5 @@
 'use client';
-import { Paper, Text, VisuallyHidden } from '@mantine/core';
+import { Anchor, Paper, Text, VisuallyHidden } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type CSSProperties, memo } from 'react';
 import type { ClusterFieldsFragment } from '@/gen/graphql';
@@ -18,6 +18,8 @@ type Slice = ClusterFieldsFragment['slices'][number];
 /** Pixels, before the columns share what is left of the screen. */
 const HEAD_WIDTH = 340;
 const DRVM_WIDTH = 150;
+/** A department's stopped DRVMs share a column from this many on. */
+const MIN_GROUP = 3;
 
 /** Measured use of a slice; disk is not measured slice by slice. */
 const usedOf = (slice: Slice, metric: Metric): number =>
@@ -36,7 +38,20 @@ export const ClusterMap = memo(function ClusterMap({
   metric: Metric;
 }) {
   const t = useTranslations('cluster');
-  const columns = drvmsOf(nodes);
+  const drvms = drvmsOf(nodes);
+  const awake = new Set(
+    nodes.flatMap(({ slices }) =>
+      slices.filter(({ state }) => state !== 'stopped').map(({ drvmId }) => drvmId),
+    ),
+  );
+  const stopped = Map.groupBy(
+    drvms.filter(({ id }) => !awake.has(id)),
+    ({ tenant }) => tenant,
+  );
+  const groups = [...stopped].filter(([, { length }]) => length >= MIN_GROUP);
+  const columns = drvms.filter(
+    ({ id, tenant }) => awake.has(id) || !groups.some(([name]) => name === tenant),
+  );
   const versions = new Set(nodes.flatMap((node) => [node.agentVersion, ...node.containerVersions]));
   return (
     <Paper
@@ -49,7 +64,11 @@ export const ClusterMap = memo(function ClusterMap({
     >
       <Table
         className={classes.map}
-        style={{ '--map-width': `${HEAD_WIDTH + DRVM_WIDTH * columns.length}px` } as CSSProperties}
+        style={
+          {
+            '--map-width': `${HEAD_WIDTH + DRVM_WIDTH * (columns.length + groups.length)}px`,
+          } as CSSProperties
+        }
         isOnCard
         isLoose
       >
@@ -67,6 +86,20 @@ export const ClusterMap = memo(function ClusterMap({
             </th>
             {columns.map((drvm) => (
               <DrvmHead key={drvm.id} {...drvm} />
+            ))}
+            {groups.map(([tenant, { length }]) => (
+              <th key={tenant} scope="col">
+                <Anchor
+                  inherit
+                  component={Link}
+                  href={`/drvms?${new URLSearchParams({ q: tenant, state: 'stopped' })}`}
+                >
+                  {t('stoppedGroup', { count: length })}
+                </Anchor>
+                <Text size="xs" c="dimmed">
+                  {tenant}
+                </Text>
+              </th>
             ))}
           </tr>
         </thead>
@@ -93,6 +126,14 @@ export const ClusterMap = memo(function ClusterMap({
                   const slice = slices.get(id);
                   if (!slice) return <Nothing key={id} />;
                   return <Cell key={id} slice={slice} node={node.name} isUp={isUp} metric={metric} />;
+                })}
+                {groups.map(([tenant, members]) => {
+                  const count = members.filter(({ id }) => slices.has(id)).length;
+                  return count === 0 ? (
+                    <Nothing key={tenant} />
+                  ) : (
+                    <td key={tenant}>{t('stoppedGroup', { count })}</td>
+                  );
                 })}
               </tr>
             );

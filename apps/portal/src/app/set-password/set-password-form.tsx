@@ -10,6 +10,7 @@ import { Form } from '@/parts/form';
 import Link from '@/parts/link';
 import { Refusal } from '@/parts/refusal';
 import { EntryCard } from '@/session/entry-card';
+import { JoinWithAccount } from './join-with-account';
 
 const MIN_PASSWORD_LENGTH = 10;
 
@@ -51,11 +52,13 @@ function NewPassword({
   token,
   user,
   purpose,
+  course,
   onSubmit,
 }: {
   token: string;
   user: string;
   purpose: string;
+  course?: string | null;
   onSubmit: () => void;
 }) {
   const t = useTranslations('setPassword');
@@ -73,7 +76,10 @@ function NewPassword({
     router.replace(signedIn.error ? `/login?name=${encodeURIComponent(user)}` : '/');
   };
   return (
-    <EntryCard title={t(purpose === 'invitation' ? 'welcome' : 'title')} what={t('what', { name: user })}>
+    <EntryCard
+      title={t(purpose === 'invitation' ? 'welcome' : 'title')}
+      what={`${course ? `${t('course', { name: course })} ` : ''}${t('what', { name: user })}`}
+    >
       <Form onSubmit={submit}>
         <input type="text" autoComplete="username" value={user} readOnly hidden />
         <PasswordInput
@@ -93,6 +99,7 @@ function NewPassword({
           {t('save')}
         </Button>
       </Form>
+      {purpose === 'invitation' && <JoinWithAccount token={token} />}
     </EntryCard>
   );
 }

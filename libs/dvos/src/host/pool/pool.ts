@@ -4,6 +4,7 @@
  *     drvs-pool.json       the marker
  *     drvms/<id>/          root's, so that no supervisor can replace the folder that the agent mounts
  *         home/  state/    the DRVM's own
+ *     applications/        JupyterLab and the like, for all DRVMs
  *     trash/               folders of deleted DRVMs, until they are removed
  */
 import { randomUUID } from 'node:crypto';
@@ -163,6 +164,12 @@ export class Pool {
     this.#limits.delete(drvmId);
     await this.setLimit(claim);
     return output.replace(/\n$/, '');
+  }
+
+  /** Where a DRVM's folder is, if it has one. */
+  async pathOf(drvmId: string): Promise<string> {
+    await this.ensureUsable();
+    return join(this.path!, 'drvms', checkDrvmId(drvmId));
   }
 
   /** Sets the directory quota, where the pool has one. Otherwise the supervisor measures. */

@@ -36,27 +36,30 @@ export async function readFile(
 
 export async function writeFile(
   home: HomeFolder,
-  { path, offset, truncate, parents, mode }: Params<'file.write'>,
+  { path, offset, truncate, parents, mode, size, mustExist }: Params<'file.write'>,
   bytes: Uint8Array,
 ): Promise<{ size: number }> {
   requireRange(path, offset, bytes.length);
   await using found = await Lookup.of(home, path, 'write', { follow: true, parents });
   const { directory, name, stats } = found;
+  if (stats === null && mustExist) throw systemError('ENOENT');
   if (stats === null && path.endsWith('/')) throw systemError('EISDIR');
   await using inode = stats && (await directory.hold(name));
   await using file = await (inode?.open('write') ?? directory.createFile(name, mode));
   if (truncate) await file.truncate();
   await writeAt(file, offset, bytes);
+  if (size !== undefined) await file.truncate(size);
   return { size: (await file.stat()).size };
 }
 
 /** Follows links. Of one that leads nowhere, or out of /home, it describes the link itself. */
-export async function stat(home: HomeFolder, path: string): Promise<FileStat> {
+export async function stat(home: HomeFolder, path: string, ofLink = false): Promise<FileStat> {
   if (isTop(path)) return { ...(await stat(home, `/${HOME}`)), path, mode: 0o555 };
   await using link = await Lookup.of(home, path, 'read');
-  await using target = link.existing.isSymbolicLink()
-    ? await Lookup.of(home, path, 'read', { follow: true }).catch(unlessDangling)
-    : null;
+  await using target =
+    link.existing.isSymbolicLink() && !ofLink
+      ? await Lookup.of(home, path, 'read', { follow: true }).catch(unlessDangling)
+      : null;
   const { directory, name, existing } = target?.stats ? target : link;
   return await describe(directory, name, existing, path);
 }

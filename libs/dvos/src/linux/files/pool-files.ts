@@ -142,8 +142,8 @@ export class PoolFiles {
     return input;
   }
 
-  stat(path: string): Promise<FileStat> {
-    return this.#on(path, 'found', () => stat(this.#home, path));
+  stat(path: string, ofLink?: boolean): Promise<FileStat> {
+    return this.#on(path, 'found', () => stat(this.#home, path, ofLink));
   }
 
   /** The last `length` bytes of a regular file. */
@@ -217,8 +217,10 @@ export class PoolFiles {
         this.counters.readBytes += bytes.length;
         return withBody(result, bytes);
       },
-      'file.readTree': async ({ path, after }) => {
-        const { page, contents } = await this.#on(path, 'read', () => readTree(home, path, after));
+      'file.readTree': async ({ path, after, changedAfterMs }) => {
+        const { page, contents } = await this.#on(path, 'read', () =>
+          readTree(home, path, after, changedAfterMs),
+        );
         this.counters.readBytes += contents.length;
         return withBody(page, contents);
       },
@@ -229,7 +231,7 @@ export class PoolFiles {
         await this.#on(path, 'written', () => writeTree(home, path, entries, body, explain));
         return {};
       },
-      'file.stat': ({ path }) => this.stat(path),
+      'file.stat': ({ path, ofLink }) => this.stat(path, ofLink),
       'file.list': ({ path }) => this.#on(path, 'listed', () => list(home, path)),
       'file.makeDirectory': async ({ path, parents }) => {
         await this.#on(path, 'created', () => makeDirectory(home, path, parents));

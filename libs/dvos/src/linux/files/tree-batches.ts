@@ -20,13 +20,18 @@ export async function readTree(
   home: HomeFolder,
   root: string,
   after: string | null,
-): Promise<{ page: TreePage; contents: Uint8Array }> {
+  changedAfterMs?: number,
+): Promise<{ page: TreePage & { changed?: string[] }; contents: Uint8Array }> {
   await using found = await Lookup.of(home, root, 'read', { follow: true });
   await using directory = await found.directory.enter(found.name, 'read');
   const batch = new TreeBatchBuilder();
-  await fill(batch, directory, '', after?.split('/') ?? []);
+  const watch = changedAfterMs === undefined ? undefined : { afterMs: changedAfterMs, changed: [] };
+  await fill(batch, directory, '', after?.split('/') ?? [], watch);
   const { entries, isFull, contents } = batch;
-  return { page: { entries, next: isFull ? entries.at(-1)!.path : null }, contents: Buffer.concat(contents) };
+  return {
+    page: { entries, next: isFull ? entries.at(-1)!.path : null, changed: watch?.changed },
+    contents: Buffer.concat(contents),
+  };
 }
 
 async function fill(
@@ -34,6 +39,7 @@ async function fill(
   directory: Directory,
   prefix: string,
   [resumeAt = '', ...resumeBelow]: readonly string[],
+  watch?: { afterMs: number; changed: string[] },
 ): Promise<void> {
   for (const name of await directory.names()) {
     if (batch.isFull) return;
@@ -50,10 +56,12 @@ async function fill(
         kind === 'file' && size <= TREE_BATCH_BYTES && (await small(directory, name).catch(() => null));
       const entry = { path, kind, mode: modeOf(stats), modifiedMs: modifiedMsOf(stats), size, target };
       batch.add(entry, content || undefined);
+      if (watch && kind === 'file' && Number(((await directory.stat(name)) ?? stats).ctimeMs) > watch.afterMs)
+        watch.changed.push(path);
     }
     if (kind !== 'directory' || batch.isFull) continue;
     await using below = await directory.enter(name, 'read').catch(unless('ENOENT', 'ENOTDIR'));
-    if (below) await fill(batch, below, `${path}/`, name === resumeAt ? resumeBelow : []);
+    if (below) await fill(batch, below, `${path}/`, name === resumeAt ? resumeBelow : [], watch);
   }
 }
 

@@ -1,18 +1,23 @@
 /** The host half of the `linux` driver. */
+
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
 import type { ContainerSpec, Verdict } from '@drvs/contracts';
+import { type RpcContext } from '@drvs/contracts';
 import type { DvosHost } from '../../driver/host.js';
 import type { ImageJob, ImageRecipe } from '../../host/images/image-job.js';
 import type { NodeResources } from '../../host/node-resources.js';
+import { OfflineFiles } from '../files/offline-files.js';
 import { diagnoseCriu } from './checkpoint/criu-support.js';
 import { build } from './image-build.js';
 import { hostMounts } from './mounts.js';
 import { type LinuxNode, linuxNode } from './node.js';
 import { LinuxSlice } from './slice.js';
+import { poolClaimOf } from './spec.js';
 import { missingSupport } from './support.js';
 
 export class LinuxHost implements DvosHost {
   readonly #node: LinuxNode;
+  #offlineFiles: OfflineFiles | undefined;
   readonly #slices = new Map<string, LinuxSlice>();
 
   constructor(node: NodeResources) {
@@ -36,6 +41,15 @@ export class LinuxHost implements DvosHost {
   async admit({ linux }: ContainerSpec, signal: AbortSignal): Promise<void> {
     if (linux) await this.#node.pool.check();
     if (linux?.image) await this.#node.images.require(linux.image, signal);
+  }
+
+  async provision(spec: ContainerSpec): Promise<void> {
+    await this.#node.pool.folderOf(poolClaimOf(spec));
+  }
+
+  async callFiles(drvmId: string, method: string, params: unknown, context: RpcContext): Promise<unknown> {
+    this.#offlineFiles ??= new OfflineFiles(this.#node.programPath('offline-files.js'));
+    return this.#offlineFiles.call(method, { folder: await this.#node.pool.pathOf(drvmId), params }, context);
   }
 
   sliceOf({ drvmId, linux }: ContainerSpec): LinuxSlice | null {

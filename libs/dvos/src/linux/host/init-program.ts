@@ -9,7 +9,7 @@ import { execute, program } from '../../host/programs.js';
 
 const SOURCES = fileURLToPath(new URL('../../../native', import.meta.url));
 const FLAGS = ['-std=gnu11', '-Os', '-Wall', '-Wextra', '-s', '-Wl,--gc-sections,--build-id'];
-const GUEST_COMMANDS = ['on', 'on-ssh', 'nodes', 'tasks', 'drvs-job'];
+const GUEST_COMMANDS = ['on', 'on-ssh', 'nodes', 'tasks', 'drvs-job', 'drvs-login', 'drvs-terminal'];
 /** In a folder of their own, which comes early in the PATH: the host may have Slurm's. */
 const SLURM_COMMANDS = ['sbatch', 'srun', 'salloc', 'squeue', 'scancel', 'sacct', 'sinfo', 'scontrol'];
 const COMPILE_TIMEOUT_MS = 300_000;

@@ -1,4 +1,5 @@
 /** The requests that a supervisor may send to its agent. It is not trusted: each names only tasks of its own slice. */
+
 import {
   CheckpointServices,
   DrvsError,
@@ -8,6 +9,7 @@ import {
   type RpcHandler,
 } from '@drvs/contracts';
 import type { z } from 'zod';
+import { applicationsFolderOf, installApplication } from './application-store.js';
 import type { Checkpoints } from './checkpoint/checkpoints.js';
 import type { SliceResources } from './slice-resources.js';
 import type { SliceTasks } from './slice-tasks.js';
@@ -43,6 +45,8 @@ const HANDLERS: Handlers = {
     return { environment: tasks.get(identity.pid).environment };
   },
   'task.remove': ({ tasks }, { pid }) => tasks.remove(pid),
+  'application.install': async ({ resources: { node, drvmId } }, { name }) =>
+    installApplication(applicationsFolderOf(await node.pool.pathOf(drvmId)), name),
   'task.usage': ({ tasks }) => tasks.usage(),
   'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),
   'checkpoint.preDump': ({ checkpoints }, { id, task }) => checkpoints.preDump(id, task),

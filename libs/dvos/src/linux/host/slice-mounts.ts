@@ -1,7 +1,10 @@
 import { hash } from 'node:crypto';
 import { appendFileSync, existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { APPLICATIONS_FOLDER } from '@drvs/contracts';
+import { execute } from '../../host/programs.js';
 import { requireSiteFolder } from '../../host/site-folders.js';
+import { applicationsFolderOf } from './application-store.js';
 import { hostMounts, type Mount, MountPoints, mountOf } from './mounts.js';
 import type { Bind } from './oci-spec.js';
 import { SHARE_FILES } from './share-view.js';
@@ -55,6 +58,10 @@ export class SliceMounts {
       return points.path(name);
     };
     await this.ensureDevices();
+    if (!mounted.has(points.path('applications'))) {
+      makePublicFolder(join(this.folder.root, APPLICATIONS_FOLDER));
+      await execute('mkdir', ['-p', '-m', '755', applicationsFolderOf(poolFolder)]);
+    }
     const binds: Bind[] = [];
     for (const path of image === null ? hostImageFolders() : []) {
       binds.push({ source: await mount(encodeURIComponent(path), '--bind', path), destination: path });
@@ -62,6 +69,10 @@ export class SliceMounts {
     binds.push(
       { source: await mount('home', '--bind', home), destination: '/home', isWritable: true },
       { source: await mount('programs', '--bind', programs), destination: '/.drvs/bin' },
+      {
+        source: await mount('applications', '--bind', applicationsFolderOf(poolFolder)),
+        destination: APPLICATIONS_FOLDER,
+      },
       { source: CPU_TOPOLOGY, destination: CPU_TOPOLOGY },
       { source: this.folder.settings, destination: '/etc/drvs' },
       { source: this.devices, destination: DEVICES_FOLDER, hasDevices: true },
@@ -122,7 +133,8 @@ export class SliceMounts {
   async #dropStaleHome(mounts: readonly Mount[], home: string): Promise<void> {
     const pool = mountOf(mounts, home);
     const bound = mounts.find(({ path }) => path === this.#points.path('home'));
-    if (pool?.id !== this.#poolMountId && pool?.device !== bound?.device) await this.#points.unmount('home');
+    if (pool?.id !== this.#poolMountId && pool?.device !== bound?.device)
+      for (const name of ['home', 'applications']) await this.#points.unmount(name);
     this.#poolMountId = pool?.id;
   }
 }

@@ -1,9 +1,11 @@
 /** The channels of a task beyond its standard streams: TCP connections into it (odd numbers), and its requests (even). */
+
 import { DrvsError, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { Channel } from './channel.js';
 import { Frame, ProtocolViolation, wordAt, words } from './frames.js';
 import type { Link } from './link.js';
+import { newResumableState, ResumableChannel, ResumableState } from './resumable-channel.js';
 
 const MAX_CONNECTIONS = 64;
 /** Each running `on` holds one. The init makes further guest commands wait. */
@@ -19,11 +21,17 @@ const MAX_REQUESTS_PER_SECOND = 500;
 /** Returns the response. `signal` aborts when the guest command is gone. After a rejection, the command asks again. */
 export type RequestHandler = (fields: string[], signal: AbortSignal) => Promise<string>;
 
-const State = z.object({ nextId: z.int(), open: z.array(z.int()) });
+const State = z.object({
+  nextId: z.int(),
+  open: z.array(z.int()),
+  /** Also listed in `open`, so that a primary of 0.2.0 closes them. */
+  resumable: z.array(z.tuple([z.int(), ResumableState])).optional(),
+});
 
 export class Connections {
   static readonly State = State;
   readonly #channels = new Map<number, Channel>();
+  readonly #resumable = new Map<number, ResumableChannel>();
   readonly #opening = new Map<number, (isOpen: boolean) => void>();
   #nextId: number;
   #requests = 0;
@@ -37,22 +45,55 @@ export class Connections {
     state?: z.infer<typeof State>,
   ) {
     this.#nextId = state?.nextId ?? 3;
-    for (const id of state?.open ?? []) link.send(Frame.close, id);
+    for (const [id, saved] of state?.resumable ?? []) this.#addResumable(id, saved);
+    for (const id of state?.open ?? []) if (!this.#resumable.has(id)) link.send(Frame.close, id);
   }
 
   save(): z.infer<typeof State> {
-    return { nextId: this.#nextId, open: [...this.#channels.keys()] };
+    return {
+      nextId: this.#nextId,
+      open: [...this.#channels.keys(), ...this.#resumable.keys()],
+      resumable: [...this.#resumable].map(([id, channel]) => [id, channel.save()]),
+    };
+  }
+
+  get resumable(): ResumableChannel[] {
+    return [...this.#resumable.values()];
   }
 
   close(): void {
     this.#isClosed = true;
     for (const id of [...this.#channels.keys()]) this.#closed(id);
+    for (const channel of this.resumable) channel.close();
   }
 
   /** @returns null if the connection is refused */
   async open(address: string, port: number): Promise<Channel | null> {
     if (this.#isClosed) return null;
-    if (this.#channels.size - this.#requests >= MAX_CONNECTIONS) {
+    const id = this.#connect(address, port);
+    const channel = this.#add(id);
+    const opened = new Promise<boolean>((resolve) => this.#opening.set(id, resolve));
+    return (await opened) ? channel : null;
+  }
+
+  /** Its `phase` shows whether it connects. The caller closes it in any case. */
+  openResumable(name: string, windowBytes: number, address: string, port: number): ResumableChannel {
+    const channel = this.#addResumable(this.#connect(address, port), newResumableState(name, windowBytes));
+    if (this.#isClosed) channel.close();
+    return channel;
+  }
+
+  #addResumable(id: number, state: ResumableState): ResumableChannel {
+    const channel = new ResumableChannel((type, body) => {
+      if (this.#resumable.has(id) && !this.#isClosed) this.link.send(type, id, body);
+      if (type === Frame.close) this.#resumable.delete(id);
+    }, state);
+    this.#resumable.set(id, channel);
+    return channel;
+  }
+
+  #connect(address: string, port: number): number {
+    if (this.#channels.size + this.#resumable.size - this.#requests >= MAX_CONNECTIONS) {
       throw new DrvsError(
         'TooManyRequests',
         msg`the task has ${MAX_CONNECTIONS} forwarded connections already`,
@@ -63,16 +104,16 @@ export class Connections {
     }
     const id = this.#nextId;
     this.#nextId += 2;
-    const channel = this.#add(id);
-    const opened = new Promise<boolean>((resolve) => this.#opening.set(id, resolve));
     this.link.send(Frame.open, id, Buffer.concat([words(port), Buffer.from(`${address}\0`)]));
-    return (await opened) ? channel : null;
+    return id;
   }
 
   /** Frames for a channel that was closed here may still arrive, and are dropped. @throws ProtocolViolation */
   receive(type: number, id: number, body: Buffer): void {
     const channel = this.#channels.get(id);
-    if (type === Frame.open) this.#accept(id);
+    const resumable = this.#resumable.get(id);
+    if (resumable) resumable.receive(type, body);
+    else if (type === Frame.open) this.#accept(id);
     else if (type === Frame.opened) this.#settle(id, true);
     else if (type === Frame.data) channel?.receiveData(body);
     else if (type === Frame.credit) channel?.receiveCredit(wordAt(body, 0));

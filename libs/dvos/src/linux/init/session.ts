@@ -63,7 +63,7 @@ export type InitSessionState = z.infer<typeof InitSessionState>;
 
 export class InitSession {
   readonly #link: Link;
-  readonly #connections: Connections;
+  readonly connections: Connections;
   readonly #streams: z.infer<typeof Streams>;
   #detaching: PromiseWithResolvers<void> | null = null;
   #isClosed = false;
@@ -73,7 +73,7 @@ export class InitSession {
     state?: InitSessionState,
   ) {
     this.#link = new Link((type, argument, body) => this.#dispatch(type, argument, body), state?.link);
-    this.#connections = new Connections(
+    this.connections = new Connections(
       this.#link,
       (fields, signal) => handlers.request(fields, signal),
       state?.channels,
@@ -132,12 +132,12 @@ export class InitSession {
     return this.#detaching.promise;
   }
 
-  /** Open connections do not carry over. Guest commands repeat their requests. */
+  /** Only resumable connections carry over. Guest commands repeat their requests. */
   save(): InitSessionState {
     return {
       link: this.#link.save(),
       streams: structuredClone(this.#streams),
-      channels: this.#connections.save(),
+      channels: this.connections.save(),
     };
   }
 
@@ -145,7 +145,7 @@ export class InitSession {
   close(): void {
     this.#isClosed = true;
     this.disconnected();
-    this.#connections.close();
+    this.connections.close();
   }
 
   /** An init that has a command already ignores it. @throws DrvsError if the command cannot be passed to a program */
@@ -212,7 +212,7 @@ export class InitSession {
   /** A TCP connection from inside the task to the first of `addresses` that accepts it. It survives migrations. */
   async connect(port: number, addresses: readonly string[] = ['127.0.0.1', '::1']): Promise<Duplex> {
     for (const address of addresses) {
-      const connection = await this.#connections.open(address, port);
+      const connection = await this.connections.open(address, port);
       if (connection !== null) return connection;
     }
     throw new DrvsError('NotFound', msg`nothing in the task listens on port ${port}`, {
@@ -230,7 +230,7 @@ export class InitSession {
     else if (argument > OUTPUTS.stderr) {
       // Otherwise a connection would wait for the output ahead of it.
       if (this.#link.isHolding) this.handlers.log?.storeNow();
-      this.#connections.receive(type, argument, body);
+      this.connections.receive(type, argument, body);
     } else if (type === Frame.data) this.#output(argument === OUTPUTS.stdout ? 'stdout' : 'stderr', body);
     else throw new ProtocolViolation(`frame type ${type} is unexpected`);
   }

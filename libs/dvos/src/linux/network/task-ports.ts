@@ -1,8 +1,10 @@
 /** The primary's end of forwarded and published ports: connections that a task's init makes inside the task. */
+
 import type { Duplex } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { DrvsError, msg, type RpcContext, taskAddress } from '@drvs/contracts';
 import type { OptionalMethods, Params } from '../../driver/methods.js';
+import { isReachable } from '../interactive/listening.js';
 import type { Task } from '../primary/task.js';
 import type { TaskTable } from '../primary/task-table.js';
 
@@ -99,8 +101,6 @@ export class TaskPorts {
     stream.off('close', resolve);
   }
 }
-
-const isReachable = ({ state }: Task): boolean => state === 'running' || state === 'migrating';
 
 async function relay(pid: number, stream: Duplex, { chunk, signal }: RpcContext): Promise<void> {
   const close = () => stream.destroy();

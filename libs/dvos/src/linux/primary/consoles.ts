@@ -1,5 +1,7 @@
 /** A console is a task on a terminal. */
+
 import { type Console, ConsoleManager } from '../../processes/consoles.js';
+import { TERMINAL_PROGRAM } from '../interactive/logins.js';
 import { imageEnvironment } from './image-environment.js';
 import type { Primary } from './primary.js';
 import type { Task } from './task.js';
@@ -18,10 +20,12 @@ export const taskConsoles = (primary: Primary): ConsoleManager =>
     replaysToFirstViewer: true,
     closed: primary.signal,
     all: () => primary.table.all().flatMap((task) => (task.screen ? consoleOf(primary, task) : [])),
-    async start({ command, env, node, avoid, rows, columns, echo, user }, number, restart) {
+    async start({ command, env, node, avoid, rows, columns, echo, user, login }, number, restart) {
       const { SHELL = 'bash' } = imageEnvironment(primary.o.slice.layout.environment);
       const task = await primary.tasks.start({
         argv: command.length === 0 ? [SHELL, '-l'] : command,
+        ...(login &&
+          restart && { argv: [TERMINAL_PROGRAM, 'TERM', ...Object.keys(env)], title: `terminal (${user})` }),
         env: { TERM: echo ? 'xterm-256color' : 'dumb', ...env },
         node,
         avoid,

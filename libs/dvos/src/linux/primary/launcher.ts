@@ -35,12 +35,17 @@ const DEFAULT_ENVIRONMENT = {
 
 export interface TaskRequest
   extends Pick<Command, 'argv' | 'terminals' | 'caller'>,
-    Pick<TaskRecord, 'requestKey' | 'stdinPath' | 'temporaryFiles' | 'console' | 'user'> {
+    Pick<
+      TaskRecord,
+      'requestKey' | 'stdinPath' | 'temporaryFiles' | 'console' | 'user' | 'loginKey' | 'application'
+    > {
   /** Added to the default environment. */
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
   /** Shown in place of `argv[0]`. */
   readonly name?: string;
+  /** Shown in place of the whole command. */
+  readonly title?: string;
   readonly ppid?: number;
   /** Null: the least loaded. */
   readonly node: string | null;
@@ -141,10 +146,13 @@ export class Launcher {
     const task = table.add({
       ppid,
       user: request.user,
+      loginKey: request.loginKey,
+      application: request.application,
       index: node.index,
       node: node.name,
       // A copy: a slice of a string would keep the whole in memory.
-      command: structuredClone([name, ...argv.slice(1)].join(' ').slice(0, MAX_SHOWN_CHARACTERS)),
+      command:
+        request.title ?? structuredClone([name, ...argv.slice(1)].join(' ').slice(0, MAX_SHOWN_CHARACTERS)),
       startedAt: Date.now(),
       requestKey,
       stdinPath,

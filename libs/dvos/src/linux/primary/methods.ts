@@ -7,6 +7,7 @@ import { measure } from './usage.js';
 export const linuxMethods = (primary: Primary): Omit<DrvmMethods, 'home.move'> => ({
   ...primary.files.methods,
   ...primary.ports.methods,
+  ...primary.interactive.methods,
   ...processMethods(primary),
   ...inputMethods(primary),
   ...primary.consoles.methods,

@@ -9,6 +9,7 @@ import type { ConsoleManager } from '../../processes/consoles.js';
 import type { StateFolder } from '../../processes/state-folder.js';
 import type { PoolFiles } from '../files/pool-files.js';
 import { serveGuestRequest } from '../guest-commands.js';
+import { Interactive } from '../interactive/interactive.js';
 import { type JobTable } from '../jobs/job-table.js';
 import { Jobs } from '../jobs/jobs.js';
 import { Checkpoints } from '../migration/checkpoints.js';
@@ -72,6 +73,7 @@ export class Primary {
   isStopping = false;
   readonly #closed = new AbortController();
   readonly turns = new Turns(this.signal);
+  readonly interactive: Interactive = new Interactive(this);
   readonly #slurm = new SlurmRequests(this);
   readonly #changes = new Changes();
   #underWay = 0;
@@ -225,10 +227,11 @@ export class Primary {
       exit: (ending) => this.tasks.exited(task, ending),
       violation: (reason) => this.tasks.abort(task, reason),
       ...joinHandlers(this, task),
-      request: (fields, signal) =>
-        fields[0]?.startsWith('slurm')
-          ? this.#slurm.serve(task, fields, signal)
-          : serveGuestRequest(guestSystem(this), task.pid, fields, signal),
+      request: (fields, signal) => {
+        if (fields[0] === 'login') return this.interactive.logins.serveTerminal(task, signal);
+        if (fields[0]?.startsWith('slurm')) return this.#slurm.serve(task, fields, signal);
+        return serveGuestRequest(guestSystem(this), task.pid, fields, signal);
+      },
     };
   }
 }

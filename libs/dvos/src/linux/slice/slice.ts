@@ -64,6 +64,10 @@ export class Slice {
     );
   }
 
+  get agent(): Agent {
+    return this.o.agent;
+  }
+
   get isOpen(): boolean {
     return this.#opened !== null;
   }

@@ -60,6 +60,10 @@ export const TaskRecord = z.object({
   attached: z.object({ stdin: z.boolean(), inputEnd: z.number().optional() }).optional(),
   /** The person who started it, or its ancestor. */
   user: z.string().optional(),
+  /** Of a person's login task: what a session must begin with. */
+  loginKey: z.string().optional(),
+  /** The application that it serves. */
+  application: z.string().optional(),
   job: z.int().optional(),
   reservation: Reservation.optional(),
   /** While it waits in the job queue, on no node: before its start, or saved in this checkpoint. */

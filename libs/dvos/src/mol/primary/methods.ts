@@ -8,7 +8,12 @@ import type { PrimarySeat } from './seat.js';
 export const molMethods = (
   { primary, storage }: PrimarySeat,
   switchover: SwitchoverSource,
-): Required<Omit<DrvmMethods, `${'port' | 'job'}.${string}` | 'pool.usage' | 'system.suspend'>> => ({
+): Required<
+  Omit<
+    DrvmMethods,
+    `${'port' | 'job' | 'stream' | 'application'}.${string}` | 'pool.usage' | 'system.suspend'
+  >
+> => ({
   ...processMethods(primary),
   ...primary.consoles.methods,
   ...fileMethods(storage.vfs),

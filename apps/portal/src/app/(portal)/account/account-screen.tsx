@@ -1,5 +1,5 @@
 'use client';
-import { SimpleGrid, Stack } from '@mantine/core';
+import { SimpleGrid, Stack, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { ProfileQuery } from '@/graphql/account';
 import { Awaited } from '@/parts/awaited';
@@ -8,9 +8,12 @@ import { Section } from '@/parts/section';
 import { SessionList } from '@/parts/session-list';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
+import { MyDepartmentsQuery } from '../../../graphql/my-departments';
+import { DepartmentSwitch } from '../../../session/department-switch';
 import { CommandLinePanel } from './command-line-panel';
 import { PasswordForm } from './password-form';
 import { ProfileForm } from './profile-form';
+import { SshKeysPanel } from './ssh-keys-panel';
 import { TokensPanel } from './tokens-panel';
 import { TotpPanel } from './totp-panel';
 
@@ -21,7 +24,9 @@ export function AccountScreen() {
   const viewer = useViewer();
   const tSessions = useTranslations('sessions');
   // A view as somebody else cannot read the viewer's own account.
-  const isOneself = !viewer.viewUntil;
+  const [own] = usePolledQuery({ query: MyDepartmentsQuery }).data?.myDepartments ?? [];
+  const isLinked = own?.isCurrent === false;
+  const isOneself = !viewer.viewUntil && !isLinked;
   const { data, error, refresh } = usePolledQuery({
     query: ProfileQuery,
     variables: { name: viewer.name },
@@ -31,6 +36,8 @@ export function AccountScreen() {
   return (
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={[viewer.name, role, viewer.tenant].filter(Boolean).join(' · ')} />
+      <DepartmentSwitch />
+      {isLinked && <Text size="sm">{t('linked', { name: own.tenant ?? own.user })}</Text>}
       {isOneself && !data && <Awaited error={error} onRetry={refresh} height={360} />}
       {isOneself && data && (
         <>
@@ -44,6 +51,7 @@ export function AccountScreen() {
           </Section>
         </>
       )}
+      {!viewer.viewUntil && <SshKeysPanel />}
       <CommandLinePanel />
       <TokensPanel />
     </Stack>

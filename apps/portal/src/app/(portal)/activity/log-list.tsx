@@ -2,7 +2,7 @@
 import { Button, Group, Stack, TextInput } from '@mantine/core';
 import { IconDownload, IconSearch } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
-import { type ReactNode, useEffect, useMemo, useState } from 'react';
+import { type ReactNode, useEffect, useMemo, useState, useTransition } from 'react';
 import { type TypedDocumentNode, useClient } from 'urql';
 import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
@@ -15,6 +15,7 @@ import { useAddress } from '@/parts/use-address';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
 const PAGE = 100;
+const EXPORT_PAGE = 500;
 /** So many are kept on the page; older ones are asked for again. */
 const MAX_KEPT_ROWS = 2_000;
 
@@ -55,6 +56,7 @@ export function LogList<Row extends { id: string }>({
   });
   const [rows, setRows] = useState<ReadonlyMap<string, Row>>(new Map());
   const [cursor, setCursor] = useState<string | null>(null);
+  const [isExporting, startExport] = useTransition();
   const [isFetching, setFetching] = useState(false);
 
   const add = (more: readonly Row[]) =>
@@ -75,14 +77,30 @@ export function LogList<Row extends { id: string }>({
     if (latest) add([latest]);
   }, [latest]);
 
+  const words = filter.toLocaleLowerCase().split(/\s+/).filter(Boolean);
+  const matches = (each: Row): boolean => {
+    const whole = Object.values(columns(each)).join(' ').toLocaleLowerCase();
+    return words.every((word) => whole.includes(word));
+  };
   // biome-ignore lint/correctness/useExhaustiveDependencies: what the columns of a log are does not change
-  const shown = useMemo(() => {
-    const words = filter.toLocaleLowerCase().split(/\s+/).filter(Boolean);
-    return [...rows.values()].filter((each) => {
-      const whole = Object.values(columns(each)).join(' ').toLocaleLowerCase();
-      return words.every((word) => whole.includes(word));
-    });
-  }, [rows, filter]);
+  const shown = useMemo(() => [...rows.values()].filter(matches), [rows, filter]);
+
+  /** The whole log, or no file. */
+  const exportAll = async () => {
+    const found: ReturnType<typeof columns>[] = [];
+    for (let after: string | null | undefined; after !== null; ) {
+      const page = await client.query(
+        query,
+        { first: EXPORT_PAGE, after },
+        { requestPolicy: 'network-only' },
+      );
+      if (!page.data) return page.error && notifyFailure(t('olderFailed'), page.error);
+      const { nodes, pageInfo } = page.data.log;
+      found.push(...nodes.filter(matches).map(columns));
+      after = pageInfo.hasNextPage ? pageInfo.endCursor : null;
+    }
+    saveCsv(toCsv(found), file);
+  };
 
   const older = async () => {
     setFetching(true);
@@ -110,7 +128,8 @@ export function LogList<Row extends { id: string }>({
         <Button
           variant="default"
           leftSection={<IconDownload size={18} aria-hidden />}
-          onClick={() => saveCsv(toCsv(shown.map(columns)), file)}
+          loading={isExporting}
+          onClick={() => startExport(exportAll)}
         >
           {t('export')}
         </Button>

@@ -23,6 +23,18 @@ export function RosterPreview({
   const { amount } = useAmounts();
   const { rows, noticeTexts, absent, each, endsAt } = roster;
   const team = [t('team'), (row: Row) => row.team] as const;
+  const tRoles = useTranslations('shell.roles');
+  const isSpecial = (row: Row): boolean => !!row.staff || (row.isNewUser && row.role !== 'member');
+  const role = [
+    t('staff.role'),
+    (row: Row) =>
+      isSpecial(row) && (
+        <b style={{ overflowWrap: 'normal' }}>
+          {row.staff ? t(`staff.${row.staff}`) : tRoles(String(row.role))}
+        </b>
+      ),
+  ] as const;
+  const guests = rows.filter(({ account, isNewUser }) => account && isNewUser).length;
   const drvms = new Set(rows.flatMap(({ drvm, isNewDrvm }) => (isNewDrvm ? [drvm] : []))).size;
   const shownAbsent = absent.slice(0, MAX_ABSENT_SHOWN);
   return (
@@ -33,9 +45,10 @@ export function RosterPreview({
         maxHeight={maxHeight}
         isStale={isStale}
         columns={[
-          [t('person'), ({ displayName }) => <div style={{ minWidth: 150 }}>{displayName}</div>],
+          [t('person'), ({ displayName }) => displayName],
           [t('account'), ({ name, email }) => (email && email !== name ? `${name} (${email})` : name)],
           ...(rows.some((row) => row.team) ? [team] : []),
+          ...(rows.some(isSpecial) ? [role] : []),
           ['DRVM', ({ drvm }) => drvm],
         ]}
       />
@@ -45,6 +58,7 @@ export function RosterPreview({
           drvms,
           size: METRICS.map((metric) => amount(metric, each[metric])).join(' · '),
         })}{' '}
+        {t('atOnce', { count: roster.atOnce })} {guests > 0 && t('guests', { count: guests })}{' '}
         {endsAt &&
           t('ends', { at: format.dateTime(new Date(endsAt), { dateStyle: 'long', timeStyle: 'long' }) })}{' '}
         {absent.length > 0 &&

@@ -1,10 +1,11 @@
 'use client';
-import { Checkbox, NativeSelect, SimpleGrid, Text, TextInput } from '@mantine/core';
+import { Checkbox, Group, NativeSelect, SimpleGrid, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import type { TemplatesQuery } from '@/gen/graphql';
 import { QuotasQuery } from '@/graphql/departments';
+import { ImagesQuery } from '@/graphql/images';
 import { ChangeTemplateMutation, CreateTemplateMutation } from '@/graphql/templates';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
@@ -13,6 +14,7 @@ import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
+import { APPLICATION_TITLES } from '../../../parts/application-button';
 import { DEFAULT_DVOS } from '../drvms/new/request-words';
 import { changeOf, type Draft, draftOf, otherSettings, type TemplateBody } from './template-draft';
 
@@ -52,10 +54,17 @@ export function TemplateDialog({
   const [changed, change] = useMutation(ChangeTemplateMutation);
 
   const edit = (fields: Partial<Draft>) => setDraft({ ...draft, ...fields });
-  const amount = (field: Exclude<keyof Draft, 'dvos' | 'onDemand' | 'idleAction'>) => ({
+  const amount = (
+    field: Exclude<keyof Draft, 'dvos' | 'image' | 'applications' | 'onDemand' | 'idleAction'>,
+  ) => ({
     value: draft[field],
     onChange: (value: Quantity) => edit({ [field]: value }),
   });
+  const hasLogins = kinds.some((kind) => kind.name === draft.dvos && kind.logins);
+  const owner = viewer.tenant ?? template?.tenant ?? tenant;
+  const images =
+    usePolledQuery({ query: ImagesQuery, variables: { tenant: owner }, pause: !hasLogins || !owner }).data
+      ?.images.nodes ?? [];
   const endsAt = body.lease?.endsAt;
   const hasLease =
     draft.leaseDays !== '' || (body.lease !== undefined && body.lease.forSeconds === undefined);
@@ -127,8 +136,16 @@ export function TemplateDialog({
             label={tNew('dvos')}
             data={[...new Set([draft.dvos || DEFAULT_DVOS, ...kinds.map((kind) => kind.name)])].sort()}
             value={draft.dvos || DEFAULT_DVOS}
-            onChange={(event) => edit({ dvos: event.currentTarget.value })}
+            onChange={(event) => edit({ dvos: event.currentTarget.value, image: '' })}
           />
+          {hasLogins && (
+            <NativeSelect
+              label={t('image')}
+              data={[...new Set(['host', draft.image || 'host', ...images.map((image) => image.name)])]}
+              value={draft.image || 'host'}
+              onChange={({ currentTarget: { value } }) => edit({ image: value === 'host' ? '' : value })}
+            />
+          )}
           <QuantityInput
             kind="number"
             label={t('leaseDays')}
@@ -137,35 +154,51 @@ export function TemplateDialog({
             {...amount('leaseDays')}
           />
           {hasLease && (
-            <>
-              <QuantityInput
-                kind="number"
-                label={t('keepDays')}
-                min={0}
-                placeholder="7"
-                {...amount('keepDays')}
-              />
-              <NativeSelect
-                label={t('idleAction')}
-                data={[
-                  { value: '', label: t('idleActions.none') },
-                  ...IDLE_ACTIONS.map((value) => ({ value, label: t(`idleActions.${value}`) })),
-                ]}
-                value={draft.idleAction}
-                onChange={(event) => edit({ idleAction: event.currentTarget.value })}
-              />
-              {draft.idleAction && (
-                <QuantityInput
-                  kind="number"
-                  label={t('idleMinutes')}
-                  min={1}
-                  placeholder="120"
-                  {...amount('idleMinutes')}
-                />
-              )}
-            </>
+            <QuantityInput
+              kind="number"
+              label={t('keepDays')}
+              min={0}
+              placeholder="7"
+              {...amount('keepDays')}
+            />
+          )}
+          <NativeSelect
+            label={t('idleAction')}
+            data={[
+              { value: '', label: t('idleActions.none') },
+              ...IDLE_ACTIONS.map((value) => ({ value, label: t(`idleActions.${value}`) })),
+            ]}
+            value={draft.idleAction}
+            onChange={(event) => edit({ idleAction: event.currentTarget.value })}
+          />
+          {draft.idleAction && (
+            <QuantityInput
+              kind="number"
+              label={t('idleMinutes')}
+              min={1}
+              placeholder="120"
+              {...amount('idleMinutes')}
+            />
           )}
         </SimpleGrid>
+        {draft.idleAction && draft.leaseDays === '' && !endsAt && (
+          <Text size="xs" c="dimmed">
+            {t('idleNeedsEnd')}
+          </Text>
+        )}
+        {hasLogins && (
+          <Checkbox.Group
+            label={t('applications')}
+            value={draft.applications ?? Object.keys(APPLICATION_TITLES)}
+            onChange={(applications) => edit({ applications })}
+          >
+            <Group mt={4}>
+              {Object.entries(APPLICATION_TITLES).map(([value, label]) => (
+                <Checkbox key={value} value={value} label={label} />
+              ))}
+            </Group>
+          </Checkbox.Group>
+        )}
         <Checkbox
           label={t('onDemand')}
           description={t('onDemandHint')}

@@ -5,6 +5,8 @@ const DAY_S = 86_400;
 
 export interface TemplateBody {
   dvos?: string;
+  image?: string;
+  applications?: string[];
   cpu?: number;
   memoryMiB?: number;
   diskGiB?: number;
@@ -21,6 +23,9 @@ export interface TemplateBody {
 
 export interface Draft {
   dvos: string;
+  image: string;
+  /** Undefined: all. */
+  applications?: string[];
   cpu: Amount;
   memoryMiB: Amount;
   diskGiB: Amount;
@@ -32,16 +37,28 @@ export interface Draft {
   idleMinutes: Amount;
 }
 
-const PLAIN = ['dvos', 'cpu', 'memoryMiB', 'diskGiB', 'nodes', 'onDemand'] as const;
+const PLAIN = ['dvos', 'image', 'applications', 'cpu', 'memoryMiB', 'diskGiB', 'nodes', 'onDemand'] as const;
 
 const inUnits = (seconds: number | undefined, unit: number): Amount =>
   seconds === undefined ? '' : Number((seconds / unit).toFixed(4));
 const inSeconds = (amount: Amount, unit: number): number | null =>
   amount === '' ? null : Math.round(amount * unit);
 
-export function draftOf({ dvos, cpu, memoryMiB, diskGiB, nodes, onDemand, lease = {} }: TemplateBody): Draft {
+export function draftOf({
+  dvos,
+  image,
+  applications,
+  cpu,
+  memoryMiB,
+  diskGiB,
+  nodes,
+  onDemand,
+  lease = {},
+}: TemplateBody): Draft {
   return {
     dvos: dvos ?? '',
+    image: image ?? '',
+    applications,
     cpu: cpu ?? '',
     memoryMiB: memoryMiB ?? '',
     diskGiB: diskGiB ?? '',
@@ -57,18 +74,24 @@ export function draftOf({ dvos, cpu, memoryMiB, diskGiB, nodes, onDemand, lease 
 /** The settings that the form has no field for, such as `require` or named nodes. */
 export const otherSettings = (body: TemplateBody): [string, unknown][] =>
   Object.entries(body).filter(
-    ([name, value]) => name !== 'lease' && (Array.isArray(value) || !PLAIN.some((each) => each === name)),
+    ([name, value]) =>
+      name !== 'lease' &&
+      name !== 'applications' &&
+      (Array.isArray(value) || !PLAIN.some((each) => each === name)),
   );
 
 /** Only the edited fields, with null for those that were emptied. */
 export function changeOf(body: TemplateBody, draft: Draft): Record<string, unknown> {
   const before = draftOf(body);
-  const edited = (...names: (keyof Draft)[]): boolean => names.some((name) => draft[name] !== before[name]);
+  const edited = (...names: (keyof Draft)[]): boolean =>
+    names.some((name) => String(draft[name]) !== String(before[name]));
   const change = Object.fromEntries(
     PLAIN.filter((name) => edited(name)).map((name) => [name, draft[name] === '' ? null : draft[name]]),
   );
-  if (draft.leaseDays === '' && edited('leaseDays')) return { ...change, lease: null };
-  if (draft.leaseDays === '' && body.lease === undefined) return change;
+  if (draft.leaseDays === '' && edited('leaseDays') && !draft.idleAction) return { ...change, lease: null };
+  if (draft.leaseDays === '' && body.lease === undefined && !draft.idleAction) return change;
+  const hasEnd = draft.leaseDays !== '' || body.lease?.endsAt !== undefined;
+  if (!hasEnd && !draft.idleAction && edited('idleAction')) return { ...change, lease: null };
   const lease = {
     ...(edited('leaseDays') && { forSeconds: inSeconds(draft.leaseDays, DAY_S) }),
     ...(edited('keepDays') && { keepSeconds: inSeconds(draft.keepDays, DAY_S) }),

@@ -5,11 +5,12 @@ import { useMutation } from 'urql';
 import type { CourseFieldsFragment as Course } from '@/gen/graphql';
 import { DeleteCourseMutation } from '@/graphql/courses';
 import { ConfirmDialog } from '@/parts/confirm-dialog';
+import { RemoveFromCourseMutation } from '../../../../graphql/teaching';
 import { CollectDialog, HandOutDialog } from './file-dialogs';
 import { InviteDialog, SyncDialog } from './people-dialogs';
 import { EndDialog, ExtendDialog } from './term-dialogs';
 
-export type CourseAction = 'handOut' | 'collect' | 'sync' | 'invite' | 'extend' | 'end' | 'delete';
+export type CourseAction = 'handOut' | 'collect' | 'sync' | 'invite' | 'extend' | 'end' | 'delete' | 'remove';
 
 export function CourseDialog({
   action,
@@ -19,13 +20,15 @@ export function CourseDialog({
 }: {
   action: CourseAction;
   course: Course;
-  /** Whom to invite; by default, all who need it. */
+  /** Whom to remove or invite. By default all are invited who need it. */
   users?: string[];
   /** Proposed for a collection. */
   folder: string;
   onClose: () => void;
 }) {
   const t = useTranslations('courses.delete');
+  const tRemove = useTranslations('courses.remove');
+  const [, removePerson] = useMutation(RemoveFromCourseMutation);
   const router = useRouter();
   const [, remove] = useMutation(DeleteCourseMutation);
   const { id, name } = props.course;
@@ -42,6 +45,17 @@ export function CourseDialog({
       return <ExtendDialog {...props} />;
     case 'end':
       return <EndDialog {...props} />;
+    case 'remove':
+      return (
+        <ConfirmDialog
+          title={tRemove('title', { name: users![0]! })}
+          what={tRemove('what')}
+          does={tRemove('does')}
+          act={() => removePerson({ course: id, user: users![0]! })}
+          onClose={props.onClose}
+          onDone={props.onClose}
+        />
+      );
     case 'delete':
       return (
         <ConfirmDialog

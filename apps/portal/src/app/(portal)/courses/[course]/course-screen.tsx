@@ -31,6 +31,12 @@ const HandOutsPanel = dynamic(() => import('./hand-outs-panel').then((loaded) =>
   ssr: false,
 });
 
+const AssignmentsPanel = dynamic(
+  () => import('./assignments-panel').then((loaded) => loaded.AssignmentsPanel),
+  { ssr: false },
+);
+const StaffPanel = dynamic(() => import('./staff-panel').then((loaded) => loaded.StaffPanel), { ssr: false });
+
 const REFRESH_MS = 5_000;
 const DELIVERY_REFRESH_MS = 2_000;
 
@@ -38,7 +44,8 @@ export function CourseScreen({ reference }: { reference: string }) {
   const t = useTranslations('courses');
   const tDepartments = useTranslations('departments');
   const format = useFormatter();
-  const mayManage = mayManageDrvms(useViewer().role);
+  const viewer = useViewer();
+  const mayManage = mayManageDrvms(viewer.role);
   const variables = { course: reference };
   const { data, error, refresh } = usePolledQuery({ query: CourseQuery, variables }, REFRESH_MS);
   // Each hand-out lists every DRVM, so they are polled only while one is being delivered.
@@ -52,7 +59,9 @@ export function CourseScreen({ reference }: { reference: string }) {
   const [asked, setAsked] = useState<{ action: CourseAction; users?: string[] } | null>(null);
 
   if (!data) return <Awaited error={error} onRetry={refresh} height={240} />;
-  const { course, courseMembers } = data;
+  const { course, courseMembers, courseStaff } = data;
+  const post = viewer.role === 'member' && courseStaff.find(({ user }) => user === viewer.name)?.role;
+  const mayTeach = mayManage || post === 'teacher';
   const isActive = course.state === 'active';
   const date = (at: string) => format.dateTime(new Date(at), { dateStyle: 'long', timeStyle: 'short' });
   const button = (action: CourseAction, Icon: typeof IconUpload) => (
@@ -72,6 +81,12 @@ export function CourseScreen({ reference }: { reference: string }) {
   return (
     <Stack gap="md">
       <ScreenHead title={course.name}>
+        {post && (
+          <Group gap="xs">
+            {isActive && mayTeach && button('handOut', IconUpload)}
+            {button('collect', IconDownload)}
+          </Group>
+        )}
         {mayManage && (
           <Group gap="xs">
             {isActive && button('handOut', IconUpload)}
@@ -104,18 +119,24 @@ export function CourseScreen({ reference }: { reference: string }) {
         </Text>
       </div>
       {error && <Trouble error={error} />}
+      {(mayManage || post) && (
+        <AssignmentsPanel course={course} mayTeach={mayTeach && isActive} onHandedOut={sent.refresh} />
+      )}
       {handOuts.length > 0 && (
-        <HandOutsPanel
-          course={course.id}
-          handOuts={handOuts}
-          mayManage={mayManage}
-          onChanged={sent.refresh}
-        />
+        <HandOutsPanel course={course.id} handOuts={handOuts} mayManage={mayTeach} onChanged={sent.refresh} />
       )}
       <MembersPanel
         members={courseMembers}
         mayManage={mayManage}
+        onRemove={mayTeach ? (user) => setAsked({ action: 'remove', users: [user] }) : undefined}
         onInvite={(users) => setAsked({ action: 'invite', users })}
+        onChanged={refresh}
+      />
+      <StaffPanel
+        course={course.id}
+        staff={courseStaff}
+        mayManage={mayManage}
+        onRemove={(user) => setAsked({ action: 'remove', users: [user] })}
         onChanged={refresh}
       />
       {asked && (

@@ -28,10 +28,10 @@ interface Props {
   onClose: () => void;
 }
 
-const urlOf = ({ id }: Course, what: string, query: Record<string, string>): string =>
+export const urlOf = ({ id }: Course, what: string, query: Record<string, string>): string =>
   `${BASE_PATH}/api/v1/courses/${id}/${what}?${new URLSearchParams(query)}`;
 
-function FolderField({ value, onChange }: { value: string; onChange: (value: string) => void }) {
+export function FolderField({ value, onChange }: { value: string; onChange: (value: string) => void }) {
   const t = useTranslations('courses');
   return (
     <TextInput
@@ -46,11 +46,11 @@ function FolderField({ value, onChange }: { value: string; onChange: (value: str
   );
 }
 
-export function HandOutDialog({ course, onClose }: Props) {
+export function HandOutDialog({ course, into = '/home', onClose }: Props & { into?: string }) {
   const t = useTranslations('courses.handOut');
   const { bytes } = useAmounts();
   const [chosen, setChosen] = useState<Chosen[]>([]);
-  const [path, setPath] = useState('/home');
+  const [path, setPath] = useState(into);
   const [replace, setReplace] = useState(false);
   const [isSending, setSending] = useState(false);
   const [error, setError] = useState<CombinedError>();

@@ -26,11 +26,13 @@ export function MembersPanel({
   members,
   mayManage,
   onInvite,
+  onRemove,
   onChanged,
 }: {
   members: Members;
   mayManage: boolean;
   onInvite: (users: string[]) => void;
+  onRemove?: (user: string) => void;
   onChanged: () => void;
 }) {
   const t = useTranslations('courses');
@@ -51,7 +53,7 @@ export function MembersPanel({
   const byCollection: Filter<Members[number]> = {
     name: 'collected',
     label: t('collection.title'),
-    pick: ({ collection }) => collection?.outcome,
+    pick: ({ collection }) => collection && outcomeOf(collection),
     labelOf: (outcome) => (t.has(`collection.${outcome}`) ? t(`collection.${outcome}`) : outcome),
   };
   const list = useList(people, {
@@ -115,6 +117,7 @@ export function MembersPanel({
             t('invitation'),
             'DRVM',
             hasCollected ? t('collection.title') : null,
+            onRemove ? t('assignments.actions') : null,
           ]}
         >
           {list.shown.map((person) => (
@@ -138,6 +141,11 @@ export function MembersPanel({
                 {person.drvmState && <StateBadge state={person.drvmState} />}
               </td>
               {hasCollected && <td>{person.collection && <Collection {...person.collection} />}</td>}
+              {onRemove && (
+                <td>
+                  <RemoveButton user={person.user} onRemove={onRemove} />
+                </td>
+              )}
             </tr>
           ))}
         </ListTable>
@@ -147,17 +155,38 @@ export function MembersPanel({
   );
 }
 
-function Collection({
+export function RemoveButton({ user, onRemove }: { user: string; onRemove: (user: string) => void }) {
+  const t = useTranslations('courses.remove');
+  return (
+    <Button
+      size="compact-xs"
+      variant="subtle"
+      color="red"
+      aria-label={t('title', { name: user })}
+      onClick={() => onRemove(user)}
+    >
+      {t('does')}
+    </Button>
+  );
+}
+
+const outcomeOf = ({ outcome, changed }: { outcome: string; changed?: number | null }): string =>
+  outcome === 'collected' && changed === 0 ? 'untouched' : outcome;
+
+export function Collection({
   path,
   at,
-  outcome,
+  outcome: stored,
   files,
+  changed,
+  leftOut,
   detail,
   detailText,
 }: NonNullable<Members[number]['collection']>) {
   const t = useTranslations('courses');
   const format = useFormatter();
   const translate = useErrorText();
+  const outcome = outcomeOf({ outcome: stored, changed });
   return (
     <>
       <Tag color={COLORS[outcome] ?? 'gray'}>
@@ -165,6 +194,8 @@ function Collection({
       </Tag>
       <Text size="xs" c="dimmed" maw={260} style={{ overflowWrap: 'anywhere' }}>
         {path} · {format.dateTime(new Date(at), { dateStyle: 'short', timeStyle: 'short' })}
+        {!!changed && ` · ${t('collection.changed', { count: changed })}`}
+        {!!leftOut?.length && ` · ${t('collection.leftOut', { names: leftOut.join(', ') })}`}
         {(outcome === 'partial' || outcome === 'failed') && ` · ${translate(detailText ?? detail)}`}
       </Text>
     </>

@@ -6,11 +6,11 @@ import type { CourseFieldsFragment as Course, InvitationFieldsFragment } from '@
 import { InviteCourseMutation, SyncCourseMutation } from '@/graphql/courses';
 import { Dialog } from '@/parts/dialog';
 import { DialogButtons, Form, FormEnd } from '@/parts/form';
-import { TableDrop, type TableFile } from '@/parts/import/table-drop';
 import { PATIENT, usePreview } from '@/parts/import/use-preview';
 import { Refusal } from '@/parts/refusal';
 import { Invitations, InviteField } from '../invitations';
 import { RosterPreview } from '../roster-preview';
+import { RosterFile, RosterSource } from '../roster-source';
 
 interface Props {
   course: Course;
@@ -34,10 +34,10 @@ function Issued({ course, invitations, onClose }: Props & { invitations: Invitat
 export function SyncDialog({ course, onClose }: Props) {
   const t = useTranslations('courses');
   const language = useLocale();
-  const [file, setFile] = useState<TableFile | null>(null);
+  const [file, setFile] = useState<RosterFile | null>(null);
   const [invite, setInvite] = useState('links');
   const [synced, sync] = useMutation(SyncCourseMutation);
-  const input = file && { file: file.base64, invite, language };
+  const input = file && { file: file.base64, columns: file.columns, invite, language };
   const preview = usePreview(
     SyncCourseMutation,
     input && { course: course.id, input: { ...input, dryRun: true } },
@@ -52,7 +52,15 @@ export function SyncDialog({ course, onClose }: Props) {
       closeOnClickOutside={false}
     >
       <Form onSubmit={() => input && sync({ course: course.id, input }, PATIENT)} gap="sm">
-        {!result && <TableDrop file={file} hint={t('sync.what')} onFile={setFile} />}
+        {!result && (
+          <RosterSource
+            file={file}
+            headers={roster?.headers}
+            error={preview.error}
+            hint={t('sync.what')}
+            onFile={setFile}
+          />
+        )}
         {roster && <RosterPreview roster={roster} maxHeight="32vh" isStale={preview.isStale} />}
         {result ? (
           <Issued course={course} invitations={result.invitations} onClose={onClose} />

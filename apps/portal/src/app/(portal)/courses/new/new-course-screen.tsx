@@ -22,7 +22,6 @@ import { QuotasQuery } from '@/graphql/departments';
 import { TemplatesQuery } from '@/graphql/templates';
 import { dayOf, endOfDay } from '@/parts/days';
 import { Form } from '@/parts/form';
-import { TableDrop, type TableFile } from '@/parts/import/table-drop';
 import { PATIENT, usePreview } from '@/parts/import/use-preview';
 import Link from '@/parts/link';
 import { Refusal } from '@/parts/refusal';
@@ -32,6 +31,7 @@ import { useViewer } from '@/session/session';
 import type { TemplateBody } from '../../templates/template-draft';
 import { courseHref } from '../course-href';
 import { Invitations, InviteField } from '../invitations';
+import { RosterFile, RosterSource } from '../roster-source';
 
 const TemplateDialog = dynamic(
   () => import('../../templates/template-dialog').then((loaded) => loaded.TemplateDialog),
@@ -45,7 +45,7 @@ const DAY_MS = 86_400_000;
 const MAX_NAME_LENGTH = 40;
 const NAME = /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/;
 /** What the header, the drop zone and the summary leave of the window. */
-const PREVIEW_HEIGHT = 'max(200px, 100vh - 400px)';
+const PREVIEW_HEIGHT = 'max(200px, 100vh - 450px)';
 
 const nameFrom = (text: string): string => suggestName(text).slice(0, MAX_NAME_LENGTH).replace(/-+$/, '');
 
@@ -66,7 +66,7 @@ export function NewCourseScreen() {
   const [lastDay, setLastDay] = useState('');
   const [perTeam, setPerTeam] = useState(false);
   const [invite, setInvite] = useState('links');
-  const [file, setFile] = useState<TableFile | null>(null);
+  const [file, setFile] = useState<RosterFile | null>(null);
   const [isAddingTemplate, setAddingTemplate] = useState(false);
   const [created, create] = useMutation(CreateCourseMutation);
 
@@ -82,7 +82,17 @@ export function NewCourseScreen() {
   const endsAt = lastDay >= today ? endOfDay(lastDay) : null;
   const input =
     file && template && NAME.test(name)
-      ? { name, tenant, template: template.id, file: file.base64, perTeam, invite, language, endsAt }
+      ? {
+          name,
+          tenant,
+          template: template.id,
+          file: file.base64,
+          columns: file.columns,
+          perTeam,
+          invite,
+          language,
+          endsAt,
+        }
       : null;
   // The form will ask for the last day, so until then the preview assumes one instead of warning that there is none.
   const assumedEnd =
@@ -181,7 +191,15 @@ export function NewCourseScreen() {
             </Stack>
           </Paper>
           <Stack gap="sm" flex={1} miw={0}>
-            {!result && <TableDrop file={file} hint={t('rosterHint')} onFile={setFile} />}
+            {!result && (
+              <RosterSource
+                file={file}
+                headers={roster?.headers}
+                error={preview.error}
+                hint={t('rosterHint')}
+                onFile={setFile}
+              />
+            )}
             {!result && (
               <Refusal error={known.error ?? preview.error ?? created.error} isPreview={!!preview.error} />
             )}

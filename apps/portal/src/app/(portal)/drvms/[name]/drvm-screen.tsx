@@ -14,6 +14,7 @@ import {
 import { useDebouncedValue } from '@mantine/hooks';
 import {
   IconAdjustmentsHorizontal,
+  IconApps,
   IconArchive,
   IconArrowsMaximize,
   IconChevronDown,
@@ -41,6 +42,7 @@ import {
   StopDrvmMutation,
   SuspendDrvmMutation,
 } from '@/graphql/drvm';
+import { HomeQuery } from '@/graphql/home';
 import Link from '@/parts/link';
 import { LiveBadge } from '@/parts/live-badge';
 import { Menu, MenuItem } from '@/parts/menu';
@@ -69,6 +71,10 @@ const HistoryPanel = dynamic(() => import('@/parts/history-panel').then((loaded)
 const OutputPanel = dynamic(() => import('./output-panel').then((loaded) => loaded.OutputPanel), {
   ssr: false,
 });
+const ApplicationsDialog = dynamic(
+  () => import('./applications-dialog').then((loaded) => loaded.ApplicationsDialog),
+  { ssr: false },
+);
 const DeleteDialog = dynamic(() => import('./delete-dialog').then((loaded) => loaded.DeleteDialog), {
   ssr: false,
 });
@@ -102,6 +108,14 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   const t = useTranslations('drvm');
   const tSharing = useTranslations('sharing');
   const access = useDrvmAccess(drvm.id);
+  // An owner deletes only where members create their own DRVMs, and a course keeps its own.
+  const home = usePolledQuery({ query: HomeQuery, pause: access !== 'owner' }).data?.home;
+  const mayDelete =
+    access === 'admin' ||
+    (access === 'owner' &&
+      !!home?.personalQuota &&
+      !home.drvms.some((each) => each.id === drvm.id && each.course));
+  const [isOpeningApplication, setOpeningApplication] = useState(false);
   const address = useAddress();
   const { phrase } = useWords();
   const [updatedAt, setUpdatedAt] = useState<Date | null>(null);
@@ -248,7 +262,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
                   </MenuItem>
                 </>
               )}
-              {allows(access, 'owner') && (
+              {mayDelete && (
                 <>
                   <hr />
                   <MenuItem isDanger icon={IconTrash} onClick={() => setDeleting(true)}>
@@ -261,6 +275,14 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
         </Group>
       </Group>
       {operation && <OperationProgress key={operation} id={operation} onClose={() => setOperation(null)} />}
+      {isOpeningApplication && (
+        <ApplicationsDialog
+          drvm={drvm.id}
+          name={drvm.name}
+          isRunning={drvm.state !== 'stopped'}
+          onClose={() => setOpeningApplication(false)}
+        />
+      )}
       {access === 'none' && <Text>{tSharing('recordsOnly')}</Text>}
       <SimpleGrid cols={{ base: 1, sm: 2, lg: Math.min(4, Math.max(3, drvm.slices.length)) }}>
         {drvm.slices.map((slice) => (
@@ -305,6 +327,15 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
             >
               {t('backups')}
             </Button>
+            {kind?.logins && mayRun && (
+              <Button
+                variant="light"
+                leftSection={<IconApps size={16} aria-hidden />}
+                onClick={() => setOpeningApplication(true)}
+              >
+                {t('applications')}
+              </Button>
+            )}
             {kind?.slurmJobs && isUsable && (
               <Button
                 variant="light"

@@ -14,6 +14,8 @@ import { useKept } from '@/parts/use-kept';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { useKiosk, useKioskHref } from '@/shell/kiosk';
+import { isSuspension } from '../../../../../parts/errors';
+import { Waking } from '../../../../../parts/start-progress';
 import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
 import styles from './console.module.css';
 import type { ConsoleState } from './console-socket';
@@ -60,6 +62,24 @@ function Consoles({
   const [{ fetching: isOpening }, open] = useMutation(OpenConsoleMutation);
   const [, close] = useMutation(CloseConsoleMutation);
   const [reading, setReading] = useKept('drvs.console.read');
+  const [isWaking, setWaking] = useState(false);
+  if (isSuspension(error))
+    return (
+      <Stack align="flex-start">
+        <Text role="status">{t('suspended')}</Text>
+        {isWaking ? (
+          <Waking
+            drvm={drvm}
+            onReady={() => {
+              setWaking(false);
+              refresh();
+            }}
+          />
+        ) : (
+          <Button onClick={() => setWaking(true)}>{t('resume')}</Button>
+        )}
+      </Stack>
+    );
   // A stopped DRVM cannot list its consoles, but one on demand is started by opening the first.
   const consoles = data?.consoles ?? (isOnDemand && error ? [] : null);
   if (!consoles) return <Awaited error={error} onRetry={refresh} height={420} />;

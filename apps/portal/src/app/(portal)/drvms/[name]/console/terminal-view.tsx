@@ -9,6 +9,7 @@ import { useClient } from 'urql';
 import { ConsoleTicketMutation } from '@/graphql/console';
 import { Dialog } from '@/parts/dialog';
 import { errorCode } from '@/parts/errors';
+import { isSuspension } from '../../../../../parts/errors';
 import styles from './console.module.css';
 import { ConsoleSocket, type ConsoleState } from './console-socket';
 import { linesRun } from './pasted';
@@ -47,6 +48,8 @@ export function TerminalView({
       cursorBlink: true,
       fontFamily: 'ui-monospace, SFMono-Regular, Menlo, Consolas, monospace',
       fontSize: 14,
+      // Some fonts draw the underscore below a line of their own height, where it is clipped.
+      lineHeight: 1.2,
       minimumContrastRatio: 4.5,
       scrollback: SCROLLBACK_LINES,
     });
@@ -62,7 +65,12 @@ export function TerminalView({
       onState: (state) => latestOnState.current(state),
       async ticket() {
         const { data, error } = await client.mutation(ConsoleTicketMutation, { drvm, console });
-        if (error && errorCode(error) === 'NotFound') throw error;
+        if (
+          error &&
+          !isSuspension(error) &&
+          ['NotFound', 'StateConflict', 'NotAllowed'].includes(errorCode(error))
+        )
+          throw error;
         return data?.consoleTicket.ticket ?? null;
       },
     });

@@ -1,4 +1,4 @@
-/** A textarea turns every line end into LF. This takes a file's text there and back without changing anything else. */
+/** The editor turns every line end into LF. This takes a file's text there and back without changing anything else. */
 
 const BOM = '\uFEFF';
 

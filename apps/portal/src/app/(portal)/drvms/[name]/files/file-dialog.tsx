@@ -1,5 +1,6 @@
 'use client';
-import { Alert, Button, Group, Image, Stack, Text, Textarea } from '@mantine/core';
+import { Alert, Button, Group, Image, Stack, Text } from '@mantine/core';
+import { useHotkeys } from '@mantine/hooks';
 import { IconDownload } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useEffect, useMemo, useState } from 'react';
@@ -10,6 +11,7 @@ import { Awaited } from '@/parts/awaited';
 import { Dialog } from '@/parts/dialog';
 import { toApiError } from '@/parts/errors';
 import { Refusal } from '@/parts/refusal';
+import { CodeEditor } from './code-editor';
 import { editedText } from './edited-text';
 import { contentOf } from './file-requests';
 import classes from './files.module.css';
@@ -110,6 +112,7 @@ function Editor({
     const { data } = await saveText({ drvm, path, text: restore(text), version: saved.version });
     if (data) setSaved({ text, version: data.saveTextFile.version });
   };
+  useHotkeys([['mod+S', () => isEditable && isChanged && !fetching && save()]], [], true);
   const limit = (): string | null => {
     if (file.encoding === 'binary') return t('binary');
     if (file.isTruncated) return t('truncated');
@@ -130,15 +133,12 @@ function Editor({
           />
         )}
         {file.encoding !== 'binary' && (
-          <Textarea
-            aria-label={t('contentOf', { name })}
-            classNames={{ input: classes.text }}
-            value={text}
-            onChange={(event) => setText(event.currentTarget.value)}
-            readOnly={!isEditable}
-            spellCheck={false}
-            autoCapitalize="off"
-            wrap="off"
+          <CodeEditor
+            key={String(isEditable)}
+            name={name}
+            initial={text}
+            isEditable={isEditable}
+            onChange={setText}
           />
         )}
         {isStale ? (

@@ -14,6 +14,7 @@ import {
   IconDownload,
   IconEye,
   IconFile,
+  IconFilePlus,
   IconFolder,
   IconFolderPlus,
   IconFolderUp,
@@ -53,8 +54,8 @@ const FileDialog = dynamic(() => import('./file-dialog').then((loaded) => loaded
 
 type File = QueryData['files'][number];
 type Asked =
-  | { about: 'folder' }
-  | { about: 'open' | 'rename' | 'remove'; file: File }
+  | { about: 'folder' | 'file' }
+  | { about: 'open' | 'rename' | 'remove'; file: Pick<File, 'path' | 'kind'> }
   | { about: 'replace'; files: Chosen[]; names: string[] };
 
 export function FilesScreen({ name, id }: { name: string; id: string | null }) {
@@ -66,7 +67,7 @@ export function FilesScreen({ name, id }: { name: string; id: string | null }) {
           drvm={drvm.id}
           name={drvm.name}
           department={drvm.tenant}
-          isOnDemand={drvm.onDemand}
+          isOnDemand={drvm.onDemand && !kinds.find((kind) => kind.name === drvm.dvos)?.pooledFiles}
           isStopped={drvm.state === 'stopped'}
           root={kinds.find((kind) => kind.name === drvm.dvos)?.filesRoot ?? '/'}
         />
@@ -93,11 +94,18 @@ function Files({
   const t = useTranslations('files');
   const { written, choose } = useAddress();
   const folder = written('path') ?? root;
-  const { data, error, refresh } = usePolledQuery(
-    { query: FilesQuery, variables: { drvm, path: folder } },
+  const {
+    data: listed,
+    error,
+    fetching,
+    refresh,
+  } = usePolledQuery(
+    { query: FilesQuery, variables: { drvm, path: folder }, requestPolicy: 'network-only' },
     // Listing starts a DRVM on demand, so a page that is left open would undo each stop.
     isOnDemand ? undefined : REFRESH_MS,
   );
+  // A listing from before the DRVM stopped says nothing about now.
+  const data = isStopped && isOnDemand && fetching ? undefined : listed;
   const [asked, setAsked] = useState<Asked | null>(null);
   const [isOver, setOver] = useState(false);
   const [isUnreadable, setUnreadable] = useState(false);
@@ -143,6 +151,13 @@ function Files({
           </Button>
           {mayChange && (
             <>
+              <Button
+                variant="default"
+                leftSection={<IconFilePlus size={16} aria-hidden />}
+                onClick={() => setAsked({ about: 'file' })}
+              >
+                {t('newFile')}
+              </Button>
               <Button
                 variant="default"
                 leftSection={<IconFolderPlus size={16} aria-hidden />}
@@ -226,6 +241,15 @@ function Files({
       </div>
       {asked?.about === 'folder' && (
         <NameDialog drvm={drvm} folder={folder} onClose={() => setAsked(null)} onDone={done} />
+      )}
+      {asked?.about === 'file' && (
+        <NameDialog
+          drvm={drvm}
+          folder={folder}
+          isFile
+          onClose={() => setAsked(null)}
+          onDone={(path) => setAsked({ about: 'open', file: { path, kind: 'file' } })}
+        />
       )}
       {asked?.about === 'open' && (
         <FileDialog drvm={drvm} path={asked.file.path} mayChange={mayChange} onClose={done} />

@@ -5,22 +5,24 @@ import { useState } from 'react';
 import type { CombinedError } from 'urql';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
-import { makeFolder, rename } from './file-requests';
+import { makeFile, makeFolder, rename } from './file-requests';
 import { faultOf, nameOf, within } from './paths';
 
-/** A name for a new folder, or with `path` another one for what is there. */
+/** A name for a new folder or file, or with `path` another one for what is there. */
 export function NameDialog({
   drvm,
   folder,
   path,
+  isFile,
   onClose,
   onDone,
 }: {
   drvm: string;
   folder: string;
   path?: string;
+  isFile?: boolean;
   onClose: () => void;
-  onDone: () => void;
+  onDone: (path: string) => void;
 }) {
   const t = useTranslations('files');
   const [name, setName] = useState(path ? nameOf(path) : '');
@@ -33,13 +35,16 @@ export function NameDialog({
     if (wrong) return;
     setAsking(true);
     const to = within(folder, name);
-    const refused = path ? await rename(drvm, path, to) : await makeFolder(drvm, to);
+    const refused = path ? await rename(drvm, path, to) : await (isFile ? makeFile : makeFolder)(drvm, to);
     setAsking(false);
     if (refused) setError(refused);
-    else onDone();
+    else onDone(to);
   };
   return (
-    <Dialog title={path ? t('renameTitle', { name: nameOf(path) }) : t('newFolder')} onClose={onClose}>
+    <Dialog
+      title={path ? t('renameTitle', { name: nameOf(path) }) : t(isFile ? 'newFile' : 'newFolder')}
+      onClose={onClose}
+    >
       <Form onSubmit={submit}>
         <TextInput
           label={t('name')}

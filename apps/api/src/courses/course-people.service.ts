@@ -1,0 +1,96 @@
+import { CourseStaffView, DrvsError, msg, StaffRole } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { drvmRepository } from '../drvms/state/drvm.repository.js';
+import { shareRepository } from '../drvms/state/share.repository.js';
+import { leaveGroup } from '../identity/groups/groups.service.js';
+import { findUsersOf } from '../identity/users/department-users.js';
+import { requireNotQuarantined } from '../operations/quarantine-guard.js';
+import type { Actor } from '../platform/access/actor.js';
+import { requirePermission } from '../platform/access/permissions.js';
+import { AuditService } from '../platform/audit/audit.service.js';
+import { Database, type Transaction } from '../platform/database/database.js';
+import { type CourseRow, courseRepository } from './course.repository.js';
+import { drvmIdsOf } from './course-leases.js';
+import { CoursesService } from './courses.service.js';
+import { isStudent } from './roster-plan.js';
+
+/** A course's staff, and the removal of its people. */
+@Injectable()
+export class CoursePeopleService {
+  constructor(
+    private readonly database: Database,
+    private readonly courses: CoursesService,
+    private readonly audit: AuditService,
+  ) {}
+
+  async staff(actor: Actor, reference: string): Promise<CourseStaffView[]> {
+    const { id: courseId } = await this.courses.find(actor, reference, 'read');
+    const rows = await this.database.unrestricted.courseStaff.findMany({
+      where: { courseId },
+      include: { user: true },
+      orderBy: { user: { name: 'asc' } },
+    });
+    return rows.map(({ role, user: { name, displayName, email } }) => ({
+      user: name,
+      displayName,
+      email,
+      role: role as StaffRole,
+    }));
+  }
+
+  async appoint(actor: Actor, reference: string, user: string, role: StaffRole): Promise<CourseStaffView[]> {
+    const course = await this.courses.find(actor, reference, 'write');
+    await this.#change(actor, course, user, 'course.staff', { role }, async (tx, userId) => {
+      if ((await tx.courseMember.count({ where: { courseId: course.id, userId } })) > 0)
+        throw isStudent(user);
+      await courseRepository.putStaff(tx, course.id, userId, role);
+    });
+    return this.staff(actor, course.id);
+  }
+
+  /** The person loses all access to the course's DRVMs. Their account, DRVM and copies stay. */
+  async remove(actor: Actor, reference: string, user: string): Promise<void> {
+    const course = await this.courses.find(actor, reference, 'teach');
+    await this.#change(actor, course, user, 'course.remove', {}, async (tx, userId) => {
+      const where = { courseId: course.id, userId };
+      if ((await tx.courseStaff.count({ where })) > 0) requirePermission(actor, 'course:write');
+      else if ((await tx.courseMember.count({ where })) === 0)
+        throw new DrvsError('NotFound', msg`the course ${course.name} has no member ${user}`, {
+          hint: msg`See \`drvs course show ${course.name}\`.`,
+        });
+      await courseRepository.removePerson(tx, course.id, userId);
+      if (course.groupId) await leaveGroup(tx, course.groupId, userId);
+      const reached = {
+        id: { in: await drvmIdsOf(tx, course) },
+        OR: [{ ownerId: userId }, { shares: { some: { userId } } }],
+      };
+      for (const { id: drvmId, ownerId } of await tx.drvm.findMany({ where: reached })) {
+        await requireNotQuarantined(tx, drvmId);
+        await shareRepository.remove(tx, { drvmId, userId });
+        const heir = await tx.courseMember.findFirst({ where: { seat: { drvmId } } });
+        if (ownerId === userId) await drvmRepository.passOn(tx, drvmId, heir?.userId ?? null);
+        await drvmRepository.revise(tx, drvmId);
+      }
+    });
+  }
+
+  #change(
+    actor: Actor,
+    course: CourseRow,
+    user: string,
+    action: string,
+    details: object,
+    change: (tx: Transaction, userId: string) => Promise<void>,
+  ): Promise<void> {
+    return this.courses.exclusively(course, () =>
+      this.database.system(async (tx) => {
+        const { id, name } = (await findUsersOf(tx, course.tenant, [user], 'user')).get(user)!;
+        await change(tx, id);
+        await this.audit.append(tx, actor, action, `course/${course.name}`, course.tenantId, {
+          user: name,
+          ...details,
+        });
+      }),
+    );
+  }
+}

@@ -1,0 +1,156 @@
+import { createHash } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
+import { CollectionView, msg } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
+import { Injectable, Logger } from '@nestjs/common';
+import { Prisma } from '../gen/client.js';
+import { Database, type Transaction } from '../platform/database/database.js';
+import { forEachConcurrently } from '../platform/jobs/for-each-concurrently.js';
+import { LedgerSession } from '../platform/jobs/ledger-session.js';
+import { Recurring } from '../platform/jobs/recurring.js';
+import { RecurringService } from '../platform/jobs/recurring-service.js';
+import { assignmentRepository } from './assignment.repository.js';
+import { type Call, DrvmVisits, piecesOf, statOf, VISITS_AT_ONCE } from './drvm-visits.js';
+import { handedOutVersions, type WorkEntry, WorkFolder } from './work-folder.js';
+
+const CHECK_EVERY_MS = 1_000;
+const RETRY_AFTER_MS = 30_000;
+/** Of DRVMs that need no container to be read. */
+const COPIES_AT_ONCE = 8;
+const MIB = 1_048_576;
+/** Of one person's copy, which is kept in the database. */
+const LIMITS = { entries: 5_000, bytes: 128 * MIB, fileBytes: 32 * MIB };
+
+/** An entry of a stored copy; a directory has no `sha256`. */
+export type SubmittedEntry = Pick<WorkEntry, 'name' | 'kind' | 'mode' | 'modifiedMs'> & { sha256?: string };
+
+interface Due {
+  assignmentId: string;
+  seatId: string;
+  courseId: string;
+  drvmId: string;
+  path: string;
+  dueAt: Date;
+  needsContainer: boolean;
+}
+
+/** Copies each person's folder at their deadline. Running DRVMs come first, because only those can still change. */
+@Injectable()
+export class DeadlineLoop extends RecurringService {
+  /** Until then, the seats of old assignments are not searched again. */
+  #sweep: Deadline | undefined;
+  protected readonly rounds = new Recurring(
+    CHECK_EVERY_MS,
+    (signal) => this.#round(signal),
+    new Logger('Courses'),
+  );
+
+  constructor(
+    private readonly database: Database,
+    private readonly session: LedgerSession,
+    private readonly visits: DrvmVisits,
+  ) {
+    super();
+  }
+
+  async #round(stop: AbortSignal): Promise<void> {
+    if (this.#sweep?.hasPassed === false && !(await this.#hasRecentDeadline())) return;
+    this.#sweep = new Deadline(RETRY_AFTER_MS);
+    const copy = async (signal: AbortSignal): Promise<void> => {
+      const due = await this.#due();
+      const quick = due.filter(({ needsContainer }) => !needsContainer);
+      // The slow ones go a few at a time, so that they delay no other deadline for long.
+      const next = quick.length > 0 ? quick : due.slice(0, VISITS_AT_ONCE);
+      await forEachConcurrently(COPIES_AT_ONCE, next, (each) => this.#copy(each, signal));
+    };
+    while ((await this.#due()).length > 0 && (await this.session.alone('deadlines', copy, stop)));
+  }
+
+  async #hasRecentDeadline(): Promise<boolean> {
+    const rows = await this.database.unrestricted.$queryRaw<unknown[]>`
+      SELECT 1 FROM (SELECT due_at FROM assignment UNION ALL SELECT extended_to FROM submission) AS deadlines
+      WHERE due_at BETWEEN now() - interval '1 minute' AND now() LIMIT 1`;
+    return rows.length > 0;
+  }
+
+  #due(): Promise<Due[]> {
+    return this.database.unrestricted.$queryRaw<Due[]>`
+      SELECT a.id::text AS "assignmentId", s.id::text AS "seatId", a.course_id::text AS "courseId", d.id::text AS "drvmId",
+        a.path, due AS "dueAt", d.wanted_state = 'stopped' AND d.linux_number IS NULL AS "needsContainer"
+      FROM assignment a JOIN course_seat s USING (course_id) JOIN drvm d ON d.id = s.drvm_id
+        LEFT JOIN submission u ON u.assignment_id = a.id AND u.seat_id = s.id, greatest(a.due_at, u.extended_to) AS due
+      WHERE due <= now() AND coalesce(u.taken_for < due, true) AND coalesce(u.retry_at <= now(), true)
+      ORDER BY u.retry_at NULLS FIRST, d.wanted_state = 'stopped' LIMIT 200`;
+  }
+
+  /** One that fails is tried again. An earlier copy stays until then. */
+  async #copy(
+    { assignmentId, seatId, courseId, drvmId, path, dueAt }: Due,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { unrestricted: tx } = this.database;
+    const folder = new WorkFolder(
+      path,
+      await handedOutVersions(tx, courseId),
+      LIMITS.entries,
+      dueAt.getTime(),
+    );
+    let entries: SubmittedEntry[] = [];
+    try {
+      await this.visits.visit(drvmId, signal, async (call) => {
+        entries = await store(tx, assignmentId, folder, call);
+      });
+      await assignmentRepository.putSubmission(tx, assignmentId, seatId, {
+        takenFor: dueAt,
+        retryAt: null,
+        result: jsonOf(folder.result()),
+        entries,
+      });
+    } catch (error) {
+      signal.throwIfAborted();
+      folder.fail(error);
+      const result = jsonOf({ ...folder.result(), outcome: 'failed', files: 0, changed: 0 });
+      await assignmentRepository.putSubmission(tx, assignmentId, seatId, {
+        retryAt: new Date(Date.now() + RETRY_AFTER_MS),
+        result,
+      });
+    }
+  }
+}
+
+const jsonOf = (result: CollectionView): Prisma.InputJsonObject => JSON.parse(JSON.stringify(result));
+
+/** Large files come last, the smallest first, so that data cannot push the work out. */
+async function store(
+  tx: Transaction,
+  assignmentId: string,
+  folder: WorkFolder,
+  call: Call,
+): Promise<SubmittedEntry[]> {
+  const entries: SubmittedEntry[] = [];
+  const large: WorkEntry[] = [];
+  let bytes = 0;
+  const keep = async (entry: WorkEntry): Promise<unknown> => {
+    const { kind, mode, modifiedMs, size, path } = entry;
+    const name = entry.name.toWellFormed();
+    if (kind === 'directory') return entries.push({ name, kind, mode, modifiedMs });
+    if (size > LIMITS.fileBytes || bytes + size > LIMITS.bytes)
+      return folder.problems.unshift(
+        msg`${name} was left out: a copy holds ${LIMITS.bytes / MIB} MiB, and ${LIMITS.fileBytes / MIB} MiB of one file`,
+      );
+    bytes += size;
+    const content = entry.inline ?? (await buffer(piecesOf(call, path, size)));
+    const isRewritten =
+      !entry.inline && Math.abs(Date.parse((await statOf(call, path))?.modifiedAt ?? '') - modifiedMs) > 1;
+    const sha256 = createHash('sha256').update(content).digest('hex');
+    await assignmentRepository.addFile(tx, assignmentId, sha256, content);
+    folder.count({ ...entry, isLate: entry.isLate || isRewritten }, sha256);
+    return entries.push({ name, kind, mode, modifiedMs, sha256 });
+  };
+  for await (const entry of folder.entries(call)) {
+    if (entry.kind === 'file' && entry.inline === null) large.push(entry);
+    else await keep(entry);
+  }
+  for (const entry of large.sort((a, b) => a.size - b.size)) await keep(entry);
+  return entries;
+}

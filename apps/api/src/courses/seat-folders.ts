@@ -1,0 +1,66 @@
+/** The layout of a course's archives: a folder for each person or team, and then a report. */
+
+import type { ZipEntry } from '../drvms/files/zip.js';
+import type { Transaction } from '../platform/database/database.js';
+import type { Member } from './course.repository.js';
+import { membersOf } from './course.repository.js';
+import { toCsv } from './spreadsheet.js';
+
+const REPORT_COLUMNS = ['folder', 'outcome', 'users', 'names', 'files', 'detail', 'changed'];
+
+export interface SeatFolder {
+  id: string;
+  drvmId: string | null;
+  folder: string;
+  people: Member[];
+}
+
+export async function seatFolders(
+  tx: Transaction,
+  course: { id: string; name: string },
+): Promise<SeatFolder[]> {
+  const members = Map.groupBy(await membersOf(tx, course.id), ({ seatId }) => seatId);
+  const seats = await tx.courseSeat.findMany({
+    where: { courseId: course.id },
+    orderBy: { drvmName: 'asc' },
+  });
+  const submitted = await tx.submission.groupBy({
+    by: 'seatId',
+    where: { seatId: { in: seats.map(({ id }) => id) } },
+  });
+  return seats
+    .filter(
+      ({ id, drvmId }) => drvmId !== null || members.has(id) || submitted.some(({ seatId }) => seatId === id),
+    )
+    .map(({ id, drvmId, drvmName }) => ({
+      id,
+      drvmId,
+      folder: drvmName.slice(course.name.length + 1),
+      people: members.get(id) ?? [],
+    }));
+}
+
+export const folderEntry = (name: string): ZipEntry => ({
+  name,
+  kind: 'directory',
+  mode: 0o755,
+  modifiedMs: Date.now(),
+});
+
+export function reportEntry<Seat extends SeatFolder>(
+  root: string,
+  seats: readonly Seat[],
+  resultOf: (seat: Seat) => object,
+  moreColumns: string[] = [],
+): ZipEntry {
+  const rows = seats.map(
+    (seat): Record<string, string> => ({
+      folder: seat.folder,
+      users: seat.people.map(({ user }) => user).join(' '),
+      names: seat.people.flatMap(({ displayName }) => displayName ?? []).join(', '),
+      ...resultOf(seat),
+    }),
+  );
+  const content = Buffer.from(toCsv(rows, [...REPORT_COLUMNS, ...moreColumns]));
+  return { name: `${root}/report.csv`, kind: 'file', mode: 0o644, modifiedMs: Date.now(), content };
+}

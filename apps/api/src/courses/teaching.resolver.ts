@@ -1,0 +1,94 @@
+// Its types name the collection that a submission contains.
+import './courses.resolver.js';
+import { AssignmentView, CourseStaffView, SubmissionView } from '@drvs/contracts';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { Actor } from '../platform/access/actor.js';
+import { Changer, Reader } from '../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../platform/graphql/derived-types.js';
+import { IdArg } from '../platform/graphql/id-argument.js';
+import { withoutNulls } from '../platform/graphql/without-nulls.js';
+import { AssignmentsService } from './assignments.service.js';
+import { CoursePeopleService } from './course-people.service.js';
+import { AssignmentExtension, NewAssignment, StaffChoice } from './course-requests.js';
+
+const Staff = objectType('CourseStaff', CourseStaffView);
+const Assignment = objectType('Assignment', AssignmentView);
+const Submission = objectType('Submission', SubmissionView);
+const AssignmentInput = inputType('AssignmentInput', NewAssignment);
+const ExtensionInput = inputType('AssignmentExtensionInput', AssignmentExtension);
+
+@Resolver()
+export class TeachingResolver {
+  constructor(
+    private readonly people: CoursePeopleService,
+    private readonly service: AssignmentsService,
+  ) {}
+
+  @Query(() => [Staff])
+  courseStaff(@Reader() actor: Actor, @IdArg('course') course: string): Promise<CourseStaffView[]> {
+    return this.people.staff(actor, course);
+  }
+
+  @Mutation(() => [Staff], { description: 'The role is teacher or assistant' })
+  setCourseStaff(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @Args('user') user: string,
+    @Args('role') role: string,
+  ): Promise<CourseStaffView[]> {
+    return this.people.appoint(actor, course, user, StaffChoice.parse({ role }).role);
+  }
+
+  @Mutation(() => Boolean, { description: 'No file is deleted' })
+  async removeFromCourse(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @Args('user') user: string,
+  ): Promise<boolean> {
+    await this.people.remove(actor, course, user);
+    return true;
+  }
+
+  @Query(() => [Assignment])
+  assignments(@Reader() actor: Actor, @IdArg('course') course: string): Promise<AssignmentView[]> {
+    return this.service.list(actor, course);
+  }
+
+  @Query(() => [Submission])
+  submissions(
+    @Reader() actor: Actor,
+    @IdArg('course') course: string,
+    @IdArg('assignment') name: string,
+  ): Promise<SubmissionView[]> {
+    return this.service.submissions(actor, course, name);
+  }
+
+  @Mutation(() => Assignment)
+  createAssignment(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @Args('input', { type: () => AssignmentInput }) input: object,
+  ): Promise<AssignmentView> {
+    return this.service.create(actor, course, NewAssignment.parse(input));
+  }
+
+  @Mutation(() => Assignment)
+  extendAssignment(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @IdArg('assignment') name: string,
+    @Args('input', { type: () => ExtensionInput }) input: object,
+  ): Promise<AssignmentView> {
+    return this.service.extend(actor, course, name, AssignmentExtension.parse(withoutNulls(input)));
+  }
+
+  @Mutation(() => Boolean, { description: 'With its copies' })
+  async deleteAssignment(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @IdArg('assignment') name: string,
+  ): Promise<boolean> {
+    await this.service.remove(actor, course, name);
+    return true;
+  }
+}

@@ -1,0 +1,173 @@
+import { posix } from 'node:path';
+import {
+  CollectionView,
+  DrvsError,
+  joinMessages,
+  type Localizable,
+  msg,
+  reviveMessage,
+  splitContents,
+  TreeEntry,
+  TreePage,
+} from '@drvs/contracts';
+import type { ContainerResult, Reply } from '../cluster/agents/agent-link.js';
+import type { ZipEntry } from '../drvms/files/zip.js';
+import type { Transaction } from '../platform/database/database.js';
+import { type Call, statOf } from './drvm-visits.js';
+
+const MAX_DETAILS = 5;
+const MAX_DETAIL_LENGTH = 200;
+/** Programs make these again. */
+const GENERATED =
+  /(^|\/)(node_modules|__pycache__|site-packages|\.(venv|cache|conda|mamba|npm|tox|ipynb_checkpoints|vscode-server|Rproj\.user)|\.local\/share\/(code-server|jupyter|Trash)|renv\/library)$/;
+/** A folder with one of these is an environment or a cache, whatever its name. */
+const MARKERS = ['conda-meta', 'CACHEDIR.TAG'];
+/** `python -m venv .` puts pyvenv.cfg beside the work, so of a venv only these are left out. */
+const VENV_FOLDERS = ['bin', 'include', 'lib', 'lib64', 'share', 'etc'];
+
+export interface WorkEntry extends Pick<ZipEntry, 'name' | 'mode' | 'modifiedMs'> {
+  kind: 'file' | 'directory';
+  /** In the DRVM. */
+  path: string;
+  size: number;
+  /** The content of a small file. */
+  inline: Uint8Array | null;
+  isLate: boolean;
+}
+
+/** What a course has handed out, as `SHA256 PATH`. */
+export async function handedOutVersions(tx: Transaction, courseId: string): Promise<Set<string>> {
+  const files = await tx.handOutFile.findMany({
+    where: { handOut: { courseId } },
+    select: { path: true, sha256: true },
+  });
+  return new Set(files.map(({ path, sha256 }) => `${sha256} ${path}`));
+}
+
+/** One reading of a student's folder, without environments and caches. */
+export class WorkFolder {
+  /** What was left out, and why. */
+  readonly problems: Localizable[] = [];
+  readonly #leftOut: string[] = [];
+  readonly #counts = { files: 0, changed: 0, late: 0 };
+  #isReadable = true;
+
+  constructor(
+    private readonly path: string,
+    private readonly handedOut: ReadonlySet<string>,
+    private readonly maxEntries: number,
+    private readonly dueMs?: number,
+  ) {}
+
+  /** Links are reported, not copied: unpacked, they could point at the reader's own files. */
+  async *entries(call: Call): AsyncGenerator<WorkEntry> {
+    let count = 0;
+    for await (const { entry, ...rest } of this.#tree(call)) {
+      const { path: name, kind, size, mode, modifiedMs } = entry;
+      if (++count > this.maxEntries)
+        return void this.problems.unshift(`only the first ${this.maxEntries} entries were collected`);
+      if (kind === 'file' || kind === 'directory')
+        yield {
+          ...rest,
+          name,
+          kind,
+          size,
+          modifiedMs,
+          mode: kind === 'directory' || mode & 0o100 ? 0o755 : 0o644,
+        };
+      else
+        this.problems.push(`${name} is a ${kind === 'symlink' ? 'link' : 'special file'} and was left out`);
+    }
+  }
+
+  /** For each file that was copied. */
+  count({ path, name, isLate }: WorkEntry, sha256: string): void {
+    this.#counts.files++;
+    if (this.handedOut.has(`${sha256} ${posix.normalize(path)}`)) return;
+    this.#counts.changed++;
+    if (!isLate) return;
+    this.#counts.late++;
+    this.problems.push(msg`${name} was written after the deadline`);
+  }
+
+  fail(error: unknown): void {
+    this.#isReadable = false;
+    this.problems.unshift(DrvsError.from(error).texts.message);
+  }
+
+  result(): CollectionView {
+    const { path, problems } = this;
+    const shortened = (text: Localizable): string => String(text).slice(0, MAX_DETAIL_LENGTH).toWellFormed();
+    const named = problems.slice(0, MAX_DETAILS).map((text) => reviveMessage(shortened(text), text));
+    const more = problems.length > MAX_DETAILS ? [`${problems.length - MAX_DETAILS} more`] : [];
+    const detailText = joinMessages([...named, ...more], '; ');
+    const detail = String(detailText);
+    const leftOut = this.#leftOut.slice(0, MAX_DETAILS).map(shortened);
+    const result = {
+      path,
+      at: new Date().toISOString(),
+      ...this.#counts,
+      leftOut,
+      ...(detail && { detailText }),
+    };
+    if (result.files > 0)
+      return { ...result, outcome: problems.length === 0 ? 'collected' : 'partial', detail };
+    return {
+      ...result,
+      outcome: this.#isReadable ? 'missing' : 'failed',
+      detail: detail || `there is no file in ${path}`,
+    };
+  }
+
+  /** What is below the folder, or a single file. */
+  async *#tree(
+    call: Call,
+  ): AsyncGenerator<Pick<WorkEntry, 'path' | 'inline' | 'isLate'> & { entry: TreeEntry }> {
+    const { path, dueMs } = this;
+    const isAfterDue = (ms: number): boolean => dueMs !== undefined && ms > dueMs;
+    const stat = await statOf(call, path);
+    if (stat?.kind === 'file') {
+      const modifiedMs = Date.parse(stat.modifiedAt);
+      const entry = { ...stat, kind: stat.kind, path: posix.basename(path), modifiedMs, inline: false };
+      yield { entry, path, inline: null, isLate: isAfterDue(modifiedMs) };
+    }
+    let skipped = '/';
+    for (let after: string | null = null; stat !== null && stat.kind !== 'file'; ) {
+      const { result, body }: Reply<ContainerResult<'file.readTree'>> = await call('file.readTree', {
+        path,
+        after,
+        changedAfterMs: dueMs,
+      });
+      const page = splitContents(result.entries, body);
+      if (page === null) throw new DrvsError('Internal', `the listing of ${path} is malformed`);
+      for (const [entry, inline] of page) {
+        if (entry.path.startsWith(skipped)) continue;
+        if (await this.#isGenerated(call, entry, result)) {
+          skipped = `${entry.path}/`;
+          if (this.#leftOut.push(entry.path) <= this.maxEntries) continue;
+        }
+        const isLate = result.changed?.includes(entry.path) ?? isAfterDue(entry.modifiedMs);
+        yield { entry, path: posix.join(path, entry.path), inline, isLate };
+      }
+      if (result.next === null) return;
+      // Behind all names in the skipped folder.
+      const behind = `${skipped}\uffff`;
+      after = `${result.next}/`.startsWith(skipped) && result.next < behind ? behind : result.next;
+    }
+  }
+
+  async #isGenerated(call: Call, { path, kind }: TreeEntry, { entries, next }: TreePage): Promise<boolean> {
+    const exists = async (name: string): Promise<boolean> =>
+      (await statOf(call, posix.join(this.path, name))) !== null;
+    if (kind === 'file') return posix.basename(path) === 'pyvenv.cfg';
+    if (GENERATED.test(path)) return true;
+    if (VENV_FOLDERS.includes(posix.basename(path)) && (await exists(`${posix.dirname(path)}/pyvenv.cfg`)))
+      return true;
+    if (kind !== 'directory') return false;
+    const markers = MARKERS.map((name) => `${path}/${name}`);
+    const isWhollyListed = !`${next}/`.startsWith(`${path}/`);
+    return isWhollyListed
+      ? entries.some((entry) => markers.includes(entry.path))
+      : (await Promise.all(markers.map(exists))).includes(true);
+  }
+}

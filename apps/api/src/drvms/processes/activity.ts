@@ -1,0 +1,40 @@
+import type { ContainerMethod } from '@drvs/contracts';
+import { Injectable, Logger } from '@nestjs/common';
+import { Database } from '../../platform/database/database.js';
+import { leaseRepository } from '../state/lease.repository.js';
+
+/** Well below the shortest idle time of a lease. */
+const RECORD_EVERY_MS = 2_000;
+
+/** Calls that show that a person is there. */
+export const ACTIVE_METHODS: ReadonlySet<ContainerMethod> = new Set([
+  'console.open',
+  'console.input',
+  'process.start',
+  'process.input',
+  'file.read',
+  'file.readTree',
+  'file.write',
+  'file.writeTree',
+  'file.rename',
+  'file.remove',
+  'port.write',
+]);
+
+/** A DRVM is not idle while somebody uses it, however little CPU that takes. */
+@Injectable()
+export class Activity {
+  readonly #logger = new Logger('Leases');
+  readonly #recent = new Set<string>();
+
+  constructor(private readonly database: Database) {}
+
+  note(drvmId: string): void {
+    if (this.#recent.has(drvmId)) return;
+    this.#recent.add(drvmId);
+    setTimeout(() => this.#recent.delete(drvmId), RECORD_EVERY_MS).unref();
+    leaseRepository
+      .setIdleSince(this.database.unrestricted, drvmId, null)
+      .catch(({ message }: Error) => this.#logger.warn(`activity was not recorded: ${message}`));
+  }
+}

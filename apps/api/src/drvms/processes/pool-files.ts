@@ -1,0 +1,67 @@
+import {
+  type ContainerMethod,
+  ContainerMethods,
+  capabilitiesOf,
+  NODE_DOWN_AFTER_MS,
+  type RpcCallOptions,
+} from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import type { ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { Database } from '../../platform/database/database.js';
+import type { DrvmRow } from '../state/drvm-view.js';
+import { primarySliceOf } from '../state/primary-slice.js';
+
+/** Further nodes of the pool that are tried when the DRVM's own are away. */
+const MAX_OTHER_NODES = 3;
+
+/** Calls the file API of one DRVM. */
+export type FileCall = <M extends ContainerMethod>(
+  method: M,
+  params: ContainerParams<M>,
+  options?: RpcCallOptions,
+) => Promise<Reply<ContainerResult<M>>>;
+
+/** Reaches the files of a DRVM in a storage pool through an agent, with no container and no quota. */
+@Injectable()
+export class PoolFiles {
+  constructor(
+    private readonly database: Database,
+    private readonly links: AgentLinks,
+  ) {}
+
+  /** @returns null if it has no pool, or no agent can serve it: one of 0.2.0 cannot */
+  async open(drvm: DrvmRow): Promise<FileCall | null> {
+    const { id: drvmId, dvos } = drvm;
+    const { pooledFiles, filesRoot } = capabilitiesOf(dvos);
+    if (!pooledFiles || drvm.state === 'creating' || drvm.awaitsRestore) return null;
+    for await (const node of this.#nodesOf(drvm)) {
+      const call: FileCall = async (method, params, options) => {
+        const agent = await this.links.reach(node.id, node.name);
+        const { result, body } = await agent.call(
+          'pool.callFiles',
+          { drvmId, dvos, method, params },
+          options,
+        );
+        return { result: ContainerMethods[method].result.parse(result) as never, body };
+      };
+      if (await call('file.stat', { path: filesRoot }).catch(() => null)) return call;
+    }
+    return null;
+  }
+
+  /** The primary's node first, whose cache of the pool is the newest. */
+  async *#nodesOf(drvm: DrvmRow): AsyncGenerator<{ id: string; name: string }> {
+    const { node } = primarySliceOf(drvm);
+    const upSince = new Date(Date.now() - NODE_DOWN_AFTER_MS);
+    if (node.lastSeenAt !== null && node.lastSeenAt > upSince) yield node;
+    const nodes = this.database.unrestricted.node;
+    const own = await nodes.findUnique({ where: { id: node.id }, select: { traits: true } });
+    const pools = own?.traits.filter((trait) => trait.startsWith('pool:')) ?? [];
+    yield* await nodes.findMany({
+      where: { id: { not: node.id }, lastSeenAt: { gt: upSince }, traits: { hasSome: pools } },
+      select: { id: true, name: true },
+      take: MAX_OTHER_NODES,
+    });
+  }
+}

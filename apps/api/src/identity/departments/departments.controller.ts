@@ -1,0 +1,53 @@
+import { DepartmentView } from '@drvs/contracts';
+import { Body, Controller, Get, HttpCode, Post, Put, Req } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
+import { LinkToken } from '../links/links.service.js';
+import { DepartmentChoice, DepartmentsService } from './departments.service.js';
+
+@ApiTags('auth')
+@Controller('api/v1/auth/departments')
+export class DepartmentsController {
+  constructor(private readonly departments: DepartmentsService) {}
+
+  @Get()
+  @Endpoint({
+    summary: 'List the departments between which the session can switch',
+    response: listResponse(DepartmentView),
+  })
+  async list(@Req() { authenticated }: FastifyRequest): Promise<{ items: DepartmentView[] }> {
+    return { items: await this.departments.list(authenticated!) };
+  }
+
+  @Post()
+  @HttpCode(200)
+  @Endpoint({
+    summary: "Accept another department's invitation with this account",
+    problems: ['StateConflict', 'LinkNotValid', 'AccountInactive'],
+    body: LinkToken,
+    response: DepartmentView,
+  })
+  join(
+    @Req() { authenticated }: FastifyRequest,
+    @Body(new ZodPipe(LinkToken)) { token }: z.infer<typeof LinkToken>,
+  ): Promise<DepartmentView> {
+    return this.departments.join(authenticated!, token);
+  }
+
+  @Put('current')
+  @Endpoint({
+    summary: 'Switch the session to another of its departments',
+    problems: ['StateConflict', 'NotFound'],
+    body: DepartmentChoice,
+    response: DepartmentView,
+  })
+  switch(
+    @Req() { authenticated }: FastifyRequest,
+    @Body(new ZodPipe(DepartmentChoice)) { user }: z.infer<typeof DepartmentChoice>,
+  ): Promise<DepartmentView> {
+    return this.departments.switch(authenticated!, user);
+  }
+}

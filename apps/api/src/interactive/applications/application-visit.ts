@@ -1,0 +1,143 @@
+import {
+  Agent,
+  type ClientRequest,
+  request as httpRequest,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  type ServerResponse,
+} from 'node:http';
+import { type Duplex, pipeline } from 'node:stream';
+import { APPLICATIONS, type Application, ApplicationName, DrvsError } from '@drvs/contracts';
+import { refuseUpgrade } from '../../cluster/agents/upgrade-router.js';
+import { refuseSuspended } from '../../drvms/lifecycle/suspension.js';
+import { isNavigation } from '../../identity/auth/session-cookie.js';
+import { DrvmLink } from '../streams/drvm-link.js';
+import { DrvmStream } from '../streams/drvm-stream.js';
+import { requestHeaders, responseHeaders } from './proxy-headers.js';
+
+/** Of one browser. Further requests wait. */
+const MAX_CONNECTIONS = 16;
+/** Below the 2 s after which the quickest servers close an idle connection, so that no request meets that close. */
+const KEEP_IDLE_MS = 1_500;
+/** The first byte of a WebSocket's close, ping and pong frames has this bit (RFC 6455, section 5.5). */
+const CONTROL_FRAME = 0x08;
+
+/** Pools streams into the DRVM as an ordinary agent pools sockets. */
+class StreamAgent extends Agent {
+  readonly #idle = new WeakMap<Duplex, NodeJS.Timeout>();
+
+  constructor(private readonly open: () => DrvmStream) {
+    super({ keepAlive: true, maxSockets: MAX_CONNECTIONS });
+  }
+
+  override createConnection(): Duplex {
+    const stream = this.open();
+    // One that the application has closed must leave the pool.
+    return stream.once('end', () => setImmediate(() => stream.destroy()));
+  }
+
+  override keepSocketAlive(stream: Duplex): boolean {
+    this.#idle.set(stream, setTimeout(() => stream.destroy(), KEEP_IDLE_MS).unref());
+    return true;
+  }
+
+  override reuseSocket(stream: Duplex): void {
+    clearTimeout(this.#idle.get(stream));
+  }
+}
+
+/** One browser's use of one application. */
+export class ApplicationVisit {
+  readonly #agent = new StreamAgent(() => this.#connect());
+  readonly #traits: Partial<Application>;
+
+  constructor(
+    private readonly link: DrvmLink,
+    private readonly name: ApplicationName | number,
+  ) {
+    this.#traits = typeof name === 'number' ? {} : APPLICATIONS[name];
+  }
+
+  /** Resolves when the response has begun. */
+  async proxy(request: IncomingMessage, response: ServerResponse, isSecure: boolean): Promise<void> {
+    const isPoll = await this.#prepare(request);
+    if (response.destroyed) return;
+    const sent = this.#send(request, requestHeaders(request.headers, isSecure));
+    response.once('close', () => response.writableFinished || sent.destroy());
+    request.on('data', () => this.link.noteActivity()).pipe(sent);
+    const received = await new Promise<IncomingMessage>((resolve, reject) =>
+      sent.once('response', resolve).on('error', reject).once('close', reject),
+    ).catch(explain);
+    response.writeHead(received.statusCode!, responseHeaders(received.headers));
+    if (!isPoll) received.on('data', () => this.link.noteDownload());
+    // A failure on either side destroys the other.
+    pipeline(received, response, () => {});
+  }
+
+  /** A WebSocket stays open while the DRVM is suspended, and its next message resumes that. */
+  async upgrade(request: IncomingMessage, socket: Duplex, head: Buffer, isSecure: boolean): Promise<void> {
+    await this.#prepare(request);
+    const upgrading = { connection: 'upgrade', upgrade: 'websocket' };
+    // Compression would make a keystroke as short as a keep-alive.
+    const { 'sec-websocket-extensions': _, ...asked } = requestHeaders(request.headers, isSecure);
+    const sent = this.#send(request, { ...asked, ...upgrading }).end();
+    socket.once('close', () => sent.destroy());
+    const [received, stream, rest] = await new Promise<[IncomingMessage, Duplex?, Buffer?]>(
+      (resolve, reject) =>
+        sent
+          .once('upgrade', (...all) => resolve(all))
+          .once('response', (only) => resolve([only]))
+          .on('error', reject),
+    ).catch(explain);
+    if (!stream) return refuseUpgrade(socket, received.resume().statusCode!, 'Refused');
+    const accepted = Object.entries(received.headers).filter(([name]) => name.startsWith('sec-websocket-'));
+    const lines = [...Object.entries(upgrading), ...accepted].map(([name, value]) => `${name}: ${value}\r\n`);
+    socket.write(`HTTP/1.1 101 Switching Protocols\r\n${lines.join('')}\r\n`);
+    if (rest?.length) socket.write(rest);
+    if (head.length > 0) stream.write(head);
+    socket.on('data', (bytes: Buffer) => {
+      if (!(bytes[0]! & CONTROL_FRAME) && (bytes[1]! & 0x7f) > (this.#traits.keepAliveBytes ?? 0))
+        this.link.noteActivity();
+    });
+    pipeline(socket, stream, () => {});
+    pipeline(stream, socket, () => {});
+    socket.once('end', () => setTimeout(() => socket.destroy(), KEEP_IDLE_MS).unref());
+  }
+
+  /** A forgotten tab neither keeps the DRVM awake nor wakes it, and only a page load starts what was stopped. @returns whether it only polls */
+  async #prepare(request: IncomingMessage): Promise<boolean> {
+    const { link, name } = this;
+    const isPoll = request.method === 'GET' && this.#traits.polls?.test(request.url!) === true;
+    if (isPoll) {
+      await link.refresh();
+      refuseSuspended(link.drvm);
+    } else link.noteActivity();
+    if (isNavigation(request) && typeof name === 'string') {
+      await link.wake();
+      while ((await link.call('application.start', { name, user: link.user })).result.state !== 'ready');
+    }
+    return isPoll;
+  }
+
+  #send({ method, url: path }: IncomingMessage, headers: OutgoingHttpHeaders): ClientRequest {
+    return httpRequest({ agent: this.#agent, method, path, headers });
+  }
+
+  #connect(): DrvmStream {
+    const { link, name } = this;
+    return new DrvmStream(
+      link,
+      typeof name === 'number'
+        ? { kind: 'port', port: name, user: link.user }
+        : { kind: 'application', name },
+    );
+  }
+}
+
+function explain(cause: unknown): never {
+  if (cause instanceof DrvsError) throw cause;
+  throw new DrvsError('ContainerUnreachable', 'the application did not respond in HTTP', {
+    hint: 'Check its port and its output.',
+    cause,
+  });
+}

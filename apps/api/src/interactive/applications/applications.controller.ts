@@ -1,0 +1,80 @@
+import { StartProgressView } from '@drvs/contracts';
+import { Controller, Delete, HttpCode, Param, Post, Req } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { FastifyRequest } from 'fastify';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { portalUrlOf } from '../../platform/http/base-path.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { ApplicationsService } from './applications.service.js';
+
+@ApiTags('drvms')
+@Controller('api/v1/drvms/:drvm')
+export class ApplicationsController {
+  constructor(private readonly applications: ApplicationsService) {}
+
+  @Post('wake')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'Start or resume a DRVM, in line if there is no room; repeat until it is ready',
+    problems: [
+      'StateConflict',
+      'QuotaExceeded',
+      'InsufficientResources',
+      'OperationUnderWay',
+      'NodeUnreachable',
+      'ContainerUnreachable',
+      'StorageLost',
+    ],
+    response: StartProgressView,
+  })
+  wake(@CurrentActor() actor: Actor, @Param('drvm') drvm: string): Promise<StartProgressView> {
+    return this.applications.wake(actor, drvm);
+  }
+
+  @Post('applications/:application')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'Get a link to jupyterlab, vscode or a port; repeat until it is ready',
+    problems: [
+      'StateConflict',
+      'QuotaExceeded',
+      'InsufficientResources',
+      'OperationUnderWay',
+      'NodeUnreachable',
+      'ContainerUnreachable',
+      'StorageLost',
+    ],
+    response: StartProgressView,
+  })
+  open(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('application') application: string,
+    @Req() request: FastifyRequest,
+  ): Promise<StartProgressView> {
+    return this.applications.open(
+      actor,
+      request.authenticated!.sessionHash,
+      drvm,
+      application,
+      portalUrlOf(request),
+    );
+  }
+
+  @Delete('applications/:application')
+  @HttpCode(204)
+  @Endpoint({
+    summary: 'Stop an application',
+    problems: ['StateConflict', 'NodeUnreachable', 'ContainerUnreachable'],
+    status: 204,
+    idempotent: true,
+  })
+  stop(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('application') application: string,
+  ): Promise<void> {
+    return this.applications.stop(actor, drvm, application);
+  }
+}

@@ -1,0 +1,149 @@
+import { constants } from 'node:os';
+import type { Writable } from 'node:stream';
+import { DrvsError, LoginFrame, loginFrame } from '@drvs/contracts';
+import type { ServerChannel, Session } from 'ssh2';
+import { isUp } from '../../drvms/lifecycle/first-use.js';
+import { toDrvsError } from '../../platform/http/problem.filter.js';
+import { DrvmLink, hasStopped } from '../streams/drvm-link.js';
+import { DrvmStream } from '../streams/drvm-stream.js';
+import { loginFrames } from './login-frames.js';
+
+const MAX_VARIABLES = 64;
+/** As ssh's own failures. */
+const FAILED = 255;
+/** Those that the protocol names (RFC 4254, section 6.10). */
+const SIGNALS = [
+  'ABRT',
+  'ALRM',
+  'FPE',
+  'HUP',
+  'ILL',
+  'INT',
+  'KILL',
+  'PIPE',
+  'QUIT',
+  'SEGV',
+  'TERM',
+  'USR1',
+  'USR2',
+] as const;
+
+interface Options {
+  link: Promise<DrvmLink>;
+  env: Record<string, string>;
+  /** Aborted when the channel or its connection has ended. */
+  signal: AbortSignal;
+  write(to: Writable, bytes: Uint8Array): Promise<void>;
+}
+
+/** A shell or a command, in the person's login task. */
+export class ShellChannel {
+  #terminal: { rows: number; columns: number } | undefined;
+  #stream: DrvmStream | undefined;
+
+  constructor(
+    session: Session,
+    private readonly o: Options,
+  ) {
+    session.on('pty', (accept, _reject, info) => {
+      this.#terminal = { rows: info.rows || 24, columns: info.cols || 80 };
+      o.env.TERM = (info as { term?: string }).term || 'dumb';
+      accept?.();
+    });
+    session.on('env', (accept, reject, { key, val }) => {
+      // Clients send their locale unasked, and most images lack it.
+      if (!/^(?!LANG$|LC_)[A-Za-z_]\w*$/.test(key) || Object.keys(o.env).length >= MAX_VARIABLES)
+        return reject?.();
+      o.env[key] = val;
+      accept?.();
+    });
+    session.on('window-change', (accept, _reject, { rows, cols }) => {
+      this.#terminal &&= { rows, columns: cols };
+      this.#control(LoginFrame.resize, [rows, cols]);
+      accept?.();
+    });
+    session.on('signal', (accept, reject, { name }) => {
+      const known = SIGNALS.find((each) => each === name);
+      if (known === undefined) return reject?.();
+      this.#control(LoginFrame.signal, [constants.signals[`SIG${known}`]]);
+      accept?.();
+    });
+    session.on('shell', (accept) => void this.#serve(accept()));
+    session.on('exec', (accept, _reject, { command }) => void this.#serve(accept(), command));
+  }
+
+  /** These are outside the channel's flow control, so they are dropped while the stream is full. */
+  #control(type: number, numbers: number[]): void {
+    if (this.#stream?.writable && !this.#stream.writableNeedDrain)
+      this.#stream.write(loginFrame(type, numbers));
+  }
+
+  async #serve(channel: ServerChannel | undefined, command?: string): Promise<void> {
+    if (!channel) return;
+    const { signal } = this.o;
+    const close = (): void => void this.#stream?.destroy();
+    for (const each of [channel, channel.stderr]) each.on('error', close);
+    signal.addEventListener('abort', close);
+    try {
+      const status = await this.#run(channel, command);
+      channel.exit(status & 0x7f ? 128 + (status & 0x7f) : status >> 8);
+    } catch (error) {
+      const { message, hint } = toDrvsError(signal.aborted ? signal.reason : error);
+      this.#say(channel, hint ? `${message}. ${hint}` : message);
+      channel.exit(FAILED);
+    }
+    signal.removeEventListener('abort', close);
+    close();
+    channel.resume().end();
+  }
+
+  #say(channel: ServerChannel, text: string): void {
+    if (channel.stderr.writable) channel.stderr.write(`drvs: ${text}${this.#terminal ? '\r\n' : '\n'}`);
+  }
+
+  /** @returns the status as wait(2) gives it */
+  async #run(channel: ServerChannel, command: string | undefined): Promise<number> {
+    const { env, signal, write } = this.o;
+    const link = await this.o.link;
+    await this.#wake(link, channel);
+    signal.throwIfAborted();
+    const terminal = this.#terminal;
+    const stream = await DrvmStream.open(link, { kind: 'session', user: link.user, command, env, terminal });
+    this.#stream = stream;
+    signal.throwIfAborted();
+    if (this.#terminal && this.#terminal !== terminal)
+      this.#control(LoginFrame.resize, [this.#terminal.rows, this.#terminal.columns]);
+    sendInput(link, channel, stream);
+    for await (const { type, body } of loginFrames(stream)) {
+      if (type === LoginFrame.exit) return body.readUInt32BE();
+      // A clock on a terminal is nobody, but a command's output may be a download.
+      if (!terminal) link.noteDownload();
+      await write(type === LoginFrame.stderr ? channel.stderr : channel, body);
+    }
+    await link.refresh();
+    throw isUp(link.drvm)
+      ? new DrvsError('StateConflict', 'the login task has ended')
+      : hasStopped(link.drvm);
+  }
+
+  async #wake(link: DrvmLink, channel: ServerChannel): Promise<void> {
+    let shown = '';
+    link.noteActivity();
+    await link.wake(({ state, position }) => {
+      const text = `${link.drvm.name} ${position === null ? 'is starting' : `waits for room, at place ${position} in the line`}`;
+      if (text !== shown && state !== 'ready' && (this.#terminal || position !== null))
+        this.#say(channel, text);
+      shown = text;
+    });
+  }
+}
+
+function sendInput(link: DrvmLink, channel: ServerChannel, stream: DrvmStream): void {
+  const end = (): boolean => stream.writable && stream.write(loginFrame(LoginFrame.endOfInput));
+  stream.on('drain', () => channel.resume());
+  if (channel.readableEnded) end();
+  channel.on('end', end).on('data', (bytes: Buffer) => {
+    link.noteActivity();
+    if (stream.writable && !stream.write(loginFrame(LoginFrame.stdin, bytes))) channel.pause();
+  });
+}

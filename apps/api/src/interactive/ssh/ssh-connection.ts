@@ -1,0 +1,134 @@
+import { once } from 'node:events';
+import { isIP, type Socket } from 'node:net';
+import type { Writable } from 'node:stream';
+import { LoginFrame } from '@drvs/contracts';
+import type { Connection, ServerChannel, Session, TcpipRequestInfo } from 'ssh2';
+import { DrvmLink } from '../streams/drvm-link.js';
+import { DrvmStream } from '../streams/drvm-stream.js';
+import { loginFrames } from './login-frames.js';
+import { serveSftp } from './sftp.js';
+import { ShellChannel } from './shell-channel.js';
+
+const MAX_SESSIONS = 10;
+const MAX_FORWARDS = 64;
+/** For the cause to reach the client. */
+const CLOSE_AFTER_MS = 2_000;
+const LOCAL_HOSTS = /^(localhost|127\.[\d.]+|::1|0\.0\.0\.0)$/i;
+
+/** The channels of a client that has proven its key. */
+export class SshConnection {
+  #sessions = 0;
+  #forwards = 0;
+
+  constructor(
+    client: Connection,
+    private readonly socket: Socket,
+    private readonly link: Promise<DrvmLink>,
+    private readonly end: AbortController,
+  ) {
+    socket.setMaxListeners(0);
+    link.catch((error: unknown) => end.abort(error));
+    end.signal.addEventListener('abort', () => setTimeout(() => socket.destroy(), CLOSE_AFTER_MS).unref());
+    client.on('session', (accept, reject) =>
+      this.#sessions < MAX_SESSIONS ? this.#session(accept()) : reject(),
+    );
+    client.on('tcpip', (accept, reject, info) => {
+      if (this.#forwards >= MAX_FORWARDS) return reject();
+      this.#forwards++;
+      this.#connect(info)
+        .then(([opened, stream]) => this.#forward(opened, stream, accept()), reject)
+        .catch((error: unknown) => end.abort(error))
+        .finally(() => this.#forwards--);
+    });
+  }
+
+  /** ssh2 heeds only the client's window, which may be far larger than what the network takes. */
+  readonly #drained = async (): Promise<void> => {
+    if (this.socket.writableNeedDrain) await once(this.socket, 'drain', { signal: this.end.signal });
+  };
+
+  /** ssh2 never calls back a write to a channel that has closed. */
+  async #write(to: Writable, bytes: Uint8Array, closed: AbortSignal): Promise<void> {
+    closed.throwIfAborted();
+    const { promise, resolve } = Promise.withResolvers<unknown>();
+    closed.addEventListener('abort', resolve);
+    to.write(bytes, resolve);
+    await promise;
+    closed.removeEventListener('abort', resolve);
+    await this.#drained();
+  }
+
+  #session(session: Session): void {
+    const { socket, link } = this;
+    const closed = new AbortController();
+    const signal = AbortSignal.any([closed.signal, this.end.signal]);
+    this.#sessions++;
+    session.once('close', () => {
+      this.#sessions--;
+      closed.abort();
+    });
+    const from = `${socket.remoteAddress} ${socket.remotePort}`;
+    const env = {
+      SSH_CLIENT: `${from} ${socket.localPort}`,
+      SSH_CONNECTION: `${from} ${socket.localAddress} ${socket.localPort}`,
+    };
+    new ShellChannel(session, { link, env, signal, write: (to, bytes) => this.#write(to, bytes, signal) });
+    session.on('sftp', (accept) => {
+      const sftp = accept();
+      if (sftp) serveSftp(sftp, link, this.#drained);
+    });
+  }
+
+  async #connect({ destIP: host, destPort: port }: TcpipRequestInfo): Promise<[DrvmLink, DrvmStream]> {
+    const link = await this.link;
+    const { user } = link;
+    link.noteActivity();
+    await link.wake();
+    if (LOCAL_HOSTS.test(host)) return [link, await DrvmStream.open(link, { kind: 'port', port, user })];
+    const address = isIP(host) ? host : await resolveInDrvm(link, host);
+    return [link, await DrvmStream.open(link, { kind: 'host', address, port, user })];
+  }
+
+  async #forward(link: DrvmLink, stream: DrvmStream, channel: ServerChannel): Promise<void> {
+    const closed = new AbortController();
+    const signal = AbortSignal.any([closed.signal, this.end.signal]);
+    const done = new Promise((resolve) => stream.once('close', resolve));
+    stream.once('error', () => closed.abort());
+    channel.once('close', () => closed.abort());
+    channel.on('error', () => stream.destroy());
+    // What the client has sent is still delivered.
+    channel.once('close', () =>
+      stream.writableFinished ? stream.destroy() : stream.once('finish', () => stream.destroy()),
+    );
+    channel.on('data', () => link.noteActivity()).pipe(stream);
+    try {
+      for await (const bytes of stream.iterator({ destroyOnReturn: false })) {
+        link.noteDownload();
+        await this.#write(channel, bytes, signal);
+      }
+      channel.eof();
+      await done;
+    } catch {
+      // The protocol has no reset, so a broken connection is closed like any other.
+      stream.destroy();
+    }
+    channel.resume().end();
+  }
+}
+
+/** With the DRVM's own resolver, which also knows its tasks. */
+async function resolveInDrvm(link: DrvmLink, host: string): Promise<string> {
+  let output = '';
+  if (/^\w[\w.-]{0,252}$/.test(host)) {
+    const command = `getent ahostsv4 ${host}`;
+    for await (const { type, body } of loginFrames(
+      await DrvmStream.open(link, { kind: 'session', user: link.user, command, env: {} }),
+    )) {
+      if (type === LoginFrame.stdout) output += body.toString();
+      if (type === LoginFrame.exit || output.length > 4_096) break;
+    }
+  }
+  const [address] = /^[\d.]{7,15}(?=\s)/m.exec(output) ?? [];
+  if (address === undefined) throw new Error(`${host} is not known in the DRVM`);
+  return address;
+}

@@ -1,0 +1,73 @@
+import { SshKeyView, SshServerView } from '@drvs/contracts';
+import { Body, Controller, Delete, Get, HttpCode, Param, Post, Query } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
+import { NewSshKey, SshKeysService } from './ssh-keys.service.js';
+import { SshServer } from './ssh-server.js';
+
+const OwnerQuery = z.object({
+  user: z.string().max(100).optional().describe("For administrators; by default the caller's own"),
+});
+type OwnerQuery = z.infer<typeof OwnerQuery>;
+
+@ApiTags('users')
+@Controller('api/v1/ssh')
+export class SshController {
+  constructor(
+    private readonly keys: SshKeysService,
+    private readonly server: SshServer,
+  ) {}
+
+  @Get()
+  @Endpoint({ summary: 'Show the port and the host key of the SSH server', response: SshServerView })
+  show(): SshServerView {
+    return this.server.describe();
+  }
+
+  @Get('keys')
+  @Endpoint({
+    summary: 'List SSH keys',
+    problems: ['NotFound'],
+    query: OwnerQuery,
+    response: listResponse(SshKeyView),
+  })
+  async list(
+    @CurrentActor() actor: Actor,
+    @Query(new ZodPipe(OwnerQuery)) { user }: OwnerQuery,
+  ): Promise<{ items: SshKeyView[] }> {
+    return { items: await this.keys.list(actor, user) };
+  }
+
+  @Post('keys')
+  @Endpoint({
+    summary: "Add an SSH key to the caller's account",
+    problems: ['StateConflict', 'AlreadyExists'],
+    body: NewSshKey,
+    response: SshKeyView,
+    status: 201,
+    idempotent: true,
+  })
+  add(@CurrentActor() actor: Actor, @Body(new ZodPipe(NewSshKey)) body: NewSshKey): Promise<SshKeyView> {
+    return this.keys.add(actor, body);
+  }
+
+  @Delete('keys/:id')
+  @HttpCode(204)
+  @Endpoint({
+    summary: 'Remove an SSH key, and end its connections',
+    query: OwnerQuery,
+    status: 204,
+    idempotent: true,
+  })
+  remove(
+    @CurrentActor() actor: Actor,
+    @Param('id') id: string,
+    @Query(new ZodPipe(OwnerQuery)) { user }: OwnerQuery,
+  ): Promise<void> {
+    return this.keys.remove(actor, id, user);
+  }
+}

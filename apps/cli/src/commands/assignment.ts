@@ -1,0 +1,134 @@
+import { AssignmentView } from '@drvs/contracts';
+import { Command } from 'commander';
+import { formatInstant, parseTime } from '../quantities.js';
+import { Shell } from '../shell.js';
+import { batchOf, download, outcomeOf } from './course-files.js';
+import { COURSE } from './course-roster.js';
+
+const renderAssignment = ({ name, path, dueAt }: AssignmentView): string =>
+  `${name}: ${path} is copied ${formatInstant(dueAt)}\n`;
+
+export function registerAssignment(program: Command, shell: Shell): void {
+  const assignments = program
+    .command('assignment')
+    .description("manage a course's deadlines, and the copies that are taken at them");
+  const command = (name: string, description: string): Command =>
+    assignments.command(name).description(description).argument('<course>', COURSE).argument('<assignment>');
+
+  command('create', "hand out files, and copy each person's folder at the deadline")
+    .argument('[files...]', 'handed out into the folder')
+    .requiredOption('--due <time>', 'the deadline', parseTime)
+    .option('--folder <path>', 'in each DRVM (default: /home/ASSIGNMENT)')
+    .action(
+      async (
+        course: string,
+        name: string,
+        files: string[],
+        { due, folder }: { due: string; folder?: string },
+      ) => {
+        const path = folder ?? `/home/${name}`;
+        const batch = batchOf(files);
+        const made = await shell.api.post('/courses/{course}/assignments', {
+          course,
+          body: { name, path, dueAt: due },
+        });
+        if (files.length > 0)
+          await shell.api.post('/courses/{course}/hand-outs', {
+            course,
+            query: { path },
+            bytes: () => batch,
+          });
+        const delivery =
+          files.length > 0 ? `the files are being delivered; see \`drvs course hand-outs ${course}\`\n` : '';
+        shell.result(made, () => renderAssignment(made) + delivery);
+      },
+    );
+
+  assignments
+    .command('list')
+    .alias('ls')
+    .description('list the assignments of a course')
+    .argument('<course>', COURSE)
+    .action(async (course: string) =>
+      shell.table(
+        (await shell.api.get('/courses/{course}/assignments', { course })).items,
+        {
+          NAME: ({ name }) => name,
+          FOLDER: ({ path }) => path,
+          DUE: ({ dueAt }) => dueAt,
+          COPIES: ({ copies }) => String(copies),
+          CHANGED: ({ changed }) => String(changed),
+        },
+        'no assignments',
+      ),
+    );
+
+  command('show', "show each person's deadline, and who has changed anything").action(
+    async (course: string, assignment: string) =>
+      shell.table(
+        (
+          await shell.api.get('/courses/{course}/assignments/{assignment}/submissions', {
+            course,
+            assignment,
+          })
+        ).items,
+        {
+          FOLDER: ({ folder }) => folder,
+          DUE: ({ dueAt }) => dueAt,
+          COPY: ({ isPending, copy }) => (isPending ? 'pending' : outcomeOf(copy)),
+          FILES: ({ copy }) => String(copy?.files ?? '-'),
+          CHANGED: ({ copy }) => String(copy?.changed ?? '-'),
+          DETAIL: ({ copy }) => copy?.detail ?? '',
+        },
+        'the course has no students',
+      ),
+  );
+
+  command('extend', 'move the deadline, for all or for one person and their team')
+    .argument('[user]')
+    .requiredOption('--due <time>', 'the new deadline', parseTime)
+    .action(
+      async (
+        course: string,
+        assignment: string,
+        user: string | undefined,
+        { due: dueAt }: { due: string },
+      ) => {
+        const view = await shell.api.put('/courses/{course}/assignments/{assignment}/deadline', {
+          course,
+          assignment,
+          body: { dueAt, user },
+        });
+        shell.result(view, () =>
+          renderAssignment({ ...view, dueAt, name: user ? `${view.name}, for ${user}` : view.name }),
+        );
+      },
+    );
+
+  command('collect', 'download the copies as one zip archive')
+    .option('-o, --output <file>', 'a new file for the archive (default: ASSIGNMENT.zip)')
+    .action(async (course: string, assignment: string, { output }: { output?: string }) => {
+      const file = output ?? `${assignment.replace(/[^\w-]/g, '-')}.zip`;
+      const { items } = await shell.api.get('/courses/{course}/assignments/{assignment}/submissions', {
+        course,
+        assignment,
+      });
+      await download(shell, file, () =>
+        shell.api.open('get', '/courses/{course}/assignments/{assignment}/archive', { course, assignment }),
+      );
+      const outcomes = items.map(({ isPending, copy }) => (isPending ? 'pending' : outcomeOf(copy)));
+      shell.result(
+        { file, items },
+        () =>
+          `${file}: ${[...new Set(outcomes)].map((outcome) => `${outcomes.filter((each) => each === outcome).length} ${outcome}`).join(', ')}\n`,
+      );
+    });
+
+  command('delete', 'delete an assignment with its copies')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .action(async (course: string, assignment: string, { yes }: { yes?: boolean }) => {
+      await shell.confirm(`Delete ${assignment} with all its copies?`, yes);
+      await shell.api.delete('/courses/{course}/assignments/{assignment}', { course, assignment });
+      shell.result({ name: assignment }, () => `${assignment} deleted\n`);
+    });
+}

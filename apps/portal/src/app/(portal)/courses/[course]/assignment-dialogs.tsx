@@ -1,0 +1,126 @@
+import { Button, Checkbox, Group, NativeSelect, Text, TextInput } from '@mantine/core';
+import { useFormatter, useTranslations } from 'next-intl';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import { Dialog } from '@/parts/dialog';
+import { Form, FormEnd } from '@/parts/form';
+import { Refusal } from '@/parts/refusal';
+import { Table } from '@/parts/table';
+import { Tag } from '@/parts/tag';
+import { usePolledQuery } from '@/parts/use-polled-query';
+import {
+  CreateAssignmentMutation,
+  ExtendAssignmentMutation,
+  SubmissionsQuery,
+} from '../../../../graphql/teaching';
+import { FolderField } from './file-dialogs';
+import { Collection } from './members-panel';
+
+const REFRESH_MS = 5_000;
+
+function DeadlineField({ label }: { label: string }) {
+  return <TextInput name="due" type="datetime-local" max="9999-12-30T00:00" label={label} required />;
+}
+
+const deadlineOf = (form: HTMLFormElement): string =>
+  new Date(String(new FormData(form).get('due'))).toISOString();
+
+export function NewAssignmentDialog({
+  course,
+  onClose,
+  onHandOut,
+}: {
+  course: string;
+  onClose: () => void;
+  onHandOut: (path: string) => void;
+}) {
+  const t = useTranslations('courses.assignments');
+  const tNew = useTranslations('newDrvm');
+  const [name, setName] = useState('');
+  const [typedPath, setPath] = useState<string>();
+  const [hasFiles, setHasFiles] = useState(true);
+  const [{ error, fetching }, create] = useMutation(CreateAssignmentMutation);
+  const path = typedPath ?? `/home/${name}`;
+  const submit = async (form: HTMLFormElement) => {
+    if ((await create({ course, input: { name, path, dueAt: deadlineOf(form) } })).error) return;
+    if (hasFiles) onHandOut(path);
+    else onClose();
+  };
+  return (
+    <Dialog title={t('new')} onClose={onClose}>
+      <Form onSubmit={submit}>
+        <Text size="sm">{t('what')}</Text>
+        <TextInput
+          label={t('name')}
+          description={tNew('nameHint')}
+          value={name}
+          onChange={(event) => setName(event.currentTarget.value)}
+          required
+          data-autofocus
+        />
+        <FolderField value={path} onChange={setPath} />
+        <DeadlineField label={t('due')} />
+        <Checkbox
+          label={t('withFiles')}
+          checked={hasFiles}
+          onChange={(event) => setHasFiles(event.currentTarget.checked)}
+        />
+        <FormEnd error={error} does={t('create')} isSending={fetching} onClose={onClose} />
+      </Form>
+    </Dialog>
+  );
+}
+
+export function SubmissionsDialog({
+  mayTeach,
+  onClose,
+  ...variables
+}: {
+  course: string;
+  assignment: string;
+  mayTeach: boolean;
+  onClose: () => void;
+}) {
+  const t = useTranslations('courses.assignments');
+  const format = useFormatter();
+  const { data, error, refresh } = usePolledQuery({ query: SubmissionsQuery, variables }, REFRESH_MS);
+  const [user, setUser] = useState('');
+  const [extended, extend] = useMutation(ExtendAssignmentMutation);
+  const submissions = data?.submissions ?? [];
+  const submit = (form: HTMLFormElement) =>
+    extend({ ...variables, input: { dueAt: deadlineOf(form), user: user || null } }).then(refresh);
+  return (
+    <Dialog title={variables.assignment} size="xl" onClose={onClose}>
+      <Form onSubmit={submit}>
+        {mayTeach && (
+          <Group align="flex-end">
+            <NativeSelect
+              label={t('for')}
+              data={[{ value: '', label: t('everybody') }, ...submissions.flatMap(({ users }) => users)]}
+              value={user}
+              onChange={(event) => setUser(event.currentTarget.value)}
+            />
+            <DeadlineField label={t('newDue')} />
+            <Button type="submit" variant="default" loading={extended.fetching}>
+              {t('extend')}
+            </Button>
+          </Group>
+        )}
+        <Refusal error={extended.error ?? error} />
+        <Table heads={[t('who'), t('due'), t('copy')]}>
+          <tbody>
+            {submissions.map(({ folder, users, dueAt, isPending, copy }) => (
+              <tr key={folder}>
+                <th scope="row">{users.join(', ') || folder}</th>
+                <td>{format.dateTime(new Date(dueAt), { dateStyle: 'short', timeStyle: 'short' })}</td>
+                <td>
+                  {isPending && <Tag color="blue">{t('pending')}</Tag>} {copy && <Collection {...copy} />}
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </Table>
+      </Form>
+    </Dialog>
+  );
+}

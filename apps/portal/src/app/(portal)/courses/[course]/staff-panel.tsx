@@ -1,0 +1,80 @@
+import { Button, Group, NativeSelect, Text, TextInput } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import { CourseDetailQuery } from '@/gen/graphql';
+import { Dialog } from '@/parts/dialog';
+import { Form, FormEnd } from '@/parts/form';
+import { Section } from '@/parts/section';
+import { Tag } from '@/parts/tag';
+import { SetCourseStaffMutation } from '../../../../graphql/teaching';
+import { RemoveButton } from './members-panel';
+
+export function StaffPanel({
+  course,
+  staff,
+  mayManage,
+  onRemove,
+  onChanged,
+}: {
+  course: string;
+  staff: CourseDetailQuery['courseStaff'];
+  mayManage: boolean;
+  onRemove: (user: string) => void;
+  onChanged: () => void;
+}) {
+  const t = useTranslations('courses.staff');
+  const [draft, setDraft] = useState<{ user: string; role: string } | null>(null);
+  const [{ error, fetching }, appoint] = useMutation(SetCourseStaffMutation);
+  const close = () => {
+    setDraft(null);
+    onChanged();
+  };
+  return (
+    <Section
+      title={t('title')}
+      aside={
+        mayManage && (
+          <Button size="xs" variant="default" onClick={() => setDraft({ user: '', role: 'assistant' })}>
+            {t('add')}
+          </Button>
+        )
+      }
+    >
+      <Text size="sm" c="dimmed">
+        {t('what')}
+      </Text>
+      {staff.map(({ user, displayName, role }) => (
+        <Group key={user} gap="xs" mt="xs">
+          <Text size="sm">{displayName ? `${displayName} (${user})` : user}</Text>
+          <Tag color="blue">{t(role)}</Tag>
+          {mayManage && <RemoveButton user={user} onRemove={onRemove} />}
+        </Group>
+      ))}
+      {draft && (
+        <Dialog title={t('add')} onClose={close}>
+          <Form
+            onSubmit={async () =>
+              (await appoint({ course, user: draft.user.trim(), role: draft.role })).data && close()
+            }
+          >
+            <TextInput
+              label={t('user')}
+              value={draft.user}
+              onChange={(event) => setDraft({ ...draft, user: event.currentTarget.value })}
+              required
+              data-autofocus
+            />
+            <NativeSelect
+              label={t('role')}
+              data={['assistant', 'teacher'].map((value) => ({ value, label: t(value) }))}
+              value={draft.role}
+              onChange={(event) => setDraft({ ...draft, role: event.currentTarget.value })}
+            />
+            <FormEnd error={error} does={t('add')} isSending={fetching} onClose={close} />
+          </Form>
+        </Dialog>
+      )}
+    </Section>
+  );
+}

@@ -1,0 +1,71 @@
+import { graphql } from './document';
+
+export const AssignmentsQuery = graphql(`
+  query Assignments($course: ID!) {
+    assignments(course: $course) {
+      id
+      name
+      path
+      dueAt
+      copies
+      changed
+    }
+  }
+`);
+
+export const SubmissionsQuery = graphql(`
+  query Submissions($course: ID!, $assignment: ID!) {
+    submissions(course: $course, assignment: $assignment) {
+      folder
+      users
+      dueAt
+      isPending
+      copy {
+        path
+        at
+        outcome
+        files
+        changed
+        leftOut
+        detail
+        detailText
+      }
+    }
+  }
+`);
+
+export const CreateAssignmentMutation = graphql(`
+  mutation CreateAssignment($course: ID!, $input: AssignmentInput!) {
+    createAssignment(course: $course, input: $input) {
+      id
+    }
+  }
+`);
+
+export const ExtendAssignmentMutation = graphql(`
+  mutation ExtendAssignment($course: ID!, $assignment: ID!, $input: AssignmentExtensionInput!) {
+    extendAssignment(course: $course, assignment: $assignment, input: $input) {
+      id
+    }
+  }
+`);
+
+export const DeleteAssignmentMutation = graphql(`
+  mutation DeleteAssignment($course: ID!, $assignment: ID!) {
+    deleteAssignment(course: $course, assignment: $assignment)
+  }
+`);
+
+export const SetCourseStaffMutation = graphql(`
+  mutation SetCourseStaff($course: ID!, $user: String!, $role: String!) {
+    setCourseStaff(course: $course, user: $user, role: $role) {
+      user
+    }
+  }
+`);
+
+export const RemoveFromCourseMutation = graphql(`
+  mutation RemoveFromCourse($course: ID!, $user: String!) {
+    removeFromCourse(course: $course, user: $user)
+  }
+`);

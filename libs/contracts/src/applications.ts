@@ -1,0 +1,59 @@
+/** Web applications that run in a DRVM, and that the API proxies. */
+import { z } from 'zod';
+
+export interface Application {
+  readonly title: string;
+  readonly port: number;
+  /** It listens on localhost, which only the DRVM's users reach, so it needs no password. */
+  readonly argv: readonly string[];
+  /** Of conda-forge, for an image that lacks the program. */
+  readonly packages: readonly string[];
+  /** The URLs that its page polls while nobody is there. */
+  readonly polls?: RegExp;
+  /** WebSocket messages up to this size are its keep-alives and acknowledgements. */
+  readonly keepAliveBytes?: number;
+}
+
+export const ApplicationName = z.enum(['jupyterlab', 'vscode']);
+export type ApplicationName = z.infer<typeof ApplicationName>;
+
+export const APPLICATIONS: Record<ApplicationName, Application> = {
+  jupyterlab: {
+    title: 'JupyterLab',
+    port: 61_888,
+    argv: [
+      'jupyter-lab',
+      '--no-browser',
+      '--ip=127.0.0.1',
+      '--port=61888',
+      '--ServerApp.port_retries=0',
+      '--ServerApp.token=',
+      '--ServerApp.password=',
+      '--ServerApp.allow_remote_access=True',
+      '--ServerApp.trust_xheaders=True',
+      '--LabApp.news_url=None',
+      '--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate',
+    ],
+    packages: ['jupyterlab', 'pip'],
+    // Any reading of its API, but for opening a file or a kernel's channel.
+    polls: /^\/(api|lab\/api|lsp)\/(?!contents\/.*[?&]type=|kernels\/[^/]+\/channels)/,
+  },
+  vscode: {
+    title: 'VS Code',
+    port: 61_808,
+    argv: [
+      'code-server',
+      '--auth=none',
+      '--bind-addr=127.0.0.1:61808',
+      '--disable-telemetry',
+      '--disable-update-check',
+      '/home',
+    ],
+    packages: ['code-server'],
+    polls: /[?&]reconnection=true/,
+    keepAliveBytes: 24,
+  },
+};
+
+/** In every task. It has a folder for each application that the storage pool has fetched. */
+export const APPLICATIONS_FOLDER = '/.drvs/apps';

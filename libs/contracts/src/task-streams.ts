@@ -1,0 +1,73 @@
+/**
+ * Byte streams into a DRVM, for SSH and applications. Every call names its offset and can be repeated, so a stream outlasts
+ * a migration, a move of the primary, a suspension and a restart of an agent. It ends when its task or the primary is lost.
+ */
+import { z } from 'zod';
+import { ApplicationName } from './applications.js';
+
+const Stream = z.object({ stream: z.uuid() });
+const Position = Stream.extend({ offset: z.int().min(0) });
+const Port = z.int().min(1).max(65_535);
+const Person = z.string().min(1).max(255);
+
+export const StreamTarget = z.discriminatedUnion('kind', [
+  /** The task that listens on the port; the person's login task is tried first. */
+  z.object({ kind: z.literal('port'), port: Port, user: Person }),
+  /** Another host, from the person's login task and so within the DRVM's network grants. */
+  z.object({ kind: z.literal('host'), address: z.union([z.ipv4(), z.ipv6()]), port: Port, user: Person }),
+  z.object({ kind: z.literal('application'), name: ApplicationName }),
+  /** A command, or else a shell, in the person's login task. The stream carries `LoginFrame`s. */
+  z.object({
+    kind: z.literal('session'),
+    user: Person,
+    command: z.string().max(131_000).optional(),
+    env: z.record(z.string(), z.string()),
+    terminal: z.object({ rows: z.int(), columns: z.int() }).optional(),
+  }),
+]);
+export type StreamTarget = z.infer<typeof StreamTarget>;
+
+/** A stream is closed when it has had no call for this long. */
+export const STREAM_ABANDONED_MS = 180_000;
+
+export const StreamMethods = {
+  'stream.open': { params: Stream.extend({ target: StreamTarget }), result: z.object({}) },
+  /** Acknowledges the bytes before `offset`. The body has the next ones, or none after some seconds. */
+  'stream.read': { params: Position, result: z.object({ isEnd: z.boolean() }) },
+  /** Takes what fits of the body within some seconds. `isEnd` holds once all of it is taken. */
+  'stream.write': {
+    params: Position.extend({ isEnd: z.boolean() }),
+    result: z.object({ nextOffset: z.int() }),
+  },
+  'stream.close': { params: Stream, result: z.object({}) },
+  /** Starts it unless it runs, and waits some seconds for it to listen. Call it again until it is `ready`. */
+  'application.start': {
+    params: z.object({ name: ApplicationName, user: Person }),
+    result: z.object({ state: z.enum(['installing', 'launching', 'ready']) }),
+  },
+  'application.stop': { params: z.object({ name: ApplicationName }), result: z.object({}) },
+} as const;
+
+/** A frame is a type (1 byte), the body's length (3) and the body. libs/dvos/native/login.h is the other side. */
+export const LoginFrame = {
+  stdin: 0,
+  stdout: 1,
+  stderr: 2,
+  key: 3,
+  start: 4,
+  endOfInput: 5,
+  resize: 6,
+  signal: 7,
+  exit: 8,
+} as const;
+
+/** @param body bytes, or numbers of four bytes each */
+export function loginFrame(type: number, body: Uint8Array | readonly number[] = []): Uint8Array {
+  const length = body instanceof Uint8Array ? body.length : 4 * body.length;
+  const frame = new Uint8Array(4 + length);
+  const view = new DataView(frame.buffer);
+  view.setUint32(0, (type << 24) | length);
+  if (body instanceof Uint8Array) frame.set(body, 4);
+  else for (const [index, word] of body.entries()) view.setUint32(4 + 4 * index, word);
+  return frame;
+}

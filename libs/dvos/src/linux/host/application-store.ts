@@ -1,0 +1,56 @@
+/** Applications from conda-forge. They are in the storage pool, because a task can only move to a node with the same files. */
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { APPLICATIONS, APPLICATIONS_FOLDER, type ApplicationName, DrvsError, msg } from '@drvs/contracts';
+import { commandOf, reasonOf } from '@drvs/drvmm-core/host';
+import { startChild } from '../../host/images/child.js';
+
+const INSTALL_TIMEOUT_MS = 30 * 60_000;
+/**
+ * $1: the folder; $2: a draft beside it; then the installer's command. Of two nodes' renames one fails.
+ * Copies, because hard links would share their files with the node's package cache.
+ */
+const INSTALL = `folder=$1 draft=$2; shift 2; umask 022
+[ -d "$folder" ] && exit
+trap 'rm -rf "$draft"' EXIT
+"$@" --always-copy --prefix "$draft" >&2 && chmod -R a+rX,go-w "$draft" && sync -f "$draft" || exit
+mv -T "$draft" "$folder" || [ -d "$folder" ]`;
+
+const installing = new Map<string, Promise<void>>();
+
+export const applicationsFolderOf = (drvmFolder: string): string => join(drvmFolder, '../../applications');
+
+export function installApplication(store: string, name: ApplicationName): Promise<void> {
+  const folder = join(store, name);
+  const done = installing.get(folder) ?? install(folder, name).finally(() => installing.delete(folder));
+  installing.set(folder, done);
+  return done;
+}
+
+async function install(folder: string, name: ApplicationName): Promise<void> {
+  const { title, packages, argv } = APPLICATIONS[name];
+  const installer = commandOf('micromamba', 'mamba') ?? 'micromamba';
+  const create = [
+    'create',
+    '--yes',
+    '--quiet',
+    '--override-channels',
+    '--channel',
+    'conda-forge',
+    ...packages,
+  ];
+  const command = [installer, ...create, '--relocate-prefix', `${APPLICATIONS_FOLDER}/${name}`];
+  const args = ['-c', INSTALL, 'sh', folder, `${folder}.${randomUUID()}.part`, ...command];
+  // The node's proxy and mirror settings apply.
+  await startChild('sh', args, { env: process.env, timeout: INSTALL_TIMEOUT_MS }).done.catch(
+    (error: unknown) => {
+      throw new DrvsError(
+        'StateConflict',
+        msg`the image has no ${argv[0]}, and ${title} could not be fetched: ${reasonOf(error)}`,
+        {
+          hint: 'Use an image that has it, or give the nodes micromamba and access to conda-forge.',
+        },
+      );
+    },
+  );
+}

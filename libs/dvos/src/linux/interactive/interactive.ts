@@ -1,0 +1,190 @@
+/** The primary's end of SSH sessions and applications: resumable streams into tasks. */
+import {
+  APPLICATIONS,
+  DrvsError,
+  msg,
+  type RpcContext,
+  STREAM_ABANDONED_MS,
+  type StreamTarget,
+  taskAddress,
+  withBody,
+} from '@drvs/contracts';
+import type { OptionalMethods } from '../../driver/methods.js';
+import { type ResumableChannel, streamEnded } from '../init/resumable-channel.js';
+import type { Primary } from '../primary/primary.js';
+import type { Task } from '../primary/task.js';
+import { Applications } from './applications.js';
+import { isReachable } from './listening.js';
+import { LOGIN_PORT, Logins, sessionGreeting } from './logins.js';
+
+const MAX_STREAMS = 384;
+/** A few streams get a large window. Together they hold at most 19 MiB in each direction. */
+const WINDOWS = { largeBytes: 512 * 1024, maxLarge: 16, smallBytes: 30 * 1024 };
+const WAIT_MS = 20_000;
+const LOOPBACK = ['127.0.0.1'];
+
+interface Route {
+  task: Task;
+  addresses: readonly string[];
+  port: number;
+}
+
+export class Interactive {
+  readonly logins: Logins;
+  readonly #applications: Applications;
+  /** Keeps what a task has sent just before its end. */
+  readonly #known = new Map<string, ResumableChannel>();
+
+  readonly methods: OptionalMethods['logins'] = {
+    'stream.open': ({ stream, target }, { signal }) => this.#open(stream, target, signal).then(() => ({})),
+    'stream.read': async ({ stream, offset }, context) => {
+      const channel = this.#require(stream);
+      channel.acknowledge(offset);
+      await this.#until(channel, context, () => channel.isReadable);
+      const { bytes, isEnd } = channel.read(offset);
+      return withBody({ isEnd }, bytes);
+    },
+    'stream.write': async ({ stream, offset, isEnd }, context) => {
+      const channel = this.#require(stream);
+      await this.#until(channel, context, () => channel.write(offset, context.body, isEnd));
+      return { nextOffset: channel.state.writeOffset };
+    },
+    'stream.close': ({ stream }) => {
+      this.#close(this.#find(stream));
+      return {};
+    },
+    'application.start': ({ name, user }) => this.#applications.start(name, user),
+    'application.stop': ({ name }) => this.#applications.stop(name).then(() => ({})),
+  };
+
+  constructor(private readonly primary: Primary) {
+    this.logins = new Logins(primary);
+    this.#applications = new Applications(primary);
+    const sweep = setInterval(() => {
+      for (const channel of this.#all())
+        if (performance.now() - channel.usedAtMs > STREAM_ABANDONED_MS) this.#close(channel);
+    }, WAIT_MS).unref();
+    primary.signal.addEventListener('abort', () => clearInterval(sweep));
+  }
+
+  #all(): ResumableChannel[] {
+    const open = this.primary.table.alive().flatMap(({ session }) => session.connections.resumable);
+    return [...new Set([...open, ...this.#known.values()])];
+  }
+
+  #find(name: string): ResumableChannel | undefined {
+    const known = this.#known.get(name);
+    return known?.state.phase === 'open' ? known : this.#all().find(({ state }) => state.name === name);
+  }
+
+  #require(name: string): ResumableChannel {
+    this.#requireServing();
+    const channel = this.#find(name);
+    if (channel === undefined) throw streamEnded();
+    this.#known.set(name, channel);
+    channel.usedAtMs = performance.now();
+    return channel;
+  }
+
+  /** What happened to a channel after it was saved would be lost. */
+  #requireServing(): void {
+    this.primary.signal.throwIfAborted();
+    if (this.primary.suspension.isHolding)
+      throw new DrvsError('OperationUnderWay', 'the DRVM is being suspended or resumed', {
+        hint: 'Try again.',
+      });
+  }
+
+  async #until(channel: ResumableChannel, { signal }: RpcContext, isMet: () => boolean): Promise<void> {
+    const check = (): boolean => {
+      this.#requireServing();
+      return isMet();
+    };
+    if (!check()) await channel.changes.within(WAIT_MS, check, signal, this.primary.signal);
+  }
+
+  #close(channel: ResumableChannel | undefined): void {
+    channel?.close();
+    if (channel) this.#known.delete(channel.state.name);
+  }
+
+  async #open(name: string, target: StreamTarget, signal: AbortSignal): Promise<void> {
+    // A repeated call must not run a command twice.
+    const earlier = this.#find(name);
+    if (earlier && (await this.#connects(earlier, signal))) return;
+    for (const { task, addresses, port } of await this.#routesTo(target, signal)) {
+      for (const address of addresses) {
+        const greeting = target.kind === 'session' ? sessionGreeting(task, target) : undefined;
+        this.#requireServing();
+        signal.throwIfAborted();
+        const channel = task.session.connections.openResumable(name, this.#nextWindowBytes(), address, port);
+        if (greeting) channel.greet(greeting);
+        if (await this.#connects(channel, signal)) return;
+      }
+    }
+    throw refusalOf(target);
+  }
+
+  async #connects(channel: ResumableChannel, signal: AbortSignal): Promise<boolean> {
+    const { state } = channel;
+    await channel.changes.until(() => state.phase !== 'connecting', signal, this.primary.signal);
+    this.#requireServing();
+    const isRefused = state.phase === 'refused';
+    if (isRefused) this.#close(channel);
+    else this.#known.set(state.name, channel);
+    return !isRefused;
+  }
+
+  #nextWindowBytes(): number {
+    const all = this.#all();
+    if (all.length >= MAX_STREAMS)
+      throw new DrvsError(
+        'TooManyRequests',
+        msg`the DRVM has ${MAX_STREAMS} connections of SSH and applications already`,
+        {
+          hint: 'Close some of them.',
+        },
+      );
+    const large = all.filter(({ state }) => state.windowBytes === WINDOWS.largeBytes);
+    return large.length < WINDOWS.maxLarge ? WINDOWS.largeBytes : WINDOWS.smallBytes;
+  }
+
+  async #routesTo(target: StreamTarget, signal: AbortSignal): Promise<Route[]> {
+    const { table, peers } = this.primary;
+    if (target.kind === 'application') {
+      const task = this.#applications.find(target.name);
+      return task ? [{ task, addresses: LOOPBACK, port: APPLICATIONS[target.name].port }] : [];
+    }
+    if (target.kind === 'port') {
+      const own = this.logins.find(target.user);
+      const rank = (task: Task): number => (task === own ? 0 : task.record.user === target.user ? 1 : 2);
+      return table
+        .alive()
+        .filter((task) => isReachable(task) && peers.isUp(task.index))
+        .sort((a, b) => rank(a) - rank(b))
+        .map((task) => ({
+          task,
+          addresses: [...LOOPBACK, '::1', taskAddress(task.slot)],
+          port: target.port,
+        }));
+    }
+    const task = await this.logins.ensure(target.user, signal);
+    return target.kind === 'host'
+      ? [{ task, addresses: [target.address], port: target.port }]
+      : [{ task, addresses: LOOPBACK, port: LOGIN_PORT }];
+  }
+}
+
+function refusalOf(target: StreamTarget): DrvsError {
+  const details = { reason: 'refused' };
+  if (target.kind === 'session') return streamEnded();
+  if (target.kind === 'application')
+    return new DrvsError('NotFound', msg`${APPLICATIONS[target.name].title} is not running`, {
+      hint: 'Open it again from the portal.',
+      details,
+    });
+  return new DrvsError('NotFound', msg`nothing accepts connections on port ${target.port}`, {
+    hint: 'Start the server first, and check its port.',
+    details,
+  });
+}

@@ -1,0 +1,93 @@
+/** Each person's login task (libs/dvos/native/login.h). */
+import { randomBytes } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import { DrvsError, LoginFrame, loginFrame, msg, type StreamTarget, taskAddress } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
+import { encodeCommand } from '../init/command.js';
+import type { Primary } from '../primary/primary.js';
+import type { Task } from '../primary/task.js';
+import { isListening } from './listening.js';
+
+export const LOGIN_PORT = 61_022;
+export const TERMINAL_PROGRAM = '/.drvs/bin/drvs-terminal';
+const LISTEN_TIMEOUT_MS = 150_000;
+const RETRY_MS = 10;
+/** A login task lingers for minutes after a connection, so one that has just accepted is not about to end. */
+const CHECKED_FOR_MS = 60_000;
+
+export class Logins {
+  readonly #checked = new WeakMap<Task, Deadline>();
+
+  constructor(private readonly primary: Primary) {}
+
+  /** One on a node that does not respond is passed over, so that its person can still log in. */
+  find(user: string): Task | undefined {
+    const { table, peers } = this.primary;
+    return table
+      .alive()
+      .find(
+        ({ record, index, isTerminating }) =>
+          record.loginKey !== undefined &&
+          record.user === user &&
+          !isTerminating &&
+          (record.suspended || peers.isUp(index)),
+      );
+  }
+
+  /** Resolves when it accepts sessions. */
+  async ensure(user: string, signal: AbortSignal): Promise<Task> {
+    const deadline = new Deadline(LISTEN_TIMEOUT_MS);
+    for (let starts = 0; ; await delay(RETRY_MS)) {
+      for (const each of [signal, this.primary.signal]) each.throwIfAborted();
+      const task = this.find(user) ?? (starts++ === 0 ? await this.#start(user) : undefined);
+      if (task === undefined || deadline.hasPassed)
+        throw new DrvsError('StateConflict', msg`the login task of ${user} does not accept sessions`, {
+          hint: '`drvs events` shows why it ended.',
+        });
+      if (this.#checked.get(task)?.hasPassed === false) return task;
+      if (!(await isListening(task, LOGIN_PORT))) continue;
+      this.#checked.set(task, new Deadline(CHECKED_FOR_MS));
+      return task;
+    }
+  }
+
+  /** The response to a console's `drvs-terminal`. */
+  async serveTerminal({ record }: Task, signal: AbortSignal): Promise<string> {
+    try {
+      const task = await this.ensure(record.user ?? 'root', signal);
+      await this.primary.nodes.route();
+      return `0 ${taskAddress(task.slot)} ${task.record.loginKey}`;
+    } catch (error) {
+      const { code, message } = DrvsError.from(error);
+      // The primary is moving, and the command asks again.
+      if (code === 'OperationUnderWay' || this.primary.signal.aborted) throw error;
+      return `125 drvs: ${message}\r\n`;
+    }
+  }
+
+  #start(user: string): Promise<Task> {
+    const loginKey = randomBytes(16).toString('hex');
+    return this.primary.whileUnderWay(() =>
+      this.primary.tasks.start({
+        argv: ['/.drvs/bin/drvs-login'],
+        title: `login (${user})`,
+        env: { DRVS_LOGIN_KEY: loginKey },
+        node: null,
+        user,
+        loginKey,
+      }),
+    );
+  }
+}
+
+/** The frames that begin a session. */
+export function sessionGreeting(
+  { record }: Task,
+  { command, env, terminal }: Extract<StreamTarget, { kind: 'session' }>,
+): Uint8Array {
+  const argv = command === undefined ? ['shell', '-l'] : ['shell', '-c', command];
+  return Buffer.concat([
+    loginFrame(LoginFrame.key, Buffer.from(record.loginKey!)),
+    loginFrame(LoginFrame.start, encodeCommand({ argv, env, cwd: '/home', stdin: true, terminal })),
+  ]);
+}

@@ -1,0 +1,117 @@
+// Two nodes, the DRVM `lab` of the member ana, and her colleague beto. Each has an SSH key.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect } from '@jest/globals';
+import { startLinuxStack } from '../../support/linux-stack.js';
+import { eventually, type Stack, words } from '../../support/stack.js';
+
+export const SLOW_MS = 600_000;
+export const WAIT_MS = 180_000;
+export let stack: Stack;
+export let folder: string;
+export const tokens: Record<string, string> = {};
+const children = new Set<ReturnType<typeof spawn>>();
+
+export async function rest(method, path, body?, user?) {
+  const response = await stack.rest(method, path, body, tokens[user]);
+  if (response.status >= 300) throw new Error(`${method} ${path}: ${JSON.stringify(response.body)}`);
+  return response.body;
+}
+
+/** A shell line on the person's own computer, whose OpenSSH knows the host `drvs`. */
+export function begin(line, user = 'ana') {
+  const options = `-F config -i ${user}.key`;
+  const clients = ['ssh', 'scp', 'sftp'].map((name) => `${name}() { command ${name} ${options} "$@"; }`);
+  const env = { PATH: process.env.PATH, HOME: folder, TERM: 'xterm', RSYNC_RSH: `ssh ${options}` };
+  const child = spawn('bash', ['-eo', 'pipefail', '-c', [...clients, line].join('\n')], {
+    cwd: folder,
+    env,
+    detached: true,
+  });
+  const seen = { stdout: '', stderr: '' };
+  for (const name of ['stdout', 'stderr'])
+    child[name].on('data', (text) => {
+      seen[name] += text;
+    });
+  children.add(child);
+  const ended = once(child, 'close').then(([code]) => {
+    children.delete(child);
+    return { code, ...seen };
+  });
+  return {
+    ended,
+    type: (keys) => child.stdin.write(keys),
+    close: () => child.stdin.end(),
+    kill: () => process.kill(-child.pid),
+    shows: (text) =>
+      eventually(text, async () => seen.stdout.includes(text) || !children.has(child), WAIT_MS).finally(() =>
+        expect(seen).toEqual({ ...seen, stdout: expect.stringContaining(text) }),
+      ),
+  };
+}
+
+export function attempt(line, user?) {
+  const { close, ended } = begin(line, user);
+  close();
+  return ended;
+}
+
+export async function run(line, user?) {
+  const { stdout, ...rest } = await attempt(line, user);
+  expect(rest).toEqual({ code: 0, stderr: '' });
+  return stdout;
+}
+
+export async function signInAs(name, password) {
+  const post = (path, body, headers = {}) =>
+    fetch(`${stack.url}/api/v1/${path}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...headers },
+      body: JSON.stringify(body),
+    });
+  const login = await post('auth/login', { name, password });
+  const session = {
+    cookie: login.headers.get('set-cookie').split(';')[0],
+    'x-csrf-token': (await login.json()).csrfToken,
+  };
+  tokens[name] = (await (await post('tokens', { name, role: 'member' }, session)).json()).token;
+  expect(tokens[name]).toBeDefined();
+}
+
+export async function addPerson(name, type = 'ed25519') {
+  await signInAs(name, (await rest('POST', 'users', { name, tenant: 'fisica', role: 'member' })).password);
+  const key = await run(`ssh-keygen -q -t ${type} -N '' -f ${name}.key; cat ${name}.key.pub`);
+  return rest('POST', 'ssh/keys', { key }, name);
+}
+
+export function setUpSite() {
+  beforeAll(async () => {
+    stack = await startLinuxStack(2, { DRVS_SSH_PORT: '0' });
+    folder = join(stack.data, '../laptop');
+    mkdirSync(folder);
+    const { port, hostKey } = await rest('GET', 'ssh');
+    writeFileSync(join(folder, 'known_hosts'), `[127.0.0.1]:${port} ${hostKey}\n`);
+    const settings = [
+      'HostName 127.0.0.1',
+      `Port ${port}`,
+      'UserKnownHostsFile known_hosts',
+      'BatchMode yes',
+      'IdentitiesOnly yes',
+    ];
+    writeFileSync(join(folder, 'config'), settings.join('\n'));
+    for (const node of ['node1', 'node2']) await stack.json('node', 'inventory', node, 'set', 'cpu.ratio=12');
+    await addPerson('ana');
+    await addPerson('beto', 'rsa');
+    await stack.json(
+      ...words(
+        'drvm create lab --tenant fisica --owner ana --dvos linux --cpu 1.5 --memory 1Gi --nodes 1 --on-demand',
+      ),
+    );
+  }, SLOW_MS);
+  afterAll(async () => {
+    for (const child of children) process.kill(-child.pid);
+    await stack?.stop();
+  }, SLOW_MS);
+}
