@@ -27,6 +27,7 @@ process.env.TZ = process.env.TEST_TZ ?? 'America/Argentina/Buenos_Aires';
 /** Of the simulator of the protocols. */
 const SEEDS = { quick: 10, all: 10, lab: 200 };
 const SLOWEST_SHOWN = 15;
+const FAILURE_LINES = 12;
 /**
  * Both at once. Tests often wait (for a database, for processes that start, for a node to be missed), so that there are
  * more workers than processors; with twice as many, all of them take longer, and some too long.
@@ -270,10 +271,13 @@ try {
       failed++;
     }
     for (const { name, assertionResults } of all) {
-      for (const { status, fullName } of assertionResults.filter(({ status }) =>
+      for (const { status, fullName, failureMessages } of assertionResults.filter(({ status }) =>
         nameFilter ? status === 'failed' : status !== 'passed',
       )) {
         console.log(`${status === 'failed' ? 'FAILED' : 'skipped'} ${relative(root, name)}: ${fullName}`);
+        // A CI service may keep only the end of the output.
+        for (const line of failureMessages.join('\n').split('\n').filter(Boolean).slice(0, FAILURE_LINES))
+          console.log(`  ${line.slice(0, 200)}`);
       }
     }
     if (options.json) await writeFile(options.json, JSON.stringify(all, null, 2));

@@ -360,6 +360,19 @@ describe('the ledger in PostgreSQL and the pure one', () => {
     await nothingGivenTwice();
   });
 
+  it.each([false, true])(
+    'create beside a foreign key check of the tenant (on demand: %s)',
+    async (onDemand) => {
+      await watch.query('BEGIN; SELECT FROM tenant FOR KEY SHARE');
+      try {
+        const input = NewDrvmSchema.parse({ name: 'one', tenant: 't', cpu: 0.5, memoryMiB: 256, onDemand });
+        expect((await drvms.create(actor, input)).drvm.name).toBe('one');
+      } finally {
+        await watch.query('ROLLBACK');
+      }
+    },
+  );
+
   it('do the same through every sequence of requests, and refuse the same', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(anyStep, { minLength: 1, maxLength: STEPS_MAX }), async (steps) => {

@@ -19,6 +19,11 @@ describeAsRoot('a task of a linux DRVM whose primary’s node shuts down', () =>
     const boot = await drvm.shutDown(0);
     boot();
     await eventually(
+      'node1 is ready',
+      async () => (await drvm.call('container.status', {})).isReady,
+      SLOW_MS,
+    );
+    await eventually(
       'node2 has joined again',
       () => drvm.call('process.start', { program: 'true', node: 'node2' }, { at: 1 }),
       SLOW_MS,

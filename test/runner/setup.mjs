@@ -39,7 +39,7 @@ function compiled(url) {
 }
 
 // Property tests try the same cases in every run, unless another seed is given.
-fc.configureGlobal({ seed: Number(process.env.PROPERTY_SEED ?? 1) });
+fc.configureGlobal({ seed: Number(process.env.PROPERTY_SEED ?? 1), includeErrorInReport: true });
 
 setSourceMapsSupport(true);
 registerHooks({

@@ -11,6 +11,7 @@ import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { newId } from '../../platform/database/new-id.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
@@ -125,7 +126,7 @@ export class ImageBackups {
       : await this.catalog.copiesOf(digest, { tenantId: original.tenantId });
     const maxMiB = await this.settings.get('images.maxMiB');
     return this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${tenant.id}::uuid FOR UPDATE`;
+      await lockTenant(tx, tenant.id);
       const where = { tenantId: tenant.id };
       if (await tx.image.count({ where: { ...where, digest } })) return undefined;
       if (copy === undefined) throw noCopy(String(pinned).split('@')[0]!, original.name, manifest.id);
@@ -151,7 +152,7 @@ export class ImageBackups {
   async forget(tx: Transaction, id: string): Promise<void> {
     const row = await tx.image.findUnique({ where: { id } });
     if (row === null) return;
-    await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${row.tenantId}::uuid FOR UPDATE`;
+    await lockTenant(tx, row.tenantId);
     const users = await tx.drvm.count({ where: { tenantId: row.tenantId, image: pinnedName(row) } });
     if (users === 0) await imageRepository.remove(tx, id);
   }

@@ -11,6 +11,7 @@ import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { DEVICE_NOT_TO_BE_HAD, sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
@@ -96,7 +97,7 @@ export class DevicesService {
     try {
       const given = await this.database.system(async (tx) => {
         const drvm = await findDrvm(tx, id);
-        await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${drvm.tenantId}::uuid FOR UPDATE`;
+        await lockTenant(tx, drvm.tenantId);
         const device = await requireDevice(tx, reference);
         if (device.allocation?.drvmId === drvm.id) return deviceViewOf(device);
         if (!drvm.slices.some(({ nodeId }) => nodeId === device.nodeId)) {

@@ -11,6 +11,7 @@ import type {
   StepOutcome,
 } from '../../operations/step-executor.js';
 import { Database } from '../../platform/database/database.js';
+import { lockTenant } from '../../platform/database/lock-tenant.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { imageRepository, nameTaken } from './image.repository.js';
@@ -110,7 +111,7 @@ export class ImageExecutor implements StepExecutor {
         data: { by: context.requestedBy, image: name },
       },
       settle: async (tx) => {
-        await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${tenant.id}::uuid FOR UPDATE`;
+        await lockTenant(tx, tenant.id);
         if (await tx.image.count({ where: { tenantId: tenant.id, name } }))
           throw nameTaken(tenant.name, name);
         const left = await roomFor(tx, tenant.id, maxMiB);

@@ -17,6 +17,7 @@ import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { newId } from '../../platform/database/new-id.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { keyset } from '../../platform/http/paging.js';
@@ -222,10 +223,6 @@ export class ImagesService {
 }
 
 /** Orders changes of a tenant's images with the creation of its DRVMs. */
-async function lockTenant(tx: Transaction, id: string): Promise<void> {
-  await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${id}::uuid FOR UPDATE`;
-}
-
 async function requireFree(tx: Transaction, tenant: Owner, name: string): Promise<void> {
   if (await tx.image.count({ where: { tenantId: tenant.id, name } })) throw nameTaken(tenant.name, name);
   const others = await tx.operation.findMany({

@@ -26,6 +26,7 @@ import { requirePermission, seesWholeCluster } from '../../platform/access/permi
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { auditDetails } from '../../platform/audit/audit-details.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { lockTenant } from '../../platform/database/lock-tenant.js';
 import {
   CAPACITY_EXCEEDED,
   DEVICE_NOT_TO_BE_HAD,
@@ -302,7 +303,7 @@ export class DrvmsService {
     }
     return this.database.system(async (tx) => {
       // The tenant's row orders creations of one tenant, so that its quota is not passed by two at once.
-      await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${tenant.id}::uuid FOR UPDATE`;
+      await lockTenant(tx, tenant.id);
       await refuseTakenName(tx, tenant, input.name);
       if (isSelfService) await requirePersonalQuota(tx, tenant.id, member.owner!.id, request.total);
       await this.#requireQuota(tx, tenant.id, [member]);
@@ -402,7 +403,7 @@ export class DrvmsService {
       return this.#write(creation, seen, NO_AFFINITIES, names);
     }
     return this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${tenant.id}::uuid FOR UPDATE`;
+      await lockTenant(tx, tenant.id);
       await this.#requireQuota(tx, tenant.id, members);
       await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
       const seen = await clusterSnapshot(tx, undefined, Date.now(), [], []);

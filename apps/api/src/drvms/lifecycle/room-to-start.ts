@@ -7,6 +7,7 @@ import { cpuMismatches } from '../../cluster/nodes/node-cpu.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
 import type { Database, Transaction } from '../../platform/database/database.js';
+import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import type { SliceChangeOptions } from '../containers/container-work.js';
 import type { SliceChanges } from '../containers/slice-changes.js';
@@ -37,7 +38,7 @@ export async function movesToStart(tx: Transaction, drvmId: string): Promise<Mov
   const drvm = await specifiedDrvm(tx, drvmId);
   const released = drvm.slices.filter(({ isReleased }) => isReleased);
   if (released.length === 0) return [];
-  await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${drvm.tenantId}::uuid FOR UPDATE`;
+  await lockTenant(tx, drvm.tenantId);
   await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
   await requireQuotaFor(tx, drvm, released);
   const nodes = await withoutLentMemory(tx, await clusterSnapshot(tx));

@@ -30,6 +30,7 @@ import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission, seesWholeCluster } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
@@ -156,7 +157,7 @@ export class ResizeService {
       });
     }
     // Nobody else gives or frees anything until this ends; all take these locks in the same order.
-    await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${drvm.tenantId}::uuid FOR UPDATE`;
+    await lockTenant(tx, drvm.tenantId);
     await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
     const nodes = await resizeNodes(tx, drvm, totalsOf(input).diskGiB);
     const request = {

@@ -8,6 +8,7 @@ import { OperationsService } from '../../operations/operations.service.js';
 import { actorLabel, SYSTEM } from '../../platform/access/actor.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
@@ -76,7 +77,7 @@ export class ShiftOperations {
     const drvm = await findDrvm(tx, drvmId);
     if (drvm.wantedState !== 'running') return null;
     await requireNothingUnderWay(tx, drvmId, null);
-    await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${drvm.tenantId}::uuid FOR UPDATE`;
+    await lockTenant(tx, drvm.tenantId);
     await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
     const nodes = await clusterSnapshot(tx, Object.keys(sizesOf(drvm)));
     return { drvm, free: new Map(nodes.map(({ id, free }) => [id, free.memoryMiB])) };

@@ -14,6 +14,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { accessTo, personOf } from '../../platform/grants/drvm-access.js';
 
 const MAX_HOME_DRVMS = 200;
@@ -48,7 +49,7 @@ export class SelfServiceService {
     requirePermission(actor, 'drvm:write');
     const { id, name } = await this.database.as(actor, (tx) => findTenant(tx, reference));
     return this.database.system(async (tx) => {
-      await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${id}::uuid FOR UPDATE`;
+      await lockTenant(tx, id);
       await setPersonalQuota(tx, id, quota);
       await this.audit.append(tx, actor, 'tenant.self-service', `tenant/${name}`, id, { quota });
       return { tenant: name, personalQuota: await personalQuotaOf(tx, id) };

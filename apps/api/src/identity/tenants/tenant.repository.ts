@@ -29,7 +29,7 @@ export const CHANGE_QUOTA = {
   name: 'tenant-change-quota',
   text: `
     WITH before AS MATERIALIZED (
-      SELECT * FROM tenant WHERE id = $1::uuid OR name = $2 FOR UPDATE
+      SELECT * FROM tenant WHERE id = $1::uuid OR name = $2 FOR NO KEY UPDATE
     ), changed AS MATERIALIZED (
       UPDATE tenant SET
         quota_cpu_milli = CASE WHEN $4::boolean THEN $5::int ELSE before.quota_cpu_milli END,

@@ -16,6 +16,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { auditDetails } from '../../platform/audit/audit-details.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
@@ -166,7 +167,7 @@ export class TenantsService {
   ): Promise<TenantView> {
     return this.database.as(actor, async (tx) => {
       const { id } = await findTenant(tx, reference);
-      await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${id}::uuid FOR UPDATE`;
+      await lockTenant(tx, id);
       const before = await tx.tenant.findUniqueOrThrow({ where: { id } });
       requireGeneration(`the tenant ${before.name}`, generation, before.generation);
       const row = await tenantRepository.revise(tx, id, {

@@ -15,7 +15,8 @@ import { refuseUpgrade } from '../../cluster/agents/upgrade-router.js';
 import { CredentialWatch } from '../../identity/auth/credential-watch.js';
 import { cookiePairs, guardSessionCookie, isFromOtherPage } from '../../identity/auth/session-cookie.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
-import { toDrvsError, toProblem } from '../../platform/http/problem.filter.js';
+import { toProblem } from '../../platform/http/problem.filter.js';
+import { toClientError } from '../client-error.js';
 import { DrvmLinks } from '../streams/drvm-link.js';
 import { ApplicationVisit } from './application-visit.js';
 import { ApplicationsService, applicationNamed, TICKET_PATH } from './applications.service.js';
@@ -57,7 +58,7 @@ export class ApplicationGateway implements OnApplicationBootstrap, BeforeApplica
       const [request, to, head] = values as [IncomingMessage, ServerResponse | Duplex, Buffer];
       if (isApplicationHost(setting, request.headers.host)) {
         to.on('error', () => to.destroy());
-        this.#serve(request, to, head).catch((error: unknown) => refuse(to, toDrvsError(error)));
+        this.#serve(request, to, head).catch((error: unknown) => refuse(to, toClientError(error)));
         return true;
       }
       guardSessionCookie(request, setting !== undefined);

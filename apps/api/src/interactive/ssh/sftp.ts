@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type ErrorCode, FileStat } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import ssh2, { type Attributes, type SFTPWrapper } from 'ssh2';
-import { toDrvsError } from '../../platform/http/problem.filter.js';
+import { toClientError } from '../client-error.js';
 import { DrvmLink } from '../streams/drvm-link.js';
 import { SftpFiles, sftpAttributes, sftpPath } from './sftp-files.js';
 
@@ -81,7 +81,7 @@ class SftpQueue {
       try {
         await work(await this.#ready());
       } catch (error) {
-        const { code, message, details } = toDrvsError(error);
+        const { code, message, details } = toClientError(error);
         const status =
           details?.reason === 'outside-home'
             ? STATUS_CODE.PERMISSION_DENIED

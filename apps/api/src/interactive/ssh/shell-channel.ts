@@ -3,7 +3,7 @@ import type { Writable } from 'node:stream';
 import { DrvsError, LoginFrame, loginFrame } from '@drvs/contracts';
 import type { ServerChannel, Session } from 'ssh2';
 import { isUp } from '../../drvms/lifecycle/first-use.js';
-import { toDrvsError } from '../../platform/http/problem.filter.js';
+import { toClientError } from '../client-error.js';
 import { DrvmLink, hasStopped } from '../streams/drvm-link.js';
 import { DrvmStream } from '../streams/drvm-stream.js';
 import { loginFrames } from './login-frames.js';
@@ -88,7 +88,7 @@ export class ShellChannel {
       const status = await this.#run(channel, command);
       channel.exit(status & 0x7f ? 128 + (status & 0x7f) : status >> 8);
     } catch (error) {
-      const { message, hint } = toDrvsError(signal.aborted ? signal.reason : error);
+      const { message, hint } = toClientError(signal.aborted ? signal.reason : error);
       this.#say(channel, hint ? `${message}. ${hint}` : message);
       channel.exit(FAILED);
     }
