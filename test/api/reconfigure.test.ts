@@ -266,6 +266,17 @@ describe('a running DRVM', () => {
     await ledgerAddsUp();
   });
 
+  test('starts its new container once, although announcing it times out at first', async () => {
+    const [, , three] = await nodes('node1', 'node2', 'node3');
+    await create();
+    let updates = 0;
+    three.before = (method) => {
+      if (method === 'drvm.update' && ++updates <= 2) throw new DrvsError('Timeout', 'the node is busy');
+    };
+    expect(await resized({ nodes: { add: ['node3'] } })).toMatchObject({ state: 'succeeded' });
+    expect(three.calls.filter(({ method }) => method === 'drvm.start')).toHaveLength(1);
+  });
+
   test('comes to another node and leaves one, with its processes', async () => {
     const [one, two, three] = await nodes('node1', 'node2', 'node3');
     const drvm = await create();

@@ -38,7 +38,7 @@ export async function buildDisk(image: string) {
   // The guests reach no mirror, so they get their programs as an air-gapped site does.
   const programs = run(process.execPath, join(ROOT, 'apps/node-agent/dist/main.js'), 'fetch-programs').trim();
   for (const path of [programs, 'packages']) rmSync(join(SYSTEM, path), { recursive: true, force: true });
-  mkdirSync(join(SYSTEM, programs), { recursive: true });
+  mkdirSync(join(SYSTEM, programs), { recursive: true, mode: 0o700 });
   run('cp', '-a', ...globSync(`${programs}/{runc,criu,drvs,wireguard}*`), join(SYSTEM, programs));
   await addPackages({ output: join(SYSTEM, 'packages'), only: ['drvs-agent'] });
   run('mke2fs', '-q', '-t', 'ext4', '-d', SYSTEM, image, '16G');

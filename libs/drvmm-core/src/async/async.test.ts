@@ -1,11 +1,16 @@
 import { setImmediate as tick } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { Deadline, KeyedQueue, poll, SerialQueue, unlessAborted, within } from './index.js';
+import { Deadline, KeyedQueue, poll, pollIntervalMs, SerialQueue, unlessAborted, within } from './index.js';
 
 const HOUR_MS = 3_600_000;
 const never = new Promise(() => {});
 
 describe('Deadlines', () => {
+  it('are polled less often as a wait gets long', () => {
+    expect([0, 1_000, HOUR_MS].map((waitedMs) => pollIntervalMs(3, waitedMs))).toEqual([3, 20, 250]);
+    expect(pollIntervalMs(500, HOUR_MS)).toBe(500);
+  });
+
   it('have no time left once they have passed', () => {
     expect(new Deadline(-5)).toMatchObject({ hasPassed: true, remainingMs: 0 });
     expect(new Deadline(HOUR_MS).hasPassed).toBe(false);

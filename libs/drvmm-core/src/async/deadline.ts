@@ -17,6 +17,10 @@ export class Deadline {
   }
 }
 
+/** A long wait must not take the CPU from what it waits for, so its interval grows to 2 % of the time so far, up to 250 ms. */
+export const pollIntervalMs = (leastMs: number, waitedMs: number): number =>
+  Math.max(leastMs, Math.min(250, waitedMs / 50));
+
 export interface PollOptions {
   readonly timeoutMs: number;
   readonly intervalMs: number;
@@ -33,14 +37,15 @@ export async function poll<T>(
   check: () => T | false | null | undefined | Promise<T | false | null | undefined>,
   { timeoutMs, intervalMs, signal }: PollOptions,
 ): Promise<T | undefined> {
-  const deadline = new Deadline(timeoutMs);
+  const [deadline, begunMs] = [new Deadline(timeoutMs), performance.now()];
   for (;;) {
     signal?.throwIfAborted();
     const isLast = deadline.hasPassed;
     const value = await check();
     if (value !== false && value !== null && value !== undefined) return value;
     if (isLast) return undefined;
-    await sleep(Math.min(intervalMs, deadline.remainingMs), undefined, { signal }).catch(() => undefined);
+    const pauseMs = pollIntervalMs(intervalMs, performance.now() - begunMs);
+    await sleep(Math.min(pauseMs, deadline.remainingMs), undefined, { signal }).catch(() => undefined);
   }
 }
 

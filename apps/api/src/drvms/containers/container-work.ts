@@ -230,7 +230,7 @@ export class ContainerWork {
 
   /** Waits until the container of a slice reaches its peers, all but those on nodes that are down. */
   async awaitRunning(drvmId: string, sliceId: string, options: SliceChangeOptions): Promise<void> {
-    const deadline = new Deadline(Math.min(JOIN_MS, options.withinMs));
+    const [toLink, toStart] = [new Deadline(JOIN_MS), new Deadline(options.withinMs)];
     for (;;) {
       const { drvm, slice } = await this.#slice(drvmId, sliceId);
       const status = await this.call(slice.nodeId, drvmId, 'container.status', {}, soon(options));
@@ -239,7 +239,8 @@ export class ContainerWork {
       if (status.storage?.isLost)
         throw new DrvsError('StorageLost', detail, { hint: storageLostHint(drvm.name, drvm.dvos) });
       if (state === 'degraded' && (await this.#missesOnlyWhoIsDown(drvm, status))) break;
-      if (deadline.hasPassed) {
+      const isOnlySlow = state === 'starting' && status.links.some((link) => link.state !== 'down');
+      if (toStart.hasPassed || (toLink.hasPassed && !isOnlySlow)) {
         throw new DrvsError('Timeout', msg`the container on ${slice.node.name} is ${state}: ${detail}`, {
           hint: 'Look at the log of its agent; then try again.',
         });

@@ -79,6 +79,7 @@ export interface SliceRemoval {
 /** The part of a change's time that is reserved for its rollback. */
 const ROLLBACK_MS = 30_000;
 const CHANGE_RETRY = { pauseMs: 300, maxPauseMs: 4_000 };
+const ANNOUNCE_RETRY = { ...CHANGE_RETRY, isRetryable: ({ code }: DrvsError): boolean => code === 'Timeout' };
 
 /**
  * Changes single slices of a running DRVM: their size, and their nodes. A change is part of an operation's step, and
@@ -373,7 +374,8 @@ export class SliceChanges {
     const { sliceId } = record.details;
     if (record.stage === 'taken') await this.records.note(record, 'joining');
     await this.work.start(drvmId, sliceId, options);
-    await this.work.announce(drvmId, options);
+    // Repeating the whole join would restart the container, so on a slow node it would never finish.
+    await retry(ANNOUNCE_RETRY, options, (withinMs) => this.work.announce(drvmId, { ...options, withinMs }));
     await this.work.awaitRunning(drvmId, sliceId, options);
     if (record.kind !== 'add') await this.records.note(record, 'draining');
   }

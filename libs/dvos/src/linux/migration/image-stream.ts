@@ -2,11 +2,12 @@
  * Carries a checkpoint's files from one supervisor to another, in one buffer at each end. The files are in memory on both
  * sides, so synchronous I/O does not block.
  */
+
 import { closeSync, existsSync, openSync, readSync, statSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, msg } from '@drvs/contracts';
+import { pollIntervalMs, within } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 
 const CHUNK_BYTES = 256 * 1024;
@@ -51,14 +52,15 @@ export async function sendImages(
     isDumping = false;
   };
   dump.then(settle, settle);
-  for (let number = 1; isDumping; ) {
+  for (let number = 1, sentAtMs = performance.now(); isDumping; ) {
     const name = `pages-${number}.img`;
     const isComplete = existsSync(join(folder, `pages-${number + 1}.img`));
     const bytes = statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0;
     // The target learns from the first chunk whether this is a large process, for which it has made room.
     const hasSent = (isComplete || bytes >= LARGE_PROCESS_BYTES) && (await sendUpTo({ name, bytes }));
     if (isComplete) number++;
-    else if (!hasSent) await sleep(POLL_MS);
+    else if (hasSent) sentAtMs = performance.now();
+    else await within(pollIntervalMs(POLL_MS, performance.now() - sentAtMs), dump);
   }
   const files = await dump;
   for (const file of files) await sendUpTo(file);

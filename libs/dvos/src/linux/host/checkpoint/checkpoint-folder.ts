@@ -29,8 +29,7 @@ import {
 } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { within } from '@drvs/drvmm-core/async';
+import { poll, within } from '@drvs/drvmm-core/async';
 import { execute } from '../../../host/programs.js';
 import type { CriuEnvironment } from './criu-programs.js';
 
@@ -239,7 +238,10 @@ export class CheckpointFolder {
       hasEnded = true;
     };
     running.then(settle, settle);
-    while (!hasEnded && (!this.#has(`${step}.held`) || this.#has(`${step}.status`))) await sleep(POLL_MS);
+    await poll(() => hasEnded || (this.#has(`${step}.held`) && !this.#has(`${step}.status`)), {
+      timeoutMs: Number.POSITIVE_INFINITY,
+      intervalMs: POLL_MS,
+    });
     if (hasEnded) await running;
   }
 

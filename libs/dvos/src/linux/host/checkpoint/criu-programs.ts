@@ -1,6 +1,6 @@
 /** Finds or fetches CRIU, and installs the scripts and settings that it runs with. */
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fromDebian, installOnce, isComplete, programsFolder, searched } from '@drvs/drvmm-core/host';
@@ -87,5 +87,8 @@ async function installScripts(
     }
     if (settingsOf) await writeFile(join(folder, 'criu.conf'), settingsOf(folder));
   });
+  // A copy from another node may lie below a private folder. CRIU would then use the host's tar, and lose attributes.
+  for (const path of [folder, dirname(folder), dirname(dirname(folder))])
+    if ((statSync(path).mode & 0o001) === 0) await chmod(path, 0o755);
   return folder;
 }
