@@ -131,6 +131,19 @@ describeWith('qemu', 'conda')('A site with NFS', () => {
       expect(await outputOf(pid)).toBe('ready\nONetwo\nONetwo\ngo plain\n');
     });
 
+    test('a writable folder must be on the server, and a move keeps what a task wrote there and in /tmp', async () => {
+      for (const node of site.nodes) await node.sh('mkdir -m 1777 /opt/local');
+      const add = (path) => drvs(`folder add ${path} --writable --tenant physics`);
+      await expect(add('/opt/local')).rejects.toThrow("/opt/local is on a node's own disk");
+      await add('/scratch');
+      const script = `exec 3>/scratch/result; echo one >&3; touch -d @1.5 /tmp/stamp; echo ready
+        until ls | grep -q scratch.go; do sleep 2; done; echo two >&3; cat /scratch/result; stat -c %.1Y /tmp/stamp`;
+      const pid = await start('node1', script);
+      await move(pid, 'node2');
+      await touch('scratch.go');
+      expect(await outputOf(pid)).toBe('ready\none\ntwo\n1.5\n');
+    });
+
     test.each(['flock', 'lockf'])(
       '%s excludes a task on the other node while its holder moves',
       async (kind) => {

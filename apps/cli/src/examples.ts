@@ -22,7 +22,10 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'quota refuse': [`drvs quota refuse ${ID} --reason full`],
   'tenant allow': ['drvs tenant allow fisica linux'],
   'tenant network': ['drvs tenant network fisica --outbound 10.1.0.7/32 --proxy http://10.1.0.7:3128'],
-  'folder add': ['drvs folder add /opt/software --tenant fisica'],
+  'folder add': [
+    'drvs folder add /opt/software --tenant fisica',
+    'drvs folder add /scratch/fisica --writable --tenant fisica',
+  ],
   'tenant deny': ['drvs tenant deny fisica linux'],
   'tenant member add': ['drvs tenant member add fisica ana --role tenant-admin'],
   'user import': ['drvs user import participants.xlsx --tenant fisica --dry-run'],

@@ -6,7 +6,7 @@ import {
   type RpcContext,
   type RpcPeer,
 } from '@drvs/contracts';
-import { requireSiteFolder } from '@drvs/dvos/host';
+import { hostsOfWritableFolders, requireSiteFolder } from '@drvs/dvos/host';
 import type { z } from 'zod';
 import { logCall } from './channel/call-log.js';
 import { checkNode } from './inventory/check.js';
@@ -73,7 +73,7 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
   });
   serve('node.checkFolders', async ({ folders }) => {
     await Promise.all(folders.map((path) => requireSiteFolder(path, parts.privateFolders)));
-    return {};
+    return { hosts: hostsOfWritableFolders(folders) };
   });
   serve('node.echo', ({ nonce, ...address }) => echo(address, nonce).then(() => ({})));
   serve('node.ping', ({ targets, nonce }) => Promise.all(targets.map((target) => ping(target, nonce))));

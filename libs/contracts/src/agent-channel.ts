@@ -236,7 +236,11 @@ export const AgentMethods = {
     result: z.object({ pool: Verdict.optional(), checkpoints: Verdict.optional() }),
   },
   /** Fails unless guests can be shown these folders of the node. */
-  'node.checkFolders': { params: SiteAccess.pick({ folders: true }), result: z.object({}) },
+  'node.checkFolders': {
+    params: SiteAccess.pick({ folders: true }),
+    /** `hosts`: by path of a writable folder, the host whose own disk holds it; empty on a network file system. */
+    result: z.object({ hosts: z.record(z.string(), z.string()).optional() }),
+  },
   /** For a minute, sends datagrams that consist of `nonce` back to their sender. */
   'node.echo': { params: UdpAddress.extend({ nonce: z.uuid() }), result: z.object({}) },
   /** Whether each target echoes `nonce`. */

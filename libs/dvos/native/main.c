@@ -40,12 +40,26 @@ static int print_xsave(void) {
 }
 #endif
 
+/* Runs the image's own df, with df-preload.c. */
+static int df_main(char **arguments) {
+  setenv("LD_PRELOAD", "/.drvs/bin/df-preload.so", 1);
+  char program[4096], *folders = strdup(getenv("PATH") ?: "/usr/bin:/bin");
+  char *own = strstr(folders, "/.drvs/");
+  for (char *folder = strtok(own ?: folders, ":"); folder; folder = strtok(NULL, ":")) {
+    snprintf(program, sizeof program, "%s/df", folder);
+    if (strncmp(folder, "/.drvs/", 7) != 0) execv(program, arguments);
+  }
+  fputs("df: command not found\n", stderr);
+  return 127;
+}
+
 int main(int count, char **arguments) {
   const char *name = program_invocation_short_name;
   if (count == 0) return 2;
 #ifdef __x86_64__
   if (count == 2 && strcmp(name, "drvs-init") == 0 && strcmp(arguments[1], "xsave") == 0) return print_xsave();
 #endif
+  if (strcmp(name, "df") == 0) return df_main(arguments);
   run_from_memory(name, arguments);
   if (strcmp(name, "drvs-init") == 0) return init_main();
   if (strcmp(name, "on") == 0) return on_main(arguments + 1);

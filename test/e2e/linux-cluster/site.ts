@@ -1,5 +1,14 @@
 // What tasks see of their slice and of the site.
-import { chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { operate, putFile } from '../../support/drvm-files.js';
 import { words } from '../../support/stack.js';
@@ -33,13 +42,26 @@ export function siteTests() {
     expect(await exitOf(pid)).toMatchObject({ exitCode: 0 });
   });
 
+  test('df shows the limit and usage of /home, and other file systems as they are', async () => {
+    const limitMiB = (await drvm()).nodes.reduce((sum, { diskGiB }) => sum + 1_024 * diskGiB, 0);
+    const { stdout } = await sh(
+      'df -m --output=size,used . | tail -n 1; df -k --output=size /dev | tail -n 1',
+    );
+    const [size, used, other] = stdout.trim().split(/\s+/).map(Number);
+    expect([size, other]).toEqual([limitMiB, 1_024]);
+    expect(used).toBeLessThan(size / 2);
+  });
+
   test('a folder is refused if it is missing, a link, private, or the system’s', async () => {
     symlinkSync(stack.data, `${folder}/link`);
     mkdirSync(`${folder}/private`, { mode: 0o700 });
+    mkdirSync(`${folder}/public`, { mode: 0o755 });
     for (const [path, cause] of [
       [`${folder}/missing`, /node\d: .*no such folder/],
       [`${folder}/link/pool`, /symbolic link/],
       [`${folder}/private`, /not every user/],
+      [`${folder}/public:rw`, /not every user may write/],
+      ['/etc:rw', /belongs to the system/],
       ['/etc/ssh', /belongs to the system/],
       ['/opt/../etc', /absolute path/],
       ['/', /absolute path/],
@@ -72,6 +94,26 @@ export function siteTests() {
     expect(await stack.printed('lab', pid)).toMatch(
       /^ready\noriginal\nreplaced\nMemTotal:.*Read-only file system\n$/,
     );
+  });
+
+  test('a task writes a writable folder through a move, and stays while it has a lock or a FIFO there', async () => {
+    await stack.json('folder', 'add', folder, '--writable', '--tenant', 'fisica');
+    await untilTasksSee(`test -w '${folder}'`);
+    const script = `at() { echo $1; until test -e /home/$1.go; do sleep 0.1; done; }
+      cd '${folder}'; exec 3>result 4>lock; echo one >&3; flock 4; at lock
+      mkfifo fifo; exec 4<>fifo; at fifo
+      exec 4>&-; at plain; echo two >&3; cp result copy`;
+    const { pid } = await start(script, { node: 'node1' });
+    for (const stage of ['lock', 'fifo', 'plain']) {
+      await prints(pid, stage);
+      const { error } = await move(pid, 'node2');
+      if (stage === 'plain') expect(error).toBeNull();
+      else expect(error.message).toContain(`it uses ${folder}/${stage} as a lock`);
+      await putFile(stack, 'lab', `/home/${stage}.go`, '');
+    }
+    await exitOf(pid);
+    expect(readFileSync(`${folder}/copy`, 'utf8')).toBe('one\ntwo\n');
+    expect((await stack.json('folder', 'remove', folder, '--tenant', 'fisica')).folders).toEqual([]);
   });
 
   test("tasks get their department's proxy, and the DRVM shows its grant", async () => {

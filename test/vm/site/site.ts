@@ -16,6 +16,7 @@ export const soon = (what, condition) => eventually(what, condition, 600_000);
 export const exportPool = (
   squash,
 ) => `echo '/export/pool 10.0.2.0/24(rw,sync,no_subtree_check,fsid=1,${squash})
+  /export/scratch 10.0.2.0/24(rw,sync,no_subtree_check,fsid=3)
   /export/software 10.0.2.0/24(ro,no_subtree_check,fsid=2)' >/etc/exports; exportfs -r`;
 
 /** @param resources gets all that is started */
@@ -47,11 +48,12 @@ export async function startSite(resources: AsyncDisposableStack) {
 
   const [server, ...nodes] = await boot(resources, folder, new URL(api.url).port);
   resources.defer(() => keepLogs(nodes));
-  await server.sh(`mkdir /export/pool; nfsconf --set nfsd grace-time 20; nfsconf --set lockd grace-time 20
+  await server.sh(`mkdir /export/pool; mkdir -m 1777 /export/scratch; nfsconf --set nfsd grace-time 20; nfsconf --set lockd grace-time 20
     ${exportPool('no_root_squash')}; systemctl start nfs-server`);
   await Promise.all(
     nodes.map((node) =>
       node.sh(`mount --mkdir ${server.address}:/export/pool /mnt/pool
+        mount --mkdir ${server.address}:/export/scratch /scratch
         mount --mkdir ${server.address}:/export/software /srv/software; dpkg -i /packages/drvs-agent_*.deb`),
     ),
   );

@@ -1,4 +1,4 @@
-import type { SiteAccessView } from '@drvs/contracts';
+import { type SiteAccessView, siteFolderOf, siteFolderPath } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderFacts } from '../output/table.js';
@@ -31,10 +31,11 @@ export function registerFolder(program: Command, shell: Shell): void {
       shell.result(await shell.api.get(ROUTE, { tenant }), renderFolders),
     );
 
-  command('add', 'show a folder read-only, at the same path, to tasks that start from now on')
+  command('add', 'show a folder, at the same path, to tasks that start from now on')
     .argument('<path>', 'the same on every node', withoutLastSlash)
-    .action((path: string, { tenant }: { tenant: string }) =>
-      change(tenant, (folders) => [...folders, path]),
+    .option('--writable', 'let tasks write it; it must be on a file server, and writable by all')
+    .action((path: string, { tenant, writable = false }: { tenant: string; writable?: boolean }) =>
+      change(tenant, (folders) => [...without(folders, path), siteFolderOf(path, writable)]),
     );
 
   command('remove', 'withdraw a folder from tasks that start from now on; its files stay')
@@ -42,7 +43,8 @@ export function registerFolder(program: Command, shell: Shell): void {
     .argument('<path>', 'as listed', withoutLastSlash)
     .action((path: string, { tenant }: { tenant: string }) =>
       change(tenant, (folders) => {
-        if (folders.includes(path)) return folders.filter((each) => each !== path);
+        const rest = without(folders, path);
+        if (rest.length < folders.length) return rest;
         throw usage(`${tenant} has no folder ${path}`, `See \`drvs folder list --tenant ${tenant}\`.`);
       }),
     );
@@ -80,6 +82,9 @@ export function registerTenantNetwork(parent: Command, shell: Shell): void {
       },
     );
 }
+
+const without = (folders: string[], path: string): string[] =>
+  folders.filter((each) => siteFolderPath(each) !== siteFolderPath(path));
 
 /** A shell's completion adds one. */
 const withoutLastSlash = (path: string): string => path.replace(/(?<=.)\/$/, '');

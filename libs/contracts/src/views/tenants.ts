@@ -43,7 +43,9 @@ export type QuotaRequestView = z.infer<typeof QuotaRequestView>;
 export const SiteAccessView = z
   .object({
     tenant: z.string(),
-    folders: z.array(z.string()).describe('Folders of the nodes that tasks see read-only, at the same path'),
+    folders: z
+      .array(z.string())
+      .describe('Folders of the nodes that tasks see at the same path: read-only, or writable as PATH:rw'),
     outbound: z.array(z.string()).describe("What tasks may connect to, besides their DRVM's own grant"),
     proxy: z.string().nullable().describe('The default of http_proxy and https_proxy'),
     generation: z.int().describe('The generation of the tenant'),

@@ -1,15 +1,18 @@
-/** Folders of the node that guests may read. They are often on a file server, so only child processes touch them. */
-import { DrvsError } from '@drvs/contracts';
+/** Folders of the node that guests may use. They are often on a file server, so only child processes touch them. */
+
+import { hostname } from 'node:os';
+import { DrvsError, isWritableFolder, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
+import { hostMounts, isLocalFileSystem, mountOf } from './mount-table.js';
 import { type CommandResult, runOnPool } from './pool/pool-command.js';
 
 /** An automounter may have to mount it first. */
 const TIMEOUT_MS = 20_000;
 /**
- * $1: the folder; $2: where to bind it, if anywhere; then the agent's private folders. What is checked and bound is the working
+ * $1: the folder; $2: where to bind it, if anywhere; $3: ro or rw; then the agent's private folders. What is checked and bound is the working
  * directory, so a link that is swapped in meanwhile has no effect. A folder that was replaced is bound on top of the former one.
  */
-const CHECK_AND_BIND = `folder=$1 target=$2; shift 2
+const CHECK_AND_BIND = `folder=$1 target=$2 mode=$3; shift 3
 refuse() { echo "$1" >&2; exit 1; }
 cd -P "$folder" 2>/dev/null || refuse 'there is no such folder'
 [ "$(pwd -P)" = "$folder" ] || refuse "it is a symbolic link to $(pwd -P)"
@@ -20,18 +23,20 @@ for private; do
   case $private in "$folder"/*) refuse "it holds the data of DRVS, $private" ;; esac
 done
 case $(stat -c %A .) in *r?[xt]) ;; *) refuse 'not every user may read it' ;; esac
-[ -z "$target" ] || { mkdir -p "$target" && mount --no-mtab --no-canonicalize --make-private --bind -o ro . "$target"; }`;
+case $mode$(stat -c %A .) in ro* | *w?) ;; *) refuse 'not every user may write it' ;; esac
+[ -z "$target" ] || { mkdir -p "$target" && mount --no-mtab --no-canonicalize --make-private --bind -o $mode . "$target"; }`;
 
 /** By their arguments. A hung server must not collect a process for each attempt. */
 const running = new Map<string, Promise<CommandResult>>();
 
-/** @param mountPoint where to bind it, read-only; without it the folder is only checked. @throws DrvsError StateConflict */
+/** @param mountPoint where to bind it; without it the folder is only checked. @throws DrvsError StateConflict */
 export async function requireSiteFolder(
-  path: string,
+  folder: string,
   privateFolders: readonly string[],
   mountPoint = '',
 ): Promise<void> {
-  const args = [path, mountPoint, ...privateFolders.filter(Boolean)];
+  const path = siteFolderPath(folder);
+  const args = [path, mountPoint, isWritableFolder(folder) ? 'rw' : 'ro', ...privateFolders.filter(Boolean)];
   const key = args.join('\0');
   const command = running.get(key) ?? runOnPool(CHECK_AND_BIND, ...args).finally(() => running.delete(key));
   running.set(key, command);
@@ -44,4 +49,11 @@ export async function requireSiteFolder(
       hint: 'It must be a readable folder with this real path on every node. Fix that, or withdraw it with `drvs folder remove`.',
     },
   );
+}
+
+/** By path of each writable folder, this host's name if its own disk holds it. A task that left the host would lose what it wrote. */
+export function hostsOfWritableFolders(folders: readonly string[]): Record<string, string> {
+  const hostOf = (path: string): string =>
+    isLocalFileSystem(mountOf(hostMounts(), path)?.type ?? '') ? hostname() : '';
+  return Object.fromEntries(writablePathsOf(folders).map((path) => [path, hostOf(path)]));
 }

@@ -1,4 +1,11 @@
-import { DrvsError, msg, NodeInventory, SiteAccess, type SiteAccessView } from '@drvs/contracts';
+import {
+  DrvsError,
+  msg,
+  NodeInventory,
+  SiteAccess,
+  type SiteAccessView,
+  siteFolderPath,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -51,6 +58,12 @@ export class SiteAccessService {
     const [folders, outbound] = [change.folders, change.outbound].map(
       (list) => list && [...new Set(list)].sort(),
     );
+    if (folders && new Set(folders.map(siteFolderPath)).size < folders.length) {
+      throw new DrvsError('InvalidInput', 'a folder is listed as both read-only and writable', {
+        field: 'folders',
+        hint: 'List each path once.',
+      });
+    }
     await this.#requireOnNodes(folders?.filter((path) => !before.includes(path)) ?? []);
     const { tenant, slices } = await this.database.system(async (tx) => {
       const tenant = await tenantRepository.revise(tx, id, { folders, outbound, proxy: change.proxy });
@@ -69,10 +82,11 @@ export class SiteAccessService {
     const nodes = await this.database.unrestricted.node.findMany({
       select: { id: true, name: true, inventory: true },
     });
+    const hosts = new Map<string, string>();
     await forEachConcurrently(CALLS_AT_ONCE, nodes, async ({ id, name, inventory }) => {
       if (!NodeInventory.safeParse(inventory).data?.traits.includes('dvos:linux')) return;
       const agent = await this.links.reach(id).catch(() => null);
-      await agent
+      const response = await agent
         ?.call('node.checkFolders', { folders }, { timeoutMs: CHECK_TIMEOUT_MS })
         .catch((cause: Error) => {
           throw new DrvsError('StateConflict', msg`${name}: ${cause.message}`, {
@@ -81,6 +95,19 @@ export class SiteAccessService {
             cause,
           });
         });
+      for (const [path, host] of Object.entries(response?.result.hosts ?? {})) {
+        if ((hosts.get(path) ?? host) !== host) {
+          throw new DrvsError(
+            'StateConflict',
+            msg`${path} is on a node's own disk, so a task that moves would lose what it wrote`,
+            {
+              field: 'folders',
+              hint: 'Mount it on every node from a file server, or add it read-only.',
+            },
+          );
+        }
+        hosts.set(path, host);
+      }
     });
   }
 }

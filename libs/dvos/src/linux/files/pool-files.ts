@@ -102,6 +102,11 @@ export class PoolFiles {
     await this.#usage.reserve(0, 'no task can start');
   }
 
+  /** Of /home, as last measured. */
+  get disk(): { limitBytes: number; usedBytes: number } {
+    return { limitBytes: this.#usage.limitBytes, usedBytes: this.#usage.usedBytes };
+  }
+
   /** Of /home. @throws DrvsError Timeout while that is unknown */
   usedBytes(): Promise<number> {
     return this.#usage.latest();

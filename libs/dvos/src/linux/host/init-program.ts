@@ -10,18 +10,20 @@ import { execute, program } from '../../host/programs.js';
 const SOURCES = fileURLToPath(new URL('../../../native', import.meta.url));
 const FLAGS = ['-std=gnu11', '-Os', '-Wall', '-Wextra', '-s', '-Wl,--gc-sections,--build-id'];
 const GUEST_COMMANDS = ['on', 'on-ssh', 'nodes', 'tasks', 'drvs-job', 'drvs-login', 'drvs-terminal'];
-/** In a folder of their own, which comes early in the PATH: the host may have Slurm's. */
-const SLURM_COMMANDS = ['sbatch', 'srun', 'salloc', 'squeue', 'scancel', 'sacct', 'sinfo', 'scontrol'];
+/** In a folder of their own, which comes early in the PATH: the image may have programs of these names. */
+const OVERRIDES = ['sbatch', 'srun', 'salloc', 'squeue', 'scancel', 'sacct', 'sinfo', 'scontrol', 'df'];
 const COMPILE_TIMEOUT_MS = 300_000;
 
 /** @returns the folder that tasks see as `/.drvs/bin`. A folder never changes, because running tasks use it. */
 export function initProgramFolder(): Promise<string> {
   return build('drvs-init', SOURCES, async (folder, files) => {
-    await compile(join(folder, 'drvs-init'), ['-static', ...files]);
+    const preload = join(SOURCES, 'df-preload.c');
+    await compile(join(folder, 'drvs-init'), ['-static', ...files.filter((file) => file !== preload)]);
+    await compile(join(folder, 'df-preload.so'), ['-shared', '-fPIC', '-nostdlib', preload]);
     for (const name of GUEST_COMMANDS) await symlink('drvs-init', join(folder, name));
     await mkdir(join(folder, 'slurm'));
     await chmod(join(folder, 'slurm'), 0o755);
-    for (const name of SLURM_COMMANDS) await symlink('../drvs-init', join(folder, 'slurm', name));
+    for (const name of OVERRIDES) await symlink('../drvs-init', join(folder, 'slurm', name));
   });
 }
 
@@ -56,7 +58,7 @@ async function build(
 ): Promise<string> {
   const names = (await readdir(sources)).filter((each) => /\.[ch]$/.test(each)).sort();
   const hash = createHash('sha256').update(
-    JSON.stringify([FLAGS, GUEST_COMMANDS, SLURM_COMMANDS, names, process.arch]),
+    JSON.stringify([FLAGS, GUEST_COMMANDS, OVERRIDES, names, process.arch]),
   );
   for (const each of names) hash.update(await readFile(join(sources, each)));
   const folder = join(programsFolder(), `${name}-${hash.digest('hex').slice(0, 16)}`);

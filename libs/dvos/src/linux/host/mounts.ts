@@ -1,38 +1,7 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { hostMounts } from '../../host/mount-table.js';
 import { execute } from '../../host/programs.js';
-
-export interface Mount {
-  id: number;
-  /** major:minor of its file system. */
-  device: string;
-  path: string;
-  /** Of its file system. */
-  type: string;
-}
-
-/** @param text of /proc/self/mountinfo (proc(5)) */
-export function parseMounts(text: string): Mount[] {
-  return text.split('\n').flatMap((line) => {
-    const [id, , device, , escaped] = line.split(' ');
-    if (device === undefined || escaped === undefined) return [];
-    const path = escaped.replace(/\\([0-7]{3})/g, (_, octal: string) =>
-      String.fromCharCode(Number.parseInt(octal, 8)),
-    );
-    return [{ id: Number(id), device, path, type: / - (\S+)/.exec(line)?.[1] ?? '' }];
-  });
-}
-
-/** Touches no mounted file system, so a hung one cannot block it. */
-export const hostMounts = (): Mount[] => parseMounts(readFileSync('/proc/self/mountinfo', 'utf8'));
-
-/** The mount that holds a path without symbolic links. */
-export function mountOf(mounts: readonly Mount[], path: string): Mount | undefined {
-  return mounts
-    .filter((mount) => mount.path === '/' || `${path}/`.startsWith(`${mount.path}/`))
-    .toSorted((a, b) => a.path.length - b.path.length)
-    .at(-1);
-}
 
 /** Detaches every mount at or below a path without symbolic links. */
 export async function unmountAll(folder: string): Promise<void> {

@@ -19,7 +19,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { describeAsRoot } from '../../../../../test/support/requirements.js';
 import { CgroupTree } from '../../host/cgroups/cgroup-tree.js';
 import { Hierarchies } from '../../host/cgroups/hierarchies.js';
-import { mountOf, parseMounts } from './mounts.js';
+import { mountOf, parseMounts } from '../../host/mount-table.js';
 import { removeRuncState } from './runc.js';
 import { takeOverFolder } from './slice-folder.js';
 import { missingSupport } from './support.js';

@@ -1,11 +1,12 @@
 import { hash } from 'node:crypto';
 import { appendFileSync, existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { APPLICATIONS_FOLDER } from '@drvs/contracts';
+import { APPLICATIONS_FOLDER, isWritableFolder, siteFolderOf, siteFolderPath } from '@drvs/contracts';
+import { hostMounts, type Mount, mountOf } from '../../host/mount-table.js';
 import { execute } from '../../host/programs.js';
 import { requireSiteFolder } from '../../host/site-folders.js';
 import { applicationsFolderOf } from './application-store.js';
-import { hostMounts, type Mount, MountPoints, mountOf } from './mounts.js';
+import { MountPoints } from './mounts.js';
 import type { Bind } from './oci-spec.js';
 import { SHARE_FILES } from './share-view.js';
 import { DEVICES_FOLDER } from './slice-devices.js';
@@ -23,9 +24,13 @@ export interface MountSources {
 /** /run itself usually allows no device nodes. */
 const DEVICES_TMPFS = ['-t', 'tmpfs', '-o', 'mode=755,size=64k,nosuid,noexec', 'tmpfs'];
 
-const sitePointOf = (path: string): string => `site-${hash('sha1', path)}`;
-export const isSiteFolder = ({ source, destination }: Bind): boolean =>
-  basename(source) === sitePointOf(destination);
+const sitePointOf = (folder: string): string => `site-${hash('sha1', folder)}`;
+export const siteFoldersIn = (binds: readonly Bind[]): string[] =>
+  binds.flatMap(({ source, destination }) =>
+    [destination, siteFolderOf(destination, true)].filter(
+      (folder) => basename(source) === sitePointOf(folder),
+    ),
+  );
 
 /** What all tasks of a slice mount. */
 export class SliceMounts {
@@ -80,7 +85,8 @@ export class SliceMounts {
     // A restore wants these mount points in the root itself, and cannot create them in an image's.
     for (const path of SHARE_FILES) appendFileSync(join(this.folder.root, path), '');
     // Parents first.
-    for (const path of siteFolders.toSorted()) binds.push(await this.#bindSiteFolder(path));
+    for (const folder of siteFolders.toSorted((a, b) => siteFolderPath(a).length - siteFolderPath(b).length))
+      binds.push(await this.#bindSiteFolder(folder));
     if (image === null) {
       // A node without TeX binds an empty folder, so that it can restore the tasks of one that has it.
       const empty = join(this.folder.root, TEX_FOLDER);
@@ -122,11 +128,11 @@ export class SliceMounts {
     return this.#points.remove();
   }
 
-  async #bindSiteFolder(path: string): Promise<Bind> {
-    const source = this.#points.path(sitePointOf(path));
-    await requireSiteFolder(path, this.privateFolders, source);
-    makePublicFolder(join(this.folder.root, path));
-    return { source, destination: path };
+  async #bindSiteFolder(folder: string): Promise<Bind> {
+    const [source, destination] = [this.#points.path(sitePointOf(folder)), siteFolderPath(folder)];
+    await requireSiteFolder(folder, this.privateFolders, source);
+    makePublicFolder(join(this.folder.root, destination));
+    return { source, destination, isWritable: isWritableFolder(folder) };
   }
 
   /** After the pool was mounted again, the old bind mount leads to a dead connection. */

@@ -16,8 +16,8 @@ import {
 import { basename, dirname, join } from 'node:path';
 import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import { TASK_UID } from '@drvs/contracts';
+import { hostMounts } from '../../host/mount-table.js';
 import { RESOLV_CONF } from '../../host/network/slice-network.js';
-import { hostMounts } from './mounts.js';
 
 /** All that tasks see of /sys. MPI and numerical libraries read it. */
 export const CPU_TOPOLOGY = '/sys/devices/system/cpu';

@@ -6,7 +6,7 @@ import type { Bind } from './oci-spec.js';
 import { type RuncOptions, runc } from './runc.js';
 import { ShareView } from './share-view.js';
 import type { SliceFolder } from './slice-folder.js';
-import { isSiteFolder } from './slice-mounts.js';
+import { siteFoldersIn } from './slice-mounts.js';
 
 /** One task's container on this node. It has no state of its own, so the next agent finds it as it is. */
 export class Task {
@@ -58,7 +58,7 @@ export class Task {
 
   /** Those that its department had when it started. It keeps them wherever it moves. */
   get siteFolders(): string[] {
-    return this.#mounts.filter(isSiteFolder).map(({ destination }) => destination);
+    return siteFoldersIn(this.#mounts);
   }
 
   get #mounts(): Bind[] {

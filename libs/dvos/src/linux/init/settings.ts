@@ -68,11 +68,17 @@ export const slotsOf = ({ cpuMilli }: { cpuMilli: number }): number =>
   Math.max(1, Math.ceil(cpuMilli / 1000));
 
 /** Synchronous, so that updates keep their order; the folder is local. A file is replaced only when it changes, because GNU parallel then reads it again. */
-export function writeGuestSettings(folder: string, nodes: readonly GuestNode[]): void {
+export function writeGuestSettings(
+  folder: string,
+  nodes: readonly GuestNode[],
+  disk?: { limitBytes: number; usedBytes: number },
+): void {
   const open = nodes.filter(({ isOpen }) => isOpen);
   // With an empty list both programs would quietly run everything in the calling task.
   const listed = open.length > 0 ? open : nodes;
   const files = {
+    // For df-preload.c.
+    ...(disk && { disk: `${disk.limitBytes} ${disk.usedBytes}\n` }),
     'openmpi.conf': OPEN_MPI,
     hostfile: listed.map((node) => `${node.name} slots=${slotsOf(node)}\n`).join(''),
     sshloginfile: listed.map((node) => `${slotsOf(node)}/${node.name}\n`).join(''),

@@ -142,15 +142,16 @@ export class Nodes {
     void this.#sendHosts();
   }
 
-  /** Updates the host lists of Open MPI and GNU parallel where they are out of date. A failure is retried at the next report. */
+  /** Updates the host lists of Open MPI and GNU parallel, and what df shows, where they are out of date. A failure is retried at the next report. */
   async #sendHosts(): Promise<void> {
     const { peers, signal } = this.primary;
     const nodes = this.usable().map(({ name, cpuMilli, isOpen }) => ({ name, cpuMilli, isOpen }));
-    const hosts = JSON.stringify(nodes);
+    const settings = { nodes, disk: this.primary.files.disk };
+    const hosts = JSON.stringify(settings);
     const sends = [...this.#members].map(async ([index, member]) => {
       if (!member.isAdmitted || member.hosts === hosts || signal.aborted) return;
       member.hosts = hosts;
-      await callPeer(peers, index, 'slice.hosts', { nodes }).catch((error: unknown) => {
+      await callPeer(peers, index, 'slice.hosts', settings).catch((error: unknown) => {
         member.hosts = undefined;
         logFailure(`writing the host lists on ${peers.nameOf(index)}`)(error);
       });

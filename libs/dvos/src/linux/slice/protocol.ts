@@ -49,6 +49,7 @@ const PeerMethods = {
   'slice.hosts': {
     params: z.object({
       nodes: z.array(z.object({ name: z.string(), cpuMilli: z.int(), isOpen: z.boolean() })),
+      disk: z.object({ limitBytes: z.number(), usedBytes: z.number() }).optional(),
     }),
     result: Done,
   },

@@ -159,8 +159,8 @@ export class Slice {
       return {};
     });
     servePeers(peers, 'slice.measure', async () => this.#reportOf(await this.#measure()));
-    servePeers(peers, 'slice.hosts', async ({ nodes }) => {
-      writeGuestSettings(this.layout.settingsFolder, nodes);
+    servePeers(peers, 'slice.hosts', async ({ nodes, disk }) => {
+      writeGuestSettings(this.layout.settingsFolder, nodes, disk);
       return {};
     });
     servePeers(peers, 'slice.route', (routes) => agent('slice.route', routes));

@@ -7,9 +7,11 @@ import {
   DrvsError,
   type TaskIdentity,
   type TaskProfile,
+  writablePathsOf,
 } from '@drvs/contracts';
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
+import { execute } from '../../../host/programs.js';
 import type { Task } from '../task.js';
 import { type Bundle, type CheckpointFolder, STEPS, StepFailed } from './checkpoint-folder.js';
 import type { CheckpointHost } from './checkpoint-host.js';
@@ -99,7 +101,7 @@ export class Checkpoints {
       if (keepsRunning || freesLocks) await folder.release('dump').catch(failed('save'));
       if (keepsRunning) {
         await this.host.connect(task);
-        await this.#syncHome(task.pid);
+        await this.#syncFiles(task.pid);
       }
       return { files: await packState(folder.images, key, task), holdsLocks };
     });
@@ -281,11 +283,13 @@ export class Checkpoints {
   }
 
   /** What the task wrote before its checkpoint must survive this node. */
-  async #syncHome(pid: number): Promise<void> {
+  async #syncFiles(pid: number): Promise<void> {
     const { poolFolder } = this.host;
     const syncing = runOnPool(SYNC_HOME, join(poolFolder, 'home'), ...this.host.processesOf(pid).map(String));
     const { code, error } = await unlessHung(poolFolder, syncing, SYNC_TIMEOUT_MS);
     if (code !== 0) throw new DrvsError('StateConflict', `/home cannot be synced: ${error}`);
+    for (const path of writablePathsOf(this.host.siteFoldersOf(pid)))
+      await unlessHung(path, execute('sync', ['-f', path]), SYNC_TIMEOUT_MS);
   }
 
   async #nodeProfile(): Promise<NodeProfile> {

@@ -66,6 +66,11 @@ export function siteFileObstacle(
   );
 }
 
+/** Other DRVMs and the site's own programs use a writable folder too, and none of them waits for a move. */
+export const sharedUseObstacle = (path: string | undefined): Localizable | undefined =>
+  path &&
+  msg`it uses ${path} as a lock, shared memory, FIFO, socket or watch; it can move once it has closed that, or with that file in /home`;
+
 /**
  * For a pool on FUSE, whose locks CRIU neither sees nor restores. The holder of a lock is unknown, so any lock counts.
  * @param files none is a FIFO

@@ -2,14 +2,16 @@
  * What CRIU does not do for a task's files, so that the task finds them as it left them or does not run. The source records its
  * findings among the checkpoint's files. A checkpoint of release 0.2.0 has no such record, and is restored unchecked.
  */
+
 import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { msg } from '@drvs/contracts';
+import { msg, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { z } from 'zod';
+import { hostMounts, isLocalFileSystem, mountOf } from '../../../host/mount-table.js';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
+import { hostsOfWritableFolders } from '../../../host/site-folders.js';
 import { hostProgramFolder } from '../init-program.js';
-import { hostMounts, mountOf } from '../mounts.js';
 import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
 import { differenceOf, distinctFiles, isSameFile, SavedFile, statusesOf } from './file-identity.js';
@@ -21,6 +23,7 @@ import {
   hiddenLockObstacle,
   mayBeShared,
   pinnedError,
+  sharedUseObstacle,
   sharingObstacles,
   siteFileObstacle,
 } from './obstacles.js';
@@ -44,8 +47,6 @@ import {
 import { withCorrectTimers } from './timerfds.js';
 
 const RECORD = 'saved-files.json';
-/** All who mount one of these share one page cache. */
-const LOCAL_FILE_SYSTEM = /^(ext[234]|xfs|btrfs|zfs|f2fs|bcachefs|tmpfs|overlay)$/;
 /** The kernel stamps files with a clock that lags by up to a tick. */
 const CLOCK_TICK_MS = 10;
 /** A remount first writes back what the node has cached. */
@@ -76,7 +77,13 @@ const Findings = z.object({
   /** Since when its inotify watches lack events. */
   unwatchedSinceMs: z.number(),
   /** The site's folders that it has mounted, and its open files in them. */
-  site: z.object({ folders: z.array(z.string()), files: z.array(SavedFile) }).optional(),
+  site: z
+    .object({
+      folders: z.array(z.string()),
+      files: z.array(SavedFile),
+      hosts: z.record(z.string(), z.string()).optional(),
+    })
+    .optional(),
 });
 type Findings = z.infer<typeof Findings>;
 
@@ -88,10 +95,13 @@ export class SavedFiles {
 
   /** Spares the task a pause that would be in vain. @throws DrvsError with `details.pinned` */
   async check(pids: readonly number[], purpose: Purpose, siteFolders: string[]): Promise<OpenFile[]> {
-    const files = await openFilesOf(pids, siteFolders);
+    const paths = siteFolders.map(siteFolderPath);
+    const files = await openFilesOf(pids, paths);
+    const shared = files.filter((file) => file.isLocked || (file.isSharedMapping && file.isWritable));
     const obstacle =
       directoryObstacle(files) ??
-      siteFileObstacle(files, [...siteFolders, TEX_FOLDER]) ??
+      siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
+      sharedUseObstacle(shared.find(({ path }) => isInAny(writablePathsOf(siteFolders), path))?.path) ??
       (purpose === 'checkpoint' ? undefined : await connectionObstacle(pids[0]!));
     if (obstacle !== undefined) throw pinnedError(obstacle);
     return files;
@@ -107,7 +117,7 @@ export class SavedFiles {
     if (known !== undefined) return known;
     const files = await this.check(pids, purpose, siteFolders);
     const findings = await this.#examine(pids, files, purpose);
-    findings.site = { folders: siteFolders, files: await this.#identifySiteFiles(files, siteFolders) };
+    findings.site = await this.#examineSite(files, siteFolders);
     this.#write(RECORD, JSON.stringify(findings));
     if (purpose === 'move') await this.#onSocketFiles('setAside');
     return findings;
@@ -148,6 +158,23 @@ export class SavedFiles {
     };
   }
 
+  async #examineSite(open: readonly OpenFile[], folders: string[]): Promise<Findings['site']> {
+    const files = await this.#identifySiteFiles(open, folders.map(siteFolderPath));
+    const writable = writablePathsOf(folders);
+    const used = [...files.filter(({ isFifo }) => isFifo), ...this.#watches].find(({ path }) =>
+      isInAny(writable, `${path}/`),
+    );
+    const onFuse = writable.filter((path) => mountOf(hostMounts(), path)?.type.startsWith('fuse'));
+    const obstacle =
+      sharedUseObstacle(used?.path ?? socketPaths(this.#read('files.img'), writable)[0]) ??
+      (await hiddenLockObstacle(
+        this.home.poolFolder,
+        open.filter(({ path }) => isInAny(onFuse, path)),
+      ));
+    if (obstacle !== undefined) throw pinnedError(obstacle);
+    return { folders, files, hosts: hostsOfWritableFolders(folders) };
+  }
+
   async #sharing(
     pids: readonly number[],
     open: readonly OpenFile[],
@@ -168,8 +195,19 @@ export class SavedFiles {
     const { sharedMemory, files = [] } = this.#findings ?? {};
     if (sharedMemory !== undefined && !this.#isPoolLocal) throw pinnedError(sharedMemory);
     // A source that takes its task back has nothing outdated, and must not fail here.
-    if (!this.folder.hasBegun('dump')) await this.#dropCachedNames();
-    const table = withCorrectTimers(withoutSharedSizes(this.#read('files.img'), this.siteFolders));
+    if (!this.folder.hasBegun('dump')) {
+      await this.#dropCachedNames(this.home.poolFolder);
+      for (const [path, host] of Object.entries(hostsOfWritableFolders(this.siteFolders))) {
+        if (host !== this.#findings?.site?.hosts?.[path])
+          throw pinnedError(
+            msg`${path} is on a node's own disk, so a task that moves would lose what it wrote`,
+          );
+        await this.#dropCachedNames(path);
+      }
+    }
+    const table = withCorrectTimers(
+      withoutSharedSizes(this.#read('files.img'), this.siteFolders.map(siteFolderPath)),
+    );
     this.#write('files.img', table);
     await runInHome(this.home, 'rm -df "$@"; exit 0', temporaryNames(table, this.#read('remap-fpath.img')));
     const alive = await this.#fifosStillOpen(files.filter(({ isFifo }) => isFifo));
@@ -177,11 +215,11 @@ export class SavedFiles {
   }
 
   /** An NFS client remembers names and attributes for a minute, and would hide from the task what it did on its former node. */
-  async #dropCachedNames(): Promise<void> {
-    const mount = mountOf(hostMounts(), this.#homeFolder);
+  async #dropCachedNames(folder: string): Promise<void> {
+    const mount = mountOf(hostMounts(), folder);
     if (!mount?.type.startsWith('nfs')) return;
     const revalidate = join(await hostProgramFolder(), 'drvs-revalidate');
-    await unlessHung(this.home.poolFolder, execute(revalidate, [mount.path]), REMOUNT_TIMEOUT_MS);
+    await unlessHung(folder, execute(revalidate, [mount.path]), REMOUNT_TIMEOUT_MS);
   }
 
   /** If the source is on this host and holds its copy, the kernel still has their data. @returns their inodes */
@@ -223,7 +261,7 @@ export class SavedFiles {
 
   /** Each node may have its own copy of a site's folder, so size and time stand for identity unless it is the same file. */
   async #verifySiteFiles(pids: readonly number[], saved: readonly SavedFile[]): Promise<void> {
-    const { siteFolders } = this;
+    const siteFolders = this.siteFolders.map(siteFolderPath);
     const restored = await this.#identifySiteFiles(await openFilesOf(pids, siteFolders), siteFolders);
     const copies = saved.filter((file) => !restored.some((now) => isSameFile(file, now)));
     const difference = differenceOf(copies, restored, { hasSameInodes: false, hasLostLocks: false });
@@ -268,7 +306,7 @@ export class SavedFiles {
   }
 
   get #isPoolLocal(): boolean {
-    return LOCAL_FILE_SYSTEM.test(this.#poolType);
+    return isLocalFileSystem(this.#poolType);
   }
 
   get #watches(): ReturnType<typeof watchesOf> {

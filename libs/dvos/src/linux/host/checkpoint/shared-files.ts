@@ -79,13 +79,13 @@ export const watchesOf = (files: Buffer): { path: string; mask: number }[] =>
     }));
 
 /** The paths that Unix sockets are bound to. */
-export function socketPaths(files: Buffer): string[] {
+export function socketPaths(files: Buffer, folders: readonly string[] = ['/home']): string[] {
   const paths = filesOf(files, FILE.unixSocket).flatMap((socket) => {
     const [name] = textIn(socket, SOCKET.name).split('\0');
     if (!name || integerIn(socket, SOCKET.isDeleted)) return [];
     return posix.resolve('/', textIn(socket, SOCKET.folder), name);
   });
-  return [...new Set(paths)].filter((path) => path.startsWith(HOME));
+  return [...new Set(paths)].filter((path) => folders.some((folder) => path.startsWith(`${folder}/`)));
 }
 
 /** fifo-data.img without the unread data of these FIFOs. CRIU keeps 32 bits of an inode's number. */

@@ -111,7 +111,9 @@ export function SubmissionsDialog({
           <tbody>
             {submissions.map(({ folder, users, dueAt, isPending, copy }) => (
               <tr key={folder}>
-                <th scope="row">{users.join(', ') || folder}</th>
+                <th scope="row" style={{ overflowWrap: 'anywhere' }}>
+                  {users.join(', ') || folder}
+                </th>
                 <td>{format.dateTime(new Date(dueAt), { dateStyle: 'short', timeStyle: 'short' })}</td>
                 <td>
                   {isPending && <Tag color="blue">{t('pending')}</Tag>} {copy && <Collection {...copy} />}
