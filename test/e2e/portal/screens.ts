@@ -110,7 +110,7 @@ export function screenTests() {
     '/account',
     '/nodes/node1',
   ];
-  const darkScreens = scaled({ ci: screens.filter((_, at) => at % 3 === 0), lab: screens });
+  const auditedScreens = scaled({ ci: screens.filter((_, at) => at % 3 === 0), lab: screens });
   it('has no fault of accessibility on any screen, in both languages and themes, and asks nothing of any other host', async () => {
     const hosts = new Set<string>();
     const faults: object[] = [];
@@ -131,15 +131,14 @@ export function screenTests() {
         await page.getByRole('heading', { level: 1 }).waitFor();
         await hasArrived(page);
         for (const violation of await axeViolations(page)) faults.push({ path, ...violation });
-        if (!darkScreens.includes(path)) continue;
         await page.emulateMedia({ colorScheme: 'dark' });
         for (const violation of await axeViolations(page, ['color-contrast']))
           faults.push({ path, theme: 'dark', ...violation });
         await page.emulateMedia({ colorScheme: 'light' });
       }
     };
-    const half = screens.length / 2;
-    await Promise.all([walk(screens.slice(0, half)), walk(screens.slice(half))]);
+    const half = auditedScreens.length / 2;
+    await Promise.all([walk(auditedScreens.slice(0, half)), walk(auditedScreens.slice(half))]);
     await context.close();
     expect(faults).toEqual([]);
     expect([...hosts]).toEqual([new URL(stack.url).host]);

@@ -8,7 +8,6 @@ import { afterAll, expect } from '@jest/globals';
 import fc from 'fast-check';
 import { cCompiler, compileC } from '../../support/c-program.js';
 import { isInstalled } from '../../support/installed-programs.js';
-import { scaled } from '../../support/lab.js';
 import { testWith } from '../../support/requirements.js';
 import { Site } from '../../support/site.js';
 import { eventually, ROOT } from '../../support/stack.js';
@@ -31,7 +30,7 @@ const SHORT_RUN = {
   'lease end, backup and restore': {},
   'database restore': {},
 };
-const MAX_ROUNDS = DURATION_MS > 0 ? Number.POSITIVE_INFINITY : scaled({ ci: 3, lab: 5 });
+const MAX_ROUNDS = DURATION_MS > 0 ? Number.POSITIVE_INFINITY : 5;
 const HAS_LEDGER = process.getuid?.() === 0 && ['cc', 'debian-sources', 'numpy'].every(isInstalled);
 
 let site: Site;
