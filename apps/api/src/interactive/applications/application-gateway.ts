@@ -16,7 +16,7 @@ import { CredentialWatch } from '../../identity/auth/credential-watch.js';
 import { cookiePairs, guardSessionCookie, isFromOtherPage } from '../../identity/auth/session-cookie.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { toProblem } from '../../platform/http/problem.filter.js';
-import { toClientError } from '../client-error.js';
+import { toClientError } from '../streams/client-error.js';
 import { DrvmLinks } from '../streams/drvm-link.js';
 import { ApplicationVisit } from './application-visit.js';
 import { ApplicationsService, applicationNamed, TICKET_PATH } from './applications.service.js';

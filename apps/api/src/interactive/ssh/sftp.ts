@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type ErrorCode, FileStat } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import ssh2, { type Attributes, type SFTPWrapper } from 'ssh2';
-import { toClientError } from '../client-error.js';
+import { toClientError } from '../streams/client-error.js';
 import { DrvmLink } from '../streams/drvm-link.js';
 import { SftpFiles, sftpAttributes, sftpPath } from './sftp-files.js';
 

@@ -3,7 +3,7 @@ import type { Writable } from 'node:stream';
 import { DrvsError, LoginFrame, loginFrame } from '@drvs/contracts';
 import type { ServerChannel, Session } from 'ssh2';
 import { isUp } from '../../drvms/lifecycle/first-use.js';
-import { toClientError } from '../client-error.js';
+import { toClientError } from '../streams/client-error.js';
 import { DrvmLink, hasStopped } from '../streams/drvm-link.js';
 import { DrvmStream } from '../streams/drvm-stream.js';
 import { loginFrames } from './login-frames.js';
