@@ -152,7 +152,7 @@ describeWith('restic')('A backup', () => {
     await create('plain', { tenant: 'chemistry', nodes: ['node6'] });
     await create('rival', { nodes: ['node6'] });
     await addImage();
-    await create('lab', { dvos: 'linux', image: 'tools', nodes: ['node6'] });
+    await create('lab', { dvos: 'linux', image: 'tools', applications: ['jupyterlab'], nodes: ['node6'] });
     const user = await db.user.create({
       data: { name: 'ana', passwordHash: '', role: 'member', tenantId: site.tenantId },
     });

@@ -156,9 +156,9 @@ describeAsRoot('A linux DRVM in the portal', () => {
         await page.keyboard.type('ityped before');
         await screen.getByText('typed before').waitFor();
 
-        const [{ pid, node }] = (await stack.list('drvms/lab/processes')).filter(
-          ({ state }) => state !== 'zombie',
-        );
+        const login = async () =>
+          (await stack.list('drvms/lab/processes')).find(({ command }) => command === 'login (rosa)');
+        const { pid, node } = await login();
         const target = node === 'node1' ? 'node2' : 'node1';
         const other = await page.context().newPage();
         await visit(other, `${stack.url}/drvms/lab`);
@@ -185,7 +185,7 @@ describeAsRoot('A linux DRVM in the portal', () => {
         expect((await stack.drvs('cp', 'lab:/home/notes.txt', '-')).stdout).toBe(
           'typed before, and after the move\n',
         );
-        expect(await stack.list('drvms/lab/processes')).toMatchObject([{ pid, node: target }]);
+        expect(await login()).toMatchObject({ pid, node: target });
       },
       SLOW_MS,
     );

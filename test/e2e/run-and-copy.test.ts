@@ -422,8 +422,8 @@ test(
     ]);
 
     expect(await output('cd course; drvs course end redes > /dev/null')).toBe('');
-    expect(await output('cd course; drvs course collect redes /home/tp1')).toBe(
-      'redes.zip: complete for 2 of 2 people',
+    expect(await output('cd course; drvs course collect redes /home/tp1')).toMatch(
+      /^USER.*\nluis@example.edu +Luis Paz +untouched +-\n\nredes.zip: complete for 2 of 2 people$/,
     );
     const archive = unzipSync(readFileSync(join(folder, 'course/redes.zip')));
     const handedIn = (who: string) => Buffer.from(archive[`redes/${who}/main.c`]).toString();

@@ -12,7 +12,7 @@ export const RESTORED = {
   Slice: list(`cpuMilli memoryMiB diskGiB networkMbps exclusive
     ceilingCpuMilli ceilingMemoryMiB ceilingDiskGiB ceilingNetworkMbps`),
   /** In the column `request`. */
-  NewDrvm: list('policy require forbid tolerate spreadOver'),
+  NewDrvm: list('policy require forbid tolerate spreadOver applications'),
   tables: list('DeviceAllocation DrvmAffinity'),
 };
 
@@ -41,5 +41,5 @@ export const NOT_SETTINGS = {
   // A seat and its deliveries belong to a course, and stay with the original.
   tables:
     list(`Slice CourseSeat HandOutDelivery PrivateDrvm DrvmTombstone QuarantinedCopy Operation SliceChange Departure Event Backup
-    EnergyShare WaitingRequest Run RunOutput Alert`),
+    EnergyShare WaitingRequest Run RunOutput Alert ApplicationSession`),
 };

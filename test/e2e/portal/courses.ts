@@ -121,7 +121,7 @@ export function courseTests() {
     await card.getByText('detenido', { exact: true }).waitFor();
     await keepScreenshot(hers, 'student-stopped-light-es');
     await button(card, 'Iniciar').click();
-    await card.locator('[role=status][data-state=succeeded]').waitFor();
+    await card.getByText('en marcha', { exact: true }).waitFor();
     await keepScreenshot(hers, 'student-started-light-es');
     await card.getByRole('link', { name: 'Archivos' }).click();
     await button(hers, 'tp1').click();

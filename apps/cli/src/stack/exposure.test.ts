@@ -20,7 +20,10 @@ test('the API gets them as its settings, and DRVS_LISTEN still works', () => {
     DRVS_TLS: 'on',
     DRVS_TLS_KEY: SITE.tlsKey,
   });
-  expect(exposureVariables(undefined, { DRVS_LISTEN: '0.0.0.0' })).toEqual({ HOST: '0.0.0.0' });
+  expect(exposureVariables(undefined, { DRVS_LISTEN: '0.0.0.0' })).toEqual({
+    HOST: '0.0.0.0',
+    DRVS_SSH_PORT: '2222',
+  });
   expect(publicUrlOf(undefined, 3000, {})).toBeNull();
   expect(publicUrlOf({ tls: true }, 3000, {})).toBe('https://localhost:3000');
 });

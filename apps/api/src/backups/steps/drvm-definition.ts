@@ -48,6 +48,7 @@ export function definitionOf(drvm: DrvmRow): Definition {
       ceiling: { ...toAmounts(sumAmounts(ceilings)) },
       dvos,
       ...(drvm.image !== null && { image: drvm.image }),
+      ...Object.fromEntries(asked.filter(([field]) => field === 'applications')),
       replicas: drvm.replicas,
       ...(drvm.replicate && { replicate: true }),
       ...(drvm.onDemand && { onDemand: true }),

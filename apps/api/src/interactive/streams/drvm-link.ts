@@ -146,7 +146,7 @@ function isWorthRepeating(error: unknown, asked: DrvmRow, now: DrvmRow): boolean
 
 export const hasStopped = ({ name }: DrvmRow): DrvsError =>
   new DrvsError('StateConflict', msg`${name} was stopped, which ended its programs`, {
-    hint: msg`\`drvs events --drvm ${name}\` shows why.`,
+    hint: '`drvs events` shows why.',
   });
 
 @Injectable()

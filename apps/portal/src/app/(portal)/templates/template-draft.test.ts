@@ -13,9 +13,10 @@ it('changes only what was edited, not what the form rounds or cannot show', () =
   expect(otherSettings(body).map(([name]) => name)).toEqual(['nodes', 'require']);
 });
 
-it('removes the idle time with its action, and the lease with its duration', () => {
+it('removes the idle time with its action, and the lease with its duration and idle rule', () => {
   expect(edit({ idleAction: '' })).toEqual({ lease: { idleAction: null, idleAfterSeconds: null } });
-  expect(edit({ leaseDays: '' })).toEqual({ lease: null });
+  expect(edit({ leaseDays: '' })).toEqual({ lease: { forSeconds: null } });
+  expect(edit({ leaseDays: '', idleAction: '' })).toEqual({ lease: null });
   expect(edit({ keepDays: 3 }, {})).toEqual({});
   expect(edit({ keepDays: 1 }, { lease: { endsAt: '2040-01-01T00:00:00Z' } })).toEqual({
     lease: { keepSeconds: 86_400 },
