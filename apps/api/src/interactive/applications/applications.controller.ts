@@ -1,4 +1,4 @@
-import { StartProgressView } from '@drvs/contracts';
+import { type ErrorCode, StartProgressView } from '@drvs/contracts';
 import { Controller, Delete, HttpCode, Param, Post, Req } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyRequest } from 'fastify';
@@ -7,6 +7,16 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { portalUrlOf } from '../../platform/http/base-path.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { ApplicationsService } from './applications.service.js';
+
+const START_PROBLEMS: ErrorCode[] = [
+  'StateConflict',
+  'QuotaExceeded',
+  'InsufficientResources',
+  'OperationUnderWay',
+  'NodeUnreachable',
+  'ContainerUnreachable',
+  'StorageLost',
+];
 
 @ApiTags('drvms')
 @Controller('api/v1/drvms/:drvm')
@@ -17,15 +27,7 @@ export class ApplicationsController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Start or resume a DRVM, in line if there is no room; repeat until it is ready',
-    problems: [
-      'StateConflict',
-      'QuotaExceeded',
-      'InsufficientResources',
-      'OperationUnderWay',
-      'NodeUnreachable',
-      'ContainerUnreachable',
-      'StorageLost',
-    ],
+    problems: START_PROBLEMS,
     response: StartProgressView,
   })
   wake(@CurrentActor() actor: Actor, @Param('drvm') drvm: string): Promise<StartProgressView> {
@@ -36,15 +38,7 @@ export class ApplicationsController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Get a link to jupyterlab, vscode or a port; repeat until it is ready',
-    problems: [
-      'StateConflict',
-      'QuotaExceeded',
-      'InsufficientResources',
-      'OperationUnderWay',
-      'NodeUnreachable',
-      'ContainerUnreachable',
-      'StorageLost',
-    ],
+    problems: START_PROBLEMS,
     response: StartProgressView,
   })
   open(
