@@ -101,14 +101,18 @@ export function siteTests() {
     await untilTasksSee(`test -w '${folder}'`);
     const script = `at() { echo $1; until test -e /home/$1.go; do sleep 0.1; done; }
       cd '${folder}'; exec 3>result 4>lock; echo one >&3; flock 4; at lock
+      exec 4<.; flock 4; at folder
       mkfifo fifo; exec 4<>fifo; at fifo
       exec 4>&-; at plain; echo two >&3; cp result copy`;
     const { pid } = await start(script, { node: 'node1' });
-    for (const stage of ['lock', 'fifo', 'plain']) {
+    for (const stage of ['lock', 'folder', 'fifo', 'plain']) {
       await prints(pid, stage);
       const { error } = await move(pid, 'node2');
       if (stage === 'plain') expect(error).toBeNull();
-      else expect(error.message).toContain(`it uses ${folder}/${stage} as a lock`);
+      else
+        expect(error.message).toContain(
+          `it uses ${stage === 'folder' ? folder : `${folder}/${stage}`} as a lock`,
+        );
       await putFile(stack, 'lab', `/home/${stage}.go`, '');
     }
     await exitOf(pid);

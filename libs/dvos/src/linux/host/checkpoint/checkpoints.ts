@@ -11,7 +11,6 @@ import {
 } from '@drvs/contracts';
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
-import { execute } from '../../../host/programs.js';
 import type { Task } from '../task.js';
 import { type Bundle, type CheckpointFolder, STEPS, StepFailed } from './checkpoint-folder.js';
 import type { CheckpointHost } from './checkpoint-host.js';
@@ -34,10 +33,10 @@ const READ_KEY = `cd "$1" || exit 1
   rm -f "$draft"
 }
 cat checkpoint.key`;
-/** $1: /home; then pids. Syncing a file system does not reach a FUSE server, but syncing a file does. */
-const SYNC_HOME = `home=$1; shift
-for pid; do find /proc/$pid/fd -lname '/home/*' -xtype f -exec sync {} + 2>/dev/null; done
-sync -f "$home"`;
+/** $1: a folder; $2: the pattern of its files in a task; then pids. Syncing a file system does not reach a FUSE server, but syncing a file does. */
+const SYNC_FOLDER = `folder=$1 pattern=$2; shift 2
+for pid; do find /proc/$pid/fd -lname "$pattern" -xtype f -exec sync {} + 2>/dev/null; done
+sync -f "$folder"`;
 
 export class Checkpoints {
   readonly #queue = new KeyedQueue();
@@ -285,11 +284,13 @@ export class Checkpoints {
   /** What the task wrote before its checkpoint must survive this node. */
   async #syncFiles(pid: number): Promise<void> {
     const { poolFolder } = this.host;
-    const syncing = runOnPool(SYNC_HOME, join(poolFolder, 'home'), ...this.host.processesOf(pid).map(String));
-    const { code, error } = await unlessHung(poolFolder, syncing, SYNC_TIMEOUT_MS);
-    if (code !== 0) throw new DrvsError('StateConflict', `/home cannot be synced: ${error}`);
-    for (const path of writablePathsOf(this.host.siteFoldersOf(pid)))
-      await unlessHung(path, execute('sync', ['-f', path]), SYNC_TIMEOUT_MS);
+    const pids = this.host.processesOf(pid).map(String);
+    for (const path of ['/home', ...writablePathsOf(this.host.siteFoldersOf(pid))]) {
+      const folder = path === '/home' ? join(poolFolder, 'home') : path;
+      const syncing = runOnPool(SYNC_FOLDER, folder, `${path.replace(/[\\*?[]/g, '\\$&')}/*`, ...pids);
+      const { code, error } = await unlessHung(folder, syncing, SYNC_TIMEOUT_MS);
+      if (code !== 0) throw new DrvsError('StateConflict', `${path} cannot be synced: ${error}`);
+    }
   }
 
   async #nodeProfile(): Promise<NodeProfile> {

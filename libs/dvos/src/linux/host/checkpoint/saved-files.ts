@@ -101,7 +101,7 @@ export class SavedFiles {
     const obstacle =
       directoryObstacle(files) ??
       siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
-      sharedUseObstacle(shared.find(({ path }) => isInAny(writablePathsOf(siteFolders), path))?.path) ??
+      sharedUseObstacle(shared.find(({ path }) => isInAny(writablePathsOf(siteFolders), `${path}/`))?.path) ??
       (purpose === 'checkpoint' ? undefined : await connectionObstacle(pids[0]!));
     if (obstacle !== undefined) throw pinnedError(obstacle);
     return files;
