@@ -11,13 +11,14 @@ const mayImport = {
 };
 const libraries = ['contracts', 'input', 'policy', 'drvmm-core', 'dvos', 'client'];
 
-/** The folders of libs/dvos/src, from the top. Each other folder of source is a kind of DVOS, and no kind imports another. */
+/** The folders of libs/dvos/src, from the top. Each other folder of source is a kind of DVOS. Only `vm` imports another kind. */
 const belowKinds = ['storage', 'wasm', 'processes', 'sockets', 'loader', 'abi', 'driver', 'host'];
 const kinds = readdirSync(new URL('libs/dvos/src', import.meta.url), { withFileTypes: true })
   .filter((entry) => entry.isDirectory() && ![...belowKinds, 'guest', 'testing'].includes(entry.name))
   .map(({ name }) => name);
 const dvosMayImport = {
   ...Object.fromEntries(kinds.map((kind) => [kind, belowKinds])),
+  vm: ['linux', ...belowKinds],
   storage: ['processes', 'sockets', 'abi', 'driver'],
   processes: ['driver'],
   wasm: ['sockets', 'loader', 'abi', 'driver'],
@@ -53,6 +54,7 @@ const apiLayers = {
   drvms: [
     'ports',
     'job-queue',
+    'guests',
     'consoles',
     'images',
     'files',

@@ -179,10 +179,10 @@ describe('the permission matrix', () => {
       view: `consoles.list files.look files.read fileTree.read processes.list processes.show processes.output
         processes.wait processes.previewMigration snapshots.list
         runs.list runs.show runs.output runs run runOutput fileTree.archive files.readText textFile
-        jobQueue.list jobQueue.show jobQueue.output jobQueue.usage jobs job jobOutput jobUsage
+        jobQueue.list jobQueue.show jobQueue.output jobQueue.usage jobs job jobOutput jobUsage guests.list guests
         consoles endedProcesses file files migrationPreview output snapshots processes processPage`,
       use: `consoles.open consoles.close consoles.ticket files.remove files.write files.makeDirectory files.rename
-        files.saveText saveTextFile jobQueue.submit jobQueue.control submitJob controlJob
+        files.saveText saveTextFile jobQueue.submit jobQueue.control submitJob controlJob guests.control controlGuest
         applications.wake applications.open applications.stop wakeDrvm openApplication stopApplication
         fileTree.write processes.start processes.kill processes.migrate attachment.acknowledge attachment.input
         snapshots.create openConsole closeConsole consoleTicket removeFile makeDirectory renameFile runProgram
@@ -252,6 +252,7 @@ describe('the permission matrix', () => {
         pids: 1,
         run: 1,
         job: 1,
+        guest: 'guest1',
         application: 'jupyterlab',
         console: 1,
         offset: 0,
@@ -280,7 +281,11 @@ describe('the permission matrix', () => {
       for (const call of calls) {
         const needed = NEEDED[call.name];
         if (needed === 'admin' && access === 'admin') continue;
-        const values = { ...samples, ...(/rename/.test(call.name) && { to: '/b' }) };
+        const values = {
+          ...samples,
+          ...(/rename/.test(call.name) && { to: '/b' }),
+          ...(/guest/i.test(call.name) && { action: 'restart' }),
+        };
         const send = (more) => call.send(site.api.url, as[who].token, { ...values, ...more }, ['owner']);
         const { code, text } = await send();
         if (code === null && /^(drvms\.(start|stop|suspend)|(start|stop|suspend)Drvm)$/.test(call.name)) {
@@ -323,7 +328,13 @@ describe('the permission matrix', () => {
       ]) {
         for (const call of calls) {
           if (who === 'auditor' && NEEDED[call.name] === 'none') continue;
-          const values = { ...samples, drvm: id, id, ...(/rename/.test(call.name) && { to: '/b' }) };
+          const values = {
+            ...samples,
+            drvm: id,
+            id,
+            ...(/rename/.test(call.name) && { to: '/b' }),
+            ...(/guest/i.test(call.name) && { action: 'restart' }),
+          };
           const { code, text } = await call.send(site.api.url, as[who].token, values, ['owner']);
           if (!['NotFound', 'NotAllowed'].includes(code)) wrong.push([who, call.name, text]);
         }

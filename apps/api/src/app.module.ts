@@ -7,6 +7,7 @@ import { AllocationsModule } from './drvms/allocations/allocations.module.js';
 import { ConsolesModule } from './drvms/consoles/consoles.module.js';
 import { DevicesModule } from './drvms/devices/devices.module.js';
 import { FilesModule } from './drvms/files/files.module.js';
+import { GuestsModule } from './drvms/guests/guests.module.js';
 import { ImagesModule } from './drvms/images/images.module.js';
 import { JobQueueModule } from './drvms/job-queue/job-queue.module.js';
 import { LeasesModule } from './drvms/leases/leases.module.js';
@@ -110,6 +111,7 @@ export class AppModule {
         DepartmentsModule,
         FilesModule,
         JobQueueModule,
+        GuestsModule,
         BackupsModule,
         ImagesModule,
         PlansModule,

@@ -174,6 +174,7 @@ const VALUES: Readonly<Record<string, string>> = {
   user: 'ana',
   pid: '12',
   job: '12',
+  guest: 'guest1',
   id: ID,
   to: 'node2',
   from: 'node1',

@@ -18,6 +18,7 @@ import { registerEdit } from './commands/edit.js';
 import { registerEnergy } from './commands/energy.js';
 import { registerEvent } from './commands/event.js';
 import { registerGroup } from './commands/group.js';
+import { registerGuest } from './commands/guest.js';
 import { registerImage } from './commands/image.js';
 import { registerInventory } from './commands/inventory.js';
 import { registerJob } from './commands/job.js';
@@ -94,6 +95,7 @@ export function buildProgram(shell: Shell): Command {
   registerProcess(program, shell);
   registerRuns(program, shell);
   registerJob(program, shell);
+  registerGuest(program, shell);
   registerBatch(program, shell);
   registerConsole(program, shell);
   registerPortForward(program, shell);

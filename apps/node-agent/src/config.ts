@@ -86,6 +86,11 @@ const Settings = z.object({
   DRVS_POOL: z.string().startsWith('/', 'must be an absolute path').optional(),
   /** Lets native programs use Intel AMX, which pins them. */
   DRVS_AMX: z.enum(['on', 'off']).default('off'),
+  /** QEMU's CPU model for new guests. */
+  DRVS_GUEST_CPU: z
+    .string()
+    .regex(/^[\w.,+=-]+$/, 'must be a CPU model of QEMU, such as Skylake-Server')
+    .optional(),
   DRVS_LOG_LEVEL: z.enum(['trace', 'debug', 'info', 'warn', 'error']).default('info'),
 });
 
@@ -113,6 +118,7 @@ export interface AgentConfig {
   poolGiB?: number;
   cdiFolders?: readonly string[];
   allowsAmx?: boolean;
+  guestCpu?: string;
   logLevel: string;
   command: Command;
 }
@@ -248,6 +254,7 @@ export function configOf(command: Command, given: GivenSettings, file: SettingsF
     poolGiB: settings.DRVS_OFFER_POOL_GIB,
     cdiFolders: settings.DRVS_CDI,
     pool: settings.DRVS_POOL && resolve(settings.DRVS_POOL),
+    guestCpu: settings.DRVS_GUEST_CPU,
     allowsAmx: settings.DRVS_AMX === 'on',
     logLevel: settings.DRVS_LOG_LEVEL,
     command,

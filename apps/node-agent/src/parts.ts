@@ -86,6 +86,7 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     apiHost,
     privateFolders,
     findGpus: () => findGpus(config.cdiFolders),
+    guestCpu: config.guestCpu,
     allowsAmx: config.allowsAmx === true,
     programPath: programBeside,
     onFingerprintChange: hooks.onFingerprintChange,

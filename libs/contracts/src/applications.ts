@@ -45,6 +45,8 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
       'code-server',
       '--auth=none',
       '--bind-addr=127.0.0.1:61808',
+      // By default it is in a folder that VS Code watches, which each move would then change.
+      '--session-socket=/tmp/code-server.sock',
       '--disable-telemetry',
       '--disable-update-check',
       '/home',

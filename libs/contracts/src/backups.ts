@@ -51,7 +51,11 @@ export const ArchiveMethods = {
   /** Freezes the tree for this session, and ends any earlier export. A kind that cannot freeze it estimates the totals. */
   'archive.beginExport': {
     params: Session,
-    result: ArchiveTotals.extend({ isEstimate: z.boolean().optional() }),
+    result: ArchiveTotals.extend({
+      isEstimate: z.boolean().optional(),
+      /** Repeat the call: the frozen copy is not complete yet. */
+      isPreparing: z.boolean().optional(),
+    }),
   },
   /** The next batch, numbered from 0. At the end it has no pieces, and warnings of what was left out or changed meanwhile. */
   'archive.read': {

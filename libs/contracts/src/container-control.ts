@@ -13,6 +13,7 @@ import { ResumeRefusal, SuspendMethods } from './suspension.js';
 import { StreamMethods } from './task-streams.js';
 import { Tuning } from './tuning.js';
 import { SHARE_ACCESS } from './views/enumerations.js';
+import { GuestMethods, VmSpec } from './vm.js';
 
 /**
  * What an agent and a container say to each other over the container's control socket (RpcPeer on a Unix socket,
@@ -169,8 +170,9 @@ export const ContainerSpec = z.object({
   discardedAtStop: z.int().min(0).optional(),
   limits: ResourceAmounts,
   tuning: Tuning.optional(),
-  /** Of a `linux` DRVM. */
+  /** Of a `linux` or `vm` DRVM. */
   linux: LinuxSpec.optional(),
+  vm: VmSpec.optional(),
   site: SiteAccess.optional(),
   /** Not for the container: what adoption needs to record the DRVM again in a database that has lost it. */
   definition: z
@@ -601,6 +603,7 @@ export const ContainerMethods = {
   ...PortMethods,
   ...StreamMethods,
   ...JobMethods,
+  ...GuestMethods,
   ...FileTreeMethods,
   /** `ofLink`, in a storage pool: a link is not followed. */
   'file.stat': { params: z.object({ path: z.string(), ofLink: z.boolean().optional() }), result: FileStat },

@@ -28,8 +28,8 @@ export interface PauseCost {
 }
 
 export interface MigrationCapability {
-  /** What moves as a whole, under one pid: a process, or a task with all its processes. */
-  readonly unit: 'process' | 'task';
+  /** What moves as a whole, under one pid: a process, a task with all its processes, or a guest. */
+  readonly unit: 'process' | 'task' | 'guest';
   /**
    * It pauses for `pauseMsFixed`, plus `pauseMsPerMiB` for its memory up to `preCopyFromMiB`. With NO_PRE_COPY,
    * stop-and-copy is the only mode.
@@ -60,8 +60,10 @@ export interface DvosCapabilities {
   readonly slurmJobs?: boolean;
   /** People reach it with SSH and web applications. */
   readonly logins?: boolean;
+  /** Its programs run in virtual machines, and its files are on their disks. */
+  readonly guests?: boolean;
   /**
-   * Its programs run on the host's kernel. They are commands in a PATH, scripts or executables; a department needs permission
+   * Its programs are machine code. They are commands in a PATH, scripts or executables; a department needs permission
    * for the kind; and its nodes need the trait `dvos:KIND` and one architecture.
    */
   readonly nativePrograms: boolean;
@@ -103,7 +105,7 @@ const LINUX_EXECUTABLE: ProgramFormat = {
 
 /**
  * `mol`: processes, files, consoles. `batch`: a job queue and shared objects, for thousands of short programs.
- * `linux`: native programs, each process tree in a container of its own.
+ * `linux`: native programs, each process tree in a container of its own. `vm`: guests with their own kernels.
  */
 export const DVOS_CAPABILITIES = {
   mol: {
@@ -161,6 +163,28 @@ export const DVOS_CAPABILITIES = {
     logins: true,
     runHistory: true,
   },
+  vm: {
+    guests: true,
+    nativePrograms: true,
+    pooledFiles: true,
+    spreadFiles: false,
+    filesRoot: '/home',
+    uploadFolder: '/home/.drvs/run',
+    programFormat: LINUX_EXECUTABLE,
+    memoryOverheadMiB: DVOS_MEMORY_MIB,
+    migration: { unit: 'guest', cost: { pauseMsFixed: 150, pauseMsPerMiB: 0, preCopyFromMiB: 0 } },
+    switchover: true,
+    replicas: false,
+    consoles: true,
+    snapshots: true,
+    streamedInput: true,
+    deviceMoves: false,
+    suspension: true,
+    portForwarding: true,
+    slurmJobs: false,
+    logins: true,
+    runHistory: true,
+  },
 } as const satisfies Record<string, DvosCapabilities>;
 
 export type DvosKind = keyof typeof DVOS_CAPABILITIES;
@@ -176,6 +200,10 @@ export function capabilitiesOf(kind: string = DEFAULT_DVOS): DvosCapabilities {
   });
 }
 
+/** An agent can reach its files without a container. */
+export const hasOfflineFiles = (kind?: string): boolean =>
+  capabilitiesOf(kind).pooledFiles && !capabilitiesOf(kind).guests;
+
 const FEATURE_NAMES = {
   migration: 'migration',
   replicas: 'replicas',
@@ -187,6 +215,7 @@ const FEATURE_NAMES = {
   suspension: 'suspension',
   slurmJobs: 'Slurm jobs',
   logins: 'SSH and applications',
+  guests: 'guests',
 } as const;
 export type DvosFeature = keyof typeof FEATURE_NAMES;
 

@@ -69,3 +69,6 @@ export const ImageMethods = {
   /** Stores an upload that `image.read` gave, if it has this digest, as the image `id`. */
   'image.restore': { params: z.object({ upload: id, id, digest: ImageDigest }), result: Done },
 } as const;
+
+/** The image of a `vm` DRVM is a disk, and so has no files of its own. */
+export const isDiskImage = ({ files }: Pick<ImageFacts, 'files'>): boolean => files === 0;

@@ -32,3 +32,4 @@ export * from './suspension.js';
 export * from './task-streams.js';
 export * from './tuning.js';
 export * from './views/index.js';
+export * from './vm.js';

@@ -37,6 +37,7 @@ typedef void Callback(void *context);
 void loop_watch(int fd, short events, Callback *callback, void *context);
 void loop_wake_at(int64_t time_ms);
 void loop_wait(void);
+void loop_reset(void);
 int64_t now_ms(void);
 
 /* system.c */
@@ -52,6 +53,7 @@ int socket_error(int fd);
 void tcp_keep_alive(int fd);
 
 int init_main(void);
+int guest_main(const char *device);
 int on_main(char **arguments);
 int remote_shell_main(char **arguments);
 int query_main(const char *name, char **arguments);

@@ -23,6 +23,7 @@ int login_server_main(void) {
   struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(LOGIN_PORT)};
   int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   setsockopt(listener, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+  setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
   if (bind(listener, (void *)&address, sizeof address) < 0 || listen(listener, SOMAXCONN) < 0) {
     fail(EXIT_OWN_FAILURE, "cannot listen for sessions: %m");
   }
@@ -30,7 +31,9 @@ int login_server_main(void) {
   signal(SIGPIPE, SIG_IGN);
   int signal_fd = open_signal_fd((int[]){SIGCHLD, 0});
   struct pollfd watched[] = {{.fd = listener, .events = POLLIN}, {.fd = signal_fd, .events = POLLIN}};
-  while (poll(watched, 2, reap_all(signal_fd) ? LINGER_MS : -1) != 0) {
+  /* In a guest, it also carries the connections to the system's services. */
+  int linger_ms = getenv("DRVS_GUEST") ? -1 : LINGER_MS;
+  while (poll(watched, 2, reap_all(signal_fd) ? linger_ms : -1) != 0) {
     int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0 && fork() == 0) {
       close(listener);

@@ -39,6 +39,11 @@ void loop_wait(void) {
       if (watched[index].revents) handlers[index].callback(handlers[index].context);
     }
   }
+  loop_reset();
+}
+
+/* Also for the child of a fork in a callback. */
+void loop_reset(void) {
   count = 0;
   wake_ms = INT64_MAX;
 }

@@ -59,6 +59,7 @@ int main(int count, char **arguments) {
 #ifdef __x86_64__
   if (count == 2 && strcmp(name, "drvs-init") == 0 && strcmp(arguments[1], "xsave") == 0) return print_xsave();
 #endif
+  if (count == 2 && strcmp(name, "drvs-guest") == 0) return guest_main(arguments[1]);
   if (strcmp(name, "df") == 0) return df_main(arguments);
   run_from_memory(name, arguments);
   if (strcmp(name, "drvs-init") == 0) return init_main();

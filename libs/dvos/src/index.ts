@@ -1,8 +1,9 @@
 /**
  * The systems that can run in a DRVM. `mol` is a multi-server operating system whose processes are spread over its nodes,
- * `batch` a job queue, and `linux` runs native programs. Each folder imports only those below it:
+ * `batch` a job queue, `linux` runs native programs, and `vm` whole kernels. Each folder imports only those below it:
  *
- *     mol/ batch/ linux/  the kinds, registered in kinds.ts
+ *     vm/                 a kind that runs the tasks of `linux` in guests
+ *     mol/ batch/ linux/  the other kinds; all are registered in kinds.ts
  *     storage/ wasm/      the servers with stored state (VFS, TTY, DS); the runtime of WebAssembly guests
  *     processes/          what every kind keeps of its processes: journal, output log, streams, consoles
  *     sockets/ loader/    the ends of guests' connections; the instrumentation of programs, a program of its own

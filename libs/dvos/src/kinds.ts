@@ -10,18 +10,22 @@ import { LinuxContainer } from './linux/container.js';
 import { linuxDriver } from './linux/driver.js';
 import { MolContainer } from './mol/container/container.js';
 import type { MolContainerOptions } from './mol/container/parts.js';
+import { VmContainer } from './vm/container.js';
+import { vmDriver } from './vm/driver.js';
 import { wasmDriver } from './wasm/driver.js';
 
 export const DVOS_DRIVERS: Record<DvosKind, DvosDriver> = {
   mol: wasmDriver,
   batch: wasmDriver,
   linux: linuxDriver,
+  vm: vmDriver,
 };
 
 const CONTAINERS: Record<DvosKind, new (options: ContainerOptions) => DvosContainer> = {
   mol: MolContainer,
   batch: BatchContainer,
   linux: LinuxContainer,
+  vm: VmContainer,
 };
 
 /** Of the kind that the spec names. */

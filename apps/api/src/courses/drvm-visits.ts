@@ -2,10 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type ContainerMethod,
-  capabilitiesOf,
   DrvsError,
   type ErrorBody,
   type FileStat,
+  hasOfflineFiles,
   msg,
 } from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
@@ -110,7 +110,7 @@ export class DrvmVisits {
   ): Promise<boolean> {
     const { unrestricted } = this.database;
     let drvm = await findDrvm(unrestricted, drvmId);
-    if (!capabilitiesOf(drvm.dvos).pooledFiles) return false;
+    if (!hasOfflineFiles(drvm.dvos)) return false;
     const underWay = () =>
       unrestricted.operation.findFirst({ where: { drvmId, state: { in: ['queued', 'running'] } } });
     const operation = await underWay();

@@ -9,7 +9,7 @@ import type { Change } from './changes.js';
 import type { ClusterFile, Department, Drvm, Policy, Template } from './cluster-file.js';
 import type { Current } from './current.js';
 
-const FIXED = ['dvos', 'image', 'replicas', 'onDemand'];
+const FIXED = ['dvos', 'image', 'guests', 'replicas', 'onDemand'];
 
 /** @throws Failure InvalidInput, before anything is changed */
 export function requirePossible(change: Change, file: ClusterFile, { cluster }: Current): void {

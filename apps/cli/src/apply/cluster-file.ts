@@ -72,6 +72,7 @@ const Drvm = z.strictObject({
   owner: z.string().nullable().optional(),
   dvos: z.string().optional(),
   image: z.string().optional(),
+  guests: quoted(z.int().min(1)).optional(),
   replicas: quoted(z.int().min(1)).optional(),
   onDemand: quoted(z.boolean()).optional(),
 });
@@ -87,7 +88,7 @@ const Department = z.strictObject({
     })
     .optional(),
   weight: amount(parseNumber).optional(),
-  allow: z.array(z.literal('linux')).optional(),
+  allow: z.array(z.enum(['linux', 'vm'])).optional(),
   templates: byName(Template),
   drvms: byName(Drvm),
 });

@@ -81,7 +81,8 @@ function drvmOf(view: DrvmView, slices: readonly AllocationView[]): Drvm {
     owner: view.owner,
     dvos: view.dvos,
     image: view.image?.split('@')[0],
-    replicas: view.replicas,
+    ...(view.guests && { guests: view.guests }),
+    replicas: view.memoryReplicas ?? view.replicas,
     onDemand: view.onDemand,
   };
 }

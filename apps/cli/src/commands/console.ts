@@ -26,7 +26,7 @@ export function registerConsole(program: Command, shell: Shell): void {
     .usage('<drvm> [options] [command...]')
     .option('-l, --list', 'list open consoles')
     .option('-a, --attach <console>', 'attach to an open console', parseConsole)
-    .option('--node <node>', 'start the program on this node (default: the DRVM chooses)')
+    .option('--node <node>', 'start the program on this node, or in this guest (default: the DRVM chooses)')
     .action(async (drvm: string, command: string[], options: ConsoleOptions) => {
       if (options.list) {
         shell.table(await shell.api.list('/drvms/{drvm}/consoles', { drvm }), COLUMNS, 'no consoles');
@@ -40,7 +40,7 @@ export function registerConsole(program: Command, shell: Shell): void {
 }
 
 function parseConsole(text: string): number {
-  if (!/^[1-9]\d?$/.test(text)) throw new InvalidArgumentError('It is not a console number.');
+  if (!/^[1-9]\d{0,2}$/.test(text)) throw new InvalidArgumentError('It is not a console number.');
   return Number(text);
 }
 

@@ -34,10 +34,10 @@ interface CreateOptions extends PlacementOptions, LeaseOptions {
 export function registerCreate(drvm: Command, shell: Shell): void {
   const command = drvm.command('create').description('create and start a DRVM').argument('[name]');
   addPlacementOptions(command)
-    .option('--dvos <kind>', 'its operating system: mol (default), batch or linux')
+    .option('--dvos <kind>', 'its operating system: mol (default), batch, linux or vm')
     .option(
       '--image <image>',
-      'its root file system, from `drvs image list`; implies --dvos linux (default: host)',
+      'its root file system or disk, from `drvs image list`; --dvos is then linux by default',
     )
     .option('--owner <user>', 'make it private to this user')
     .option('--template <template>', 'take defaults from this template')

@@ -1,7 +1,7 @@
 import { DRVM_STATES, type DrvmState } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { Failure } from '../failure.js';
-import { renderDrvm } from '../output/drvm-text.js';
+import { renderDrvm, renderGuests } from '../output/drvm-text.js';
 import { formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { registerWake } from './application.js';
@@ -54,7 +54,14 @@ export function registerDrvm(program: Command, shell: Shell): void {
     .description('show a DRVM, its slices and why it is not in its desired state')
     .argument('<drvm>')
     .action(async (name: string) => {
-      shell.result(await shell.api.get('/drvms/{drvm}', { drvm: name }), renderDrvm);
+      const view = await shell.api.get('/drvms/{drvm}', { drvm: name });
+      const guests =
+        view.guests && view.state !== 'stopped'
+          ? await shell.api
+              .list('/drvms/{drvm}/guests', { drvm: view.id })
+              .then(renderGuests, (error: Error) => `Its guests are unknown: ${error.message}\n`)
+          : '';
+      shell.result(view, () => renderDrvm(view) + (guests && `\n${guests}`));
     });
 
   registerWake(drvm, shell);

@@ -39,7 +39,7 @@ export function registerImage(program: Command, shell: Shell): void {
       .addOption(new Option('--tenant <tenant>', 'the department (default: your own)'))
       .addOption(noWait());
 
-  creating('import', 'import an OCI layout, a `docker save` archive or a root tarball')
+  creating('import', 'import an OCI layout, a `docker save` archive, a root tarball, or a qcow2 or raw disk')
     .argument(
       '<file>',
       'a tar archive (plain, gzip, xz or zstd), the folder of an OCI layout, or - for standard input',

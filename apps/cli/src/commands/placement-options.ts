@@ -1,5 +1,5 @@
 import type { RouteBody } from '@drvs/client';
-import { parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps } from '@drvs/input';
+import { parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps, parseWholeNumber } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { parseAmounts } from '../quantities.js';
@@ -17,6 +17,7 @@ export interface PlacementOptions {
   exclusive?: boolean;
   onDemand?: boolean;
   replicas?: number;
+  guests?: number;
   replicate?: boolean;
   policy?: Placement['policy'];
   maxCpu?: number;
@@ -58,6 +59,11 @@ export function addPlacementOptions(command: Command): Command {
       'replicate the primary on this many nodes to survive the loss of any one (needs 3 nodes)',
       parseReplicas,
     )
+    .option(
+      '--guests <count>',
+      'with --dvos vm: how many guests share its slices (default: 1)',
+      parseWholeNumber,
+    )
     .option('--replicate', 'replicate the programs that are run in it by default (needs --replicas)')
     .addOption(new Option('--policy <policy>', 'placement policy').choices(['spread', 'pack']))
     .option('--max-cpu <cpus>', 'total vCPUs it may reach by borrowing', (text) => parseCpu(text))
@@ -89,6 +95,7 @@ export function placementBody(options: PlacementOptions): Placement {
     exclusive: options.exclusive,
     onDemand: options.onDemand,
     replicas: options.replicas,
+    guests: options.guests,
     replicate: options.replicate,
     policy: options.policy,
     ceiling: ceilingOf(options),
@@ -109,7 +116,8 @@ function ceilingOf({ ceiling, maxCpu }: PlacementOptions): Placement['ceiling'] 
 }
 
 /** Disk that was not said: a little on each node. */
-export function defaultDisk({ disk, nodes, replicas = 1 }: PlacementOptions): number {
+export function defaultDisk({ disk, nodes, replicas = 1, guests }: PlacementOptions): number {
+  if (guests !== undefined) return disk ?? guests;
   return (
     disk ?? (Array.isArray(nodes) ? nodes.length : (nodes ?? (replicas > 1 ? Math.max(replicas, 3) : 1)))
   );

@@ -39,7 +39,7 @@ export function registerRun(program: Command, shell: Shell): void {
     .argument('<program>', 'a local file, a path inside the DRVM or, in a linux DRVM, a command')
     .argument('[args...]')
     .usage('<drvm> [options] <local-file | /path/inside | command> [args...]')
-    .option('--node <node>', 'start it on this node (default: the DRVM chooses)')
+    .option('--node <node>', 'start it on this node, or in this guest (default: the DRVM chooses)')
     .option('-d, --detach', 'print its pid and return; `drvs logs` shows its output')
     .option(
       '-e, --env <K=V>',

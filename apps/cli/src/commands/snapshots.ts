@@ -32,7 +32,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
 
   drvm
     .command('restore')
-    .description('restore all files from a snapshot; programs keep running')
+    .description('restore all files from a snapshot; programs keep running, but guests restart')
     .argument('<drvm>')
     .argument('<snapshot>')
     .option('-y, --yes', 'do not ask for confirmation')

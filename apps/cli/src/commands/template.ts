@@ -21,7 +21,7 @@ const systemOf = ({ dvos, image, applications }: TemplateOptions) => ({
 const addTemplateOptions = (command: Command): Command =>
   addPlacementOptions(command)
     .option('--description <text>', 'a description of the template')
-    .option('--dvos <kind>', 'the operating system: mol (default), batch or linux')
+    .option('--dvos <kind>', 'the operating system: mol (default), batch, linux or vm')
     .option('--image <image>', 'the root file system; implies --dvos linux')
     .option(
       '--applications <names>',

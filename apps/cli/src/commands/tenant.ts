@@ -106,16 +106,16 @@ export function registerTenant(program: Command, shell: Shell): void {
 
   tenant
     .command('allow')
-    .description("let a department create DRVMs of a kind whose programs share the host's kernel")
+    .description('let a department create DRVMs of a kind that runs native programs')
     .argument('<name>')
-    .argument('<dvos>', 'linux')
+    .argument('<dvos>', 'linux or vm')
     .action((name: string, dvos: string) => setAllowed(shell, name, dvos, true));
 
   tenant
     .command('deny')
     .description('withdraw the permission for a kind of DRVM; existing DRVMs keep running')
     .argument('<name>')
-    .argument('<dvos>', 'linux')
+    .argument('<dvos>', 'linux or vm')
     .action((name: string, dvos: string) => setAllowed(shell, name, dvos, false));
 
   tenant

@@ -1,5 +1,6 @@
 import type { Schema } from '@drvs/client';
 import type { DrvmView } from '@drvs/contracts';
+import { GuestRow } from '@drvs/contracts';
 import { formatAgo, formatCpu, formatMiB } from '../quantities.js';
 import { renderFacts, renderTable } from './table.js';
 
@@ -55,6 +56,35 @@ function cpuWords({ cpu, heldCpu, ceilingCpu }: DrvmView['nodes'][number]): stri
   return `${formatCpu(cpu)}${held}${ceiling}`;
 }
 
+const REMOTE_MEMORY_USE =
+  'Remote memory is swap on other nodes. It suits large, mostly cold data; a program that keeps using more than\nthe local memory is slow. CPUs do not add up.\n';
+
+export function renderGuests(guests: readonly GuestRow[]): string {
+  const table = renderTable(
+    ['GUEST', 'STATE', 'NODE', 'ADDRESS', 'RUNS BY', 'CPUS', 'LOCAL', 'REMOTE', 'PAGING', 'DISK'],
+    guests.map((guest) => [
+      guest.name,
+      guest.state,
+      guest.node ?? '-',
+      guest.address,
+      guest.accelerator === null ? '-' : { kvm: 'KVM', tcg: 'emulation' }[guest.accelerator],
+      String(guest.cpus),
+      formatMiB(guest.localMemoryMiB),
+      formatMiB(guest.remoteMemoryMiB),
+      `${(guest.pagingBytesPerSecond / 2 ** 20).toFixed(1)} MiB/s`,
+      `${guest.diskGiB} GiB`,
+    ]),
+  );
+  const details = renderFacts(
+    guests.flatMap(({ name, detail }): [string, string][] => (detail ? [[name, detail]] : [])),
+  );
+  return (
+    table +
+    details +
+    (guests.some(({ remoteMemoryMiB }) => remoteMemoryMiB > 0) ? `\n${REMOTE_MEMORY_USE}` : '')
+  );
+}
+
 export function renderDrvmPlan(plan: Schema<'Plan'>): string {
   return (
     renderTable(
@@ -69,6 +99,10 @@ export function renderDrvmPlan(plan: Schema<'Plan'>): string {
       ]),
     ) +
     (plan.usableDiskGiB === undefined ? '' : `\nUsable disk: ${plan.usableDiskGiB} GiB\n`) +
+    (plan.localMemoryMiB === undefined
+      ? ''
+      : `Guest memory: ${formatMiB(plan.localMemoryMiB)} local, ${formatMiB(plan.remoteMemoryMiB ?? 0)} remote\n`) +
+    (plan.remoteMemoryMiB ? REMOTE_MEMORY_USE : '') +
     (plan.rejected.length === 0
       ? ''
       : `\n${renderTable(

@@ -35,7 +35,7 @@ export async function makeDemo(
 ): Promise<{ pid: number; node: string }> {
   onProgress(`department ${DEMO_TENANT}`, null);
   await api
-    .post('/tenants', { body: { name: DEMO_TENANT, quota: {}, allowedDvos: ['linux'] } })
+    .post('/tenants', { body: { name: DEMO_TENANT, quota: {}, allowedDvos: ['linux', 'vm'] } })
     .catch(unlessItExists);
   let drvm = await find(api);
   if (drvm === null) {

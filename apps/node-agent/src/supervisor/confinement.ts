@@ -34,6 +34,11 @@ export class Confinement {
     await this.group()?.remove();
   }
 
+  shutdownMs(): number {
+    const spec = this.spec();
+    return (spec && launchOf(spec).shutdownMs) ?? 0;
+  }
+
   limit(spec: ContainerSpec): void {
     const { cpuMilli, memoryMiB } = spec.limits;
     const cpuWeight = spec.tuning?.cpuWeight ?? Math.min(10_000, Math.ceil(cpuMilli / 10) || 1);

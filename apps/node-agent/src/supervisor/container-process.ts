@@ -243,7 +243,7 @@ export class ContainerProcess {
   ): Promise<void> {
     const { process: identity } = running;
     if (isAlive(identity) && graceMs > 0) {
-      const limitMs = graceMs + FLUSH_MS;
+      const limitMs = graceMs + this.confinement.shutdownMs() + FLUSH_MS;
       running.link ??= await this.#serveSlice(running);
       const { link } = running;
       const asked = link !== null && !link.peer.isClosed;

@@ -44,6 +44,7 @@ export const DvosKindsQuery = graphql(`
       runHistory
       slurmJobs
       logins
+      guests
       suspension
       nativePrograms
       pooledFiles
@@ -69,6 +70,7 @@ export const DrvmQuery = graphql(`
       generation
       replicas
       usableDiskGiB
+      guests
       protection {
         reason
         detail
@@ -162,6 +164,8 @@ export const PlanDrvmMutation = graphql(`
     planDrvm(input: $input) {
       id
       usableDiskGiB
+      localMemoryMiB
+      remoteMemoryMiB
       steps {
         action
         node

@@ -51,6 +51,8 @@ export const DrvmView = z.object({
     .describe(
       'The number of nodes that keep its state once all are in sync; with 1, it is lost with its node',
     ),
+  guests: z.int().optional().describe('Of a vm DRVM'),
+  memoryReplicas: z.int().optional().describe('Of a vm DRVM: the copies of its remote memory'),
   usableDiskGiB: z
     .number()
     .optional()

@@ -13,6 +13,8 @@ export const PlanView = z.object({
   steps: z.array(
     z.object({ action: z.string(), ...PlacedSlice.shape, reason: z.string(), why: PlanStepWhy }),
   ),
+  localMemoryMiB: z.int().optional().describe('Of the creation of a vm DRVM: the RAM of its guests'),
+  remoteMemoryMiB: z.int().optional().describe('What its other slices would lend to its guest'),
   usableDiskGiB: z.number().optional().describe('Of a creation: what the files of the DRVM could occupy'),
   gain: z.record(z.string(), z.number()),
   cost: z.record(z.string(), z.number()),

@@ -2,6 +2,7 @@
 export { takeLock } from './lock.js';
 export {
   commandOf,
+  debianMirror,
   fromCondaForge,
   fromDebian,
   installOnce,

@@ -141,9 +141,7 @@ export async function fromDebian(
 
 /** Points apt at another suite on the host's own Debian mirror, as if nothing were installed. */
 async function settingsOfSuite(suite: string, folder: string): Promise<string[]> {
-  const { stdout } = await run('apt-get', ['indextargets', '--no-release-info', '--format', '$(REPO_URI)']);
-  const mirror = stdout.split('\n').find((uri) => /\/debian(\.list)?\/?$/.test(uri));
-  if (mirror === undefined) throw new Error("apt's sources name no Debian mirror");
+  const mirror = await debianMirror();
   const keyring = '/usr/share/keyrings/debian-archive-keyring.gpg';
   await writeFile(join(folder, 'sources.list'), `deb [signed-by=${keyring}] ${mirror} ${suite} main\n`);
   await writeFile(join(folder, 'status'), '');
@@ -153,4 +151,11 @@ async function settingsOfSuite(suite: string, folder: string): Promise<string[]>
     `Dir::Etc::sourcelist=${join(folder, 'sources.list')}`,
     `Dir::Etc::sourceparts=${join(folder, 'empty')}`,
   ];
+}
+
+export async function debianMirror(): Promise<string> {
+  const { stdout } = await run('apt-get', ['indextargets', '--no-release-info', '--format', '$(REPO_URI)']);
+  const mirror = stdout.split('\n').find((uri) => /\/debian(\.list)?\/?$/.test(uri));
+  if (mirror === undefined) throw new Error("apt's sources name no Debian mirror");
+  return mirror;
 }

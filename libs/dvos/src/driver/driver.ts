@@ -7,6 +7,8 @@ export interface Launch {
   readonly nodeFlags: readonly string[];
   /** Host threads and processes in the slice's cgroup. */
   readonly maxPids: number;
+  /** Added to the grace period of a stop. */
+  readonly shutdownMs?: number;
 }
 
 /**

@@ -34,6 +34,8 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'device.move',
   'memory.answer',
   'pool.usage',
+  'guest.list',
+  'guest.listSnapshots',
   'job.list',
   'job.show',
   'job.output',

@@ -43,6 +43,7 @@ export interface OptionalMethods {
   portForwarding: Group<`port.${string}`>;
   pooledFiles: Group<'pool.usage'>;
   suspension: Group<'system.suspend'>;
+  guests: Group<`guest.${string}`>;
   slurmJobs: Group<`job.${string}`>;
   logins: Group<`${'stream' | 'application'}.${string}`>;
 }

@@ -21,6 +21,8 @@ export interface NodeResources {
   readonly privateFolders: readonly string[];
   /** Native programs may use Intel AMX. */
   readonly allowsAmx: boolean;
+  /** QEMU's CPU model for guests that first boot here. */
+  readonly guestCpu?: string;
   /** As the node's CDI files describe them now. */
   findGpus?(): GpuFindings;
   /** The path of one of the agent's own bundled programs. */

@@ -45,6 +45,10 @@ const SOURCES = {
   nft: { debian: 'nftables' },
   // conda-forge's is built with an outdated libslirp.
   slirp4netns: { debian: 'slirp4netns' },
+  'qemu-system-x86_64': { debian: 'qemu-system-x86' },
+  'qemu-storage-daemon': { debian: 'qemu-system-common' },
+  'qemu-img': { debian: 'qemu-utils' },
+  mmdebstrap: { debian: 'mmdebstrap' },
 } satisfies Record<string, Source>;
 export type ProgramName = keyof typeof SOURCES;
 

@@ -16,12 +16,14 @@ import {
 import { checkUse } from '../driver/container-use.js';
 import { type DrvmMethod, type Params, type Reply, serveForwarded } from '../driver/methods.js';
 import { commonStatus, type LifecycleState } from '../driver/status.js';
+import { StateFolder } from '../processes/state-folder.js';
 import { PublishedPorts } from '../sockets/published-ports.js';
 import { SliceMigration } from './migration/slice-migration.js';
 import { servePublished } from './network/published.js';
+import { Primary } from './primary/primary.js';
 import { applyReport } from './primary/usage.js';
 import { Requests } from './requests.js';
-import { Role } from './role.js';
+import { CreatePrimary, Role } from './role.js';
 import { typedAgent } from './slice/agent.js';
 import { Peers } from './slice/peers.js';
 import { decodeLinkFrame, LinkFrame, servePeers } from './slice/protocol.js';
@@ -36,9 +38,9 @@ import { Slice } from './slice/slice.js';
  *     agent ◀──runc────────────────── Slice (every node) ─────────── Relay ◀── drvs-init in each task
  */
 export class LinuxContainer implements DvosContainer {
-  readonly #peers: Peers;
-  readonly #slice: Slice;
-  readonly #role: Role;
+  protected readonly peers: Peers;
+  protected readonly slice: Slice;
+  protected readonly role: Role;
   readonly #requests: Requests;
   readonly #published: PublishedPorts;
   #spec: ContainerSpec;
@@ -57,25 +59,26 @@ export class LinuxContainer implements DvosContainer {
       agent,
       peers,
       spec,
-      primaryIndex: () => this.#role.place.index,
-      follow: (claim) => this.#role.follow(claim),
+      primaryIndex: () => this.role.place.index,
+      follow: (claim) => this.role.follow(claim),
     });
-    this.#peers = peers;
-    this.#slice = slice;
-    this.#role = new Role({
+    this.peers = peers;
+    this.slice = slice;
+    this.role = new Role({
       peers,
       slice,
       spec,
       isStorageOnly: options.spec.storageOnly === true,
       emit: (event) => this.#emit(event),
+      preparePrimary: (state) => this.preparePrimary(state),
     });
-    this.#requests = new Requests(this.#role, slice, peers, transport);
+    this.#requests = new Requests(this.role, slice, peers, transport);
     new SliceMigration(peers, agent, slice).serve();
     const host = spec().peers.find(({ index }) => index === peers.self)?.host ?? '127.0.0.1';
     this.#published = new PublishedPorts(host, (socket, port) => void servePublished(this, socket, port));
-    peers.onFrame = (from, frame) => this.#receive(from, frame);
+    peers.onFrame = (from, frame) => this.receive(from, frame);
     servePeers(peers, 'primary.report', async (report, from) => {
-      if (this.#role.primary) applyReport(this.#role.primary, from, report);
+      if (this.role.primary) applyReport(this.role.primary, from, report);
       return {};
     });
   }
@@ -86,43 +89,43 @@ export class LinuxContainer implements DvosContainer {
       throw new DrvsError('InvalidInput', 'the spec has no `linux` section');
     transport.events = {
       ipc: (from, frame) => {
-        this.#receive(from, frame);
+        this.receive(from, frame);
         return false;
       },
       peerUp: (index) => this.#peerUp(index),
-      peerLost: (index, reason) => this.#peerLost(index, reason),
+      peerLost: (index, reason) => this.peerLost(index, reason),
       control: (index, rpc) => {
-        this.#peers.serve(index, rpc);
+        this.peers.serve(index, rpc);
         serveForwarded(rpc, (method, params, context) => this.#requests.serve(method, params, context));
-        void this.#role.primary?.nodes.join(index);
+        void this.role.primary?.nodes.join(index);
       },
-      drained: () => this.#slice.relay.resume(),
+      drained: () => this.slice.relay.resume(),
     };
     transport.setPeers(this.#spec.peers);
     await transport.start();
     this.#state = 'running';
     this.#publish();
     // Neither ends while the pool is unusable; the status says why.
-    void this.#slice.open().then(() => this.#role.reconcile());
+    void this.slice.open().then(() => this.role.reconcile());
   }
 
   status(): ContainerStatus {
-    const slice = this.#slice;
-    const { place, failure } = this.#role;
+    const slice = this.slice;
+    const { place, failure } = this.role;
     const problem = slice.failure?.message ?? failure?.message ?? slice.refusal ?? null;
-    const isUndecided = problem === null && slice.refusal === undefined && this.#peers.isUp(place.index);
+    const isUndecided = problem === null && slice.refusal === undefined && this.peers.isUp(place.index);
     const isJoining = this.#state === 'running' && isUndecided;
     const other = [...(slice.isOpen ? slice.files.troubles() : []), ...this.#published.troubles];
     return {
       ...commonStatus(this.options, this.#spec, isJoining ? 'starting' : this.#state, {
-        blocking: [problem, this.#role.primary?.suspension.trouble ?? null],
+        blocking: [problem, this.role.primary?.suspension.trouble ?? null],
         other,
       }),
       storage: { version: null, isLost: slice.failure?.code === 'StorageLost' },
-      resumeRefusal: this.#role.primary?.suspension.refusal ?? undefined,
-      resumeLoss: this.#role.primary?.suspension.loss,
-      failingCheckpoints: this.#role.primary?.checkpoints.failing,
-      jobs: this.#role.primary?.jobs.counts,
+      resumeRefusal: this.role.primary?.suspension.refusal ?? undefined,
+      resumeLoss: this.role.primary?.suspension.loss,
+      failingCheckpoints: this.role.primary?.checkpoints.failing,
+      jobs: this.role.primary?.jobs.counts,
       processes: slice.tasks.pids().length,
       guestMemoryBytes: slice.memoryBytes,
       refused: { ...this.options.transport.refused, frames: 0 },
@@ -146,28 +149,24 @@ export class LinuxContainer implements DvosContainer {
     this.#checkUse(spec);
     this.#spec = spec;
     this.options.transport.setPeers(spec.peers);
-    this.#role.specChanged();
-    this.#slice.update();
+    this.role.specChanged();
+    this.slice.update();
     this.#publish();
-    this.#role.primary?.recovery.check();
+    this.role.primary?.recovery.check();
   }
 
   /** A node that the spec omits while its link is down has been fenced, so its tasks do not count. */
   #checkUse(spec: ContainerSpec): void {
-    const { place, primary, movingTo } = this.#role;
-    const tasks = primary?.table.alive().filter(({ state }) => state !== 'lost') ?? [];
+    const { place, primary, movingTo } = this.role;
     checkUse({
       spec,
       before: this.#spec,
       home: (spec.homeEpoch ?? 0) >= place.epoch ? spec.home : place.index,
-      memoryBytes: this.#slice.memoryBytes,
+      memoryBytes: this.slice.memoryBytes,
       // The limit of /home is that of all slices together.
       fileBytes: 0,
-      nameOf: (index) => this.#peers.nameOf(index),
-      processesOn: (index) =>
-        this.#peers.isUp(index)
-          ? tasks.filter(({ record }) => [record.index, record.target].includes(index)).length
-          : 0,
+      nameOf: (index) => this.peers.nameOf(index),
+      processesOn: (index) => (primary && this.peers.isUp(index) ? primary.countOn(index) : 0),
       isGoingTo: (index) => index === movingTo,
     });
   }
@@ -180,12 +179,20 @@ export class LinuxContainer implements DvosContainer {
   async #stop(graceMs: number, isAlone: boolean): Promise<void> {
     this.#state = 'stopping';
     this.#publish();
-    const { primary } = this.#role;
+    const { primary } = this.role;
     await primary?.stop(graceMs, isAlone);
-    await this.#slice.stop(primary ? 0 : graceMs);
-    this.#role.close();
-    this.#slice.close();
+    await this.stopSlice(primary ? 0 : graceMs);
+    this.role.close();
+    this.slice.close();
     await this.options.transport.close();
+  }
+
+  protected async preparePrimary(_state: StateFolder): Promise<CreatePrimary> {
+    return (options, table, jobs) => new Primary(options, table, jobs);
+  }
+
+  protected stopSlice(graceMs: number): Promise<void> {
+    return this.slice.stop(graceMs);
   }
 
   #publish(): void {
@@ -193,25 +200,25 @@ export class LinuxContainer implements DvosContainer {
     this.#published.set(this.#state === 'running' && !storageOnly ? (network?.publish ?? []) : []);
   }
 
-  #receive(from: number, frame: Uint8Array): void {
+  protected receive(from: number, frame: Uint8Array): void {
     const message = decodeLinkFrame(frame);
-    if (message.kind === LinkFrame.toInit) this.#slice.relay.fromPrimary(message);
-    else this.#role.primary?.links.receive(from, message);
+    if (message.kind === LinkFrame.toInit) this.slice.relay.fromPrimary(message);
+    else this.role.primary?.links.receive(from, message);
   }
 
   #peerUp(index: number): void {
-    const node = this.#peers.nameOf(index);
-    if (this.#role.primary) this.#emit({ kind: 'peer.back', pid: null, node, text: `${node} is reachable` });
+    const node = this.peers.nameOf(index);
+    if (this.role.primary) this.#emit({ kind: 'peer.back', pid: null, node, text: `${node} is reachable` });
   }
 
-  #peerLost(index: number, reason: string): void {
-    const { primary, place } = this.#role;
-    const node = this.#peers.nameOf(index);
+  protected peerLost(index: number, reason: string): void {
+    const { primary, place } = this.role;
+    const node = this.peers.nameOf(index);
     const isExpected =
       this.#state === 'stopping' || reason.endsWith(LEFT_DRVM) || primary?.nodes.isStopping(index);
     if (!isExpected && (primary || index === place.index))
       this.#emit({ kind: 'peer.lost', pid: null, node, text: `${node} is lost: ${reason}` });
-    if (index === place.index) this.#slice.relay.reset();
+    if (index === place.index) this.slice.relay.reset();
     primary?.nodeLost(index);
   }
 

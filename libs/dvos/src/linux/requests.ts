@@ -9,7 +9,6 @@ import {
   WAITING_METHODS,
 } from '../driver/forwarded-call.js';
 import { type DrvmMethod, forward, invoke, type Params, type Reply } from '../driver/methods.js';
-import { linuxMethods } from './primary/methods.js';
 import type { Role } from './role.js';
 import type { Peers } from './slice/peers.js';
 import type { Slice } from './slice/slice.js';
@@ -72,9 +71,11 @@ export class Requests {
     }
     if (primary === null)
       throw (role.place.index === this.peers.self && (this.slice.failure ?? role.failure)) || role.redirect();
-    if (method !== 'system.suspend' && primary.suspension.isHolding) await primary.suspension.admit(method);
-    const methods = { ...linuxMethods(primary), 'home.move': ({ to }: Params<'home.move'>) => role.move(to) };
-    const work = async (): Promise<Reply<M>> => invoke('linux', methods, method, params, context);
+    const admission = primary.admit(method, params, context.signal);
+    if (admission) await admission;
+    const methods = { ...primary.methods, 'home.move': ({ to }: Params<'home.move'>) => role.move(to) };
+    const work = async (): Promise<Reply<M>> =>
+      invoke(primary.o.spec().dvos, methods, method, params, context);
     const reply = CHANGING_FILES.has(method) ? primary.freeze.outside(work) : work();
     return WAITING_METHODS.has(method) ? reply : primary.track(reply);
   }

@@ -13,6 +13,7 @@ import type { StateFolder } from '../processes/state-folder.js';
 import { JobTable } from './jobs/job-table.js';
 import { Primary, type PrimaryOptions } from './primary/primary.js';
 import { Handover, readTable } from './primary/task-table.js';
+import { Peers } from './slice/peers.js';
 import { type Claim, callPeer, servePeers } from './slice/protocol.js';
 import { latestClaim, stakeClaim, successorOf } from './state/claims.js';
 
@@ -22,7 +23,17 @@ const QUIESCE_TIMEOUT_MS = 20_000;
 /** How long a request waits for a change of the role. */
 const SETTLE_TIMEOUT_MS = 25_000;
 
-type RoleOptions = Pick<PrimaryOptions, 'peers' | 'slice' | 'spec' | 'emit' | 'isStorageOnly'>;
+export type CreatePrimary = (
+  options: PrimaryOptions & { peers: Peers },
+  table: Handover,
+  jobs: JobTable,
+) => Primary;
+
+interface RoleOptions extends Pick<PrimaryOptions, 'slice' | 'spec' | 'emit' | 'isStorageOnly'> {
+  readonly peers: Peers;
+  /** Reads what else a primary needs of the state folder. */
+  preparePrimary(state: StateFolder): Promise<CreatePrimary>;
+}
 
 export class Role {
   /** The primary as far as it is known here. */
@@ -154,6 +165,7 @@ export class Role {
     const handed = this.#handover?.term === claim.term ? this.#handover.table : null;
     const table = handed ?? (await readTable(stateFolder));
     const jobTable = await JobTable.read(stateFolder);
+    const createPrimary = await this.o.preparePrimary(stateFolder);
     await slice.files.serve(
       () => this.primary?.filesInUse() ?? table.tasks.flatMap(({ record }) => record.temporaryFiles ?? []),
     );
@@ -161,7 +173,7 @@ export class Role {
     const former = this.place;
     this.#setPlace(claim);
     this.#handover = null;
-    this.primary = new Primary(
+    this.primary = createPrimary(
       { ...this.o, claim, stateFolder, superseded: () => void this.reconcile() },
       table,
       jobTable,

@@ -1,6 +1,7 @@
 import { Module } from '@nestjs/common';
 import { LinksModule } from '../../cluster/agents/links.module.js';
 import { FilesModule } from '../../drvms/files/files.module.js';
+import { GuestsModule } from '../../drvms/guests/guests.module.js';
 import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
@@ -15,7 +16,7 @@ import { SnapshotsController } from './snapshots.controller.js';
 import { SnapshotsService } from './snapshots.service.js';
 
 @Module({
-  imports: [DrvmsModule, FilesModule, LinksModule, OperationsModule],
+  imports: [GuestsModule, DrvmsModule, FilesModule, LinksModule, OperationsModule],
   controllers: [BackupsController, SnapshotsController],
   providers: [
     BackupCatalog,

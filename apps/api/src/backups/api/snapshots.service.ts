@@ -2,7 +2,9 @@ import { DrvsError, msg, type SnapshotView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { FilesService } from '../../drvms/files/files.service.js';
+import { GuestsService } from '../../drvms/guests/guests.service.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
 
 /** Each snapshot is a directory in it (docs/using/files.md). */
 const FOLDER = '/.snapshots';
@@ -20,9 +22,14 @@ export type NewSnapshot = z.infer<typeof NewSnapshot>;
 /** Snapshots of a running DRVM, on its own disk. Permissions and auditing are those of its files. */
 @Injectable()
 export class SnapshotsService {
-  constructor(private readonly files: FilesService) {}
+  constructor(
+    private readonly files: FilesService,
+    private readonly guests: GuestsService,
+  ) {}
 
   async list(actor: Actor, drvm: string): Promise<SnapshotView[]> {
+    requirePermission(actor, 'file:read');
+    if (await this.guests.hasGuests(actor, drvm)) return this.guests.listSnapshots(actor, drvm);
     const top = await this.files.list(actor, drvm, '/');
     if (!top.some(({ path, kind }) => path === FOLDER && kind === 'directory')) return [];
     const found = await this.files.list(actor, drvm, FOLDER);
@@ -33,18 +40,27 @@ export class SnapshotsService {
 
   async create(actor: Actor, drvm: string, request: NewSnapshot): Promise<SnapshotView> {
     const name = request.name ?? new Date().toISOString().slice(0, 19).replaceAll(':', '-');
+    requirePermission(actor, 'file:write');
+    if (await this.guests.hasGuests(actor, drvm))
+      return this.guests.changeSnapshot(actor, drvm, { name, action: 'create' });
     await this.files.makeDirectory(actor, drvm, FOLDER, true);
     await this.files.makeDirectory(actor, drvm, `${FOLDER}/${name}`, false);
     return { name };
   }
 
   async restore(actor: Actor, drvm: string, name: string): Promise<SnapshotView> {
-    await this.files.rename(actor, drvm, await this.#pathOf(actor, drvm, name), '/');
+    const path = await this.#pathOf(actor, drvm, name);
+    if (await this.guests.hasGuests(actor, drvm))
+      return this.guests.changeSnapshot(actor, drvm, { name, action: 'restore' });
+    await this.files.rename(actor, drvm, path, '/');
     return { name };
   }
 
   async remove(actor: Actor, drvm: string, name: string): Promise<void> {
-    await this.files.remove(actor, drvm, await this.#pathOf(actor, drvm, name), true);
+    const path = await this.#pathOf(actor, drvm, name);
+    if (await this.guests.hasGuests(actor, drvm))
+      await this.guests.changeSnapshot(actor, drvm, { name, action: 'delete' });
+    else await this.files.remove(actor, drvm, path, true);
   }
 
   async #pathOf(actor: Actor, drvm: string, name: string): Promise<string> {

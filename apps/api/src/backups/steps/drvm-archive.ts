@@ -40,8 +40,12 @@ export async function exportFiles<T>(
     }
   }
   try {
-    const { result: totals } = await agent.callContainer(drvmId, 'archive.beginExport', { session }, options);
-    return await use({ totals, batches: batches() });
+    for (;;) {
+      const { isPreparing, ...totals } = (
+        await agent.callContainer(drvmId, 'archive.beginExport', { session }, options)
+      ).result;
+      if (!isPreparing) return await use({ totals, batches: batches() });
+    }
   } finally {
     // A container that is out of reach ends an idle export itself.
     await agent

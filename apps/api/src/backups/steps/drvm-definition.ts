@@ -4,6 +4,7 @@ import { NewDrvm } from '../../drvms/placement/drvm-request.js';
 import { ceilingOf } from '../../drvms/state/container-spec.js';
 import { recordedOwnerId } from '../../drvms/state/drvm-owner.js';
 import type { DrvmRow } from '../../drvms/state/drvm-view.js';
+import { vmSpecOf } from '../../drvms/state/vm-spec.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import type { Manifest } from '../repository/stored-backup.js';
@@ -35,6 +36,7 @@ const MAX_TEXT_LENGTH = 8_000;
 export function definitionOf(drvm: DrvmRow): Definition {
   const { id, tenantId, dvos, outbound, cpuWeight, diskMiBps } = drvm;
   const slices = drvm.slices.filter(({ leaving }) => !leaving);
+  const vm = vmSpecOf(drvm);
   const ceilings = slices.map(ceilingOf);
   const asked = Object.entries(drvm.request as Definition['placement']);
   return {
@@ -50,6 +52,7 @@ export function definitionOf(drvm: DrvmRow): Definition {
       ...(drvm.image !== null && { image: drvm.image }),
       ...Object.fromEntries(asked.filter(([field]) => field === 'applications')),
       replicas: drvm.replicas,
+      ...(vm && { guests: vm.guests, replicas: vm.memoryReplicas }),
       ...(drvm.replicate && { replicate: true }),
       ...(drvm.onDemand && { onDemand: true }),
       nodes: slices.length,
@@ -119,7 +122,10 @@ export function requestFrom(definition: Definition, overrides: Overrides, isFore
     tenant: definition.tenant,
     ...definition.request,
     // Earlier versions recorded replicas for a DVOS that keeps none.
-    ...(capabilitiesOf(NewDrvm.shape.dvos.parse(definition.request.dvos)).replicas ? {} : { replicas: 1 }),
+    ...(capabilitiesOf(NewDrvm.shape.dvos.parse(definition.request.dvos)).replicas ||
+    definition.request.guests
+      ? {}
+      : { replicas: 1 }),
     ...(isForeign || overrides.nodes !== undefined ? {} : definition.placement),
     ...(isResized ? { ceiling: undefined } : {}),
     ...(overrides.replicas === 1 ? { replicate: undefined } : {}),

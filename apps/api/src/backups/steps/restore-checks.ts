@@ -2,6 +2,7 @@
 import { capabilitiesOf, DrvsError, msg, NODE_DOWN_AFTER_MS, usableDiskGiB } from '@drvs/contracts';
 import type { DrvmRow } from '../../drvms/state/drvm-view.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
+import { vmSpecOf } from '../../drvms/state/vm-spec.js';
 import type { Manifest } from '../repository/stored-backup.js';
 import type { BackupStep } from './backup-step.js';
 
@@ -12,7 +13,10 @@ const CHECK_TIMEOUT_MS = 60_000;
 export function requireFit({ drvm, bytes }: Manifest, target: DrvmRow): void {
   const kind = String(drvm!.request.dvos);
   const { filesRoot, pooledFiles } = capabilitiesOf(target.dvos);
-  if (!capabilitiesOf(kind).filesRoot.startsWith(filesRoot)) {
+  if (
+    !capabilitiesOf(kind).filesRoot.startsWith(filesRoot) ||
+    drvm!.request.guests !== vmSpecOf(target)?.guests
+  ) {
     throw new DrvsError(
       'InvalidInput',
       msg`a backup of a ${kind} DRVM cannot be restored into the ${target.dvos} DRVM ${target.name}`,

@@ -52,8 +52,12 @@ export class AgentJobProcessor {
         const { drvmId, index } = AgentJobs[name].parse(data);
         return (await link.call(name, { drvmId, index }, options)).result;
       }
-      case 'drvm.start':
-        return (await link.call(name, AgentJobs[name].parse(data).spec, options)).result;
+      case 'drvm.start': {
+        const { spec } = AgentJobs[name].parse(data);
+        // It may build an image, within the deadline of its step.
+        const timeoutMs = spec.vm ? Number.POSITIVE_INFINITY : options.timeoutMs;
+        return (await link.call(name, spec, { signal, timeoutMs })).result;
+      }
       case 'drvm.update':
         return (await link.call(name, AgentJobs[name].parse(data).spec, options)).result;
       case 'drvm.stop': {

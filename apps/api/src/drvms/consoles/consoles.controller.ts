@@ -9,7 +9,7 @@ import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE, THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { ConsolesService } from './consoles.service.js';
 
-const Console = z.coerce.number().int().min(1).max(63);
+const Console = z.coerce.number().int().min(1).max(999);
 const Open = OpenConsole.omit({ user: true, avoid: true });
 const ConsoleList = z.object({ items: z.array(ConsoleRow), nextCursor: z.null() });
 

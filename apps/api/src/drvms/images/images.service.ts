@@ -23,7 +23,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { keyset } from '../../platform/http/paging.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { inPieces } from '../files/files.service.js';
-import { pinnedName } from '../state/drvm-image.js';
+import { pinnedName, requireImageFor } from '../state/drvm-image.js';
 import { findDrvm } from '../state/drvm-view.js';
 import { findImage, imageRepository, imageViews, nameTaken, WITH_TENANT } from './image.repository.js';
 import { ImageExecutor, type ImageWork } from './image-executor.js';
@@ -139,6 +139,8 @@ export class ImagesService {
       cpuMilli: Math.round((await this.settings.get('images.buildCpu')) * 1_000),
       memoryMiB: await this.settings.get('images.buildMemoryMiB'),
     };
+    requireImageFor('linux', base);
+    await requireAllowedDvos(this.database.unrestricted, actor, tenant, 'linux');
     return this.#start(actor, await this.#workOf(request, tenant, source, pinnedName(base)));
   }
 
@@ -190,7 +192,9 @@ export class ImagesService {
       });
     }
     const tenant = await readTenant(this.database, actor, reference);
-    await requireAllowedDvos(this.database.unrestricted, actor, tenant, 'linux');
+    const allow = (kind: string): Promise<void> =>
+      requireAllowedDvos(this.database.unrestricted, actor, tenant, kind);
+    await allow('vm').catch(() => allow('linux'));
     await requireFree(this.database.unrestricted, tenant, name);
     return tenant;
   }

@@ -14,6 +14,7 @@ import { acceptedView, type OperationRows } from '../../operations/operation-vie
 import { newId } from '../../platform/database/new-id.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
 import type { ChecksummedNode } from '../placement/cluster-snapshot.js';
+import { plannedGuestMemory, vmSpecAsked } from '../placement/guest-request.js';
 import { chargeOf } from '../placement/on-demand.js';
 import type { Affinities } from '../placement/placement-terms.js';
 import { ceilingColumns } from '../placement/placement-writes.js';
@@ -78,7 +79,7 @@ export class Creation {
     readonly tenant: CreationTenant,
     placed: readonly PlacedMember[],
     operationOf: (
-      drvm: { id: string; name: string; onDemand: boolean },
+      drvm: { id: string; name: string; onDemand: boolean; dvos: string },
       slices: PlannedSlice[],
     ) => OperationRows,
   ) {
@@ -86,8 +87,11 @@ export class Creation {
     this.drvms = placed.map(({ input, request, plan, owner }) => {
       const id = newId();
       const slices = plan.slices.map((slice) => ({ ...slice, sliceId: newId(), nodeName: slice.node }));
-      const { name, dvos, image, replicas, onDemand = false, replicate = false } = input;
-      const operation = operationOf({ id, name, onDemand }, slices);
+      const { name, dvos, image, onDemand = false, replicate = false } = input;
+      const vm = vmSpecAsked(input);
+      const replicas = vm ? 1 : input.replicas;
+      plannedGuestMemory(input, plan);
+      const operation = operationOf({ id, name, onDemand, dvos }, slices);
       const drvm = {
         id,
         name,
@@ -102,6 +106,7 @@ export class Creation {
           ...requestColumn(request),
           replicas,
           image,
+          vm,
           applications: input.applications,
           ownerId: owner?.id,
           ...(onDemand && { onDemand }),
@@ -197,6 +202,7 @@ export class Creation {
         onDemand,
         replicate,
         detail,
+        request,
         slices: chosen,
         operation,
       }) => {
@@ -219,6 +225,7 @@ export class Creation {
             replicate,
             detail,
             createdAt,
+            request: request as Prisma.JsonObject,
             tenant: this.tenant,
             owner: owner ?? null,
             isPrivate: owner !== undefined,

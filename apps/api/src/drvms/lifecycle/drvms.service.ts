@@ -1,4 +1,5 @@
 import {
+  capabilitiesOf,
   type DrvmView,
   DrvsError,
   msg,
@@ -328,7 +329,10 @@ export class DrvmsService {
         subject: `drvm/${drvm.name}`,
         tenantId: tenant.id,
         drvmId: drvm.id,
-        params: restore ?? (drvm.onDemand ? { storageOnly: true } : {}),
+        params: restore ?? {
+          ...(drvm.onDemand && { storageOnly: true }),
+          ...(capabilitiesOf(drvm.dvos).guests && { mayBuildImage: true }),
+        },
         actor,
         slices,
       }),

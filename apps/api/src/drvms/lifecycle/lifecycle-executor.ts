@@ -53,6 +53,7 @@ import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
 import { recordDeletion, recordFailedCreation } from '../state/tombstones.js';
 import {
   DEADLINE_MS,
+  IMAGE_BUILD_MS,
   LIFECYCLE_OPERATIONS,
   type LifecycleParams,
   type LifecycleStep,
@@ -103,11 +104,13 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   }
 
   plan(kind: OperationKind, slices: readonly PlannedSlice[], params?: unknown): LifecycleStep[] {
-    const { memoryBytes, ...variant } = (params ?? {}) as LifecycleParams & { memoryBytes?: number };
-    return lifecycleSteps(kind, slices, variant).map((step) => ({ ...step, memoryBytes }));
+    const { memoryBytes, mayBuildImage, ...variant } = (params ?? {}) as LifecycleParams &
+      Partial<LifecycleStep>;
+    return lifecycleSteps(kind, slices, variant).map((step) => ({ ...step, memoryBytes, mayBuildImage }));
   }
 
-  deadlineMs({ action, memoryBytes = 0 }: LifecycleStep): number {
+  deadlineMs({ action, memoryBytes = 0, mayBuildImage }: LifecycleStep): number {
+    if (mayBuildImage && action === 'start') return IMAGE_BUILD_MS;
     return DEADLINE_MS[action] + transferTimeMs(memoryBytes);
   }
 

@@ -24,10 +24,13 @@ export const DEADLINE_MS = {
   'make-room': 900_000,
   'start-moved': 330_000,
 };
+export const IMAGE_BUILD_MS = 20 * 60_000;
 type Action = keyof typeof DEADLINE_MS;
 export interface LifecycleStep extends PlannedStep<Action> {
   /** Of the process that is migrated, or the DRVM that is suspended or resumed. */
   memoryBytes?: number;
+  /** The first vm DRVM of a storage pool builds the default image. */
+  mayBuildImage?: boolean;
 }
 
 const PHASES: Partial<Record<OperationKind, readonly Phase<Action>[]>> = {

@@ -1,6 +1,6 @@
 /** A DRVM on demand whose files are in a storage pool is created without a container. */
 
-import { ContainerSpec, capabilitiesOf } from '@drvs/contracts';
+import { ContainerSpec, hasOfflineFiles } from '@drvs/contracts';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { OperationContext } from '../../operations/step-executor.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
@@ -15,13 +15,7 @@ export async function provision(
   spec: ContainerSpec,
   { signal, withinMs: timeoutMs }: NodeJobOptions,
 ): Promise<boolean> {
-  if (
-    kind !== 'drvm.create' ||
-    !spec.storageOnly ||
-    !capabilitiesOf(spec.dvos).pooledFiles ||
-    !slice ||
-    other
-  )
+  if (kind !== 'drvm.create' || !spec.storageOnly || !hasOfflineFiles(spec.dvos) || !slice || other)
     return false;
   try {
     const agent = await links.reach(slice.nodeId, slice.nodeName);

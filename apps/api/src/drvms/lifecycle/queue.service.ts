@@ -27,6 +27,7 @@ import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { fromAmounts } from '../../platform/resources/amounts.js';
 import { NewDrvm, requireReplicas } from '../placement/drvm-request.js';
+import { vmSpecAsked } from '../placement/guest-request.js';
 import { leaseColumns } from '../placement/lease-request.js';
 import { devicesAsked } from '../placement/placement-terms.js';
 import { DrvmsService } from './drvms.service.js';
@@ -66,7 +67,7 @@ export class QueueService extends RecurringService {
     const startsAt = input.lease ? leaseColumns(input.lease, new Date()).startsAt : null;
     if (startsAt !== null && startsAt.getTime() > Date.now()) {
       requirePermission(actor, 'drvm:write');
-      if (input.replicas > 1) requireFeature(input.dvos, 'replicas', 'replicas');
+      if (!vmSpecAsked(input) && input.replicas > 1) requireFeature(input.dvos, 'replicas', 'replicas');
       if (input.replicate) requireReplicas(input);
       return {
         waiting: await this.#enqueue(actor, input, startsAt, `its lease begins at ${startsAt.toISOString()}`),

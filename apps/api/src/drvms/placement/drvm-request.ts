@@ -5,6 +5,7 @@ import {
   DEFAULT_DVOS,
   DrvsError,
   DvosKind,
+  MAX_GUESTS,
   MIN_SLICE_CPU_MILLI,
   MIN_SLICE_MEMORY_MIB,
   msg,
@@ -26,6 +27,7 @@ import { Name } from '../../identity/tenants/tenants.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { OwnerReference } from '../state/drvm-owner.js';
+import { plannedGuestMemory, vmSpecAsked } from './guest-request.js';
 import { hostNeedsOf, NO_AFFINITIES, PLACEMENT_TERMS, placementRules } from './placement-terms.js';
 
 const MAX_REPLICAS = 5;
@@ -40,7 +42,15 @@ export const NewDrvm = z.strictObject({
     .string()
     .regex(/^[a-z0-9-]{1,63}(@sha256:[0-9a-f]{64})?$/, 'expected NAME or NAME@DIGEST')
     .optional()
-    .describe("For linux: one of the tenant's images, NAME or NAME@DIGEST; by default `host`"),
+    .describe(
+      "One of the tenant's images, NAME or NAME@DIGEST; by default `host` for linux, and Debian for vm",
+    ),
+  guests: z
+    .int()
+    .min(1)
+    .max(MAX_GUESTS)
+    .optional()
+    .describe('For vm: how many guests share its slices; by default 1'),
   applications: z
     .array(ApplicationName)
     .max(10)
@@ -88,11 +98,12 @@ export function tenantAsked({ tenantId }: Actor, { tenant }: Pick<NewDrvm, 'tena
 }
 
 export function placementRequestOf(input: NewDrvm, affinities = NO_AFFINITIES): PlacementRequest {
-  if (input.replicas > 1) requireFeature(input.dvos, 'replicas', 'replicas');
+  const vm = vmSpecAsked(input);
+  if (input.replicas > 1 && !vm) requireFeature(input.dvos, 'replicas', 'replicas');
   if (input.replicate) requireReplicas(input);
   const total = fromAmounts(input);
   const nodes = nodesFor(input);
-  const { replicas } = input;
+  const replicas = vm ? 1 : input.replicas;
   // Disk is given in whole GiB, and a slice without any cannot hold a replica.
   if (replicas > 1 && total.diskGiB < replicas) total.diskGiB = minNodesFor(replicas);
   return {
@@ -134,7 +145,7 @@ function nodesFor({ nodes, replicas }: NewDrvm): NonNullable<NewDrvm['nodes']> |
  */
 export function planViewOf(
   plan: PlacementPlan,
-  asked: Pick<NewDrvm, 'dvos' | 'replicas'>,
+  asked: Pick<NewDrvm, 'dvos' | 'replicas' | 'guests'>,
   snapshot: readonly NodeSnapshot[],
   isForWholeCluster: boolean,
   now = new Date(),
@@ -165,6 +176,7 @@ export function planViewOf(
         why,
       };
     }),
+    ...plannedGuestMemory(asked, plan),
     usableDiskGiB: usableDiskGiB(
       asked,
       plan.slices.map(({ index, amounts }) => ({ diskGiB: amounts.diskGiB, isHome: index === 0 })),

@@ -38,7 +38,9 @@ export class CreateDrvmInput {
   @Field(() => String, { nullable: true, description: 'A user, to whom the DRVM is then private' })
   owner?: string;
   @Field(() => String, { nullable: true, defaultValue: 'mol' }) dvos!: string;
-  @Field(() => String, { nullable: true, description: 'For linux: NAME or NAME@DIGEST' }) image?: string;
+  @Field(() => String, { nullable: true, description: 'For linux and vm: NAME or NAME@DIGEST' })
+  image?: string;
+  @Field(() => Int, { nullable: true, description: 'For vm' }) guests?: number;
   @Field(() => Float) cpu!: number;
   @Field(() => Int) memoryMiB!: number;
   @Field(() => Int, { nullable: true }) diskGiB?: number;

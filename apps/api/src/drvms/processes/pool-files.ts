@@ -2,6 +2,7 @@ import {
   type ContainerMethod,
   ContainerMethods,
   capabilitiesOf,
+  hasOfflineFiles,
   NODE_DOWN_AFTER_MS,
   type RpcCallOptions,
 } from '@drvs/contracts';
@@ -33,8 +34,8 @@ export class PoolFiles {
   /** @returns null if it has no pool, or no agent can serve it: one of 0.2.0 cannot */
   async open(drvm: DrvmRow): Promise<FileCall | null> {
     const { id: drvmId, dvos } = drvm;
-    const { pooledFiles, filesRoot } = capabilitiesOf(dvos);
-    if (!pooledFiles || drvm.state === 'creating' || drvm.awaitsRestore) return null;
+    const { filesRoot } = capabilitiesOf(dvos);
+    if (!hasOfflineFiles(dvos) || drvm.state === 'creating' || drvm.awaitsRestore) return null;
     for await (const node of this.#nodesOf(drvm)) {
       const call: FileCall = async (method, params, options) => {
         const agent = await this.links.reach(node.id, node.name);

@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
 import {
   type ContainerMethod,
+  capabilitiesOf,
   DrvsError,
   type ErrorCode,
   includesAccess,
@@ -20,6 +21,8 @@ import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { ACTIVE_METHODS, Activity } from './activity.js';
 import { type FileCall, PoolFiles } from './pool-files.js';
 
+/** A call may wait for a guest to boot or to shut down. */
+const GUEST_TIMEOUT_MS = 270_000;
 /** The container was not reached, or went while it was asked. */
 const LOST: ReadonlySet<ErrorCode> = new Set(['NodeUnreachable', 'ContainerUnreachable']);
 
@@ -90,7 +93,9 @@ export class PrimaryService {
     requireUp(drvm);
     if (ACTIVE_METHODS.has(method)) this.activity.note(drvm.id);
     const { id, homeIndex, replicas } = drvm;
-    if (replicas === 1) return this.agents.containerCall(id, homeIndex, method, params, options);
+    const defaults = capabilitiesOf(drvm.dvos).guests && { timeoutMs: GUEST_TIMEOUT_MS };
+    if (replicas === 1)
+      return this.agents.containerCall(id, homeIndex, method, params, { ...defaults, ...options });
     // A stream that is asked for again goes on behind its last chunk.
     let rest = params;
     const onChunk: RpcCallOptions['onChunk'] = (header, bytes) => {

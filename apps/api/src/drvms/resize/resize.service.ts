@@ -182,8 +182,11 @@ export class ResizeService {
     const { diskGiB } = totalsOf(input);
     if (diskGiB === undefined) return;
     const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
-    if (drvm?.wantedState !== 'running' || !capabilitiesOf(drvm.dvos).pooledFiles) return;
-    if (diskGiB >= drvm.slices.reduce((sum, slice) => sum + slice.diskGiB, 0)) return;
+    if (!drvm || diskGiB >= drvm.slices.reduce((sum, slice) => sum + slice.diskGiB, 0)) return;
+    const { guests, pooledFiles } = capabilitiesOf(drvm.dvos);
+    if (guests)
+      throw new DrvsError('InvalidInput', 'the disk of a guest can only grow', { field: 'diskGiB' });
+    if (drvm.wantedState !== 'running' || !pooledFiles) return;
     const { nodeId: id, node } = primarySliceOf(drvm);
     const { result } = await this.links.callContainer({ id, name: node.name }, drvmId, 'pool.usage', {});
     // An empty /home takes some space too.

@@ -17,6 +17,7 @@ import type { Transaction } from '../../platform/database/database.js';
 import { digestOf } from './drvm-image.js';
 import { recordedOwnerId } from './drvm-owner.js';
 import { recordedShareOf, WITH_GROUP } from './recorded-shares.js';
+import { vmSpecOf } from './vm-spec.js';
 
 const MAX_NAME = 64;
 /** A replicated DRVM is created with three slices at least, and those are numbered from 0. */
@@ -87,6 +88,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     tuning: tuningOf(drvm),
     ...(drvm.linuxNumber !== null && {
       linux: { number: drvm.linuxNumber, image: digestOf(drvm.image), homeGiB: pooledDiskGiB(drvm) },
+      ...(capabilitiesOf(drvm.dvos).guests && { vm: vmSpecOf(drvm) }),
       site: { folders, outbound, proxy },
     }),
     definition: {

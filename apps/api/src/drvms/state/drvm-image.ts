@@ -1,5 +1,5 @@
 /** A DRVM names its image as `name@digest`, so that a backup or an adoption never gets other files under the same name. */
-import { capabilitiesOf, DrvsError, HOST_IMAGE, msg } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, HOST_IMAGE, isDiskImage, msg } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
 
 export const pinnedName = ({ name, digest }: { name: string; digest: string }): string => `${name}@${digest}`;
@@ -38,5 +38,15 @@ export async function withPinnedImage<Request extends { dvos: string; image?: st
   });
   const row = rows.find((one) => one.name === name) ?? rows[0];
   if (row === undefined) throw noImage(tenant.name, image);
+  requireImageFor(dvos, row);
   return { ...request, image: pinnedName(row) };
+}
+
+export function requireImageFor(dvos: string, image: { name: string; files: number }): void {
+  if (isDiskImage(image) === (capabilitiesOf(dvos).guests === true)) return;
+  const kind = isDiskImage(image) ? 'vm' : 'linux';
+  throw new DrvsError('InvalidInput', msg`the image ${image.name} is for ${kind} DRVMs`, {
+    field: 'image',
+    hint: msg`Use it with --dvos ${kind}.`,
+  });
 }

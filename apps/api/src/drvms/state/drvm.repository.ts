@@ -4,6 +4,7 @@ import type { Drvm, DrvmState, DrvmWantedState, Node, Prisma, Slice, Tenant } fr
 import type { Transaction } from '../../platform/database/database.js';
 import { protectionOf } from './protection.js';
 import type { sealedAuthority } from './sealed-authority.js';
+import { vmSpecOf } from './vm-spec.js';
 
 /** A transaction, or the client itself for a write that stands alone. */
 type Writer = Pick<Transaction, 'drvm'>;
@@ -28,6 +29,7 @@ export const DRVM_FIELDS = [
   'createdAt',
   'generation',
   'replicas',
+  'request',
   'homeEpoch',
   'replicaReport',
 ] as const;
@@ -88,6 +90,7 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
       heldCpu: slice.heldCpuMilli / 1000,
     })),
     replicas: row.replicas,
+    ...vmSpecOf(row),
     usableDiskGiB: usableDiskGiB(row, row.slices),
     protection: protectionOf(row, Date.now()),
     createdAt: row.createdAt.toISOString(),

@@ -106,6 +106,7 @@ const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: s
   tenant: { description: 'Name or id', example: 'fisica' },
   user: { description: 'Name or id', example: 'ana' },
   job: { description: 'The id of a job or an array, or of its elements: 12, 12_3, 12_[4-9]', example: '12' },
+  guest: { description: 'The name of a guest', example: 'guest1' },
   run: { description: 'The number of the run within the DRVM', example: 3 },
   pid: { description: 'The process id within the DRVM', example: 12 },
 };

@@ -13,6 +13,7 @@ import { CoursesModule } from '../../courses/courses.module.js';
 import { ConsolesModule } from '../../drvms/consoles/consoles.module.js';
 import { DevicesModule } from '../../drvms/devices/devices.module.js';
 import { FilesModule } from '../../drvms/files/files.module.js';
+import { GuestsModule } from '../../drvms/guests/guests.module.js';
 import { ImagesModule } from '../../drvms/images/images.module.js';
 import { JobQueueModule } from '../../drvms/job-queue/job-queue.module.js';
 import { LeasesModule } from '../../drvms/leases/leases.module.js';
@@ -90,6 +91,7 @@ const MAX_COMPILED_FIELDS = 300;
     FilesModule,
     RunsModule,
     JobQueueModule,
+    GuestsModule,
     ImagesModule,
     LeasesModule,
     NodesModule,

@@ -11,6 +11,7 @@ import { SiteAccessResolver } from '../../drvms/configuration/site-access.resolv
 import { ConsolesResolver } from '../../drvms/consoles/consoles.resolver.js';
 import { DevicesResolver } from '../../drvms/devices/devices.resolver.js';
 import { FilesResolver } from '../../drvms/files/files.resolver.js';
+import { GuestsResolver } from '../../drvms/guests/guests.resolver.js';
 import { ImagesResolver } from '../../drvms/images/images.resolver.js';
 import { JobQueueResolver } from '../../drvms/job-queue/job-queue.resolver.js';
 import { LeasesResolver } from '../../drvms/leases/leases.resolver.js';
@@ -112,6 +113,7 @@ export const RESOLVERS = [
   FilesResolver,
   RunsResolver,
   JobQueueResolver,
+  GuestsResolver,
   DrvmNetworkResolver,
   SiteAccessResolver,
   DvosKindsResolver,

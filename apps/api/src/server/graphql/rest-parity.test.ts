@@ -196,6 +196,7 @@ const COUNTERPARTS = {
     remove: 'deleteAssignment',
     submissions: 'submissions',
   },
+  guests: { list: 'guests', control: 'controlGuest' },
   jobQueue: {
     list: 'jobs',
     submit: 'submitJob',

@@ -20,6 +20,7 @@ import {
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import type { z } from 'zod';
 import { packFolder, removeFolder } from './child.js';
+import { convertDisk } from './disk-image.js';
 import { requireFreeDisk, watched } from './disk-watch.js';
 import { type ImageBuilder, type ImageJob, printable } from './image-job.js';
 import type { ImageStore } from './image-store.js';
@@ -142,6 +143,8 @@ export class ImageJobs {
         throw new DrvsError('NotFound', 'the uploaded archive is no longer on the node', {
           hint: 'Import it again.',
         });
+      const disk = await convertDisk(this.#uploadOf(id), job);
+      if (disk !== null) return disk;
       return runConverter(this.converterMain, createReadStream(this.#uploadOf(id)), folder, limits, signal);
     }
     const { root, environment } =

@@ -10,6 +10,8 @@ export const UPLINK = 'uplink';
 export const TASK_MTU = 1210;
 /** Every task's default route, on every node. */
 export const ROUTER_ADDRESS = '198.18.0.1';
+/** As guests see it, on every node. */
+export const ROUTER_MAC = '02:00:00:02:00:00';
 /** The next hop that stands for all peers. */
 export const FLOOD_ADDRESS = '198.19.255.255';
 /** slirp4netns takes the addresses 2 and 3 of its network. */

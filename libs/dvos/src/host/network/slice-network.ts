@@ -12,11 +12,22 @@ import { lookup } from 'node:dns/promises';
 import { mkdir, rm } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { type ContainerSpec, DrvsError, hostUidOf } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, hostUidOf, taskAddress } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { Cgroup } from '../cgroups/cgroup-tree.js';
-import { program } from '../programs.js';
-import { DNS_ADDRESS, ENCRYPTED, MOVED_MARK, ROUTER_ADDRESS, TUNNEL, UPLINK } from './addresses.js';
+import { execute, program } from '../programs.js';
+import {
+  DNS_ADDRESS,
+  ENCRYPTED,
+  MOVED_MARK,
+  ROUTER_ADDRESS,
+  ROUTER_MAC,
+  TASK_MTU,
+  TUNNEL,
+  taskDevice,
+  taskMac,
+  UPLINK,
+} from './addresses.js';
 import { Daemon } from './daemon.js';
 import { firewallRules } from './firewall.js';
 import { Namespace } from './namespace.js';
@@ -116,6 +127,35 @@ export class SliceNetwork {
     const { namespace, routes, ip } = this.#opened();
     routes.expect(slot, isConnected);
     return taskHook(namespace, ip, slot, isConnected);
+  }
+
+  /** Takes the tap of a guest from the network namespace of process `pid`. It is disconnected at first. */
+  async adoptTap(slot: number, pid: number): Promise<void> {
+    const { namespace, ip } = this.#opened();
+    const device = taskDevice(slot);
+    if (namespace.devices().has(device)) await namespace.batch('ip', [`link delete ${device}`]);
+    await execute('nsenter', [
+      '--target',
+      String(pid),
+      '--net',
+      ip,
+      'link',
+      'set',
+      device,
+      'netns',
+      String(namespace.pid),
+    ]);
+    await namespace.setSysctls({
+      [`ipv4/conf/${device}/rp_filter`]: 1,
+      [`ipv4/conf/${device}/accept_source_route`]: 0,
+      [`ipv4/conf/${device}/proxy_arp`]: 1,
+      [`ipv4/neigh/${device}/proxy_delay`]: 0,
+    });
+    // This MTU also turns IPv6 off.
+    await namespace.batch('ip', [
+      `link set ${device} address ${ROUTER_MAC} mtu ${TASK_MTU} up`,
+      `neighbor replace ${taskAddress(slot)} lladdr ${taskMac(slot)} dev ${device}`,
+    ]);
   }
 
   connect(slot: number): Promise<void> {

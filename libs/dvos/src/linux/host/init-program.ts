@@ -7,7 +7,7 @@ import { DrvsError } from '@drvs/contracts';
 import { installOnce, programsFolder, reasonOf } from '@drvs/drvmm-core/host';
 import { execute, program } from '../../host/programs.js';
 
-const SOURCES = fileURLToPath(new URL('../../../native', import.meta.url));
+export const SOURCES = fileURLToPath(new URL('../../../native', import.meta.url));
 const FLAGS = ['-std=gnu11', '-Os', '-Wall', '-Wextra', '-s', '-Wl,--gc-sections,--build-id'];
 const GUEST_COMMANDS = ['on', 'on-ssh', 'nodes', 'tasks', 'drvs-job', 'drvs-login', 'drvs-terminal'];
 /** In a folder of their own, which comes early in the PATH: the image may have programs of these names. */

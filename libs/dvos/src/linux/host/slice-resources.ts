@@ -21,7 +21,7 @@ import { SliceDevices } from './slice-devices.js';
 import { makeFolder, removeUntrusted, replaceJson, type SliceFolder, sliceFolder } from './slice-folder.js';
 import { attachedGpus, gpuEnvironment, gpuFiles, gpuNodes, revokeGpus } from './slice-gpus.js';
 import { type MountSources, SliceMounts } from './slice-mounts.js';
-import { hostUid, poolClaimOf } from './spec.js';
+import { hostUid, networkSpecOf, poolClaimOf } from './spec.js';
 import { generateRoot, hostImageEnvironment } from './task-root.js';
 
 interface Opened extends MountSources {
@@ -218,12 +218,7 @@ export class SliceResources {
     const { spec } = this;
     if (this.#networkSpec === spec) return;
     this.group('network').create();
-    const outbound = [...new Set([spec.network, spec.site].flatMap((grant) => grant?.outbound ?? []))];
-    await this.network.open({
-      ...spec,
-      network: { publish: [], ...spec.network, outbound },
-      number: spec.linux!.number,
-    });
+    await this.network.open(networkSpecOf(spec));
     this.#networkSpec = spec;
   }
 

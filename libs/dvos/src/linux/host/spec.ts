@@ -1,4 +1,5 @@
 import { type ContainerSpec, capabilitiesOf, hostUidOf, TASK_UID } from '@drvs/contracts';
+import { NetworkSpec } from '../../host/network/slice-network.js';
 import type { PoolClaim } from '../../host/pool/pool.js';
 
 /** The host uid of a uid inside the DRVM's tasks. */
@@ -12,3 +13,8 @@ export const poolClaimOf = (spec: ContainerSpec): PoolClaim => ({
 
 export const taskMemoryMiB = ({ limits, dvos }: ContainerSpec): number =>
   limits.memoryMiB - capabilitiesOf(dvos).memoryOverheadMiB;
+
+export function networkSpecOf(spec: ContainerSpec): NetworkSpec {
+  const outbound = [...new Set([spec.network, spec.site].flatMap((grant) => grant?.outbound ?? []))];
+  return { ...spec, network: { publish: [], ...spec.network, outbound }, number: spec.linux!.number };
+}

@@ -92,11 +92,7 @@ export class Applications {
       if (DrvsError.from(error).code !== 'NotFound') throw error;
     }
     start.state = 'installing';
-    await primary.o.slice.agent(
-      'application.install',
-      { name },
-      { timeoutMs: Number.POSITIVE_INFINITY, signal: primary.signal },
-    );
+    await primary.installApplication(name);
     start.state = 'launching';
     return launch();
   }

@@ -6,7 +6,6 @@ import {
   type RpcContext,
   STREAM_ABANDONED_MS,
   type StreamTarget,
-  taskAddress,
   withBody,
 } from '@drvs/contracts';
 import type { OptionalMethods } from '../../driver/methods.js';
@@ -164,7 +163,7 @@ export class Interactive {
         .sort((a, b) => rank(a) - rank(b))
         .map((task) => ({
           task,
-          addresses: [...LOOPBACK, '::1', taskAddress(task.slot)],
+          addresses: [...LOOPBACK, '::1', this.primary.addressOf(task)],
           port: target.port,
         }));
     }

@@ -1,7 +1,7 @@
 /** Each person's login task (libs/dvos/native/login.h). */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, LoginFrame, loginFrame, msg, type StreamTarget, taskAddress } from '@drvs/contracts';
+import { DrvsError, LoginFrame, loginFrame, msg, type StreamTarget } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { encodeCommand } from '../init/command.js';
 import type { Primary } from '../primary/primary.js';
@@ -56,7 +56,7 @@ export class Logins {
     try {
       const task = await this.ensure(record.user ?? 'root', signal);
       await this.primary.nodes.route();
-      return `0 ${taskAddress(task.slot)} ${task.record.loginKey}`;
+      return `0 ${this.primary.addressOf(task)} ${task.record.loginKey}`;
     } catch (error) {
       const { code, message } = DrvsError.from(error);
       // The primary is moving, and the command asks again.

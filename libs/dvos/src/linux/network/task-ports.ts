@@ -2,7 +2,7 @@
 
 import type { Duplex } from 'node:stream';
 import { finished } from 'node:stream/promises';
-import { DrvsError, msg, type RpcContext, taskAddress } from '@drvs/contracts';
+import { DrvsError, msg, type RpcContext } from '@drvs/contracts';
 import type { OptionalMethods, Params } from '../../driver/methods.js';
 import { isReachable } from '../interactive/listening.js';
 import type { Task } from '../primary/task.js';
@@ -17,7 +17,10 @@ export class TaskPorts {
   /** The ports on which a task has accepted a connection. It is asked first the next time. */
   readonly #served = new WeakMap<Task, Set<number>>();
 
-  constructor(private readonly table: () => TaskTable) {}
+  constructor(
+    private readonly table: () => TaskTable,
+    private readonly addressOf: (task: Task) => string,
+  ) {}
 
   readonly methods: OptionalMethods['portForwarding'] = {
     'port.connect': (params, context) => this.#connect(params, context).then(() => ({})),
@@ -53,7 +56,7 @@ export class TaskPorts {
     let refusal: DrvsError | undefined;
     for (const task of pid === undefined ? this.#candidates(port) : [this.#running(pid)]) {
       signal.throwIfAborted();
-      const addresses = [...(isPublic ? [] : ['127.0.0.1', '::1']), taskAddress(task.slot)];
+      const addresses = [...(isPublic ? [] : ['127.0.0.1', '::1']), this.addressOf(task)];
       try {
         const stream = await task.session.connect(port, addresses);
         this.#served.set(task, (this.#served.get(task) ?? new Set<number>()).add(port));

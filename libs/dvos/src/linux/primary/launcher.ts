@@ -5,7 +5,6 @@ import { getSystemErrorMessage } from 'node:util';
 import { type Attach, DrvsError, msg } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { type Command, encodeCommand } from '../init/command.js';
-import { GUEST_ENVIRONMENT } from '../init/settings.js';
 import { queueRun } from '../jobs/queued-run.js';
 import { callPeer } from '../slice/protocol.js';
 import type { TaskRecord } from '../state/task-record.js';
@@ -24,7 +23,6 @@ const MAX_SHOWN_CHARACTERS = 1_024;
 const MAX_KEPT_COMMAND_BYTES = 8 * 1_048_576;
 const HOME = '/home';
 const DEFAULT_ENVIRONMENT = {
-  ...GUEST_ENVIRONMENT,
   HOME,
   USER: 'user',
   LOGNAME: 'user',
@@ -64,7 +62,11 @@ export class Launcher {
   constructor(private readonly primary: Primary) {}
 
   get defaultEnvironment(): Record<string, string> {
-    return { ...DEFAULT_ENVIRONMENT, ...imageEnvironment(this.primary.o.slice.layout.environment) };
+    return {
+      ...this.primary.launcherEnvironment,
+      ...DEFAULT_ENVIRONMENT,
+      ...imageEnvironment(this.primary.o.slice.layout.environment),
+    };
   }
 
   /** Resolves when its container runs, or it waits in the job queue. The same `requestKey` twice starts one task. */
@@ -81,11 +83,11 @@ export class Launcher {
   }
 
   async #start(request: TaskRequest): Promise<Task> {
-    const { files, tasks } = this.primary;
+    const { uploads, tasks } = this.primary;
     const command = this.#commandOf(request);
     const commandBytes = encodeCommand(command).length;
     if (request.restart) this.#requireRoomToKeep(commandBytes);
-    if (request.stdinPath !== undefined) (await files.openInput(request.stdinPath)).destroy();
+    if (request.stdinPath !== undefined) (await uploads.openInput(request.stdinPath)).destroy();
     const task = this.#add(request, command);
     try {
       if (isQueued(request)) {
@@ -215,10 +217,10 @@ export class Launcher {
 
   async #feed(task: Task, path: string, isCurrent: () => boolean): Promise<void> {
     const { session, streams, changes } = task;
-    const { files, signal } = this.primary;
+    const { uploads, signal } = this.primary;
     const isOver = (): boolean => !isCurrent() || signal.aborted || session.isInputClosed;
     await changes.until(() => task.state !== 'starting', signal);
-    for await (const chunk of await files.openInput(path, { start: streams.inputOffset ?? 0 })) {
+    for await (const chunk of await uploads.openInput(path, { start: streams.inputOffset ?? 0 })) {
       let rest = chunk as Buffer;
       await changes.until(() => {
         if (isOver()) return true;

@@ -1,6 +1,6 @@
 /** Passes each init's relayed connection to the session of its task. */
 import type { InitSession } from '../init/session.js';
-import type { Peers } from '../slice/peers.js';
+import { PeerLinks } from '../slice/peers.js';
 import { encodeLinkFrame, LinkFrame, type LinkMessage } from '../slice/protocol.js';
 import type { Task } from './task.js';
 import type { TaskTable } from './task-table.js';
@@ -11,7 +11,7 @@ export class Links {
   readonly #connections = new WeakMap<InitSession, { from: number; connection: number }>();
 
   constructor(
-    private readonly peers: Peers,
+    private readonly peers: PeerLinks,
     private readonly table: TaskTable,
   ) {}
 

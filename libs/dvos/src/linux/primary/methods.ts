@@ -25,7 +25,7 @@ const done = (_: unknown): Record<string, never> => ({});
 
 const processMethods = (primary: Primary): ProcessMethods => ({
   async 'process.start'({ program, args, stdinPath, ...request }) {
-    await primary.files.requireRoom();
+    await primary.uploads.requireRoom();
     const { pid, record } = await primary.tasks.start({
       ...request,
       argv: [program, ...args],

@@ -1,14 +1,23 @@
 /** The primary for one term: it assembles the parts that manage the whole DRVM, and ends them together. */
 
-import { type ContainerEvent, type ContainerSpec, DrvsError, type ProcessRow } from '@drvs/contracts';
+import {
+  ApplicationName,
+  type ContainerEvent,
+  type ContainerSpec,
+  DrvsError,
+  type ProcessRow,
+  taskAddress,
+} from '@drvs/contracts';
 import { Deadline, within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { redirectTo } from '../../driver/forwarded-call.js';
 import { logFailure } from '../../driver/log-failure.js';
+import { DrvmMethod, DrvmMethods } from '../../driver/methods.js';
 import type { ConsoleManager } from '../../processes/consoles.js';
 import type { StateFolder } from '../../processes/state-folder.js';
 import type { PoolFiles } from '../files/pool-files.js';
 import { serveGuestRequest } from '../guest-commands.js';
+import { GUEST_ENVIRONMENT } from '../init/settings.js';
 import { Interactive } from '../interactive/interactive.js';
 import { type JobTable } from '../jobs/job-table.js';
 import { Jobs } from '../jobs/jobs.js';
@@ -18,7 +27,7 @@ import { Migrations } from '../migration/migrations.js';
 import { Suspension } from '../migration/suspension.js';
 import { Turns } from '../migration/turns.js';
 import { TaskPorts } from '../network/task-ports.js';
-import type { Peers } from '../slice/peers.js';
+import { PeerLinks } from '../slice/peers.js';
 import type { Claim } from '../slice/protocol.js';
 import type { Slice } from '../slice/slice.js';
 import { SlurmRequests } from '../slurm/requests.js';
@@ -27,7 +36,9 @@ import { taskConsoles } from './consoles.js';
 import { guestSystem } from './guest-system.js';
 import { Launcher } from './launcher.js';
 import { Links } from './links.js';
+import { linuxMethods } from './methods.js';
 import { Nodes } from './nodes.js';
+import { NodeLoad } from './placement.js';
 import { Recovery } from './recovery.js';
 import type { Task, TaskHandlers } from './task.js';
 import { TaskStreams } from './task-streams.js';
@@ -40,7 +51,7 @@ const FLUSH_AT_STOP_MS = 10_000;
 
 export interface PrimaryOptions {
   readonly claim: Claim;
-  readonly peers: Peers;
+  readonly peers: PeerLinks;
   readonly slice: Slice;
   readonly stateFolder: StateFolder;
   /** As the container was started: a later spec must not resume tasks in a DRVM that is stopped. */
@@ -53,14 +64,17 @@ export interface PrimaryOptions {
 
 export class Primary {
   readonly claim: Claim;
-  readonly peers: Peers;
+  readonly peers: PeerLinks;
   readonly files: PoolFiles;
   readonly stateFolder: StateFolder;
   readonly table: TaskTable;
   readonly nodes = new Nodes(this);
   readonly tasks = new Tasks(this);
   readonly launcher = new Launcher(this);
-  readonly ports = new TaskPorts(() => this.table);
+  readonly ports = new TaskPorts(
+    () => this.table,
+    (task) => this.addressOf(task),
+  );
   readonly suspension: Suspension = new Suspension(this);
   readonly freeze: Freeze = new Freeze(this);
   readonly consoles: ConsoleManager;
@@ -106,6 +120,52 @@ export class Primary {
   /** Whether work may begin that the primary's move would have to wait for. */
   get acceptsWork(): boolean {
     return this.#isOpen && !this.isStopping && !this.o.spec().storageOnly && !this.suspension.isHolding;
+  }
+
+  get methods(): Omit<DrvmMethods, 'home.move'> {
+    return linuxMethods(this);
+  }
+
+  /** Where the programs and input files of tasks are. */
+  get uploads(): Pick<PoolFiles, 'openInput' | 'removeTemporary' | 'requireRoom'> {
+    return this.files;
+  }
+
+  /** For Open MPI and GNU parallel. */
+  get launcherEnvironment(): Record<string, string> {
+    return GUEST_ENVIRONMENT;
+  }
+
+  /** Where a lost task may start again. */
+  placesToRestart(_task: Task): NodeLoad[] {
+    return this.nodes.usable();
+  }
+
+  addressOf({ slot }: Task): string {
+    return taskAddress(slot);
+  }
+
+  /** How much must leave a slice before it can be removed. */
+  countOn(index: number): number {
+    return this.table
+      .alive()
+      .filter(({ state, record }) => state !== 'lost' && [record.index, record.target].includes(index))
+      .length;
+  }
+
+  /** @returns what a request must wait for, if anything. That rejects if the request is refused. */
+  admit(method: DrvmMethod, _params: unknown, _signal: AbortSignal): Promise<void> | undefined {
+    return method !== 'system.suspend' && this.suspension.isHolding
+      ? this.suspension.admit(method)
+      : undefined;
+  }
+
+  async installApplication(name: ApplicationName): Promise<void> {
+    await this.o.slice.agent(
+      'application.install',
+      { name },
+      { timeoutMs: Number.POSITIVE_INFINITY, signal: this.signal },
+    );
   }
 
   /** Takes charge of the tasks and slices. */

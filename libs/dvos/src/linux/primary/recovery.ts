@@ -59,7 +59,7 @@ export class Recovery {
   #place(task: Task): void {
     let node: NodeLoad;
     try {
-      node = leastLoaded(this.primary.nodes.usable());
+      node = leastLoaded(this.primary.placesToRestart(task));
     } catch {
       // `ps` shows that it waits for a node.
       return;

@@ -179,7 +179,7 @@ export class Tasks {
 
   /** @param lost why, if a failure of the DRVM has ended it */
   end(task: Task, status: Ending, lost = task.givenUpBecause): void {
-    const { table, signal, files } = this.primary;
+    const { table, signal, uploads } = this.primary;
     if (task.state === 'ended' || signal.aborted) return;
     const { record, command } = task;
     const { temporaryFiles = [] } = record;
@@ -214,7 +214,7 @@ export class Tasks {
     task.removed = isSafe.then(() => this.#cleanUp(task, places, countedMs));
     const inUse = new Set(this.primary.filesInUse());
     const unused = temporaryFiles.filter((path) => !inUse.has(path));
-    if (unused.length > 0) void files.removeTemporary(unused);
+    if (unused.length > 0) void uploads.removeTemporary(unused);
     // As for a shell's children, the exit of an `on` command is reported to its caller only, unless the DRVM has ended it.
     if (record.ppid !== 0 && reason === null && !task.isTerminating) return;
     if (record.isSilent && lost === undefined) return;

@@ -3,6 +3,7 @@ import { HomePlace, LinuxServices, type RpcCallOptions, type RpcContext, TaskUsa
 import { z } from 'zod';
 import { MigrationMethods } from '../migration/peer-methods.js';
 import type { Peers } from './peers.js';
+import { PeerLinks } from './peers.js';
 
 /** `term` grows each time that a supervisor opens the state folder as the primary (state/claims.ts). */
 export const Claim = HomePlace.extend({ term: z.int().min(0) });
@@ -12,6 +13,8 @@ export const SliceReport = z.object({
   cpuMilli: z.number(),
   /** For tasks. */
   memoryLimitBytes: z.number(),
+  /** Of that, what it may have to give back. */
+  borrowedMiB: z.int().optional(),
   isStopping: z.boolean(),
   /** Absent in releases without jobs. `gpus` are keys of devices. */
   jobs: z
@@ -74,7 +77,7 @@ export type Result<M extends Method> = z.output<(typeof PeerMethods)[M]['result'
 export const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY };
 
 export async function callPeer<M extends Method>(
-  peers: Peers,
+  peers: PeerLinks,
   index: number,
   method: M,
   params: Params<M>,

@@ -214,6 +214,7 @@ export class Slice {
     return {
       cpuMilli: spec.limits.cpuMilli,
       memoryLimitBytes: guestMemoryBytes(spec),
+      borrowedMiB: Math.max(0, spec.limits.memoryMiB - guaranteed.memoryMiB),
       isStopping,
       jobs,
       tasks,

@@ -11,7 +11,7 @@ export const molMethods = (
 ): Required<
   Omit<
     DrvmMethods,
-    `${'port' | 'job' | 'stream' | 'application'}.${string}` | 'pool.usage' | 'system.suspend'
+    `${'port' | 'job' | 'guest' | 'stream' | 'application'}.${string}` | 'pool.usage' | 'system.suspend'
   >
 > => ({
   ...processMethods(primary),

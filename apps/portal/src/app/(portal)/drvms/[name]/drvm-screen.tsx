@@ -71,6 +71,9 @@ const HistoryPanel = dynamic(() => import('@/parts/history-panel').then((loaded)
 const OutputPanel = dynamic(() => import('./output-panel').then((loaded) => loaded.OutputPanel), {
   ssr: false,
 });
+const GuestsPanel = dynamic(() => import('./guests-panel').then((loaded) => loaded.GuestsPanel), {
+  ssr: false,
+});
 const ApplicationsDialog = dynamic(
   () => import('./applications-dialog').then((loaded) => loaded.ApplicationsDialog),
   { ssr: false },
@@ -295,6 +298,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           />
         ))}
       </SimpleGrid>
+      {kind?.guests && isUsable && drvm.state !== 'stopped' && <GuestsPanel drvm={drvm.id} mayUse={mayRun} />}
       {typeof drvm.usableDiskGiB === 'number' && (
         <Text size="sm" c="dimmed">
           {t('usableDisk', { gib: drvm.usableDiskGiB })}
@@ -424,7 +428,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           processes={migrating.processes}
           now={known}
           slices={drvm.slices}
-          isNative={kind?.nativePrograms === true}
+          isNative={kind?.nativePrograms === true && !kind.guests}
           onClose={() => {
             setMigrating(null);
             setMarked([]);
@@ -436,7 +440,11 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           key={String(kind?.nativePrograms === true)}
           drvm={drvm.id}
           isNative={kind?.nativePrograms === true}
-          nodes={drvm.slices.map((slice) => slice.node)}
+          nodes={
+            drvm.guests
+              ? Array.from({ length: drvm.guests }, (_, nth) => `guest${nth + 1}`)
+              : drvm.slices.map((slice) => slice.node)
+          }
           replicatesByDefault={drvm.replicas > 1 ? drvm.replicate : null}
           onStarted={(started) => {
             choose(started);

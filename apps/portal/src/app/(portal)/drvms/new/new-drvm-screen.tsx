@@ -60,6 +60,7 @@ export function NewDrvmScreen() {
   const [chosenImage, setImage] = useState('');
   const [replicas, setReplicas] = useState('1');
   const [policy, setPolicy] = useState('spread');
+  const [guests, setGuests] = useState<Quantity>(1);
   const [onDemand, setOnDemand] = useState(false);
   const [created, create] = useMutation(CreateDrvmMutation);
 
@@ -68,7 +69,7 @@ export function NewDrvmScreen() {
   const features = FEATURES.filter((feature) => kind?.[feature]).map((feature) =>
     t(`dvosFeatures.${feature}`),
   );
-  const canReplicate = kind?.replicas !== false;
+  const canReplicate = kind?.replicas !== false || kind.guests === true;
   const tenants = data?.tenants.nodes.map((tenant) => tenant.name) ?? [];
   const tenant = viewer.tenant ?? chosenTenant ?? tenants[0] ?? null;
   const hasImages = kind?.nativePrograms === true && tenant !== null;
@@ -85,6 +86,7 @@ export function NewDrvmScreen() {
     replicas: canReplicate ? Number(replicas) : 1,
     policy,
     dvos,
+    ...(kind?.guests && Number(guests) > 1 && { guests: Number(guests) }),
     ...(image !== '' && { image }),
     ...(owner.trim() !== '' && { owner: owner.trim() }),
     ...(onDemand && { onDemand }),
@@ -171,7 +173,9 @@ export function NewDrvmScreen() {
             />
             <NativeSelect
               label={t('replicas')}
-              description={t(kind?.pooledFiles ? 'replicasPooled' : 'replicasHint')}
+              description={t(
+                kind?.guests ? 'replicasMemory' : kind?.pooledFiles ? 'replicasPooled' : 'replicasHint',
+              )}
               data={REPLICAS}
               value={input.replicas}
               disabled={!canReplicate}
@@ -195,6 +199,16 @@ export function NewDrvmScreen() {
               error={isAllowed ? null : t('dvosNotAllowed', { dvos })}
               onChange={(event) => setDvos(event.currentTarget.value)}
             />
+            {kind?.guests && (
+              <QuantityInput
+                kind="whole"
+                label={t('guests')}
+                description={t('guestsHint')}
+                value={guests}
+                onChange={setGuests}
+                min={1}
+              />
+            )}
             {t.has(`dvosUses.${dvos}`) && (
               <Text size="sm" style={{ alignSelf: 'end' }}>
                 {t(`dvosUses.${dvos}`)}
@@ -204,7 +218,7 @@ export function NewDrvmScreen() {
               <NativeSelect
                 label={t('image')}
                 name="image"
-                data={[{ value: '', label: t('hostImage') }, ...images]}
+                data={[{ value: '', label: kind?.guests ? 'Debian' : t('hostImage') }, ...images]}
                 value={image}
                 onChange={(event) => setImage(event.currentTarget.value)}
               />

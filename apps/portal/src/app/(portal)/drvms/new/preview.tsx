@@ -36,6 +36,8 @@ export function Preview({
   const [showsWords, setShowsWords] = useState(false);
   const [planned, plan] = useMutation(PlanDrvmMutation);
   const usableGiB = planned.data?.planDrvm.usableDiskGiB;
+  const { localMemoryMiB: local, remoteMemoryMiB: remote } = planned.data?.planDrvm ?? {};
+  const tGuests = useTranslations('guests');
   const [wished] = useDebouncedValue(JSON.stringify(input), PLAN_AFTER_MS);
   useEffect(() => {
     const asked = JSON.parse(wished) as WishedDrvm;
@@ -84,6 +86,15 @@ export function Preview({
         ) : (
           <Text c="dimmed" size="sm">
             {t('planning')}
+          </Text>
+        )}
+        {!planned.error && typeof local === 'number' && (
+          <Text size="sm" mt="xs">
+            {tGuests('planned', {
+              local: amount('memoryMiB', local),
+              remote: amount('memoryMiB', remote ?? 0),
+            })}{' '}
+            {remote ? tGuests('remoteUse') : null}
           </Text>
         )}
         {!planned.error && typeof usableGiB === 'number' && (

@@ -11,6 +11,7 @@ export interface WishedDrvm {
   nodeCount: number | null;
   /** The number of nodes that hold a replica. */
   replicas: number;
+  guests?: number;
   policy: string;
   dvos?: string;
   image?: string;
@@ -31,6 +32,7 @@ export function asCommand(wished: WishedDrvm): string {
     `--memory ${memoryMiB}Mi`,
     ...(diskGiB > 0 ? [`--disk ${diskGiB}Gi`] : []),
     ...(nodeCount === null ? [] : [`--nodes ${nodeCount}`]),
+    ...(wished.guests ? [`--guests ${wished.guests}`] : []),
     ...(replicas === 1 ? [] : [`--replicas ${replicas}`]),
     `--policy ${policy}`,
     ...(wished.onDemand ? ['--on-demand'] : []),

@@ -67,7 +67,10 @@ export function FilesScreen({ name, id }: { name: string; id: string | null }) {
           drvm={drvm.id}
           name={drvm.name}
           department={drvm.tenant}
-          isOnDemand={drvm.onDemand && !kinds.find((kind) => kind.name === drvm.dvos)?.pooledFiles}
+          isOnDemand={
+            drvm.onDemand &&
+            !kinds.some((kind) => kind.name === drvm.dvos && kind.pooledFiles && !kind.guests)
+          }
           isStopped={drvm.state === 'stopped'}
           root={kinds.find((kind) => kind.name === drvm.dvos)?.filesRoot ?? '/'}
         />

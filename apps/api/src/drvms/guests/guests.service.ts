@@ -1,0 +1,71 @@
+import { capabilitiesOf, GuestAction, GuestRow, requireFeature, SnapshotView } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database } from '../../platform/database/database.js';
+import { requireNothingUnderWay } from '../containers/change-records.js';
+import { PrimaryService } from '../processes/primary.service.js';
+
+/** The guests of a `vm` DRVM, and the snapshots of their disks. Its primary keeps both. */
+@Injectable()
+export class GuestsService {
+  constructor(
+    private readonly primary: PrimaryService,
+    private readonly audit: AuditService,
+    private readonly database: Database,
+  ) {}
+
+  async hasGuests(actor: Actor, drvm: string): Promise<boolean> {
+    return capabilitiesOf((await this.primary.find(actor, drvm, 'view')).dvos).guests === true;
+  }
+
+  async list(actor: Actor, drvm: string): Promise<GuestRow[]> {
+    requirePermission(actor, 'process:read');
+    const found = await this.primary.find(actor, drvm, 'view');
+    requireFeature(found.dvos, 'guests');
+    return (await this.primary.call(found, 'guest.list', {})).result;
+  }
+
+  control(actor: Actor, drvm: string, guest: string, action: GuestAction): Promise<GuestRow> {
+    requirePermission(actor, 'process:write');
+    if (action === 'reset') requirePermission(actor, 'file:write');
+    return this.#change(actor, drvm, 'guest.control', { guest, action });
+  }
+
+  async listSnapshots(actor: Actor, drvm: string): Promise<SnapshotView[]> {
+    requirePermission(actor, 'file:read');
+    const { result } = await this.primary.call(
+      await this.primary.use(actor, drvm, 'view'),
+      'guest.listSnapshots',
+      {},
+    );
+    return result.map((name) => ({ name }));
+  }
+
+  async changeSnapshot(
+    actor: Actor,
+    drvm: string,
+    params: ContainerParams<'guest.snapshot'>,
+  ): Promise<SnapshotView> {
+    requirePermission(actor, 'file:write');
+    await this.#change(actor, drvm, 'guest.snapshot', params);
+    return { name: params.name };
+  }
+
+  async #change<M extends 'guest.control' | 'guest.snapshot'>(
+    actor: Actor,
+    drvm: string,
+    method: M,
+    params: ContainerParams<M>,
+  ): Promise<ContainerResult<M>> {
+    requireFeature((await this.primary.find(actor, drvm, 'use')).dvos, 'guests');
+    const found = await this.primary.use(actor, drvm, 'use');
+    // A guest that boots while a slice moves would take both places.
+    await this.database.system((tx) => requireNothingUnderWay(tx, found.id, null));
+    const call = async (): Promise<ContainerResult<M>> =>
+      (await this.primary.call(found, method, params)).result;
+    return this.audit.around(actor, method, `drvm/${found.name}`, found.tenantId, params, call);
+  }
+}

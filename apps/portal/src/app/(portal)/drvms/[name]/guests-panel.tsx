@@ -1,0 +1,84 @@
+'use client';
+import { Button, Group, Paper, Text, Title } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import { ReactNode, useState } from 'react';
+import { useMutation } from 'urql';
+import { ControlGuestMutation, GuestsQuery } from '@/graphql/guests';
+import { useAmounts } from '@/parts/amounts';
+import { Awaited } from '@/parts/awaited';
+import { ConfirmDialog } from '@/parts/lazy-confirm';
+import { ScrollBox } from '@/parts/scroll-box';
+import { Table } from '@/parts/table';
+import { usePolledQuery } from '@/parts/use-polled-query';
+
+const REFRESH_MS = 3_000;
+const COLUMNS = ['name', 'state', 'node', 'address', 'accelerator', 'local', 'remote', 'paging'] as const;
+const ACTIONS = ['restart', 'reset'] as const;
+
+export function GuestsPanel({ drvm, mayUse }: { drvm: string; mayUse: boolean }): ReactNode {
+  const t = useTranslations('guests');
+  const { amount } = useAmounts();
+  const { data, error, refresh } = usePolledQuery({ query: GuestsQuery, variables: { drvm } }, REFRESH_MS);
+  const [, control] = useMutation(ControlGuestMutation);
+  const [asked, setAsked] = useState<{ guest: string; action: (typeof ACTIONS)[number] } | null>(null);
+  if (data === undefined) return <Awaited error={error} onRetry={refresh} height={120} />;
+  return (
+    <Paper className="card" p="md" radius="md" component="section">
+      <Title order={2} fz={18} mb="xs">
+        {t('title')}
+      </Title>
+      <ScrollBox label={t('title')}>
+        <Table heads={[...COLUMNS, ...(mayUse ? ['actions'] : [])].map((column) => t(`columns.${column}`))}>
+          <tbody>
+            {data.guests.map((guest) => (
+              <tr key={guest.name}>
+                <td>{guest.name}</td>
+                <td>{t(`states.${guest.state}`)}</td>
+                <td>{guest.node ?? '–'}</td>
+                <td className="figure">{guest.address}</td>
+                <td>{guest.accelerator ? t(`accelerators.${guest.accelerator}`) : '–'}</td>
+                <td className="figure">{amount('memoryMiB', guest.localMemoryMiB)}</td>
+                <td className="figure">{amount('memoryMiB', guest.remoteMemoryMiB)}</td>
+                <td className="figure">{Math.round(guest.pagingBytesPerSecond / 2 ** 20)} MiB/s</td>
+                {mayUse && (
+                  <td>
+                    <Group gap="xs" wrap="nowrap">
+                      {ACTIONS.map((action) => (
+                        <Button
+                          key={action}
+                          size="compact-sm"
+                          variant="light"
+                          onClick={() => setAsked({ guest: guest.name, action })}
+                        >
+                          {t(`${action}.does`)}
+                        </Button>
+                      ))}
+                    </Group>
+                  </td>
+                )}
+              </tr>
+            ))}
+          </tbody>
+        </Table>
+      </ScrollBox>
+      {data.guests.some(({ remoteMemoryMiB }) => remoteMemoryMiB > 0) && (
+        <Text size="sm" c="dimmed" mt="xs">
+          {t('remoteUse')}
+        </Text>
+      )}
+      {asked && (
+        <ConfirmDialog
+          title={t(`${asked.action}.title`, asked)}
+          what={t(`${asked.action}.what`)}
+          does={t(`${asked.action}.does`)}
+          act={() => control({ drvm, ...asked })}
+          onClose={() => setAsked(null)}
+          onDone={() => {
+            setAsked(null);
+            refresh();
+          }}
+        />
+      )}
+    </Paper>
+  );
+}

@@ -1,0 +1,131 @@
+/** The `vm` DVOS: how its slices become guests and remote memory, and what users can ask of its guests. */
+
+import { z } from 'zod';
+import { DrvsError } from './errors.js';
+import { TASK_HEADROOM_MIB } from './linux.js';
+import { msg } from './localizable/index.js';
+import { DVOS_MEMORY_MIB } from './resources.js';
+
+export const MAX_GUESTS = 16;
+/** Each part of the remote memory takes one of the guest's PCI slots. */
+export const MAX_LENDERS = 16;
+/** QEMU's own memory, with the translation cache of an emulated guest. */
+const QEMU_MIB = 128;
+export const LENDER_OVERHEAD_MIB = 24;
+const MIN_GUEST_MIB = 192;
+const MIN_SHARE_MIB = 16;
+
+export const VmSpec = z.object({
+  guests: z.int().min(1).max(MAX_GUESTS).default(1),
+  /** Of each part of the remote memory. */
+  memoryReplicas: z.int().min(1).max(2).default(1),
+});
+export type VmSpec = z.infer<typeof VmSpec>;
+
+export const guestName = (number: number): string => `guest${number}`;
+
+/** What a slice can give to guests and lenders. */
+export const vmRoomMiB = (sliceMiB: number): number => sliceMiB - DVOS_MEMORY_MIB - 2 * TASK_HEADROOM_MIB;
+
+export interface VmRoom {
+  /** Of the slice. */
+  index: number;
+  cpuMilli: number;
+  freeMiB: number;
+}
+
+export interface GuestLayout {
+  index: number;
+  cpus: number;
+  memoryMiB: number;
+  /** With QEMU's overhead. */
+  chargedMiB: number;
+  /** The parts of its remote memory, each with the slices that hold a copy. */
+  shares: { sizeMiB: number; indexes: number[] }[];
+}
+
+/**
+ * Divides the rooms among guests. A DRVM's only guest takes the largest, and the others lend it their memory.
+ * @param count of the guests to place
+ * @throws DrvsError InsufficientResources
+ */
+export function layOutGuests(rooms: readonly VmRoom[], spec: VmSpec, count = spec.guests): GuestLayout[] {
+  const places = rooms.map((room) => ({ ...room, guests: 0 }));
+  const next = ({ freeMiB, guests }: (typeof places)[number]): number => freeMiB / (guests + 1);
+  const chosen = Array.from({ length: count }, () => {
+    const [best = { index: 0, cpuMilli: 0, freeMiB: 0, guests: 0 }] = places.toSorted(
+      (a, b) => next(b) - next(a),
+    );
+    best.guests++;
+    return best;
+  });
+  const lenders = spec.guests === 1 ? places.filter(({ guests }) => guests === 0) : [];
+  return chosen.map(({ index, cpuMilli, freeMiB, guests }) => {
+    const chargedMiB = Math.floor(freeMiB / guests);
+    // Page tables and dirty bitmaps grow with the guest.
+    const memoryMiB = Math.max(0, chargedMiB - QEMU_MIB - Math.ceil(chargedMiB / 128));
+    if (memoryMiB < MIN_GUEST_MIB) {
+      throw new DrvsError(
+        'InsufficientResources',
+        msg`a guest would have ${memoryMiB} MiB of its own, and needs ${MIN_GUEST_MIB}`,
+        {
+          field: 'memoryMiB',
+          hint: 'Give each slice at least 512 MiB for each guest on it.',
+        },
+      );
+    }
+    const cpus = Math.min(255, Math.ceil(cpuMilli / guests / 1000));
+    return { index, cpus, memoryMiB, chargedMiB, shares: sharesOf(lenders, spec.memoryReplicas) };
+  });
+}
+
+/** The second copy of a share is on the next lender of a ring. */
+function sharesOf(rooms: readonly VmRoom[], replicas: number): GuestLayout['shares'] {
+  const partOf = ({ freeMiB }: VmRoom): number =>
+    Math.floor(((freeMiB / replicas) * 255) / 256) - LENDER_OVERHEAD_MIB;
+  const ring = rooms.filter((room) => partOf(room) >= MIN_SHARE_MIB).slice(0, MAX_LENDERS);
+  return ring.map((_, first) => {
+    const holders = Array.from({ length: replicas }, (_, nth) => ring[(first + nth) % ring.length]!);
+    return { sizeMiB: Math.min(...holders.map(partOf)), indexes: holders.map(({ index }) => index) };
+  });
+}
+
+/** What a copy of a share takes of its slice. */
+export const lenderChargeMiB = (sizeMiB: number): number =>
+  sizeMiB + Math.floor(sizeMiB / 256) + LENDER_OVERHEAD_MIB;
+
+export const Accelerator = z.enum(['kvm', 'tcg']);
+export type Accelerator = z.infer<typeof Accelerator>;
+
+export const GuestRow = z.object({
+  name: z.string(),
+  state: z.enum(['off', 'booting', 'running', 'migrating', 'paused', 'unreachable']),
+  detail: z.string().describe('What is wrong, if anything'),
+  node: z.string().nullable(),
+  address: z.string(),
+  accelerator: Accelerator.nullable().describe('`tcg` is emulation'),
+  cpus: z.int(),
+  localMemoryMiB: z.int(),
+  remoteMemoryMiB: z.int().describe('On other slices; the guest uses it as swap'),
+  pagingBytesPerSecond: z.number().describe('To and from its remote memory'),
+  diskGiB: z.number(),
+});
+export type GuestRow = z.infer<typeof GuestRow>;
+
+/** `reset` replaces the guest's disk with the image. */
+export const GuestAction = z.enum(['restart', 'reset']);
+export type GuestAction = z.infer<typeof GuestAction>;
+
+export const GuestMethods = {
+  'guest.list': { params: z.object({}), result: z.array(GuestRow) },
+  'guest.control': {
+    params: z.object({ guest: z.string().max(100), action: GuestAction }),
+    result: GuestRow,
+  },
+  'guest.listSnapshots': { params: z.object({}), result: z.array(z.string()) },
+  /** Of the disks of all guests. `restore` restarts them. */
+  'guest.snapshot': {
+    params: z.object({ name: z.string().max(255), action: z.enum(['create', 'restore', 'delete']) }),
+    result: z.object({}),
+  },
+} as const;

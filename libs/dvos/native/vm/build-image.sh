@@ -1,0 +1,53 @@
+# Builds the default image of guests from Debian's packages, in the current folder.
+# $1: mmdebstrap; $2: qemu-img; $3: a Debian mirror; $4: further packages, with commas
+set -eu
+umask 022
+packages=linux-image-cloud-amd64,initramfs-tools,zstd,grub-pc-bin,systemd-sysv,dbus,udev,e2fsprogs,fdisk,sudo,procps
+packages=$packages,iproute2,iputils-ping,netbase,ca-certificates,curl,rsync,less,nano${4:+,$4}
+
+mkdir -p root/etc/initramfs-tools/conf.d root/etc/systemd/system/serial-getty@ttyS0.service.d root/boot/grub
+printf 'MODULES=list\nRESUME=none\nFSTYPE=ext4\n' >root/etc/initramfs-tools/conf.d/drvs
+printf 'virtio_pci\nvirtio_blk\n' >root/etc/initramfs-tools/modules
+"$1" --quiet --skip=check/empty --variant=minbase --include="$packages" bookworm root "deb $3 bookworm main"
+
+echo '/dev/vda1 / ext4 discard,errors=remount-ro 0 1' >root/etc/fstab
+: >root/etc/hosts
+: >root/etc/resolv.conf
+: >root/etc/machine-id
+cat >root/etc/systemd/system/drvs-setup.service <<'END'
+[Unit]
+Description=Grow the root file system and run the script of the seed disk
+Before=serial-getty@ttyS0.service
+ConditionPathExists=!/usr/bin/cloud-init
+[Service]
+Type=oneshot
+ExecStart=-/bin/sh -c 'cd /sys/block/vda; [ $(cat size) = $(($(cat vda1/size) + 2048)) ] && exit; \
+  echo ,+ | sfdisk -q --no-reread --no-tell-kernel -N 1 /dev/vda; partx -u /dev/vda; resize2fs /dev/vda1'
+ExecStart=/bin/sh -c 'mount --mkdir -r -t vfat /dev/vdb1 /run/drvs-seed && sh /run/drvs-seed/setup'
+[Install]
+WantedBy=multi-user.target
+END
+cat >root/etc/systemd/system/serial-getty@ttyS0.service.d/drvs.conf <<'END'
+[Service]
+ExecStart=
+ExecStart=-/sbin/agetty --autologin user --noclear - xterm-256color
+END
+chroot root systemctl --quiet enable drvs-setup
+# Under emulation, each takes seconds of every boot.
+chroot root systemctl --quiet mask getty@tty1 getty-static apt-daily.timer apt-daily-upgrade.timer e2scrub_reap \
+  systemd-logind modprobe@ systemd-binfmt dev-hugepages.mount
+cat >root/boot/grub/grub.cfg <<'END'
+linux /vmlinuz root=/dev/vda1 console=ttyS0 net.ifnames=0 cryptomgr.notests modprobe.blacklist=ata_piix,ata_generic quiet
+initrd /initrd.img
+boot
+END
+
+# GRUB's boot sector expects the core image in the sectors that follow it.
+chroot root grub-mkimage -O i386-pc -p '(hd0,msdos1)/boot/grub' biosdisk part_msdos ext2 normal linux >core.img
+cat root/usr/lib/grub/i386-pc/boot.img core.img >root/disk.raw
+truncate -s 900M root/disk.raw
+printf 'label: dos\n2048,,L,*\n' | chroot root sfdisk -q --wipe never /disk.raw
+mv root/disk.raw .
+mke2fs -q -F -t ext4 -E offset=1048576,nodiscard -d root disk.raw 899M
+"$2" convert -f raw -O qcow2 disk.raw image.qcow2
+rm -rf --one-file-system root disk.raw core.img

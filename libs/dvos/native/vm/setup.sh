@@ -1,0 +1,59 @@
+# Runs as root at each boot of a guest, from its seed disk. It needs only what BusyBox has.
+cd "$(dirname "$0")" || exit
+. ./settings
+PATH=/usr/sbin:/usr/bin:/sbin:/bin
+[ -e /.drvs/bin/drvs-guest ] && exit
+
+mkdir -p /.drvs
+mount -t tmpfs -o mode=755 drvs /.drvs
+mkdir /.drvs/bin /.drvs/link
+cp agent /.drvs/bin/drvs-guest
+chmod 755 /.drvs/bin/drvs-guest
+for name in login terminal; do ln -s drvs-guest /.drvs/bin/drvs-$name; done
+
+if ! grep -q '^[^:]*:[^:]*:1000:' /etc/passwd; then
+  echo "user:x:1000:1000::/home:$(command -v bash || echo /bin/sh)" >>/etc/passwd
+  echo 'user:*:20000::::::' >>/etc/shadow
+  echo 'user:x:1000:' >>/etc/group
+fi
+if [ ! -s /etc/sudoers.d/drvs ]; then
+  mkdir -p /home /etc/sudoers.d
+  chown 1000:1000 /home
+  (umask 337 && echo '#1000 ALL=(ALL:ALL) NOPASSWD: ALL' >/etc/sudoers.d/drvs)
+  echo "$NAME" >/etc/hostname
+  cat hosts >>/etc/hosts
+  [ -s /etc/resolv.conf ] || echo "nameserver $DNS" >/etc/resolv.conf
+  echo "$NAME" >/proc/sys/kernel/hostname
+fi
+
+for module in virtio_net virtio_console; do [ -d /sys/module/$module ] || modprobe $module; done
+ip link set lo up
+for path in /sys/class/net/*; do
+  read -r mac <"$path/address"
+  device=${path##*/}
+  if [ "$mac" = "$MAC" ]; then
+    ip link set "$device" mtu "$MTU" up
+    ip address replace "$ADDRESS" dev "$device"
+    ip route replace default via "$ROUTER"
+  elif [ "$mac" = "$LAN_MAC" ]; then
+    ip link set "$device" up
+    ip address replace "$LAN_ADDRESS" dev "$device"
+  fi
+done
+
+for path in /sys/block/vd*; do
+  read -r serial <"$path/serial"
+  [ "${serial%-*}" = drvs-memory ] || continue
+  mkswap "/dev/${path##*/}" >/dev/null && swapon -p 10 "/dev/${path##*/}"
+  # Each read from a lender is a round trip, so read 32 pages ahead.
+  echo 5 >/proc/sys/vm/page-cluster
+done
+
+for path in /sys/class/virtio-ports/*; do port=/dev/${path##*/}; done
+cd /
+if [ -d /run/systemd/system ]; then
+  systemd-run --quiet --no-block --unit drvs-guest -p Restart=always -p OOMScoreAdjust=-900 -p OOMPolicy=continue \
+    -p TasksMax=infinity -p TimeoutStopSec=5 /.drvs/bin/drvs-guest "$port"
+else
+  setsid /.drvs/bin/drvs-guest "$port" </dev/null >/dev/console 2>&1 &
+fi

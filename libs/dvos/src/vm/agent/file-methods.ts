@@ -1,0 +1,207 @@
+/** The file API on a guest. */
+
+import { randomUUID } from 'node:crypto';
+import { posix } from 'node:path';
+import { Readable } from 'node:stream';
+import {
+  DrvsError,
+  FileStat,
+  MAX_HEADER_BYTES,
+  msg,
+  RelativePath,
+  splitContents,
+  TREE_BATCH_BYTES,
+  TreeBatchBuilder,
+  TreeEntry,
+  withBody,
+} from '@drvs/contracts';
+import { logFailure } from '../../driver/log-failure.js';
+import { FileMethods, Params } from '../../driver/methods.js';
+import { codeOf, systemError, unless } from '../../linux/files/directory.js';
+import { fileError, MORE_DISK_HINT } from '../../linux/files/file-errors.js';
+import { MAX_READ_BYTES } from '../../linux/files/file-operations.js';
+import { Primary } from '../../linux/primary/primary.js';
+import { GUEST_DATA_BYTES } from './guest-agent.js';
+import { GuestFile, GuestFiles, UNCHANGED } from './guest-files.js';
+
+const MAX_LISTING_BYTES = MAX_HEADER_BYTES - 65_536;
+
+async function explained<T>(path: string, done: string, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    const code = codeOf(error);
+    if (code === 'ENOSPC')
+      throw new DrvsError('InsufficientResources', msg`${path} does not fit on the guest’s disk`, {
+        hint: MORE_DISK_HINT,
+      });
+    const known = fileError(error, '', path, done);
+    throw known.code === 'Internal'
+      ? new DrvsError('StateConflict', msg`the guest reports ${code} for ${path}`)
+      : known;
+  }
+}
+
+const statOf = (path: string, { name: _, modifiedMs, ...rest }: GuestFile): FileStat => ({
+  ...rest,
+  path,
+  modifiedAt: new Date(modifiedMs).toISOString(),
+});
+
+export function guestFileMethods(files: GuestFiles): FileMethods {
+  const change = (path: string, done: string, work: () => Promise<unknown>): Promise<Record<string, never>> =>
+    explained(path, done, work).then(() => ({}));
+  return {
+    'file.write': (params, { body }) => explained(params.path, 'written', () => write(files, params, body)),
+    'file.read': ({ path, offset, length }) =>
+      explained(path, 'read', async () => {
+        const { size } = await files.stat(path);
+        const wanted = Math.min(length, MAX_READ_BYTES, size - offset);
+        const bytes = await files.read(path, offset, wanted);
+        return withBody({ size, eof: bytes.length < wanted || offset + bytes.length >= size }, bytes);
+      }),
+    'file.stat': ({ path, ofLink }) =>
+      explained(path, 'found', async () => statOf(path, await files.stat(path, !ofLink))),
+    'file.list': ({ path }) => explained(path, 'listed', () => list(files, path)),
+    'file.makeDirectory': ({ path, parents }) =>
+      change(path, 'created', () => (parents ? files.ensureDirectory(path) : files.call('mkdir', path))),
+    'file.rename': ({ from, to }) => change(`${from} → ${to}`, 'renamed', () => files.rename(from, to)),
+    'file.remove': ({ path, recursive }) =>
+      change(path, 'removed', async () => {
+        if (['/', '/home'].includes(posix.resolve('/', path))) throw systemError('EBUSY');
+        await files.call('remove', path, [Number(recursive)]);
+      }),
+    'file.readTree': ({ path, after }) =>
+      explained(path, 'read', async () => {
+        const batch = new TreeBatchBuilder();
+        await fill(files, batch, path, '', after?.split('/') ?? []);
+        const { entries, isFull, contents } = batch;
+        return withBody({ entries, next: isFull ? entries.at(-1)!.path : null }, Buffer.concat(contents));
+      }),
+    async 'file.writeTree'({ path, entries }, { body }) {
+      const pairs = splitContents(entries, body);
+      if (pairs === null)
+        throw new DrvsError(
+          'InvalidInput',
+          msg`the inline files do not add up to the ${body.length} bytes sent`,
+        );
+      for (const [entry, content] of pairs) {
+        const target = posix.join(path, entry.path);
+        await explained(target, 'written', () => writeEntry(files, target, entry, content));
+      }
+      return {};
+    },
+  };
+}
+
+export const guestUploads = (files: GuestFiles): Primary['uploads'] => ({
+  requireRoom: async () => {},
+  async openInput(path, { start = 0 } = {}) {
+    const read = (offset: number, length: number): Promise<Buffer> =>
+      explained(path, 'read', () => files.read(path, offset, length));
+    async function* pieces(): AsyncGenerator<Buffer> {
+      for (let offset = start, length = 1; length > 0; offset += length) {
+        const bytes = await read(offset, GUEST_DATA_BYTES);
+        length = bytes.length;
+        yield bytes;
+      }
+    }
+    await read(0, 0);
+    return Readable.from(pieces());
+  },
+  async removeTemporary(paths = []) {
+    for (const path of paths)
+      await files.call('remove', path).catch(unless('ENOENT')).catch(logFailure('removing a temporary file'));
+  },
+});
+
+async function write(
+  files: GuestFiles,
+  { path, offset, truncate, size, mustExist, parents, mode }: Params<'file.write'>,
+  body: Uint8Array,
+): Promise<{ size: number }> {
+  if (parents) await files.ensureDirectory(posix.dirname(path));
+  if (!mustExist) await files.call('create', path, [mode]).catch(unless('EEXIST'));
+  if (truncate) await files.call('truncate', path, [0]);
+  await files.write(path, offset, body);
+  if (size !== undefined) await files.call('truncate', path, [size]);
+  return { size: (await files.stat(path)).size };
+}
+
+async function list(files: GuestFiles, path: string): Promise<FileStat[]> {
+  const found = await files.stat(path);
+  if (found.kind !== 'directory') return [statOf(path, found)];
+  const entries: FileStat[] = [];
+  let bytes = 0;
+  for await (const file of files.list(path)) {
+    entries.push(statOf(posix.join(path, file.name), file));
+    bytes += Buffer.byteLength(JSON.stringify(entries.at(-1))) + 1;
+    if (bytes <= MAX_LISTING_BYTES) continue;
+    throw new DrvsError(
+      'PayloadTooLarge',
+      msg`${path} has ${`${entries.length}+`} entries, too many to list at once`,
+      {
+        hint: 'Run `ls` in the DRVM, or copy the directory with `drvs cp -r`.',
+      },
+    );
+  }
+  return entries;
+}
+
+async function fill(
+  files: GuestFiles,
+  batch: TreeBatchBuilder,
+  root: string,
+  prefix: string,
+  [resumeAt, ...resumeBelow]: readonly string[],
+): Promise<void> {
+  const resumed =
+    resumeAt && (await files.stat(`${root}/${prefix}${resumeAt}`, false).catch(unless('ENOENT')));
+  if (resumed && resumed.kind === 'directory')
+    await fill(files, batch, root, `${prefix}${resumeAt}/`, resumeBelow);
+  for await (const { name, kind, size, ...rest } of files.list(`${root}/${prefix}`, resumeAt)) {
+    if (batch.isFull) return;
+    const path = prefix + name;
+    if (!RelativePath.safeParse(path).success) throw systemError('ENAMETOOLONG');
+    // After an error the client requests this file by itself, and reports it.
+    const content =
+      kind === 'file' && size <= TREE_BATCH_BYTES
+        ? await files.read(`${root}/${path}`, 0, size).catch(unless('EACCES', 'ENOENT'))
+        : null;
+    batch.add(
+      { ...rest, path, kind: kind === 'device' ? 'special' : kind, size: kind === 'file' ? size : 0 },
+      content ?? undefined,
+    );
+    if (kind === 'directory') await fill(files, batch, root, `${path}/`, []);
+  }
+}
+
+async function writeEntry(
+  files: GuestFiles,
+  path: string,
+  { kind, target, mode, modifiedMs }: TreeEntry,
+  content: Uint8Array | null,
+): Promise<void> {
+  if (kind === 'special' || (kind === 'symlink') !== (target !== undefined))
+    throw new DrvsError('InvalidInput', msg`${path} must be a file, a directory, or a link with a target`);
+  if (kind === 'directory') await files.call('mkdir', path).catch(unless('EEXIST'));
+  if (kind === 'directory' || (kind === 'file' && content === null)) {
+    if ((await files.stat(path, false)).kind !== kind) throw systemError('EEXIST');
+  } else {
+    const draft = posix.join(path, `../.${randomUUID()}.part`);
+    try {
+      await (target === undefined
+        ? files.call('create', draft, [mode])
+        : files.call('symlink', draft, [], target));
+      if (kind === 'file') await files.write(draft, 0, content!);
+      await files.rename(draft, path);
+    } catch (error) {
+      await files.call('remove', draft).catch(unless('ENOENT'));
+      throw error;
+    }
+  }
+  await files.call('attributes', path, [
+    kind === 'symlink' ? UNCHANGED : mode,
+    Math.round(modifiedMs * 1000),
+  ]);
+}

@@ -1,0 +1,55 @@
+/** The host half of the `vm` driver. */
+
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { ContainerSpec } from '@drvs/contracts';
+import { DvosHost } from '../../driver/host.js';
+import { NodeResources } from '../../host/node-resources.js';
+import { isObtainable } from '../../host/programs.js';
+import { missingSupport } from '../../linux/host/support.js';
+import { QEMU_PROGRAMS } from './qemu.js';
+import { VmHostSlice } from './slice.js';
+
+export class VmHost implements DvosHost {
+  readonly #folder: string;
+  readonly #slices = new Map<string, VmHostSlice>();
+
+  constructor(private readonly node: NodeResources) {
+    this.#folder = join('/run/drvs-vm', node.scope);
+  }
+
+  /** It needs what `linux` needs, whose notes give the remedies. */
+  fingerprint(): { isUsable: boolean; notes: string[] } {
+    const { hierarchies, pool } = this.node;
+    if ([...missingSupport(hierarchies, this.node), ...pool.notes].length > 0)
+      return { isUsable: false, notes: [] };
+    const notes = QEMU_PROGRAMS.filter((name) => !isObtainable(name)).map(
+      (name) => `vm: ${name} is missing. Install QEMU 7.2 or later.`,
+    );
+    return { isUsable: notes.length === 0, notes };
+  }
+
+  async admit(): Promise<void> {
+    await this.node.pool.check();
+  }
+
+  sliceOf({ drvmId, linux }: ContainerSpec): VmHostSlice | null {
+    return linux ? this.#slice(drvmId) : null;
+  }
+
+  list(): string[] {
+    return process.getuid?.() === 0 && existsSync(this.#folder) ? readdirSync(this.#folder) : [];
+  }
+
+  async remove(drvmId: string): Promise<void> {
+    await this.#slice(drvmId).close();
+    await this.node.hierarchies.remove('drvms', drvmId);
+    this.#slices.delete(drvmId);
+  }
+
+  #slice(drvmId: string): VmHostSlice {
+    const slice = this.#slices.get(drvmId) ?? new VmHostSlice(drvmId, join(this.#folder, drvmId), this.node);
+    this.#slices.set(drvmId, slice);
+    return slice;
+  }
+}

@@ -1,0 +1,120 @@
+/** The QEMU processes of a slice, each in a jail (native/vm/jail.sh) and a cgroup of its own. They outlive the agent. */
+
+import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { ContainerSpec, DrvsError, msg } from '@drvs/contracts';
+import { programsFolder } from '@drvs/drvmm-core/host';
+import { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import { commandInGroup } from '../../host/cgroups/command.js';
+import { printable } from '../../host/images/image-job.js';
+import { taskDevice } from '../../host/network/addresses.js';
+import { Daemon } from '../../host/network/daemon.js';
+import { NodeResources } from '../../host/node-resources.js';
+import { execute, program } from '../../host/programs.js';
+import { SOURCES } from '../../linux/host/init-program.js';
+import { hostUid, taskMemoryMiB } from '../../linux/host/spec.js';
+import { VmParams, VmResult } from '../protocol.js';
+import { qemuCommand } from './qemu.js';
+
+const MAX_THREADS = 1_024;
+const RUN_TIMEOUT_MS = 6 * 3_600_000;
+const NAMESPACES = ['--mount', '--pid', '--net', '--ipc', '--uts', '--kill-child'];
+
+export class Jails {
+  readonly #records: string;
+
+  constructor(
+    private readonly folder: string,
+    private readonly node: NodeResources,
+    private readonly spec: () => ContainerSpec,
+  ) {
+    this.#records = join(folder, 'jails');
+  }
+
+  get chargedMiB(): number {
+    return this.#names().reduce((sum, name) => sum + Number(this.#daemon(name).running?.key ?? 0), 0);
+  }
+
+  list(): VmResult<'vm.list'> {
+    return this.#names().map((name) => ({
+      name,
+      isRunning: this.#daemon(name).running !== null,
+      cpuMs: this.#group(name).usage().cpuMs ?? 0,
+    }));
+  }
+
+  pidOf(name: string): number {
+    const { running } = this.#daemon(name);
+    if (running === null) throw new DrvsError('NotFound', 'QEMU has ended');
+    return running.pid;
+  }
+
+  async start({ name, command, memoryMiB, slot }: VmParams<'vm.start'>): Promise<void> {
+    const daemon = this.#daemon(name);
+    if (daemon.running) return;
+    const freeMiB = taskMemoryMiB(this.spec()) - this.chargedMiB;
+    if (memoryMiB > freeMiB) {
+      throw new DrvsError(
+        'InsufficientResources',
+        msg`it needs ${memoryMiB} MiB, and the slice has ${freeMiB} MiB free`,
+        {
+          hint: 'Add memory or a node with `drvs drvm resize`.',
+        },
+      );
+    }
+    this.#group(name).create();
+    this.#group(name).set({ memoryMiB, pids: MAX_THREADS });
+    const isReady = async (): Promise<boolean> => existsSync(join(this.folder, 'sockets', `${name}.main`));
+    await daemon.start(String(memoryMiB), await this.#jailed(command, slot), isReady);
+  }
+
+  async kill(name: string): Promise<VmResult<'vm.kill'>> {
+    const log = join(this.#records, `${name}.log`);
+    const isOutOfMemory = (this.#group(name).usage().memoryKills ?? 0) > 0;
+    const line = existsSync(log)
+      ? (await execute('tail', ['-c', '500', log])).trim().split('\n').at(-1)!
+      : '';
+    await this.#daemon(name).stop();
+    await this.node.hierarchies.remove('drvms', this.spec().drvmId, 'guests', name);
+    const sockets = ['main', 'agent', 'serial', 'lan', 'state'].map((kind) =>
+      join(this.folder, 'sockets', `${name}.${kind}`),
+    );
+    for (const path of [log, ...sockets]) rmSync(path, { force: true });
+    return { message: isOutOfMemory ? 'it ran out of memory' : printable(line) };
+  }
+
+  async run(command: readonly string[], signal: AbortSignal): Promise<string> {
+    const group = this.#group('tools');
+    group.create();
+    group.set({ pids: MAX_THREADS });
+    const [file, ...args] = commandInGroup(group, await this.#jailed(command));
+    return execute(file!, args, { signal, timeoutMs: RUN_TIMEOUT_MS });
+  }
+
+  async #jailed([first, ...rest]: readonly string[], slot?: number): Promise<string[]> {
+    const spec = this.spec();
+    const folders = [this.folder, await this.node.pool.pathOf(spec.drvmId), programsFolder()];
+    const jail = [
+      join(SOURCES, 'vm/jail.sh'),
+      ...folders,
+      String(hostUid(spec)),
+      slot === undefined ? '' : taskDevice(slot),
+      await program('ip'),
+    ];
+    const start = first === 'qemu' ? await qemuCommand() : [first!];
+    return ['unshare', ...NAMESPACES, 'sh', ...jail, 'env', 'PATH=/guest:/usr/bin:/bin', ...start, ...rest];
+  }
+
+  #names(): string[] {
+    const files = existsSync(this.#records) ? readdirSync(this.#records) : [];
+    return [...new Set(files.map((file) => file.split('.')[0]!))];
+  }
+
+  #group(name: string): Cgroup {
+    return this.node.hierarchies.tree.group('drvms', this.spec().drvmId, 'guests', name);
+  }
+
+  #daemon(name: string): Daemon {
+    return new Daemon(this.#records, name, this.#group(name));
+  }
+}

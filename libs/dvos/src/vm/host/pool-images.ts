@@ -1,0 +1,88 @@
+/** The read-only disks in the storage pool. */
+
+import { createHash, randomUUID } from 'node:crypto';
+import { mkdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ApplicationName, DrvsError, msg } from '@drvs/contracts';
+import { debianMirror, installOnce, programsFolder, reasonOf } from '@drvs/drvmm-core/host';
+import { startChild } from '../../host/images/child.js';
+import { hexOf } from '../../host/images/image-pool.js';
+import { runOnPool, unlessHung } from '../../host/pool/pool-command.js';
+import { execute, hostEnvironment, program } from '../../host/programs.js';
+import { installApplication } from '../../linux/host/application-store.js';
+import { SOURCES } from '../../linux/host/init-program.js';
+
+const BUILD_TIMEOUT_MS = 30 * 60_000;
+/** $1: the target; $2: a unique name; $3: a script that writes "$draft". The first node to finish wins. */
+const CREATE_ONCE = `[ -e "$1" ] && exit; draft=$1.$2.part; trap 'rm -f "$draft"' EXIT
+mkdir -p -m 700 "$(dirname "$1")" && eval "$3" && chmod 444 "$draft" && sync "$draft" || exit
+ln "$draft" "$1" 2>/dev/null || [ -e "$1" ]`;
+
+async function createOnce(path: string, script: string, source: string): Promise<void> {
+  await execute('sh', ['-c', CREATE_ONCE, 'sh', path, randomUUID(), script, source], {
+    timeoutMs: BUILD_TIMEOUT_MS,
+  });
+}
+
+const existsInPool = async (path: string): Promise<boolean> =>
+  (await unlessHung(path, runOnPool('[ -e "$1" ]', path))).code === 0;
+
+/** @param packages Debian's, besides the usual ones. @returns the path of a qcow2 file on this node */
+export async function buildDebianImage(packages: readonly string[] = []): Promise<string> {
+  const script = await readFile(join(SOURCES, 'vm/build-image.sh'), 'utf8');
+  const hash = createHash('sha256')
+    .update(script + packages)
+    .digest('hex');
+  const folder = join(programsFolder(), `guest-image-${hash.slice(0, 16)}`);
+  await installOnce(folder, async () => {
+    const args = [
+      await program('mmdebstrap'),
+      await program('qemu-img'),
+      await debianMirror(),
+      packages.join(),
+    ];
+    await mkdir(folder, { mode: 0o755 });
+    const command = ['--mount', '--pid', '--kill-child', '--mount-proc', 'sh', '-c', script, 'sh', ...args];
+    // The node's proxy settings apply.
+    await startChild('unshare', command, {
+      cwd: folder,
+      env: { ...process.env, ...hostEnvironment() },
+      timeout: BUILD_TIMEOUT_MS,
+    }).done;
+  }).catch((error: unknown) => {
+    throw new DrvsError(
+      'StateConflict',
+      msg`the default image of guests cannot be built: ${reasonOf(error)}`,
+      {
+        hint: 'Give the node a Debian mirror, or import a cloud image (`drvs image import`).',
+      },
+    );
+  });
+  return join(folder, 'image.qcow2');
+}
+
+const defaultImageOf = (drvmFolder: string): string => join(drvmFolder, '../../images/default.qcow2');
+
+export async function ensureDefaultImage(drvmFolder: string): Promise<void> {
+  const path = defaultImageOf(drvmFolder);
+  if (!(await existsInPool(path))) await createOnce(path, 'cp "$4" "$draft"', await buildDebianImage());
+}
+
+/** An overlay is garbage on any other image, so the DRVM keeps a hard link to its own. */
+export async function pinImage(drvmFolder: string, digest: string | null): Promise<void> {
+  const prefix =
+    digest === null ? defaultImageOf(drvmFolder) : join(drvmFolder, '../../images', hexOf(digest));
+  const script = 'ln "$(ls -t "$4" "$4".*.tar 2>/dev/null | head -n 1)" "$draft"';
+  await createOnce(join(drvmFolder, 'image'), script, prefix).catch((error: unknown) => {
+    throw new DrvsError('StateConflict', msg`its image cannot be used: ${reasonOf(error)}`, {
+      hint: 'Check that the storage pool has it (`drvs doctor`).',
+    });
+  });
+}
+
+export async function packApplication(store: string, name: ApplicationName): Promise<void> {
+  await installApplication(store, name);
+  const script = `files=$(find "$4" | wc -l) kib=$(du -sk --apparent-size "$4" | cut -f1)
+mke2fs -q -t ext4 -b 4096 -O ^has_journal -N $((files + 1000)) -d "$4" "$draft" $((kib + 5 * files + 65536))k`;
+  await createOnce(join(store, `${name}.img`), script, join(store, name));
+}

@@ -1,0 +1,38 @@
+/** This node's QEMU. */
+
+import { dirname } from 'node:path';
+import { Accelerator } from '@drvs/contracts';
+import { programsFolder } from '@drvs/drvmm-core/host';
+import { execute, program } from '../../host/programs.js';
+import { readText } from '../../host/sysfs.js';
+
+export const QEMU_PROGRAMS = ['qemu-system-x86_64', 'qemu-storage-daemon', 'qemu-img'] as const;
+/** x86-64-v2 with AES, which Intel's and AMD's servers have in common. */
+export const DEFAULT_GUEST_CPU = 'qemu64,+aes,+pclmulqdq,+popcnt,+pni,+sse4.1,+sse4.2,+ssse3,-svm';
+/** The firmware finds no disk, and ends the machine. */
+const KVM_PROBE = '-accel kvm -nodefaults -display none -no-reboot -boot reboot-timeout=0'.split(' ');
+
+/** One that was unpacked from Debian's packages must be told where its firmware is. */
+export async function qemuCommand(): Promise<string[]> {
+  const path = await program('qemu-system-x86_64');
+  if (!path.startsWith(programsFolder())) return [path];
+  const usr = `${dirname(path)}/usr`;
+  return [
+    'env',
+    `QEMU_MODULE_DIR=${usr}/lib/x86_64-linux-gnu/qemu`,
+    path,
+    '-L',
+    `${usr}/share/qemu`,
+    '-L',
+    `${usr}/share/seabios`,
+  ];
+}
+
+/** Some virtual nodes have a /dev/kvm that runs no guest. */
+export async function findAccelerator(): Promise<Accelerator> {
+  if (!/\b(vmx|svm)\b/.test(readText('/proc/cpuinfo') ?? '')) return 'tcg';
+  return execute('env', [...(await qemuCommand()), ...KVM_PROBE], { timeoutMs: 20_000 }).then(
+    () => 'kvm',
+    () => 'tcg',
+  );
+}

@@ -1,0 +1,153 @@
+/** A backup is a copy of each disk at one instant, with the image under it. The copies wait in the pool until they are read. */
+
+import { join } from 'node:path';
+import { DrvsError, hostUidOf, msg, TASK_UID, withBody } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
+import { logFailure } from '../../driver/log-failure.js';
+import { ArchiveMethods } from '../../driver/methods.js';
+import { RESTORED } from '../../driver/suspension.js';
+import { HomeExport } from '../../linux/files/home-export.js';
+import { diskPath, qcow2Node } from '../qemu/command-line.js';
+import { Qmp } from '../qemu/qmp.js';
+import { whileFrozen } from './disks.js';
+import { Guest } from './guest.js';
+import { Guests } from './guests.js';
+import { powerOff } from './power.js';
+import { discardSaved } from './suspension.js';
+
+const FOLDER = 'work/export';
+const RESPOND_WITHIN_MS = 5_000;
+/** An export whose reader is silent for this long is ended. */
+const IDLE_MS = 20 * 60_000;
+
+interface Export {
+  session: string;
+  sequence: number;
+  /** With the warnings. */
+  copied: Promise<string[]>;
+  tree: HomeExport;
+  idle: NodeJS.Timeout;
+}
+
+/** The API tries again. */
+const interrupted = (): DrvsError =>
+  new DrvsError('ContainerUnreachable', msg`the DRVM restarted or its primary moved during the ${'backup'}`);
+
+export async function cancelBackup(qmp: Qmp): Promise<void> {
+  await qmp.removeJob('backup');
+  await qmp.removeNodes('backup');
+}
+
+export class GuestBackups {
+  #export: Export | null = null;
+
+  constructor(private readonly guests: Guests) {}
+
+  readonly methods: Pick<ArchiveMethods, `archive.${'beginExport' | 'read' | 'endExport' | 'commitImport'}`> =
+    {
+      'archive.beginExport': async ({ session }) => {
+        const { primary, all } = this.guests;
+        const current = this.#export?.session === session ? this.#export : this.#begin(session);
+        current.idle.refresh();
+        const isPreparing = (await within(RESPOND_WITHIN_MS, current.copied)) === undefined;
+        return { files: all.length, bytes: primary.files.disk.usedBytes, isEstimate: true, isPreparing };
+      },
+      'archive.read': ({ session, sequence }) =>
+        this.guests.primary.files.guard(async () => {
+          const current = this.#export;
+          if (current?.session !== session || current.sequence !== sequence) throw interrupted();
+          current.idle.refresh();
+          const { pieces, body } = await current.tree.next();
+          current.sequence++;
+          return withBody({ pieces, warnings: pieces.length === 0 ? await current.copied : undefined }, body);
+        }),
+      'archive.endExport': async ({ session }) => {
+        if (this.#export?.session === session) await this.#end();
+        return {};
+      },
+      'archive.commitImport': (params, context) =>
+        this.guests.change(async () => {
+          for (const guest of this.guests.all) {
+            await powerOff(this.guests, guest, RESTORED);
+            // The backup may be from before its first boot.
+            guest.record.diskBytes = undefined;
+          }
+          await discardSaved(this.guests, RESTORED);
+          return this.guests.primary.files.methods['archive.commitImport'](params, context);
+        }),
+    };
+
+  #begin(session: string): Export {
+    const { o } = this.guests.primary;
+    const copied = this.#end().then(() => this.#copy(`/pool/${FOLDER}/${session}/home`));
+    const tree = new HomeExport({
+      folder: join(o.slice.layout.poolFolder, FOLDER, session),
+      owner: hostUidOf(o.spec().linux!, TASK_UID),
+    });
+    const idle = setTimeout(() => this.#end().catch(logFailure('ending a backup')), IDLE_MS).unref();
+    this.#export = { session, sequence: 0, copied, tree, idle };
+    return this.#export;
+  }
+
+  async #copy(folder: string): Promise<string[]> {
+    const { guests } = this;
+    const { slices } = guests;
+    const pathOf = ({ name }: Guest): string => `${folder}/${name}.qcow2`;
+    const jobs: Qmp[] = [];
+    const unfrozen = await guests.change(async () => {
+      await slices.run(slices.peers.self, 'mkdir -p "$1"', folder);
+      for (const guest of guests.all) {
+        const { instance, number, diskBytes } = guest.record;
+        if (instance) {
+          await slices.run(
+            instance.qemu.index,
+            'qemu-img create -q -f qcow2 "$@"',
+            pathOf(guest),
+            diskBytes!,
+          );
+          await guest.qmp.call('blockdev-add', {
+            ...qcow2Node('backup', pathOf(guest), instance.isDirect),
+            'detect-zeroes': 'unmap',
+          });
+          jobs.push(guest.qmp);
+        } else {
+          const script = '[ ! -e "$1" ] && [ -z "$3" ] || qemu-img convert -f qcow2 -O qcow2 "$1" "$2"';
+          await slices.run(slices.peers.self, script, diskPath(number), pathOf(guest), diskBytes ?? '');
+        }
+      }
+      // Each worker has a buffer in QEMU's memory.
+      const job = {
+        'job-id': 'backup',
+        device: 'disk',
+        target: 'backup',
+        sync: 'full',
+        'auto-dismiss': false,
+        'x-perf': { 'max-workers': 4 },
+      };
+      return whileFrozen(guests.running, async () => {
+        for (const qmp of jobs) await qmp.call('blockdev-backup', job);
+      });
+    });
+    for (const qmp of jobs) {
+      await qmp.finishJob('backup').catch((error: Error) => {
+        throw qmp.isClosed || /cancel/i.test(error.message) ? interrupted() : error;
+      });
+      await qmp.call('blockdev-del', { 'node-name': 'backup' });
+    }
+    return [...unfrozen, ...guests.all.filter(({ record }) => record.saved)].map(
+      ({ name }) => `the file systems of ${name} could not be frozen, so its copy is as after a power cut`,
+    );
+  }
+
+  #end(): Promise<void> {
+    const { guests } = this;
+    const ended = this.#export;
+    this.#export = null;
+    clearTimeout(ended?.idle);
+    return guests.change(async () => {
+      await ended?.tree.close();
+      for (const { qmp } of guests.running) await cancelBackup(qmp);
+      await guests.slices.run(guests.slices.peers.self, 'rm -rf "$1"/*', `/pool/${FOLDER}`);
+    });
+  }
+}

@@ -1,0 +1,137 @@
+/** One guest as the primary knows it: its record, and the connections to its QEMU. */
+
+import type { Duplex } from 'node:stream';
+import { DrvsError, GuestRow, guestName, msg } from '@drvs/contracts';
+import { Deadline, poll } from '@drvs/drvmm-core/async';
+import { Task } from '../../linux/primary/task.js';
+import { GuestAgent } from '../agent/guest-agent.js';
+import { Qmp } from '../qemu/qmp.js';
+import { GuestRecord, Instance } from '../record.js';
+import { Guests } from './guests.js';
+import { SerialConsole } from './serial-console.js';
+
+/** An agent that is silent for longer is no longer waited for. */
+const AGENT_WAIT_MS = 90_000;
+const EMULATED_BOOT_MS = 240_000;
+/** Guests are the places of tasks, with indexes above those of slices. */
+const FIRST_INDEX = 2_000;
+
+export class Guest {
+  readonly name: string;
+  readonly index: number;
+  readonly agent: GuestAgent;
+  readonly serial: SerialConsole;
+  /** Why it does not run. */
+  problem: string | null = null;
+  /** The process of it that is moving. */
+  moving: string | null = null;
+  pagingBytesPerSecond = 0;
+  #qmp: Qmp | null = null;
+  #lan: Duplex | null = null;
+  #identity: number | null = null;
+  #agentDeadline = new Deadline(AGENT_WAIT_MS);
+
+  constructor(
+    readonly record: GuestRecord,
+    private readonly guests: Guests,
+  ) {
+    this.name = guestName(record.number);
+    this.index = FIRST_INDEX + record.number;
+    this.serial = new SerialConsole(record);
+    this.agent = new GuestAgent(this.name, {
+      up: (identity) => this.#agentUp(identity),
+      down: () => this.expectAgent(),
+      link: (message) => guests.primary.links.receive(this.index, message),
+    });
+  }
+
+  /** @throws DrvsError if it is off */
+  get instance(): Instance {
+    if (this.record.instance) return this.record.instance;
+    throw new DrvsError('StateConflict', msg`${this.name} is not running`, {
+      hint: '`drvs guest list` shows why, and `drvs guest restart` starts it.',
+    });
+  }
+
+  get qmp(): Qmp {
+    if (this.#qmp?.isClosed !== false)
+      this.#qmp = this.guests.slices.openQmp(this.instance.qemu, (event) => this.onEvent(event));
+    return this.#qmp;
+  }
+
+  get tasks(): Task[] {
+    return this.guests.primary.table.alive().filter(({ index }) => index === this.index);
+  }
+
+  get isUsable(): boolean {
+    return this.agent.isUp && this.guests.primary.nodes.usable().some(({ index }) => index === this.index);
+  }
+
+  get state(): GuestRow['state'] {
+    const { instance, isPoweredOff } = this.record;
+    if (!instance && (isPoweredOff || this.problem !== null)) return 'off';
+    if (instance && !this.guests.slices.peers.isUp(instance.qemu.index)) return 'unreachable';
+    if (this.moving === instance?.qemu.name) return 'migrating';
+    if (this.problem !== null) return 'paused';
+    if (this.isUsable) return 'running';
+    if (this.#agentDeadline.hasPassed) return 'unreachable';
+    return this.#identity === null ? 'booting' : 'running';
+  }
+
+  expectAgent(): void {
+    const isSlowBoot = this.#identity === null && this.record.instance?.accelerator === 'tcg';
+    this.#agentDeadline = new Deadline(isSlowBoot ? EMULATED_BOOT_MS : AGENT_WAIT_MS);
+  }
+
+  /** @throws DrvsError if that takes long, or cannot be expected */
+  async untilUsable(signal: AbortSignal): Promise<void> {
+    const isSettled = (): boolean => this.isUsable || this.state === 'off' || this.state === 'unreachable';
+    await poll(isSettled, { timeoutMs: EMULATED_BOOT_MS, intervalMs: 20, signal });
+    if (this.instance && !this.isUsable) throw this.agent.notResponding();
+  }
+
+  /** Opens the connections that are missing. @param qmp that of a new process */
+  connect(qmp?: Qmp): void {
+    const { slices, lan } = this.guests;
+    const { index, name } = this.instance.qemu;
+    const open = (kind: string): Duplex => slices.open(index, `${name}.${kind}`);
+    if (qmp) this.disconnect();
+    this.#qmp ??= qmp ?? null;
+    if (!this.serial.isAttached) this.serial.attach(open('serial'));
+    if (!this.agent.isAttached) this.agent.attach(open('agent'));
+    if (lan && this.#lan?.destroyed !== false) this.#lan = lan.attach(open('lan'));
+  }
+
+  disconnect(): void {
+    this.#qmp?.close();
+    this.#qmp = null;
+    this.#lan?.destroy();
+    this.serial.attach(null);
+    this.agent.detach();
+  }
+
+  /** Its kernel or its agent is gone, and its tasks with it. */
+  loseTasks(reason: string): void {
+    const { tasks, nodes } = this.guests.primary;
+    this.#identity = null;
+    this.expectAgent();
+    this.agent.abandon();
+    nodes.left(this.index);
+    for (const task of this.tasks) tasks.lose(task, reason);
+  }
+
+  onEvent(event: string): void {
+    if (event === 'RESET' && this.#identity !== null) {
+      this.agent.detach();
+      this.loseTasks(`${this.name} has rebooted`);
+    }
+    if (event === 'SHUTDOWN') this.guests.wake();
+  }
+
+  #agentUp(identity: number): void {
+    if (identity === this.#identity) return;
+    if (this.#identity !== null) this.loseTasks(`the agent in ${this.name} has restarted`);
+    this.#identity = identity;
+    void this.guests.primary.nodes.join(this.index);
+  }
+}

@@ -1,0 +1,250 @@
+/**
+ * Keeps the processes on the slices as the guests' records say. Changes run one at a time, and each is followed by a
+ * reconciliation, which is also their rollback and the recovery of a new primary: it kills every process that no record
+ * names, and then lets the named ones run.
+ */
+
+import {
+  ContainerEvent,
+  DiskCounters,
+  DrvsError,
+  DVOS_MEMORY_MIB,
+  msg,
+  ResumeRefusal,
+  VmRoom,
+  VmSpec,
+  vmRoomMiB,
+} from '@drvs/contracts';
+import { Deadline, SerialQueue } from '@drvs/drvmm-core/async';
+import { Changes } from '../../driver/changes.js';
+import { logFailure } from '../../driver/log-failure.js';
+import { AWAIT_NODES_MS, refusalOf } from '../../driver/suspension.js';
+import { Primary } from '../../linux/primary/primary.js';
+import { VmResult } from '../protocol.js';
+import { GuestRecord, Jail, partsOf, writeGuestRecords } from '../record.js';
+import { Guest } from './guest.js';
+import { checkGuest } from './health.js';
+import { Lan } from './lan.js';
+import { bootGuests } from './power.js';
+import { troubleOf } from './rows.js';
+import { Slices } from './slices.js';
+import { discardOutdated, resumeGuests } from './suspension.js';
+
+const CHECK_EVERY_MS = 2_000;
+/** A start of the DRVM waits this long for its guests to boot. Requests wait on. */
+const START_WAIT_MS = 80_000;
+const BOOT_RETRY_MS = 10_000;
+
+export class Guests {
+  readonly all: Guest[];
+  readonly lan: Lan | null;
+  readonly counters: DiskCounters = { readBytes: 0, writtenBytes: 0, operations: 0 };
+  /** By slice, as last listed. */
+  readonly jails = new Map<number, VmResult<'vm.list'>>();
+  /** Why the last boot or resume has failed. */
+  refusal: ResumeRefusal | undefined;
+  /** No guest may boot or resume. */
+  isHeld: boolean;
+  readonly #queue = new SerialQueue();
+  readonly #routes = new Map<number, string>();
+  readonly #changes = new Changes();
+  readonly #startWait = new Deadline(START_WAIT_MS);
+  #isDue = true;
+  #isStored = true;
+  #nextBoot = new Deadline(0);
+  #slicesAwaited: Deadline | null = null;
+
+  constructor(
+    readonly primary: Primary,
+    readonly slices: Slices,
+    records: GuestRecord[],
+    isStorageOnly: boolean,
+  ) {
+    this.isHeld = isStorageOnly;
+    this.lan = this.spec.guests > 1 ? new Lan() : null;
+    this.all = Array.from(
+      { length: this.spec.guests },
+      (_, nth) => new Guest(records[nth] ?? { number: nth + 1 }, this),
+    );
+  }
+
+  get spec(): VmSpec {
+    return this.primary.o.spec().vm!;
+  }
+
+  get stops(): number {
+    return this.primary.o.spec().stops ?? 0;
+  }
+
+  get running(): Guest[] {
+    return this.all.filter(({ record }) => record.instance);
+  }
+
+  get isReady(): boolean {
+    return (
+      this.isHeld ||
+      this.all.every(
+        ({ state, record }) =>
+          (state !== 'booting' || this.#startWait.hasPassed) && (record.instance || record.isPoweredOff),
+      )
+    );
+  }
+
+  get troubles(): string[] {
+    return this.isHeld
+      ? []
+      : this.all.flatMap((guest) => (troubleOf(guest) ? [`${guest.name}: ${troubleOf(guest)}`] : []));
+  }
+
+  /** @throws DrvsError NotFound */
+  named(name: string): Guest {
+    const guest = this.all.find((each) => each.name === name);
+    if (guest) return guest;
+    throw new DrvsError('NotFound', msg`the DRVM has no guest named ${name}`, {
+      hint: 'See `drvs guest list`.',
+    });
+  }
+
+  /** What the slices have free. Those that are being drained come last. */
+  rooms(): VmRoom[] {
+    const parts = this.running.flatMap(({ instance }) => partsOf(instance));
+    return this.slices.peers
+      .all()
+      .toSorted((a, b) => Number(!!a.isClosed) - Number(!!b.isClosed))
+      .flatMap(({ index }) => {
+        const node = this.primary.nodes.usable().find((each) => each.index === index);
+        if (node === undefined) return [];
+        // A guest cannot give memory back.
+        const { borrowedMiB = 0 } = this.primary.nodes.reportOf(index)!;
+        const usedMiB = parts.reduce(
+          (sum, { jail, chargedMiB }) => sum + (jail.index === index ? chargedMiB : 0),
+          0,
+        );
+        return {
+          index,
+          cpuMilli: node.cpuMilli,
+          freeMiB: vmRoomMiB(node.memoryLimitBytes / 2 ** 20 + DVOS_MEMORY_MIB) - borrowedMiB - usedMiB,
+        };
+      });
+  }
+
+  async watch(): Promise<void> {
+    while (!this.primary.signal.aborted) {
+      this.#isDue = false;
+      await this.change(async () => {});
+      await this.#changes.within(this.#slicesAwaited ? 100 : CHECK_EVERY_MS, () => this.#isDue);
+    }
+  }
+
+  wake(): void {
+    this.#isDue = true;
+    this.#nextBoot = new Deadline(0);
+    this.#changes.notify();
+  }
+
+  change<T>(work: () => Promise<T>): Promise<T> {
+    const reconcile = (): Promise<void> => this.#reconcile().catch(logFailure('checking the guests'));
+    return this.primary.track(this.#queue.run(() => work().finally(reconcile)));
+  }
+
+  /** After a failure, nobody knows which version the pool has, so nothing is killed or continued until a write succeeds. */
+  async store(): Promise<void> {
+    this.primary.signal.throwIfAborted();
+    this.#isStored = false;
+    await writeGuestRecords(
+      this.primary.stateFolder,
+      this.all.map(({ record }) => record),
+    );
+    this.#isStored = true;
+  }
+
+  emit(
+    kind: ContainerEvent['kind'],
+    text: string,
+    pid: number | null = null,
+    data?: ContainerEvent['data'],
+  ): void {
+    const { peers } = this.slices;
+    this.primary.o.emit({ kind, pid, node: peers.nameOf(peers.self), text, data });
+  }
+
+  /** A failure is made up for by the next reconciliation. */
+  async route(): Promise<void> {
+    const guests = this.running.map(({ record, instance }) => ({ slot: record.number, ...instance.qemu }));
+    const key = JSON.stringify(guests);
+    const outdated = [...this.jails.keys()].filter(
+      (index) => this.slices.peers.isUp(index) && this.#routes.get(index) !== key,
+    );
+    await Promise.all(
+      outdated.map((index) =>
+        this.slices
+          .call(index, 'vm.route', { guests })
+          .then(() => this.#routes.set(index, key), logFailure('routing')),
+      ),
+    );
+  }
+
+  /** Kills the processes that no record names. */
+  async sweep(): Promise<void> {
+    const { peers } = this.slices;
+    if (!this.#isStored) await this.store();
+    const named = this.running.flatMap(({ instance }) => [
+      instance.mirror?.to.name,
+      ...partsOf(instance).map(({ jail }) => jail.name),
+    ]);
+    const sweeps = peers.all().map(async ({ index }) => {
+      try {
+        if (!this.primary.nodes.hasJoined(index)) throw peers.unreachable(index);
+        const jails = await this.slices.call(index, 'vm.list', {});
+        this.jails.set(index, jails);
+        for (const { name } of jails) if (!named.includes(name)) await this.slices.kill({ index, name });
+      } catch {
+        // Nothing is known of that slice, so nothing there counts as gone.
+        this.jails.delete(index);
+        this.#routes.delete(index);
+      }
+    });
+    await Promise.all(sweeps);
+    for (const index of this.jails.keys()) if (!peers.has(index)) this.jails.delete(index);
+  }
+
+  /** By the last sweep: it has ended, or its node was fenced. */
+  isGone({ index, name }: Jail): boolean {
+    return (
+      !this.slices.peers.has(index) ||
+      this.jails.get(index)?.some((jail) => jail.name === name && jail.isRunning) === false
+    );
+  }
+
+  async #reconcile(): Promise<void> {
+    if (this.primary.signal.aborted) return;
+    await this.sweep();
+    await Promise.all(
+      this.running.map((guest) => checkGuest(this, guest).catch(logFailure(`checking ${guest.name}`))),
+    );
+    await discardOutdated(this);
+    await this.#bootWaiting();
+    await this.route();
+  }
+
+  async #bootWaiting(): Promise<void> {
+    const waiting = this.all.filter(({ record }) => !record.instance && !record.isPoweredOff);
+    if (this.isHeld || waiting.length === 0 || !this.#nextBoot.hasPassed) return;
+    this.#slicesAwaited ??= new Deadline(AWAIT_NODES_MS);
+    if (this.rooms().length < this.slices.peers.all().length && !this.#slicesAwaited.hasPassed) return;
+    this.#slicesAwaited = null;
+    const saved = waiting.filter(({ record }) => record.saved);
+    try {
+      await this.sweep();
+      await (saved.length > 0 ? resumeGuests(this, saved) : bootGuests(this, waiting));
+      this.refusal = undefined;
+    } catch (cause) {
+      const error = DrvsError.from(cause);
+      const { code, message, hint } = error;
+      this.refusal =
+        saved.length > 0 ? refusalOf(this.primary.o.spec().drvmName, error) : { code, message, hint };
+      for (const guest of waiting) guest.problem = message;
+      this.#nextBoot = new Deadline(BOOT_RETRY_MS);
+    }
+  }
+}

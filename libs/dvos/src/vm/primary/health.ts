@@ -1,0 +1,87 @@
+/** The periodic check of a guest that should be running. */
+
+import { DRVM_STOPPED } from '../../linux/primary/tasks.js';
+import { Qmp } from '../qemu/qmp.js';
+import { partsOf } from '../record.js';
+import { Guest } from './guest.js';
+import { Guests } from './guests.js';
+import { cancelMigration } from './migration.js';
+import { powerOff, shutDownGuest } from './power.js';
+import { findLostShare, repairShares } from './remote-memory.js';
+
+interface BlockStatistics {
+  'node-name': string;
+  stats: Record<`${'rd' | 'wr'}_${'bytes' | 'operations'}`, number>;
+}
+
+/** Its counters begin anew with each process. */
+const samples = new WeakMap<Qmp, { atMs: number; devices: BlockStatistics[] }>();
+
+export async function checkGuest(guests: Guests, guest: Guest): Promise<void> {
+  const { slices, primary } = guests;
+  const { instance } = guest;
+  const { qemu } = instance;
+  if (guests.isGone(qemu)) {
+    const message = await slices.kill(qemu);
+    return failGuest(
+      guests,
+      guest,
+      `its QEMU on ${slices.nameOf(qemu.index)} has ended${message && `: ${message}`}`,
+    );
+  }
+  if (!slices.peers.isUp(qemu.index)) return;
+  guest.connect();
+  if (partsOf(instance).some(({ jail }) => primary.nodes.isStopping(jail.index)))
+    return shutDownGuest(guests, guest, DRVM_STOPPED);
+  const lost = await findLostShare(guests, guest);
+  if (lost !== undefined) return failGuest(guests, guest, `its memory on ${lost} was lost`);
+  const { qmp } = guest;
+  await cancelMigration(qmp);
+  const status = await qmp.status();
+  if (status === 'internal-error') return failGuest(guests, guest, 'its virtual CPU has failed');
+  if (status === 'shutdown') {
+    guest.record.isPoweredOff = true;
+    return powerOff(guests, guest, `${guest.name} was powered off`);
+  }
+  guest.problem = status === 'io-error' ? await ioProblem(qmp) : null;
+  if (status !== 'running') await qmp.call('cont');
+  await sample(guests, guest);
+  await repairShares(guests, guest);
+}
+
+async function failGuest(guests: Guests, guest: Guest, cause: string): Promise<void> {
+  const text = `${guest.name} has stopped: ${cause}`;
+  await powerOff(guests, guest, `node lost: ${text}`);
+  if (!guests.isHeld && guest.record.stops === guests.stops)
+    guests.emit('system.restarted', `${text}. It boots again.`);
+}
+
+async function ioProblem(qmp: Qmp): Promise<string> {
+  const [disk] = await qmp.call<{ 'io-status': string }[]>('query-block');
+  if (disk?.['io-status'] === 'ok') return 'it is paused until its remote memory responds';
+  return `it is paused until the storage pool ${disk?.['io-status'] === 'nospace' ? 'has room' : 'works again'}`;
+}
+
+async function sample({ counters }: Guests, guest: Guest): Promise<void> {
+  const { qmp } = guest;
+  const last = samples.get(qmp);
+  const next = { devices: await qmp.call<BlockStatistics[]>('query-blockstats'), atMs: performance.now() };
+  if (last && next.atMs - last.atMs < 1_000) return;
+  samples.set(qmp, next);
+  if (last === undefined) return;
+  const growth = (node: string, key: keyof BlockStatistics['stats']): number => {
+    const [before, after] = [last, next].map(({ devices }) =>
+      devices.reduce(
+        (sum, device) => sum + (device['node-name'].startsWith(node) ? device.stats[key] : 0),
+        0,
+      ),
+    );
+    return before ? Math.max(0, after! - before) : 0;
+  };
+  counters.readBytes += growth('disk', 'rd_bytes');
+  counters.writtenBytes += growth('disk', 'wr_bytes');
+  counters.operations += growth('disk', 'rd_operations') + growth('disk', 'wr_operations');
+  guest.pagingBytesPerSecond = Math.round(
+    (1000 * (growth('memory', 'rd_bytes') + growth('memory', 'wr_bytes'))) / (next.atMs - last.atMs),
+  );
+}

@@ -1,0 +1,102 @@
+/** The requests that a `vm` DRVM serves otherwise than `linux`, but for those about files. */
+
+import { ConsoleRow, DrvsError, guestName, MAX_GUESTS, OpenConsole } from '@drvs/contracts';
+import { OptionalMethods } from '../../driver/methods.js';
+import { suspendWithin } from '../../driver/suspension.js';
+import { Primary } from '../../linux/primary/primary.js';
+import { Task } from '../../linux/primary/task.js';
+import { ConsoleManager } from '../../processes/consoles.js';
+import { GuestBackups } from './backups.js';
+import { changeSnapshot, listSnapshots } from './disks.js';
+import { Guest } from './guest.js';
+import { Guests } from './guests.js';
+import { migratePart } from './migration.js';
+import { controlGuest } from './power.js';
+import { guestRow, listParts } from './rows.js';
+import { SERIAL_CONSOLES_FROM } from './serial-console.js';
+import { suspendGuests } from './suspension.js';
+
+/** People share the guest's one user, and so one login task. */
+const USER = 'user';
+
+export function vmMethods(guests: Guests, base: Primary['methods']): Primary['methods'] {
+  const { primary } = guests;
+  /** A service of the system belongs to no task, so the login task connects to it. */
+  const ensureLogin = (signal: AbortSignal): Promise<Task> => primary.interactive.logins.ensure(USER, signal);
+  return {
+    ...base,
+    ...new GuestBackups(guests).methods,
+    ...consoleMethods(guests),
+    'process.start'(params, context) {
+      const node = params.node ?? guestName(1);
+      if (node !== guestName(1) && params.temporaryFiles?.includes(params.program)) {
+        throw new DrvsError('InvalidInput', 'uploads reach only guest1', {
+          hint: 'Send the program on standard input, or copy it from guest1.',
+        });
+      }
+      return base['process.start']({ ...params, node }, context);
+    },
+    'process.kill'(params, context) {
+      if (!listParts(guests).some(({ pid }) => pid === params.pid))
+        return base['process.kill'](params, context);
+      throw new DrvsError('InvalidInput', 'a guest and its memory take no signals', {
+        hint: 'Use `drvs guest restart` or `drvs drvm stop`.',
+      });
+    },
+    'process.migrate': (params) => guests.change(() => migratePart(guests, params)),
+    async 'stream.open'({ stream, target }, context) {
+      if (target.kind === 'port') await ensureLogin(context.signal);
+      return base['stream.open']!(
+        { stream, target: 'user' in target ? { ...target, user: USER } : target },
+        context,
+      );
+    },
+    async 'port.connect'(params, context) {
+      await ensureLogin(context.signal);
+      return base['port.connect']!(params, context);
+    },
+    'system.suspend': ({ timeoutMs }) =>
+      suspendWithin(primary.o.spec().drvmName, timeoutMs, primary.signal, (signal) =>
+        guests.change(() => suspendGuests(guests, signal)),
+      ),
+    'guest.list': () => guests.all.map((guest) => guestRow(guests, guest)),
+    async 'guest.control'({ guest, action }) {
+      await controlGuest(guests, guests.named(guest), action);
+      return guestRow(guests, guests.named(guest));
+    },
+    'guest.listSnapshots': () => listSnapshots(guests),
+    'guest.snapshot': (params) => guests.change(() => changeSnapshot(guests, params)).then(() => ({})),
+  };
+}
+
+function consoleMethods(guests: Guests): OptionalMethods['consoles'] {
+  const guestOf = ({ node }: OpenConsole): Guest => guests.named(node ?? guestName(1));
+  const tasks = guests.primary.consoles.methods;
+  const { methods: serial } = new ConsoleManager({
+    maxConsoles: MAX_GUESTS,
+    replaysToFirstViewer: true,
+    closed: guests.primary.signal,
+    all: () => guests.all.map((guest) => guest.serial),
+    start: async (request) => guestOf(request).serial,
+  });
+  const ownerOf = ({ console }: { console: number }): typeof tasks =>
+    console > SERIAL_CONSOLES_FROM ? serial : tasks;
+  return {
+    'console.open'(params, context) {
+      const guest = guestOf(params);
+      if (!guest.isUsable && params.command.length === 0 && params.echo)
+        return serial['console.open'](params, context);
+      if (!guest.isUsable) throw guest.agent.notResponding();
+      return tasks['console.open'](
+        { ...params, node: guest.name, user: USER, login: params.login && guest === guests.all[0] },
+        context,
+      );
+    },
+    'console.list': (params, context) =>
+      [tasks, serial].flatMap((owner) => owner['console.list'](params, context) as ConsoleRow[]),
+    'console.attach': (params, context) => ownerOf(params)['console.attach'](params, context),
+    'console.input': (params, context) => ownerOf(params)['console.input'](params, context),
+    'console.resize': (params, context) => ownerOf(params)['console.resize'](params, context),
+    'console.close': (params, context) => ownerOf(params)['console.close'](params, context),
+  };
+}

@@ -1,0 +1,144 @@
+/**
+ * Moves a guest, or a copy of its remote memory. The target of a guest stays paused until the record names it, and the source
+ * has stopped by then. The reconciliation that follows kills the one that is not named, and continues the other.
+ */
+
+import { DrvsError, MigrationMode, MigrationResult, msg } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
+import { Params } from '../../driver/methods.js';
+import { forwardedSocket } from '../protocol.js';
+import { Qmp } from '../qemu/qmp.js';
+import { newJail } from '../record.js';
+import { cancelBackup } from './backups.js';
+import { Guest } from './guest.js';
+import { Guests } from './guests.js';
+import { startQemu, switchTo } from './power.js';
+import { brokenCopies, moveCopy, settleMirror } from './remote-memory.js';
+import { listParts } from './rows.js';
+
+const PARAMETERS = { 'downtime-limit': 50, 'max-bandwidth': 2 ** 40, 'cpu-throttle-increment': 20 };
+const CAPABILITIES = ['events', 'return-path', 'late-block-activate', 'auto-converge'];
+/** A guest that still writes faster than it is sent is then paused for the rest. */
+const MAX_ROUNDS = 30;
+const MAX_TIMES_SENT = 4;
+const STALL_MS = 60_000;
+const OVER = [undefined, 'none', 'completed', 'failed', 'cancelled'];
+
+interface Progress {
+  status?: string;
+  downtime?: number;
+  'error-desc'?: string;
+  ram?: { transferred: number; total: number; 'dirty-sync-count': number };
+}
+type Figures = Pick<MigrationResult, 'bytes' | 'pauseMs' | 'rounds'>;
+
+export async function migratePart(
+  guests: Guests,
+  { pid, to, mode }: Params<'process.migrate'>,
+): Promise<MigrationResult> {
+  const { peers } = guests.slices;
+  const beganMs = performance.now();
+  const part = listParts(guests).find((each) => each.pid === pid);
+  if (part === undefined || mode === 'post-copy') {
+    throw new DrvsError('InvalidInput', 'only a guest or its remote memory can move, and not by post-copy', {
+      hint: '`drvs ps` lists them first.',
+    });
+  }
+  const { guest, jail, command } = part;
+  const [from, index] = [peers.nameOf(jail.index), peers.indexOf(to)];
+  const result = { pid, from, to, bytes: 0, pauseMs: 0, rounds: 1, totalMs: 0 };
+  if (index === jail.index) return result;
+  guest.moving = jail.name;
+  try {
+    guests.primary.nodes.require(index);
+    await settleMirror(guests, guest);
+    if (jail === guest.instance.qemu) Object.assign(result, await moveGuest(guests, guest, index, mode));
+    else result.bytes = await moveCopy(guests, guest, jail, index);
+  } catch (cause) {
+    const { message, hint } = DrvsError.from(cause).texts;
+    const error = new DrvsError('MigrationFailed', msg`${command} cannot move to ${to}: ${message}`, {
+      hint,
+      cause,
+    });
+    guests.emit('process.migration-failed', error.message, pid);
+    throw error;
+  } finally {
+    guest.moving = null;
+  }
+  const { bytes, pauseMs } = result;
+  guests.emit('process.migrated', `${command} moved from ${from} to ${to}`, pid, {
+    from,
+    to,
+    bytes,
+    pauseMs,
+  });
+  return { ...result, totalMs: performance.now() - beganMs };
+}
+
+async function moveGuest(
+  guests: Guests,
+  guest: Guest,
+  index: number,
+  mode?: MigrationMode,
+): Promise<Figures> {
+  const { instance, qmp: source } = guest;
+  const moved = { ...instance, qemu: newJail(index) };
+  const socket = `${moved.qemu.name}.state`;
+  const target = await startQemu(guests, guest, moved, '-incoming', 'defer');
+  await cancelBackup(source);
+  for (const qmp of [source, target])
+    await qmp.call('migrate-set-capabilities', {
+      capabilities: CAPABILITIES.map((capability) => ({ capability, state: true })),
+    });
+  await source.call('migrate-set-parameters', PARAMETERS);
+  await target.call('migrate-incoming', { uri: `unix:/sockets/${socket}` });
+  await guests.slices.call(instance.qemu.index, 'vm.forward', {
+    name: instance.qemu.name,
+    index,
+    socket,
+    isSingleUse: true,
+  });
+  await source.call('migrate', { uri: `unix:/sockets/${forwardedSocket(socket)}` });
+  const { pausedAtMs, ...figures } = await transfer(source, mode === 'stop-and-copy');
+  await target.until(async () => (await target.status()) !== 'inmigrate');
+  // The target has its own connection to such a copy, and would read it.
+  if ((await brokenCopies(guests, instance)).length > 0)
+    throw new DrvsError('StateConflict', 'a lender was lost meanwhile');
+  await switchTo(guests, guest, moved, target);
+  const pauseMs = performance.now() - pausedAtMs;
+  await guests.route();
+  return { ...figures, pauseMs };
+}
+
+function transfer(
+  source: Qmp,
+  stopsFirst: boolean,
+): Promise<Omit<Figures, 'pauseMs'> & { pausedAtMs: number }> {
+  let stoppedAtMs: number | undefined;
+  let last = { bytes: 0, deadline: new Deadline(STALL_MS) };
+  return source.until(async () => {
+    const { status, ram, downtime = 0, 'error-desc': cause } = await source.call<Progress>('query-migrate');
+    const { transferred: bytes = 0, total = 0, 'dirty-sync-count': rounds = 0 } = ram ?? {};
+    if (status === 'completed')
+      return { bytes, rounds, pausedAtMs: stoppedAtMs ?? performance.now() - downtime };
+    if (bytes > last.bytes) last = { bytes, deadline: new Deadline(STALL_MS) };
+    if (OVER.includes(status) || last.deadline.hasPassed)
+      throw new DrvsError(
+        'StateConflict',
+        msg`QEMU reports: ${cause ?? 'the transfer has failed or stalled'}`,
+      );
+    if (stoppedAtMs === undefined && (stopsFirst || rounds > MAX_ROUNDS || bytes > MAX_TIMES_SENT * total)) {
+      stoppedAtMs = performance.now();
+      await source.call('stop');
+    }
+    return false;
+  });
+}
+
+export async function cancelMigration(qmp: Qmp): Promise<void> {
+  const isOver = async (): Promise<boolean> =>
+    OVER.includes((await qmp.call<Progress>('query-migrate')).status);
+  if (await isOver()) return;
+  await qmp.call('migrate_cancel');
+  await qmp.until(isOver);
+}

@@ -1,0 +1,192 @@
+/** The primary of a `vm` DRVM: that of `linux`, with its tasks and files in guests. */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import {
+  APPLICATIONS_FOLDER,
+  ApplicationName,
+  DrvsError,
+  guestName,
+  msg,
+  ProcessRow,
+  taskAddress,
+} from '@drvs/contracts';
+import { logFailure } from '../../driver/log-failure.js';
+import { DrvmMethod } from '../../driver/methods.js';
+import { suspendedError } from '../../driver/suspension.js';
+import { JobTable } from '../../linux/jobs/job-table.js';
+import { NodeLoad } from '../../linux/primary/placement.js';
+import { Primary, PrimaryOptions } from '../../linux/primary/primary.js';
+import { Task } from '../../linux/primary/task.js';
+import { Handover } from '../../linux/primary/task-table.js';
+import { DRVM_STOPPED } from '../../linux/primary/tasks.js';
+import { applyReport } from '../../linux/primary/usage.js';
+import { Peers } from '../../linux/slice/peers.js';
+import { guestFileMethods, guestUploads } from '../agent/file-methods.js';
+import { GuestFiles } from '../agent/guest-files.js';
+import { applicationDisk } from '../qemu/command-line.js';
+import { GuestRecord, partsOf } from '../record.js';
+import { Tunnels } from '../tunnels.js';
+import { Guest } from './guest.js';
+import { GuestPeers } from './guest-peers.js';
+import { Guests } from './guests.js';
+import { vmMethods } from './methods.js';
+import { powerOff, shutDownGuest } from './power.js';
+import { guestRow, LAST_RESERVED_PID, listParts, partRows } from './rows.js';
+import { Slices } from './slices.js';
+import { isSuspended } from './suspension.js';
+
+const MEASURE_EVERY_MS = 5_000;
+/** These need a guest's agent. */
+const IN_GUEST = /^(file\.|process\.start|stream\.open|port\.connect|application\.start)/;
+
+export class VmPrimary extends Primary {
+  declare readonly peers: GuestPeers;
+  readonly guests: Guests;
+  readonly #files: GuestFiles;
+  readonly #methods: Primary['methods'];
+
+  constructor(
+    options: PrimaryOptions & { peers: Peers },
+    table: Handover,
+    jobs: JobTable,
+    records: GuestRecord[],
+    tunnels: Tunnels,
+  ) {
+    // The tasks of a suspended guest outlast a start for its storage alone.
+    super(
+      { ...options, peers: new GuestPeers(options.peers), isStorageOnly: false },
+      { ...table, lastPid: Math.max(table.lastPid, LAST_RESERVED_PID) },
+      jobs,
+    );
+    this.guests = new Guests(
+      this,
+      new Slices(options.peers, tunnels, this.signal),
+      records,
+      options.isStorageOnly,
+    );
+    this.peers.guests = this.guests;
+    this.#files = new GuestFiles(this.guests.all[0]!.agent);
+    this.#methods = { ...vmMethods(this.guests, super.methods), ...guestFileMethods(this.#files) };
+  }
+
+  override get methods(): Primary['methods'] {
+    return this.#methods;
+  }
+
+  override get uploads(): Primary['uploads'] {
+    return guestUploads(this.#files);
+  }
+
+  override get launcherEnvironment(): Record<string, string> {
+    return {};
+  }
+
+  override placesToRestart(task: Task): NodeLoad[] {
+    return this.nodes
+      .usable()
+      .flatMap((node) => (node.index === task.index ? { ...node, isOpen: true } : []));
+  }
+
+  override addressOf({ index }: Task): string {
+    return taskAddress(this.peers.guestAt(index)!.record.number);
+  }
+
+  override countOn(index: number): number {
+    return listParts(this.guests).filter(({ jail }) => jail.index === index).length;
+  }
+
+  /** A task is on no node of its own, so drains and planners see only its guest. */
+  override rows(ended?: readonly Task[]): ProcessRow[] {
+    if (ended) return super.rows(ended);
+    if (isSuspended(this.guests)) return [];
+    const tasks = super.rows().map((row) => ({
+      ...row,
+      node: `${guestRow(this.guests, this.guests.named(row.node)).node ?? ''}/${row.node}`,
+    }));
+    return [...partRows(this.guests), ...tasks];
+  }
+
+  override admit(method: DrvmMethod, params: unknown, signal: AbortSignal): Promise<void> | undefined {
+    const { guests } = this;
+    const needsAgent = IN_GUEST.test(method);
+    const changesDisk = method === 'guest.control' || method === 'guest.snapshot';
+    if (isSuspended(guests) && (changesDisk || (needsAgent && guests.isHeld)))
+      throw suspendedError(this.o.spec().drvmName);
+    if (!needsAgent && method !== 'console.open') return undefined;
+    // Only its own kernel may read a guest's disk, so a course's hand-out or collection boots it.
+    if (guests.isHeld && !this.isStopping && method.startsWith('file.')) {
+      guests.isHeld = false;
+      guests.wake();
+    }
+    if (guests.isHeld) throw new DrvsError('StateConflict', msg`${this.o.spec().drvmName} is not running`);
+    const guest = guests.named((params as { node?: string | null }).node ?? guestName(1));
+    // Without an agent, a console is the serial one.
+    if (guest.isUsable || (!needsAgent && guest.state !== 'running')) return undefined;
+    return guest.untilUsable(AbortSignal.any([signal, this.signal]));
+  }
+
+  override async installApplication(name: ApplicationName): Promise<void> {
+    const { guests } = this;
+    const guest = guests.all[0]!;
+    await guests.slices.call(guest.instance.qemu.index, 'vm.packApplication', { name });
+    await guests.change(async () => {
+      const { instance, qmp } = guest;
+      if (instance.applications.includes(name)) return;
+      const { node, device } = applicationDisk(name, instance.applications.length);
+      if ((await qmp.removeNodes(name)).length === 0) {
+        await qmp.call('blockdev-add', node);
+        await qmp.call('device_add', device);
+      }
+      instance.applications.push(name);
+      await guests.store();
+    });
+    const [disk, folder] = [`/dev/disk/by-id/virtio-drvs-${name}`, `${APPLICATIONS_FOLDER}/${name}`];
+    await guest.agent.runScript(
+      `for _ in $(seq 30); do [ -e ${disk} ] || sleep 1; done; mkdir -p ${folder}; mount -r ${disk} ${folder} || :`,
+    );
+  }
+
+  override async open(): Promise<void> {
+    await super.open();
+    void this.guests.watch();
+    for (const guest of this.guests.all) void this.#watchTasks(guest);
+  }
+
+  override async handOver(timeoutMs: number): Promise<Handover | null> {
+    const saveScreens = async (): Promise<void> => {
+      for (const { record, serial } of this.guests.all)
+        record.screen = { end: serial.screen.end, base64: serial.screen.pack() };
+      await this.guests.store();
+    };
+    void this.guests.change(saveScreens).catch(logFailure('storing the serial consoles'));
+    return super.handOver(timeoutMs);
+  }
+
+  /** @param isAlone a guest that does not use this slice runs on */
+  override async stop(graceMs: number, isAlone: boolean): Promise<void> {
+    const { guests } = this;
+    guests.isHeld = true;
+    this.isStopping = true;
+    const isAffected = ({ instance }: Guest): boolean =>
+      !isAlone || partsOf(instance).some(({ jail }) => jail.index === this.peers.self);
+    const stop = (guest: Guest): Promise<void> =>
+      (graceMs > 0 ? shutDownGuest : powerOff)(guests, guest, DRVM_STOPPED).catch(
+        logFailure(`stopping ${guest.name}`),
+      );
+    await guests.change(() => Promise.all(guests.running.filter(isAffected).map(stop)));
+    await super.stop(0, isAlone || isSuspended(guests));
+  }
+
+  /** Also notices an agent that hangs, and an init that root has killed. */
+  async #watchTasks(guest: Guest): Promise<void> {
+    for (; !this.signal.aborted; await delay(MEASURE_EVERY_MS, undefined, { ref: false })) {
+      const report =
+        guest.isUsable && (await this.peers.report(guest).catch(logFailure(`measuring ${guest.name}`)));
+      if (!report || this.signal.aborted) continue;
+      for (const task of guest.tasks)
+        if (report.tasks.some(({ pid, isRunning }) => pid === task.pid && !isRunning))
+          this.links.disconnect(task);
+      applyReport(this, guest.index, report);
+    }
+  }
+}

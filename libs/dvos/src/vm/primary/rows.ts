@@ -1,0 +1,71 @@
+/** Guests and their remote memory as users and planners see them. */
+
+import { GuestRow, ProcessRow, taskAddress } from '@drvs/contracts';
+import { Jail, partsOf } from '../record.js';
+import { Guest } from './guest.js';
+import { Guests } from './guests.js';
+import { isExposed } from './remote-memory.js';
+
+/** A guest's pid is its number. Then come the copies of its remote memory, and then tasks. */
+const FIRST_COPY_PID = 21;
+export const LAST_RESERVED_PID = 100;
+
+interface Part {
+  pid: number;
+  guest: Guest;
+  jail: Jail;
+  chargedMiB: number;
+  command: string;
+}
+
+export const listParts = ({ running }: Guests): Part[] =>
+  running.flatMap((guest) => {
+    const copies = guest.instance.shares.flatMap((share) => share.copies);
+    return partsOf(guest.instance).map((part, nth) => ({
+      ...part,
+      guest,
+      pid: nth === 0 ? guest.record.number : FIRST_COPY_PID + copies.indexOf(part.jail),
+      command: nth === 0 ? `[${guest.name}]` : `[memory of ${guest.name}]`,
+    }));
+  });
+
+export const partRows = (guests: Guests): ProcessRow[] =>
+  listParts(guests).map(({ pid, guest, jail, chargedMiB, command }) => ({
+    pid,
+    ppid: 0,
+    node: guests.slices.peers.nameOf(jail.index),
+    state:
+      guest.moving === jail.name ? 'migrating' : guests.slices.peers.isUp(jail.index) ? 'running' : 'waiting',
+    cpuMs: Math.round(guests.jails.get(jail.index)?.find(({ name }) => name === jail.name)?.cpuMs ?? 0),
+    memoryBytes: chargedMiB * 2 ** 20,
+    command,
+    endpoint: 0,
+    startedAt: new Date(guest.instance.startedAt).toISOString(),
+    exitCode: null,
+    signal: null,
+  }));
+
+/** What makes the DRVM degraded. */
+export function troubleOf({ state, problem, record }: Guest): string {
+  if (problem !== null) return problem;
+  if (state === 'booting') return 'it is starting';
+  if (state === 'unreachable') return 'its agent does not respond; see its serial console';
+  return record.instance?.shares.some(isExposed) ? 'some of its remote memory is on one node only' : '';
+}
+
+export function guestRow({ slices }: Guests, guest: Guest): GuestRow {
+  const { number, instance, diskBytes = 0 } = guest.record;
+  return {
+    name: guest.name,
+    state: guest.state,
+    detail: guest.state === 'booting' ? '' : troubleOf(guest),
+    node: instance ? slices.peers.nameOf(instance.qemu.index) : null,
+    address: taskAddress(number),
+    accelerator: instance?.accelerator ?? null,
+    cpus: instance?.cpus ?? 0,
+    localMemoryMiB: instance?.memoryMiB ?? 0,
+    remoteMemoryMiB: instance?.shares.reduce((sum, { sizeMiB }) => sum + sizeMiB, 0) ?? 0,
+    pagingBytesPerSecond: instance ? guest.pagingBytesPerSecond : 0,
+    diskGiB: Number((diskBytes / 2 ** 30).toFixed(2)),
+  };
+}

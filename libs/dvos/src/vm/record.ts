@@ -1,0 +1,79 @@
+/** `state/guests.json`. A QEMU process starts paused, and runs only after this file names it. */
+
+import { randomBytes } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Accelerator, ApplicationName, lenderChargeMiB } from '@drvs/contracts';
+import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
+import { z } from 'zod';
+import { ifMissing, StateFolder } from '../processes/state-folder.js';
+import { JailName } from './protocol.js';
+
+const FILE = 'guests.json';
+
+/** A process on a slice. */
+const Jail = z.object({ index: z.int(), name: JailName });
+export type Jail = z.infer<typeof Jail>;
+
+/** A copy that is lost may have missed a write, and is never read again. */
+const MemoryCopy = Jail.extend({ isLost: z.boolean().optional() });
+export type MemoryCopy = z.infer<typeof MemoryCopy>;
+const MemoryShare = z.object({ sizeMiB: z.int(), copies: z.array(MemoryCopy) });
+export type MemoryShare = z.infer<typeof MemoryShare>;
+
+/** A guest from its power-on to its power-off. */
+const Instance = z.object({
+  qemu: Jail,
+  startedAt: z.number(),
+  accelerator: Accelerator,
+  cpus: z.int(),
+  memoryMiB: z.int(),
+  chargedMiB: z.int(),
+  /** The pool supports O_DIRECT. */
+  isDirect: z.boolean(),
+  applications: z.array(ApplicationName),
+  shares: z.array(MemoryShare),
+  /** A copy that is being replaced. QEMU knows which of the two it uses. */
+  mirror: z.object({ from: JailName, to: Jail }).optional(),
+});
+export type Instance = z.infer<typeof Instance>;
+
+const GuestRecord = z.object({
+  number: z.int(),
+  /** Fixed at its first boot. */
+  model: z.object({ machine: z.string(), cpu: z.string() }).optional(),
+  diskBytes: z.number().optional(),
+  /** As in the spec when it last booted. */
+  stops: z.int().optional(),
+  /** By its own user. It stays off until it or the DRVM is restarted. */
+  isPoweredOff: z.boolean().optional(),
+  instance: Instance.optional(),
+  /** While it is suspended. */
+  saved: Instance.optional(),
+  /** Of its serial console, for the next primary. */
+  screen: z.object({ end: z.number(), base64: z.string() }).optional(),
+});
+export type GuestRecord = z.infer<typeof GuestRecord>;
+
+const Stored = z.object({ version: z.literal(1), guests: z.array(GuestRecord) });
+
+export async function readGuestRecords(state: StateFolder): Promise<GuestRecord[]> {
+  const text = await state.guard(() => readFile(join(state.path, FILE), 'utf8').catch(ifMissing(null)));
+  return text === null ? [] : Stored.parse(JSON.parse(text)).guests;
+}
+
+export async function writeGuestRecords(state: StateFolder, guests: readonly GuestRecord[]): Promise<void> {
+  await state.guard(() => writeDurablyAsync(join(state.path, FILE), JSON.stringify({ version: 1, guests })));
+}
+
+export const newJail = (index: number): Jail => ({ index, name: `j${randomBytes(5).toString('hex')}` });
+export const mainSocket = ({ name }: Jail): string => `${name}.main`;
+export const liveCopies = ({ copies }: MemoryShare): MemoryCopy[] => copies.filter(({ isLost }) => !isLost);
+
+/** Its processes, with what each takes of its slice. */
+export const partsOf = ({ qemu, chargedMiB, shares }: Instance): { jail: Jail; chargedMiB: number }[] => [
+  { jail: qemu, chargedMiB },
+  ...shares.flatMap((share) =>
+    liveCopies(share).map((jail) => ({ jail, chargedMiB: lenderChargeMiB(share.sizeMiB) })),
+  ),
+];

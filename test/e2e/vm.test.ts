@@ -1,0 +1,65 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { beforeAll, expect, jest, test } from '@jest/globals';
+import { program } from '../../libs/dvos/src/host/programs.js';
+import {
+  create,
+  describeOnNodes,
+  drvs,
+  guests,
+  jails,
+  local,
+  qemuPid,
+  SLOW_MS,
+  sh,
+  stack,
+  startWriter,
+} from './vm/site.js';
+import { useTinyImage } from './vm/tiny-image.js';
+
+jest.setTimeout(SLOW_MS);
+
+describeOnNodes('A vm DRVM', 2, () => {
+  beforeAll(useTinyImage);
+
+  test('boots a tiny guest with sudo, whose program runs on through a drain', async () => {
+    await create('--cpu 1 --memory 512Mi --nodes node1');
+    expect(await sh('id -un; sudo id -u; hostname')).toBe('user\n0\nguest1\n');
+    const finish = await startWriter(8);
+    await drvs('node drain node1');
+    expect(await guests()).toMatchObject([{ node: 'node2', localMemoryMiB: 213, remoteMemoryMiB: 0 }]);
+    await finish();
+    expect(Object.keys(await jails())).toHaveLength(1);
+    const proc = `/proc/${await qemuPid()}`;
+    expect(readFileSync(`${proc}/status`, 'utf8')).toMatch(/Uid:\t\d{9}.*CapEff:\t0+\n.*Seccomp:\t2/s);
+    expect(readFileSync(`${proc}/net/dev`, 'utf8')).not.toContain('task');
+    await drvs('drvm delete lab --yes');
+  });
+
+  test.each([
+    [{ memoryMiB: 400 }, 'needs 192'],
+    [{ guests: 2 }, 'needs 192'],
+    [{ replicas: 3 }, 'at most 2'],
+    [{ dvos: 'mol', guests: 2 }, 'does not support guests'],
+  ])('is refused with %j', async (more, cause) => {
+    const { body } = await stack.rest('POST', 'drvms', {
+      name: 'bad',
+      tenant: 'fisica',
+      dvos: 'vm',
+      cpu: 1,
+      memoryMiB: 512,
+      ...more,
+    });
+    expect(JSON.stringify(body)).toContain(cause);
+  });
+
+  test.each([
+    ['"$0" create -f qcow2 -u -F raw -b other disk 1M', 'backing file'],
+    ['"$0" create -f qcow2 -o data_file=other disk 1M', 'data file'],
+    ['"$0" create -f qcow2 disk 257G', 'exceeds 256 GiB'],
+    ['yes | head -c 2M >other; "$0" convert -O qcow2 other disk; truncate -s 1M disk', 'cannot be imported'],
+  ])('gets no image from %s', async (script, cause) => {
+    execFileSync('sh', ['-ec', script, await program('qemu-img')], { cwd: local('') });
+    await expect(drvs(`image import bad ${local('disk')} --tenant fisica`)).rejects.toThrow(cause);
+  });
+});
