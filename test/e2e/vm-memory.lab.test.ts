@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { expect, jest, test } from '@jest/globals';
+import { beforeAll, expect, jest, test } from '@jest/globals';
 import { putFile } from '../support/drvm-files.js';
 import { supervisorPidOf } from '../support/linux-stack.js';
 import { words } from '../support/stack.js';
@@ -22,6 +22,7 @@ import {
   until,
   untilRunning,
 } from './vm/site.js';
+import { useTinyImage } from './vm/tiny-image.js';
 
 jest.setTimeout(SLOW_MS);
 
@@ -29,6 +30,8 @@ jest.setTimeout(SLOW_MS);
 const LINES = `perl -e 'print sprintf("%08x", $_ * 2654435761 % 2**32) x 32768, "\\n" for 1 .. 2560'`;
 
 describeOnNodes('A guest with remote memory', 4, () => {
+  beforeAll(useTinyImage);
+
   test('sorts in a buffer larger than any slice while each of its nodes is drained', async () => {
     await create('--cpu 3 --memory 1800Mi --nodes node1,node2,node3');
     const sort = 'LC_ALL=C sort -S 900M -T /nonexistent | md5sum';

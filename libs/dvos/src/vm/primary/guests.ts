@@ -32,7 +32,7 @@ import { discardOutdated, resumeGuests } from './suspension.js';
 
 const CHECK_EVERY_MS = 2_000;
 /** A start of the DRVM waits this long for its guests to boot. Requests wait on. */
-const START_WAIT_MS = 80_000;
+const START_WAIT_MS = 30_000;
 const BOOT_RETRY_MS = 10_000;
 
 export class Guests {
@@ -91,9 +91,11 @@ export class Guests {
   }
 
   get troubles(): string[] {
-    return this.isHeld
-      ? []
-      : this.all.flatMap((guest) => (troubleOf(guest) ? [`${guest.name}: ${troubleOf(guest)}`] : []));
+    if (this.isHeld) return [];
+    const troubles = this.all.flatMap((guest) =>
+      troubleOf(guest) ? `${guest.name}: ${troubleOf(guest)}` : [],
+    );
+    return troubles.length > 0 || this.isReady ? troubles : ['its guests are starting'];
   }
 
   /** @throws DrvsError NotFound */

@@ -19,6 +19,8 @@ import { suspendGuests } from './suspension.js';
 /** People share the guest's one user, and so one login task. */
 const USER = 'user';
 
+export const isShell = ({ command, echo }: OpenConsole): boolean => command.length === 0 && echo;
+
 export function vmMethods(guests: Guests, base: Primary['methods']): Primary['methods'] {
   const { primary } = guests;
   /** A service of the system belongs to no task, so the login task connects to it. */
@@ -84,8 +86,7 @@ function consoleMethods(guests: Guests): OptionalMethods['consoles'] {
   return {
     'console.open'(params, context) {
       const guest = guestOf(params);
-      if (!guest.isUsable && params.command.length === 0 && params.echo)
-        return serial['console.open'](params, context);
+      if (!guest.isUsable && isShell(params)) return serial['console.open'](params, context);
       if (!guest.isUsable) throw guest.agent.notResponding();
       return tasks['console.open'](
         { ...params, node: guest.name, user: USER, login: params.login && guest === guests.all[0] },

@@ -7,6 +7,7 @@ import {
   DrvsError,
   guestName,
   msg,
+  type OpenConsole,
   ProcessRow,
   taskAddress,
 } from '@drvs/contracts';
@@ -29,7 +30,7 @@ import { Tunnels } from '../tunnels.js';
 import { Guest } from './guest.js';
 import { GuestPeers } from './guest-peers.js';
 import { Guests } from './guests.js';
-import { vmMethods } from './methods.js';
+import { isShell, vmMethods } from './methods.js';
 import { powerOff, shutDownGuest } from './power.js';
 import { guestRow, LAST_RESERVED_PID, listParts, partRows } from './rows.js';
 import { Slices } from './slices.js';
@@ -121,7 +122,8 @@ export class VmPrimary extends Primary {
     if (guests.isHeld) throw new DrvsError('StateConflict', msg`${this.o.spec().drvmName} is not running`);
     const guest = guests.named((params as { node?: string | null }).node ?? guestName(1));
     // Without an agent, a console is the serial one.
-    if (guest.isUsable || (!needsAgent && guest.state !== 'running')) return undefined;
+    if (guest.isUsable || (!needsAgent && isShell(params as OpenConsole) && guest.state !== 'running'))
+      return undefined;
     return guest.untilUsable(AbortSignal.any([signal, this.signal]));
   }
 

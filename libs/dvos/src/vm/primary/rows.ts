@@ -48,7 +48,6 @@ export const partRows = (guests: Guests): ProcessRow[] =>
 /** What makes the DRVM degraded. */
 export function troubleOf({ state, problem, record }: Guest): string {
   if (problem !== null) return problem;
-  if (state === 'booting') return 'it is starting';
   if (state === 'unreachable') return 'its agent does not respond; see its serial console';
   return record.instance?.shares.some(isExposed) ? 'some of its remote memory is on one node only' : '';
 }
@@ -58,7 +57,7 @@ export function guestRow({ slices }: Guests, guest: Guest): GuestRow {
   return {
     name: guest.name,
     state: guest.state,
-    detail: guest.state === 'booting' ? '' : troubleOf(guest),
+    detail: troubleOf(guest),
     node: instance ? slices.peers.nameOf(instance.qemu.index) : null,
     address: taskAddress(number),
     accelerator: instance?.accelerator ?? null,

@@ -35,7 +35,7 @@ export function seedFiles(number: number, guests: number): Record<string, string
       .join(''),
     hosts: `127.0.0.1 localhost\n${hosts.join('')}`,
     'meta-data': JSON.stringify({ 'instance-id': `drvs-${name}`, 'local-hostname': name }),
-    'user-data': `#cloud-config\n${JSON.stringify({ users: [], manage_etc_hosts: false, bootcmd: [RUN_SETUP] })}\n`,
+    'user-data': `#cloud-config\n${JSON.stringify({ users: [{ name: 'user' }], manage_etc_hosts: false, bootcmd: [RUN_SETUP] })}\n`,
     'network-config': JSON.stringify({ version: 2, ethernets: { eth0 } }),
   };
 }
