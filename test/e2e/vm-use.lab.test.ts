@@ -85,7 +85,7 @@ describeOnNodes('A vm DRVM', 2, () => {
     await sh('echo after >file');
     await drvs('drvm resize lab disk=2Gi');
     await drvs('drvm restore lab 1 --yes');
-    expect(await sh('cat file; df -BG --output=size / | tr -dc 0-9')).toBe('before\n2');
+    expect(await sh('cat file; df -BG --output=size / | tail -n 1 | tr -dc 0-9')).toBe('before\n2');
     await drvs('drvm delete-snapshot lab 1 --yes');
     expect(await drvs('drvm snapshots lab')).toEqual([]);
     await expect(drvs('drvm resize lab disk=1Gi')).rejects.toThrow('only grow');
@@ -127,9 +127,9 @@ describeOnNodes('A vm DRVM', 2, () => {
     );
     await create('--cpu 1 --memory 700Mi --disk 3Gi --image cloud', 'cloud');
     await until('it runs', async () => (await guests('cloud'))[0].state === 'running');
-    expect(await sh('sudo hostname; df -BG --output=size / | tr -dc 0-9', 'guest1', 'cloud')).toBe(
-      'guest1\n3',
-    );
+    expect(
+      await sh('sudo hostname; df -BG --output=size / | tail -n 1 | tr -dc 0-9', 'guest1', 'cloud'),
+    ).toBe('guest1\n3');
     await drvs('drvm delete cloud --yes');
   });
 
