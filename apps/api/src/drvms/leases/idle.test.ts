@@ -13,7 +13,7 @@ test.each([
 
 test('the polls of a forgotten notebook are quiet, and a computation is not', () => {
   const watch = new QuietWatch();
-  const samples = [30, 90, 30, 90, 90, 30, 450];
+  const samples = [55, 150, 55, 150, 150, 55, 450];
   expect(samples.map((usedCpuMilli) => watch.isQuiet('a', [{ cpuMilli: 500, usedCpuMilli }]))).toEqual([
     true,
     true,

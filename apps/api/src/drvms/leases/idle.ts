@@ -19,8 +19,8 @@ export function isIdle(
   return !hasBusySlice && used <= Math.max(allowedCpuMilli * slices.length, held * IDLE_SHARE);
 }
 
-/** An open notebook that nobody uses takes this much with its supervisor, and more for a moment whenever its page polls. */
-const QUIET_CPU_MILLI = 50;
+/** JupyterLab and VS Code, open but unused, take half of this with their supervisor, and more whenever a page polls. */
+const QUIET_CPU_MILLI = 100;
 
 /** For a suspension, which loses nothing. One sample above the limit does not count, unless a program is busy. */
 export class QuietWatch {
