@@ -155,6 +155,9 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
     test('VS Code is there after both', async () => {
       await editor.reload();
       await editor.getByRole('treeitem', { name: 'tp1' }).waitFor();
+      await drvs('drvm suspend redes-irene');
+      await editor.keyboard.press('Shift');
+      await eventually('a key resumes it', async () => (await hers()).state === 'running');
       await keepScreenshot(editor, 'course-vscode');
       for (const tab of [editor, notebook]) await tab.close();
     });

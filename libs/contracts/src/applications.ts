@@ -10,8 +10,10 @@ export interface Application {
   readonly packages: readonly string[];
   /** The URLs that its page polls while nobody is there. */
   readonly polls?: RegExp;
-  /** WebSocket messages up to this size are its keep-alives and acknowledgements. */
-  readonly keepAliveBytes?: number;
+  /** Those that it also writes to meanwhile. */
+  readonly autosaves?: RegExp;
+  /** Its WebSockets are never quiet, so a script in its page reports keys and clicks instead. */
+  readonly needsPresenceScript?: boolean;
 }
 
 export const ApplicationName = z.enum(['jupyterlab', 'vscode']);
@@ -37,6 +39,7 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
     packages: ['jupyterlab', 'pip'],
     // Any reading of its API, but for opening a file or a kernel's channel.
     polls: /^\/(api|lab\/api|lsp)\/(?!contents\/.*[?&]type=|kernels\/[^/]+\/channels)/,
+    autosaves: /^\/lab\/api\/workspaces\//,
   },
   vscode: {
     title: 'VS Code',
@@ -53,7 +56,7 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
     ],
     packages: ['code-server'],
     polls: /[?&]reconnection=true/,
-    keepAliveBytes: 24,
+    needsPresenceScript: true,
   },
 };
 

@@ -13,6 +13,7 @@ import { refuseSuspended } from '../../drvms/lifecycle/suspension.js';
 import { isNavigation } from '../../identity/auth/session-cookie.js';
 import { DrvmLink } from '../streams/drvm-link.js';
 import { DrvmStream } from '../streams/drvm-stream.js';
+import { isMainPage, PRESENCE_PATH, PRESENCE_TAG, sendPresenceScript } from './presence.js';
 import { requestHeaders, responseHeaders } from './proxy-headers.js';
 
 /** Of one browser. Further requests wait. */
@@ -62,12 +63,30 @@ export class ApplicationVisit {
   async proxy(request: IncomingMessage, response: ServerResponse, isSecure: boolean): Promise<void> {
     const isPoll = await this.#prepare(request);
     if (response.destroyed) return;
-    const sent = this.#send(request, requestHeaders(request.headers, isSecure));
+    const { needsPresenceScript } = this.#traits;
+    if (needsPresenceScript && request.url === PRESENCE_PATH) {
+      await this.link.refresh();
+      if (this.link.drvm.suspendedAt !== null) await this.link.wake();
+      return sendPresenceScript(response);
+    }
+    const isPage = needsPresenceScript && isMainPage(request);
+    const sent = this.#send(request, {
+      ...requestHeaders(request.headers, isSecure),
+      ...(isPage && { 'accept-encoding': 'identity' }),
+    });
     response.once('close', () => response.writableFinished || sent.destroy());
-    request.on('data', () => this.link.noteActivity()).pipe(sent);
+    request.on('data', () => isPoll || this.link.noteActivity()).pipe(sent);
     const received = await new Promise<IncomingMessage>((resolve, reject) =>
       sent.once('response', resolve).on('error', reject).once('close', reject),
     ).catch(explain);
+    const suffix =
+      isPage && received.statusCode === 200 && received.headers['content-type']?.startsWith('text/html')
+        ? PRESENCE_TAG
+        : '';
+    if (suffix) {
+      delete received.headers['content-length'];
+      received.once('end', () => response.write(suffix));
+    }
     response.writeHead(received.statusCode!, responseHeaders(received.headers));
     if (!isPoll) received.on('data', () => this.link.noteDownload());
     // A failure on either side destroys the other.
@@ -78,9 +97,7 @@ export class ApplicationVisit {
   async upgrade(request: IncomingMessage, socket: Duplex, head: Buffer, isSecure: boolean): Promise<void> {
     await this.#prepare(request);
     const upgrading = { connection: 'upgrade', upgrade: 'websocket' };
-    // Compression would make a keystroke as short as a keep-alive.
-    const { 'sec-websocket-extensions': _, ...asked } = requestHeaders(request.headers, isSecure);
-    const sent = this.#send(request, { ...asked, ...upgrading }).end();
+    const sent = this.#send(request, { ...requestHeaders(request.headers, isSecure), ...upgrading }).end();
     socket.once('close', () => sent.destroy());
     const [received, stream, rest] = await new Promise<[IncomingMessage, Duplex?, Buffer?]>(
       (resolve, reject) =>
@@ -96,8 +113,7 @@ export class ApplicationVisit {
     if (rest?.length) socket.write(rest);
     if (head.length > 0) stream.write(head);
     socket.on('data', (bytes: Buffer) => {
-      if (!(bytes[0]! & CONTROL_FRAME) && (bytes[1]! & 0x7f) > (this.#traits.keepAliveBytes ?? 0))
-        this.link.noteActivity();
+      if (!(bytes[0]! & CONTROL_FRAME) && !this.#traits.needsPresenceScript) this.link.noteActivity();
     });
     pipeline(socket, stream, () => {});
     pipeline(stream, socket, () => {});
@@ -107,7 +123,8 @@ export class ApplicationVisit {
   /** A forgotten tab neither keeps the DRVM awake nor wakes it, and only a page load starts what was stopped. @returns whether it only polls */
   async #prepare(request: IncomingMessage): Promise<boolean> {
     const { link, name } = this;
-    const isPoll = request.method === 'GET' && this.#traits.polls?.test(request.url!) === true;
+    const isPoll =
+      this.#traits[request.method === 'GET' ? 'polls' : 'autosaves']?.test(request.url!) === true;
     if (isPoll) {
       await link.refresh();
       refuseSuspended(link.drvm);
