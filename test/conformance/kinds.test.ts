@@ -45,8 +45,11 @@ const KINDS = {
   },
 };
 
-test('every kind is tested here', () => {
-  expect(Object.keys(KINDS).sort()).toEqual(DvosKind.options.toSorted());
+// With guests, programs are on no node, and backups and snapshots are of disks: test/e2e/vm.test.ts.
+test('every kind without guests is tested here', () => {
+  expect(Object.keys(KINDS).sort()).toEqual(
+    DvosKind.options.filter((kind) => !capabilitiesOf(kind).guests).sort(),
+  );
 });
 
 for (const [dvos, kind] of Object.entries(KINDS))

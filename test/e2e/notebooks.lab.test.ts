@@ -122,6 +122,8 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
     });
 
     test('and after an idle suspension', async () => {
+      // Its autosave, two minutes after a change, would resume it.
+      await notebook.locator('.lm-TabBar-tab.jp-mod-dirty').waitFor({ state: 'detached', timeout: 150_000 });
       await drvs('drvm lease redes-irene --idle suspend:1m');
       await eventually('it is suspended', async () => (await hers()).suspended, 400_000);
       // Long enough for both tabs to poll and to reconnect.

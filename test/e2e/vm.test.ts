@@ -1,11 +1,16 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { text } from 'node:stream/consumers';
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { program } from '../../libs/dvos/src/host/programs.js';
+import { putFile } from '../support/drvm-files.js';
+import { startTask } from '../support/linux-stack.js';
+import { words } from '../support/stack.js';
 import {
   create,
   describeOnNodes,
   drvs,
+  exitOf,
   guests,
   jails,
   local,
@@ -33,6 +38,18 @@ describeOnNodes('A vm DRVM', 2, () => {
     const proc = `/proc/${await qemuPid()}`;
     expect(readFileSync(`${proc}/status`, 'utf8')).toMatch(/Uid:\t\d{9}.*CapEff:\t0+\n.*Seccomp:\t2/s);
     expect(readFileSync(`${proc}/net/dev`, 'utf8')).not.toContain('task');
+  });
+
+  test('takes input from a file, a stream and a console', async () => {
+    await putFile(stack, 'lab', '/home/a/input', 'ping');
+    const { pid } = await startTask(stack, 'lab', ['cat'], { stdinPath: '/home/a/input' });
+    await exitOf(pid);
+    expect(await stack.printed('lab', pid)).toBe('ping');
+    for (const line of ['run -i lab cat', 'console lab cat']) {
+      const client = stack.spawn(words(line));
+      client.stdin.end('pong\n');
+      expect(await text(client.stdout)).toBe('pong\n');
+    }
     await drvs('drvm delete lab --yes');
   });
 

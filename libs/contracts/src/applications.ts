@@ -12,8 +12,10 @@ export interface Application {
   readonly polls?: RegExp;
   /** Those that it also writes to meanwhile. */
   readonly autosaves?: RegExp;
-  /** Its WebSockets are never quiet, so a script in its page reports keys and clicks instead. */
-  readonly needsPresenceScript?: boolean;
+  /** The URLs of its own pages, which get a script that reports keys and clicks. */
+  readonly pages?: RegExp;
+  /** They carry messages while nobody is there. */
+  readonly hasBusySockets?: boolean;
 }
 
 export const ApplicationName = z.enum(['jupyterlab', 'vscode']);
@@ -37,8 +39,9 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
       '--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate',
     ],
     packages: ['jupyterlab', 'pip'],
-    // Any reading of its API, but for opening a file or a kernel's channel.
-    polls: /^\/(api|lab\/api|lsp)\/(?!contents\/.*[?&]type=|kernels\/[^/]+\/channels)/,
+    // Any reading of its API, but for opening or saving a file, or a kernel's channel.
+    polls: /^\/(api|lab\/api|lsp)\/(?!contents\/.*[?&](type=|content=0)|kernels\/[^/]+\/channels)/,
+    pages: /^\/(lab|doc)(\/tree|\/workspaces|\/?(\?|$))/,
     autosaves: /^\/lab\/api\/workspaces\//,
   },
   vscode: {
@@ -56,7 +59,8 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
     ],
     packages: ['code-server'],
     polls: /[?&]reconnection=true/,
-    needsPresenceScript: true,
+    pages: /^\/(\?|$)/,
+    hasBusySockets: true,
   },
 };
 

@@ -9,6 +9,7 @@ export function dvosKindTests() {
       { name: 'mol', programFormat: '.wasm', migration: true, replicas: true, consoles: true },
       { name: 'batch', programFormat: '.wasm', migration: false, replicas: false, consoles: false },
       { name: 'linux', migration: true, replicas: false, consoles: true },
+      { name: 'vm', migration: true, guests: true, snapshots: true },
     ]);
   });
 

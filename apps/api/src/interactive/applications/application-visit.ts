@@ -13,7 +13,7 @@ import { refuseSuspended } from '../../drvms/lifecycle/suspension.js';
 import { isNavigation } from '../../identity/auth/session-cookie.js';
 import { DrvmLink } from '../streams/drvm-link.js';
 import { DrvmStream } from '../streams/drvm-stream.js';
-import { isMainPage, PRESENCE_PATH, PRESENCE_TAG, sendPresenceScript } from './presence.js';
+import { PRESENCE_PATH, PRESENCE_TAG, sendPresenceScript } from './presence.js';
 import { requestHeaders, responseHeaders } from './proxy-headers.js';
 
 /** Of one browser. Further requests wait. */
@@ -63,13 +63,13 @@ export class ApplicationVisit {
   async proxy(request: IncomingMessage, response: ServerResponse, isSecure: boolean): Promise<void> {
     const isPoll = await this.#prepare(request);
     if (response.destroyed) return;
-    const { needsPresenceScript } = this.#traits;
-    if (needsPresenceScript && request.url === PRESENCE_PATH) {
+    const { pages } = this.#traits;
+    if (pages && request.url === PRESENCE_PATH) {
       await this.link.refresh();
       if (this.link.drvm.suspendedAt !== null) await this.link.wake();
       return sendPresenceScript(response);
     }
-    const isPage = needsPresenceScript && isMainPage(request);
+    const isPage = request.method === 'GET' && pages?.test(request.url!);
     const sent = this.#send(request, {
       ...requestHeaders(request.headers, isSecure),
       ...(isPage && { 'accept-encoding': 'identity' }),
@@ -113,7 +113,7 @@ export class ApplicationVisit {
     if (rest?.length) socket.write(rest);
     if (head.length > 0) stream.write(head);
     socket.on('data', (bytes: Buffer) => {
-      if (!(bytes[0]! & CONTROL_FRAME) && !this.#traits.needsPresenceScript) this.link.noteActivity();
+      if (!(bytes[0]! & CONTROL_FRAME) && !this.#traits.hasBusySockets) this.link.noteActivity();
     });
     pipeline(socket, stream, () => {});
     pipeline(stream, socket, () => {});

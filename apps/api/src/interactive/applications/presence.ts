@@ -1,6 +1,6 @@
 /** A script for an application's page, which requests its own URL again when a person types, clicks or scrolls. */
 
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 
 export const PRESENCE_PATH = '/.drvs/presence.js';
 export const PRESENCE_TAG = `<script src="${PRESENCE_PATH}"></script>`;
@@ -17,7 +17,3 @@ const SCRIPT = `{
 export function sendPresenceScript(response: ServerResponse): void {
   response.writeHead(200, { 'content-type': 'text/javascript', 'cache-control': 'no-store' }).end(SCRIPT);
 }
-
-/** Only at the root, so that no file of the user's is changed on its way. */
-export const isMainPage = ({ method, url }: IncomingMessage): boolean =>
-  method === 'GET' && /^\/(\?|$)/.test(url!);
