@@ -1,9 +1,11 @@
 /** Finds or fetches CRIU, and installs the scripts and settings that it runs with. */
+
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fromDebian, installOnce, isComplete, programsFolder, searched } from '@drvs/drvmm-core/host';
+import { program } from '../../../host/programs.js';
 import { hostProgramFolder } from '../init-program.js';
 
 /** Debian 12 and 13 have releases of CRIU that fail on recent kernels. */
@@ -24,9 +26,21 @@ while [ -e $step.hold ]; do timeout 1 head -c 1 <&3 > /dev/null; done
 [ -e $step.released ]`,
 };
 
+/**
+ * While CRIU restores one end of a connection within a task, the other does not exist yet, and the kernel would reset it.
+ * So the task's loopback carries only CRIU's own packets, which have this mark, until all sockets are back.
+ */
+const lockLoopback = (nft: string): string => `case $CRTOOLS_SCRIPT_ACTION in
+post-setup-namespaces) rules='table inet restore { chain input { type filter hook input priority 0; meta mark != 0xc114 drop; }; }' ;;
+post-restore) rules='delete table inet restore' ;;
+*) exit 0 ;;
+esac
+set -- "$CRTOOLS_IMAGE_DIR"/tcp-stream-*
+[ ! -e "$1" ] || exec nsenter --target "$CRTOOLS_INIT_PID" --net '${nft}' "$rules"`;
+
 /** The agent cuts the task's link itself. Options that let a checkpoint refer to the host stay off. */
 const settings = (folder: string): string =>
-  `network-lock skip\ntimeout 60\nskip-file-rwx-check\nghost-limit ${MAX_DELETED_FILE_BYTES}\naction-script "${folder}/hold"\n`;
+  `network-lock skip\ntimeout 60\nskip-file-rwx-check\nghost-limit ${MAX_DELETED_FILE_BYTES}\naction-script "${folder}/hold"\naction-script "${folder}/loopback"\n`;
 
 /** With this environment, runc uses one particular CRIU. */
 export interface CriuEnvironment {
@@ -63,7 +77,10 @@ export async function fetchCriu(): Promise<string> {
 export async function environmentOf(criu: string): Promise<CriuEnvironment> {
   const programs = await hostProgramFolder();
   const preloaded = `LD_PRELOAD='${programs}/criu-preload' exec '${criu}' "$@"`;
-  const folder = await installScripts({ ...SCRIPTS, criu: preloaded }, settings);
+  const folder = await installScripts(
+    { ...SCRIPTS, criu: preloaded, loopback: lockLoopback(await program('nft')) },
+    settings,
+  );
   return {
     PATH: `${folder}:${dirname(criu)}:${SYSTEM_PATH}`,
     CRIU_CONFIG_FILE: join(folder, 'criu.conf'),
