@@ -2,7 +2,7 @@
 // JupyterLab started on the host. Each round starts the server anew, with an empty browser cache. Needs root and micromamba.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, rmSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from './support/ports.mjs';
@@ -51,6 +51,14 @@ async function bare() {
     .slice(1)
     .map((each) => each.replace(/^--port=.*/, `--port=${url.port}`));
   const python = join(stack.data, 'pool/applications/jupyterlab/bin/python');
+  // The installed kernel names the path that Python has inside tasks.
+  const kernel = join(home, '.local/share/jupyter/kernels/python3');
+  const argv = [python, '-m', 'ipykernel_launcher', '-f', '{connection_file}'];
+  mkdirSync(kernel, { recursive: true });
+  writeFileSync(
+    join(kernel, 'kernel.json'),
+    JSON.stringify({ argv, display_name: 'Python', language: 'python' }),
+  );
   const context = await browser.newContext();
   const server = spawn(python, ['-Bm', 'jupyterlab', '--allow-root', ...options], {
     cwd: home,

@@ -25,6 +25,6 @@ export async function requireAllowedDvos(
   if (await tx.tenant.count({ where: { id: tenant.id, allowedDvos: { has: dvos } } })) return;
   throw new DrvsError('NotAllowed', msg`the department ${tenant.name} may not create ${dvos} DRVMs`, {
     field: 'dvos',
-    hint: msg`Their programs share the host's kernel. Ask a supra-administrator to run \`drvs tenant allow ${tenant.name} ${dvos}\`.`,
+    hint: msg`They run native code on the nodes. Ask a supra-administrator to run \`drvs tenant allow ${tenant.name} ${dvos}\`.`,
   });
 }

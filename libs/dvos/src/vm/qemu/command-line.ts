@@ -97,7 +97,7 @@ export function guestCommand({ number, model }: GuestRecord, instance: Instance,
       '-cpu',
       `${model!.cpu},enforce`,
     ],
-    // Under emulation, QEMU 7.2 can miss writes during a migration if the size is a multiple of 256 KiB.
+    // A precaution: with a multiple of 256 KiB, QEMU 7.2 tracks dirty pages by a shortcut that may miss emulated writes.
     ...(accelerator === 'kvm'
       ? ['-accel', 'kvm', '-m', `${memoryMiB}M`]
       : ['-accel', 'tcg,tb-size=64', '-m', `${memoryMiB * 1024 - 8}K`]),
