@@ -16,14 +16,14 @@ import {
 import { checkUse } from '../driver/container-use.js';
 import { type DrvmMethod, type Params, type Reply, serveForwarded } from '../driver/methods.js';
 import { commonStatus, type LifecycleState } from '../driver/status.js';
-import { StateFolder } from '../processes/state-folder.js';
+import type { StateFolder } from '../processes/state-folder.js';
 import { PublishedPorts } from '../sockets/published-ports.js';
 import { SliceMigration } from './migration/slice-migration.js';
 import { servePublished } from './network/published.js';
 import { Primary } from './primary/primary.js';
 import { applyReport } from './primary/usage.js';
 import { Requests } from './requests.js';
-import { CreatePrimary, Role } from './role.js';
+import { type CreatePrimary, Role } from './role.js';
 import { typedAgent } from './slice/agent.js';
 import { Peers } from './slice/peers.js';
 import { decodeLinkFrame, LinkFrame, servePeers } from './slice/protocol.js';

@@ -11,9 +11,9 @@ import { Changes } from '../driver/changes.js';
 import { redirectTo } from '../driver/forwarded-call.js';
 import type { StateFolder } from '../processes/state-folder.js';
 import { JobTable } from './jobs/job-table.js';
-import { Primary, type PrimaryOptions } from './primary/primary.js';
+import type { Primary, PrimaryOptions } from './primary/primary.js';
 import { Handover, readTable } from './primary/task-table.js';
-import { Peers } from './slice/peers.js';
+import type { Peers } from './slice/peers.js';
 import { type Claim, callPeer, servePeers } from './slice/protocol.js';
 import { latestClaim, stakeClaim, successorOf } from './state/claims.js';
 

@@ -6,10 +6,10 @@
  */
 
 import { poll } from '@drvs/drvmm-core/async';
-import { ContainerOptions, ContainerStatus } from '../driver/container.js';
+import type { ContainerOptions, ContainerStatus } from '../driver/container.js';
 import { LinuxContainer } from '../linux/container.js';
-import { CreatePrimary } from '../linux/role.js';
-import { StateFolder } from '../processes/state-folder.js';
+import type { CreatePrimary } from '../linux/role.js';
+import type { StateFolder } from '../processes/state-folder.js';
 import { VmPrimary } from './primary/primary.js';
 import { GUEST_SHUTDOWN_MS } from './protocol.js';
 import { readGuestRecords } from './record.js';

@@ -1,4 +1,4 @@
-import { DvosDriver } from '../driver/driver.js';
+import type { DvosDriver } from '../driver/driver.js';
 import { linuxDriver } from '../linux/driver.js';
 import { VmHost } from './host/host.js';
 import { GUEST_SHUTDOWN_MS } from './protocol.js';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Accelerator, ApplicationName, lenderChargeMiB } from '@drvs/contracts';
 import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
-import { ifMissing, StateFolder } from '../processes/state-folder.js';
+import { ifMissing, type StateFolder } from '../processes/state-folder.js';
 import { JailName } from './protocol.js';
 
 const FILE = 'guests.json';

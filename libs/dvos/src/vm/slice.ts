@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { chmodSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { CallAgent } from '../driver/container.js';
-import { Role } from '../linux/role.js';
-import { Peers } from '../linux/slice/peers.js';
-import { Slice } from '../linux/slice/slice.js';
-import { forwardedSocket, VmMethod, VmMethods, VmParams } from './protocol.js';
+import type { CallAgent } from '../driver/container.js';
+import type { Role } from '../linux/role.js';
+import type { Peers } from '../linux/slice/peers.js';
+import type { Slice } from '../linux/slice/slice.js';
+import { forwardedSocket, type VmMethod, VmMethods, type VmParams } from './protocol.js';
 import { joinStreams, Tunnels } from './tunnels.js';
 
 export class VmSlice {

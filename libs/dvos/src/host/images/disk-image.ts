@@ -4,14 +4,14 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DrvsError, ImageFacts, Localizable, msg } from '@drvs/contracts';
+import { DrvsError, type ImageFacts, type Localizable, msg } from '@drvs/contracts';
 import { reasonOf } from '@drvs/drvmm-core/host';
 import { program } from '../programs.js';
 import { startChild } from './child.js';
 import { tooLarge } from './converter/budget.js';
 import { isCompressed } from './converter/decompress.js';
 import { CONVERTER_UID } from './host-users.js';
-import { ImageJob } from './image-job.js';
+import type { ImageJob } from './image-job.js';
 import { ARCHITECTURE } from './manifests.js';
 
 const MAX_DISK_IMAGE_GIB = 256;

@@ -1,5 +1,5 @@
 import { type ContainerSpec, capabilitiesOf, hostUidOf, TASK_UID } from '@drvs/contracts';
-import { NetworkSpec } from '../../host/network/slice-network.js';
+import type { NetworkSpec } from '../../host/network/slice-network.js';
 import type { PoolClaim } from '../../host/pool/pool.js';
 
 /** The host uid of a uid inside the DRVM's tasks. */

@@ -1,6 +1,6 @@
 /** Passes each init's relayed connection to the session of its task. */
 import type { InitSession } from '../init/session.js';
-import { PeerLinks } from '../slice/peers.js';
+import type { PeerLinks } from '../slice/peers.js';
 import { encodeLinkFrame, LinkFrame, type LinkMessage } from '../slice/protocol.js';
 import type { Task } from './task.js';
 import type { TaskTable } from './task-table.js';

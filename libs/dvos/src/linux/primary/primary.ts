@@ -1,7 +1,7 @@
 /** The primary for one term: it assembles the parts that manage the whole DRVM, and ends them together. */
 
 import {
-  ApplicationName,
+  type ApplicationName,
   type ContainerEvent,
   type ContainerSpec,
   DrvsError,
@@ -12,14 +12,14 @@ import { Deadline, within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { redirectTo } from '../../driver/forwarded-call.js';
 import { logFailure } from '../../driver/log-failure.js';
-import { DrvmMethod, DrvmMethods } from '../../driver/methods.js';
+import type { DrvmMethod, DrvmMethods } from '../../driver/methods.js';
 import type { ConsoleManager } from '../../processes/consoles.js';
 import type { StateFolder } from '../../processes/state-folder.js';
 import type { PoolFiles } from '../files/pool-files.js';
 import { serveGuestRequest } from '../guest-commands.js';
 import { GUEST_ENVIRONMENT } from '../init/settings.js';
 import { Interactive } from '../interactive/interactive.js';
-import { type JobTable } from '../jobs/job-table.js';
+import type { JobTable } from '../jobs/job-table.js';
 import { Jobs } from '../jobs/jobs.js';
 import { Checkpoints } from '../migration/checkpoints.js';
 import { Freeze } from '../migration/freeze.js';
@@ -27,7 +27,7 @@ import { Migrations } from '../migration/migrations.js';
 import { Suspension } from '../migration/suspension.js';
 import { Turns } from '../migration/turns.js';
 import { TaskPorts } from '../network/task-ports.js';
-import { PeerLinks } from '../slice/peers.js';
+import type { PeerLinks } from '../slice/peers.js';
 import type { Claim } from '../slice/protocol.js';
 import type { Slice } from '../slice/slice.js';
 import { SlurmRequests } from '../slurm/requests.js';
@@ -38,7 +38,7 @@ import { Launcher } from './launcher.js';
 import { Links } from './links.js';
 import { linuxMethods } from './methods.js';
 import { Nodes } from './nodes.js';
-import { NodeLoad } from './placement.js';
+import type { NodeLoad } from './placement.js';
 import { Recovery } from './recovery.js';
 import type { Task, TaskHandlers } from './task.js';
 import { TaskStreams } from './task-streams.js';

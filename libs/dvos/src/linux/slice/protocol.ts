@@ -2,8 +2,7 @@
 import { HomePlace, LinuxServices, type RpcCallOptions, type RpcContext, TaskUsage } from '@drvs/contracts';
 import { z } from 'zod';
 import { MigrationMethods } from '../migration/peer-methods.js';
-import type { Peers } from './peers.js';
-import { PeerLinks } from './peers.js';
+import type { PeerLinks, Peers } from './peers.js';
 
 /** `term` grows each time that a supervisor opens the state folder as the primary (state/claims.ts). */
 export const Claim = HomePlace.extend({ term: z.int().min(0) });

@@ -5,24 +5,24 @@ import { posix } from 'node:path';
 import { Readable } from 'node:stream';
 import {
   DrvsError,
-  FileStat,
+  type FileStat,
   MAX_HEADER_BYTES,
   msg,
   RelativePath,
   splitContents,
   TREE_BATCH_BYTES,
   TreeBatchBuilder,
-  TreeEntry,
+  type TreeEntry,
   withBody,
 } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
-import { FileMethods, Params } from '../../driver/methods.js';
+import type { FileMethods, Params } from '../../driver/methods.js';
 import { codeOf, systemError, unless } from '../../linux/files/directory.js';
 import { fileError, MORE_DISK_HINT } from '../../linux/files/file-errors.js';
 import { MAX_READ_BYTES } from '../../linux/files/file-operations.js';
-import { Primary } from '../../linux/primary/primary.js';
+import type { Primary } from '../../linux/primary/primary.js';
 import { GUEST_DATA_BYTES } from './guest-agent.js';
-import { GuestFile, GuestFiles, UNCHANGED } from './guest-files.js';
+import { type GuestFile, type GuestFiles, UNCHANGED } from './guest-files.js';
 
 const MAX_LISTING_BYTES = MAX_HEADER_BYTES - 65_536;
 

@@ -8,7 +8,7 @@ import { Deadline, KeyedQueue, within } from '@drvs/drvmm-core/async';
 import { systemError } from '../../linux/files/directory.js';
 import { bytesOf } from '../../linux/files/names.js';
 import { words } from '../../linux/init/frames.js';
-import { LinkFrame, LinkMessage } from '../../linux/slice/protocol.js';
+import { LinkFrame, type LinkMessage } from '../../linux/slice/protocol.js';
 
 const Type = { hello: 1, opened: 2, data: 3, files: 4, system: 5, tasks: 6 } as const;
 type Service = 'files' | 'system' | 'tasks';

@@ -2,10 +2,10 @@
 
 import { constants } from 'node:fs';
 import { posix } from 'node:path';
-import { FileStat } from '@drvs/contracts';
+import type { FileStat } from '@drvs/contracts';
 import { systemError, unless } from '../../linux/files/directory.js';
 import { bytesOf, nameOf } from '../../linux/files/names.js';
-import { GUEST_DATA_BYTES, GuestAgent } from './guest-agent.js';
+import { GUEST_DATA_BYTES, type GuestAgent } from './guest-agent.js';
 
 const KINDS: Record<number, FileStat['kind']> = {
   [constants.S_IFREG]: 'file',

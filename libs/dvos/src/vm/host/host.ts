@@ -2,9 +2,9 @@
 
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { ContainerSpec } from '@drvs/contracts';
-import { DvosHost } from '../../driver/host.js';
-import { NodeResources } from '../../host/node-resources.js';
+import type { ContainerSpec } from '@drvs/contracts';
+import type { DvosHost } from '../../driver/host.js';
+import type { NodeResources } from '../../host/node-resources.js';
 import { isObtainable } from '../../host/programs.js';
 import { missingSupport } from '../../linux/host/support.js';
 import { QEMU_PROGRAMS } from './qemu.js';

@@ -2,18 +2,18 @@
 
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { ContainerSpec, DrvsError, msg } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, msg } from '@drvs/contracts';
 import { programsFolder } from '@drvs/drvmm-core/host';
-import { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import { commandInGroup } from '../../host/cgroups/command.js';
 import { printable } from '../../host/images/image-job.js';
 import { taskDevice } from '../../host/network/addresses.js';
 import { Daemon } from '../../host/network/daemon.js';
-import { NodeResources } from '../../host/node-resources.js';
+import type { NodeResources } from '../../host/node-resources.js';
 import { execute, program } from '../../host/programs.js';
 import { SOURCES } from '../../linux/host/init-program.js';
 import { hostUid, taskMemoryMiB } from '../../linux/host/spec.js';
-import { VmParams, VmResult } from '../protocol.js';
+import type { VmParams, VmResult } from '../protocol.js';
 import { qemuCommand } from './qemu.js';
 
 const MAX_THREADS = 1_024;

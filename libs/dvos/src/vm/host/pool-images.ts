@@ -3,7 +3,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ApplicationName, DrvsError, msg } from '@drvs/contracts';
+import { type ApplicationName, DrvsError, msg } from '@drvs/contracts';
 import { debianMirror, installOnce, programsFolder, reasonOf } from '@drvs/drvmm-core/host';
 import { startChild } from '../../host/images/child.js';
 import { hexOf } from '../../host/images/image-pool.js';

@@ -1,7 +1,7 @@
 /** This node's QEMU. */
 
 import { dirname } from 'node:path';
-import { Accelerator } from '@drvs/contracts';
+import type { Accelerator } from '@drvs/contracts';
 import { programsFolder } from '@drvs/drvmm-core/host';
 import { execute, program } from '../../host/programs.js';
 import { readText } from '../../host/sysfs.js';

@@ -10,19 +10,26 @@
 
 import { chmodSync, copyFileSync, existsSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ContainerSpec, DrvsError, msg, RpcContext, RpcHandler, SliceLayout } from '@drvs/contracts';
+import {
+  type ContainerSpec,
+  DrvsError,
+  msg,
+  type RpcContext,
+  type RpcHandler,
+  type SliceLayout,
+} from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
-import { HostSlice } from '../../driver/host.js';
-import { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import type { HostSlice } from '../../driver/host.js';
+import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import { SYSTEM_PATH } from '../../host/images/child.js';
-import { NetworkStatus, SliceNetwork } from '../../host/network/slice-network.js';
-import { NodeResources } from '../../host/node-resources.js';
+import { type NetworkStatus, SliceNetwork } from '../../host/network/slice-network.js';
+import type { NodeResources } from '../../host/node-resources.js';
 import { execute, program } from '../../host/programs.js';
 import { applicationsFolderOf } from '../../linux/host/application-store.js';
 import { initProgramFolder, SOURCES } from '../../linux/host/init-program.js';
 import { makeFolder, removeUntrusted } from '../../linux/host/slice-folder.js';
 import { hostUid, networkSpecOf, poolClaimOf, taskMemoryMiB } from '../../linux/host/spec.js';
-import { VmParams, VmServices } from '../protocol.js';
+import { type VmParams, VmServices } from '../protocol.js';
 import { Jails } from './jails.js';
 import { ensureDefaultImage, packApplication, pinImage } from './pool-images.js';
 import { DEFAULT_GUEST_CPU, findAccelerator, QEMU_PROGRAMS } from './qemu.js';

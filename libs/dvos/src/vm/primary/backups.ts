@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { DrvsError, hostUidOf, msg, TASK_UID, withBody } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
-import { ArchiveMethods } from '../../driver/methods.js';
+import type { ArchiveMethods } from '../../driver/methods.js';
 import { RESTORED } from '../../driver/suspension.js';
 import { HomeExport } from '../../linux/files/home-export.js';
 import { diskPath, qcow2Node } from '../qemu/command-line.js';
-import { Qmp } from '../qemu/qmp.js';
-import { whileFrozen } from './disks.js';
-import { Guest } from './guest.js';
-import { Guests } from './guests.js';
+import type { Qmp } from '../qemu/qmp.js';
+import { cancelBackup, whileFrozen } from './disks.js';
+import type { Guest } from './guest.js';
+import type { Guests } from './guests.js';
 import { powerOff } from './power.js';
 import { discardSaved } from './suspension.js';
 
@@ -32,11 +32,6 @@ interface Export {
 /** The API tries again. */
 const interrupted = (): DrvsError =>
   new DrvsError('ContainerUnreachable', msg`the DRVM restarted or its primary moved during the ${'backup'}`);
-
-export async function cancelBackup(qmp: Qmp): Promise<void> {
-  await qmp.removeJob('backup');
-  await qmp.removeNodes('backup');
-}
 
 export class GuestBackups {
   #export: Export | null = null;

@@ -1,11 +1,18 @@
 /** Presents each guest to the task table as one more slice, whose requests go to the guest's agent. Only the first is open to placement. */
 
-import { ContainerPeer, DrvsError, msg, RpcCallOptions, RpcReply, TaskUsage } from '@drvs/contracts';
+import {
+  type ContainerPeer,
+  DrvsError,
+  msg,
+  type RpcCallOptions,
+  type RpcReply,
+  type TaskUsage,
+} from '@drvs/contracts';
 import { unless } from '../../linux/files/directory.js';
-import { PeerLinks, Peers } from '../../linux/slice/peers.js';
-import { decodeLinkFrame, SliceReport } from '../../linux/slice/protocol.js';
-import { Guest } from './guest.js';
-import { Guests } from './guests.js';
+import type { PeerLinks, Peers } from '../../linux/slice/peers.js';
+import { decodeLinkFrame, type SliceReport } from '../../linux/slice/protocol.js';
+import type { Guest } from './guest.js';
+import type { Guests } from './guests.js';
 import { guestRow } from './rows.js';
 
 const linkOf = (pid: number): string => `/.drvs/link/${pid}`;

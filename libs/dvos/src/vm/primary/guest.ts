@@ -1,13 +1,13 @@
 /** One guest as the primary knows it: its record, and the connections to its QEMU. */
 
 import type { Duplex } from 'node:stream';
-import { DrvsError, GuestRow, guestName, msg } from '@drvs/contracts';
+import { DrvsError, type GuestRow, guestName, msg } from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
-import { Task } from '../../linux/primary/task.js';
+import type { Task } from '../../linux/primary/task.js';
 import { GuestAgent } from '../agent/guest-agent.js';
-import { Qmp } from '../qemu/qmp.js';
-import { GuestRecord, Instance } from '../record.js';
-import { Guests } from './guests.js';
+import type { Qmp } from '../qemu/qmp.js';
+import type { GuestRecord, Instance } from '../record.js';
+import type { Guests } from './guests.js';
 import { SerialConsole } from './serial-console.js';
 
 /** An agent that is silent for longer is no longer waited for. */

@@ -5,29 +5,29 @@
  */
 
 import {
-  ContainerEvent,
-  DiskCounters,
+  type ContainerEvent,
+  type DiskCounters,
   DrvsError,
   DVOS_MEMORY_MIB,
   msg,
-  ResumeRefusal,
-  VmRoom,
-  VmSpec,
+  type ResumeRefusal,
+  type VmRoom,
+  type VmSpec,
   vmRoomMiB,
 } from '@drvs/contracts';
 import { Deadline, SerialQueue } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
 import { AWAIT_NODES_MS, refusalOf } from '../../driver/suspension.js';
-import { Primary } from '../../linux/primary/primary.js';
-import { VmResult } from '../protocol.js';
-import { GuestRecord, Jail, partsOf, writeGuestRecords } from '../record.js';
+import type { Primary } from '../../linux/primary/primary.js';
+import type { VmResult } from '../protocol.js';
+import { type GuestRecord, type Jail, partsOf, writeGuestRecords } from '../record.js';
 import { Guest } from './guest.js';
 import { checkGuest } from './health.js';
 import { Lan } from './lan.js';
 import { bootGuests } from './power.js';
 import { troubleOf } from './rows.js';
-import { Slices } from './slices.js';
+import type { Slices } from './slices.js';
 import { discardOutdated, resumeGuests } from './suspension.js';
 
 const CHECK_EVERY_MS = 2_000;

@@ -1,10 +1,10 @@
 /** The periodic check of a guest that should be running. */
 
 import { DRVM_STOPPED } from '../../linux/primary/tasks.js';
-import { Qmp } from '../qemu/qmp.js';
+import type { Qmp } from '../qemu/qmp.js';
 import { partsOf } from '../record.js';
-import { Guest } from './guest.js';
-import { Guests } from './guests.js';
+import type { Guest } from './guest.js';
+import type { Guests } from './guests.js';
 import { cancelMigration } from './migration.js';
 import { powerOff, shutDownGuest } from './power.js';
 import { findLostShare, repairShares } from './remote-memory.js';

@@ -1,19 +1,19 @@
 /** The requests that a `vm` DRVM serves otherwise than `linux`, but for those about files. */
 
-import { ConsoleRow, DrvsError, guestName, MAX_GUESTS, OpenConsole } from '@drvs/contracts';
-import { OptionalMethods } from '../../driver/methods.js';
+import { type ConsoleRow, DrvsError, guestName, MAX_GUESTS, type OpenConsole } from '@drvs/contracts';
+import type { OptionalMethods } from '../../driver/methods.js';
 import { suspendWithin } from '../../driver/suspension.js';
-import { Primary } from '../../linux/primary/primary.js';
-import { Task } from '../../linux/primary/task.js';
+import type { Primary } from '../../linux/primary/primary.js';
+import type { Task } from '../../linux/primary/task.js';
 import { ConsoleManager } from '../../processes/consoles.js';
 import { GuestBackups } from './backups.js';
-import { changeSnapshot, listSnapshots } from './disks.js';
-import { Guest } from './guest.js';
-import { Guests } from './guests.js';
+import type { Guest } from './guest.js';
+import type { Guests } from './guests.js';
 import { migratePart } from './migration.js';
 import { controlGuest } from './power.js';
 import { guestRow, listParts } from './rows.js';
 import { SERIAL_CONSOLES_FROM } from './serial-console.js';
+import { changeSnapshot, listSnapshots } from './snapshots.js';
 import { suspendGuests } from './suspension.js';
 
 /** People share the guest's one user, and so one login task. */

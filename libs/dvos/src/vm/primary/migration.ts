@@ -3,15 +3,15 @@
  * has stopped by then. The reconciliation that follows kills the one that is not named, and continues the other.
  */
 
-import { DrvsError, MigrationMode, MigrationResult, msg } from '@drvs/contracts';
+import { DrvsError, type MigrationMode, type MigrationResult, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
-import { Params } from '../../driver/methods.js';
+import type { Params } from '../../driver/methods.js';
 import { forwardedSocket } from '../protocol.js';
-import { Qmp } from '../qemu/qmp.js';
+import type { Qmp } from '../qemu/qmp.js';
 import { newJail } from '../record.js';
-import { cancelBackup } from './backups.js';
-import { Guest } from './guest.js';
-import { Guests } from './guests.js';
+import { cancelBackup } from './disks.js';
+import type { Guest } from './guest.js';
+import type { Guests } from './guests.js';
 import { startQemu, switchTo } from './power.js';
 import { brokenCopies, moveCopy, settleMirror } from './remote-memory.js';
 import { listParts } from './rows.js';

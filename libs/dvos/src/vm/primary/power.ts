@@ -1,15 +1,15 @@
 /** Boots guests, and turns them off. */
 
-import { DrvsError, GuestAction, layOutGuests, msg } from '@drvs/contracts';
+import { DrvsError, type GuestAction, layOutGuests, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import { GUEST_SHUTDOWN_MS } from '../protocol.js';
 import { diskPath, guestCommand, MACHINE_TYPE } from '../qemu/command-line.js';
-import { Qmp } from '../qemu/qmp.js';
-import { Instance, liveCopies, newJail } from '../record.js';
+import type { Qmp } from '../qemu/qmp.js';
+import { type Instance, liveCopies, newJail } from '../record.js';
 import { prepareDisk } from './disks.js';
-import { Guest } from './guest.js';
-import { Guests } from './guests.js';
+import type { Guest } from './guest.js';
+import type { Guests } from './guests.js';
 import { forwardCopy, startLenders } from './remote-memory.js';
 
 const TASK_GRACE_MS = 5_000;

@@ -3,31 +3,31 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import {
   APPLICATIONS_FOLDER,
-  ApplicationName,
+  type ApplicationName,
   DrvsError,
   guestName,
   msg,
   type OpenConsole,
-  ProcessRow,
+  type ProcessRow,
   taskAddress,
 } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
-import { DrvmMethod } from '../../driver/methods.js';
+import type { DrvmMethod } from '../../driver/methods.js';
 import { suspendedError } from '../../driver/suspension.js';
-import { JobTable } from '../../linux/jobs/job-table.js';
-import { NodeLoad } from '../../linux/primary/placement.js';
-import { Primary, PrimaryOptions } from '../../linux/primary/primary.js';
-import { Task } from '../../linux/primary/task.js';
-import { Handover } from '../../linux/primary/task-table.js';
+import type { JobTable } from '../../linux/jobs/job-table.js';
+import type { NodeLoad } from '../../linux/primary/placement.js';
+import { Primary, type PrimaryOptions } from '../../linux/primary/primary.js';
+import type { Task } from '../../linux/primary/task.js';
+import type { Handover } from '../../linux/primary/task-table.js';
 import { DRVM_STOPPED } from '../../linux/primary/tasks.js';
 import { applyReport } from '../../linux/primary/usage.js';
-import { Peers } from '../../linux/slice/peers.js';
+import type { Peers } from '../../linux/slice/peers.js';
 import { guestFileMethods, guestUploads } from '../agent/file-methods.js';
 import { GuestFiles } from '../agent/guest-files.js';
 import { applicationDisk } from '../qemu/command-line.js';
-import { GuestRecord, partsOf } from '../record.js';
-import { Tunnels } from '../tunnels.js';
-import { Guest } from './guest.js';
+import { type GuestRecord, partsOf } from '../record.js';
+import type { Tunnels } from '../tunnels.js';
+import type { Guest } from './guest.js';
 import { GuestPeers } from './guest-peers.js';
 import { Guests } from './guests.js';
 import { isShell, vmMethods } from './methods.js';

@@ -6,9 +6,17 @@
 
 import { DrvsError, lenderChargeMiB, msg } from '@drvs/contracts';
 import { copyNode, lenderCommand } from '../qemu/command-line.js';
-import { Instance, Jail, liveCopies, MemoryCopy, MemoryShare, mainSocket, newJail } from '../record.js';
-import { Guest } from './guest.js';
-import { Guests } from './guests.js';
+import {
+  type Instance,
+  type Jail,
+  liveCopies,
+  type MemoryCopy,
+  type MemoryShare,
+  mainSocket,
+  newJail,
+} from '../record.js';
+import type { Guest } from './guest.js';
+import type { Guests } from './guests.js';
 
 const MIRROR_BUFFER_BYTES = 4 * 2 ** 20;
 

@@ -1,9 +1,9 @@
 /** Guests and their remote memory as users and planners see them. */
 
-import { GuestRow, ProcessRow, taskAddress } from '@drvs/contracts';
-import { Jail, partsOf } from '../record.js';
-import { Guest } from './guest.js';
-import { Guests } from './guests.js';
+import { type GuestRow, type ProcessRow, taskAddress } from '@drvs/contracts';
+import { type Jail, partsOf } from '../record.js';
+import type { Guest } from './guest.js';
+import type { Guests } from './guests.js';
 import { isExposed } from './remote-memory.js';
 
 /** A guest's pid is its number. Then come the copies of its remote memory, and then tasks. */

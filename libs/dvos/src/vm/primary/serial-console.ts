@@ -3,9 +3,9 @@
 import type { Duplex } from 'node:stream';
 import { guestName } from '@drvs/contracts';
 import { Changes } from '../../driver/changes.js';
-import { type Console } from '../../processes/consoles.js';
+import type { Console } from '../../processes/consoles.js';
 import { Screen } from '../../processes/screen.js';
-import { GuestRecord } from '../record.js';
+import type { GuestRecord } from '../record.js';
 
 /** Above the numbers of tasks' consoles. */
 export const SERIAL_CONSOLES_FROM = 100;

@@ -2,11 +2,11 @@
 
 import type { Duplex } from 'node:stream';
 import { DrvsError } from '@drvs/contracts';
-import { Peers } from '../../linux/slice/peers.js';
-import { VmMethod, VmMethods, VmParams, VmResult } from '../protocol.js';
+import type { Peers } from '../../linux/slice/peers.js';
+import { type VmMethod, VmMethods, type VmParams, type VmResult } from '../protocol.js';
 import { Qmp } from '../qemu/qmp.js';
-import { Jail, mainSocket } from '../record.js';
-import { Tunnels } from '../tunnels.js';
+import { type Jail, mainSocket } from '../record.js';
+import type { Tunnels } from '../tunnels.js';
 
 const TIMEOUTS_MS: Partial<Record<VmMethod, number>> = {
   'vm.list': 5_000,

@@ -1,15 +1,15 @@
 /** Saves the guests' local and remote memory in the pool. Their tasks stay in the table, and the next primary adopts them. */
 
-import { DrvsError, msg, SuspendResult, VmRoom } from '@drvs/contracts';
+import { DrvsError, msg, type SuspendResult, type VmRoom } from '@drvs/contracts';
 import { unlessAborted } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import { DRVM_STOPPED } from '../../linux/primary/tasks.js';
 import { qcow2Node } from '../qemu/command-line.js';
-import { Qmp } from '../qemu/qmp.js';
-import { Instance, Jail, liveCopies, mainSocket, newJail, partsOf } from '../record.js';
-import { cancelBackup } from './backups.js';
-import { Guest } from './guest.js';
-import { Guests } from './guests.js';
+import type { Qmp } from '../qemu/qmp.js';
+import { type Instance, type Jail, liveCopies, mainSocket, newJail, partsOf } from '../record.js';
+import { cancelBackup } from './disks.js';
+import type { Guest } from './guest.js';
+import type { Guests } from './guests.js';
 import { startQemu, switchTo } from './power.js';
 import { findLostShare, startLenders } from './remote-memory.js';
 

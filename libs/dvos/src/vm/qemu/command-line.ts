@@ -1,9 +1,16 @@
 /** QEMU's arguments. Paths are those inside a jail. Each device has a fixed address, so that a migration finds it again. */
 
-import { ApplicationName, guestName } from '@drvs/contracts';
+import { type ApplicationName, guestName } from '@drvs/contracts';
 import { taskDevice, taskMac } from '../../host/network/addresses.js';
 import { forwardedSocket } from '../protocol.js';
-import { GuestRecord, Instance, Jail, MemoryCopy, MemoryShare, mainSocket } from '../record.js';
+import {
+  type GuestRecord,
+  type Instance,
+  type Jail,
+  type MemoryCopy,
+  type MemoryShare,
+  mainSocket,
+} from '../record.js';
 
 export const MACHINE_TYPE = 'pc-i440fx-7.2';
 const SANDBOX = 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny';
