@@ -4,6 +4,9 @@ cd "$(dirname "$0")" || exit
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 [ -e /.drvs/bin/drvs-guest ] && exit
 
+# The firmware leaves the terminal with its own colours, and without line wrap.
+printf '\033[0m\033[?7h' >/dev/console
+
 mkdir -p /.drvs
 mount -t tmpfs -o mode=755 drvs /.drvs
 mkdir /.drvs/bin /.drvs/link
