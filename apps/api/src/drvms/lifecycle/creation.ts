@@ -90,6 +90,7 @@ export class Creation {
       const { name, dvos, image, onDemand = false, replicate = false } = input;
       const vm = vmSpecAsked(input);
       const replicas = vm ? 1 : input.replicas;
+      // Refuses slices that are too small.
       plannedGuestMemory(input, plan);
       const operation = operationOf({ id, name, onDemand, dvos }, slices);
       const drvm = {

@@ -16,7 +16,7 @@ import type { PoolAccess } from './pool-access.js';
 import { removeTree } from './remove-tree.js';
 
 /** An export whose reader is silent for this long is ended: its API process has died. */
-const IDLE_MS = 20 * 60_000;
+export const IDLE_MS = 20 * 60_000;
 const IMPORTS = 'import';
 /** On MooseFS, restored files need the flags that those created in /home inherit. */
 const INHERIT_FLAGS = `cd "$1" && [ ! -e "$(stat -c %m .)/.masterinfo" ] || mfscopyeattr home "state/${IMPORTS}/$2"`;
@@ -184,5 +184,5 @@ export class HomeArchives {
   }
 }
 
-const restarted = (during: string): DrvsError =>
+export const restarted = (during: string): DrvsError =>
   new DrvsError('ContainerUnreachable', msg`the DRVM restarted or its primary moved during the ${during}`);

@@ -1,11 +1,12 @@
 /** A backup is a copy of each disk at one instant, with the image under it. The copies wait in the pool until they are read. */
 
 import { join } from 'node:path';
-import { DrvsError, hostUidOf, msg, TASK_UID, withBody } from '@drvs/contracts';
+import { hostUidOf, TASK_UID, withBody } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { ArchiveMethods } from '../../driver/methods.js';
 import { RESTORED } from '../../driver/suspension.js';
+import { IDLE_MS, restarted } from '../../linux/files/home-archives.js';
 import { HomeExport } from '../../linux/files/home-export.js';
 import { diskPath, qcow2Node } from '../qemu/command-line.js';
 import type { Qmp } from '../qemu/qmp.js';
@@ -17,8 +18,6 @@ import { discardSaved } from './suspension.js';
 
 const FOLDER = 'work/export';
 const RESPOND_WITHIN_MS = 5_000;
-/** An export whose reader is silent for this long is ended. */
-const IDLE_MS = 20 * 60_000;
 
 interface Export {
   session: string;
@@ -28,10 +27,6 @@ interface Export {
   tree: HomeExport;
   idle: NodeJS.Timeout;
 }
-
-/** The API tries again. */
-const interrupted = (): DrvsError =>
-  new DrvsError('ContainerUnreachable', msg`the DRVM restarted or its primary moved during the ${'backup'}`);
 
 export class GuestBackups {
   #export: Export | null = null;
@@ -50,10 +45,12 @@ export class GuestBackups {
       'archive.read': ({ session, sequence }) =>
         this.guests.primary.files.guard(async () => {
           const current = this.#export;
-          if (current?.session !== session || current.sequence !== sequence) throw interrupted();
+          if (current?.session !== session || current.sequence !== sequence) throw restarted('backup');
           current.idle.refresh();
+          // After a failure the walk is over, which must not pass for the end of the disks.
+          current.sequence = -1;
           const { pieces, body } = await current.tree.next();
-          current.sequence++;
+          current.sequence = sequence + 1;
           return withBody({ pieces, warnings: pieces.length === 0 ? await current.copied : undefined }, body);
         }),
       'archive.endExport': async ({ session }) => {
@@ -125,7 +122,7 @@ export class GuestBackups {
     });
     for (const qmp of jobs) {
       await qmp.finishJob('backup').catch((error: Error) => {
-        throw qmp.isClosed || /cancel/i.test(error.message) ? interrupted() : error;
+        throw qmp.isClosed || /cancel/i.test(error.message) ? restarted('backup') : error;
       });
       await qmp.call('blockdev-del', { 'node-name': 'backup' });
     }

@@ -109,12 +109,13 @@ export class Guests {
 
   /** What the slices have free. Those that are being drained come last. */
   rooms(): VmRoom[] {
+    const usable = this.primary.nodes.usable();
     const parts = this.running.flatMap(({ instance }) => partsOf(instance));
     return this.slices.peers
       .all()
       .toSorted((a, b) => Number(!!a.isClosed) - Number(!!b.isClosed))
       .flatMap(({ index }) => {
-        const node = this.primary.nodes.usable().find((each) => each.index === index);
+        const node = usable.find((each) => each.index === index);
         if (node === undefined) return [];
         // A guest cannot give memory back.
         const { borrowedMiB = 0 } = this.primary.nodes.reportOf(index)!;
