@@ -95,11 +95,11 @@ describeWith('restic')('A backup', () => {
   beforeAll(async () => {
     site = await startCluster();
     [db, admin, catalog] = [site.database.unrestricted, site.api.admin, site.api.app.get(BackupCatalog)];
-    await db.tenant.updateMany({ data: { allowedDvos: ['mol', 'linux'] } });
+    await db.tenant.updateMany({ data: { allowedDvos: ['mol', 'linux', 'vm'] } });
     agents = await Promise.all([1, 2, 3, 4, 5, 6].map((number) => site.cluster.node(`node${number}`)));
     for (const agent of agents) {
       Object.assign(agent, { containerCall, statusOf, images: pool });
-      agent.emit('inventory', { ...agent.inventory(), traits: ['dvos:linux', 'pool:a', 'ssd'] });
+      agent.emit('inventory', { ...agent.inventory(), traits: ['dvos:linux', 'dvos:vm', 'pool:a', 'ssd'] });
     }
     await until(
       'the nodes have a pool',
@@ -144,7 +144,7 @@ describeWith('restic')('A backup', () => {
           column,
           drvm.slices.reduce((sum, slice) => sum + slice[column], 0),
         ]),
-        ...RESTORED.NewDrvm.map((field) => [field, drvm.request[field]]),
+        ...RESTORED.NewDrvm.map((field) => [field, drvm.request[field] ?? drvm.request.vm?.[field]]),
         ...RESTORED.tables.map((table) => [table, tables[table]]),
       ]);
     };
@@ -153,6 +153,7 @@ describeWith('restic')('A backup', () => {
     await create('rival', { nodes: ['node6'] });
     await addImage();
     await create('lab', { dvos: 'linux', image: 'tools', applications: ['jupyterlab'], nodes: ['node6'] });
+    await create('pair', { dvos: 'vm', guests: 2, memoryMiB: 1_024, nodes: ['node6'] });
     const user = await db.user.create({
       data: { name: 'ana', passwordHash: '', role: 'member', tenantId: site.tenantId },
     });
@@ -185,7 +186,7 @@ describeWith('restic')('A backup', () => {
       data: { drvmId: id, tenantId: site.tenantId, nodeId: agents[0].nodeId, port: 8080, target: 80 },
     });
 
-    const names = ['full', 'alone', 'lab'];
+    const names = ['full', 'alone', 'lab', 'pair'];
     const [plain, ...originals] = await Promise.all(['plain', ...names].map(settingsOf));
     const isSet = (name) =>
       originals.some((each) => JSON.stringify(each[name]) !== JSON.stringify(plain[name]));

@@ -294,8 +294,8 @@ describe('a node that fell silent', () => {
         where: { id: done.operation! },
       });
       expect(operation).toMatchObject({ kind: 'plan.apply', state: 'succeeded', requestedBy: 'user/system' });
-      // `node.down` comes from another watch, in its own time.
-      expect((await kinds()).findLast((kind) => kind !== 'node.down')).toBe('node.evacuated');
+      // Alerts, heartbeats and power have watches of their own, whose events come at any time.
+      expect((await kinds()).findLast((kind) => /^node\.(fenc|evacuat)/.test(kind))).toBe('node.evacuated');
 
       machine.boots = true;
       await machine.press('on');
