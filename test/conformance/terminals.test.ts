@@ -48,12 +48,13 @@ describe('a console of a DRVM over two nodes', () => {
     expect(await drvm.call('console.list', {})).toEqual([]);
   }, 60_000);
 
-  test('keeps the output and exit code of a command that is over before anybody attaches', async () => {
+  test('keeps the output and exit code of a command that is over before anybody attaches, also through a switchover', async () => {
     for (const code of [1, 2]) {
       const command = ['/bin/sh', '-c', `echo ${code}; exit ${code}`];
       const { pid } = await drvm.call('console.open', { command, user: 'ana' });
       await drvm.call('process.wait', { pid });
     }
+    await drvm.call('home.move', { to: 0, requestKey: 'back' });
     let shown = '';
     const onChunk = (_params: unknown, bytes: Uint8Array) => (shown += Buffer.from(bytes));
     for (const { console } of await drvm.call('console.list', {})) {

@@ -1,8 +1,8 @@
 import { DrvsError } from '@drvs/contracts';
 import { plain } from '../../abi/termios.js';
 import { type Console, ConsoleManager, type ConsoleProvider } from '../../processes/consoles.js';
-import { TERMINAL_NUMBERS, type Terminal, type TerminalUsers } from '../../storage/tty/terminal.js';
-import type { Terminals } from '../../storage/tty/terminals.js';
+import { TERMINAL_NUMBERS, Terminal, type TerminalUsers } from '../../storage/tty/terminal.js';
+import type { Terminals, TerminalsSnapshot } from '../../storage/tty/terminals.js';
 import type { VfsControl } from '../../storage/vfs/control.js';
 import type { ProcessEntry, ProcessTable } from '../servers/pm/table.js';
 
@@ -33,15 +33,36 @@ export interface ConsoleProgram {
 
 /** A console is a terminal with a session of processes. */
 export class Consoles extends ConsoleManager {
-  constructor(options: ConsolesOptions) {
-    super(providerOf(options));
+  /** @param opened when this primary opened or took over each terminal. TTY forgets one as soon as it is hung up. */
+  constructor(
+    private readonly options: ConsolesOptions,
+    private readonly opened = new Map<Terminal, number>(),
+  ) {
+    super(providerOf(options, opened));
     options.terminals.join(usersOf(options));
+  }
+
+  pack(): TerminalsSnapshot {
+    const ended = [...this.opened.keys()].filter(
+      ({ isHungUp, screen }) => isHungUp && (!screen.isSeen || screen.viewers.size > 0),
+    );
+    return { ...this.options.terminals.pack(), ended: ended.map((terminal) => terminal.pack()) };
+  }
+
+  /** Their viewers attach again, which may be after a short command has ended. */
+  restore(snapshot: TerminalsSnapshot): void {
+    const { options, opened } = this;
+    options.terminals.restore(snapshot);
+    const ended = (snapshot.ended ?? []).map((packed) => Terminal.restore(packed, usersOf(options)));
+    for (const terminal of ended) terminal.isHungUp = true;
+    for (const terminal of [...options.terminals.all(), ...ended]) opened.set(terminal, Date.now());
   }
 }
 
-function providerOf({ table, terminals, vfs, start, settled, leaving }: ConsolesOptions): ConsoleProvider {
-  /** When this primary opened them. TTY forgets a terminal as soon as it is hung up. */
-  const opened = new Map<Terminal, number>();
+function providerOf(
+  { table, terminals, vfs, start, settled, leaving }: ConsolesOptions,
+  opened: Map<Terminal, number>,
+): ConsoleProvider {
   const consoleOf = (terminal: Terminal): Console => ({
     number: terminal.number,
     openedAt: opened.get(terminal) ?? 0,

@@ -240,7 +240,7 @@ export class Primary implements PmActions {
         this.#starts.set(key, Promise.resolve(response));
       }
       for (const { pid } of this.table.alive()) tty.reopen(pid);
-      tty.terminals.restore(state.terminals);
+      this.consoles.restore(state.terminals);
       return;
     }
     const { ending = FORMER_LIFE, restarts = true } = options.previousIncarnation ?? {};
@@ -278,7 +278,13 @@ export class Primary implements PmActions {
   /** Everything that the next primary must know and that no file says. Only while quiet. */
   pack(): PrimaryState {
     const { vfs, ds, replication } = this.#o;
-    return { ...this.tables(), vfs: vfs.handover(), ds: ds.handover(), calls: replication.calls.pack() };
+    return {
+      ...this.tables(),
+      terminals: this.consoles.pack(),
+      vfs: vfs.handover(),
+      ds: ds.handover(),
+      calls: replication.calls.pack(),
+    };
   }
 
   /** All of it but what VFS knows; at any time. `isDamaged`: as far as it can be read. */

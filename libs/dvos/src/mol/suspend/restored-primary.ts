@@ -29,7 +29,7 @@ export function dormantState({
     guestMigrations,
     starts: [],
     places: [],
-    terminals: { ...terminals, terminals: [] },
+    terminals: { serial: terminals.serial, terminals: [] },
     vfs: {
       nextInode: vfs.nextInode,
       orphans,

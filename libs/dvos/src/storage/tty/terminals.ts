@@ -8,7 +8,12 @@ const SERIALS = 65_536 / TERMINAL_NUMBERS;
 const ROWS = 24;
 const COLUMNS = 80;
 
-export const TerminalsSnapshot = z.object({ serial: z.int(), terminals: z.array(TerminalSnapshot) });
+export const TerminalsSnapshot = z.object({
+  serial: z.int(),
+  terminals: z.array(TerminalSnapshot),
+  /** Only in a switchover: those that are hung up, and have output left to show. */
+  ended: z.array(TerminalSnapshot).optional(),
+});
 export type TerminalsSnapshot = z.infer<typeof TerminalsSnapshot>;
 
 /** What nobody has joined yet: a terminal without processes. */
