@@ -10,9 +10,11 @@ import {
   type Role,
 } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { sliceRepository } from '../../apps/api/src/cluster/slices/slice.repository.js';
 import { SliceChanges } from '../../apps/api/src/drvms/containers/slice-changes.js';
 import { Lending } from '../../apps/api/src/drvms/resize/lending.js';
 import { MemoryReturns } from '../../apps/api/src/drvms/resize/memory-returns.js';
+import { SpecPush } from '../../apps/api/src/drvms/state/spec-push.js';
 import type { Database } from '../../apps/api/src/platform/database/database.js';
 import { newId } from '../../apps/api/src/platform/database/new-id.js';
 import { LedgerSession } from '../../apps/api/src/platform/jobs/ledger-session.js';
@@ -275,6 +277,35 @@ describe('a running DRVM', () => {
     };
     expect(await resized({ nodes: { add: ['node3'] } })).toMatchObject({ state: 'succeeded' });
     expect(three.calls.filter(({ method }) => method === 'drvm.start')).toHaveLength(1);
+  });
+
+  test.each([
+    ['a push overtakes it', true, 'succeeded', 1_024],
+    ['the node is ahead of the database', false, 'compensated', 512],
+  ])('sends its spec again only if there is a newer one: %s', async (_, isRenewed, state, memoryMiB) => {
+    const [one] = await nodes('node1', 'node2');
+    const { id } = await create();
+    one.before = async (method) => {
+      if (method !== 'drvm.update') return;
+      one.before = () => {};
+      if (!isRenewed) throw new DrvsError('StaleGeneration', 'this node holds a newer one');
+      await sliceRepository.renewSpecsOfDrvm(database.unrestricted, id);
+      await api.app.get(SpecPush, { strict: false }).push(id, one.nodeId);
+    };
+    expect(await resized({ memoryMiB: 2_048 })).toMatchObject({ state });
+    expect(one.specs.get(id).limits.memoryMiB).toBe(memoryMiB);
+  });
+
+  test('is created although a newer spec overtakes its start', async () => {
+    const [one] = await nodes('node1', 'node2');
+    one.before = async (method, id) => {
+      if (method !== 'drvm.start') return;
+      one.before = () => {};
+      await sliceRepository.renewSpecsOfDrvm(database.unrestricted, id);
+      throw new DrvsError('StaleGeneration', 'this node holds a newer one');
+    };
+    await create();
+    expect(one.calls.filter(({ method }) => method === 'drvm.start')).toHaveLength(2);
   });
 
   test('comes to another node and leaves one, with its processes', async () => {

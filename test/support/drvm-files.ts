@@ -10,8 +10,8 @@ const content = (stack: Stack, drvm: string, path: string, init: RequestInit = {
     return Buffer.from(await response.arrayBuffer());
   });
 
-export const putFile = (stack: Stack, drvm: string, path: string, body: string | Uint8Array) =>
-  content(stack, drvm, path, { method: 'PUT', body });
+export const putFile = (stack: Stack, drvm: string, path: string, body: RequestInit['body']) =>
+  content(stack, drvm, path, { method: 'PUT', body, duplex: 'half' });
 
 /** Every name below a directory with its kind, mode, time and the hash of its bytes. */
 export async function describeFiles(stack: Stack, drvm: string, directory = '/home'): Promise<object[]> {

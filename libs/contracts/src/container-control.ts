@@ -219,6 +219,10 @@ export const ProcessRow = z.object({
   exitCode: z.int().nullable(),
   signal: z.string().nullable(),
   pinned: z.string().optional().describe('Why it cannot be migrated; absent if it can'),
+  replicaGroup: z
+    .string()
+    .optional()
+    .describe('Those of one group are copies, and belong on different nodes'),
   job: z.int().optional().describe('The number of the job that it belongs to'),
   reservedBytes: z.number().optional().describe('The memory that its job holds for it'),
   checkpoints: z
@@ -420,6 +424,8 @@ export const ContainerMethods = {
       detail: z.string(),
       /** It serves although it is degraded: a file is damaged, or the disk is full. */
       isReady: z.boolean().optional(),
+      /** Requests that it is serving or forwarding, without those that wait for a program. Absent if there are none. */
+      openRequests: z.int().optional(),
       storage: StorageStatus.optional(),
       resumeRefusal: ResumeRefusal.optional(),
       /** From the primary: the tasks whose periodic checkpoints have never succeeded, or keep failing. */

@@ -10,6 +10,7 @@ import {
 } from '@drvs/contracts';
 import type { Transport } from '@drvs/drvmm-core';
 import type { z } from 'zod';
+import { WAITING_METHODS } from './forwarded-call.js';
 import { type DrvmMethod, type Params, parseParameters, type Reply } from './methods.js';
 
 const MIB = 1_048_576;
@@ -56,6 +57,12 @@ export interface DvosContainer {
   call(method: ContainerMethod, params: unknown, context: RpcContext): Promise<unknown>;
 }
 
+const openRequests = new WeakMap<DvosContainer, number>();
+
+function countRequests(container: DvosContainer, change: number): void {
+  openRequests.set(container, (openRequests.get(container) ?? 0) + change);
+}
+
 /** Validates a call as it comes over the wire, and passes it to the typed method. */
 export async function callContainer(
   container: DvosContainer,
@@ -66,7 +73,7 @@ export async function callContainer(
   switch (method) {
     case 'container.status':
       parseParameters(method, params);
-      return container.status();
+      return { ...container.status(), openRequests: openRequests.get(container) || undefined };
     case 'container.update':
       await container.update(parseParameters(method, params));
       return {};
@@ -75,8 +82,12 @@ export async function callContainer(
       await container.stop(graceMs, isAlone);
       return {};
     }
-    default:
-      return container.request(method, parseParameters(method, params), context);
+    default: {
+      const response = container.request(method, parseParameters(method, params), context);
+      if (WAITING_METHODS.has(method)) return response;
+      countRequests(container, 1);
+      return response.finally(() => countRequests(container, -1));
+    }
   }
 }
 

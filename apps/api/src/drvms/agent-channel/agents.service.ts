@@ -62,6 +62,11 @@ const NODE_OF_SLICE = {
   name: 'node-of-slice',
   text: 'SELECT n.id, n.name FROM slice s JOIN node n ON n.id = s.node_id WHERE s.drvm_id = $1 AND s.slice_index = $2',
 };
+const NODE_OF_PRIMARY = {
+  name: 'node-of-primary',
+  text: `SELECT n.id, n.name FROM drvm d JOIN slice s ON s.drvm_id = d.id AND s.slice_index = d.home_index
+    JOIN node n ON n.id = s.node_id WHERE d.id = $1`,
+};
 export const CHANNEL_PATH = '/agent/v1/channel';
 /** A connection over which nothing came for this long is dead, whatever TCP says. */
 const SILENT_FOR_MS = 2 * NODE_DOWN_AFTER_MS;
@@ -133,15 +138,15 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
    */
   async containerCall<M extends ContainerMethod>(
     drvmId: string,
-    index: number,
+    index: number | 'primary',
     method: M,
     params: ContainerParams<M>,
     options: RpcCallOptions = {},
   ): Promise<Reply<ContainerResult<M>>> {
-    const [node] = await this.database.readSystem<{ id: string; name: string }>(NODE_OF_SLICE, [
-      drvmId,
-      index,
-    ]);
+    const [query, values] =
+      index === 'primary' ? [NODE_OF_PRIMARY, [drvmId]] : [NODE_OF_SLICE, [drvmId, index]];
+    const [node] = await this.database.readSystem<{ id: string; name: string }>(query, values);
+    if (!node && index === 'primary') throw new DrvsError('NotFound', 'The DRVM no longer exists');
     if (!node) throw new DrvsError('NotFound', msg`The DRVM has no container ${index}`);
     return this.links.callContainer(node, drvmId, method, params, options);
   }

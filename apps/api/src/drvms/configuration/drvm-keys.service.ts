@@ -16,6 +16,7 @@ import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../state/container-spec.j
 import { drvmRepository } from '../state/drvm.repository.js';
 import { findDrvm } from '../state/drvm-view.js';
 import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
+import { sendSpec } from '../state/send-spec.js';
 
 const CALL = { timeoutMs: 30_000 };
 
@@ -104,7 +105,9 @@ export class DrvmKeys {
     });
     for (const { nodeId, node, index } of drvm.slices) {
       const agent = await this.links.reach(nodeId, node.name);
-      await agent.call('drvm.update', specOf(drvm, index), CALL);
+      await sendSpec(this.database.unrestricted, drvm, index, (current) =>
+        agent.call('drvm.update', specOf(current, index), CALL),
+      );
     }
     return drvm;
   }

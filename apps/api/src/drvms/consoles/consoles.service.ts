@@ -5,7 +5,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { newSecret, sha256 } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
-import { closedNodes, requireOpen } from '../processes/open-nodes.js';
+import { closedNodes, nodesToAvoid, requireOpen } from '../processes/open-nodes.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 
@@ -31,8 +31,8 @@ export class ConsolesService {
   async open(actor: Actor, drvm: string, request: Omit<OpenConsole, 'user' | 'avoid'>): Promise<ConsoleRow> {
     requirePermission(actor, 'process:write');
     const found = await this.primary.use(actor, drvm, 'use');
-    const avoid = closedNodes(found);
-    if (request.node !== null) requireOpen(avoid, request.node, 'node');
+    const avoid = nodesToAvoid(found);
+    if (request.node !== null) requireOpen(closedNodes(found), request.node, 'node');
     const params = { ...request, user: await this.#personOf(actor), avoid };
     const { result } = await this.audit.around(
       actor,

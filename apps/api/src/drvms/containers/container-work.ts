@@ -13,7 +13,7 @@ import {
   type StoredCopy,
   storageLostHint,
 } from '@drvs/contracts';
-import { Deadline } from '@drvs/drvmm-core/async';
+import { Deadline, poll } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -32,6 +32,7 @@ import { drvmRepository } from '../state/drvm.repository.js';
 import { appointPrimary } from '../state/pool-failover.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { openAuthority } from '../state/sealed-authority.js';
+import { sendSpec } from '../state/send-spec.js';
 import { describeCopy } from '../state/stored-copy.js';
 import { recordSliceRemoval } from '../state/tombstones.js';
 
@@ -47,6 +48,7 @@ const JOIN_MS = 20_000;
 const RECONNECT_RETRY: RetryPolicy = { pauseMs: 200, isRetryable: ({ code }) => code === 'NodeUnreachable' };
 /** Timeout of a call that a container normally serves at once. */
 const RESPONSE_TIMEOUT_MS = 15_000;
+const FORWARDED_MS = 30_000;
 const STOP_GRACE_MS = 5_000;
 
 /**
@@ -83,14 +85,7 @@ export class ContainerWork {
     const authority = openAuthority(this.secrets, await this.drvm(drvmId));
     const certificate = await signMember(authority, drvmId, index, certificateRequest);
     await sliceRepository.setContainer(this.database.unrestricted, sliceId, { host, port, certificate });
-    const spec = specFor(await this.drvm(drvmId), index);
-    const started = await this.jobs.nodes.run(
-      nodeId,
-      'drvm.start',
-      { operationId: options.operationId, spec },
-      this.#own(options),
-    );
-    await this.#note(sliceId, AgentMethods['drvm.start'].result.parse(started));
+    await this.#send('drvm.start', drvmId, sliceId, options);
   }
 
   /** Starts the container unless it runs already. @returns false if its node is down */
@@ -124,16 +119,22 @@ export class ContainerWork {
     options: SliceChangeOptions,
     limits?: ResourceAmounts,
   ): Promise<void> {
+    await this.#send('drvm.update', drvmId, sliceId, options, limits);
+  }
+
+  async #send(
+    job: 'drvm.start' | 'drvm.update',
+    drvmId: string,
+    sliceId: string,
+    options: SliceChangeOptions,
+    limits?: ResourceAmounts,
+  ): Promise<void> {
     const { drvm, slice } = await this.#slice(drvmId, sliceId);
-    const { operationId } = options;
-    const spec = specFor(drvm, slice.index, limits);
-    const response = await this.jobs.nodes.run(
-      slice.nodeId,
-      'drvm.update',
-      { operationId, spec },
-      this.#own(options),
-    );
-    await this.#note(sliceId, AgentMethods['drvm.update'].result.parse(response));
+    const response = await sendSpec(this.database.unrestricted, drvm, slice.index, (current) => {
+      const data = { operationId: options.operationId, spec: specFor(current, slice.index, limits) };
+      return this.jobs.nodes.run(slice.nodeId, job, data, this.#own(options));
+    });
+    await this.#note(sliceId, AgentMethods[job].result.parse(response));
   }
 
   /**
@@ -296,7 +297,26 @@ export class ContainerWork {
     // Without switchover the files were only copied: the primary changes while no container runs.
     if (!capabilitiesOf(drvm.dvos).switchover) await this.stopAll(drvm.id, options);
     await drvmRepository.advancePrimary(this.database.unrestricted, drvm.id, { homeIndex: home, homeEpoch });
+    if (capabilitiesOf(drvm.dvos).switchover) await this.#awaitForwarded(nodeId, drvm.id, options);
     return { bytes, pauseMs };
+  }
+
+  /** The former primary forwards the requests that came during its move. Removing its slice would cut them off. */
+  async #awaitForwarded(nodeId: string, drvmId: string, { signal }: SliceChangeOptions): Promise<void> {
+    const isDone = (): Promise<boolean> =>
+      this.links
+        .callContainer(
+          { id: nodeId, name: 'the node' },
+          drvmId,
+          'container.status',
+          {},
+          { signal, timeoutMs: RESPONSE_TIMEOUT_MS },
+        )
+        .then(
+          ({ result }) => !result.openRequests,
+          () => true,
+        );
+    await poll(isDone, { timeoutMs: FORWARDED_MS, intervalMs: STATUS_EVERY_MS, signal });
   }
 
   /** For a DRVM with pooled files whose containers do not run. */

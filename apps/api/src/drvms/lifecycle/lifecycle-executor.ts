@@ -50,6 +50,7 @@ import { deletePoolFolder } from '../state/pool-folder.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { isReplicated } from '../state/protection.js';
 import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
+import { sendSpec } from '../state/send-spec.js';
 import { recordDeletion, recordFailedCreation } from '../state/tombstones.js';
 import {
   DEADLINE_MS,
@@ -167,7 +168,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       outputs.set(`${step.action}/${step.slice?.index ?? null}`, output);
       if (settle) await this.database.system(settle);
     };
-    const steps = this.plan(kind, context.slices, { memoryBytes: context.params.memoryBytes });
+    const { memoryBytes, mayBuildImage } = context.params;
+    const steps = this.plan(kind, context.slices, { memoryBytes, mayBuildImage });
     for (const phase of phasesOf(steps.slice(0, -1))) {
       for (const outcome of await Promise.allSettled(phase.map(performAndSettle)))
         if (outcome.status === 'rejected') throw outcome.reason;
@@ -347,10 +349,13 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const drvm = await this.#drvm(context.drvmId);
     if (await provision(this.links, context, startSpecOf(drvm, slice.index, context.params), options))
       return { skipped: 'it needs only its folder in the storage pool', output: PROVISIONED };
-    const start = (each: PlannedSlice, own: NodeJobOptions) => {
-      const spec = startSpecOf(drvm, each.index, context.params);
-      return this.#run(each, 'drvm.start', { operationId: context.operationId, spec }, own);
-    };
+    const start = (each: PlannedSlice, own: NodeJobOptions) =>
+      sendSpec(this.database.unrestricted, drvm, each.index, (current) => {
+        const spec = startSpecOf(current, each.index, context.params);
+        // A job with the same key would get the same refusal.
+        const key = current === drvm ? own.key : `${own.key}.${spec.generation}`;
+        return this.#run(each, 'drvm.start', { operationId: context.operationId, spec }, { ...own, key });
+      });
     if (context.params.reset) await this.runs.abandonAll(context.drvmId);
     const primary = context.slices.find(({ index }) => index === drvm.homeIndex);
     // Replicas of release 0.2.0 do not wait for a primary that has an image.

@@ -6,6 +6,14 @@ export function closedNodes({ slices }: DrvmRow): string[] {
   return slices.filter(({ node }) => node.wantedState !== 'active').map(({ node }) => node.name);
 }
 
+/** A DRVM with no other node keeps starting programs until a drain has moved it. */
+export function nodesToAvoid(drvm: DrvmRow): string[] {
+  const hasOther = drvm.slices.some(
+    ({ node, containerState }) => node.wantedState === 'active' && containerState === 'running',
+  );
+  return hasOther ? closedNodes(drvm) : [];
+}
+
 /** An old container would ignore the request, and run the program unprotected. @throws DrvsError StateConflict */
 export function requireCurrentContainers({ name, slices }: DrvmRow): void {
   if (

@@ -92,10 +92,11 @@ export class PrimaryService {
     if (offline) return offline(method, params, options);
     requireUp(drvm);
     if (ACTIVE_METHODS.has(method)) this.activity.note(drvm.id);
-    const { id, homeIndex, replicas } = drvm;
+    const { id, replicas } = drvm;
     const defaults = capabilitiesOf(drvm.dvos).guests && { timeoutMs: GUEST_TIMEOUT_MS };
+    // A transfer uses one row for all its calls, and a drain may move the primary between them.
     if (replicas === 1)
-      return this.agents.containerCall(id, homeIndex, method, params, { ...defaults, ...options });
+      return this.agents.containerCall(id, 'primary', method, params, { ...defaults, ...options });
     // A stream that is asked for again goes on behind its last chunk.
     let rest = params;
     const onChunk: RpcCallOptions['onChunk'] = (header, bytes) => {

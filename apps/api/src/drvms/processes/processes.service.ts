@@ -26,7 +26,13 @@ import type { DrvmRow } from '../state/drvm-view.js';
 import { learnedPauseCosts } from '../state/pause-costs.js';
 import { checkStart, isQueued } from './check-start.js';
 import { previewMigration } from './migration-preview.js';
-import { closedNodes, requireCurrentContainers, requireOpen, requireQueue } from './open-nodes.js';
+import {
+  closedNodes,
+  nodesToAvoid,
+  requireCurrentContainers,
+  requireOpen,
+  requireQueue,
+} from './open-nodes.js';
 import { personOf } from './person.js';
 import { PrimaryService } from './primary.service.js';
 
@@ -101,13 +107,12 @@ export class ProcessesService {
       requireCurrentContainers(found);
     }
     if (isQueued(request)) requireQueue(found);
-    const closed = closedNodes(found);
-    if (request.node !== null) requireOpen(closed, request.node, 'node');
+    if (request.node !== null) requireOpen(closedNodes(found), request.node, 'node');
     const params = {
       ...request,
       user: personOf(actor),
       replicate: replicate || undefined,
-      avoid: [...request.avoid, ...closed],
+      avoid: [...request.avoid, ...nodesToAvoid(found)],
     };
     const { result } = await this.audit.around(
       actor,

@@ -9,7 +9,7 @@ import { queueRun } from '../jobs/queued-run.js';
 import { callPeer } from '../slice/protocol.js';
 import type { TaskRecord } from '../state/task-record.js';
 import { imageEnvironment } from './image-environment.js';
-import { leastLoaded } from './placement.js';
+import { leastLoaded, withOneOpen } from './placement.js';
 import type { Primary } from './primary.js';
 import { proxyEnvironment, shareEnvironment, withDeviceEnvironment } from './site-environment.js';
 import type { Task } from './task.js';
@@ -143,7 +143,7 @@ export class Launcher {
       request.node === null
         ? isQueued(request)
           ? { index: peers.self, name: '' }
-          : leastLoaded(nodes.usable(), request.avoid)
+          : leastLoaded(withOneOpen(nodes.usable(), peers.self), request.avoid)
         : nodes.require(peers.indexOf(request.node));
     const task = table.add({
       ppid,

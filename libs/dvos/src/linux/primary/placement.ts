@@ -23,6 +23,12 @@ export interface NodeLoad {
 const loadOf = (cpus: number | null): number =>
   cpus !== null && cpus < IDLE_LOAD ? IDLE_LOAD : Math.max(1, cpus ?? 1);
 
+/** With all nodes closed, the primary's takes new tasks. The others may be closed because they run another release. */
+export const withOneOpen = (nodes: readonly NodeLoad[], primary: number): readonly NodeLoad[] =>
+  nodes.some(({ isOpen }) => isOpen)
+    ? nodes
+    : nodes.map((node) => ({ ...node, isOpen: node.index === primary }));
+
 /** The node on which the task would get the largest share of a CPU. @throws DrvsError if none takes it */
 export function leastLoaded(nodes: readonly NodeLoad[], avoid: readonly string[] = []): NodeLoad {
   const open = nodes.filter(({ name, isOpen }) => isOpen && !avoid.includes(name));

@@ -79,8 +79,13 @@ export class Launcher {
 
   /** The nodes that come into question, with their counters. */
   async survey(chosen: DrvmNode | null, avoid: readonly string[]): Promise<NodesSeen> {
-    const { nodes } = this.#o;
-    const open = nodes.responsive().filter(({ name, index }) => !avoid.includes(name) && nodes.isOpen(index));
+    const { nodes, ipc } = this.#o;
+    const responsive = nodes.responsive();
+    // Of the closed nodes, only the primary's is sure to run this release.
+    const hasOpen = responsive.some(({ index }) => nodes.isOpen(index));
+    const open = responsive.filter(
+      ({ name, index }) => !avoid.includes(name) && (hasOpen ? nodes.isOpen(index) : index === ipc.index),
+    );
     if (chosen === null && open.length === 0) {
       const closed = nodes.names();
       throw new DrvsError(
