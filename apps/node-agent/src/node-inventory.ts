@@ -20,7 +20,7 @@ export function nodeInventory(parts: AgentParts): NodeInventory {
     ...facts,
     devices: withGpus(facts.devices, cdi.gpus),
     traits: [...kinds.traits, ...pool.traits],
-    cpu: listedCpu(),
+    cpu: { ...listedCpu(), ...kinds.cpu },
     offered,
     poolGiB: config.poolGiB ?? pool.sizeGiB,
     wireGuardKey: networkKey.publicKey,

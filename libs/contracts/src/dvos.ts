@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { UPLOAD_FOLDER } from './attachment.js';
 import { DrvsError, type ErrorCode } from './errors.js';
+import { type CpuRule, cpuMismatch, guestCpuMismatch } from './linux-cpu.js';
 import { msg } from './localizable/index.js';
 import { DVOS_MEMORY_MIB } from './resources.js';
 
@@ -203,6 +204,12 @@ export function capabilitiesOf(kind: string = DEFAULT_DVOS): DvosCapabilities {
 /** An agent can reach its files without a container. */
 export const hasOfflineFiles = (kind?: string): boolean =>
   capabilitiesOf(kind).pooledFiles && !capabilitiesOf(kind).guests;
+
+/** Undefined for a kind whose programs continue on any CPU. */
+export function cpuRuleOf(dvos?: string): CpuRule | undefined {
+  const unit = capabilitiesOf(dvos).migration?.unit;
+  return unit === 'task' ? cpuMismatch : unit === 'guest' ? guestCpuMismatch : undefined;
+}
 
 const FEATURE_NAMES = {
   migration: 'migration',

@@ -6,6 +6,8 @@ export const CpuProfile = z.object({
   cpuFeatures: z.array(z.string().max(50)).max(500),
   /** Of x86: the register state that `xsave` stores. `components` is XCR0. Absent from 0.2.0 and its checkpoints. */
   xsave: z.object({ components: z.int().min(0), bytes: z.int().min(0).optional() }).optional(),
+  /** What its guests boot with. `model` is absent for the default one, which every node has. */
+  guests: z.object({ hasKvm: z.boolean(), model: z.string().optional() }).optional(),
 });
 export type CpuProfile = z.infer<typeof CpuProfile>;
 
@@ -27,11 +29,25 @@ export const xsaveComponentsOf = (flags: readonly string[]): number =>
 export function cpuMismatch(source: CpuProfile, target: CpuProfile): string | null {
   if (source.architecture !== target.architecture)
     return `the target's architecture is ${target.architecture}, not ${source.architecture}`;
+  return missingFeatures(source, target) ?? largerXsaveArea(source, target);
+}
+
+function missingFeatures(source: CpuProfile, target: CpuProfile): string | null {
   const lacking = source.cpuFeatures.filter((feature) => !target.cpuFeatures.includes(feature));
-  if (lacking.length === 0) return largerXsaveArea(source, target);
+  if (lacking.length === 0) return null;
   const rest = lacking.length - MAX_NAMED_FEATURES;
   return `the target's CPU lacks ${lacking.slice(0, MAX_NAMED_FEATURES).join(', ')}${rest > 0 ? ` and ${rest} more` : ''}`;
 }
+
+/** A guest keeps its accelerator and CPU model until it boots again. */
+export function guestCpuMismatch(source: CpuProfile, target: CpuProfile): string | null {
+  if (!source.guests?.hasKvm || !target.guests) return null;
+  if (!target.guests.hasKvm) return 'the target has no KVM';
+  const { model } = source.guests;
+  return model === undefined || model === target.guests.model ? null : missingFeatures(source, target);
+}
+
+export type CpuRule = (source: CpuProfile, target: CpuProfile) => string | null;
 
 /**
  * glibc sizes its stack buffer for `xsave` once, when a program starts, and a larger area overruns it. The size alone does not

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
-import { CollectionView, msg } from '@drvs/contracts';
+import { CollectionView, DvosKind, hasOfflineFiles, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { Prisma } from '../gen/client.js';
@@ -17,6 +17,7 @@ const CHECK_EVERY_MS = 1_000;
 const RETRY_AFTER_MS = 30_000;
 /** Of DRVMs that need no container to be read. */
 const COPIES_AT_ONCE = 8;
+const OFFLINE_KINDS = DvosKind.options.filter(hasOfflineFiles);
 const MIB = 1_048_576;
 /** Of one person's copy, which is kept in the database. */
 const LIMITS = { entries: 5_000, bytes: 128 * MIB, fileBytes: 32 * MIB };
@@ -76,7 +77,7 @@ export class DeadlineLoop extends RecurringService {
   #due(): Promise<Due[]> {
     return this.database.unrestricted.$queryRaw<Due[]>`
       SELECT a.id::text AS "assignmentId", s.id::text AS "seatId", a.course_id::text AS "courseId", d.id::text AS "drvmId",
-        a.path, due AS "dueAt", d.wanted_state = 'stopped' AND d.linux_number IS NULL AS "needsContainer"
+        a.path, due AS "dueAt", d.wanted_state = 'stopped' AND d.dvos <> ALL(${OFFLINE_KINDS}) AS "needsContainer"
       FROM assignment a JOIN course_seat s USING (course_id) JOIN drvm d ON d.id = s.drvm_id
         LEFT JOIN submission u ON u.assignment_id = a.id AND u.seat_id = s.id, greatest(a.due_at, u.extended_to) AS due
       WHERE due <= now() AND coalesce(u.taken_for < due, true) AND coalesce(u.retry_at <= now(), true)

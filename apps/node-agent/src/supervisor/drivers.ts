@@ -1,4 +1,4 @@
-import type { ContainerSpec, Verdict } from '@drvs/contracts';
+import type { ContainerSpec, CpuProfile, Verdict } from '@drvs/contracts';
 import { DrvsError } from '@drvs/contracts';
 import { DVOS_DRIVERS, type DvosHost, type HostSlice } from '@drvs/dvos';
 import type { ImageBuilder, NodeResources } from '@drvs/dvos/host';
@@ -15,11 +15,12 @@ export class Drivers {
   }
 
   /** @returns the node's traits without the kinds that their host halves cannot run now, and the reasons */
-  fingerprint(traits: readonly string[]): { traits: string[]; notes: string[] } {
+  fingerprint(traits: readonly string[]): { traits: string[]; notes: string[]; cpu: Partial<CpuProfile> } {
     const found = new Map([...this.#hosts].map(([kind, host]) => [`dvos:${kind}`, host.fingerprint()]));
     return {
       traits: traits.filter((trait) => found.get(trait)?.isUsable ?? true),
       notes: [...found.values()].flatMap(({ notes }) => notes),
+      cpu: Object.assign({}, ...[...found.values()].map(({ cpu }) => cpu)),
     };
   }
 

@@ -3,7 +3,7 @@
  * container's process. The agent restarts while containers run on, so all state must be in the kernel or in files.
  */
 
-import type { ContainerSpec, GivenDevice, RpcHandler, Verdict } from '@drvs/contracts';
+import type { ContainerSpec, CpuProfile, GivenDevice, RpcHandler, Verdict } from '@drvs/contracts';
 import { type RpcContext } from '@drvs/contracts';
 import type { Cgroup } from '../host/cgroups/cgroup-tree.js';
 import type { ImageBuilder } from '../host/images/image-job.js';
@@ -12,7 +12,7 @@ import type { NetworkStatus } from '../host/network/slice-network.js';
 /** One for each kind on a node. */
 export interface DvosHost {
   /** Called often, so it runs and fetches nothing. The notes give obstacles and remedies to `drvs node show` and `drvs doctor`. */
-  fingerprint(): { isUsable: boolean; notes: string[] };
+  fingerprint(): { isUsable: boolean; notes: string[]; cpu?: Partial<CpuProfile> };
   /** For `drvs doctor`, within 10 s: whether its guests can be saved and restored here. Nothing if they cannot run here. */
   checkMigration?(): Promise<Verdict | undefined>;
   /** Quick checks before a start is accepted. @throws DrvsError */

@@ -40,7 +40,7 @@ export type Instance = z.infer<typeof Instance>;
 
 const GuestRecord = z.object({
   number: z.int(),
-  /** Fixed at its first boot. */
+  /** The machine type is that of its first boot, and the CPU that of its last. */
   model: z.object({ machine: z.string(), cpu: z.string() }).optional(),
   diskBytes: z.number().optional(),
   /** As in the spec when it last booted. */
@@ -50,6 +50,8 @@ const GuestRecord = z.object({
   instance: Instance.optional(),
   /** While it is suspended. */
   saved: Instance.optional(),
+  /** It wrote its caches to the disk before it was last suspended. */
+  isSynced: z.boolean().optional(),
   /** Of its serial console, for the next primary. */
   screen: z.object({ end: z.number(), base64: z.string() }).optional(),
 });
@@ -70,10 +72,18 @@ export const newJail = (index: number): Jail => ({ index, name: `j${randomBytes(
 export const mainSocket = ({ name }: Jail): string => `${name}.main`;
 export const liveCopies = ({ copies }: MemoryShare): MemoryCopy[] => copies.filter(({ isLost }) => !isLost);
 
-/** Its processes, with what each takes of its slice. */
-export const partsOf = ({ qemu, chargedMiB, shares }: Instance): { jail: Jail; chargedMiB: number }[] => [
+/** One of a guest's processes. */
+export interface InstancePart {
+  jail: Jail;
+  /** Of its slice. */
+  chargedMiB: number;
+  /** Unless it is the guest's QEMU. */
+  share?: MemoryShare;
+}
+
+export const partsOf = ({ qemu, chargedMiB, shares }: Instance): InstancePart[] => [
   { jail: qemu, chargedMiB },
   ...shares.flatMap((share) =>
-    liveCopies(share).map((jail) => ({ jail, chargedMiB: lenderChargeMiB(share.sizeMiB) })),
+    liveCopies(share).map((jail) => ({ jail, share, chargedMiB: lenderChargeMiB(share.sizeMiB) })),
   ),
 ];

@@ -99,6 +99,21 @@ describe('tasks on nodes with different CPUs', () => {
     });
   });
 
+  const kvm = ({ cpu }, model) => ({ cpu: { ...cpu, guests: { hasKvm: true, model } } });
+  const emulated = { cpu: { ...avx2.cpu, guests: { hasKvm: false } } };
+  it.each([
+    ['KVM to none', kvm(avx2), emulated, []],
+    ['emulation to KVM', emulated, kvm(avx2), ['b']],
+    ['the default model to an older CPU', kvm(avx512), kvm(avx2), ['b']],
+    ['a common model to an older CPU', kvm(avx512, 'Haswell'), kvm(avx2, 'Haswell'), ['b']],
+    ['its own model to a newer CPU', kvm(avx2, 'Haswell'), kvm(avx512), ['b']],
+    ['its own model to an older CPU', kvm(avx512, 'Skylake-Server'), kvm(avx2), []],
+  ])('follow the rules of guests in a vm DRVM: from %s', (_, a, b, expected) => {
+    expect(targets(planDrain(input([aNode('a', a), aNode('b', b)], [lab], { dvos: 'vm' }), 'a'))).toEqual(
+      expected,
+    );
+  });
+
   it('bind their slice also while they are suspended, and an empty one goes anywhere', () => {
     const empty = input([aNode('a', avx2), aNode('b', avx512)], [{ ...lab, wants: [] }]);
     expect(targets(planDrain(empty, 'a'))).toEqual(['b']);

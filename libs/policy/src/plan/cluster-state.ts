@@ -1,4 +1,4 @@
-import { DrvsError, type Localizable, msg, type ResourceAmounts } from '@drvs/contracts';
+import { cpuRuleOf, DrvsError, type Localizable, msg, type ResourceAmounts } from '@drvs/contracts';
 import { addAmounts, amountsFit, capacityOf, mapAmounts, subtractAmounts } from '../snapshot/amounts.js';
 import type {
   ClusterSnapshot,
@@ -7,7 +7,7 @@ import type {
   ProcessRecord,
   SliceRecord,
 } from '../snapshot/cluster-snapshot.js';
-import { cpuObstacle, hasNativeTasks } from '../snapshot/cpu.js';
+import { cpuObstacle } from '../snapshot/cpu.js';
 import { minNodesFor } from '../snapshot/replication.js';
 import type { PlanStep } from './plan.js';
 
@@ -139,9 +139,7 @@ export class ClusterState {
 
   /** Why the DRVM's programs cannot move between these nodes; null if they can. */
   cpuObstacle(drvmId: string, from: string, to: string): string | null {
-    return hasNativeTasks(this.drvms.get(drvmId))
-      ? cpuObstacle(this.nodes.get(from), this.nodes.get(to))
-      : null;
+    return cpuObstacle(this.nodes.get(from), this.nodes.get(to), cpuRuleOf(this.drvms.get(drvmId)?.dvos));
   }
 
   freeOn(nodeId: string): ResourceAmounts {

@@ -1,19 +1,25 @@
-import { capabilitiesOf, cpuMismatch } from '@drvs/contracts';
+import { type CpuRule, capabilitiesOf } from '@drvs/contracts';
 import type { DrvmRecord, NodeRecord } from './cluster-snapshot.js';
 
 export const hasNativeTasks = (drvm: DrvmRecord | undefined): boolean =>
   capabilitiesOf(drvm?.dvos).migration?.unit === 'task';
 
-/** Why a native task cannot move between two nodes; null if it can. Where a CPU is unknown, the agents decide. */
-export const cpuObstacle = (from: NodeRecord | undefined, to: NodeRecord | undefined): string | null =>
-  from?.cpu && to?.cpu ? cpuMismatch(from.cpu, to.cpu) : null;
+/** Why a native task or a guest cannot move between two nodes; null if it can. Where a CPU is unknown, the agents decide. */
+export const cpuObstacle = (
+  from: NodeRecord | undefined,
+  to: NodeRecord | undefined,
+  rule: CpuRule | undefined,
+): string | null => (rule && from?.cpu && to?.cpu ? rule(from.cpu, to.cpu) : null);
 
 /** By source node, the nodes that its tasks can move to. A cluster has few kinds of CPU, so each pair is compared once. */
 export class CpuTargets {
   readonly #kindOf: string[];
   readonly #masks = new Map<string, Uint8Array>();
 
-  constructor(private readonly nodes: readonly NodeRecord[]) {
+  constructor(
+    private readonly nodes: readonly NodeRecord[],
+    private readonly rule: CpuRule,
+  ) {
     this.#kindOf = nodes.map(({ cpu }) => JSON.stringify(cpu ?? null));
   }
 
@@ -22,7 +28,8 @@ export class CpuTargets {
     if (known) return known;
     const byKind = new Map<string, number>();
     const mask = Uint8Array.from(this.#kindOf, (kind, node) => {
-      if (!byKind.has(kind)) byKind.set(kind, cpuObstacle(this.nodes[source], this.nodes[node]) ? 0 : 1);
+      if (!byKind.has(kind))
+        byKind.set(kind, cpuObstacle(this.nodes[source], this.nodes[node], this.rule) ? 0 : 1);
       return byKind.get(kind) as number;
     });
     this.#masks.set(this.#kindOf[source], mask);

@@ -1,5 +1,7 @@
 import {
+  type CpuRule,
   capabilitiesOf,
+  cpuRuleOf,
   DrvsError,
   type DvosCapabilities,
   NO_RESOURCES,
@@ -7,7 +9,7 @@ import {
 } from '@drvs/contracts';
 import { addAmounts, CLASS_COUNT, CPU, capacityOf, floorOf, MEMORY } from './amounts.js';
 import type { ClusterSnapshot, DrvmRecord, NodeRecord, SliceRecord } from './cluster-snapshot.js';
-import { CpuTargets, hasNativeTasks } from './cpu.js';
+import { CpuTargets } from './cpu.js';
 import { minNodesFor } from './replication.js';
 import { strainOf } from './strain.js';
 
@@ -69,7 +71,7 @@ export class Ledger {
   readonly #replicatedSlices = new Map<number, number[]>();
   readonly #eligible = new Map<string, Uint8Array>();
   readonly #eligibleOf: (Uint8Array | undefined)[];
-  #cpuTargets: CpuTargets | undefined;
+  readonly #cpuTargets = new Map<CpuRule, CpuTargets>();
 
   /** A plan that moves nothing needs no processes: `moves` false leaves them out, which is most of the work.
    * `parts` is how many parts slices may be cut into with `splitOff`. */
@@ -254,10 +256,11 @@ export class Ledger {
   #cpusFor(slice: number): Uint8Array | null {
     const source = this.sliceNode[slice];
     const hasTasks = this.processesIn[slice].length > 0 || this.snapshot.slices[slice]?.isSuspended;
-    if (!hasTasks || this.nodes[source].state !== 'up' || !hasNativeTasks(this.drvms[this.sliceDrvm[slice]]))
-      return null;
-    this.#cpuTargets ??= new CpuTargets(this.nodes);
-    return this.#cpuTargets.from(source);
+    const rule = cpuRuleOf(this.drvms[this.sliceDrvm[slice]].dvos);
+    if (!hasTasks || this.nodes[source].state !== 'up' || rule === undefined) return null;
+    const targets = this.#cpuTargets.get(rule) ?? new CpuTargets(this.nodes, rule);
+    this.#cpuTargets.set(rule, targets);
+    return targets.from(source);
   }
 
   /**

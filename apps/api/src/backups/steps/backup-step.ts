@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import type { LifecycleExecutor } from '../../drvms/lifecycle/lifecycle-executor.js';
@@ -98,7 +98,8 @@ export class BackupStep {
   /** Starts the containers. With `storageOnly` the DRVM keeps its state, so that users cannot run programs in it. */
   async start(params: { storageOnly?: boolean; reset?: object } = {}): Promise<void> {
     await this.reachAll();
-    await this.#walk('drvm.create', params);
+    const mayBuildImage = capabilitiesOf((await this.drvm()).dvos).guests;
+    await this.#walk('drvm.create', { ...params, mayBuildImage });
   }
 
   stop(): Promise<void> {

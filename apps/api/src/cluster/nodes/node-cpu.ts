@@ -1,4 +1,4 @@
-import { CpuProfile, capabilitiesOf, cpuMismatch } from '@drvs/contracts';
+import { CpuProfile, cpuRuleOf } from '@drvs/contracts';
 import { z } from 'zod';
 import type { Transaction } from '../../platform/database/database.js';
 
@@ -14,7 +14,8 @@ export async function cpuMismatches(
   fromId: string,
   toIds: readonly string[],
 ): Promise<Map<string, string>> {
-  if (capabilitiesOf(dvos).migration?.unit !== 'task') return new Map();
+  const rule = cpuRuleOf(dvos);
+  if (rule === undefined) return new Map();
   const nodes = await tx.node.findMany({
     where: { id: { in: [fromId, ...toIds] } },
     select: { id: true, inventory: true },
@@ -23,7 +24,7 @@ export async function cpuMismatches(
   return new Map(
     nodes.flatMap(({ id, inventory }) => {
       const target = cpuOf(inventory);
-      const mismatch = source && target && cpuMismatch(source, target);
+      const mismatch = source && target && rule(source, target);
       return mismatch ? [[id, mismatch]] : [];
     }),
   );

@@ -17,6 +17,12 @@ describe('processes that must leave a slice', () => {
     expect(Object.fromEntries(targets)).toEqual({ 1: 'a', 2: 'b', 3: 'a' });
   });
 
+  it('avoid the node of a replica, unless they fit nowhere else', () => {
+    const copy = [{ pid: 1, memoryBytes: 10, replicaGroup: 'x' }];
+    const taken = { ...room('a', 100, 9000), replicaGroups: ['x'] };
+    expect([10, 9].map((free) => spreadProcesses(copy, [taken, room('b', free)]).get(1))).toEqual(['b', 'a']);
+  });
+
   it('go only where their memory fits, the largest first', () => {
     const targets = spreadProcesses(
       [

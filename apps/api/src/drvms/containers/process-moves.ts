@@ -8,6 +8,7 @@ export interface LeavingProcess {
   pid: number;
   memoryBytes: number;
   reservedBytes?: number;
+  replicaGroup?: string;
 }
 
 export interface SliceRoom {
@@ -18,33 +19,36 @@ export interface SliceRoom {
   /** What each process there gets of the CPU falls with their number. */
   cpuMilli: number;
   processes: number;
+  replicaGroups?: readonly string[];
 }
 
 /**
  * Where each process goes: the largest first, each to the slice that has the most CPU for one more of those that have
  * the memory; of equals to the one with more memory, then to the first. One that fits nowhere goes where the most
- * memory is: whether it really does not fit is for the DVOS to say, which knows.
+ * memory is: whether it really does not fit is for the DVOS to say, which knows. Replicas stay apart where they fit.
  */
 export function spreadProcesses(
   processes: readonly LeavingProcess[],
   rooms: readonly SliceRoom[],
 ): Map<number, string> {
-  const left = rooms.map((room) => ({ ...room }));
+  const left = rooms.map((room) => ({ ...room, groups: new Set(room.replicaGroups) }));
   const targets = new Map<number, string>();
   if (left.length === 0) return targets;
   const largestFirst = processes
-    .map((each) => ({ pid: each.pid, memoryBytes: committedBytes(each) }))
+    .map((each) => ({ ...each, memoryBytes: committedBytes(each) }))
     .sort((a, b) => b.memoryBytes - a.memoryBytes || a.pid - b.pid);
-  for (const { pid, memoryBytes } of largestFirst) {
+  for (const { pid, memoryBytes, replicaGroup } of largestFirst) {
     const share = ({ cpuMilli, processes: count }: SliceRoom): number => cpuMilli / (count + 1);
     const fitting = left.filter(({ freeBytes }) => freeBytes >= memoryBytes);
     const by = fitting.length > 0 ? share : ({ freeBytes }: SliceRoom): number => freeBytes;
-    const among = fitting.length > 0 ? fitting : left;
+    const apart = fitting.filter(({ groups }) => !replicaGroup || !groups.has(replicaGroup));
+    const among = [apart, fitting].find(({ length }) => length > 0) ?? left;
     const best = among.reduce((found, room) =>
       by(room) > by(found) || (by(room) === by(found) && room.freeBytes > found.freeBytes) ? room : found,
     );
     best.freeBytes -= memoryBytes;
     best.processes++;
+    if (replicaGroup) best.groups.add(replicaGroup);
     targets.set(pid, best.node);
   }
   return targets;
@@ -62,6 +66,7 @@ export function roomsOf(
       node: slice.node.name,
       cpuMilli: slice.heldCpuMilli,
       processes: there.length,
+      replicaGroups: there.flatMap(({ replicaGroup }) => replicaGroup ?? []),
       freeBytes:
         (slice.heldMemoryMiB - capabilitiesOf(dvos).memoryOverheadMiB) * MIB -
         there.reduce((sum, row) => sum + committedBytes(row), 0),

@@ -51,6 +51,7 @@ import {
 import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { primarySliceOf } from '../state/primary-slice.js';
+import { replicasOf } from '../state/protection.js';
 import { primaryLifeOf } from './primary-loss.js';
 import { type ResizeDrvm, totalsOf } from './resize-request.js';
 import type { ResizeChange } from './resize-work.js';
@@ -164,7 +165,7 @@ export class ResizeService {
       total: totalsOf(input),
       ceiling: totalsOf(input.ceiling ?? {}),
       nodes: nodesOf(input, nodes),
-      replicas: drvm.replicas,
+      replicas: replicasOf(drvm),
     };
     requireKnownDisk(drvm, request.total.diskGiB, use);
     const plan = planFor(actor, () => planResize(request, slicesOf(drvm, use), nodes));

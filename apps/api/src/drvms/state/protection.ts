@@ -2,6 +2,7 @@ import { capabilitiesOf, NODE_DOWN_AFTER_MS, type Protection, Quorum } from '@dr
 import { minNodesFor } from '@drvs/policy';
 import { z } from 'zod';
 import type { Drvm, Node, Slice } from '../../gen/client.js';
+import { vmSpecOf } from './vm-spec.js';
 
 /** What the primary of a replicated DRVM last reported, by slice index. */
 export const ReplicaReport = z.object({
@@ -23,6 +24,10 @@ type ProtectedDrvm = Pick<Drvm, 'name' | 'dvos' | 'state' | 'replicas' | 'homeEp
 
 export const isReplicated = ({ replicas, dvos }: Pick<Drvm, 'replicas' | 'dvos'>): boolean =>
   replicas > 1 && capabilitiesOf(dvos).replicas;
+
+/** Of its files, or of a guest's remote memory. */
+export const replicasOf = (drvm: Pick<Drvm, 'replicas' | 'dvos' | 'request'>): number =>
+  vmSpecOf(drvm)?.memoryReplicas ?? (isReplicated(drvm) ? drvm.replicas : 1);
 
 export const majorityOf = (voters: readonly number[]): number => Math.floor(voters.length / 2) + 1;
 

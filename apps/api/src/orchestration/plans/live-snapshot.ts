@@ -24,7 +24,7 @@ import { isReadOff } from '../../cluster/power/power-state.js';
 import { hostOf, nodeTermsOf } from '../../drvms/placement/placement-terms.js';
 import { ceilingOf, heldOf } from '../../drvms/state/container-spec.js';
 import { isImageOnPrimary } from '../../drvms/state/image-node.js';
-import { isReplicated } from '../../drvms/state/protection.js';
+import { isReplicated, replicasOf } from '../../drvms/state/protection.js';
 import type { Drvm, DrvmAffinity, Inventory, Node, NodeFailure, NodePower, Slice } from '../../gen/client.js';
 import { chargedOf, eachClass, sumAmounts } from '../../platform/resources/amounts.js';
 import type { MeasuredProcess } from './measured-load.js';
@@ -100,7 +100,8 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
     nodes.flatMap(({ slices }) => slices.map(({ drvmId, nodeId }) => `${drvmId}/${nodeId}`)),
   );
   const records = drvms.flatMap(({ id: drvmId, dvos }) =>
-    (processes.get(drvmId) ?? []).flatMap(({ pid, node, cpuMilli, memoryBytes, command, pinned }) => {
+    (processes.get(drvmId) ?? []).flatMap((process) => {
+      const { pid, node, cpuMilli, memoryBytes, command, pinned, replicaGroup = null } = process;
       const nodeId = idOf.get(node);
       if (nodeId === undefined || !places.has(`${drvmId}/${nodeId}`)) return [];
       return {
@@ -109,7 +110,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         nodeId,
         cpuMilli,
         imageBytes: memoryBytes,
-        replicaGroup: null,
+        replicaGroup,
         isPinned: capabilitiesOf(dvos).migration === null || pinned !== undefined,
         ...(pinned !== undefined && { pinnedBecause: `${command.slice(0, MAX_COMMAND_LENGTH)}: ${pinned}` }),
         movedAtMs: movedAtMs.get(`${drvmId}/${pid}`) ?? null,
@@ -169,7 +170,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         tolerates: [...taints].filter((taint) => isTolerated(taint, tolerate)),
         avoids: of('apart'),
         replicasApart: 'node',
-        replicas: isReplicated(drvm) ? drvm.replicas : 1,
+        replicas: replicasOf(drvm),
       };
     }),
     slices: nodes.flatMap(({ slices }) =>

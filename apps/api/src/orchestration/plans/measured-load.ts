@@ -9,6 +9,7 @@ export interface MeasuredProcess {
   memoryBytes: number;
   command: string;
   pinned?: string;
+  replicaGroup?: string;
 }
 
 /** No process of one thread wants more. */
@@ -51,7 +52,7 @@ export function measuredLoad(
     }
     if (sum > reach) for (const { pid } of rows) wants.set(pid, (wants.get(pid)! * reach) / sum);
   }
-  return after.flatMap(({ pid, node, state, command, pinned, ...memory }) =>
+  return after.flatMap(({ pid, node, state, command, pinned, replicaGroup, ...memory }) =>
     state === 'zombie'
       ? []
       : [
@@ -62,6 +63,7 @@ export function measuredLoad(
             memoryBytes: committedBytes(memory),
             command,
             pinned,
+            replicaGroup,
           },
         ],
   );

@@ -7,7 +7,7 @@ import type { DvosHost } from '../../driver/host.js';
 import type { NodeResources } from '../../host/node-resources.js';
 import { isObtainable } from '../../host/programs.js';
 import { missingSupport } from '../../linux/host/support.js';
-import { QEMU_PROGRAMS } from './qemu.js';
+import { hasKvm, QEMU_PROGRAMS } from './qemu.js';
 import { VmHostSlice } from './slice.js';
 
 export class VmHost implements DvosHost {
@@ -19,14 +19,18 @@ export class VmHost implements DvosHost {
   }
 
   /** It needs what `linux` needs, whose notes give the remedies. */
-  fingerprint(): { isUsable: boolean; notes: string[] } {
+  fingerprint(): ReturnType<DvosHost['fingerprint']> {
     const { hierarchies, pool } = this.node;
     if ([...missingSupport(hierarchies, this.node), ...pool.notes].length > 0)
       return { isUsable: false, notes: [] };
     const notes = QEMU_PROGRAMS.filter((name) => !isObtainable(name)).map(
       (name) => `vm: ${name} is missing. Install QEMU 7.2 or later.`,
     );
-    return { isUsable: notes.length === 0, notes };
+    return {
+      isUsable: notes.length === 0,
+      notes,
+      cpu: { guests: { hasKvm: hasKvm(), model: this.node.guestCpu } },
+    };
   }
 
   async admit(): Promise<void> {

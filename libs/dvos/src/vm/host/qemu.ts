@@ -1,10 +1,11 @@
 /** This node's QEMU. */
 
+import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Accelerator } from '@drvs/contracts';
 import { programsFolder } from '@drvs/drvmm-core/host';
+import { cpuFlags } from '../../host/cpu.js';
 import { execute, program } from '../../host/programs.js';
-import { readText } from '../../host/sysfs.js';
 
 export const QEMU_PROGRAMS = ['qemu-system-x86_64', 'qemu-storage-daemon', 'qemu-img'] as const;
 /** x86-64-v2 with AES, which Intel's and AMD's servers have in common. */
@@ -28,11 +29,19 @@ export async function qemuCommand(): Promise<string[]> {
   ];
 }
 
+const offersKvm = (): boolean =>
+  existsSync('/dev/kvm') && cpuFlags().some((flag) => flag === 'vmx' || flag === 'svm');
+let probed: Accelerator | undefined;
+
+/** As far as is known without running QEMU. */
+export const hasKvm = (): boolean => probed !== 'tcg' && offersKvm();
+
 /** Some virtual nodes have a /dev/kvm that runs no guest. */
 export async function findAccelerator(): Promise<Accelerator> {
-  if (!/\b(vmx|svm)\b/.test(readText('/proc/cpuinfo') ?? '')) return 'tcg';
-  return execute('env', [...(await qemuCommand()), ...KVM_PROBE], { timeoutMs: 20_000 }).then(
-    () => 'kvm',
-    () => 'tcg',
+  if (!offersKvm()) return 'tcg';
+  probed = await execute('env', [...(await qemuCommand()), ...KVM_PROBE], { timeoutMs: 20_000 }).then(
+    (): Accelerator => 'kvm',
+    (): Accelerator => 'tcg',
   );
+  return probed;
 }

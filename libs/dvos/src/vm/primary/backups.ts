@@ -10,7 +10,7 @@ import { IDLE_MS, restarted } from '../../linux/files/home-archives.js';
 import { HomeExport } from '../../linux/files/home-export.js';
 import { diskPath, qcow2Node } from '../qemu/command-line.js';
 import type { Qmp } from '../qemu/qmp.js';
-import { cancelBackup, whileFrozen } from './disks.js';
+import { cancelBackup, cancelledBackups, whileFrozen } from './disks.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { powerOff } from './power.js';
@@ -101,6 +101,7 @@ export class GuestBackups {
             ...qcow2Node('backup', pathOf(guest), instance.isDirect),
             'detect-zeroes': 'unmap',
           });
+          cancelledBackups.delete(guest.qmp);
           jobs.push(guest.qmp);
         } else {
           const script = '[ ! -e "$1" ] && [ -z "$3" ] || qemu-img convert -f qcow2 -O qcow2 "$1" "$2"';
@@ -121,10 +122,13 @@ export class GuestBackups {
       });
     });
     for (const qmp of jobs) {
-      await qmp.finishJob('backup').catch((error: Error) => {
-        throw qmp.isClosed || /cancel/i.test(error.message) ? restarted('backup') : error;
-      });
-      await qmp.call('blockdev-del', { 'node-name': 'backup' });
+      try {
+        await qmp.finishJob('backup');
+        await qmp.call('blockdev-del', { 'node-name': 'backup' });
+      } catch (error) {
+        // A move or a suspension removes the job, at any of these steps.
+        throw qmp.isClosed || cancelledBackups.has(qmp) ? restarted('backup') : error;
+      }
     }
     return [...unfrozen, ...guests.all.filter(({ record }) => record.saved)].map(
       ({ name }) => `the file systems of ${name} could not be frozen, so its copy is as after a power cut`,

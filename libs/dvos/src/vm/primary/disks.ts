@@ -62,7 +62,10 @@ export async function whileFrozen(guests: readonly Guest[], work: () => Promise<
   return [...unfrozen];
 }
 
+export const cancelledBackups = new WeakSet<Qmp>();
+
 export async function cancelBackup(qmp: Qmp): Promise<void> {
+  cancelledBackups.add(qmp);
   await qmp.removeJob('backup');
   await qmp.removeNodes('backup');
 }

@@ -12,7 +12,7 @@ import { SerialConsole } from './serial-console.js';
 
 /** An agent that is silent for longer is no longer waited for. */
 const AGENT_WAIT_MS = 90_000;
-const EMULATED_BOOT_MS = 240_000;
+export const EMULATED_BOOT_MS = 240_000;
 /** Guests are the places of tasks, with indexes above those of slices. */
 const FIRST_INDEX = 2_000;
 

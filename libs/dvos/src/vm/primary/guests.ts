@@ -22,6 +22,7 @@ import { AWAIT_NODES_MS, refusalOf } from '../../driver/suspension.js';
 import type { Primary } from '../../linux/primary/primary.js';
 import type { VmResult } from '../protocol.js';
 import { type GuestRecord, type Jail, partsOf, writeGuestRecords } from '../record.js';
+import { DiskReader } from './disk-reader.js';
 import { Guest } from './guest.js';
 import { checkGuest } from './health.js';
 import { Lan } from './lan.js';
@@ -38,6 +39,8 @@ const BOOT_RETRY_MS = 10_000;
 export class Guests {
   readonly all: Guest[];
   readonly lan: Lan | null;
+  /** Only when a suspended DRVM is started for its files. */
+  readonly reader: DiskReader | null;
   readonly counters: DiskCounters = { readBytes: 0, writtenBytes: 0, operations: 0 };
   /** By slice, as last listed. */
   readonly jails = new Map<number, VmResult<'vm.list'>>();
@@ -66,6 +69,8 @@ export class Guests {
       { length: this.spec.guests },
       (_, nth) => new Guest(records[nth] ?? { number: nth + 1 }, this),
     );
+    this.reader =
+      isStorageOnly && records[0]?.saved && records[0].isSynced ? new DiskReader(this, this.all[0]!) : null;
   }
 
   get spec(): VmSpec {
@@ -195,6 +200,7 @@ export class Guests {
       instance.mirror?.to.name,
       ...partsOf(instance).map(({ jail }) => jail.name),
     ]);
+    named.push(this.reader?.jail?.name);
     const sweeps = peers.all().map(async ({ index }) => {
       try {
         if (!this.primary.nodes.hasJoined(index)) throw peers.unreachable(index);

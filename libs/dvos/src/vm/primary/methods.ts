@@ -10,6 +10,7 @@ import { GuestBackups } from './backups.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { migratePart } from './migration.js';
+import { awaitDisconnected } from './outbound.js';
 import { controlGuest } from './power.js';
 import { guestRow, listParts } from './rows.js';
 import { SERIAL_CONSOLES_FROM } from './serial-console.js';
@@ -45,7 +46,10 @@ export function vmMethods(guests: Guests, base: Primary['methods']): Primary['me
         hint: 'Use `drvs guest restart` or `drvs drvm stop`.',
       });
     },
-    'process.migrate': (params) => guests.change(() => migratePart(guests, params)),
+    async 'process.migrate'(params) {
+      await awaitDisconnected(guests, params);
+      return guests.change(() => migratePart(guests, params));
+    },
     async 'stream.open'({ stream, target }, context) {
       if (target.kind === 'port') await ensureLogin(context.signal);
       return base['stream.open']!(

@@ -16,7 +16,7 @@ import { startQemu, switchTo } from './power.js';
 import { brokenCopies, moveCopy, settleMirror } from './remote-memory.js';
 import { listParts } from './rows.js';
 
-const PARAMETERS = { 'downtime-limit': 50, 'max-bandwidth': 2 ** 40, 'cpu-throttle-increment': 20 };
+const PARAMETERS = { 'downtime-limit': 20, 'max-bandwidth': 2 ** 40, 'cpu-throttle-increment': 20 };
 const CAPABILITIES = ['events', 'return-path', 'late-block-activate', 'auto-converge'];
 /** A guest that still writes faster than it is sent is then paused for the rest. */
 const MAX_ROUNDS = 30;

@@ -21,7 +21,7 @@ export async function bootGuests(guests: Guests, waiting: readonly Guest[]): Pro
   for (const [nth, guest] of waiting.entries()) {
     const { index, shares, ...size } = layouts[nth]!;
     const { accelerator, cpu } = await guests.slices.call(index, 'vm.describe', {});
-    guest.record.model ??= { machine: MACHINE_TYPE, cpu };
+    guest.record.model = { machine: guest.record.model?.machine ?? MACHINE_TYPE, cpu };
     const instance: Instance = {
       ...size,
       ...(await prepareDisk(guests, guest, index)),

@@ -39,6 +39,7 @@ import { isSuspended } from './suspension.js';
 const MEASURE_EVERY_MS = 5_000;
 /** These need a guest's agent. */
 const IN_GUEST = /^(file\.|process\.start|stream\.open|port\.connect|application\.start)/;
+const READS_FILES = /^file\.(read|readTree|stat|list)$/;
 
 export class VmPrimary extends Primary {
   declare readonly peers: GuestPeers;
@@ -66,8 +67,14 @@ export class VmPrimary extends Primary {
       options.isStorageOnly,
     );
     this.peers.guests = this.guests;
-    this.#files = new GuestFiles(this.guests.all[0]!.agent);
+    this.#files = new GuestFiles({
+      ask: (...request) => (this.#reader ?? this.guests.all[0]!).agent.ask(...request),
+    });
     this.#methods = { ...vmMethods(this.guests, super.methods), ...guestFileMethods(this.#files) };
+  }
+
+  get #reader(): Guests['reader'] {
+    return isSuspended(this.guests) ? this.guests.reader : null;
   }
 
   override get methods(): Primary['methods'] {
@@ -109,6 +116,7 @@ export class VmPrimary extends Primary {
 
   override admit(method: DrvmMethod, params: unknown, signal: AbortSignal): Promise<void> | undefined {
     const { guests } = this;
+    if (this.#reader && !this.isStopping && READS_FILES.test(method)) return this.#reader.open();
     const needsAgent = IN_GUEST.test(method);
     const changesDisk = method === 'guest.control' || method === 'guest.snapshot';
     if (isSuspended(guests) && (changesDisk || (needsAgent && guests.isHeld)))
@@ -169,6 +177,7 @@ export class VmPrimary extends Primary {
     const { guests } = this;
     guests.isHeld = true;
     this.isStopping = true;
+    guests.reader?.close();
     const isAffected = ({ instance }: Guest): boolean =>
       !isAlone || partsOf(instance).some(({ jail }) => jail.index === this.peers.self);
     const stop = (guest: Guest): Promise<void> =>

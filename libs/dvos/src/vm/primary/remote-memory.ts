@@ -5,6 +5,7 @@
  */
 
 import { DrvsError, lenderChargeMiB, msg } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { copyNode, lenderCommand } from '../qemu/command-line.js';
 import {
   type Instance,
@@ -19,6 +20,7 @@ import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 
 const MIRROR_BUFFER_BYTES = 4 * 2 ** 20;
+const SETTLE_MS = 60_000;
 
 async function startLender({ slices }: Guests, jail: Jail, sizeMiB: number): Promise<void> {
   await slices.call(jail.index, 'vm.start', {
@@ -68,9 +70,20 @@ export async function findLostShare(guests: Guests, guest: Guest): Promise<strin
     .join(' and ');
 }
 
-/** Replaces the copies that are lost, if another node has room. */
+/** Since when the slices have had the same room. */
+const layouts = new WeakMap<Guests, { key: string; settled: Deadline }>();
+
+/** A drain or a resize makes room some time before it moves something there. */
+function isLayoutSettled(guests: Guests): boolean {
+  const key = JSON.stringify(guests.rooms().map(({ index, freeMiB }) => [index, freeMiB]));
+  if (layouts.get(guests)?.key !== key) layouts.set(guests, { key, settled: new Deadline(SETTLE_MS) });
+  return layouts.get(guests)!.settled.hasPassed;
+}
+
+/** Replaces the copies that are lost, and separates those that share a node, if another node has room. */
 export async function repairShares(guests: Guests, guest: Guest): Promise<void> {
   const { peers } = guests.slices;
+  const isSettled = isLayoutSettled(guests);
   for (const share of guest.instance.shares.filter(isExposed)) {
     const kept = liveCopies(share)[0]!;
     const isOpen = (index: number): boolean =>
@@ -82,7 +95,7 @@ export async function repairShares(guests: Guests, guest: Guest): Promise<void> 
           index !== kept.index && isOpen(index) && freeMiB >= lenderChargeMiB(share.sizeMiB),
       );
     const copy = share.copies.find((each) => each !== kept)!;
-    if (room && copy.isLost) await moveCopy(guests, guest, copy, room.index);
+    if (room && (copy.isLost || isSettled)) await moveCopy(guests, guest, copy, room.index);
   }
 }
 

@@ -1,7 +1,7 @@
 /** Guests and their remote memory as users and planners see them. */
 
 import { type GuestRow, type ProcessRow, taskAddress } from '@drvs/contracts';
-import { type Jail, partsOf } from '../record.js';
+import { type InstancePart, partsOf } from '../record.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { isExposed } from './remote-memory.js';
@@ -10,11 +10,9 @@ import { isExposed } from './remote-memory.js';
 const FIRST_COPY_PID = 21;
 export const LAST_RESERVED_PID = 100;
 
-interface Part {
+interface Part extends InstancePart {
   pid: number;
   guest: Guest;
-  jail: Jail;
-  chargedMiB: number;
   command: string;
 }
 
@@ -30,7 +28,7 @@ export const listParts = ({ running }: Guests): Part[] =>
   });
 
 export const partRows = (guests: Guests): ProcessRow[] =>
-  listParts(guests).map(({ pid, guest, jail, chargedMiB, command }) => ({
+  listParts(guests).map(({ pid, guest, jail, chargedMiB, command, share }) => ({
     pid,
     ppid: 0,
     node: guests.slices.peers.nameOf(jail.index),
@@ -43,6 +41,9 @@ export const partRows = (guests: Guests): ProcessRow[] =>
     startedAt: new Date(guest.instance.startedAt).toISOString(),
     exitCode: null,
     signal: null,
+    // Copies that share a node already may move together.
+    ...(share?.copies[1] &&
+      !isExposed(share) && { replicaGroup: `memory-${guest.instance.shares.indexOf(share)}` }),
   }));
 
 /** What makes the DRVM degraded. */

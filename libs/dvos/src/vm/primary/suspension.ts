@@ -1,32 +1,42 @@
 /** Saves the guests' local and remote memory in the pool. Their tasks stay in the table, and the next primary adopts them. */
 
 import { DrvsError, msg, type SuspendResult, type VmRoom } from '@drvs/contracts';
-import { unlessAborted } from '@drvs/drvmm-core/async';
+import { unlessAborted, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import { DRVM_STOPPED } from '../../linux/primary/tasks.js';
 import { qcow2Node } from '../qemu/command-line.js';
 import type { Qmp } from '../qemu/qmp.js';
-import { type Instance, type Jail, liveCopies, mainSocket, newJail, partsOf } from '../record.js';
+import {
+  type Instance,
+  type InstancePart,
+  type Jail,
+  liveCopies,
+  mainSocket,
+  newJail,
+  partsOf,
+} from '../record.js';
 import { cancelBackup } from './disks.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { startQemu, switchTo } from './power.js';
 import { findLostShare, startLenders } from './remote-memory.js';
 
-const FOLDER = '/pool/work/saved';
+export const SAVED_FOLDER = '/pool/work/saved';
 /** QEMU responds to nothing while it saves or loads. */
 const STATE_TIMEOUT_MS = 6 * 3_600_000;
+const SYNC_MS = 15_000;
 
-const pathOf = ({ name }: Guest, part: number | 'state'): string => `${FOLDER}/${name}.${part}`;
+const pathOf = ({ name }: Guest, part: number | 'state'): string => `${SAVED_FOLDER}/${name}.${part}`;
 const urlOf = (copy: Jail): string => `nbd+unix:///memory?socket=/sockets/${mainSocket(copy)}`;
 const removeSaved = ({ slices }: Guests): Promise<string> =>
-  slices.run(slices.peers.self, 'rm -rf "$1"/*', FOLDER);
+  slices.run(slices.peers.self, 'rm -rf "$1"/*', SAVED_FOLDER);
 
 export const isSuspended = ({ all }: Guests): boolean => all.some(({ record }) => record.saved);
 
 export async function suspendGuests(guests: Guests, signal: AbortSignal): Promise<SuspendResult> {
   const { running, primary, slices } = guests;
   const beganMs = performance.now();
+  await unlessAborted(Promise.all(running.map(syncDisk)), signal);
   await Promise.all(running.map(({ qmp }) => qmp.call('stop')));
   try {
     for (const guest of running) await unlessAborted(save(guests, guest), signal);
@@ -36,7 +46,7 @@ export async function suspendGuests(guests: Guests, signal: AbortSignal): Promis
     throw error;
   }
   const bytes = Number.parseInt(
-    await slices.run(slices.peers.self, 'mkdir -p "$1"; sync -f "$1"; du -sB1 "$1"', FOLDER),
+    await slices.run(slices.peers.self, 'mkdir -p "$1"; sync -f "$1"; du -sB1 "$1"', SAVED_FOLDER),
     10,
   );
   signal.throwIfAborted();
@@ -51,6 +61,16 @@ export async function suspendGuests(guests: Guests, signal: AbortSignal): Promis
   return { processes, bytes, totalMs: performance.now() - beganMs };
 }
 
+/** So that a backup or a collection of the suspended guest finds its latest writes. */
+async function syncDisk({ agent, record }: Guest): Promise<void> {
+  const sync = (): Promise<boolean> =>
+    agent.runScript('sync').then(
+      () => true,
+      () => false,
+    );
+  record.isSynced = agent.isUp && (await within(SYNC_MS, sync())) === true;
+}
+
 async function save(guests: Guests, guest: Guest): Promise<void> {
   const { slices } = guests;
   const { instance, qmp } = guest;
@@ -62,7 +82,7 @@ async function save(guests: Guests, guest: Guest): Promise<void> {
   await slices.run(
     instance.qemu.index,
     'mkdir -p "$1"; qemu-img create -q -f qcow2 "$2" 1M',
-    FOLDER,
+    SAVED_FOLDER,
     pathOf(guest, 'state'),
   );
   const copies = instance.shares.map((share, nth) => {
@@ -123,7 +143,7 @@ export async function resumeGuests(guests: Guests, saved: readonly Guest[]): Pro
 
 /** Gives each part a new process: on its former slice if that has room, and otherwise, largest first, where most is free. */
 function place(instances: readonly Instance[], rooms: VmRoom[]): void {
-  const take = ({ jail, chargedMiB }: ReturnType<typeof partsOf>[number], room?: VmRoom): boolean => {
+  const take = ({ jail, chargedMiB }: InstancePart, room?: VmRoom): boolean => {
     if (room === undefined || room.freeMiB < chargedMiB) return false;
     room.freeMiB -= chargedMiB;
     Object.assign(jail, newJail(room.index));
@@ -138,7 +158,10 @@ function place(instances: readonly Instance[], rooms: VmRoom[]): void {
       ),
   )) {
     const [room] = rooms.sort((a, b) => b.freeMiB - a.freeMiB);
-    if (take(part, room)) continue;
+    const apart = rooms.find(
+      ({ index }) => !part.share?.copies.some((copy) => !copy.isLost && copy.index === index),
+    );
+    if (take(part, apart) || take(part, room)) continue;
     throw new DrvsError(
       'InsufficientResources',
       msg`it needs ${part.chargedMiB} MiB, and the slice has ${room?.freeMiB ?? 0} MiB free`,

@@ -88,7 +88,12 @@ function shareArguments({ sizeMiB, copies }: MemoryShare, nth: number): string[]
   ];
 }
 
-export function guestCommand({ number, model }: GuestRecord, instance: Instance, hasLan: boolean): string[] {
+export function guestCommand(
+  { number, model }: GuestRecord,
+  instance: Instance,
+  hasLan: boolean,
+  disk = diskPath(number),
+): string[] {
   const { qemu, accelerator, cpus, memoryMiB, isDirect, shares, applications } = instance;
   const socket = (kind: string): string => `/sockets/${qemu.name}.${kind}`;
   const nic = (netdev: 'network' | 'lan', mac: string): string[] =>
@@ -113,7 +118,7 @@ export function guestCommand({ number, model }: GuestRecord, instance: Instance,
       `socket,id=${id},path=${socket(id)},server=on,wait=off`,
     ]),
     ...['-mon', 'chardev=main,mode=control', '-serial', 'chardev:serial'],
-    ...option('blockdev', qcow2Node('disk', diskPath(number), isDirect)),
+    ...option('blockdev', qcow2Node('disk', disk, isDirect)),
     ...option('device', blockDevice('disk', PCI.disk, { bootindex: 0 })),
     ...option('blockdev', {
       'node-name': 'seed',

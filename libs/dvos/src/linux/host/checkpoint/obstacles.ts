@@ -2,6 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DrvsError, type Localizable, msg, reviveMessage } from '@drvs/contracts';
+import { connectedOutside, externalPeers } from '../../../host/network/external-peers.js';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
 import { hostProgramFolder } from '../init-program.js';
@@ -12,7 +13,6 @@ import { isInAny, isInHome, type OpenFile } from './open-files.js';
 
 /** Before the first entry, and after the last one on tmpfs, ext4 and overlayfs. */
 const DIRECTORY_ENDS = ['0', '2147483647', '9223372036854775807'];
-const TCP_ESTABLISHED = '01';
 
 const CRIU_REFUSALS: readonly [RegExp, string][] = [
   [/in-flight connection/i, 'a connection waits to be accepted; it can move once its program accepts that'],
@@ -99,22 +99,7 @@ export async function connectionObstacle(pid: number): Promise<Localizable | und
     ['tcp', 'tcp6'].map((name) => readFile(`/proc/${pid}/net/${name}`, 'utf8').catch(() => '')),
   );
   const [peer] = externalPeers(tables.join('\n'));
-  return (
-    peer && msg`it is connected to ${peer}, outside the DRVM; it can move once that connection is closed`
-  );
-}
-
-/** @param table as /proc/net/tcp or tcp6 on a little-endian host. Tasks have no IPv6 route. */
-export function externalPeers(table: string): string[] {
-  const sockets = table.matchAll(/^ *\d+: \S+ (?:0{16}FFFF0000)?(\w{8}):(\w{4}) (\w\w) /gm);
-  return [...sockets].flatMap(([, address, port, state]) => {
-    const [a, b, c, d] = Buffer.from(address!, 'hex').reverse();
-    // The first 256 addresses of the private network are the slices' own, and lead outside.
-    const isInside = a === 127 || (a === 198 && b === 18 && c !== 0);
-    return state === TCP_ESTABLISHED && !isInside
-      ? [`${a}.${b}.${c}.${d}:${Number.parseInt(port!, 16)}`]
-      : [];
-  });
+  return peer && connectedOutside(peer);
 }
 
 /** The files through which a task may be tied to other tasks of its host. */

@@ -1,8 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
+import { externalPeers } from '../../../host/network/external-peers.js';
 import { entriesOf, integerIn, messagesIn } from './criu-tables.js';
 import { differenceOf } from './file-identity.js';
-import { externalPeers, sharingObstacles } from './obstacles.js';
+import { sharingObstacles } from './obstacles.js';
 import { holdsSharedLock } from './open-files.js';
 import { reopenedNames, socketPaths, watchesOf, withoutFifoData } from './shared-files.js';
 import { withCorrectTimers } from './timerfds.js';

@@ -1,0 +1,22 @@
+import { type Localizable, msg } from '@drvs/contracts';
+
+const ESTABLISHED = /^ *\d+: \w*(\w{8}):\w{4} (?:0{16}FFFF0000)?(\w{8}):(\w{4}) 01 /gm;
+/** The first 256 addresses of the private network are the slices' own, and lead outside. */
+const INSIDE = /^(127|198\.18\.[1-9]\d*)\./;
+
+const addressOf = (hex: string): string => Buffer.from(hex, 'hex').reverse().join('.');
+
+/**
+ * @param table as /proc/net/tcp or tcp6 on a little-endian host. Tasks have no IPv6 route.
+ * @param from only the connections with this local address
+ */
+export function externalPeers(table: string, from?: string): string[] {
+  return [...table.matchAll(ESTABLISHED)].flatMap(([, local, remote, port]) =>
+    INSIDE.test(addressOf(remote!)) || (from !== undefined && from !== addressOf(local!))
+      ? []
+      : `${addressOf(remote!)}:${Number.parseInt(port!, 16)}`,
+  );
+}
+
+export const connectedOutside = (peer: string): Localizable =>
+  msg`it is connected to ${peer}, outside the DRVM; it can move once that connection is closed`;

@@ -1,0 +1,69 @@
+/**
+ * Reads the files of a suspended guest, whose disk must not change. It boots a temporary overlay on that disk, without a network.
+ * No record names that QEMU, so the next primary kills it.
+ */
+
+import { layOutGuests } from '@drvs/contracts';
+import { poll } from '@drvs/drvmm-core/async';
+import { GuestAgent } from '../agent/guest-agent.js';
+import { diskPath, guestCommand } from '../qemu/command-line.js';
+import { type Jail, newJail } from '../record.js';
+import { EMULATED_BOOT_MS, type Guest } from './guest.js';
+import type { Guests } from './guests.js';
+import { SAVED_FOLDER } from './suspension.js';
+
+const OVERLAY = `${SAVED_FOLDER}/overlay`;
+
+export class DiskReader {
+  readonly agent: GuestAgent;
+  jail: Jail | undefined;
+  #booted: Promise<void> | undefined;
+
+  constructor(
+    private readonly guests: Guests,
+    private readonly guest: Guest,
+  ) {
+    this.agent = new GuestAgent(guest.name, { up() {}, down() {}, link() {} });
+  }
+
+  /** @throws DrvsError if it does not boot */
+  open(): Promise<void> {
+    this.#booted ??= this.#boot();
+    return this.#booted;
+  }
+
+  /** The next reconciliation kills it. */
+  close(): void {
+    this.jail = undefined;
+    this.agent.detach();
+  }
+
+  async #boot(): Promise<void> {
+    const { guests, agent } = this;
+    await guests.change(() => this.#start());
+    await poll(() => agent.isUp || !agent.isAttached, {
+      timeoutMs: EMULATED_BOOT_MS,
+      intervalMs: 50,
+      signal: guests.primary.signal,
+    });
+    if (!agent.isUp) throw agent.notResponding();
+  }
+
+  async #start(): Promise<void> {
+    const { slices, spec } = this.guests;
+    const { record } = this.guest;
+    const { index, ...size } = layOutGuests(this.guests.rooms(), spec, 1)[0]!;
+    const qemu = newJail(index);
+    const instance = { ...record.saved!, ...size, qemu, shares: [], applications: [] };
+    await slices.run(index, 'qemu-img create -q -f qcow2 -F qcow2 -b "$@"', diskPath(record.number), OVERLAY);
+    await slices.call(index, 'vm.start', {
+      name: qemu.name,
+      command: guestCommand(record, instance, false, OVERLAY),
+      memoryMiB: size.chargedMiB,
+      slot: record.number,
+    });
+    await slices.openQmp(qemu, () => {}).call('cont');
+    this.agent.attach(slices.open(index, `${qemu.name}.agent`));
+    this.jail = qemu;
+  }
+}

@@ -1,0 +1,53 @@
+/** An outbound connection has the address of the node where it was opened, so a drain of that node would end it. */
+
+import { DrvsError, msg, taskAddress } from '@drvs/contracts';
+import { poll, within } from '@drvs/drvmm-core/async';
+import type { Params } from '../../driver/methods.js';
+import { connectedOutside, externalPeers } from '../../host/network/external-peers.js';
+import { GuestFiles } from '../agent/guest-files.js';
+import type { Guest } from './guest.js';
+import type { Guests } from './guests.js';
+
+/** Most connections are short. */
+const WAIT_MS = 15_000;
+const AGENT_MS = 10_000;
+const TABLE = '/.drvs/connections';
+const MAX_TABLE_BYTES = 2 ** 20;
+
+/** A guest whose agent does not tell may move. */
+async function findPeer({ agent, record }: Guest): Promise<string | undefined> {
+  const read = async (): Promise<string | undefined> => {
+    await agent.runScript(`umask 22; grep -h ' 01 ' /proc/net/tcp /proc/net/tcp6 >${TABLE} || :`);
+    const table = await new GuestFiles(agent).read(TABLE, 0, MAX_TABLE_BYTES);
+    return externalPeers(table.toString('latin1'), taskAddress(record.number))[0];
+  };
+  return within(
+    AGENT_MS,
+    read().catch(() => undefined),
+  );
+}
+
+/** @throws DrvsError MigrationFailed if that pid is a guest, and keeps such a connection open */
+export async function awaitDisconnected(
+  { primary, running, slices }: Guests,
+  { pid, to }: Params<'process.migrate'>,
+): Promise<void> {
+  const { network, site } = primary.o.spec();
+  const guest = running.find(
+    ({ record, instance }) => record.number === pid && slices.nameOf(instance.qemu.index) !== to,
+  );
+  if (!guest || ![network, site].some((grant) => grant?.outbound.length)) return;
+  let peer: string | undefined;
+  const isDisconnected = async (): Promise<boolean> => {
+    peer = await findPeer(guest);
+    return peer === undefined;
+  };
+  if (await poll(isDisconnected, { timeoutMs: WAIT_MS, intervalMs: 1_000, signal: primary.signal })) return;
+  throw new DrvsError(
+    'MigrationFailed',
+    msg`${guest.name} cannot move to ${to}: ${connectedOutside(peer!)}`,
+    {
+      hint: 'Try again later, or suspend the DRVM, which ends that connection and keeps its programs.',
+    },
+  );
+}
