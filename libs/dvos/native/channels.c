@@ -123,6 +123,15 @@ static void write_channel(void *context) {
   link_send_word(FRAME_CREDIT, channel->id, count);
 }
 
+/* As for a closed socket, data from the peer resets the connection. Otherwise each could wait for the other to read. */
+static void read_dropped(void *context) {
+  Channel *channel = context;
+  if (channel->id == 0) return;
+  ssize_t count = recv(channel->fd, &(char){0}, 1, MSG_PEEK);
+  if (count == 0) channel->is_read_ended = true;
+  else if (!is_transient(count)) release(channel);
+}
+
 static void watch_channel(Channel *channel) {
   if (channel->is_dropped && channel->outgoing.length == 0) return release(channel);
   if (channel->is_connecting) return loop_watch(channel->fd, POLLOUT, finish_connecting, channel);
@@ -134,6 +143,7 @@ static void watch_channel(Channel *channel) {
     shutdown(channel->fd, SHUT_WR);
     channel->must_shut_down = false;
   }
+  if (channel->is_dropped && !channel->is_read_ended) loop_watch(channel->fd, POLLIN, read_dropped, channel);
 }
 
 void channels_watch(void) {

@@ -82,7 +82,8 @@ export function sshTests() {
   test('frees what a client leaves behind when it is killed in the middle of a transfer', async () => {
     const clients = [
       'ssh lab@drvs yes | (head -1; sleep 99)',
-      `yes | ssh lab@drvs 'echo y; sleep 1; exec yes >/dev/stderr' 2>/dev/null`,
+      // Its input fills every buffer first.
+      `yes | ssh lab@drvs 'sleep 3; echo y; exec yes >/dev/stderr' 2>/dev/null`,
       'scp -l 8000 big lab@drvs:cut & sleep 1; echo y; wait',
       'scp -l 8000 lab@drvs:other/big cut & sleep 1; echo y; wait',
     ].map((line) => begin(line));
