@@ -296,6 +296,24 @@ describe('a running DRVM', () => {
     expect(one.specs.get(id).limits.memoryMiB).toBe(memoryMiB);
   });
 
+  test.each(['container.call', 'drvm.update'])(
+    'leaves a node where a program starts before each %s',
+    async (trigger) => {
+      const [one] = await nodes('node1', 'node2');
+      const { id } = await create();
+      const peerIn = ({ peers }) => peers.find(({ nodeName }) => nodeName === 'node2');
+      one.before = (method, _id, spec) => {
+        const peer = peerIn(one.specs.get(id));
+        if (method === trigger && peer && !peer.isClosed)
+          processes.push(row(processes.length + 1, 'node2', 1));
+        if (method === 'drvm.update' && !peerIn(spec) && processes.some(({ node }) => node === 'node2'))
+          throw new DrvsError('StateConflict', 'processes are on node2, which the spec omits');
+      };
+      expect(await resized({ nodes: { remove: ['node2'] } })).toMatchObject({ state: 'succeeded' });
+      expect(new Set(processes.map(({ node }) => node))).toEqual(new Set(['node1']));
+    },
+  );
+
   test('is created although a newer spec overtakes its start', async () => {
     const [one] = await nodes('node1', 'node2');
     one.before = async (method, id) => {

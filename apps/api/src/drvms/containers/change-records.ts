@@ -143,7 +143,7 @@ export class ChangeRecords {
     );
   }
 
-  /** A retiring slice is still a peer, but gets no replica and no vote. */
+  /** A retiring slice is still a peer, but gets no new program, replica or vote. */
   async setRetiring(sliceId: string, retiring: boolean): Promise<void> {
     await sliceRepository.setDeparture(this.database.unrestricted, { id: sliceId }, { retiring });
   }

@@ -249,6 +249,7 @@ export class SliceChanges {
     await this.records.end(record, 'done', moved, async (tx) => {
       await writeTerms(tx, sliceId, part);
       await writeTerms(tx, sourceId!, rest);
+      await sliceRepository.setDeparture(tx, { id: sourceId }, { retiring: false });
       await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
     });
     return moved;

@@ -48,6 +48,7 @@ export class SliceDrain {
         const isInUse = ['StateConflict', 'OperationUnderWay'].includes(DrvsError.from(error).code);
         if (!isInUse || round >= DRAIN_ROUNDS) throw error;
         await this.records.setLeaving(sliceId, false);
+        await this.#close(record, sliceId, options);
         await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
         await this.empty(record, sliceId, options);
         await this.records.setLeaving(sliceId, true);
@@ -76,6 +77,7 @@ export class SliceDrain {
           { hint: 'A process there keeps starting new ones; stop it, then try again.' },
         );
       }
+      if (round > 1) await this.#close(record, sliceId, options);
       const details = record.details;
       const heirId = successorIdOf(details);
       const targets = drvm.slices.filter(
@@ -97,6 +99,14 @@ export class SliceDrain {
     await this.vacate(record, sliceId, options);
   }
 
+  /** Unless its node is cordoned, new programs would keep choosing the slice that has just been emptied. */
+  async #close({ drvmId }: ChangeRecord, sliceId: string, options: SliceChangeOptions): Promise<void> {
+    const slice = (await this.work.drvm(drvmId)).slices.find(({ id }) => id === sliceId);
+    if (slice?.node.wantedState !== 'active' || slice.retiring) return;
+    await this.records.setRetiring(sliceId, true);
+    await this.work.announce(drvmId, options);
+  }
+
   /** The extents of a slice that is to go move to those that stay. */
   async vacate(record: ChangeRecord, sliceId: string, options: SliceChangeOptions): Promise<void> {
     const { drvmId } = record;
@@ -116,7 +126,7 @@ export class SliceDrain {
     options: SliceChangeOptions,
   ): Promise<void> {
     if (record.details.hadReplicas === undefined) {
-      // Without replicas, a slice retires only for its extents.
+      // Without replicas, a slice retires only for its extents, or to be closed.
       const { slices } = await this.work.drvm(record.drvmId);
       if (retiring || !slices.some((slice) => slice.id === sliceId && slice.retiring)) return;
     }

@@ -123,7 +123,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         ...(drvm.linuxNumber !== null && peer.node.wireGuardKey
           ? { wireGuardKey: peer.node.wireGuardKey }
           : {}),
-        ...(peer.retiring ? { isRetiring: true } : {}),
+        ...(peer.retiring ? { isRetiring: true, isClosed: true } : {}),
         ...(capabilitiesOf(drvm.dvos).spreadFiles ? { diskGiB: peer.heldDiskGiB } : {}),
       })),
     authorityCertificate: drvm.authorityCertificate,
