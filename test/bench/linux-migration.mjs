@@ -15,9 +15,10 @@ import {
 import { availableParallelism } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { settleMemory } from './support/memory.mjs';
+import { clearGaps, commandOf, takeGap } from './support/pause-guest.mjs';
 import { median, Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
-import { startStack, timeUntil } from './support/stack.mjs';
+import { startStack } from './support/stack.mjs';
 
 const { fetchCriu } = await source('libs/dvos/src/linux/host/checkpoint/criu-programs.ts');
 const { makeAuthority } = await source('test/sim/ipc-certificates.ts');
@@ -29,32 +30,6 @@ const SIZES_MIB = isQuick ? [32, 64] : [64, 1024];
 const ROUNDS = isQuick ? 1 : 3;
 /** Below the uids of all DRVMs. */
 const PEER_UID = 0x0f00_0000;
-/** Appends each gap of the wall clock, in ms, to the file `gaps`. */
-const GUEST = `
-import os, sys, time
-memory = os.urandom(1 << 20) * int(sys.argv[1])
-last = 0
-while True:
-    now = time.time()
-    if now - last > 0.1:
-        with open('gaps', 'a') as gaps: print((now - last) * 1000 if last else 0, file=gaps)
-    last = now
-    time.sleep(0.005)`;
-const commandOf = (mib) => ['/usr/bin/python3', '-c', GUEST, String(mib)];
-
-async function takeGap(home) {
-  const gaps = () =>
-    readFileSync(join(home, 'gaps'), { encoding: 'utf8', flag: 'a+' }).split('\n').slice(0, -1);
-  await timeUntil('the guest runs', 60_000, () => gaps().length > 0);
-  const longest = Math.max(...gaps().map(Number));
-  clearGaps(home);
-  return longest;
-}
-
-function clearGaps(home) {
-  writeFileSync(join(home, 'gaps'), '');
-  chmodSync(join(home, 'gaps'), 0o666);
-}
 
 /** A container like a task's, without a network device or limits. */
 async function startPeer() {

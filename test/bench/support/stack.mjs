@@ -10,13 +10,13 @@ import { freePort } from './ports.mjs';
 const run = promisify(execFile);
 const root = join(dirname(fileURLToPath(import.meta.url)), '../../..');
 
-export async function startStack(nodes, { portal = false } = {}) {
+export async function startStack(nodes, { portal = false, checkout = root } = {}) {
   const folder = await mkdtemp(join(tmpdir(), 'drvs-bench-'));
   const data = join(folder, 'data');
   const env = { ...process.env, HOME: folder, XDG_CONFIG_HOME: join(folder, 'config') };
   for (const name of ['DRVS_CONFIG', 'DRVS_URL', 'DRVS_TOKEN', 'DATABASE_URL', 'REDIS_URL']) delete env[name];
   const drvs = async (...words) =>
-    (await run(join(root, 'drvs'), words, { cwd: folder, env, maxBuffer: 1 << 26 })).stdout;
+    (await run(join(checkout, 'drvs'), words, { cwd: folder, env, maxBuffer: 1 << 26 })).stdout;
   const stop = async () => {
     await drvs('down', '--purge', '--yes', '--data', data).catch((error) => console.error(error.stderr));
     await rm(folder, { recursive: true, force: true });
