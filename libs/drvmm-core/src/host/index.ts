@@ -3,6 +3,7 @@ export { takeLock } from './lock.js';
 export {
   commandOf,
   debianMirror,
+  debianSecurityMirror,
   fromCondaForge,
   fromDebian,
   installOnce,

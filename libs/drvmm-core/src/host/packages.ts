@@ -159,3 +159,10 @@ export async function debianMirror(): Promise<string> {
   if (mirror === undefined) throw new Error("apt's sources name no Debian mirror");
   return mirror;
 }
+
+/** The mirror of the security archive in apt's sources, if they have one. */
+export async function debianSecurityMirror(): Promise<string | undefined> {
+  const format = '$(RELEASE) $(REPO_URI)';
+  const { stdout } = await run('apt-get', ['indextargets', '--no-release-info', '--format', format]);
+  return /^\S+-security (?!\S*ubuntu)(\S+)$/m.exec(stdout)?.[1];
+}

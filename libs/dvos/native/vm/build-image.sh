@@ -1,5 +1,5 @@
 # Builds the default image of guests from Debian's packages, in the current folder.
-# $1: mmdebstrap; $2: qemu-img; $3: a Debian mirror; $4: further packages, with commas
+# $1: mmdebstrap; $2: qemu-img; $3: a Debian mirror; $4: further packages, with commas; $5: the security archive, or empty
 set -eu
 umask 022
 packages=linux-image-cloud-amd64,initramfs-tools,zstd,grub-pc-bin,systemd-sysv,dbus,udev,e2fsprogs,fdisk,sudo,procps
@@ -8,7 +8,9 @@ packages=$packages,iproute2,iputils-ping,netbase,ca-certificates,curl,rsync,less
 mkdir -p root/etc/initramfs-tools/conf.d root/etc/systemd/system/serial-getty@ttyS0.service.d root/boot/grub
 printf 'MODULES=list\nRESUME=none\nFSTYPE=ext4\n' >root/etc/initramfs-tools/conf.d/drvs
 printf 'virtio_pci\nvirtio_blk\n' >root/etc/initramfs-tools/modules
-"$1" --quiet --skip=check/empty --variant=minbase --include="$packages" bookworm root "deb $3 bookworm main"
+"$1" --quiet --skip=check/empty --variant=minbase --include="$packages" bookworm root "deb $3 bookworm main" \
+  ${5:+"deb $5 bookworm-security main"}
+cp root/etc/apt/sources.list sources
 
 echo '/dev/vda1 / ext4 discard,errors=remount-ro 0 1' >root/etc/fstab
 : >root/etc/hosts

@@ -4,7 +4,13 @@ import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ApplicationName, DrvsError, msg } from '@drvs/contracts';
-import { debianMirror, installOnce, programsFolder, reasonOf } from '@drvs/drvmm-core/host';
+import {
+  debianMirror,
+  debianSecurityMirror,
+  installOnce,
+  programsFolder,
+  reasonOf,
+} from '@drvs/drvmm-core/host';
 import { startChild } from '../../host/images/child.js';
 import { hexOf } from '../../host/images/image-pool.js';
 import { runOnPool, unlessHung } from '../../host/pool/pool-command.js';
@@ -40,6 +46,7 @@ export async function buildDebianImage(packages: readonly string[] = []): Promis
       await program('qemu-img'),
       await debianMirror(),
       packages.join(),
+      (await debianSecurityMirror()) ?? '',
     ];
     await mkdir(folder, { mode: 0o755 });
     const command = ['--mount', '--pid', '--kill-child', '--mount-proc', 'sh', '-c', script, 'sh', ...args];
