@@ -155,7 +155,9 @@ export async function startStackFrom(checkout: string, args: string[], variables
     rest,
     list: async <T>(path: string) => (await look<{ items: T[] }>(path)).items,
     async printed(drvm, pid) {
-      const lines = (await look<string>(`drvms/${drvm}/processes/${pid}/output`)).trim().split('\n');
+      const body = await look<string | object>(`drvms/${drvm}/processes/${pid}/output`);
+      // A response of one line has been parsed as JSON already.
+      const lines = (typeof body === 'string' ? body : JSON.stringify(body)).trim().split('\n');
       return lines.map((line) => Buffer.from(JSON.parse(line).base64 ?? '', 'base64').toString()).join('');
     },
     async graphql(query, variables = {}, token = config.token) {

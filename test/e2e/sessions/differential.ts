@@ -8,14 +8,16 @@ import { generateSession, PAUSES, type Session } from './generate.js';
 import { SessionRun } from './session-run.js';
 
 const { SESSIONS_SEED = '1', SESSIONS_COUNT, SESSIONS_ONLY, SESSIONS_STEPS } = process.env;
-const COUNT = Number(SESSIONS_COUNT ?? scaled({ ci: 20, lab: 500 }));
+const COUNT = Number(SESSIONS_COUNT ?? scaled({ ci: 16, lab: 500 }));
 const MIN_MOVED_SHARE = 0.95;
 /** Tasks with locks move one at a time, so a second DRVM keeps the processors busy. */
 const MAX_DRVMS = 2;
-/** Of a batch, which shares a suspension. A slice has room for two jobs, and each login needs a person. */
-const SESSIONS_PER_FORM = 2;
+/** The sessions of a batch share a suspension. */
+const BATCH_SIZE = 8;
 const PEOPLE = ['ana', 'beto', 'carla', 'dario'];
-const MAX_DIFFERENT_LINES = 5;
+/** A slice has room for two jobs, and a person has one login. */
+const MAX_IN_BATCH = { task: BATCH_SIZE, job: 2, ssh: PEOPLE.length };
+const MAX_DIFFERENT_LINES = 3;
 
 function chosenSessions(): Session[] {
   const numbers = SESSIONS_ONLY?.split(',').map(Number) ?? [...Array(COUNT).keys()];
@@ -30,10 +32,15 @@ function chosenSessions(): Session[] {
 }
 
 function batchesOf(sessions: Session[]): Session[][] {
-  const byForm = [...Map.groupBy(sessions, ({ form }) => form).values()];
+  const kindOf = ({ form }: Session) => form.split(' ')[0];
+  const hasRoom = (batch: Session[], kind: string) =>
+    batch.length < BATCH_SIZE && batch.filter((other) => kindOf(other) === kind).length < MAX_IN_BATCH[kind];
   const batches = [];
-  while (byForm.some((rest) => rest.length > 0))
-    batches.push(byForm.flatMap((rest) => rest.splice(0, SESSIONS_PER_FORM)));
+  for (const session of sessions) {
+    const batch = batches.find((batch) => hasRoom(batch, kindOf(session)));
+    if (batch) batch.push(session);
+    else batches.push([session]);
+  }
   return batches;
 }
 

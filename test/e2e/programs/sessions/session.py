@@ -76,8 +76,7 @@ def ask(actor, *words):
 def ask_all(*verbs):
     for verb in verbs:
         for actor in actors:
-            if (reply := ask(actor, verb)) not in ("None", "[]"):
-                report(f"{actor} {verb}: {reply}")
+            report(f"{actor} {verb}: {ask(actor, verb)}")
 
 
 def wait_at(number):

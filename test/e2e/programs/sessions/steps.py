@@ -320,7 +320,8 @@ def describe_process():
     terminal, foreground = contents("/proc/self/stat").split()[6:8]
     return {
         **{name: value.strip() for name, _, value in (line.partition(":") for line in lines) if name in wanted},
-        "terminal": (terminal, foreground, os.isatty(0) and termios.tcgetattr(0)),
+        "controlling terminal and foreground group": (terminal, foreground),
+        "terminal settings": os.isatty(0) and termios.tcgetattr(0),
         "descriptors": os.listdir("/proc/self/fd"),
     }
 
