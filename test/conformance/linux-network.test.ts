@@ -252,7 +252,8 @@ describeAsRoot('the private network of a linux DRVM', () => {
       for (let bytes = 0; ; ) {
         try {
           bytes += require('node:fs').writeSync(socket._handle.fd, Buffer.alloc(65_536));
-        } catch {
+        } catch (error) {
+          if (error.code !== 'EAGAIN') throw error;
           return bytes;
         }
       }

@@ -1,4 +1,6 @@
+import { InputError } from '@drvs/input';
 import { describe, expect, it } from '@jest/globals';
+import { Failure } from '../failure.js';
 import { parseResize } from './resize.js';
 
 describe('the words of a resize', () => {
@@ -37,7 +39,9 @@ describe('the words of a resize', () => {
     'nodes=node4',
     'nodes=+',
     'cpu=1x',
-  ])('are not "%s"', (word) => expect(() => parseResize([word])).toThrow());
+  ])('are not "%s"', (word) =>
+    expect(() => parseResize([word])).toThrow(/^(cpu=-1|memory=5|cpu=1x)$/.test(word) ? InputError : Failure),
+  );
 
   it('are given once each', () => {
     expect(() => parseResize(['cpu=1', 'cpu=2'])).toThrow('cpu is given twice');

@@ -100,7 +100,7 @@ test('a policy is set by name, in groups, and put back to its default', async ()
     policy: { hotUtilisation: 0.7, power: { nodesMin: 2, payback: null } },
   });
   for (const word of ['balance', 'balance=maybe', 'hotUtilisation=much', '=1'])
-    expect(() => parseChanges([word])).toThrow();
+    expect(() => parseChanges([word])).toThrow(expect.objectContaining({ code: 'WrongUsage' }));
   const { stdout, changes } = await run('policy', 'set', 'power.nodesMin=2');
   expect(changes).toEqual([['PATCH', '/planner', '{"policy":{"power":{"nodesMin":2}}}']]);
   expect(stdout).toContain('power.nodesMin   2       changed');

@@ -44,6 +44,6 @@ describe('a map of numbers that only grow', () => {
   it('refuses a number that comes late', () => {
     const map = new SlidingMap<string>();
     map.set(7, 'seven');
-    expect(() => map.set(7, 'again')).toThrow();
+    expect(() => map.set(7, 'again')).toThrow('key 7 comes after 7');
   });
 });

@@ -1,4 +1,3 @@
-import { DrvsError } from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
 import binaryen from 'binaryen';
 import fc from 'fast-check';
@@ -350,7 +349,7 @@ describe('a program made to keep the loader busy', () => {
     try {
       instrument(module);
     } catch (error) {
-      expect(error).toBeInstanceOf(DrvsError);
+      expect(error).toMatchObject({ code: 'UnsupportedModule' });
     }
     return process.threadCpuUsage(start).user / 1_000;
   };

@@ -8,6 +8,7 @@ import {
   type PlacementRequest,
   placeDrvm,
 } from '../index.js';
+import { resultOrRefusal } from '../testing/placement-refusal.js';
 import { placeable as amounts, freeNode, requestOf as request } from '../testing/placement-words.js';
 import { reject } from './eligibility.js';
 import { splitStepped } from './split.js';
@@ -261,13 +262,8 @@ describe('every list of candidates', () => {
   it('holds only sets that keep every rule, over two thousand random clusters', () => {
     fc.assert(
       fc.property(someRequest, someNodes(12), fc.nat(1000), (ask, snapshot, seed) => {
-        let found: ReturnType<typeof listCandidates>;
-        try {
-          found = listCandidates(ask, snapshot, { seed, wanted: 4 });
-        } catch (error) {
-          expect(error).toBeInstanceOf(DrvsError);
-          return;
-        }
+        const found = resultOrRefusal(ask, () => listCandidates(ask, snapshot, { seed, wanted: 4 }));
+        if (found instanceof DrvsError) return;
         for (const { slices, scores } of found.candidates) {
           requireValid(ask, snapshot, slices);
           for (const score of Object.values(scores)) {
@@ -289,13 +285,7 @@ describe('every list of candidates', () => {
         const exists = sizes.some(
           (size) => size <= max && subsets(eligible, size).some((set) => holds(ask, set)),
         );
-        let found = true;
-        try {
-          placeDrvm(ask, snapshot);
-        } catch (error) {
-          if (!(error instanceof DrvsError)) throw error;
-          found = false;
-        }
+        const found = !(resultOrRefusal(ask, () => placeDrvm(ask, snapshot)) instanceof DrvsError);
         // Steps may leave a remainder that no node of the set takes: then one less is found, never one more.
         const even = snapshot.every(({ step }) => step.cpuMilli === 1);
         if (even) expect(found).toBe(exists);
@@ -308,14 +298,9 @@ describe('every list of candidates', () => {
   it('says never only of what an empty cluster could not hold either, and offers only what fits', () => {
     fc.assert(
       fc.property(someRequest, someNodes(6), (ask, snapshot) => {
-        let details: PlacementRefusal;
-        try {
-          placeDrvm(ask, snapshot);
-          return;
-        } catch (error) {
-          if (!(error instanceof DrvsError) || error.code !== 'InsufficientResources') return;
-          details = error.details as PlacementRefusal;
-        }
+        const error = resultOrRefusal(ask, () => placeDrvm(ask, snapshot));
+        if (!(error instanceof DrvsError) || error.code === 'InvalidInput') return;
+        const details = error.details as PlacementRefusal;
         const { nearest } = details;
         if (nearest) {
           const { nodes, devices, ...total } = nearest;

@@ -8,6 +8,7 @@ import {
   type PlacementRequest,
   placeDrvm,
 } from '../index.js';
+import { resultOrRefusal } from '../testing/placement-refusal.js';
 import { placeable as amounts, freeNode as node, requestOf as request } from '../testing/placement-words.js';
 
 function refusal(ask: PlacementRequest, snapshot: NodeSnapshot[]): DrvsError & { details: PlacementRefusal } {
@@ -185,12 +186,8 @@ describe('every plan', () => {
   it('adds up exactly, exceeds no node, has no slice too small and no node twice', () => {
     fc.assert(
       fc.property(anyRequest, anySnapshot, (ask, snapshot) => {
-        let plan: ReturnType<typeof placeDrvm>;
-        try {
-          plan = placeDrvm(ask, snapshot);
-        } catch {
-          return;
-        }
+        const plan = resultOrRefusal(ask, () => placeDrvm(ask, snapshot));
+        if (plan instanceof DrvsError) return;
         const sum = { ...NO_RESOURCES };
         for (const [place, slice] of plan.slices.entries()) {
           const on = snapshot.find(({ name }) => name === slice.node);
@@ -233,14 +230,7 @@ describe('every plan', () => {
               set.reduce((sum, one) => sum + Math.max(0, one.free[name]), 0) >= ask.total[name],
           );
         }
-        const placed = (() => {
-          try {
-            placeDrvm(ask, snapshot);
-            return true;
-          } catch {
-            return false;
-          }
-        })();
+        const placed = !(resultOrRefusal(ask, () => placeDrvm(ask, snapshot)) instanceof DrvsError);
         expect(placed).toBe(possible);
       }),
       { numRuns: 1500 },
@@ -250,14 +240,8 @@ describe('every plan', () => {
   it('that is refused names a nearest request, and that one fits', () => {
     fc.assert(
       fc.property(anyRequest, anySnapshot, (ask, snapshot) => {
-        let error: DrvsError;
-        try {
-          placeDrvm(ask, snapshot);
-          return;
-        } catch (thrown) {
-          error = thrown as DrvsError;
-        }
-        if (error.code !== 'InsufficientResources') return;
+        const error = resultOrRefusal(ask, () => placeDrvm(ask, snapshot));
+        if (!(error instanceof DrvsError) || error.code === 'InvalidInput') return;
         const { nearest } = error.details as PlacementRefusal;
         if (nearest === null) return;
         const { nodes, ...total } = nearest;

@@ -74,7 +74,7 @@ describe('The tar archive of a backup', () => {
   it('is refused when it is cut inside a file', async () => {
     const whole = await packed([batchOf({ path: 'a', body: randomBytes(100_000) })]);
     for (const length of [1, 600, 1_536, 2_048, 100_000])
-      await expect(unpacked(whole.subarray(0, length))).rejects.toThrow();
+      await expect(unpacked(whole.subarray(0, length))).rejects.toThrow(/unexpected end/i);
   });
 
   it('is extracted by tar', async () => {

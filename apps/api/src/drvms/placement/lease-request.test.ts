@@ -27,7 +27,7 @@ describe('the terms of a lease', () => {
       { endsAt: '2026-11-25T12:01:00Z' },
       { forSeconds: 3_600, idleAfterSeconds: 600 },
     ])
-      expect(() => columns(wrong)).toThrow();
+      expect(() => columns(wrong)).toThrow(expect.objectContaining({ code: 'InvalidInput' }));
     expect(LeaseTerms.safeParse({ forSeconds: -1 }).success).toBe(false);
     expect(LeaseTerms.safeParse({ forSeconds: 1e12 }).success).toBe(false);
   });

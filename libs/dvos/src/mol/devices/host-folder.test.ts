@@ -24,7 +24,8 @@ afterEach(() => rmSync(outside, { recursive: true, force: true }));
 async function readAnything(path: string[], inode: number): Promise<string> {
   try {
     return Buffer.from(await folder.read({ folder: '', path, inode, length: 100 })).toString();
-  } catch {
+  } catch (error) {
+    if (error.status === undefined && !['ENOENT', 'ENOTDIR'].includes(error.code)) throw error;
     return 'refused';
   }
 }
@@ -57,7 +58,7 @@ describe('a folder of a host', () => {
       [''],
     ])
       expect(await readAnything(path, secret)).toBe('refused');
-    await expect(folder.list({ path: ['up'] })).rejects.toThrow();
+    await expect(folder.list({ path: ['up'] })).rejects.toThrow('ENOTDIR');
     expect(await readAnything(['deep', 'text'], statSync(join(inside, 'deep/text')).ino)).toBe('shared');
   });
 

@@ -138,7 +138,7 @@ export class AbsolutePaths {
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  EBUSY: 'it is the root of a file system, or a name like "." or ".."',
+  EBUSY: 'a process has exclusive use of it, or it is the root of a file system, or a name like "." or ".."',
   EFBIG: 'a file cannot be that large',
   EILSEQ: 'the name is not well-formed Unicode',
   EINVAL: 'a directory cannot be moved into itself, and a name cannot contain NUL bytes',

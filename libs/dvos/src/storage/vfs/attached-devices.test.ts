@@ -178,7 +178,7 @@ describe('devices of hosts', () => {
   it('are one process’s alone when it asks for that, and do not make those wait who do not want to', () => {
     const fd = open(ONE, 'host/node2/line', OPEN_EXCLUSIVE, FD_NONBLOCK);
     expect(open(OTHER, 'host/node2/line')).toBe(EBUSY);
-    expect(() => attach(102 as Endpoint, '/dev/host/node2/line')).toThrow();
+    expect(() => attach(102 as Endpoint, '/dev/host/node2/line')).toThrow('a process has exclusive use');
     expect(ask(ONE, VFS_READ, [[FD, fd]])?.type).toBe(EAGAIN);
     says.push('now');
     settle();
