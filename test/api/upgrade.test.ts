@@ -203,7 +203,7 @@ test('agents of the first release and later ones are kept from sharing a DRVM', 
 });
 
 test('an agent that is too old, too new or downgraded is refused with the reason, and its DRVM stays', async () => {
-  await setUp('0.4.0', '0.3.0', 1);
+  await setUp('0.14.0', '0.13.0', 1);
   const [node] = nodes;
   const lab = await drvm('lab', ['node1']);
   const { event } = cluster.database.unrestricted;
@@ -211,7 +211,7 @@ test('an agent that is too old, too new or downgraded is refused with the reason
     'the node is recorded as up',
     async () => (await event.count({ where: { kind: 'node.up' } })) > 0,
   );
-  for (const version of ['0.2.0', '0.2.0', '0.6.0', '0.1.0'])
+  for (const version of ['0.12.0', '0.12.0', '0.16.0', '0.1.0'])
     await expect(install(node, version)).rejects.toThrow('HTTP 409');
   await expect(install(node, 'latest')).rejects.toThrow('HTTP 400');
   const events = await event.findMany({
@@ -219,18 +219,18 @@ test('an agent that is too old, too new or downgraded is refused with the reason
     orderBy: { id: 'asc' },
   });
   expect(events.map(({ text }) => text)).toEqual([
-    expect.stringContaining("version 0.2.0, too old for the API's 0.4.0. Upgrade the agent"),
-    expect.stringContaining("version 0.6.0, too new for the API's 0.4.0. Upgrade the API first"),
-    expect.stringContaining('version 0.1.0, which cannot read the data that 0.3.0 has written there'),
+    expect.stringContaining("version 0.12.0, too old for the API's 0.14.0. Upgrade the agent"),
+    expect.stringContaining("version 0.16.0, too new for the API's 0.14.0. Upgrade the API first"),
+    expect.stringContaining('version 0.1.0, which cannot read the data that 0.13.0 has written there'),
   ]);
 
   const token = await cluster.enrolToken();
-  const joining = Object.assign(new AgentPeer(api.url, 'node2'), { version: '0.6.0' });
+  const joining = Object.assign(new AgentPeer(api.url, 'node2'), { version: '0.16.0' });
   expect((await (await joining.enrol(token)).json()).detail).toContain('too new');
-  joining.version = '0.4.0';
+  joining.version = '0.14.0';
   expect((await joining.enrol(token)).ok).toBe(true);
 
-  await install(node, '0.3.0');
+  await install(node, '0.13.0');
   expect(node.containers.get(lab).state).toBe('running');
   expect(stops()).toEqual([]);
 });

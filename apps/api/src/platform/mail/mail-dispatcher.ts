@@ -8,6 +8,7 @@ import { Recurring } from '../jobs/recurring.js';
 import { RecurringService } from '../jobs/recurring-service.js';
 import type { Smtp } from '../settings/settings.js';
 import { SettingsService } from '../settings/settings.service.js';
+import { senderOf } from './sender.js';
 
 const POLL_INTERVAL_MS = 2_000;
 const BATCH = 20;
@@ -74,14 +75,16 @@ export class MailDispatcher extends RecurringService {
       disableUrlAccess: true,
     });
     const { unrestricted } = this.database;
+    const sender = senderOf(smtp.from);
     try {
       await transport.sendMail({
-        from: smtp.from,
+        // Without an address, the mail has the null sender, which some relays replace with their own.
+        from: sender ?? undefined,
         to: mail.recipients,
         subject: mail.subject,
         text: mail.sealed ? this.secrets.open(mail.sealed, SEALED_FOR).toString() : mail.body,
         // The same at each attempt: a reader's program shows one that came twice once.
-        messageId: `<drvs-${mail.id}@${smtp.from.split('@').at(-1)?.replace(/>$/, '') ?? 'drvs'}>`,
+        messageId: `<drvs-${mail.id}@${sender?.address.split('@').at(-1) ?? 'drvs'}>`,
         headers: { 'Auto-Submitted': 'auto-generated' },
       });
       await unrestricted.$executeRaw`
