@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { afterAll, expect, test } from '@jest/globals';
+import ssh2 from 'ssh2';
 import { leavesOf } from '../../apps/cli/src/command-tree.js';
 import { dataFolder } from '../../apps/cli/src/stack/data-folder.js';
 import { localPowerSocket } from '../../apps/cli/src/stack/local-power.js';
@@ -13,6 +14,7 @@ import { tarOf } from '../support/image-archives.js';
 import { testWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/stack.js';
 import { WebhookReceiver } from '../support/webhook-receiver.js';
+import { runInProcess } from './in-process-command.js';
 import { commandLineOf } from './interfaces.js';
 import { breaksOf, shapeOf } from './json-shape.js';
 import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout, VERSIONS } from './release.js';
@@ -33,12 +35,18 @@ const NOT_IN_SCRIPT = [
   ...['node accept', 'quarantine adopt', 'quarantine purge', 'image pull', 'image build'],
   ...['authority', 'user invite', 'group add', 'group remove', 'drvm share', 'drvm unshare', 'course extend'],
   ...['totp enable', 'totp disable', 'totp recovery-codes'],
+  ...['app open', 'folder add', 'folder remove', 'switch', 'job requeue', 'guest restart', 'guest reset'],
+  // It needs a guest, so stored/guests.ts compares its fields.
+  'guest list',
   // They run on the API's host, without the API.
   ...['user recover', 'secret rekey'],
 ];
 
-/** Only a node that runs as root takes images. */
-const canRun = (command) => process.getuid() === 0 || !command.startsWith('image ');
+/** These commands need a process of their own: they work on the host, or start other programs of the build. */
+const LOCAL_COMMANDS = /^(up|status|down|doctor|sim)\b/;
+
+/** Only a node that runs as root takes images, and the `linux` DRVM `native`. */
+const canRun = (command) => process.getuid() === 0 || !/^image | native\b/.test(command);
 
 const receiver = new WebhookReceiver();
 let disks: string;
@@ -61,6 +69,8 @@ async function start(checkout) {
     'users.csv': 'username\nana\n',
     'roster.csv': 'username\nmaria\n',
     'cluster.yaml': 'version: 1\ndepartments:\n  chemistry: { weight: 2 }\n',
+    'job.sh': '#!/bin/sh\necho done\n',
+    'key.pub': ssh2.utils.generateKeyPairSync('ecdsa', { bits: 256 }).public,
     'root.tar': await tarOf({ 'bin/sh': '' }),
   };
   for (const [name, content] of Object.entries(files)) await writeFile(join(stack.data, '..', name), content);
@@ -73,9 +83,18 @@ async function switchNode(node, power) {
   expect(await json(socket)).not.toHaveProperty('error');
 }
 
+async function outputOf(checkout, line) {
+  if (!LOCAL_COMMANDS.test(line)) return runInProcess(checkout, stack, ['--json', ...words(line)]);
+  const { code, stdout, stderr } = await stack.drvs('--json', ...words(line));
+  // `doctor` exits with 1 for what it finds wrong with this host.
+  if (code !== 0 && !(line.startsWith('doctor') && stdout))
+    throw new Error(`drvs ${line} exited with ${code}: ${stderr}`);
+  return stdout;
+}
+
 /** @returns each command with the shape of its result */
-async function runScript() {
-  const variables = { stack, receiver };
+async function runScript(checkout) {
+  const variables = { stack, receiver, tomorrow: new Date(Date.now() + 86_400_000).toISOString() };
   const shapes = [];
   for (const { name, until, command } of SCRIPT.filter(({ command }) => canRun(command))) {
     const [verb, node] = words(command);
@@ -87,10 +106,7 @@ async function runScript() {
       path.split('.').reduce((value, field) => value[field], variables),
     );
     const run = async () => {
-      const { code, stdout, stderr } = await stack.drvs('--json', ...words(line));
-      // It exits with 1 for what it finds wrong with this host.
-      if (code !== 0 && !(verb === 'doctor' && stdout))
-        throw new Error(`drvs ${line} exited with ${code}: ${stderr}`);
+      const stdout = await outputOf(checkout, line);
       return JSON.parse(line.startsWith('op logs') ? stdout.split('\n')[0] : stdout);
     };
     const result = await (until
@@ -125,8 +141,9 @@ testWith('release')(
 testWith('restic')(
   `the script runs, and gets every --json field that ${RELEASE} printed`,
   async () => {
-    await start(process.env.RECORD_RELEASE ? await releaseCheckout(RELEASE) : ROOT);
-    const current = await runScript();
+    const checkout = process.env.RECORD_RELEASE ? await releaseCheckout(RELEASE) : ROOT;
+    await start(checkout);
+    const current = await runScript(checkout);
     if (process.env.RECORD_RELEASE)
       await writeFile(RECORDED, current.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
     const released = linesOf(RECORDED)

@@ -1,6 +1,7 @@
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { ROOT, untilRunning } from '../support/stack.js';
+import { VERSIONS } from './release.js';
 import { NODES, ReleaseStack } from './release-stack.js';
 
 jest.setTimeout(300_000);
@@ -9,62 +10,64 @@ const { version } = (await import(`${ROOT}/package.json`, { with: { type: 'json'
 const AGENT_PID = `${ROOT}/drvs status --data data --json | jq '.parts[] | select(.name == env.DRVS_NODE) | .pid'`;
 
 describeAsRoot('A cluster', () => {
-  describeWith(
-    'release',
-    'cc',
-    'debian-sources',
-    'jq',
-  )('that runs 0.2.0', () => {
-    const site = new ReleaseStack('0.2.0');
-    const { drvs } = site;
-    const counters = [];
-    const versions = async () =>
-      (await site.stack.list('nodes')).map((node) =>
-        [node.agentVersion, ...node.containerVersions].join(' '),
-      );
+  // Containers of the first release cannot hand their programs on.
+  for (const release of VERSIONS.slice(1))
+    describeWith(
+      'release',
+      'cc',
+      'debian-sources',
+      'jq',
+    )(`that runs ${release}`, () => {
+      const site = new ReleaseStack(release);
+      const { drvs } = site;
+      const counters = [];
+      const versions = async () =>
+        (await site.stack.list('nodes')).map((node) =>
+          [node.agentVersion, ...node.containerVersions].join(' '),
+        );
 
-    beforeAll(async () => {
-      await drvs('tenant allow physics linux');
-      const size = '--tenant physics --cpu 3 --memory 1500Mi --disk 3Gi --nodes 3';
-      await drvs(`drvm create native --dvos linux ${size}`);
-      await drvs(`drvm create lab --replicas 2 ${size}`);
-      await site.untilReplicated('lab');
-      for (const node of NODES) counters.push(await site.startCounter('native', node, { node }));
-      counters.push(
-        await site.startCounter('native', 'locking', {
-          node: 'node2',
-          before: 'exec 6> /home/lock; flock 6; ',
-        }),
-        await site.startCounter('native', 'checkpointed', { node: 'node1', checkpointEverySeconds: 10 }),
-        await site.startCounter('lab', 'ordinary', { node: 'node1' }),
-        await site.startCounter('lab', 'replicated', { node: 'node2', replicate: true }),
-      );
-      await site.untilBackedUp('lab', counters.at(-1).pid);
+      beforeAll(async () => {
+        await drvs('tenant allow physics linux');
+        const size = '--tenant physics --cpu 3 --memory 1500Mi --disk 3Gi --nodes 3';
+        await drvs(`drvm create native --dvos linux ${size}`);
+        await drvs(`drvm create lab --replicas 2 ${size}`);
+        await site.untilReplicated('lab');
+        for (const node of NODES) counters.push(await site.startCounter('native', node, { node }));
+        counters.push(
+          await site.startCounter('native', 'locking', {
+            node: 'node2',
+            before: 'exec 6> /home/lock; flock 6; ',
+          }),
+          await site.startCounter('native', 'checkpointed', { node: 'node1', checkpointEverySeconds: 10 }),
+          await site.startCounter('lab', 'ordinary', { node: 'node1' }),
+          await site.startCounter('lab', 'replicated', { node: 'node2', replicate: true }),
+        );
+        await site.untilBackedUp('lab', counters.at(-1).pid);
 
-      // The new supervisor adopts the running parts, and starts this code in place of any that ends.
-      await site.end('supervisor');
-      await site.upWithCurrentCode();
-      await site.end('api');
-      await untilRunning(site.stack, 'native', 'lab');
-    });
+        // The new supervisor adopts the running parts, and starts this code in place of any that ends.
+        await site.end('supervisor');
+        await site.upWithCurrentCode();
+        await site.end('api');
+        await untilRunning(site.stack, 'native', 'lab');
+      });
 
-    test('works under the new API, which plans to drain each node', async () => {
-      expect(await versions()).toEqual(NODES.map(() => '0.2.0'));
-      for (const drvm of ['native', 'lab']) expect(await site.shell(drvm, 'echo hello')).toBe('hello\n');
-      expect(await drvs('upgrade --allow-unprotected')).toMatchObject({
-        version,
-        nodes: NODES.map(() => ({ action: 'drain' })),
-        restarts: [],
+      test('works under the new API, which plans to drain each node', async () => {
+        expect(await versions()).toEqual(NODES.map(() => release));
+        for (const drvm of ['native', 'lab']) expect(await site.shell(drvm, 'echo hello')).toBe('hello\n');
+        expect(await drvs('upgrade --allow-unprotected')).toMatchObject({
+          version,
+          nodes: NODES.map(() => ({ action: 'drain' })),
+          restarts: [],
+        });
+      });
+
+      test('is upgraded node by node, while `linux` tasks and replicated processes print exactly what they should', async () => {
+        await site.stack.json('upgrade', '--apply', '--allow-unprotected', '--run', `kill $(${AGENT_PID})`);
+        expect(await versions()).toEqual(NODES.map(() => version));
+        await site.untilReplicated('lab');
+        await site.untilBackedUp('lab', counters.at(-1).pid);
+        expect(await site.shell('native', 'flock -n /home/lock true || echo held')).toBe('held\n');
+        await site.finishCounters(counters);
       });
     });
-
-    test('is upgraded node by node, while `linux` tasks and replicated processes print exactly what they should', async () => {
-      await site.stack.json('upgrade', '--apply', '--allow-unprotected', '--run', `kill $(${AGENT_PID})`);
-      expect(await versions()).toEqual(NODES.map(() => version));
-      await site.untilReplicated('lab');
-      await site.untilBackedUp('lab', counters.at(-1).pid);
-      expect(await site.shell('native', 'flock -n /home/lock true || echo held')).toBe('held\n');
-      await site.finishCounters(counters);
-    });
-  });
 });
