@@ -61,15 +61,17 @@ export const CheckpointServices = {
   /** Source: saves only the memory, as checkpoint `id`, while the task runs on. Files of pages can be read while they grow. */
   'checkpoint.preDump': { params: OfTask, result: z.object({ files: z.array(CheckpointFile) }) },
   /**
-   * Source: saves the task. Unless `keepsRunning` it stays frozen, or ends if it holds file locks, which the target must
-   * take. Files of pages can be read while they grow. After an error the task needs `checkpoint.revert`; `details.pinned`
+   * Source: saves the task. Unless `keepsRunning` it stays frozen, or ends if it holds file locks that an older target
+   * must take. Files of pages can be read while they grow. After an error the task needs `checkpoint.revert`; `details.pinned`
    * then gives CRIU's reason, if it has refused.
    */
   'checkpoint.dump': {
     params: OfTask.extend({
       keepsRunning: z.boolean(),
-      /** It stays frozen even if it holds file locks, which a move must free for the target. */
+      /** For a suspension: it stays frozen even if it holds file locks, and its checkpoint must pass a trial restore. */
       keepsLocks: z.boolean().optional(),
+      /** For a move whose target restores with `defersLocks`, as no release up to 0.3.0 does. */
+      defersLocks: z.boolean().optional(),
       /** Without this, a move frees no lock: it fails with `details.holdsLocks`. */
       areOthersFrozen: z.boolean().optional(),
       /** The task's latest pre-dump. Only the pages that were written since are saved. */
@@ -94,11 +96,20 @@ export const CheckpointServices = {
     params: Checkpoint.extend(CheckpointFile.shape),
     result: z.object({ bytes: Bytes }),
   },
-  /** Target: restores the task, and holds it before its first instruction. */
+  /** Target: restores the task, holds it before its first instruction, and compares it with the saved one. */
   'checkpoint.restore': {
-    params: OfTask.extend({ stateBytes: Bytes, parent: Checkpoint.extend({ stateBytes: Bytes }).optional() }),
-    result: Done,
+    params: OfTask.extend({
+      stateBytes: Bytes,
+      parent: Checkpoint.extend({ stateBytes: Bytes }).optional(),
+      /** The source still holds the task's file locks. */
+      defersLocks: z.boolean().optional(),
+      /** Other tasks have run since it was suspended, and may have taken its locks. */
+      isLate: z.boolean().optional(),
+    }),
+    result: z.object({ awaitsLocks: z.boolean().optional() }),
   },
+  /** Target: after `awaitsLocks` and the end of the source's copy, has the held task take its file locks. */
+  'checkpoint.lock': { params: OfTask, result: Done },
   /** Target: lets the restored task run. */
   'checkpoint.release': { params: OfTask, result: Done },
   /** Removes the files, and a restored task that was not released. */

@@ -15,6 +15,13 @@ const OBSTACLES = {
   backlog: ['a connection that is never accepted', /waits to be accepted/],
   listing: ['a directory outside `/home` that is half read', /middle of listing \/tmp\//],
   unread_event: ['an inotify event that is unread or falls in the pause', /watches \/home\/.*\/watched with/],
+  deleted_watch: ['an unread inotify event of a deleted file', /watches a deleted file with/],
+  archive: ['`tar`, `find` or another walk of a tree in `/tmp`', /going through the files at \/tmp\//],
+  semaphore_undo: ['a System V semaphore changed with `SEM_UNDO`', /with SEM_UNDO/],
+  datagram: ['an unread Unix datagram from a named socket', /1 unread datagrams, 1 with a sender/],
+  message_queue: ['a POSIX message queue', /POSIX message queues was "1"/],
+  vfork: ['a parent that waits in `vfork`', /python3 waits in vfork/],
+  lease: ['a lease on a file in `/home`', /holds a lease on \/home\//],
   memfd: ['a program that runs from a memfd', /runs from a memfd/],
   shared_fifo: ['a FIFO shared with another task', /shares the FIFO \/home\/shared-fifo/],
   shared_deleted_file: [
@@ -89,10 +96,12 @@ export function unchangedTests(lab) {
     );
     const rows = (result: string) =>
       [...manual.matchAll(new RegExp(`^\\| (.*?) +\\| ${result}\\b`, 'gm'))].map(([, title]) => title).sort();
-    const features = execFileSync(PYTHON[0], ['-B', join(GUESTS, 'features.py'), '--list'], {
-      encoding: 'utf8',
-    });
-    expect(rows('moves')).toEqual([...features.trim().split('\n'), 'file locks in `/home`'].sort());
+    const titles = ['features.py', 'repaired.py'].flatMap((name) =>
+      execFileSync(PYTHON[0], ['-B', join(GUESTS, name), '--list'], { encoding: 'utf8' })
+        .trim()
+        .split('\n'),
+    );
+    expect(rows('moves')).toEqual([...new Set(titles)].sort());
     expect(rows('stays')).toEqual(
       [...Object.values(OBSTACLES).map(([title]) => title), ...OTHER_OBSTACLES].sort(),
     );

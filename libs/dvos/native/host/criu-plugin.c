@@ -1,55 +1,63 @@
-/* A plugin of CRIU 4 (criu/plugin.c finds its hooks by name) that keeps a task's waits going through a checkpoint. */
+/*
+ * A plugin of CRIU 4 (criu/plugin.c finds its hooks by name). It keeps a task's waits going through a checkpoint, saves what CRIU
+ * would lose, and holds a restored task for the agent's comparison.
+ */
+#include "stopped-task.h"
 #include "waits.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The processes that CRIU has stopped for a dump. */
-static pid_t *stopped;
-static size_t count;
+#define HOOK __attribute__((visibility("default")))
 
-static void for_each_thread(pid_t process, void (*work)(pid_t thread)) {
-  char path[32];
-  snprintf(path, sizeof path, "/proc/%d/task", process);
-  DIR *threads = opendir(path);
-  if (!threads) return;
-  for (struct dirent *entry; (entry = readdir(threads));) {
-    if (entry->d_name[0] != '.') work(atoi(entry->d_name));
-  }
-  closedir(threads);
-}
+/* CR_PLUGIN_STAGE__RESTORE */
+enum { RESTORE_STAGE = 2 };
+
+static bool is_dumping;
 
 static void continue_wait(pid_t thread) { wait_continue(thread, false); }
 
-/* Tells the agent that this plugin is loaded, and when the task stopped (checkpoint-folder.ts). */
-static void mark_stop(void) {
-  char path[4096];
-  snprintf(path, sizeof path, "%s/dump.stopped", getenv("DRVS_CHECKPOINT"));
-  close(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
+static void mark(const char *name) { close(open(in_checkpoint(name), O_WRONLY | O_CREAT | O_CLOEXEC, 0644)); }
+
+/* Without this mark, the action script fails a restore, which nothing would hold (criu-programs.ts). */
+HOOK int cr_plugin_init(int stage) {
+  if (stage == RESTORE_STAGE) mark("restore.plugin");
+  return 0;
 }
 
-/* All processes are stopped, and their registers are not yet read. ENOTSUP lets CRIU go on. */
-int cr_plugin_checkpoint_devices(int process) {
-  if (count == 0) mark_stop();
-  pid_t *longer = realloc(stopped, (count + 1) * sizeof *stopped);
-  if (!longer) return -ENOMEM;
-  stopped = longer;
-  stopped[count++] = process;
-  for_each_thread(process, continue_wait);
-  return -ENOTSUP;
+static bool inspect(pid_t init) {
+  /* An older target restores only the terminal data that CRIU has saved. */
+  bool takes_queues = !getenv("DRVS_OLDER_TARGET");
+  FILE *facts = fopen(in_checkpoint("dump.facts"), "we");
+  if (!facts || !list_processes(init) || !write_kernel_facts(facts) || !take_terminals(facts, takes_queues) || fclose(facts) != 0) return false;
+  if (!takes_queues) return true;
+  FILE *image = fopen(in_checkpoint("images/terminals.img"), "we");
+  return image && save_terminals(image) && fclose(image) == 0;
 }
 
-/* The last hook before restored threads run. */
-int cr_plugin_resume_devices_late(int process) {
+/* Called for each process, the init first. All are stopped, and their registers are not yet read. ENOTSUP lets CRIU go on. */
+HOOK int cr_plugin_checkpoint_devices(int process) {
+  if (is_dumping) return -ENOTSUP;
+  is_dumping = true;
+  /* Tells the agent that this plugin is loaded, and when the task stopped (checkpoint-folder.ts). */
+  mark("dump.stopped");
+  bool is_inspected = inspect(process);
+  for (size_t at = 0; at < process_count; at++) for_each_thread(processes[at].host_pid, continue_wait);
+  return is_inspected ? -ENOTSUP : -EIO;
+}
+
+/* The last hook before restored threads run. It too is called for each process, the init first. */
+HOOK int cr_plugin_resume_devices_late(int process) {
+  if (process_count == 0) hold_restored_task(process);
   for_each_thread(process, wait_admit_signals);
   return -ENOTSUP;
 }
 
 /* The last hook of a dump, before the threads run on or are killed. */
-void cr_plugin_fini(void) {
-  while (count > 0) for_each_thread(stopped[--count], wait_admit_signals);
+HOOK void cr_plugin_fini(void) {
+  if (!is_dumping) return;
+  refill_terminals();
+  for (size_t at = 0; at < process_count; at++) for_each_thread(processes[at].host_pid, wait_admit_signals);
 }

@@ -14,10 +14,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/fsuid.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 /* Inside a task (TASK_UID in libs/contracts). */
@@ -25,7 +27,7 @@ enum { TASK_ID = 1000 };
 /* `.nfs`, 16 digits for the file and 8 for a counter (fs/nfs/unlink.c). */
 enum { SILLY_PREFIX_LENGTH = 20, SILLY_NAME_LENGTH = 28 };
 
-static bool is_acting_as_task;
+bool is_acting_as_task;
 
 /*
  * CRIU reopens a task's files as the root of its user namespace, and a file server ignores that user's capabilities.
@@ -80,6 +82,15 @@ static nlink_t count_silly_names(int fd) {
 }
 
 /*
+ * CRIU refuses /dev/tty in any process but a session leader, which would pin every pager. So a dump is shown /dev/null's device
+ * number, and the plugin opens the terminal again after the restore.
+ */
+static bool is_disguised_terminal(int fd, const struct stat *status) {
+  if (!S_ISCHR(status->st_mode) || status->st_rdev != makedev(5, 0) || getenv("DRVS_OLDER_TARGET")) return false;
+  return strcmp(getenv("DRVS_STEP") ?: "", "dump") == 0 && ioctl(fd, TIOCGDEV, &(unsigned){0}) == 0;
+}
+
+/*
  * CRIU saves the contents of a file without links. For a deleted file on NFS it would make one more link instead, which
  * neither outlasts a periodic checkpoint nor keeps the contents that the file had then.
  */
@@ -87,6 +98,7 @@ int fstat(int fd, struct stat *status) {
   if (syscall(SYS_fstat, fd, status) < 0) return -1;
   int error = errno;
   if (S_ISREG(status->st_mode) && count_silly_names(fd) >= status->st_nlink) status->st_nlink = 0;
+  if (is_disguised_terminal(fd, status)) status->st_rdev = makedev(1, 3);
   errno = error;
   return 0;
 }

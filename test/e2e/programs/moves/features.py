@@ -249,7 +249,7 @@ def open_files():
 
 @case
 def temporary_files():
-    "files in `/tmp`, with their times, links and locks"
+    "files in `/tmp`, with their inode numbers, times, links and locks"
     fd, path = tempfile.mkstemp()
     os.write(fd, b"kept")
     os.link(path, f"{path}.link")

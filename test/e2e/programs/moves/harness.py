@@ -54,6 +54,7 @@ def run(folder, cases):
     pids = {name: start(name, case) for name, case in cases.items()}
     until(lambda: all(os.path.exists(f"{name}/ready") for name in cases))
     print("ready", flush=True)
+    ready()
     until(lambda: os.path.exists("go"))
     for name, pid in pids.items():
         while os.waitpid(pid, os.WNOHANG)[0] == 0:

@@ -1,11 +1,14 @@
 """obstacles.py FOLDER CASE: what pins a task. After the refused move, the task must be unharmed."""
+import fcntl
 import os
+import signal
 import socket
+import struct
 import subprocess
 import sys
 import tempfile
 
-from harness import libc, moved, run
+from harness import libc, moved, run, until
 from waits import WAITS, endless
 
 
@@ -38,9 +41,77 @@ def unread_event():
     listener.listen()
     moved()
     assert b"new" in os.read(fd, 4096)
-    # Each attempt's target has restored this socket before the move was undone.
     socket.socket(socket.AF_UNIX).connect("listener")
     assert sorted(os.listdir()) == ["listener", "ready", "watched"]
+
+
+def deleted_watch():
+    open("watched", "w").close()
+    fd = libc.inotify_init()
+    libc.inotify_add_watch(fd, b"watched", 0x400)
+    os.remove("watched")
+    moved()
+    assert len(os.read(fd, 4096)) == 32
+
+
+def archive():
+    folder = tempfile.mkdtemp()
+    open(f"{folder}/large", "wb").write(bytes(1 << 20))
+    tar = subprocess.Popen(["tar", "-cC", folder, "."], stdout=subprocess.PIPE)
+    tar.stdout.read(1)
+    moved()
+    assert len(tar.stdout.read()) > 1 << 20 and tar.wait() == 0
+
+
+def semaphore_undo():
+    semaphores, get_value = libc.semget(0, 1, 0o600), 12
+    pid = os.fork()
+    if pid == 0:
+        libc.semop(semaphores, struct.pack("hhh", 0, 1, 0x1000), 1)
+        signal.pause()
+    until(lambda: libc.semctl(semaphores, 0, get_value) == 1)
+    moved()
+    os.kill(pid, signal.SIGKILL)
+    os.waitpid(pid, 0)
+    assert libc.semctl(semaphores, 0, get_value) == 0
+
+
+def datagram():
+    receiver, sender = [socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) for _ in range(2)]
+    receiver.bind("receiver")
+    sender.bind("/tmp/sender")
+    sender.sendto(b"x", "receiver")
+    moved()
+    assert receiver.recvfrom(9) == (b"x", "/tmp/sender")
+    # Each attempt's target has restored this socket before the move was undone.
+    sender.sendto(b"y", "receiver")
+    assert receiver.recv(9) == b"y" and sorted(os.listdir()) == ["ready", "receiver"]
+
+
+def message_queue():
+    fd = libc.mq_open(b"/queue", os.O_CREAT | os.O_RDWR, 0o600, None)
+    os.close(fd)
+    moved()
+    assert libc.mq_open(b"/queue", os.O_RDWR) >= 0
+
+
+def vfork():
+    os.mkfifo("gate")
+    pid = os.fork()
+    if pid == 0:
+        os.posix_spawn("/bin/true", ["true"], {}, file_actions=[(os.POSIX_SPAWN_OPEN, 0, "gate", os.O_RDONLY, 0)])
+        os._exit(0)
+    until(lambda: open(f"/proc/{pid}/task/{pid}/children").read())
+    moved()
+    open("gate", "w").close()
+    assert os.waitpid(pid, 0)[1] == 0
+
+
+def lease():
+    fd = os.open("leased", os.O_RDONLY | os.O_CREAT)
+    fcntl.fcntl(fd, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+    moved()
+    assert fcntl.fcntl(fd, fcntl.F_GETLEASE) == fcntl.F_RDLCK
 
 
 def memfd():

@@ -20,42 +20,59 @@ const TASK_SYSCTLS = {
   'ipv4/tcp_syn_retries': 60,
 };
 
-/** Reads the container's state from standard input. The former holder of the slot may have left its device. */
-const SCRIPT = `
+/** Reads the container's state from standard input. */
+const READ_PID = `
 read -r state || :
-pid=\${state#*'"pid":'}; pid=\${pid%%[!0-9]*}
+pid=\${state#*'"pid":'}; pid=\${pid%%[!0-9]*}`;
+/** The former holder of the slot may have left its device. */
+const ATTACH = `
 attach() { nsenter --net="$SLICE" "$IP" -batch - <<END
 $LINK netns $pid
 $OUTSIDE
 END
 }
-attach 2>/dev/null || { nsenter --net="$SLICE" "$IP" link delete "$DEVICE" || :; attach; }
+attach 2>/dev/null || { nsenter --net="$SLICE" "$IP" link delete "$DEVICE" || :; attach; }`;
+const CONFIGURE = `
 exec nsenter --target "$pid" --net /bin/sh -ec '${sysctlScript(TASK_SYSCTLS)}
 exec "$IP" -batch -' <<END
 $INSIDE
 END`;
 
-/** Gives a task its veth. Both ends have the same MAC address, so neither needs ARP. */
-export function taskHook(namespace: Namespace, ip: string, slot: number, isConnected: boolean): OciHook {
-  const device = taskDevice(slot);
+/** Both ends have the same MAC address, so neither needs ARP. */
+function linkCommand(slot: number, state: 'up' | 'down'): string {
   const settings = `address ${taskMac(slot)} mtu ${TASK_MTU}`;
-  const variables = {
-    PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
+  return `link add ${taskDevice(slot)} ${settings} arp off ${state} type veth peer name eth0 ${settings} arp off`;
+}
+
+const insideCommands = (slot: number): string[] => [
+  'link set lo up',
+  `address add ${taskAddress(slot)}/16 dev eth0 noprefixroute`,
+  'link set eth0 up',
+  `route add default via ${ROUTER_ADDRESS} dev eth0 onlink`,
+];
+
+const hookOf = (script: string, variables: Record<string, string>): OciHook => ({
+  path: '/bin/sh',
+  args: ['sh', '-ec', script],
+  env: Object.entries({ PATH: '/usr/sbin:/usr/bin:/sbin:/bin', ...variables }).map(
+    ([name, value]) => `${name}=${value}`,
+  ),
+});
+
+/** Gives a task its veth. */
+export const taskHook = (namespace: Namespace, ip: string, slot: number, isConnected: boolean): OciHook =>
+  hookOf(READ_PID + ATTACH + CONFIGURE, {
     IP: ip,
     SLICE: namespace.path,
-    DEVICE: device,
-    LINK: `link add ${device} ${settings} arp off up type veth peer name eth0 ${settings} arp off`,
+    DEVICE: taskDevice(slot),
+    LINK: linkCommand(slot, 'up'),
     OUTSIDE: connectCommands(slot, isConnected).join('\n'),
-    INSIDE: [
-      'link set lo up',
-      `address add ${taskAddress(slot)}/16 dev eth0 noprefixroute`,
-      'link set eth0 up',
-      `route add default via ${ROUTER_ADDRESS} dev eth0 onlink`,
-    ].join('\n'),
-  };
-  return {
-    path: '/bin/sh',
-    args: ['sh', '-ec', SCRIPT],
-    env: Object.entries(variables).map(([name, value]) => `${name}=${value}`),
-  };
-}
+    INSIDE: insideCommands(slot).join('\n'),
+  });
+
+/** Gives a copy of a task the same address. Both ends of its veth stay inside it, so no packet can leave. */
+export const isolatedTaskHook = (ip: string, slot: number): OciHook =>
+  hookOf(READ_PID + CONFIGURE, {
+    IP: ip,
+    INSIDE: [linkCommand(slot, 'down'), ...insideCommands(slot)].join('\n'),
+  });

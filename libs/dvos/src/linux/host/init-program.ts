@@ -33,19 +33,24 @@ export function hostProgramFolder(): Promise<string> {
   return build('drvs-host', source(''), async (folder) => {
     await compile(join(folder, 'drvs-locked'), ['-static', source('locked.c')]);
     await compile(join(folder, 'drvs-revalidate'), ['-static', source('revalidate.c')]);
+    await compile(join(folder, 'drvs-inodes'), ['-static', source('inodes.c')]);
     // CRIU loads every `.so` in this folder as a plugin.
     await compile(join(folder, 'criu-preload'), [
       '-shared',
       '-fPIC',
-      ...['criu-preload.c', 'criu-pre-dump.c', 'waits.c'].map(source),
+      ...['criu-preload.c', 'criu-process-tree.c', 'criu-ptrace.c', 'criu-terminals.c', 'waits.c'].map(
+        source,
+      ),
       '-ldl',
     ]);
     await compile(join(folder, 'drvs-thaw'), ['-static', source('thaw.c'), source('waits.c')]);
-    await compile(join(folder, 'drvs-waits.so'), [
+    await compile(join(folder, 'drvs-plugin.so'), [
       '-shared',
       '-fPIC',
-      source('criu-plugin.c'),
-      source('waits.c'),
+      // CRIU exports its own functions, which would take the place of ours with the same names.
+      '-fvisibility=hidden',
+      ...['criu-plugin.c', 'kernel-facts.c', 'remote-call.c', 'restore-hold.c'].map(source),
+      ...['stopped-task.c', 'terminals.c', 'waits.c'].map(source),
     ]);
   });
 }

@@ -50,22 +50,15 @@ const HANDLERS: Handlers = {
   'task.usage': ({ tasks }) => tasks.usage(),
   'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),
   'checkpoint.preDump': ({ checkpoints }, { id, task }) => checkpoints.preDump(id, task),
-  'checkpoint.dump': ({ checkpoints }, { id, task, keepsRunning, keepsLocks, areOthersFrozen, parent }) =>
-    checkpoints.dump(
-      id,
-      task,
-      keepsRunning ? 'checkpoint' : keepsLocks ? 'suspension' : 'move',
-      areOthersFrozen,
-      parent,
-    ),
+  'checkpoint.dump': ({ checkpoints }, { id, task, ...options }) => checkpoints.dump(id, task, options),
   'checkpoint.retire': ({ checkpoints }, { id }) => checkpoints.retire(id),
   'checkpoint.progress': ({ checkpoints }, { id }) => checkpoints.progress(id),
   'checkpoint.abortDump': ({ checkpoints }, { id }) => checkpoints.abortDump(id),
   'checkpoint.revert': ({ checkpoints }, { id, task }) => checkpoints.revert(id, task),
   'checkpoint.reserve': ({ checkpoints }, { id, profile }) => checkpoints.reserve(id, profile),
   'checkpoint.allocate': ({ checkpoints }, { id, ...file }) => checkpoints.allocate(id, file),
-  'checkpoint.restore': ({ checkpoints }, { id, task, stateBytes, parent }) =>
-    checkpoints.restore(id, task, stateBytes, parent),
+  'checkpoint.restore': ({ checkpoints }, { id, task, ...options }) => checkpoints.restore(id, task, options),
+  'checkpoint.lock': ({ checkpoints }, { id, task }) => checkpoints.lock(id, task),
   'checkpoint.release': ({ checkpoints }, { id, task }) => checkpoints.release(id, task),
   'checkpoint.discard': ({ checkpoints }, { id }) => checkpoints.discard(id),
 };

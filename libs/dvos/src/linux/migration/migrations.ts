@@ -148,7 +148,7 @@ export class Migrations {
     const { tasks, freeze, table } = this.primary;
     const { turns } = this;
     const { task, source, target } = move;
-    let [pausedAtMs, isCommitted] = [0, false];
+    let [pausedAtMs, isCommitted, awaitsLocks] = [0, false, false];
     return {
       async check() {
         const profile = await attempt.call(source, 'migration.prepare', { task: attempt.identity });
@@ -168,11 +168,16 @@ export class Migrations {
         await attempt.disconnect();
       },
       async transfer() {
-        const receiving = attempt.call(target, 'migration.receive', { source });
-        move.bytes += (await attempt.watch([source, target], receiving)).bytes;
+        const receiving = attempt.call(target, 'migration.receive', { source, defersLocks: true });
+        const received = await attempt.watch([source, target], receiving);
+        move.bytes += received.bytes;
+        awaitsLocks = received.awaitsLocks === true;
       },
       async retire() {
         await attempt.watch([source], attempt.call(source, 'migration.retire', {}));
+      },
+      async lock() {
+        if (awaitsLocks) await attempt.watch([target], attempt.call(target, 'migration.lock', {}));
       },
       async commit() {
         attempt.requireCurrent();
@@ -263,7 +268,7 @@ class PreCopyFailed extends Error {}
 const mayBeDueToPreCopy = ({ kind, error }: Exclude<MoveOutcome, { kind: 'moved' }>): boolean =>
   error instanceof PreCopyFailed ||
   (kind === 'stayed' &&
-    !pinnedBy(error) &&
+    (!pinnedBy(error) || DrvsError.from(error).details?.isRestoreFailure === true) &&
     ['MigrationFailed', 'InsufficientResources'].includes(DrvsError.from(error).code));
 
 /** @returns the bytes that it has sent */

@@ -13,6 +13,7 @@ const ACTIONS = [
   'send',
   'restore',
   'retire',
+  'lock',
   'commit',
   'release',
   'revert',
@@ -66,6 +67,11 @@ async function simulate(faults: Record<string, Fault | undefined>) {
       act('retire', 'source', () => {
         copies.source = 'none';
       }),
+    lock: () =>
+      act('lock', 'target', () => {
+        need(copies.target === 'held');
+        if (copies.source !== 'none') violations.push('the source still has the locks');
+      }),
     commit: () =>
       act('commit', null, () => {
         owner = 'target';
@@ -114,7 +120,7 @@ test('without a fault the task moves', async () => {
 });
 
 test('a target that crashes before the commit costs the task nothing', async () => {
-  for (const action of ['check', 'begin', 'dump', 'send', 'restore']) {
+  for (const action of ['check', 'begin', 'dump', 'send', 'restore', 'retire', 'lock']) {
     expect((await simulate({ [action]: 'target' })).copies).toEqual({ source: 'running', target: 'none' });
   }
 });

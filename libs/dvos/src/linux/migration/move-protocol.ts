@@ -1,8 +1,8 @@
 /**
  * The order of a task's move, as the primary runs it. It does no I/O of its own.
  *
- *     check ─▶ begin ─▶ transfer ─▶ retire ─▶ commit ─▶ release ─▶ moved
- *       │        └─────────┴──────────┼─────────┘          └─▶ lost, if it cannot run on the target
+ *     check ─▶ begin ─▶ transfer ─▶ retire ─▶ lock ─▶ commit ─▶ release ─▶ moved
+ *       │        └─────────┴──────────┼────────┴────────┘          └─▶ lost, if it cannot run on the target
  *       ▼                             ▼
  *     refused            revert at the source ─▶ stayed, or lost if that fails too
  *
@@ -17,10 +17,12 @@ export interface MoveSteps {
   check(): Promise<void>;
   /** Records the move durably, and has the task's init close its link. */
   begin(): Promise<void>;
-  /** The source saves the task, which stays frozen or ends; the target receives it, restores it and holds it. */
+  /** The source saves the task, which stays frozen; the target restores it, holds it, and compares it with the saved one. */
   transfer(): Promise<void>;
   /** The source confirms that its copy has ended, and has not run since it was saved. */
   retire(): Promise<void>;
+  /** The target's copy takes the file locks that the source's has freed. */
+  lock(): Promise<void>;
   /** Makes it a task of the target, durably: a later primary continues the copy on the node that the record names. */
   commit(): Promise<void>;
   /** The target lets the task run. */
@@ -48,6 +50,7 @@ export async function runMove(steps: MoveSteps): Promise<MoveOutcome> {
     await steps.begin();
     await steps.transfer();
     await steps.retire();
+    await steps.lock();
     await steps.commit();
   } catch (cause) {
     return rollBack(steps, cause);

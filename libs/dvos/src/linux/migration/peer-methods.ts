@@ -4,6 +4,8 @@ import { z } from 'zod';
 
 const Attempt = z.object({ id: z.uuid() });
 const OfTask = Attempt.extend({ task: TaskIdentity });
+/** With `defersLocks`, a task keeps its file locks at the source until `migration.retire`. Releases up to 0.3.0 ignore it. */
+const Deferring = Attempt.extend({ defersLocks: z.boolean().optional() });
 const Done = z.object({});
 
 export const MigrationMethods = {
@@ -18,13 +20,15 @@ export const MigrationMethods = {
   'migration.sendMemory': { params: Attempt.extend({ parent: z.uuid() }), result: z.array(CheckpointFile) },
   /** The target fetches the task from `source`, restores it and holds it. */
   'migration.receive': {
-    params: Attempt.extend({ source: z.int() }),
-    result: z.object({ bytes: z.number() }),
+    params: Deferring.extend({ source: z.int() }),
+    result: z.object({ bytes: z.number(), awaitsLocks: z.boolean().optional() }),
   },
   /** Target to source, which saves the task. Chunks: see image-stream.ts. */
-  'migration.send': { params: Attempt, result: z.array(CheckpointFile) },
+  'migration.send': { params: Deferring, result: z.array(CheckpointFile) },
   /** The source ends its frozen copy. */
   'migration.retire': { params: Attempt, result: Done },
+  /** After that, if the target `awaitsLocks`: its held copy takes them. */
+  'migration.lock': { params: Attempt, result: Done },
   /** The source restores the copy that it has ended, and holds it until `migration.revert`. */
   'migration.restore': { params: Attempt, result: Done },
   'migration.release': { params: Attempt, result: Done },
@@ -44,5 +48,8 @@ export const MigrationMethods = {
   /** Like `migration.reserve`, for the stored checkpoint `stored`. */
   'checkpoint.reserve': { params: OfTask.extend({ stored: z.uuid() }), result: Done },
   /** Like `migration.receive`, from the pool. */
-  'checkpoint.load': { params: Attempt.extend({ stored: z.uuid() }), result: Done },
+  'checkpoint.load': {
+    params: Attempt.extend({ stored: z.uuid(), isLate: z.boolean().optional() }),
+    result: Done,
+  },
 } as const;

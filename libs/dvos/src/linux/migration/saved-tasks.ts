@@ -6,7 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
-import { Attempt } from './attempt.js';
+import { Attempt, pinnedBy } from './attempt.js';
 
 /** A failure is reported this late, so that the next attempt does not follow at once. */
 const RETRY_MS = 2_000;
@@ -42,10 +42,12 @@ async function save({ table, tasks }: Primary, task: Task, attempt: Attempt): Pr
     await attempt.call(index, 'migration.retire', {});
     attempt.requireCurrent();
   } catch (error) {
+    if (!attempt.isObsolete) record.pinned = pinnedBy(error) ?? record.pinned;
     if (task.state === 'migrating') await revert(tasks, task, attempt);
     await attempt.discard(index, false);
     throw error;
   }
+  record.pinned = undefined;
   record.queued = { checkpoint: attempt.id };
   task.settleUsage();
   tasks.lose(task, 'saved');

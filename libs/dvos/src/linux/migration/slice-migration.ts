@@ -38,6 +38,9 @@ interface Attempt extends Checkpoint {
   isDiscarded?: boolean;
   /** When it was frozen. */
   holdsLocks?: boolean;
+  /** The source keeps the task's file locks until it retires its copy. */
+  defersLocks?: boolean;
+  isRetiring?: boolean;
 }
 
 export class SliceMigration {
@@ -74,7 +77,10 @@ export class SliceMigration {
     const { tasks } = this.slice;
     const { pid } = attempt.task;
     // Other slices thaw their tasks without waiting for this one to take its locks back.
-    const hasFreedLocks = attempt.profile !== undefined && this.#frozenFor === pid;
+    const hasFreedLocks =
+      attempt.profile !== undefined &&
+      this.#frozenFor === pid &&
+      (attempt.isRetiring || !attempt.defersLocks);
     if (attempt.isHeld && (!mayResume || hasFreedLocks)) return void (await tasks.remove(pid));
     try {
       if (attempt.profile) await this.#revert(attempt);
@@ -112,12 +118,25 @@ export class SliceMigration {
     servePeers(peers, 'migration.reserve', ({ id, task, profile }, _from, { signal }) =>
       this.#reserve(id, task, profile, signal),
     );
-    servePeers(peers, 'migration.receive', ({ id, source }) => this.#receive(this.#known(id), source));
-    servePeers(peers, 'migration.send', ({ id }, _from, context) => this.#send(this.#known(id), context));
-    servePeers(peers, 'migration.retire', ({ id }) =>
-      this.#track(this.#known(id), () => agent('checkpoint.retire', { id })),
+    servePeers(peers, 'migration.receive', ({ id, source, defersLocks }) =>
+      this.#receive(Object.assign(this.#known(id), { defersLocks }), source),
     );
-    servePeers(peers, 'migration.restore', ({ id }) => this.#restore(this.#known(id)));
+    servePeers(peers, 'migration.send', ({ id, defersLocks }, _from, context) =>
+      this.#send(Object.assign(this.#known(id), { defersLocks }), context),
+    );
+    servePeers(peers, 'migration.retire', ({ id }) => {
+      const attempt = this.#known(id);
+      attempt.isRetiring = true;
+      return this.#track(attempt, () => agent('checkpoint.retire', { id }));
+    });
+    servePeers(peers, 'migration.lock', ({ id }) => {
+      const attempt = this.#known(id);
+      return this.#track(attempt, () => agent('checkpoint.lock', { id, task: attempt.task }));
+    });
+    servePeers(peers, 'migration.restore', async ({ id }) => {
+      await this.#restore(this.#known(id));
+      return {};
+    });
     servePeers(peers, 'migration.release', ({ id }) => this.#release(this.#known(id)));
     servePeers(peers, 'migration.progress', ({ id }, _from, { signal }) =>
       agent('checkpoint.progress', { id }, { signal }),
@@ -178,11 +197,12 @@ export class SliceMigration {
       this.#known(id).files = files;
       return {};
     });
-    servePeers(peers, 'checkpoint.load', async ({ id, stored }) => {
+    servePeers(peers, 'checkpoint.load', async ({ id, stored, isLate }) => {
       const attempt = this.#known(id);
       for (const file of attempt.files) await this.#allocate(attempt, file);
       await this.#stored.load(stored, attempt.folder);
-      return this.#restore(attempt);
+      await this.#restore(attempt, isLate);
+      return {};
     });
   }
 
@@ -249,6 +269,7 @@ export class SliceMigration {
       task,
       keepsRunning,
       keepsLocks,
+      defersLocks: attempt.defersLocks,
       parent: attempt.parent?.id,
       areOthersFrozen: this.#frozenFor === task.pid,
     };
@@ -261,16 +282,15 @@ export class SliceMigration {
     return sendImages(attempt.folder, this.#dump(attempt, false), chunksOf(attempt, context));
   }
 
-  async #receive(attempt: Attempt, source: number): Promise<{ bytes: number }> {
+  async #receive(attempt: Attempt, source: number): Promise<{ bytes: number; awaitsLocks?: boolean }> {
     const received = await this.#fetch(attempt, attempt, source);
-    await this.#restore(attempt);
-    return received;
+    return { ...received, ...(await this.#restore(attempt)) };
   }
 
   /** @param checkpoint the attempt's own, or its parent */
   async #fetch(attempt: Attempt, checkpoint: Checkpoint, source: number): Promise<{ bytes: number }> {
     const { peers } = this;
-    const { id, ended } = attempt;
+    const { id, ended, defersLocks } = attempt;
     using receiver = new ImageReceiver(checkpoint.folder, (file) =>
       this.#allocate(attempt, file, checkpoint.id),
     );
@@ -280,7 +300,7 @@ export class SliceMigration {
     };
     const options = { ...NO_TIMEOUT, signal: ended.signal, onChunk };
     checkpoint.files = await (checkpoint === attempt
-      ? callPeer(peers, source, 'migration.send', { id }, options)
+      ? callPeer(peers, source, 'migration.send', { id, defersLocks }, options)
       : callPeer(peers, source, 'migration.sendMemory', { id, parent: checkpoint.id }, options));
     await receiver.finish(checkpoint.files);
     return { bytes: checkpoint.files.reduce((sum, { bytes }) => sum + bytes, 0) };
@@ -290,9 +310,9 @@ export class SliceMigration {
     return (await this.#track(attempt, () => this.agent('checkpoint.allocate', { id, ...file }))).bytes;
   }
 
-  #restore(attempt: Attempt): Promise<Record<string, never>> {
-    const { task, parent } = attempt;
-    const params = { ...stateOf(attempt), task, parent: parent && stateOf(parent) };
+  #restore(attempt: Attempt, isLate?: boolean): Promise<{ awaitsLocks?: boolean }> {
+    const { task, parent, defersLocks } = attempt;
+    const params = { ...stateOf(attempt), task, parent: parent && stateOf(parent), defersLocks, isLate };
     return this.#track(attempt, () => this.agent('checkpoint.restore', params));
   }
 

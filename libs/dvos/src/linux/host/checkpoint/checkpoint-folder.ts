@@ -9,8 +9,14 @@
  *     STEP.{held,wake}             CRIU waits at the end of the step, on this FIFO, with the task frozen
  *     dump.stopped                 CRIU's plugin creates it when all processes have stopped
  *     STEP.{hold,released}         the decision: `hold` is renamed to complete the step, or removed to undo it
+ *     STEP.facts                   what the plugin has seen of the task
+ *     restore.{plugin,error}       the plugin is loaded; why it has given up
+ *     restore.repairs              the plugin's work after CRIU's (native/host/restore-hold.c)
+ *     restore.{locking,locked}     the held task may take its file locks; it has them
+ *     trial/                       a folder like this one, for a trial restore
  */
 import { spawn } from 'node:child_process';
+import { hash } from 'node:crypto';
 import {
   chmodSync,
   existsSync,
@@ -34,7 +40,7 @@ import { execute } from '../../../host/programs.js';
 import type { CriuEnvironment } from './criu-programs.js';
 
 export const STEPS = ['dump', 'restore'] as const;
-type Step = (typeof STEPS)[number];
+export type Step = (typeof STEPS)[number];
 
 export interface Runtime {
   /** runc and its global options. */
@@ -44,6 +50,13 @@ export interface Runtime {
   readonly environment: CriuEnvironment;
   /** The DRVM's, in which CRIU's preloaded library looks for deleted files. */
   readonly poolFolder?: string;
+  /** For CRIU's scripts, its plugin and its preloaded library. */
+  readonly variables?: Record<string, string>;
+}
+
+export interface RestorePlan extends Pick<Runtime, 'variables'> {
+  /** The lines of `restore.repairs`. */
+  readonly repairs: readonly string[];
 }
 
 export interface Bundle {
@@ -97,6 +110,15 @@ export class CheckpointFolder {
     }
   }
 
+  get trial(): CheckpointFolder {
+    return new CheckpointFolder(join(this.path, 'trial'));
+  }
+
+  /** Differs between the source, the target and the trial of one checkpoint. */
+  get token(): string {
+    return hash('sha256', this.path).slice(0, 12);
+  }
+
   get exists(): boolean {
     return existsSync(this.images);
   }
@@ -135,9 +157,15 @@ export class CheckpointFolder {
     return statSync(join(this.path, 'dump.stopped'), { throwIfNoEntry: false })?.mtimeMs ?? 0;
   }
 
-  /** Whether the saved task had unread inotify events. */
-  get hasDroppedEvents(): boolean {
-    return this.#read('work/dump.log').includes('inotify events will be dropped');
+  /** Undefined if an agent of an earlier release has begun the step. */
+  factsOf(step: Step): Record<string, string> | undefined {
+    const lines = this.#read(`${step}.facts`).split('\n').slice(0, -1);
+    return lines.length === 0 ? undefined : Object.fromEntries(lines.map((line) => line.split('\t')));
+  }
+
+  /** The restored task has file locks that it has not taken yet. */
+  get awaitsLocks(): boolean {
+    return /^lock /m.test(this.#read('restore.repairs')) && !this.#has('restore.locked');
   }
 
   isReleased(step: Step): boolean {
@@ -178,13 +206,31 @@ export class CheckpointFolder {
   }
 
   /** Resolves when the task is restored and held. Its release lets it run. @throws StepFailed */
-  restore(runtime: Runtime, container: string, { bundle, pidFile }: Bundle): Promise<void> {
+  restore(
+    runtime: Runtime,
+    container: string,
+    { bundle, pidFile }: Bundle,
+    { repairs, variables }: RestorePlan = { repairs: [] },
+  ): Promise<void> {
+    if (!this.hasBegun('restore'))
+      writeFileSync(join(this.path, 'restore.repairs'), repairs.map((line) => `${line}\n`).join(''));
     return this.#runUntilHeld(
       'restore',
-      runtime,
+      { ...runtime, variables },
       ['restore', '--detach', '--bundle', bundle, '--pid-file', pidFile],
       container,
     );
+  }
+
+  /** Has the held task take its file locks, and waits while others hold them. @throws StepFailed */
+  async takeLocks(timeoutMs = 1_000 * STEP_TIMEOUT_SECONDS): Promise<void> {
+    if (!this.awaitsLocks) return;
+    writeFileSync(join(this.path, 'restore.locking'), '');
+    this.#wake('restore');
+    const isOver = (): boolean => !this.exists || this.#has('restore.locked') || this.#has('restore.status');
+    if (!(await poll(isOver, { timeoutMs, intervalMs: POLL_MS })))
+      throw new StepFailed('another program holds one of its file locks', false);
+    if (!this.#has('restore.locked')) this.#requireSuccess('restore');
   }
 
   /** Completes a step that is held. @throws StepFailed */
@@ -200,6 +246,7 @@ export class CheckpointFolder {
   abort(step: Step): void {
     rmSync(join(this.path, `${step}.hold`), { force: true });
     this.#wake(step);
+    if (step === 'dump') this.trial.kill('restore');
   }
 
   /** Aborts a step, and waits for its end. Killing is the last resort: CRIU then leaves the task's TCP sockets in repair mode. */
@@ -212,6 +259,7 @@ export class CheckpointFolder {
   /** The step fails at once, even if CRIU is blocked in the kernel, and cannot begin later. */
   kill(step: Step): void {
     if (!existsSync(this.path)) return;
+    if (step === 'dump') this.trial.kill('restore');
     writeFileSync(join(this.path, `${step}.killed`), '');
     const pid = Number(this.#read(`${step}.pid`));
     try {
@@ -263,7 +311,7 @@ export class CheckpointFolder {
 
   async #run(
     step: Step,
-    { runc, environment, poolFolder }: Runtime,
+    { runc, environment, poolFolder, variables }: Runtime,
     action: string[],
     container: string,
   ): Promise<void> {
@@ -278,6 +326,7 @@ export class CheckpointFolder {
         cwd: this.path,
         env: {
           ...environment,
+          ...variables,
           DRVS_CHECKPOINT: this.path,
           DRVS_STEP: step,
           DRVS_PRE_DUMP: action.includes(PRE_DUMP) ? 'yes' : undefined,
@@ -296,7 +345,7 @@ export class CheckpointFolder {
   #requireSuccess(step: Step): void {
     const status = this.#read(`${step}.status`).trim();
     if (status === '0') return;
-    const refusal = criuReason(this.#read(`work/${step}.log`));
+    const refusal = this.#read(`${step}.error`) || criuReason(this.#read(`work/${step}.log`));
     const failure = /"level":"error","msg":"(.*?)","time"/.exec(this.#read(`work/${step}.runc`))?.[1];
     throw new StepFailed(refusal ?? failure ?? `the ${step} was interrupted`, refusal !== undefined);
   }

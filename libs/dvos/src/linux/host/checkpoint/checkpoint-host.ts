@@ -12,16 +12,19 @@ import { makeFolder, replaceJson } from '../slice-folder.js';
 import type { SliceResources } from '../slice-resources.js';
 import type { SliceTasks } from '../slice-tasks.js';
 import { hostUid } from '../spec.js';
-import { type Runtime, STEPS } from './checkpoint-folder.js';
+import { type CheckpointFolder, type Runtime, STEPS } from './checkpoint-folder.js';
 import { CheckpointStore } from './checkpoint-store.js';
 import type { CriuEnvironment } from './criu-programs.js';
 import { pinnedError } from './obstacles.js';
+import { Trials } from './trials.js';
+import { vforkObstacle } from './vfork.js';
 
 const MIB = 1_048_576;
 const PROBE_TIMEOUT_MS = 120_000;
 
 export class CheckpointHost {
   readonly store: CheckpointStore;
+  readonly trials: Trials;
 
   constructor(
     private readonly slice: SliceResources,
@@ -31,6 +34,7 @@ export class CheckpointHost {
       supervisorUid: this.uid,
       memoryBytes: tasks.limits.memoryMiB * MIB,
     }));
+    this.trials = new Trials(slice, this);
   }
 
   /** Of the tasks and the supervisor, on the host. */
@@ -94,6 +98,8 @@ export class CheckpointHost {
   }
 
   async requireMovable(pid: number): Promise<void> {
+    const waiting = await vforkObstacle(this.processesOf(pid));
+    if (waiting !== undefined) throw pinnedError(waiting);
     const [device] = this.tasks.get(pid).devices;
     const programs = await Promise.all(
       this.processesOf(pid).map((each) => readlink(`/proc/${each}/exe`).catch(() => '')),
@@ -121,6 +127,10 @@ export class CheckpointHost {
       if (isReverting) this.tasks.get(task.pid);
       return this.tasks.prepare(task, siteFolders);
     });
+  }
+
+  tryRestore(checkpoint: CheckpointFolder, pid: number, runtime: Runtime): Promise<void> {
+    return this.trials.run(checkpoint, this.tasks.get(pid), runtime);
   }
 
   /** Cuts the task's link. */

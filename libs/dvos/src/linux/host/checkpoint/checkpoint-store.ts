@@ -16,15 +16,15 @@ import {
 } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, STATE_FILE } from '@drvs/contracts';
+import { type CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, MAX_TASKS, STATE_FILE } from '@drvs/contracts';
 import { CheckpointFolder } from './checkpoint-folder.js';
 import { kibibytes } from './task-profile.js';
 
 const MIB = 1_048_576;
 /** Left to the host. */
 const HOST_MARGIN_BYTES = 256 * MIB;
-/** Of one slice at a time, incoming and outgoing. */
-const MAX_CHECKPOINTS = 16;
+/** Of one slice at a time, incoming and outgoing. A suspension has one for each task. */
+const MAX_CHECKPOINTS = MAX_TASKS + 16;
 /** A file for each process, and for each shared mapping. */
 const MAX_FILES = 65_536;
 const ZEROS = Buffer.alloc(MIB);
@@ -34,6 +34,10 @@ const CHECK_EVERY_BYTES = 8 * MIB;
 /** Of all checkpoints of a slice together. `/tmp` is there twice, and deleted files come on top. */
 const limitOf = (memoryBytes: number): number => 2 * memoryBytes + 512 * MIB;
 export const mib = (bytes: number): string => `${Math.round(bytes / MIB)} MiB`;
+
+/** Of the host, less a margin. */
+export const availableMemoryBytes = (): number =>
+  kibibytes(readFileSync('/proc/meminfo', 'utf8'), 'MemAvailable') - HOST_MARGIN_BYTES;
 
 export class CheckpointStore {
   /** By checkpoint, what it is expected to take. */
@@ -91,8 +95,8 @@ export class CheckpointStore {
       if (other !== id) pending += Math.max(0, (this.#promised.get(other) ?? 0) - bytes);
     }
     const { bavail, bsize } = statfsSync(join(this.path, '..'));
-    const available = kibibytes(readFileSync('/proc/meminfo', 'utf8'), 'MemAvailable') - HOST_MARGIN_BYTES;
-    const room = Math.min(limitOf(this.slice().memoryBytes) - used, bavail * bsize, available) - pending;
+    const room =
+      Math.min(limitOf(this.slice().memoryBytes) - used, bavail * bsize, availableMemoryBytes()) - pending;
     if (moreBytes <= room) return;
     throw new DrvsError(
       'InsufficientResources',

@@ -4,25 +4,37 @@ import { join } from 'node:path';
 import {
   type CheckpointFile,
   type CheckpointProgress,
+  type CheckpointServices,
   DrvsError,
   type TaskIdentity,
   type TaskProfile,
   writablePathsOf,
 } from '@drvs/contracts';
 import { KeyedQueue } from '@drvs/drvmm-core/async';
+import type { z } from 'zod';
 import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
 import type { Task } from '../task.js';
-import { type Bundle, type CheckpointFolder, STEPS, StepFailed } from './checkpoint-folder.js';
+import {
+  type Bundle,
+  type CheckpointFolder,
+  type RestorePlan,
+  STEPS,
+  type Step,
+  StepFailed,
+} from './checkpoint-folder.js';
 import type { CheckpointHost } from './checkpoint-host.js';
 import { mib } from './checkpoint-store.js';
 import { explainRefusal, pinnedError } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
 import { type Purpose, SavedFiles } from './saved-files.js';
+import { SavedProcesses } from './saved-processes.js';
 import { packState, unpackState } from './state-archive.js';
 import { type NodeProfile, nodeProfile, requireCompatible, taskProfile } from './task-profile.js';
 
 /** CRIU restores a task inside its cgroup. */
 const RESTORE_OVERHEAD_BYTES = 16 * 1_048_576;
+/** A task that resumes late is tried again, so it need not wait for the locks that others have taken meanwhile. */
+const LATE_LOCK_WAIT_MS = 5_000;
 const ROOM_CHECK_MS = 250;
 const SYNC_TIMEOUT_MS = 120_000;
 /** Prints the DRVM's key. Of two nodes that create it at once, one's link fails. */
@@ -37,6 +49,11 @@ cat checkpoint.key`;
 const SYNC_FOLDER = `folder=$1 pattern=$2; shift 2
 for pid; do find /proc/$pid/fd -lname "$pattern" -xtype f -exec sync {} + 2>/dev/null; done
 sync -f "$folder"`;
+
+type Options<S extends keyof typeof CheckpointServices> = Omit<
+  z.output<(typeof CheckpointServices)[S]['params']>,
+  'id' | 'task'
+>;
 
 export class Checkpoints {
   readonly #queue = new KeyedQueue();
@@ -74,14 +91,15 @@ export class Checkpoints {
   dump(
     id: string,
     task: TaskIdentity,
-    purpose: Purpose,
-    areOthersFrozen = false,
-    parentId?: string,
+    { keepsRunning, keepsLocks, defersLocks, areOthersFrozen, parent: parentId }: Options<'checkpoint.dump'>,
   ): Promise<{ files: CheckpointFile[]; holdsLocks: boolean }> {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
-      const [files, keepsRunning] = [new SavedFiles(this.host, folder), purpose === 'checkpoint'];
+      const files = new SavedFiles(this.host, folder);
+      const purpose: Purpose = keepsRunning ? 'checkpoint' : keepsLocks ? 'suspension' : 'move';
+      const isTargetOlder = purpose === 'move' && !defersLocks;
+      const variables = isTargetOlder ? { DRVS_OLDER_TARGET: 'yes' } : undefined;
       const parent = parentId === undefined ? undefined : this.host.store.existing(parentId);
       const siteFolders = this.host.siteFoldersOf(task.pid);
       if (!folder.hasBegun('dump')) {
@@ -89,15 +107,17 @@ export class Checkpoints {
         await this.host.prepareDump(task);
       }
       await this.#withinRoom(id, folder, () =>
-        folder.dump(runtime, this.host.containerOf(task.pid), keepsRunning, parent),
+        folder.dump({ ...runtime, variables }, this.host.containerOf(task.pid), keepsRunning, parent),
       );
+      await new SavedProcesses(folder).record();
       const { holdsLocks } = await files.record(this.host.processesOf(task.pid), purpose, siteFolders);
       const freesLocks = holdsLocks && purpose === 'move';
       if (freesLocks && !areOthersFrozen)
         throw pinnedError('it holds a file lock that another task could take during the move', {
           holdsLocks,
         });
-      if (keepsRunning || freesLocks) await folder.release('dump').catch(failed('save'));
+      if (purpose === 'suspension') await this.host.tryRestore(folder, task.pid, runtime);
+      if (keepsRunning || (freesLocks && isTargetOlder)) await folder.release('dump').catch(failed('save'));
       if (keepsRunning) {
         await this.host.connect(task);
         await this.#syncFiles(task.pid);
@@ -118,10 +138,13 @@ export class Checkpoints {
   /** Out of turn. Restoring a task and ending it write no file, but change its memory. */
   progress(id: string): CheckpointProgress {
     const folder = this.host.store.existing(id);
-    const step = STEPS.find((each) => folder.containerIn(each) && !folder.isHeld(each)) ?? null;
+    const isWorking = (step: Step): boolean =>
+      !folder.isHeld(step) || (step === 'restore' && folder.awaitsLocks);
+    const step = STEPS.find((each) => folder.containerIn(each) && isWorking(each)) ?? null;
     const isMemoryWork = step === 'restore' || (step === 'dump' && folder.isReleased(step));
     const memoryBytes = isMemoryWork ? this.host.memoryIn(folder.containerIn(step) ?? '') : 0;
-    return { step, mark: `${folder.writtenAtMs} ${folder.bytes} ${memoryBytes}` };
+    const mark = `${folder.writtenAtMs} ${folder.bytes} ${memoryBytes} ${this.host.trials.progress}`;
+    return { step: folder.trial.exists ? 'restore' : step, mark };
   }
 
   revert(id: string, task: TaskIdentity): Promise<{ isRestored: boolean }> {
@@ -135,7 +158,7 @@ export class Checkpoints {
       }
       if (!folder.isComplete) throw new DrvsError('MigrationFailed', 'it ended while it was being saved');
       folder.takeParent();
-      await this.#restore(id, folder, task, true);
+      await this.#restore(id, folder, task, { isReverting: true });
       await this.#release(id, folder, task);
       return { isRestored: true };
     });
@@ -161,9 +184,8 @@ export class Checkpoints {
   restore(
     id: string,
     task: TaskIdentity,
-    stateBytes: number,
-    parent?: { id: string; stateBytes: number },
-  ): Promise<void> {
+    { stateBytes, parent, ...options }: Options<'checkpoint.restore'>,
+  ): Promise<{ awaitsLocks: boolean }> {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       if (!folder.hasBegun('restore'))
@@ -173,8 +195,18 @@ export class Checkpoints {
         await unpackState(earlier.images, await this.#readKey(), task, parent.stateBytes);
         folder.takeParent(earlier.images);
       }
-      await this.#restore(id, folder, task, false);
+      await this.#restore(id, folder, task, options);
       this.#arriving.delete(id);
+      return { awaitsLocks: folder.awaitsLocks };
+    });
+  }
+
+  lock(id: string, task: TaskIdentity): Promise<void> {
+    return this.#queue.run(id, async () => {
+      const folder = this.host.store.existing(id);
+      this.#restoring.set(id, task.pid);
+      await folder.takeLocks().catch(failed('restore'));
+      await new SavedProcesses(folder).compare();
     });
   }
 
@@ -195,7 +227,10 @@ export class Checkpoints {
     await abort();
     await this.#queue.run(id, async () => {
       await abort();
-      await new SavedFiles(this.host, folder).settle().catch(this.host.warn('socket files not settled'));
+      await this.host.trials.remove(folder);
+      const files = new SavedFiles(this.host, folder);
+      await files.settle().catch(this.host.warn('socket files not settled'));
+      await files.removeLeftovers().catch(this.host.warn('files of a restore not removed'));
       await this.host.store.remove(id);
       this.#restoring.delete(id);
       this.#arriving.delete(id);
@@ -214,7 +249,9 @@ export class Checkpoints {
 
   /** When the slice closes, and has sent its tasks SIGKILL. */
   async removeAll(): Promise<void> {
-    for (const id of this.host.store.ids) for (const step of STEPS) this.host.store.folder(id).kill(step);
+    const folders = this.host.store.ids.map((id) => this.host.store.folder(id));
+    for (const folder of folders) for (const step of STEPS) folder.kill(step);
+    for (const { trial } of folders) if (trial.exists) await this.host.trials.kill(trial);
     await this.host.store.removeAll();
     await this.#queue.settled();
     await this.host.store.removeAll();
@@ -240,22 +277,33 @@ export class Checkpoints {
     id: string,
     folder: CheckpointFolder,
     task: TaskIdentity,
-    isReverting: boolean,
+    { isReverting = false, defersLocks = false, isLate = false },
   ): Promise<void> {
     const runtime = await this.host.runtime();
-    const files = new SavedFiles(this.host, folder);
+    const [files, processes] = [new SavedFiles(this.host, folder), new SavedProcesses(folder)];
     let bundle: Bundle = { bundle: '', pidFile: '' };
+    let plan: RestorePlan | undefined;
     if (!folder.hasBegun('restore')) {
       await files.beforeRestore();
+      plan = processes.planRestore();
       bundle = await this.host.prepareRestore(task, files.siteFolders, isReverting);
     }
     this.#restoring.set(id, task.pid);
-    await folder.restore(runtime, this.host.containerOf(task.pid), bundle).catch(failed('restore'));
-    if (!folder.isReleased('restore')) await files.verify(this.host.processesOf(task.pid));
+    await folder.restore(runtime, this.host.containerOf(task.pid), bundle, plan).catch(failed('restore'));
+    if (folder.isReleased('restore')) return;
+    const hasLockedSource = defersLocks && files.holdsLocks;
+    if (!hasLockedSource)
+      await folder.takeLocks(isLate ? LATE_LOCK_WAIT_MS : undefined).catch(failed('restore'));
+    // A source that takes its task back has no better copy to offer.
+    const isSource = folder.hasBegun('dump');
+    const hasSource = files.isOfMove && !isSource && (hasLockedSource || !files.holdsLocks);
+    await files.verify(this.host.processesOf(task.pid), { hasSource, isLate });
+    if (!isSource) await processes.compare();
   }
 
-  /** Its sockets exist by now, so the link comes up first and none of its packets is lost. */
+  /** The link comes up first, so that nothing is lost of what the task sends once it runs. */
   async #release(id: string, folder: CheckpointFolder, task: TaskIdentity): Promise<void> {
+    await folder.takeLocks().catch(failed('restore'));
     await this.host.pin(task.pid);
     await this.host.connect(task);
     await folder.release('restore').catch(failed('restore'));
@@ -321,5 +369,8 @@ const failed =
   (error: unknown): never => {
     if (!(error instanceof StepFailed)) throw error;
     if (action === 'save' && error.isRefusal) throw pinnedError(explainRefusal(error.message));
-    throw new DrvsError('MigrationFailed', `CRIU cannot ${action} it: ${error.message}`);
+    const reason = `CRIU cannot ${action} it: ${error.message}`;
+    throw error.isRefusal
+      ? pinnedError(reason, { isRestoreFailure: true })
+      : new DrvsError('MigrationFailed', reason);
   };

@@ -14,23 +14,31 @@ const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
 /** A deleted file that a task has open in `/home` travels in its checkpoint. */
 export const MAX_DELETED_FILE_BYTES = 256 * 1_048_576;
 
-const SCRIPTS = {
-  // CRIU would compress /tmp during the pause, which takes far longer than sending it, and would round its times to seconds.
-  tar: `for word; do shift; [ "$word" = --gzip ] || set -- "$@" "$word"; done
-[ "$1" != --create ] || set -- --format=posix "$@"
-PATH=${SYSTEM_PATH} exec tar --xattrs "$@"`,
-  // Keeps the task frozen at the end of a step (checkpoint-folder.ts). If this fails, CRIU undoes the step.
-  hold: `case $CRTOOLS_SCRIPT_ACTION in post-dump) step=dump ;; post-restore) step=restore ;; *) exit 0 ;; esac
-cd "$DRVS_CHECKPOINT" && mkfifo -m 600 $step.wake && exec 3<> $step.wake && : > $step.held || exit 1
-while [ -e $step.hold ]; do timeout 1 head -c 1 <&3 > /dev/null; done
-[ -e $step.released ]`,
-};
+/**
+ * CRIU would compress /tmp during the pause, which takes far longer than sending it, would round its times to seconds, and would
+ * renumber its inodes.
+ */
+const tar = (inodes: string): string => `for word; do
+  shift; [ "$word" = --gzip ] || set -- "$@" "$word"
+  [ "$former" != --directory ] || folder=$word; former=$word
+done
+PATH=${SYSTEM_PATH}
+if [ "$1" = --create ]; then tar --xattrs --format=posix "$@" && exec '${inodes}' list "$folder"; exit 1; fi
+[ -z "$DRVS_KEEPS_INODES" ] || '${inodes}' create "$folder" || exit 1
+exec tar --xattrs --overwrite "$@"`;
 
 /**
+ * Keeps the task frozen at the end of a dump (checkpoint-folder.ts); the plugin holds a restored one. If this fails, CRIU undoes the step.
+ *
  * While CRIU restores one end of a connection within a task, the other does not exist yet, and the kernel would reset it.
  * So the task's loopback carries only CRIU's own packets, which have this mark, until all sockets are back.
  */
-const lockLoopback = (nft: string): string => `case $CRTOOLS_SCRIPT_ACTION in
+const actions = (nft: string): string => `case $CRTOOLS_SCRIPT_ACTION in
+post-dump)
+  cd "$DRVS_CHECKPOINT" && mkfifo -m 600 dump.wake && exec 3<> dump.wake && : > dump.held || exit 1
+  while [ -e dump.hold ]; do timeout 1 head -c 1 <&3 > /dev/null; done
+  [ -e dump.released ]; exit ;;
+pre-restore) [ -e "$DRVS_CHECKPOINT/restore.plugin" ]; exit ;;
 post-setup-namespaces) rules='table inet restore { chain input { type filter hook input priority 0; meta mark != 0xc114 drop; }; }' ;;
 post-restore) rules='delete table inet restore' ;;
 *) exit 0 ;;
@@ -40,7 +48,7 @@ set -- "$CRTOOLS_IMAGE_DIR"/tcp-stream-*
 
 /** The agent cuts the task's link itself. Options that let a checkpoint refer to the host stay off. */
 const settings = (folder: string): string =>
-  `network-lock skip\ntimeout 60\nskip-file-rwx-check\nghost-limit ${MAX_DELETED_FILE_BYTES}\naction-script "${folder}/hold"\naction-script "${folder}/loopback"\n`;
+  `network-lock skip\ntimeout 60\nskip-file-rwx-check\nghost-limit ${MAX_DELETED_FILE_BYTES}\naction-script "${folder}/actions"\n`;
 
 /** With this environment, runc uses one particular CRIU. */
 export interface CriuEnvironment {
@@ -78,9 +86,11 @@ export async function environmentOf(criu: string): Promise<CriuEnvironment> {
   const programs = await hostProgramFolder();
   const preloaded = `LD_PRELOAD='${programs}/criu-preload' exec '${criu}' "$@"`;
   const folder = await installScripts(
-    { ...SCRIPTS, criu: preloaded, loopback: lockLoopback(await program('nft')) },
+    { criu: preloaded, tar: tar(join(programs, 'drvs-inodes')), actions: actions(await program('nft')) },
     settings,
   );
+  // CRIU runs drvs-inodes as it runs tar.
+  await chmod(programs, 0o755);
   return {
     PATH: `${folder}:${dirname(criu)}:${SYSTEM_PATH}`,
     CRIU_CONFIG_FILE: join(folder, 'criu.conf'),

@@ -19,6 +19,11 @@ export type Message = Field[];
 export const find = (message: Message, number: number): Field | undefined =>
   message.find((field) => field.number === number);
 export const integerIn = (message: Message, number: number): number => find(message, number)?.integer ?? 0;
+/** For a varint that may exceed 2^53. */
+export function bigIntegerIn(message: Message, number: number): bigint {
+  const digits = find(message, number)?.encoded.subarray(varint(number * 8).length) ?? [];
+  return [...digits].reduceRight((value, byte) => (value << 7n) | BigInt(byte & 127), 0n);
+}
 export const textIn = (message: Message, number: number): string =>
   find(message, number)?.value.toString() ?? '';
 export const messagesIn = (message: Message, number: number): Message[] =>
@@ -49,16 +54,14 @@ export const entriesOf = (table: Buffer): Message[] => recordsOf(table).map(({ e
 export const tableOf = (table: Buffer, records: readonly Buffer[]): Buffer =>
   Buffer.concat([table.subarray(0, MAGIC_BYTES), ...records]);
 
-/** Edits the message in field `number` of each entry that has one. */
-export function editEntries(table: Buffer, number: number, edit: (message: Message) => Message): Buffer {
-  const edited = (field: Field): Buffer => {
-    const body = Buffer.concat(edit(fieldsOf(field.value)).map(({ encoded }) => encoded));
-    return Buffer.concat([varint(number * 8 + DELIMITED), varint(body.length), body]);
-  };
-  const records = entriesOf(table).flatMap((fields) => {
-    const entry = Buffer.concat(
-      fields.map((field) => (field.number === number ? edited(field) : field.encoded)),
-    );
+export const firstEntryOf = (table: Buffer): Message =>
+  fieldsOf(slice(table, MAGIC_BYTES + 4, table.readUInt32LE(MAGIC_BYTES)));
+
+const bytesOf = (message: Message): Buffer => Buffer.concat(message.map(({ encoded }) => encoded));
+
+/** A table of the same kind as `table`. */
+export function tableOfEntries(table: Buffer, entries: readonly Message[]): Buffer {
+  const records = entries.map(bytesOf).flatMap((entry) => {
     const length = Buffer.alloc(4);
     length.writeUInt32LE(entry.length);
     return [length, entry];
@@ -66,16 +69,30 @@ export function editEntries(table: Buffer, number: number, edit: (message: Messa
   return tableOf(table, records);
 }
 
-/** Replaces the values of varint fields, by their numbers. */
-export const withIntegers = (message: Message, integers: Record<number, number>): Message =>
-  message.map((field) => {
-    const integer = integers[field.number];
-    if (integer === undefined) return field;
-    return {
-      ...field,
-      integer,
-      encoded: Buffer.concat([varint(field.number * 8 + VARINT), varint(integer)]),
-    };
+/** @param values by the numbers of their fields */
+export const messageOf = (values: Record<number, number | string | Message>): Message =>
+  Object.entries(values).flatMap(([key, value]) => {
+    const tag = Number(key) * 8;
+    if (typeof value === 'number') return fieldsOf(Buffer.concat([varint(tag + VARINT), varint(value)]));
+    const body = typeof value === 'string' ? Buffer.from(value) : bytesOf(value);
+    return fieldsOf(Buffer.concat([varint(tag + DELIMITED), varint(body.length), body]));
+  });
+
+/** Edits the message in field `number` of each entry that has one. */
+export function editEntries(table: Buffer, number: number, edit: (message: Message) => Message): Buffer {
+  const edited = (field: Field): Message =>
+    field.number === number ? messageOf({ [number]: edit(fieldsOf(field.value)) }) : [field];
+  return tableOfEntries(
+    table,
+    entriesOf(table).map((entry) => entry.flatMap(edited)),
+  );
+}
+
+/** Replaces the values of fields, by their numbers. */
+export const withValues = (message: Message, values: Record<number, number | string | undefined>): Message =>
+  message.flatMap((field) => {
+    const value = values[field.number];
+    return value === undefined ? field : messageOf({ [field.number]: value });
   });
 
 function fieldsOf(message: Buffer): Message {

@@ -28,3 +28,10 @@ export async function runInHome(
   const args = ['-c', AS_USER, 'sh', poolFolder, String(uid), script, zero];
   return unlessHung(poolFolder, execute('sh', args, { input }));
 }
+
+/** The task's paths for the arguments that a script has printed, each with a NUL after it. */
+export const printedPaths = (output: string): string[] =>
+  output
+    .split('\0')
+    .slice(0, -1)
+    .map((path) => `${HOME}${path.slice('./'.length)}`.replace(/\/$/, ''));

@@ -9,10 +9,13 @@ import { hostProgramFolder } from '../init-program.js';
 import { mib } from './checkpoint-store.js';
 import { MAX_DELETED_FILE_BYTES } from './criu-programs.js';
 import { distinctFiles } from './file-identity.js';
-import { isInAny, isInHome, type OpenFile } from './open-files.js';
+import { isInAny, isInHome, isPrivate, type OpenFile } from './open-files.js';
 
 /** Before the first entry, and after the last one on tmpfs, ext4 and overlayfs. */
 const DIRECTORY_ENDS = ['0', '2147483647', '9223372036854775807'];
+
+/** They compare the device number of each folder with the one that they saw before. */
+const TREE_WALKERS = new Set(['chgrp', 'chmod', 'chown', 'du', 'find', 'grep', 'rm', 'tar']);
 
 const CRIU_REFUSALS: readonly [RegExp, string][] = [
   [/in-flight connection/i, 'a connection waits to be accepted; it can move once its program accepts that'],
@@ -53,6 +56,40 @@ export function directoryObstacle(files: readonly OpenFile[]): Localizable | und
   )?.path;
   return path && msg`it is in the middle of listing ${path}; it can move once it has finished`;
 }
+
+/**
+ * The open files of the processes that are walking a tree: known programs, and any that has read a folder and has one below it open.
+ * They fail or skip files when the device number changes, as it does for `/tmp`, and may between the clients of a file server.
+ */
+export async function walkedFiles(files: readonly OpenFile[]): Promise<OpenFile[]> {
+  const descriptors = files.filter(({ link, isDeleted }) => link.includes('/fd/') && !isDeleted);
+  const walked: OpenFile[] = [];
+  for (const [folder, own] of Map.groupBy(descriptors, ({ link }) => link.split('/fd/')[0])) {
+    const program = (await readFile(`${folder}/comm`, 'utf8').catch(() => '')).trim();
+    const isWalked = ({ path, directoryOffset, isWritable }: OpenFile): boolean => {
+      // tar also reports a file as changed if its inode is new.
+      if (directoryOffset === undefined) return program === 'tar' && !isWritable;
+      const isBelow = (other: OpenFile): boolean =>
+        other.directoryOffset !== undefined && isInAny([path], other.path);
+      return TREE_WALKERS.has(program) || (directoryOffset !== '0' && own.some(isBelow));
+    };
+    walked.push(...own.filter(isWalked));
+  }
+  return walked;
+}
+
+export const walkObstacle = (path: string | undefined): Localizable | undefined =>
+  path &&
+  msg`it is going through the files at ${path}, whose device number would change; it can move once it has finished`;
+
+/** Opening the file for a restore would break the lease. */
+export function leaseObstacle(files: readonly OpenFile[]): Localizable | undefined {
+  const path = files.find((file) => file.hasLease && !isPrivate(file.path))?.path;
+  return path && msg`it holds a lease on ${path}; it can move once it has released that`;
+}
+
+export const watchObstacle = (path: string | undefined): Localizable | undefined =>
+  path && msg`it watches ${path} with inotify, and would miss a change; it can move while that is quiet`;
 
 /** CRIU would recreate the file in that folder, which it must not write. */
 export function siteFileObstacle(

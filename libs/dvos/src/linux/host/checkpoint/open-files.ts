@@ -7,6 +7,8 @@ const DELETED = ' (deleted)';
 /** NFS keeps a deleted file under such a name until it is closed. */
 const SILLY_NAME = /\/\.nfs[0-9a-f]{24}$/;
 const ACCESS_MODE = 3;
+/** Part of O_TMPFILE, which also sets O_DIRECTORY on a regular file. */
+const UNNAMED_FILE = 0o20000000;
 /** Each task has its own, and they move with it. */
 const PRIVATE = /^\/(tmp(\/|$)|dev\/shm(\/|$)|memfd:)/;
 
@@ -25,6 +27,7 @@ export interface OpenFile {
   readonly isSharedMapping?: boolean;
   /** Only a descriptor has this. */
   readonly isLocked?: boolean;
+  readonly hasLease?: boolean;
   /** Where a directory is being read. */
   readonly directoryOffset?: string;
 }
@@ -47,9 +50,15 @@ export async function openFilesOf(
   return files;
 }
 
+export const isPrivate = (path: string): boolean => PRIVATE.test(path);
+
+/** @param target of a link in /proc */
+export const isDeletedTarget = (target: string): boolean =>
+  target.endsWith(DELETED) || SILLY_NAME.test(target);
+
 /** Whether it holds a lock that another task may be waiting for. */
 export const holdsSharedLock = (files: readonly OpenFile[]): boolean =>
-  files.some(({ path, isLocked }) => isLocked && !PRIVATE.test(path));
+  files.some(({ path, isLocked }) => isLocked && !isPrivate(path));
 
 export const isInHome = ({ path }: { path: string }): boolean => path.startsWith(HOME);
 
@@ -70,7 +79,7 @@ async function linked(
   const target = await readlink(link).catch(() => '');
   if (!target.startsWith('/')) return null;
   const path = target.endsWith(DELETED) ? target.slice(0, -DELETED.length) : target;
-  return { ...facts, link, path, isDeleted: path !== target || SILLY_NAME.test(path) };
+  return { ...facts, link, path, isDeleted: isDeletedTarget(target) };
 }
 
 async function descriptor(folder: string, fd: string): Promise<OpenFile | null> {
@@ -84,7 +93,8 @@ async function descriptor(folder: string, fd: string): Promise<OpenFile | null> 
     inode: field('ino') ?? '',
     isWritable: (flags & ACCESS_MODE) !== constants.O_RDONLY,
     isLocked: field('lock') !== undefined,
-    directoryOffset: flags & constants.O_DIRECTORY ? field('pos') : undefined,
+    hasLease: /^lock:.* LEASE /m.test(info),
+    directoryOffset: flags & constants.O_DIRECTORY && !(flags & UNNAMED_FILE) ? field('pos') : undefined,
   };
 }
 

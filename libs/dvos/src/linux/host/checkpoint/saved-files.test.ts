@@ -55,7 +55,7 @@ describe("CRIU's tables", () => {
 
   test('name the files, watches and sockets of /home', () => {
     expect(reopenedNames(files, remaps)).toEqual({ direct: ['/home/plain'], links: ['/home/link_remap.4'] });
-    expect(watchesOf(files)).toEqual([{ path: '/home/log', mask: 2 }]);
+    expect(watchesOf(files)).toEqual([{ path: '/home/log', mask: 2, inode: 0 }]);
     expect(socketPaths(files)).toEqual(['/home/run/relative']);
   });
 

@@ -3,8 +3,7 @@
  * findings among the checkpoint's files. A checkpoint of release 0.2.0 has no such record, and is restored unchecked.
  */
 
-import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { msg, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { z } from 'zod';
 import { hostMounts, isLocalFileSystem, mountOf } from '../../../host/mount-table.js';
@@ -14,36 +13,45 @@ import { hostsOfWritableFolders } from '../../../host/site-folders.js';
 import { hostProgramFolder } from '../init-program.js';
 import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
+import { CheckpointImages } from './checkpoint-images.js';
+import { DeletedFiles } from './deleted-files.js';
 import { differenceOf, distinctFiles, isSameFile, SavedFile, statusesOf } from './file-identity.js';
-import { replayEvents } from './file-watches.js';
+import { lostEventsOf, quietListings, replayEvents, unreadQueues } from './file-watches.js';
 import { type Home, runInHome } from './home-commands.js';
 import {
   connectionObstacle,
   directoryObstacle,
   hiddenLockObstacle,
+  leaseObstacle,
   mayBeShared,
   pinnedError,
   sharedUseObstacle,
   sharingObstacles,
   siteFileObstacle,
+  walkedFiles,
+  walkObstacle,
+  watchObstacle,
 } from './obstacles.js';
 import {
   holdsSharedLock,
   isInAny,
   isInHome,
+  isPrivate,
   type OpenFile,
   openFilesOf,
   processesOfUser,
 } from './open-files.js';
+import { isRepairing } from './repairs.js';
 import {
   HOME,
   reopenedNames,
   socketPaths,
-  temporaryNames,
   watchesOf,
   withoutFifoData,
   withoutSharedSizes,
+  withoutSocketFiles,
 } from './shared-files.js';
+import { withTerminalNames } from './terminals.js';
 import { withCorrectTimers } from './timerfds.js';
 
 const RECORD = 'saved-files.json';
@@ -54,12 +62,13 @@ const REMOUNT_TIMEOUT_MS = 60_000;
 
 /**
  * A restore binds a new socket file in place of the old one, which the source needs if the move is undone. So the old one is
- * renamed: with a second link instead, the next dump would take it for deleted. $0: a suffix.
+ * renamed: with a second link instead, the next dump would take it for deleted. It waits at the top of `/home`, as the task
+ * may watch its own folder. $0: a prefix.
  */
 const SOCKET_FILES = {
-  setAside: 'for path; do [ ! -S "$path" ] || mv -f "$path" "$path$0" || exit; done',
-  putBack: 'for path; do [ ! -S "$path$0" ] || mv -f "$path$0" "$path" || exit; done',
-  remove: 'for path; do rm -f "$path$0"; done',
+  setAside: 'for path; do n=$((n + 1)); [ ! -S "$path" ] || mv -fT "$path" "$0$n" || exit; done',
+  putBack: 'for path; do n=$((n + 1)); [ ! -S "$0$n" ] || mv -fT "$0$n" "$path" || exit; done',
+  remove: 'rm -f "$0"*',
 };
 
 const Purpose = z.enum(['move', 'suspension', 'checkpoint']);
@@ -76,6 +85,12 @@ const Findings = z.object({
   sharedMemory: z.string().optional(),
   /** Since when its inotify watches lack events. */
   unwatchedSinceMs: z.number(),
+  /** Of the watched folders whose times the move itself changes. */
+  listings: z.record(z.string(), z.string()).optional(),
+  /** The folders above those that it has removed from its own file systems, and still uses. */
+  privateFolders: z.array(z.string()).optional(),
+  /** A file in `/home` at which it is walking a tree, and the source's device number of `/home`. */
+  walked: z.object({ path: z.string(), device: z.string() }).optional(),
   /** The site's folders that it has mounted, and its open files in them. */
   site: z
     .object({
@@ -88,10 +103,14 @@ const Findings = z.object({
 type Findings = z.infer<typeof Findings>;
 
 export class SavedFiles {
+  readonly #images: CheckpointImages;
+
   constructor(
     private readonly home: Home,
     private readonly folder: CheckpointFolder,
-  ) {}
+  ) {
+    this.#images = new CheckpointImages(folder.images);
+  }
 
   /** Spares the task a pause that would be in vain. @throws DrvsError with `details.pinned` */
   async check(pids: readonly number[], purpose: Purpose, siteFolders: string[]): Promise<OpenFile[]> {
@@ -100,6 +119,8 @@ export class SavedFiles {
     const shared = files.filter((file) => file.isLocked || (file.isSharedMapping && file.isWritable));
     const obstacle =
       directoryObstacle(files) ??
+      walkObstacle((await walkedFiles(files.filter(({ path }) => isPrivate(path))))[0]?.path) ??
+      leaseObstacle(files) ??
       siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
       sharedUseObstacle(shared.find(({ path }) => isInAny(writablePathsOf(siteFolders), `${path}/`))?.path) ??
       (purpose === 'checkpoint' ? undefined : await connectionObstacle(pids[0]!));
@@ -118,7 +139,7 @@ export class SavedFiles {
     const files = await this.check(pids, purpose, siteFolders);
     const findings = await this.#examine(pids, files, purpose);
     findings.site = await this.#examineSite(files, siteFolders);
-    this.#write(RECORD, JSON.stringify(findings));
+    this.#images.write(RECORD, JSON.stringify(findings));
     if (purpose === 'move') await this.#onSocketFiles('setAside');
     return findings;
   }
@@ -141,13 +162,21 @@ export class SavedFiles {
     const lockable = this.#poolType.startsWith('fuse')
       ? open.filter((file) => isInHome(file) && !fifos.has(file.path))
       : [];
+    const unread = unreadQueues(this.folder.factsOf('dump') ?? {});
     const obstacle =
       always ??
+      watchObstacle(lostEventsOf(unread, this.#watches)) ??
       (this.#isPoolLocal ? undefined : mapping) ??
       (await hiddenLockObstacle(this.home.poolFolder, lockable));
     if (obstacle !== undefined) throw pinnedError(obstacle);
-    const hadEvents = this.#watches.length > 0 && this.folder.hasDroppedEvents;
-    const unwatchedSinceMs = hadEvents ? 0 : this.folder.stoppedAtMs - CLOCK_TICK_MS;
+    const unwatchedSinceMs = unread.length > 0 ? 0 : this.folder.stoppedAtMs - CLOCK_TICK_MS;
+    const [walked] = await walkedFiles(open.filter(({ path }) => isInHome({ path: `${path}/` })));
+    const deleted = this.#deleted;
+    const touched = [
+      '/home',
+      ...deleted.touchedFolders,
+      ...socketPaths(this.#read('files.img')).map(dirname),
+    ];
     return {
       purpose,
       holdsLocks: holdsSharedLock(open),
@@ -155,6 +184,9 @@ export class SavedFiles {
       files,
       sharedMemory: mapping?.toString(),
       unwatchedSinceMs,
+      listings: await quietListings(this.home, this.#watches, touched, unwatchedSinceMs),
+      privateFolders: deleted.privateFolders(pids[0]!),
+      walked: walked && { path: walked.path, device: await this.#homeDevice() },
     };
   }
 
@@ -190,9 +222,18 @@ export class SavedFiles {
     return this.#findings?.site?.folders ?? [];
   }
 
+  get isOfMove(): boolean {
+    return this.#findings?.purpose === 'move';
+  }
+
+  /** Whether it has a lock that other tasks may wait for. */
+  get holdsLocks(): boolean {
+    return this.#findings?.holdsLocks === true;
+  }
+
   /** Edits the checkpoint for this node. */
   async beforeRestore(): Promise<void> {
-    const { sharedMemory, files = [] } = this.#findings ?? {};
+    const { sharedMemory } = this.#findings ?? {};
     if (sharedMemory !== undefined && !this.#isPoolLocal) throw pinnedError(sharedMemory);
     // A source that takes its task back has nothing outdated, and must not fail here.
     if (!this.folder.hasBegun('dump')) {
@@ -205,13 +246,32 @@ export class SavedFiles {
         await this.#dropCachedNames(path);
       }
     }
-    const table = withCorrectTimers(
-      withoutSharedSizes(this.#read('files.img'), this.siteFolders.map(siteFolderPath)),
+    await this.#editTables(this.#read('files.img'));
+  }
+
+  /** Edits a trial's copy of the checkpoint. */
+  beforeTrial(): Promise<void> {
+    return this.#editTables(withoutSocketFiles(this.#read('files.img')));
+  }
+
+  async #editTables(saved: Buffer): Promise<void> {
+    const { files = [], privateFolders } = this.#findings ?? {};
+    const named = withTerminalNames(saved, this.#read('tty-info.img'));
+    const table = withCorrectTimers(withoutSharedSizes(named, this.siteFolders.map(siteFolderPath)));
+    this.#images.override(
+      'files.img',
+      isRepairing('deleted-files') ? await this.#deleted.rename(table, privateFolders) : table,
     );
-    this.#write('files.img', table);
-    await runInHome(this.home, 'rm -df "$@"; exit 0', temporaryNames(table, this.#read('remap-fpath.img')));
     const alive = await this.#fifosStillOpen(files.filter(({ isFifo }) => isFifo));
-    if (alive.length > 0) this.#write('fifo-data.img', withoutFifoData(this.#read('fifo-data.img'), alive));
+    if (alive.length > 0)
+      this.#images.override('fifo-data.img', withoutFifoData(this.#read('fifo-data.img'), alive));
+  }
+
+  /** Removes the names that were created in `/home` for a restore, once that has ended. */
+  async removeLeftovers(): Promise<void> {
+    if (!this.folder.hasBegun('restore')) return;
+    if (this.folder.isReleased('restore')) await this.#deleted.removeLinks();
+    else await this.#deleted.removeLeftovers();
   }
 
   /** An NFS client remembers names and attributes for a minute, and would hide from the task what it did on its former node. */
@@ -236,27 +296,39 @@ export class SavedFiles {
     });
   }
 
-  /** While the restored task is held. @throws DrvsError with `details.pinned` if it must not run */
-  async verify(pids: readonly number[]): Promise<void> {
+  /**
+   * While the restored task is held.
+   * @param hasSource its source is frozen, and can run on in its place
+   * @param isLate other tasks have run since it was suspended
+   * @throws DrvsError with `details.pinned` if it must not run
+   */
+  async verify(
+    pids: readonly number[],
+    { hasSource, isLate }: { hasSource: boolean; isLate: boolean },
+  ): Promise<void> {
     const findings = this.#findings;
     if (findings === undefined) return;
-    const { purpose, holdsLocks, files, unwatchedSinceMs } = findings;
+    const { purpose, files, unwatchedSinceMs, listings, walked } = findings;
     if (files.length > 0) {
       const restored = await this.#identify((await openFilesOf(pids)).filter(isInHome));
       const hasSameInodes = restored.homeInode === findings.homeInode;
       const difference = differenceOf(files, restored.files, {
         hasSameInodes,
-        hasLostLocks: purpose === 'checkpoint',
+        hasLostLocks: purpose === 'checkpoint' || isLate,
       });
       if (difference !== undefined) throw pinnedError(difference);
     }
     if (findings.site?.files.length) await this.#verifySiteFiles(pids, findings.site.files);
-    const watched = await replayEvents(this.home, this.#watches, unwatchedSinceMs);
+    const watched = await replayEvents(this.home, this.#watches, unwatchedSinceMs, listings);
     // Otherwise no other copy is left, and all other tasks were stopped too, or the task has been lost.
-    if (watched !== undefined && purpose === 'move' && !holdsLocks)
-      throw pinnedError(
-        msg`it watches ${watched} with inotify, and would miss a change; it can move while that is quiet`,
-      );
+    if (!hasSource) return;
+    const hasNewDevice = walked !== undefined && walked.device !== (await this.#homeDevice());
+    const obstacle = watchObstacle(watched) ?? walkObstacle(hasNewDevice ? walked.path : undefined);
+    if (obstacle !== undefined) throw pinnedError(obstacle);
+  }
+
+  async #homeDevice(): Promise<string> {
+    return (await statusesOf(this.home.poolFolder, [this.#homeFolder])).get(this.#homeFolder)?.device ?? '';
   }
 
   /** Each node may have its own copy of a site's folder, so size and time stand for identity unless it is the same file. */
@@ -274,13 +346,13 @@ export class SavedFiles {
 
   /** At the source of a move, when its copy has ended or is about to run on. */
   async settle(): Promise<void> {
-    if (!this.folder.hasBegun('dump') || this.#findings?.purpose !== 'move') return;
+    if (!this.folder.hasBegun('dump') || !this.isOfMove) return;
     await this.#onSocketFiles(this.folder.isReleased('dump') ? 'remove' : 'putBack');
   }
 
   async #onSocketFiles(action: keyof typeof SOCKET_FILES): Promise<void> {
-    const suffix = `.drvs-${basename(this.folder.path).slice(0, 8)}`;
-    await runInHome(this.home, SOCKET_FILES[action], socketPaths(this.#read('files.img')), suffix);
+    const prefix = `.drvs-socket-${this.folder.token}-`;
+    await runInHome(this.home, SOCKET_FILES[action], socketPaths(this.#read('files.img')), prefix);
   }
 
   async #identify(open: readonly OpenFile[]): Promise<{ homeInode: string; files: SavedFile[] }> {
@@ -313,21 +385,15 @@ export class SavedFiles {
     return watchesOf(this.#read('files.img'));
   }
 
+  get #deleted(): DeletedFiles {
+    return new DeletedFiles(this.home, this.#images, this.folder.token);
+  }
+
   get #findings(): Findings | undefined {
-    const text = this.#read(RECORD).toString();
-    return text === '' ? undefined : Findings.parse(JSON.parse(text));
+    return Findings.optional().parse(this.#images.readJson(RECORD));
   }
 
-  /** CRIU writes no file for an empty table. */
   #read(name: string): Buffer {
-    const path = join(this.folder.images, name);
-    return existsSync(path) ? readFileSync(path) : Buffer.alloc(0);
-  }
-
-  #write(name: string, contents: string | Buffer): void {
-    const path = join(this.folder.images, name);
-    writeFileSync(`${path}.part`, contents);
-    chmodSync(`${path}.part`, 0o644);
-    renameSync(`${path}.part`, path);
+    return this.#images.read(name);
   }
 }

@@ -1,28 +1,33 @@
 /** What CRIU's tables say about the files in `/home`, which all nodes share. Field numbers are from CRIU's images/*.proto. */
+import { hash } from 'node:crypto';
+import { constants } from 'node:fs';
 import { posix } from 'node:path';
 import { SHARE_FILES } from '../share-view.js';
 import {
   editEntries,
   entriesOf,
   find,
+  firstEntryOf,
   integerIn,
   type Message,
   messagesIn,
   recordsOf,
   tableOf,
   textIn,
+  withValues,
 } from './criu-tables.js';
 
 export const HOME = '/home/';
 const FILE = { regular: 3, inotify: 13, unixSocket: 16 };
 const REGULAR = { id: 1, name: 6, size: 8, buildId: 11 };
 const REMAP = { originalId: 1, remapId: 2, type: 3 };
-const REMAP_LINKED = 0;
-const INOTIFY = { watch: 5, mask: 3, handle: 7, path: 4 };
-const SOCKET = { name: 11, folder: 14, isDeleted: 15 };
+const [REMAP_LINKED, REMAP_GHOST] = [0, 1];
+const GHOST_MODE = 3;
+const INOTIFY = { watch: 5, inode: 2, mask: 3, handle: 7, path: 4 };
+const SOCKET = { name: 11, permissions: 13, folder: 14, isDeleted: 15, mount: 17 };
 const PIPE_DATA = { inode: 1, bytes: 2 };
 
-const filesOf = (files: Buffer, kind: number): Message[] =>
+export const filesOf = (files: Buffer, kind: number): Message[] =>
   entriesOf(files).flatMap((entry) => messagesIn(entry, kind));
 const isInHome = (file: Message): boolean => textIn(file, REGULAR.name).startsWith(HOME);
 
@@ -41,19 +46,43 @@ export const withoutSharedSizes = (files: Buffer, siteFolders: readonly string[]
       : file,
   );
 
-/**
- * CRIU restores a deleted file under a temporary name, and fails if a restore that was killed has left that behind.
- * @returns those names
- */
-export function temporaryNames(files: Buffer, remaps: Buffer): string[] {
-  const names = new Map(
+/** The paths of files, by their ids. */
+export const namesOf = (files: Buffer): Map<number, string> =>
+  new Map(
     filesOf(files, FILE.regular).map((file) => [integerIn(file, REGULAR.id), textIn(file, REGULAR.name)]),
   );
+
+/** An open file that has lost its name. */
+export interface RemappedFile {
+  readonly id: number;
+  readonly path: string;
+  /** Of its saved contents, or of `link`. */
+  readonly remapId: number;
+  /** If it has other names, the link to it that the dump has made. */
+  readonly link?: string;
+}
+
+export function remappedFiles(files: Buffer, remaps: Buffer): RemappedFile[] {
+  const names = namesOf(files);
   return entriesOf(remaps).flatMap((remap) => {
-    const name = names.get(integerIn(remap, REMAP.originalId)) ?? '';
-    return name.startsWith(HOME) ? [`${name}.cr.${integerIn(remap, REMAP.remapId).toString(16)}.ghost`] : [];
+    const [id, remapId] = [integerIn(remap, REMAP.originalId), integerIn(remap, REMAP.remapId)];
+    const [file, type] = [{ id, remapId, path: names.get(id) ?? '' }, integerIn(remap, REMAP.type)];
+    if (type === REMAP_LINKED) return { ...file, link: names.get(remapId) };
+    return type === REMAP_GHOST ? file : [];
   });
 }
+
+/** @param ghost the beginning of the saved contents of a RemappedFile */
+export const isRemovedFolder = (ghost: Buffer): boolean =>
+  (integerIn(firstEntryOf(ghost), GHOST_MODE) & constants.S_IFMT) === constants.S_IFDIR;
+
+/** @param names by the ids of files */
+export const withNames = (files: Buffer, names: ReadonlyMap<number, string>): Buffer =>
+  names.size === 0
+    ? files
+    : editEntries(files, FILE.regular, (file) =>
+        withValues(file, { [REGULAR.name]: names.get(integerIn(file, REGULAR.id)) }),
+      );
 
 /** The files that a restore opens by the name that the task knows, and those that it opens by a link that the dump has made. */
 export function reopenedNames(files: Buffer, remaps: Buffer): { direct: string[]; links: string[] } {
@@ -70,21 +99,35 @@ export function reopenedNames(files: Buffer, remaps: Buffer): { direct: string[]
 }
 
 /** The inotify watches, wherever they are. */
-export const watchesOf = (files: Buffer): { path: string; mask: number }[] =>
+export const watchesOf = (files: Buffer): { path: string; mask: number; inode: number }[] =>
   filesOf(files, FILE.inotify)
     .flatMap((inotify) => messagesIn(inotify, INOTIFY.watch))
     .map((watch) => ({
       path: posix.resolve('/', textIn(messagesIn(watch, INOTIFY.handle)[0] ?? [], INOTIFY.path)),
       mask: integerIn(watch, INOTIFY.mask),
+      inode: integerIn(watch, INOTIFY.inode),
     }));
+
+/** Empty for a socket without a name, or with an abstract one. */
+function pathOf(socket: Message): string {
+  const [name] = textIn(socket, SOCKET.name).split('\0');
+  return name ? posix.resolve('/', textIn(socket, SOCKET.folder), name) : '';
+}
+
+/** For a trial, which must not replace the socket files of the task that it copies. Its sockets in `/home` get abstract names. */
+export const withoutSocketFiles = (files: Buffer): Buffer =>
+  editEntries(files, FILE.unixSocket, (socket) => {
+    if (!pathOf(socket).startsWith(HOME) || integerIn(socket, SOCKET.isDeleted)) return socket;
+    const ofFile = [SOCKET.permissions, SOCKET.folder, SOCKET.mount];
+    const rest = socket.filter(({ number }) => !ofFile.includes(number));
+    return withValues(rest, { [SOCKET.name]: `\0${hash('sha256', pathOf(socket))}` });
+  });
 
 /** The paths that Unix sockets are bound to. */
 export function socketPaths(files: Buffer, folders: readonly string[] = ['/home']): string[] {
-  const paths = filesOf(files, FILE.unixSocket).flatMap((socket) => {
-    const [name] = textIn(socket, SOCKET.name).split('\0');
-    if (!name || integerIn(socket, SOCKET.isDeleted)) return [];
-    return posix.resolve('/', textIn(socket, SOCKET.folder), name);
-  });
+  const paths = filesOf(files, FILE.unixSocket)
+    .filter((socket) => !integerIn(socket, SOCKET.isDeleted))
+    .map(pathOf);
   return [...new Set(paths)].filter((path) => folders.some((folder) => path.startsWith(`${folder}/`)));
 }
 

@@ -1,4 +1,4 @@
-import { editEntries, integerIn, withIntegers } from './criu-tables.js';
+import { editEntries, integerIn, withValues } from './criu-tables.js';
 
 /** Field numbers from CRIU's fdinfo.proto and timerfd.proto. */
 const TIMERFD = 12;
@@ -19,7 +19,7 @@ export const withCorrectTimers = (files: Buffer): Buffer =>
     const nanoseconds = value(awaitsRead ? PERIOD_NANOSECONDS : NANOSECONDS);
     const both = TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET;
     const staysAbsolute = (value(FLAGS) & both) === both && seconds + nanoseconds > 0;
-    return withIntegers(timer, {
+    return withValues(timer, {
       [FLAGS]: staysAbsolute ? both : 0,
       [SECONDS]: seconds + Number(staysAbsolute),
       [NANOSECONDS]: nanoseconds,

@@ -1,0 +1,108 @@
+/*
+ * Keeps the inode numbers of the files and folders in a tmpfs that CRIU copies with tar. SQLite and others check them.
+ *
+ *     drvs-inodes list FOLDER >> ARCHIVE      appends the numbers after the archive's end, where tar ignores them
+ *     drvs-inodes create FOLDER < ARCHIVE     creates the files empty, for `tar --overwrite` to fill
+ *
+ * Since Linux 5.9 each tmpfs numbers its inodes in sequence, so the files are created in that order, and the gaps are used up.
+ * The list has an entry `NUMBER TYPE PATH\0` for each name, parents first, and then a Trailer.
+ */
+#define _GNU_SOURCE
+#include <err.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <limits.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Using up a number takes a few microseconds of the pause. Files with higher numbers get new ones. */
+enum { MAX_INODE = 4 * 1000 * 1000 };
+#define MAGIC "DRVSINO1"
+
+typedef struct {
+  uint64_t bytes, count;
+  char magic[8];
+} Trailer;
+
+typedef struct {
+  unsigned long inode;
+  char type;
+  const char *path;
+} Entry;
+
+static int list(void) {
+  Trailer trailer = {0};
+  memcpy(trailer.magic, MAGIC, sizeof trailer.magic);
+  FTS *tree = fts_open((char *[]){".", NULL}, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+  FTSENT *file = tree ? fts_read(tree) : NULL;
+  if (!file) err(1, "cannot list the folder");
+  for (dev_t device = file->fts_statp->st_dev; (file = fts_read(tree));) {
+    if ((file->fts_info != FTS_F && file->fts_info != FTS_D) || file->fts_statp->st_dev != device) continue;
+    trailer.bytes += printf("%lu %c %s%c", (unsigned long)file->fts_statp->st_ino, file->fts_info == FTS_D ? 'd' : 'f', file->fts_path, 0);
+    trailer.count++;
+  }
+  fwrite(&trailer, sizeof trailer, 1, stdout);
+  return ferror(stdout) || fclose(stdout) != 0;
+}
+
+/* Returns their number, which is 0 for the archive of an earlier release. */
+static size_t read_entries(Entry **entries) {
+  struct stat archive;
+  Trailer trailer;
+  if (fstat(STDIN_FILENO, &archive) < 0) err(1, "cannot read the archive");
+  off_t end = archive.st_size - sizeof trailer;
+  if (pread(STDIN_FILENO, &trailer, sizeof trailer, end) != sizeof trailer || memcmp(trailer.magic, MAGIC, sizeof trailer.magic)) return 0;
+  if (trailer.bytes > (uint64_t)end || trailer.count > trailer.bytes) errx(1, "the list of inodes is damaged");
+  char *text = calloc(trailer.bytes + 1, 1), *next = text;
+  *entries = calloc(trailer.count + 1, sizeof **entries);
+  if (!text || !*entries || pread(STDIN_FILENO, text, trailer.bytes, end - trailer.bytes) != (ssize_t)trailer.bytes) err(1, "cannot read the list of inodes");
+  for (Entry *entry = *entries; entry < *entries + trailer.count; entry++, next += strlen(next) + 1) {
+    int length = 0;
+    if (next >= text + trailer.bytes || sscanf(next, "%lu %c %n", &entry->inode, &entry->type, &length) != 2) errx(1, "the list of inodes is damaged");
+    entry->path = next + length;
+  }
+  return trailer.count;
+}
+
+static int by_inode(const void *left, const void *right) {
+  unsigned long a = ((const Entry *)left)->inode, b = ((const Entry *)right)->inode;
+  return (a > b) - (a < b);
+}
+
+/* A file may be older than its folder, so each is first created at the top. */
+static const char *draft_of(const Entry *entry) {
+  static char name[48];
+  snprintf(name, sizeof name, ".drvs-inode-%lu", entry->inode);
+  return name;
+}
+
+static int create(void) {
+  Entry *entries = NULL;
+  size_t count = read_entries(&entries);
+  if (count == 0) return 0;
+  struct stat top;
+  Entry *sorted = malloc(count * sizeof *sorted);
+  if (!sorted || stat(".", &top) < 0) err(1, "cannot begin");
+  qsort(memcpy(sorted, entries, count * sizeof *sorted), count, sizeof *sorted, by_inode);
+  unsigned long next = top.st_ino + 1;
+  for (const Entry *entry = sorted; entry < sorted + count; entry++) {
+    if (entry > sorted && entry[-1].inode == entry->inode) continue;
+    while (next++ < entry->inode && entry->inode <= MAX_INODE) close(open(".", O_TMPFILE | O_WRONLY, 0600));
+    if ((entry->type == 'd' ? mkdir(draft_of(entry), 0700) : mknod(draft_of(entry), S_IFREG | 0600, 0)) < 0) err(1, "%s", entry->path);
+  }
+  for (const Entry *entry = entries; entry < entries + count; entry++) {
+    if ((entry->type == 'd' ? rename : link)(draft_of(entry), entry->path) < 0) err(1, "%s", entry->path);
+  }
+  for (const Entry *entry = entries; entry < entries + count; entry++) unlink(draft_of(entry));
+  return 0;
+}
+
+int main(int count, char **arguments) {
+  if (count != 3) errx(2, "usage: drvs-inodes list|create FOLDER");
+  if (chdir(arguments[2]) < 0) err(1, "%s", arguments[2]);
+  return strcmp(arguments[1], "list") == 0 ? list() : create();
+}

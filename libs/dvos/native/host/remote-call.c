@@ -1,0 +1,92 @@
+/* Runs one system call in a process that CRIU has stopped at the end of another, and leaves its registers and memory as they were. */
+#include "stopped-task.h"
+
+#include <elf.h>
+#include <errno.h>
+#include <signal.h>
+#include <stdint.h>
+#include <string.h>
+#include <sys/ptrace.h>
+#include <sys/uio.h>
+#include <sys/user.h>
+#include <sys/wait.h>
+
+typedef struct user_regs_struct Registers;
+
+/* Older headers lack these. */
+enum { GET_SIGNAL_MASK = 0x420a, SET_SIGNAL_MASK = 0x420b };
+enum { MAX_DATA_BYTES = 64, MAX_VDSO_PAGES = 8, PAGE_BYTES = 4096 };
+
+#ifdef __x86_64__
+static const uint8_t INSTRUCTION[] = {0x0f, 0x05};
+enum { INSTRUCTION_ALIGNMENT = 1 };
+static uint64_t stack_of(const Registers *r) { return r->rsp; }
+static long result_of(const Registers *r) { return r->rax; }
+static void set_call(Registers *r, uint64_t address, long number, long first, long second, long third) {
+  r->rip = address, r->orig_rax = -1, r->rax = number, r->rdi = first, r->rsi = second, r->rdx = third, r->r10 = 0;
+}
+#else
+static const uint8_t INSTRUCTION[] = {0x01, 0x00, 0x00, 0xd4};
+enum { INSTRUCTION_ALIGNMENT = 4 };
+static uint64_t stack_of(const Registers *r) { return r->sp; }
+static long result_of(const Registers *r) { return r->regs[0]; }
+static void set_call(Registers *r, uint64_t address, long number, long first, long second, long third) {
+  r->pc = address, r->regs[8] = number, r->regs[0] = first, r->regs[1] = second, r->regs[2] = third, r->regs[3] = 0;
+}
+#endif
+
+static bool access_registers(int request, pid_t process, Registers *registers) {
+  return ptrace(request, process, (void *)NT_PRSTATUS, &(struct iovec){registers, sizeof *registers}) == 0;
+}
+
+static bool access_memory(__typeof__(process_vm_readv) *transfer, pid_t process, uint64_t address, const void *local, size_t bytes) {
+  return transfer(process, &(struct iovec){(void *)local, bytes}, 1, &(struct iovec){(void *)address, bytes}, 1, 0) == (ssize_t)bytes;
+}
+
+/* Every vDSO contains the instruction, so no code of the process has to be overwritten. Returns its address, or 0. */
+static uint64_t find_instruction(pid_t process) {
+  char path[32];
+  snprintf(path, sizeof path, "/proc/%d/auxv", process);
+  FILE *vector = fopen(path, "re");
+  if (!vector) return 0;
+  uint64_t entry[2] = {0};
+  while (entry[0] != AT_SYSINFO_EHDR && fread(entry, sizeof entry, 1, vector) == 1) continue;
+  fclose(vector);
+  uint8_t code[PAGE_BYTES];
+  for (uint64_t page = entry[1]; page < entry[1] + MAX_VDSO_PAGES * PAGE_BYTES; page += PAGE_BYTES) {
+    if (!access_memory(process_vm_readv, process, page, code, sizeof code)) break;
+    for (size_t at = 0; at + sizeof INSTRUCTION <= sizeof code; at += INSTRUCTION_ALIGNMENT) {
+      if (memcmp(code + at, INSTRUCTION, sizeof INSTRUCTION) == 0) return page + at;
+    }
+  }
+  return 0;
+}
+
+/* Continues to the call's entry, and then to its exit. A pending SIGSTOP cannot be blocked, so it is sent again afterwards. */
+static bool run_call(pid_t process) {
+  bool must_stop = false;
+  for (int stops = 0, status; stops < 2;) {
+    if (ptrace(PTRACE_SYSCALL, process, NULL, NULL) < 0 || waitpid(process, &status, __WALL) < 0 || !WIFSTOPPED(status)) return false;
+    if (status >> 16) continue;
+    if (WSTOPSIG(status) == SIGSTOP) must_stop = true;
+    else if ((WSTOPSIG(status) & 0x7f) == SIGTRAP) stops++;
+    else return false;
+  }
+  return !must_stop || kill(process, SIGSTOP) == 0;
+}
+
+long remote_call(pid_t process, long number, long first, long second, long third, const void *data, size_t bytes) {
+  Registers saved, registers;
+  uint8_t covered[MAX_DATA_BYTES];
+  uint64_t instruction = find_instruction(process), mask, all = ~0ULL;
+  if (!instruction || bytes > sizeof covered || !access_registers(PTRACE_GETREGSET, process, &saved)) return -ESRCH;
+  uint64_t stack = stack_of(&saved);
+  registers = saved;
+  set_call(&registers, instruction, number, first, second == DATA_ADDRESS ? (long)stack : second, third == DATA_ADDRESS ? (long)stack : third);
+  bool has_run = ptrace((int)GET_SIGNAL_MASK, process, sizeof mask, &mask) == 0 && ptrace((int)SET_SIGNAL_MASK, process, sizeof all, &all) == 0 &&
+                 access_memory(process_vm_readv, process, stack, covered, bytes) && access_memory(process_vm_writev, process, stack, data, bytes) &&
+                 access_registers(PTRACE_SETREGSET, process, &registers) && run_call(process) && access_registers(PTRACE_GETREGSET, process, &registers);
+  bool is_reset = has_run && access_memory(process_vm_writev, process, stack, covered, bytes) && access_registers(PTRACE_SETREGSET, process, &saved) &&
+                  ptrace((int)SET_SIGNAL_MASK, process, sizeof mask, &mask) == 0;
+  return is_reset ? result_of(&registers) : -EFAULT;
+}

@@ -1,0 +1,58 @@
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  linkSync,
+  openSync,
+  readFileSync,
+  readSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+
+/** More than the first entry of any table that `readStart` is used for. */
+const START_BYTES = 8_192;
+
+/** The small files of a checkpoint. Edits for a restore start from the saved version, so a restarted agent can repeat them. */
+export class CheckpointImages {
+  constructor(private readonly folder: string) {}
+
+  /** The file as it was saved. CRIU writes no file for an empty table. */
+  read(name: string): Buffer {
+    const path = [`${name}.saved`, name].map((each) => join(this.folder, each)).find(existsSync);
+    return path === undefined ? Buffer.alloc(0) : readFileSync(path);
+  }
+
+  /** The beginning of a file that may be large. */
+  readStart(name: string): Buffer {
+    const [path, start] = [join(this.folder, name), Buffer.alloc(START_BYTES)];
+    if (!existsSync(path)) return Buffer.alloc(0);
+    const fd = openSync(path, 'r');
+    try {
+      return start.subarray(0, readSync(fd, start));
+    } finally {
+      closeSync(fd);
+    }
+  }
+
+  readJson(name: string): unknown {
+    const text = this.read(name).toString();
+    return text === '' ? undefined : JSON.parse(text);
+  }
+
+  /** Replaces the file and not its contents, which a trial shares with its checkpoint. */
+  write(name: string, contents: string | Buffer): void {
+    const path = join(this.folder, name);
+    writeFileSync(`${path}.part`, contents);
+    chmodSync(`${path}.part`, 0o644);
+    renameSync(`${path}.part`, path);
+  }
+
+  /** Gives CRIU other contents than `read` returns. */
+  override(name: string, contents: Buffer): void {
+    const path = join(this.folder, name);
+    if (existsSync(path) && !existsSync(`${path}.saved`)) linkSync(path, `${path}.saved`);
+    this.write(name, contents);
+  }
+}

@@ -1,0 +1,102 @@
+/**
+ * Records the saved task's processes, plans the repairs of their restore, and compares the result. A checkpoint of release 0.3.0 or
+ * earlier has no snapshot: it is repaired as far as CRIU's own tables allow, and is not compared.
+ */
+import { msg } from '@drvs/contracts';
+import type { CheckpointFolder, RestorePlan } from './checkpoint-folder.js';
+import { CheckpointImages } from './checkpoint-images.js';
+import { type FileLock, savedLocks, withoutLocks } from './file-locks.js';
+import { pinnedError } from './obstacles.js';
+import {
+  savedProcesses,
+  type TreeProcess,
+  timerSignalsOf,
+  withStandIns,
+  writeProcesses,
+} from './process-tree.js';
+import { isRepairing } from './repairs.js';
+import { differencesOf } from './snapshot-comparison.js';
+import { TaskSnapshot, takeSnapshot } from './task-snapshot.js';
+import { controllingMasters, reopenings } from './terminals.js';
+
+const SNAPSHOT = 'snapshot.json';
+const MAX_VALUE_CHARACTERS = 160;
+
+export class SavedProcesses {
+  readonly #images: CheckpointImages;
+  #parsed: TaskSnapshot | undefined;
+
+  constructor(private readonly folder: CheckpointFolder) {
+    this.#images = new CheckpointImages(folder.images);
+  }
+
+  /** While the saved task is held. @throws DrvsError with `details.pinned` */
+  async record(): Promise<void> {
+    const facts = this.folder.factsOf('dump');
+    if (facts === undefined || this.#snapshot !== undefined) return;
+    if (facts['#undo'] !== undefined) {
+      throw pinnedError(
+        msg`its process ${facts['#undo']} may have changed a System V semaphore with SEM_UNDO, which cannot be saved; it can move once that process or the semaphore is gone`,
+      );
+    }
+    this.#images.write(SNAPSHOT, JSON.stringify(await takeSnapshot(facts)));
+  }
+
+  /** Edits CRIU's tables. @returns what is left to its plugin and its preloaded library */
+  planRestore(): RestorePlan {
+    const images = this.#images;
+    const processes = isRepairing('orphans') ? withStandIns(savedProcesses(images)) : savedProcesses(images);
+    writeProcesses(images, processes);
+    const lockTable = images.read('filelocks.img');
+    if (lockTable.length > 0) images.override('filelocks.img', withoutLocks(lockTable));
+    const masters = controllingMasters(images.read('files.img'), images.read('tty-info.img'));
+    const nextPid = this.#snapshot?.facts['next pid'];
+    const pidsWith = (trait: keyof TreeProcess): string =>
+      `,${processes.flatMap((each) => (each[trait] ? each.pid : []))},`;
+    return {
+      repairs: [
+        ...processes.flatMap(({ pid, parent, isStandIn }) => (isStandIn ? `reap ${parent} ${pid}` : [])),
+        ...(nextPid && isRepairing('next-pid') ? [`next-pid ${nextPid}`] : []),
+        ...(images.readStart('terminals.img').length > 0 && isRepairing('terminals') ? ['terminals'] : []),
+        ...reopenings(this.#snapshot?.facts ?? {}),
+        ...this.#plannedLocks.map((lock) => `lock ${lock}`),
+      ],
+      variables: {
+        DRVS_SUBREAPERS: pidsWith('isSubreaper'),
+        DRVS_HIGH_EXIT_CODES: pidsWith('hasHighExitCode'),
+        DRVS_TERMINALS: masters.map(({ session, index }) => `,${session}:${index}`).join(''),
+        DRVS_KEEPS_INODES: isRepairing('inodes') ? 'yes' : '',
+      },
+    };
+  }
+
+  /**
+   * While the restored task is held. Until it has taken its locks, those that it will take stand for them.
+   * @throws DrvsError with `details.pinned`
+   */
+  async compare(): Promise<void> {
+    const [saved, facts] = [this.#snapshot, this.folder.factsOf('restore')];
+    if (saved === undefined || facts === undefined) return;
+    const restored = await takeSnapshot(facts);
+    if (this.folder.awaitsLocks) restored.locks = this.#plannedLocks;
+    const [difference] = differencesOf(saved, restored, (pid) => timerSignalsOf(this.#images, pid));
+    if (difference === undefined) return;
+    const [before, after] = [difference.saved, difference.restored].map((value) =>
+      value.slice(0, MAX_VALUE_CHARACTERS),
+    );
+    throw pinnedError(
+      msg`a restore would change it: ${difference.what} was "${before}", and would be "${after}"`,
+    );
+  }
+
+  /** CRIU's own table lacks the POSIX locks that a child holds through an inherited descriptor. */
+  get #plannedLocks(): FileLock[] {
+    if (!isRepairing('locks')) return [];
+    return this.#snapshot?.locks ?? savedLocks(this.#images.read('filelocks.img'));
+  }
+
+  get #snapshot(): TaskSnapshot | undefined {
+    this.#parsed ??= TaskSnapshot.safeParse(this.#images.readJson(SNAPSHOT)).data;
+    return this.#parsed;
+  }
+}

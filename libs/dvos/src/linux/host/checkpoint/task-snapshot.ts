@@ -1,0 +1,211 @@
+/**
+ * What the kernel shows of a stopped task, read in the same way from the saved copy and from the restored one. Pids and ids are the
+ * task's own. Only fields with a stable meaning are read, as the two copies may run on different kernels.
+ * snapshot-comparison.ts lists what may differ.
+ */
+import { constants, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
+import { setImmediate as yieldTurn } from 'node:timers/promises';
+import { z } from 'zod';
+import { heldLocks } from './file-locks.js';
+import { isDeletedTarget, isPrivate } from './open-files.js';
+
+const { O_WRONLY, O_RDWR, O_APPEND, O_NONBLOCK, O_SYNC, O_DIRECT } = constants;
+const [O_ASYNC, O_CLOEXEC, O_PATH] = [0o20000, 0o2000000, 0o10000000];
+/** The other flags matter only while a file is being opened. */
+const LASTING_FLAGS =
+  O_WRONLY | O_RDWR | O_APPEND | O_NONBLOCK | O_SYNC | O_DIRECT | O_ASYNC | O_CLOEXEC | O_PATH;
+const CREDENTIALS = ['CapInh', 'CapPrm', 'CapEff', 'CapBnd', 'CapAmb', 'NoNewPrivs', 'Seccomp'];
+/** The other limits are capped by those of the node. */
+const LIMITS = /^Max (?:cpu time|file size|data size|stack size|core file size|address space) +(\S+)/gm;
+/** Positions in /proc/PID/stat, counted from the state. */
+const STAT = { state: 0, terminal: 4, foreground: 5, policy: 38, exitStatus: 49 };
+/** The lines of fdinfo that describe eventfds, signalfds, timerfds, epoll sets, inotify watches and terminals. */
+const DETAILS =
+  /^(eventfd-count:.*|eventfd-semaphore: 1|sigmask:.*|clockid:.*|it_interval:.*|tty-index:.*|tfd:.* data: +\w+)|^inotify (wd:\w+) .*?( mask:\w+)/gm;
+const MAPPING = /^(\w+)-(\w+) (\S+) (\w+) \S+ \d+ *(.*)$/gm;
+const KERNEL_MAPPING = /^\[(vdso|vvar|vsyscall|uprobes)/;
+/** Reading is synchronous, since /proc of a stopped task never blocks. The agent's other work gets a turn this often. */
+const TURN_MS = 20;
+
+const ProcessSnapshot = z.object({
+  pid: z.int(),
+  name: z.string(),
+  /** Each must be equal. Names and values appear in the reason that the user gets. */
+  facts: z.record(z.string(), z.string()),
+  /** Signals that it does not ignore. */
+  pending: z.array(z.int()),
+  /** Start, end, and what is mapped there. Neighbours that continue each other are merged. */
+  mappings: z.array(z.tuple([z.number(), z.number(), z.string()])),
+});
+export type ProcessSnapshot = z.infer<typeof ProcessSnapshot>;
+
+export const TaskSnapshot = z.object({
+  /** Raise it with any change to what is read. Snapshots of different versions are not compared. */
+  version: z.literal(1),
+  /** From CRIU's plugin (native/host/kernel-facts.c). */
+  facts: z.record(z.string(), z.string()),
+  processes: z.array(ProcessSnapshot),
+  locks: z.array(z.string()),
+});
+export type TaskSnapshot = z.infer<typeof TaskSnapshot>;
+
+const read = (path: string): string => readFileSync(path, 'utf8');
+const fieldOf = (text: string, name: string): string =>
+  new RegExp(`^${name}:[ \\t]*(.*)`, 'm').exec(text)?.[1]?.trim() ?? '';
+const innerPid = (status: string, name = 'NSpid'): number => Number(fieldOf(status, name).split('\t').at(-1));
+const statOf = (folder: string): string[] =>
+  read(`${folder}/stat`)
+    .replace(/^.*\) /s, '')
+    .trim()
+    .split(' ');
+
+export const hostPidsOf = (facts: Record<string, string>): number[] =>
+  facts['#processes']?.split(' ').map(Number) ?? [];
+
+/** @param pluginFacts of the step that holds the task */
+export async function takeSnapshot(pluginFacts: Record<string, string>): Promise<TaskSnapshot> {
+  const facts = Object.fromEntries(Object.entries(pluginFacts).filter(([name]) => !name.startsWith('#')));
+  const reader = new SnapshotReader(hostPidsOf(pluginFacts));
+  return { version: 1, facts, processes: await reader.readAll(), locks: reader.locks };
+}
+
+class SnapshotReader {
+  readonly locks: string[] = [];
+  /** By the host's pid. */
+  readonly #statuses: Map<number, string>;
+  /** The task's own process groups, by their numbers on the host. */
+  readonly #groups = new Map<number, number>();
+  /** Pipes and sockets get new inodes, so each is named after the first descriptor that has it. */
+  readonly #firstHolders = new Map<string, string>();
+  readonly #firstId: number;
+  #turnEndsMs = performance.now() + TURN_MS;
+
+  constructor(hostPids: readonly number[]) {
+    this.#statuses = new Map(hostPids.map((pid) => [pid, read(`/proc/${pid}/status`)]));
+    for (const status of this.#statuses.values())
+      this.#groups.set(Number.parseInt(fieldOf(status, 'NSpgid'), 10), innerPid(status, 'NSpgid'));
+    this.#firstId = Number(read(`/proc/${hostPids[0]}/uid_map`).trim().split(/\s+/)[1]);
+  }
+
+  async readAll(): Promise<ProcessSnapshot[]> {
+    const all = [...this.#statuses].map(([hostPid, status]) => ({ hostPid, status, pid: innerPid(status) }));
+    const processes: ProcessSnapshot[] = [];
+    for (const { hostPid, pid, status } of all.sort((a, b) => a.pid - b.pid))
+      processes.push(await this.#process(`/proc/${hostPid}`, pid, status));
+    return processes;
+  }
+
+  async #process(folder: string, pid: number, status: string): Promise<ProcessSnapshot> {
+    const stat = statOf(folder);
+    const facts: Record<string, string> = {
+      parent: String(innerPid(this.#statuses.get(Number(fieldOf(status, 'PPid'))) ?? '')),
+      'process group': String(innerPid(status, 'NSpgid')),
+      session: String(innerPid(status, 'NSsid')),
+    };
+    const name = fieldOf(status, 'Name');
+    if (stat[STAT.state] === 'Z') {
+      facts['exit status'] = String(Number(stat[STAT.exitStatus]) & ~0x80);
+      return { pid, name, facts, pending: [], mappings: [] };
+    }
+    Object.assign(facts, {
+      program: nameOf(readlinkSync(`${folder}/exe`)),
+      'working directory': nameOf(readlinkSync(`${folder}/cwd`)),
+      umask: fieldOf(status, 'Umask'),
+      'signal handlers': `caught ${fieldOf(status, 'SigCgt')}, ignored ${fieldOf(status, 'SigIgn')}`,
+      limits: [...read(`${folder}/limits`).matchAll(LIMITS)].map(([, soft]) => soft).join(' '),
+      ...timersOf(folder),
+    });
+    if (stat[STAT.terminal] !== '0') facts['controlling terminal'] = stat[STAT.terminal]!;
+    const foreground = this.#groups.get(Number(stat[STAT.foreground]));
+    if (foreground !== undefined) facts['foreground group'] = String(foreground);
+    let pending = BigInt(`0x${fieldOf(status, 'ShdPnd')}`);
+    for (const thread of readdirSync(`${folder}/task`)) {
+      const isLeader = folder.endsWith(`/${thread}`);
+      const own = isLeader ? status : read(`${folder}/task/${thread}/status`);
+      pending |= BigInt(`0x${fieldOf(own, 'SigPnd')}`);
+      Object.assign(facts, this.#thread(own, isLeader ? stat : statOf(`${folder}/task/${thread}`)));
+      await this.#shareTurn();
+    }
+    for (const fd of readdirSync(`${folder}/fd`)) {
+      facts[`descriptor ${fd}`] = this.#descriptor(folder, pid, fd);
+      await this.#shareTurn();
+    }
+    pending &= ~BigInt(`0x${fieldOf(status, 'SigIgn')}`);
+    const signals = [...pending.toString(2)].reverse().flatMap((bit, at) => (bit === '1' ? at + 1 : []));
+    return { pid, name, facts, pending: signals, mappings: mappingsOf(read(`${folder}/maps`)) };
+  }
+
+  #thread(status: string, stat: readonly string[]): Record<string, string> {
+    const thread = `thread ${innerPid(status)}`;
+    const ids = ['Uid', 'Gid', 'Groups'].map((name) =>
+      (fieldOf(status, name).match(/\d+/g) ?? []).map((id) => Number(id) - this.#firstId),
+    );
+    const privileges = CREDENTIALS.map((name) => fieldOf(status, name).replace(/^0+\B/, ''));
+    return {
+      [thread]: `${fieldOf(status, 'Name')}, policy ${stat[STAT.policy]}`,
+      [`credentials of ${thread}`]: [...ids, ...privileges].join(' '),
+      [`blocked signals of ${thread}`]: fieldOf(status, 'SigBlk'),
+    };
+  }
+
+  #descriptor(folder: string, pid: number, fd: string): string {
+    const [target, info] = [readlinkSync(`${folder}/fd/${fd}`), read(`${folder}/fdinfo/${fd}`)];
+    this.locks.push(...heldLocks(pid, fd, info));
+    const kind = /^(pipe|socket):/.exec(target)?.[1];
+    if (kind && !this.#firstHolders.has(target)) this.#firstHolders.set(target, `${kind} ${pid}/${fd}`);
+    // CRIU has made the source's terminals non-blocking by now. The plugin has read that flag before.
+    const compared = /^\/dev\/pt/.test(target) ? LASTING_FLAGS & ~O_NONBLOCK : LASTING_FLAGS;
+    const parts = [
+      this.#firstHolders.get(target) ?? nameOf(target),
+      `flags ${(Number.parseInt(fieldOf(info, 'flags'), 8) & compared).toString(8)}`,
+    ];
+    if (target.startsWith('/')) parts.push(`offset ${fieldOf(info, 'pos')}`);
+    if (isPrivate(target) && !isDeletedTarget(target)) parts.push(...identityOf(`${folder}/fd/${fd}`));
+    const details = [...info.matchAll(DETAILS)].map(([, line, watch, mask]) => line ?? `${watch}${mask}`);
+    return [...parts, ...details.sort()].join(', ').replace(/\s+/g, ' ');
+  }
+
+  async #shareTurn(): Promise<void> {
+    if (performance.now() < this.#turnEndsMs) return;
+    await yieldTurn();
+    this.#turnEndsMs = performance.now() + TURN_MS;
+  }
+}
+
+/** A deleted file is restored under another name. A file in /proc looks deleted only in some states of its process. */
+function nameOf(target: string): string {
+  if (target.startsWith('/proc/')) return target.replace(' (deleted)', '');
+  return isDeletedTarget(target) ? 'a deleted file' : target;
+}
+
+/** Of a file on a tmpfs, which cannot block. file-identity.ts checks those on file servers. */
+function identityOf(link: string): string[] {
+  const status = statSync(link);
+  if (status.isFile()) return [`inode ${status.ino}`, `${status.size} bytes`];
+  return status.isDirectory() ? [`inode ${status.ino}`] : [];
+}
+
+function timersOf(folder: string): Record<string, string> {
+  const timers = read(`${folder}/timers`).matchAll(
+    /^ID: (\d+)\nsignal: (\d+).*\nnotify: (\w+).*\nClockID: (.*)/gm,
+  );
+  return Object.fromEntries(
+    [...timers].map(([, id, signal, kind, clock]) => [`timer ${id}`, `${kind} ${signal}, clock ${clock}`]),
+  );
+}
+
+/** @param maps the contents of /proc/PID/maps */
+export function mappingsOf(maps: string): ProcessSnapshot['mappings'] {
+  const mappings: ProcessSnapshot['mappings'] = [];
+  for (const [, from, to, access, offset, path] of maps.matchAll(MAPPING)) {
+    if (KERNEL_MAPPING.test(path!)) continue;
+    const [start, end] = [Number.parseInt(from!, 16), Number.parseInt(to!, 16)];
+    const isNamed = path!.startsWith('/') && !isDeletedTarget(path!) && path !== '/dev/zero';
+    const base = (start - Number.parseInt(offset!, 16)).toString(16);
+    const contents = isNamed ? `${access} ${path} based at ${base}` : access!;
+    const last = mappings.at(-1);
+    if (last?.[1] === start && last[2] === contents) last[1] = end;
+    else mappings.push([start, end, contents]);
+  }
+  return mappings;
+}
