@@ -15,6 +15,8 @@ const LIMITS = { cpuMilli: 1000, memoryMiB: 512, diskGiB: 1, networkMbps: 0 };
 export class AgentDrvm {
   readonly id = randomUUID();
   readonly #nodes: AgentWorld[] = [];
+  #spec = {};
+  #generation = 0;
   pool = '';
   upload = Drvm.prototype.upload;
   outputOf = Drvm.prototype.outputOf;
@@ -39,7 +41,6 @@ export class AgentDrvm {
   }
 
   async #start(count, spec) {
-    const { id: drvmId } = this;
     this.pool = await mkdtemp(join(tmpdir(), 'drvs-pool-'));
     await chmod(this.pool, 0o711);
     initPool(this.pool);
@@ -47,6 +48,19 @@ export class AgentDrvm {
       const node = await AgentWorld.create();
       node.spawn({ DRVS_NODE_NAME: `node${this.#nodes.push(node)}`, DRVS_POOL: this.pool });
     }
+    this.#spec = spec;
+    await this.#startContainers();
+  }
+
+  /** Stops and starts its containers, which resumes a suspended DRVM. */
+  async restart(): Promise<void> {
+    const stop = { drvmId: this.id, graceMs: 0 };
+    await Promise.all(this.#nodes.map(({ api }) => api.call('drvm.stop', stop, { timeoutMs: SLOW_MS })));
+    await this.#startContainers();
+  }
+
+  async #startContainers() {
+    const [drvmId, spec, generation] = [this.id, this.#spec, ++this.#generation];
     const peers = [];
     const requests = [];
     for (const [index, { api }] of this.#nodes.entries()) {
@@ -55,7 +69,7 @@ export class AgentDrvm {
       requests.push(certificateRequest);
     }
     const { authority } = this.#nodes[0];
-    const common = { drvmId, drvmName: 'fisica', generation: 1, home: 0, limits: LIMITS, peers, ...spec };
+    const common = { drvmId, drvmName: 'fisica', generation, home: 0, limits: LIMITS, peers, ...spec };
     await Promise.all(
       this.#nodes.map(async ({ api }, index) => {
         const { certificate } = await authority.sign(requests[index]);
@@ -74,6 +88,16 @@ export class AgentDrvm {
 
   async read(path: string, at = 0): Promise<Buffer> {
     return Buffer.from((await this.#nodes[at].api.container(this.id, 'file.read', { path })).body);
+  }
+
+  /** Its containers run on meanwhile. */
+  async restartAgent(at: number, variables): Promise<void> {
+    await this.#nodes[at].kill('SIGKILL');
+    this.#nodes[at].spawn({ ...variables, DRVS_NODE_NAME: `node${at + 1}`, DRVS_POOL: this.pool });
+    await this.until(
+      async () => (await this.call('container.status', {}, { at }).catch(() => ({}))).isReady,
+      SLOW_MS,
+    );
   }
 
   shutDown(at: number) {

@@ -152,8 +152,9 @@ export function pinnedTests() {
         const index = JSON.parse(readFileSync(path, 'utf8'));
         const xsave = { components: 3, bytes: 576 };
         writeFileSync(path, JSON.stringify({ ...index, profile: { ...index.profile, xsave } }));
-        const refused = await drvs('drvm resume mixed');
-        expect(refused.stderr).toMatch(new RegExp(`larger xsave area.*--without ${restarting}`, 's'));
+        await stack.json(...words('drvm resume mixed'));
+        await until('it waits', async () => /larger xsave area/.test((await rowOf(restarting)).command));
+        await stack.json(...words('drvm suspend mixed'));
         await stack.json(...words(`drvm resume mixed --without ${restarting}`));
         await expectUnharmed('free');
         expect((await rows()).map(({ pid }) => pid)).toEqual([free]);

@@ -1,4 +1,4 @@
-/** A task that cannot be restored keeps all others of its DRVM suspended, until the user gives it up by its pid. */
+/** Ends the suspended tasks that the user names, in place of resuming them. */
 
 import { capabilitiesOf, DrvsError, MAX_TASKS, msg } from '@drvs/contracts';
 import { z } from 'zod';

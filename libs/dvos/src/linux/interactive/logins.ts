@@ -26,10 +26,11 @@ export class Logins {
     return table
       .alive()
       .find(
-        ({ record, index, isTerminating }) =>
+        ({ record, index, isTerminating, isPostponed }) =>
           record.loginKey !== undefined &&
           record.user === user &&
           !isTerminating &&
+          !isPostponed &&
           (record.suspended || peers.isUp(index)),
       );
   }

@@ -93,7 +93,12 @@ export class Checkpoints {
     const named = () =>
       primary.table
         .alive()
-        .flatMap(({ record }) => record.checkpoints?.last?.id ?? record.queued?.checkpoint ?? []);
+        .flatMap(({ record }) => [
+          record.checkpoints?.last?.id,
+          record.queued?.checkpoint,
+          record.suspended?.id,
+        ])
+        .filter((id) => id !== undefined);
     const removing = this.#stored.removeAllBut(() => new Set([...this.#inUse, ...named()]));
     primary.track(removing).catch(logFailure('removing old checkpoints'));
   }

@@ -1,8 +1,8 @@
 /**
  * Suspends and resumes a `linux` DRVM by a checkpoint of each task (docs/internals/suspend.md).
  *
- *     suspend   prepare ─▶ freeze and save ─▶ copy to the pool ─▶ end the frozen tasks ─▶ record the checkpoints
- *     resume    reserve ─▶ restore and hold ─▶ forget the checkpoints ─▶ release
+ *     suspend   prepare ─▶ freeze, save and try a restore ─▶ copy to the pool ─▶ end the frozen tasks ─▶ record the checkpoints
+ *     resume    see resumption.ts
  *
  * Each step is complete for all tasks before the next begins. A task's network is cut before it is saved and returns only
  * at its release, so TCP sends again what was in flight. A record names a checkpoint only while no copy of the task can run.
@@ -37,9 +37,9 @@ import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
 import { DRVM_STOPPED } from '../primary/tasks.js';
 import { Attempt, pinnedBy } from './attempt.js';
+import { Resumption } from './resumption.js';
+import { about, forEach } from './several-tasks.js';
 
-/** More would only slow each other down. */
-const TASKS_AT_ONCE = 4;
 const POLL_MS = 50;
 /** CRIU also refuses states that last only a moment. */
 const MAX_DUMPS = 3;
@@ -77,8 +77,6 @@ interface Shutdown {
 export class Suspension {
   /** Why the checkpoints that wait are not being resumed. */
   refusal: ResumeRefusal | null = null;
-  /** Why this primary has started without a task whose checkpoint was damaged. */
-  loss: string | undefined;
   /** Set once the tasks are saved. */
   result: SuspendResult | null = null;
   readonly #closed = new AbortController();
@@ -86,10 +84,25 @@ export class Suspension {
   #shutdown: Shutdown | null = null;
   #resuming: Promise<void> | null = null;
 
-  constructor(private readonly primary: Primary) {}
+  readonly #resumption: Resumption;
 
-  get #waiting(): Task[] {
+  constructor(private readonly primary: Primary) {
+    this.#resumption = new Resumption(primary, () => {
+      if (this.result !== null || this.#suspending !== null) throw suspendedError(this.#name);
+    });
+  }
+
+  get loss(): string | undefined {
+    return this.#resumption.loss;
+  }
+
+  get #suspended(): Task[] {
     return this.primary.table.alive().filter(({ record }) => record.suspended);
+  }
+
+  /** The suspended tasks that requests must wait for. */
+  get #waiting(): Task[] {
+    return this.#suspended.filter(({ isPostponed }) => !isPostponed || this.primary.o.isStorageOnly);
   }
 
   get #name(): string {
@@ -124,7 +137,7 @@ export class Suspension {
       return;
     }
     if (discardsImage(method, this.#name, this.primary.o.isStorageOnly, this.refusal))
-      await this.#discard(RESTORED);
+      await this.#resumption.discard(RESTORED, this.#waiting);
   }
 
   // ── suspending
@@ -145,9 +158,9 @@ export class Suspension {
         return { processes: 0, bytes: 0, totalMs: 0 };
       // A resume that has not forgotten its checkpoints yet gives up.
       const { bytes, ...rest } = waiting === 0 ? await this.#save(tasks, signal) : { bytes: 0 };
-      const processes = this.#waiting.length;
+      const processes = this.#suspended.length;
       this.result = { processes, bytes, totalMs: performance.now() - beganMs, ...rest };
-      this.#emit('system.suspended', `${this.#name} is suspended with ${processes} processes`, {
+      this.#resumption.emit('system.suspended', `${this.#name} is suspended with ${processes} processes`, {
         processes,
         bytes,
       });
@@ -305,7 +318,7 @@ export class Suspension {
   async resume(): Promise<void> {
     const { o, nodes, peers, tasks } = this.primary;
     const signal = AbortSignal.any([this.#closed.signal, this.primary.signal]);
-    for (const task of this.#waiting)
+    for (const task of this.#suspended)
       if (task.record.suspended!.stops < (o.spec().stops ?? 0)) tasks.abort(task, DRVM_STOPPED);
     if (o.isStorageOnly) return;
     const deadline = new Deadline(AWAIT_NODES_MS);
@@ -313,16 +326,14 @@ export class Suspension {
     const attempt = async (): Promise<void> => {
       const isReady = (): boolean => nodes.usable().length >= peers.all().length || isOver();
       await poll(isReady, { timeoutMs: deadline.remainingMs, intervalMs: POLL_MS });
-      if (!isOver()) await this.#restoreAll(signal);
+      if (!isOver()) await this.#resumption.restore(this.#waiting, signal);
     };
     while (!isOver()) {
       this.#resuming = attempt().catch((error: unknown) => {
         if (isOver()) return;
-        const cause = DrvsError.from(error);
-        const refusal = refusalOf(this.#name, cause);
-        if (cause.details?.pid !== undefined && this.#waiting.length > 1)
-          refusal.hint += ` To resume the others: \`drvs drvm resume ${this.#name} --without ${cause.details.pid}\`, or \`drvs kill\` if the DRVM is degraded.`;
-        if (refusal.code !== this.refusal?.code) this.#emit('system.resume-failed', refusal.message);
+        const refusal = refusalOf(this.#name, DrvsError.from(error));
+        if (refusal.code !== this.refusal?.code)
+          this.#resumption.emit('system.resume-failed', refusal.message);
         this.refusal = refusal;
       });
       await this.#resuming;
@@ -330,126 +341,8 @@ export class Suspension {
       if (!isOver()) await sleep(RESUME_RETRY_MS, null, { ref: false });
     }
     this.refusal = null;
+    await this.#resumption.retryPostponed(signal);
   }
-
-  async #restoreAll(signal: AbortSignal): Promise<void> {
-    const { primary } = this;
-    const beganMs = performance.now();
-    using attempts = new DisposableStack();
-    const all = this.#waiting.map((task): Work => {
-      task.state = 'starting';
-      return { task, attempt: attempts.use(new Attempt(primary, task)) };
-    });
-    try {
-      for (const each of all) await unlessAborted(this.#reserve(each, attempts), signal);
-      await forEach(all, async ({ task, attempt }) => {
-        const loading = attempt.call(task.index, 'checkpoint.load', { stored: task.record.suspended!.id });
-        await unlessAborted(attempt.watch([task.index], loading), signal).catch((error: unknown) => {
-          throw about(task, error);
-        });
-      });
-      for (const { attempt } of all) attempt.requireCurrent();
-      if (this.result !== null || this.#suspending !== null) throw suspendedError(this.#name);
-    } catch (error) {
-      for (const { task } of all) primary.tasks.lose(task, 'suspended');
-      await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
-      const { code, message, details } = DrvsError.from(error);
-      if (code !== 'StorageDamaged') throw error;
-      this.loss = message;
-      await this.#discard(
-        message,
-        this.#waiting.filter(({ pid }) => pid === details?.pid),
-      );
-      return this.#waiting.length > 0 ? this.#restoreAll(signal) : undefined;
-    }
-    for (const { task } of all) task.record.suspended = undefined;
-    const forgotten = Promise.all(all.map(({ task }) => primary.table.save(task))).then(() =>
-      primary.nodes.route(),
-    );
-    await forEach(all, (each) => this.#release(each, forgotten));
-    primary.checkpoints.collectGarbage();
-    const data = { processes: all.length, totalMs: Math.round(performance.now() - beganMs) };
-    this.#emit('system.resumed', `${this.#name} has resumed ${all.length} processes`, data);
-  }
-
-  /** On its own node if that takes it, else where most memory is free. */
-  async #reserve(work: Work, attempts: DisposableStack): Promise<void> {
-    const { task } = work;
-    const { record, index: own } = task;
-    const nodes = this.primary.nodes
-      .usable()
-      .sort((a, b) => Number(b.index === own) - Number(a.index === own) || b.freeBytes - a.freeBytes);
-    let refusal: unknown;
-    for (const { index, name } of nodes) {
-      const { attempt } = work;
-      Object.assign(record, { index, node: name });
-      try {
-        await attempt.call(index, 'checkpoint.reserve', {
-          task: attempt.identity,
-          stored: record.suspended!.id,
-        });
-        return;
-      } catch (error) {
-        refusal ??= error;
-        if (attempt.isObsolete || DrvsError.from(error).code === 'StorageDamaged') throw about(task, error);
-        await attempt.discard(index, true);
-        work.attempt = attempts.use(new Attempt(this.primary, task));
-      }
-    }
-    throw about(task, refusal ?? this.primary.peers.unreachable(own));
-  }
-
-  async #release({ task, attempt }: Work, forgotten: Promise<void>): Promise<void> {
-    const { tasks, launcher } = this.primary;
-    try {
-      await forgotten;
-      await attempt.call(task.index, 'migration.release', {});
-      await attempt.connect();
-      attempt.requireCurrent();
-    } catch (error) {
-      if (!attempt.isObsolete) tasks.lose(task, notResumed(DrvsError.from(error).message));
-      return attempt.discard(task.index, true);
-    }
-    task.state = 'running';
-    task.changes.notify();
-    if (task.streams.inputOffset !== null) launcher.feed(task, task.streams.inputOffset);
-    await attempt.discard(task.index, false);
-  }
-
-  /** The tasks are lost, as with their nodes. A restore of the files also ends those that would start again. */
-  async #discard(reason: string, discarded = this.#waiting): Promise<void> {
-    const { tasks, table, checkpoints, o } = this.primary;
-    for (const task of discarded) {
-      task.record.suspended = undefined;
-      task.state = 'starting';
-      if (o.isStorageOnly) tasks.abort(task, notResumed(reason));
-      else tasks.lose(task, notResumed(reason));
-    }
-    checkpoints.collectGarbage();
-    const lacking = this.#waiting.length > 0 ? 'one of its programs' : 'its programs';
-    this.#emit('system.resume-failed', `${this.#name} starts without ${lacking}: ${reason}`);
-    await table.flush().catch(o.isStorageOnly ? undefined : logFailure('storing the task table'));
-  }
-
-  #emit(kind: `system.${'suspended' | 'resumed' | 'resume-failed'}`, text: string, data = {}): void {
-    const { peers, o } = this.primary;
-    o.emit({ kind, pid: null, node: peers.nameOf(peers.self), text, data });
-  }
-}
-
-const notResumed = (reason: string): string => `node lost: the DRVM could not be resumed: ${reason}`;
-
-function about({ pid, command, record }: Task, cause: unknown): DrvsError {
-  const {
-    code,
-    texts: { message, hint },
-  } = DrvsError.from(cause);
-  const known = code === 'MigrationFailed' ? 'StateConflict' : code;
-  return new DrvsError(known, msg`process ${pid} (${command.slice(0, 60)}) on ${record.node}: ${message}`, {
-    hint,
-    details: { pid },
-    cause,
-  });
 }
 
 function shutdownWithin(timeoutMs: number): Shutdown {
@@ -500,18 +393,4 @@ function step(
       each.failure = DrvsError.from(error);
     }
   });
-}
-
-/** A few at a time. After a failure no more begin, and it rejects when those under way have ended. */
-async function forEach<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
-  const rest = [...items];
-  const workers = Array.from({ length: TASKS_AT_ONCE }, async () => {
-    try {
-      while (rest.length > 0) await work(rest.shift()!);
-    } finally {
-      rest.length = 0;
-    }
-  });
-  await Promise.allSettled(workers);
-  await Promise.all(workers);
 }

@@ -183,7 +183,9 @@ export class Primary {
   }
 
   rows(
-    tasks: readonly Task[] = this.table.alive().filter(({ record }) => !record.suspended && !record.queued),
+    tasks: readonly Task[] = this.table
+      .alive()
+      .filter(({ record, isPostponed }) => isPostponed || (!record.suspended && !record.queued)),
   ): ProcessRow[] {
     return tasks.map((task) => task.row(this.peers));
   }
@@ -266,7 +268,8 @@ export class Primary {
         ? !isAlone && record.attached !== undefined
         : !isAlone || index === this.peers.self || this.nodes.isStopping(index);
     // In a suspended DRVM, a task that waits to start again waits on.
-    const toEnd = () => (this.suspension.isHolding ? [] : table.alive().filter(isStopping));
+    const toEnd = () =>
+      this.suspension.isHolding ? [] : table.alive().filter((task) => !task.isPostponed && isStopping(task));
     const alive = toEnd();
     for (const task of alive) tasks.terminate(task);
     await within(graceMs, Promise.allSettled(alive.map(({ pid }) => tasks.wait(pid, this.signal))));

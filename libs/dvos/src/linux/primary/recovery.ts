@@ -30,7 +30,8 @@ export class Recovery {
     for (const task of fenced) tasks.lose(task, `node lost: ${task.record.node} was fenced or removed`);
     if (!acceptsWork) return;
     for (const task of table.alive()) {
-      if (task.state !== 'lost' || task.record.queued || this.#confirming.has(task)) continue;
+      if (task.state !== 'lost' || task.record.queued || task.isPostponed || this.#confirming.has(task))
+        continue;
       for (const index of task.suspects.keys()) if (!peers.has(index)) task.suspects.delete(index);
       if (task.suspects.size > 0) this.#confirmRemoval(task);
       else if (task.record.checkpoints?.last) this.primary.checkpoints.resume(task);

@@ -119,6 +119,11 @@ export class Task {
     return reservation ? reservation.memoryMiB * 1_048_576 : this.memoryBytes;
   }
 
+  /** It could not resume with its DRVM, and waits in its checkpoint. */
+  get isPostponed(): boolean {
+    return this.record.suspended?.postponed !== undefined;
+  }
+
   get identity(): TaskIdentity {
     const { pid, slot, reservation } = this.record;
     return { pid, slot, reservation };
@@ -180,7 +185,10 @@ export class Task {
     const awaited = (isUnreachable ? [this.index] : [...this.suspects.keys()])
       .map((index) => peers.nameOf(index))
       .join(' and ');
-    const wait = awaited ? `${awaited} to return or be fenced` : 'a node';
+    const place = this.isPostponed
+      ? `a node that can resume it: ${this.record.suspended!.postponed}`
+      : 'a node';
+    const wait = awaited ? `${awaited} to return or be fenced` : place;
     return {
       pid,
       ppid,

@@ -188,7 +188,7 @@ export class Tasks {
     const places = placesOf(task);
     const countedMs = task.usage?.cpuMs ?? 0;
     const { hasExited } = task.session;
-    if (record.queued?.checkpoint) this.primary.checkpoints.collectGarbage();
+    if (record.queued?.checkpoint || record.suspended) this.primary.checkpoints.collectGarbage();
     if (record.job !== undefined) this.primary.jobs.wake();
     task.state = 'ended';
     this.#hangUpChildren(task);

@@ -45,7 +45,15 @@ export const TaskRecord = z.object({
     })
     .optional(),
   /** Its checkpoint while the DRVM is suspended; `stops` as in the spec then, and its LiveState. */
-  suspended: z.object({ id: z.uuid(), stops: z.int(), live: z.unknown() }).optional(),
+  suspended: z
+    .object({
+      id: z.uuid(),
+      stops: z.int(),
+      live: z.unknown(),
+      /** Why it could not resume with the other tasks. */
+      postponed: z.string().optional(),
+    })
+    .optional(),
   /** Why it cannot migrate. */
   pinned: z.string().optional(),
   /** The memory limit has killed one of its processes. */

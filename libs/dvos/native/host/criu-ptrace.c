@@ -1,0 +1,23 @@
+/*
+ * Preloaded into CRIU. A pre-dump stops the task as a dump does, but calls none of the hooks of criu-plugin.c, so the same work
+ * is done around two of CRIU's requests: it sets options once a thread has stopped (compel_wait_task), and detaches at the end.
+ *
+ * A restored task that is held must die with CRIU, or it would run beside its source.
+ */
+#include "waits.h"
+
+#include <dlfcn.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* From sys/ptrace.h, which declares the function with other types. */
+enum { DETACH = 17, SET_OPTIONS = 0x4200, SEIZE = 0x4206, EXIT_KILL = 1 << 20 };
+
+long ptrace(int request, pid_t thread, void *address, void *data) {
+  static long (*real)(int, ...);
+  if (!real) real = dlsym(RTLD_NEXT, "ptrace");
+  if (request == SET_OPTIONS && getenv("DRVS_PRE_DUMP")) wait_continue(thread, false);
+  if (request == DETACH && getenv("DRVS_PRE_DUMP")) wait_admit_signals(thread);
+  if ((request == SEIZE || request == SET_OPTIONS) && strcmp(getenv("DRVS_STEP") ?: "", "restore") == 0) data = (void *)((long)data | EXIT_KILL);
+  return real(request, thread, address, data);
+}

@@ -1,0 +1,34 @@
+/** What suspending and resuming all tasks of a DRVM have in common. */
+import { DrvsError, msg } from '@drvs/contracts';
+import type { Task } from '../primary/task.js';
+
+/** More would only slow each other down. */
+const TASKS_AT_ONCE = 4;
+
+/** The error, with the task that it concerns. */
+export function about({ pid, command, record }: Task, cause: unknown): DrvsError {
+  const {
+    code,
+    texts: { message, hint },
+  } = DrvsError.from(cause);
+  const known = code === 'MigrationFailed' ? 'StateConflict' : code;
+  return new DrvsError(known, msg`process ${pid} (${command.slice(0, 60)}) on ${record.node}: ${message}`, {
+    hint,
+    details: { pid },
+    cause,
+  });
+}
+
+/** A few at a time. After a failure no more begin, and it rejects when those under way have ended. */
+export async function forEach<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
+  const rest = [...items];
+  const workers = Array.from({ length: TASKS_AT_ONCE }, async () => {
+    try {
+      while (rest.length > 0) await work(rest.shift()!);
+    } finally {
+      rest.length = 0;
+    }
+  });
+  await Promise.allSettled(workers);
+  await Promise.all(workers);
+}

@@ -1,0 +1,125 @@
+// The comparison and the trial restore: what they let through, and what they stop.
+import { execFileSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { scaled } from '../support/lab.js';
+import { describeAsRoot } from '../support/requirements.js';
+import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
+
+jest.setTimeout(SLOW_MS);
+
+const GUESTS = join(import.meta.dirname, '../e2e/programs/moves');
+/** A repair, the case of repaired.py that needs it, and how its absence is noticed. */
+const REPAIRS = [
+  ['locks', 'mapped_lock', /POSIX lock at byte 5 .* would be "none"/],
+  ['orphans', 'orphans', /Can't (find a session leader|figure out which sid)/],
+  ['terminals', 'half_line', /input of terminal 0 was "14 unread/],
+  ['next-pid', 'next_pid', /next pid was/],
+  ['inodes', 'sqlite_in_tmp', /\/db, .*inode/],
+  ['deleted-files', 'rebuilt_cwd', /unlink remap/],
+];
+
+describeAsRoot('a linux task', () => {
+  let drvm: AgentDrvm;
+  const inHome = (...path) => join(drvm.pool, 'drvms', drvm.id, 'home', ...path);
+  const appears = (...path) => drvm.until(() => existsSync(inHome(...path)), SLOW_MS);
+  const start = async (program, ...args) =>
+    (await drvm.call('process.start', { program, args, node: 'node1' })).pid;
+  const rowOf = async (pid) => (await drvm.call('process.list', {})).find((row) => row.pid === pid);
+  const move = (pid) => drvm.call('process.migrate', { pid, to: 'node2', requestKey: randomUUID() });
+  const suspend = () => drvm.call('system.suspend', { timeoutMs: SLOW_MS });
+
+  async function startCases(folder, ...cases) {
+    const pid = await start('/usr/bin/python3', '-B', 'repaired.py', folder, ...cases);
+    await appears(folder, 'ready');
+    return pid;
+  }
+
+  async function expectUnharmed(pid, folder) {
+    writeFileSync(inHome(folder, 'go'), '');
+    expect((await drvm.outputOf(pid)).stdout).toMatch(/^ready\n(\w+: ok\n)+$/);
+  }
+
+  beforeAll(async () => {
+    drvm = await AgentDrvm.linux(2);
+    for (const name of readdirSync(GUESTS))
+      await drvm.upload(`/home/${name}`, readFileSync(join(GUESTS, name)));
+  }, SLOW_MS);
+  afterAll(() => drvm?.stop(), SLOW_MS);
+
+  test('is unchanged by a move, a trial and a resume, and so are the files of /home', async () => {
+    const listing = () =>
+      String(execFileSync('find', [inHome(), '-printf', '\n%P %y', '-type', 'f', '-printf', ' %i %n %s %T@']))
+        .split('\n')
+        .sort();
+    const pid = await startCases('all');
+    const before = listing();
+    await move(pid);
+    await suspend();
+    await drvm.restart();
+    expect(listing()).toEqual(before);
+    await expectUnharmed(pid, 'all');
+  });
+
+  test('can be suspended while it fills 90 % of its slice', async () => {
+    const fill = `import os, time
+limit = int(open('/proc/meminfo').readline().split()[1]) * 1024
+data = b'x' * (limit * 9 // 10)
+open('full', 'w').close()
+while os.path.exists('full'): time.sleep(0.1)
+print(data.count(b'x') == len(data))`;
+    const pid = await start('/usr/bin/python3', '-c', fill);
+    await appears('full');
+    await suspend();
+    await drvm.restart();
+    renameSync(inHome('full'), inHome('emptied'));
+    expect((await drvm.outputOf(pid)).stdout).toBe('True\n');
+  });
+
+  test('that cannot resume keeps nobody out, waits through another suspension, and resumes once it can', async () => {
+    const reader = (name) =>
+      start(
+        'sh',
+        '-c',
+        `echo kept > $0; exec 3< $0; : > $0.ready; until [ -e $0.go ]; do sleep 0.1; done; cat <&3`,
+        name,
+      );
+    const names = ['late', 'killed', 'healthy'];
+    const [late, killed, healthy] = await Promise.all(names.map(reader));
+    for (const name of names) await appears(`${name}.ready`);
+    await suspend();
+    for (const name of names) writeFileSync(inHome(`${name}.go`), '');
+    for (const name of ['late', 'killed']) renameSync(inHome(name), inHome(`${name}.away`));
+    await drvm.restart();
+
+    expect((await drvm.outputOf(healthy)).stdout).toBe('kept\n');
+    expect((await drvm.outputOf(await start('echo', 'new'))).stdout).toBe('new\n');
+    await drvm.until(async () =>
+      /waiting for a node that can resume it: .*home\/late/.test((await rowOf(late)).command),
+    );
+    await drvm.call('process.kill', { pid: killed, signal: 'KILL' });
+    expect(await suspend()).toMatchObject({ processes: 1 });
+    await drvm.restart();
+
+    renameSync(inHome('late.away'), inHome('late'));
+    expect((await drvm.outputOf(late)).stdout).toBe('kept\n');
+    await drvm.until(() => readdirSync(inHome('../state/checkpoints')).length === 0);
+  });
+
+  describe.each(scaled({ ci: REPAIRS.slice(0, 3), lab: REPAIRS }))(
+    'without the repair of %s',
+    (repair, name, reason) => {
+      test('stays where it is, unharmed and pinned, in a move and in a suspension', async () => {
+        await Promise.all([0, 1].map((at) => drvm.restartAgent(at, { DRVS_SKIP_REPAIRS: repair })));
+        const pid = await startCases(name, name);
+        await expect(suspend()).rejects.toThrow(reason);
+        expect(await rowOf(pid)).toMatchObject({ state: 'running', pinned: expect.stringMatching(reason) });
+        await expect(move(pid)).rejects.toThrow(reason);
+        expect(await rowOf(pid)).toMatchObject({ node: 'node1', state: 'running' });
+        await expectUnharmed(pid, name);
+      });
+    },
+  );
+});
