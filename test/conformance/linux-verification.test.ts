@@ -17,7 +17,7 @@ const REPAIRS = [
   ['orphans', 'orphans', /Can't (find a session leader|figure out which sid)/],
   ['terminals', 'half_line', /input of terminal 0 was "14 unread/],
   ['next-pid', 'next_pid', /next pid was/],
-  ['inodes', 'sqlite_in_tmp', /\/db, .*inode/],
+  ['inodes', 'sqlite_in_tmp', /was "\/tmp\/.*, inode \d+/],
   ['deleted-files', 'rebuilt_cwd', /unlink remap/],
 ];
 

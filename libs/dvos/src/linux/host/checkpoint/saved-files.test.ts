@@ -3,9 +3,19 @@ import fc from 'fast-check';
 import { externalPeers } from '../../../host/network/external-peers.js';
 import { entriesOf, integerIn, messagesIn } from './criu-tables.js';
 import { differenceOf } from './file-identity.js';
+import { savedLocks, withoutLocks } from './file-locks.js';
 import { sharingObstacles } from './obstacles.js';
 import { holdsSharedLock } from './open-files.js';
-import { reopenedNames, socketPaths, watchesOf, withoutFifoData } from './shared-files.js';
+import {
+  isRemovedFolder,
+  remappedFiles,
+  reopenedNames,
+  socketPaths,
+  watchesOf,
+  withoutFifoData,
+  withoutSocketFiles,
+} from './shared-files.js';
+import { withTerminalNames } from './terminals.js';
 import { withCorrectTimers } from './timerfds.js';
 
 const varint = (value) => (value < 128 ? [value] : [(value % 128) + 128, ...varint(Math.floor(value / 128))]);
@@ -72,6 +82,12 @@ describe("CRIU's tables", () => {
       withCorrectTimers,
       watchesOf,
       socketPaths,
+      savedLocks,
+      withoutLocks,
+      withoutSocketFiles,
+      isRemovedFolder,
+      (table) => remappedFiles(table, table),
+      (table) => withTerminalNames(table, table),
       (table) => reopenedNames(table, table),
       (table) => withoutFifoData(table, []),
     ];
