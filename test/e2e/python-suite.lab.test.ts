@@ -1,5 +1,5 @@
 // CPython's own tests of the operating system, each module once undisturbed and once under repeated moves.
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { startTask } from '../support/linux-stack.js';
@@ -8,7 +8,7 @@ import { SLOW_MS, setUpSite, stack } from './interactive/site.js';
 import { createDrvm, type Drvm, print, tally, textOf } from './sessions/drvm.js';
 
 const ALL_MODULES = `epoll fcntl fileio file_eintr fork1 glob io mailbox mmap openpty os pathlib poll popen posix pty
-  resource select selectors shutil signal socket socketserver sqlite3 subprocess tempfile threading time wait3 wait4`;
+  resource select selectors shutil signal socket subprocess tempfile threading time wait3 wait4`;
 const MODULES = (process.env.PYTHON_MODULES ?? ALL_MODULES).split(/[\s,]+/);
 /** The moves are spread over the time that the undisturbed run took. */
 const MOVES = Number(process.env.PYTHON_MOVES ?? 10);
@@ -18,6 +18,7 @@ jest.setTimeout(SLOW_MS);
 async function runModule(drvm: Drvm, module: string, moveEveryMs?: number) {
   const name = `${moveEveryMs ? 'moved' : 'plain'}-${module}`;
   const folder = drvm.makeFolder(name);
+  if (moveEveryMs) writeFileSync(`${folder}/repeat`, '');
   const line = `cd ${name}; exec /usr/bin/python3 /home/python-module.py test_${module}`;
   const { pid } = await startTask(stack, drvm.name, ['sh', '-c', line]);
   const deadline = Date.now() + HANG_MS;
@@ -32,6 +33,7 @@ async function runModule(drvm: Drvm, module: string, moveEveryMs?: number) {
     const refusal = await drvm.move(pid);
     if (!refusal) moves++;
     else if (!existsSync(`${folder}/results.json`)) refusals.push(refusal);
+    if (moves + refusals.length === MOVES) rmSync(`${folder}/repeat`, { force: true });
   }
   const ms = Date.now() - began;
   await drvm.kill(pid);

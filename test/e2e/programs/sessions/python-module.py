@@ -23,6 +23,9 @@ if __name__ == "__main__":
     suite = unittest.defaultTestLoader.loadTestsFromName(f"test.{sys.argv[1]}")
     open("../started", "w").close()
     suite.run(result)
+    # A short module would end before its first move.
+    while os.path.exists("../repeat"):
+        unittest.defaultTestLoader.loadTestsFromName(f"test.{sys.argv[1]}").run(result)
     for outcome, cases in (("skipped", result.skipped), ("failed", result.failures + result.errors)):
         for case, detail in cases:
             outcomes[getattr(case, "test_case", case).id()] = {"outcome": outcome, "detail": detail[-600:]}
