@@ -10,7 +10,8 @@ const WRITERS = ['first', 'second'];
 const UPLOAD_BYTES = 24_000_000;
 /** scp's transport: ssh behind a valve, which passes 20 kB a second until the file `hurry` exists. */
 const SLOW_SSH = `#!/bin/bash
-exec ssh "$@" < <(until [ -e hurry ]; do dd bs=4k count=1 status=none; sleep 0.2; done; exec cat)`;
+# Input and output are one socket, which ssh would make non-blocking.
+exec ssh "$@" < <(until [ -e hurry ]; do dd bs=4k count=1 status=none; sleep 0.2; done; exec cat) > >(cat)`;
 
 export function workingDayTests() {
   test(
