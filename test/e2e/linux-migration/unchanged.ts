@@ -22,6 +22,7 @@ const OBSTACLES = {
   message_queue: ['a POSIX message queue', /POSIX message queues was "1"/],
   vfork: ['a parent that waits in `vfork`', /python3 waits in vfork/],
   lease: ['a lease on a file in `/home`', /holds a lease on \/home\//],
+  mapping_lock: ['a `flock` on a file that is closed but still mapped', /locked through a mapping alone/],
   memfd: ['a program that runs from a memfd', /runs from a memfd/],
   shared_fifo: ['a FIFO shared with another task', /shares the FIFO \/home\/shared-fifo/],
   shared_deleted_file: [

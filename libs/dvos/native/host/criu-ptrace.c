@@ -7,11 +7,17 @@
 #include "waits.h"
 
 #include <dlfcn.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* From sys/ptrace.h, which declares the function with other types. */
-enum { DETACH = 17, SET_OPTIONS = 0x4200, SEIZE = 0x4206, EXIT_KILL = 1 << 20 };
+enum { DETACH = 17, SET_OPTIONS = 0x4200, GET_SIGNAL = 0x4202, SEIZE = 0x4206, EVENT_STOP = 128, EXIT_KILL = 1 << 20 };
+
+/* CRIU refuses a background job that its terminal has stopped. Only the signal's number tells that from a stop by SIGSTOP. */
+static void rename_stop(siginfo_t *stop) {
+  if (stop->si_code >> 8 == EVENT_STOP && (stop->si_signo == SIGTTIN || stop->si_signo == SIGTTOU)) stop->si_signo = SIGSTOP;
+}
 
 long ptrace(int request, pid_t thread, void *address, void *data) {
   static long (*real)(int, ...);
@@ -19,5 +25,7 @@ long ptrace(int request, pid_t thread, void *address, void *data) {
   if (request == SET_OPTIONS && getenv("DRVS_PRE_DUMP")) wait_continue(thread, false);
   if (request == DETACH && getenv("DRVS_PRE_DUMP")) wait_admit_signals(thread);
   if ((request == SEIZE || request == SET_OPTIONS) && strcmp(getenv("DRVS_STEP") ?: "", "restore") == 0) data = (void *)((long)data | EXIT_KILL);
-  return real(request, thread, address, data);
+  long result = real(request, thread, address, data);
+  if (request == GET_SIGNAL && result == 0) rename_stop(data);
+  return result;
 }

@@ -1,8 +1,8 @@
 /*
  * Keeps the inode numbers of the files and folders in a tmpfs that CRIU copies with tar. SQLite and others check them.
  *
- *     drvs-inodes list FOLDER >> ARCHIVE      appends the numbers after the archive's end, where tar ignores them
- *     drvs-inodes create FOLDER < ARCHIVE     creates the files empty, for `tar --overwrite` to fill
+ *     drvs-inodes list FOLDER >> ARCHIVE          appends the numbers after the archive's end, where tar ignores them
+ *     drvs-inodes create FOLDER MAX < ARCHIVE     creates the files empty, for `tar --overwrite` to fill; those above MAX get new numbers
  *
  * Since Linux 5.9 each tmpfs numbers its inodes in sequence, so the files are created in that order, and the gaps are used up.
  * The list has an entry `NUMBER TYPE PATH\0` for each name, parents first, and then a Trailer.
@@ -11,7 +11,7 @@
 #include <err.h>
 #include <fcntl.h>
 #include <fts.h>
-#include <limits.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,8 +19,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Using up a number takes a few microseconds of the pause. Files with higher numbers get new ones. */
-enum { MAX_INODE = 4 * 1000 * 1000 };
 #define MAGIC "DRVSINO1"
 
 typedef struct {
@@ -80,7 +78,7 @@ static const char *draft_of(const Entry *entry) {
   return name;
 }
 
-static int create(void) {
+static int create(unsigned long max_inode) {
   Entry *entries = NULL;
   size_t count = read_entries(&entries);
   if (count == 0) return 0;
@@ -91,7 +89,7 @@ static int create(void) {
   unsigned long next = top.st_ino + 1;
   for (const Entry *entry = sorted; entry < sorted + count; entry++) {
     if (entry > sorted && entry[-1].inode == entry->inode) continue;
-    while (next++ < entry->inode && entry->inode <= MAX_INODE) close(open(".", O_TMPFILE | O_WRONLY, 0600));
+    while (next++ < entry->inode && entry->inode <= max_inode) close(open(".", O_TMPFILE | O_WRONLY, 0600));
     if ((entry->type == 'd' ? mkdir(draft_of(entry), 0700) : mknod(draft_of(entry), S_IFREG | 0600, 0)) < 0) err(1, "%s", entry->path);
   }
   for (const Entry *entry = entries; entry < entries + count; entry++) {
@@ -102,7 +100,8 @@ static int create(void) {
 }
 
 int main(int count, char **arguments) {
-  if (count != 3) errx(2, "usage: drvs-inodes list|create FOLDER");
+  bool is_listing = count == 3 && strcmp(arguments[1], "list") == 0;
+  if (!is_listing && count != 4) errx(2, "usage: drvs-inodes list FOLDER | create FOLDER MAX");
   if (chdir(arguments[2]) < 0) err(1, "%s", arguments[2]);
-  return strcmp(arguments[1], "list") == 0 ? list() : create();
+  return is_listing ? list() : create(strtoul(arguments[3], NULL, 10));
 }

@@ -82,7 +82,7 @@ static void describe_semaphores(void) {
     int id = semctl(index, 0, SEM_STAT, &set);
     if (id < 0 || set.sem_nsems > MAX_SEMAPHORES || semctl(id, 0, GETALL, values) < 0) continue;
     fprintf(facts, "semaphore set %d\tkey %x, mode %o, values %08x\n", id, set.sem_perm.__key, set.sem_perm.mode,
-            add_to_hash(1, values, set.sem_nsems * sizeof *values));
+            add_to_hash(EMPTY_HASH, values, set.sem_nsems * sizeof *values));
     is_any_used |= set.sem_otime != 0;
   }
   if (is_any_used) describe_undo_lists();
@@ -131,7 +131,7 @@ static void set_peek_offset(int socket, int offset) { setsockopt(socket, SOL_SOC
 
 static void describe_datagrams(int socket) {
   int former = option_of(socket, SO_PEEK_OFF), count = 0, offset = 0, named = 0;
-  unsigned hash = 1;
+  unsigned hash = EMPTY_HASH;
   /* A read would clear a pending error. */
   struct pollfd state = {.fd = socket, .events = POLLIN};
   for (poll(&state, 1, 0); (state.revents & (POLLIN | POLLERR)) == POLLIN && count < MAX_DATAGRAMS; count++) {
@@ -190,6 +190,7 @@ static void describe_descriptor(const Process *process, int fd, const char *targ
   if (is_pipe || is_socket) fprintf(facts, "%s %d of process %d\t", is_pipe ? "pipe" : "socket", fd, process->pid);
   else fprintf(facts, "#inotify %d of process %d\t", fd, process->host_pid);
   if (is_socket) describe_socket(copy);
+  else if ((fcntl(copy, F_GETFL) & O_ACCMODE) == O_WRONLY) fputs("the writing end", facts);
   else describe_stream(copy);
   fputc('\n', facts);
   close(copy);

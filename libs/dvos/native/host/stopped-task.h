@@ -27,6 +27,7 @@ void for_each_descriptor(void (*work)(const Process *process, int fd, const char
 int copy_descriptor(const Process *process, int fd);
 /* The path of a file in the checkpoint's folder (checkpoint-folder.ts), valid until the next call. */
 const char *in_checkpoint(const char *name);
+#define EMPTY_HASH 2166136261U
 /* Adds bytes to an FNV-1a hash. */
 unsigned add_to_hash(unsigned hash, const void *bytes, size_t count);
 

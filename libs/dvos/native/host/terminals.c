@@ -134,11 +134,11 @@ bool take_terminals(FILE *facts, bool takes_queues) {
     if (terminal->has_slave || header->is_slave_closed) take_input(terminal, &modes);
     take_output(terminal);
     fprintf(facts, "settings of terminal %u\t%ux%u, modes %x:%x:%x, keys %08x%s\n", header->index, size.ws_col, size.ws_row, modes.c_iflag,
-            modes.c_oflag, modes.c_lflag, add_to_hash(1, modes.c_cc, VEOL2 + 1), header->is_slave_closed ? ", closed" : "");
+            modes.c_oflag, modes.c_lflag, add_to_hash(EMPTY_HASH, modes.c_cc, VEOL2 + 1), header->is_slave_closed ? ", closed" : "");
     fprintf(facts, "input of terminal %u\t%u unread characters (%08x)\n", header->index, header->input_count,
-            add_to_hash(1, terminal->input, 2 * header->input_count));
+            add_to_hash(EMPTY_HASH, terminal->input, 2 * header->input_count));
     fprintf(facts, "output of terminal %u\t%u unread bytes (%08x)\n", header->index, header->output_count,
-            add_to_hash(1, terminal->output, header->output_count));
+            add_to_hash(EMPTY_HASH, terminal->output, header->output_count));
   }
   return !is_out_of_memory;
 }

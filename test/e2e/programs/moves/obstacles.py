@@ -1,5 +1,6 @@
 """obstacles.py FOLDER CASE: what pins a task. After the refused move, the task must be unharmed."""
 import fcntl
+import mmap
 import os
 import signal
 import socket
@@ -112,6 +113,14 @@ def lease():
     fcntl.fcntl(fd, fcntl.F_SETLEASE, fcntl.F_RDLCK)
     moved()
     assert fcntl.fcntl(fd, fcntl.F_GETLEASE) == fcntl.F_RDLCK
+
+
+def mapping_lock():
+    with open("locked", "w+") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        libc.mmap(None, 4096, mmap.PROT_READ, mmap.MAP_SHARED, file.fileno(), None)
+    moved()
+    assert libc.flock(os.open("locked", os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB) == -1
 
 
 def memfd():

@@ -233,6 +233,31 @@ def pager():
     assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 7
 
 
+@case
+def background_reader():
+    "pending signals, stopped and zombie processes"
+    pid, keyboard = os.forkpty()
+    if pid == 0:
+        os.execlp("bash", "bash", "-c", "set -m; sh -c 'read key; exit $key' & wait %1; : > stopped; read; fg")
+    until(lambda: os.path.exists("stopped"))
+    moved()
+    os.write(keyboard, b"\n7\n")
+    assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 7
+
+
+@case
+def spent_descriptors():
+    "unread data in pipes and FIFOs, also full ones"
+    (reader, writer), (closed, broken), poller = os.pipe(), os.pipe(), select.epoll()
+    for fd in writer, broken:
+        os.write(fd, b"x")
+    os.close(closed)
+    poller.register(reader, select.EPOLLIN | select.EPOLLONESHOT)
+    poller.poll()
+    moved()
+    assert poller.poll(0) == [] and os.read(reader, 9) == b"x"
+
+
 if __name__ == "__main__":
     if sys.argv[1] == "--list":
         print("\n".join(sorted({function.__doc__ for function in CASES.values()})))

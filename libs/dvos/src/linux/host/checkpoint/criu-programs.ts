@@ -23,8 +23,8 @@ const tar = (inodes: string): string => `for word; do
   [ "$former" != --directory ] || folder=$word; former=$word
 done
 PATH=${SYSTEM_PATH}
-if [ "$1" = --create ]; then tar --xattrs --format=posix "$@" && exec '${inodes}' list "$folder"; exit 1; fi
-[ -z "$DRVS_KEEPS_INODES" ] || '${inodes}' create "$folder" || exit 1
+if [ "$1" = --create ]; then tar --xattrs --xattrs-include='user.*' --format=posix "$@" && exec '${inodes}' list "$folder"; exit 1; fi
+[ -z "$DRVS_MAX_INODE" ] || '${inodes}' create "$folder" "$DRVS_MAX_INODE" || exit 1
 exec tar --xattrs --overwrite "$@"`;
 
 /**

@@ -29,6 +29,10 @@ const CRIU_REFUSALS: readonly [RegExp, string][] = [
     'it has a named semaphore or a removed hard link open; install runc 1.3 or later on its node',
   ],
   [/(interrupt|seize) task|traced/i, 'a debugger or strace is attached to one of its processes; detach it'],
+  [
+    /ctty inheritance/i,
+    'one of its programs still has the terminal of an ended session open as /dev/tty; end that program',
+  ],
   [/timeout/i, 'one of its processes is blocked in the kernel; check the storage pool'],
   [
     /that handle|inotify/i,

@@ -18,6 +18,7 @@ import { DeletedFiles } from './deleted-files.js';
 import { differenceOf, distinctFiles, isSameFile, SavedFile, statusesOf } from './file-identity.js';
 import { lostEventsOf, quietListings, replayEvents, unreadQueues } from './file-watches.js';
 import { type Home, runInHome } from './home-commands.js';
+import { mappedLockObstacle } from './mapped-locks.js';
 import {
   connectionObstacle,
   directoryObstacle,
@@ -137,6 +138,8 @@ export class SavedFiles {
     const known = this.#findings;
     if (known !== undefined) return known;
     const files = await this.check(pids, purpose, siteFolders);
+    const hidden = await mappedLockObstacle(pids, files, this.home.uid, writablePathsOf(siteFolders));
+    if (hidden !== undefined) throw pinnedError(hidden);
     const findings = await this.#examine(pids, files, purpose);
     findings.site = await this.#examineSite(files, siteFolders);
     this.#images.write(RECORD, JSON.stringify(findings));

@@ -20,6 +20,8 @@ import { TaskSnapshot, takeSnapshot } from './task-snapshot.js';
 import { controllingMasters, reopenings } from './terminals.js';
 
 const SNAPSHOT = 'snapshot.json';
+/** Up to which number the files of a tmpfs keep theirs. Each number, used or not, takes a few microseconds of the pause. */
+const KEPT_INODES = { always: 20_000, ifOpen: 4_000_000 };
 const MAX_VALUE_CHARACTERS = 160;
 
 export class SavedProcesses {
@@ -50,6 +52,10 @@ export class SavedProcesses {
     const lockTable = images.read('filelocks.img');
     if (lockTable.length > 0) images.override('filelocks.img', withoutLocks(lockTable));
     const masters = controllingMasters(images.read('files.img'), images.read('tty-info.img'));
+    const maxInode = Math.min(
+      KEPT_INODES.ifOpen,
+      Math.max(KEPT_INODES.always, this.#snapshot?.maxOpenInode ?? 0),
+    );
     const nextPid = this.#snapshot?.facts['next pid'];
     const pidsWith = (trait: keyof TreeProcess): string =>
       `,${processes.flatMap((each) => (each[trait] ? each.pid : []))},`;
@@ -65,7 +71,7 @@ export class SavedProcesses {
         DRVS_SUBREAPERS: pidsWith('isSubreaper'),
         DRVS_HIGH_EXIT_CODES: pidsWith('hasHighExitCode'),
         DRVS_TERMINALS: masters.map(({ session, index }) => `,${session}:${index}`).join(''),
-        DRVS_KEEPS_INODES: isRepairing('inodes') ? 'yes' : '',
+        DRVS_MAX_INODE: isRepairing('inodes') ? String(maxInode) : '',
       },
     };
   }

@@ -6,6 +6,7 @@ import { differencesOf } from './snapshot-comparison.js';
 import { mappingsOf } from './task-snapshot.js';
 
 const { SIGALRM, SIGCHLD, SIGHUP } = constants.signals;
+const mapped = (maps) => mappingsOf(maps, 2, new Map());
 const MAPS = `1000-3000 r--p 00000000 08:01 7    /usr/bin/sh
 3000-5000 rw-p 00000000 00:00 0    [heap]
 9000-a000 r-xp 00000000 00:00 0    [vdso]`;
@@ -14,7 +15,7 @@ const shell = {
   name: 'sh',
   facts: { umask: '0022' },
   pending: [SIGALRM],
-  mappings: mappingsOf(MAPS),
+  mappings: mapped(MAPS),
 };
 const saved = { facts: { 'next pid': '9' }, processes: [shell], locks: ['2 3 POSIX WRITE 0 1'] };
 const found = (change, timers = []) =>
@@ -29,17 +30,14 @@ test.each([
   ['descriptor 9 of process 2 (sh)', inShell({ facts: { ...shell.facts, 'descriptor 9': '/etc' } })],
   [`signal ${SIGALRM} of process 2 (sh)`, inShell({ pending: [] })],
   [`signal ${SIGHUP} of process 2 (sh)`, inShell({ pending: [SIGHUP, SIGALRM] })],
-  ['memory at 3000 of process 2 (sh)', inShell({ mappings: mappingsOf(MAPS.replace('5000', '4000')) })],
-  [
-    'memory at 1000 of process 2 (sh)',
-    inShell({ mappings: mappingsOf(MAPS.replace('00000000', '00001000')) }),
-  ],
+  ['memory at 3000 of process 2 (sh)', inShell({ mappings: mapped(MAPS.replace('5000', '4000')) })],
+  ['memory at 1000 of process 2 (sh)', inShell({ mappings: mapped(MAPS.replace('00000000', '00001000')) })],
 ])('a change of %s is a difference', (what, change) => {
   expect(found(change)).toEqual([what]);
 });
 
 test('split mappings, another vDSO, notifications and the signal of a saved timer are none', () => {
-  const mappings = mappingsOf(`1000-2000 r--p 00000000 08:02 9    /usr/bin/sh
+  const mappings = mapped(`1000-2000 r--p 00000000 08:02 9    /usr/bin/sh
 2000-3000 r--p 00001000 08:02 9    /usr/bin/sh
 3000-5000 rw-p 00000000 00:00 0
 9000-a000 r-xp 00000000 00:00 0`);

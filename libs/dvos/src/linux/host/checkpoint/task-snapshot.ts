@@ -14,6 +14,7 @@ const [O_ASYNC, O_CLOEXEC, O_PATH] = [0o20000, 0o2000000, 0o10000000];
 /** The other flags matter only while a file is being opened. */
 const LASTING_FLAGS =
   O_WRONLY | O_RDWR | O_APPEND | O_NONBLOCK | O_SYNC | O_DIRECT | O_ASYNC | O_CLOEXEC | O_PATH;
+const EPOLL_ERROR_AND_HANG_UP = 0x18n;
 const CREDENTIALS = ['CapInh', 'CapPrm', 'CapEff', 'CapBnd', 'CapAmb', 'NoNewPrivs', 'Seccomp'];
 /** The other limits are capped by those of the node. */
 const LIMITS = /^Max (?:cpu time|file size|data size|stack size|core file size|address space) +(\S+)/gm;
@@ -22,7 +23,7 @@ const STAT = { state: 0, terminal: 4, foreground: 5, policy: 38, exitStatus: 49 
 /** The lines of fdinfo that describe eventfds, signalfds, timerfds, epoll sets, inotify watches and terminals. */
 const DETAILS =
   /^(eventfd-count:.*|eventfd-semaphore: 1|sigmask:.*|clockid:.*|it_interval:.*|tty-index:.*|tfd:.* data: +\w+)|^inotify (wd:\w+) .*?( mask:\w+)/gm;
-const MAPPING = /^(\w+)-(\w+) (\S+) (\w+) \S+ \d+ *(.*)$/gm;
+const MAPPING = /^(\w+)-(\w+) (\S+) (\w+) (\S+ \d+) *(.*)$/gm;
 const KERNEL_MAPPING = /^\[(vdso|vvar|vsyscall|uprobes)/;
 /** Reading is synchronous, since /proc of a stopped task never blocks. The agent's other work gets a turn this often. */
 const TURN_MS = 20;
@@ -46,6 +47,8 @@ export const TaskSnapshot = z.object({
   facts: z.record(z.string(), z.string()),
   processes: z.array(ProcessSnapshot),
   locks: z.array(z.string()),
+  /** The highest inode number of its open files in `/tmp` and `/dev/shm`. */
+  maxOpenInode: z.int(),
 });
 export type TaskSnapshot = z.infer<typeof TaskSnapshot>;
 
@@ -66,16 +69,23 @@ export const hostPidsOf = (facts: Record<string, string>): number[] =>
 export async function takeSnapshot(pluginFacts: Record<string, string>): Promise<TaskSnapshot> {
   const facts = Object.fromEntries(Object.entries(pluginFacts).filter(([name]) => !name.startsWith('#')));
   const reader = new SnapshotReader(hostPidsOf(pluginFacts));
-  return { version: 1, facts, processes: await reader.readAll(), locks: reader.locks };
+  return {
+    version: 1,
+    facts,
+    processes: await reader.readAll(),
+    locks: reader.locks,
+    maxOpenInode: reader.maxOpenInode,
+  };
 }
 
 class SnapshotReader {
   readonly locks: string[] = [];
+  maxOpenInode = 0;
   /** By the host's pid. */
   readonly #statuses: Map<number, string>;
   /** The task's own process groups, by their numbers on the host. */
   readonly #groups = new Map<number, number>();
-  /** Pipes and sockets get new inodes, so each is named after the first descriptor that has it. */
+  /** Pipes, sockets and mapped files may get new inodes, so each is named after the first place that has it. */
   readonly #firstHolders = new Map<string, string>();
   readonly #firstId: number;
   #turnEndsMs = performance.now() + TURN_MS;
@@ -108,7 +118,6 @@ class SnapshotReader {
       return { pid, name, facts, pending: [], mappings: [] };
     }
     Object.assign(facts, {
-      program: nameOf(readlinkSync(`${folder}/exe`)),
       'working directory': nameOf(readlinkSync(`${folder}/cwd`)),
       umask: fieldOf(status, 'Umask'),
       'signal handlers': `caught ${fieldOf(status, 'SigCgt')}, ignored ${fieldOf(status, 'SigIgn')}`,
@@ -132,7 +141,13 @@ class SnapshotReader {
     }
     pending &= ~BigInt(`0x${fieldOf(status, 'SigIgn')}`);
     const signals = [...pending.toString(2)].reverse().flatMap((bit, at) => (bit === '1' ? at + 1 : []));
-    return { pid, name, facts, pending: signals, mappings: mappingsOf(read(`${folder}/maps`)) };
+    return {
+      pid,
+      name,
+      facts,
+      pending: signals,
+      mappings: mappingsOf(read(`${folder}/maps`), pid, this.#firstHolders),
+    };
   }
 
   #thread(status: string, stat: readonly string[]): Record<string, string> {
@@ -160,9 +175,19 @@ class SnapshotReader {
       `flags ${(Number.parseInt(fieldOf(info, 'flags'), 8) & compared).toString(8)}`,
     ];
     if (target.startsWith('/')) parts.push(`offset ${fieldOf(info, 'pos')}`);
-    if (isPrivate(target) && !isDeletedTarget(target)) parts.push(...identityOf(`${folder}/fd/${fd}`));
-    const details = [...info.matchAll(DETAILS)].map(([, line, watch, mask]) => line ?? `${watch}${mask}`);
+    if (isPrivate(target) && !isDeletedTarget(target)) parts.push(...this.#identity(`${folder}/fd/${fd}`));
+    const details = [...withEpollErrors(info).matchAll(DETAILS)].map(
+      ([, line, watch, mask]) => line ?? `${watch}${mask}`,
+    );
     return [...parts, ...details.sort()].join(', ').replace(/\s+/g, ' ');
+  }
+
+  /** Of a file on a tmpfs, which cannot block. file-identity.ts checks those on file servers. */
+  #identity(link: string): string[] {
+    const status = statSync(link);
+    if (!status.isFile() && !status.isDirectory()) return [];
+    this.maxOpenInode = Math.max(this.maxOpenInode, status.ino);
+    return [`inode ${status.ino}`, ...(status.isFile() ? [`${status.size} bytes`] : [])];
   }
 
   async #shareTurn(): Promise<void> {
@@ -178,12 +203,12 @@ function nameOf(target: string): string {
   return isDeletedTarget(target) ? 'a deleted file' : target;
 }
 
-/** Of a file on a tmpfs, which cannot block. file-identity.ts checks those on file servers. */
-function identityOf(link: string): string[] {
-  const status = statSync(link);
-  if (status.isFile()) return [`inode ${status.ino}`, `${status.size} bytes`];
-  return status.isDirectory() ? [`inode ${status.ino}`] : [];
-}
+/** A one-shot entry of an epoll set that has fired lacks these events, which the kernel adds to any new entry. */
+const withEpollErrors = (info: string): string =>
+  info.replace(
+    /events: +(\w+)/g,
+    (_, events) => `events: ${(BigInt(`0x${events}`) | EPOLL_ERROR_AND_HANG_UP).toString(16)}`,
+  );
 
 function timersOf(folder: string): Record<string, string> {
   const timers = read(`${folder}/timers`).matchAll(
@@ -194,15 +219,25 @@ function timersOf(folder: string): Record<string, string> {
   );
 }
 
-/** @param maps the contents of /proc/PID/maps */
-export function mappingsOf(maps: string): ProcessSnapshot['mappings'] {
+/**
+ * Paths are left out, because CRIU maps a file with several hard links under one of them.
+ * @param maps the contents of /proc/PID/maps
+ */
+export function mappingsOf(
+  maps: string,
+  pid: number,
+  firstHolders: Map<string, string>,
+): ProcessSnapshot['mappings'] {
   const mappings: ProcessSnapshot['mappings'] = [];
-  for (const [, from, to, access, offset, path] of maps.matchAll(MAPPING)) {
+  for (const [, from, to, access, offset, inode, path] of maps.matchAll(MAPPING)) {
     if (KERNEL_MAPPING.test(path!)) continue;
     const [start, end] = [Number.parseInt(from!, 16), Number.parseInt(to!, 16)];
-    const isNamed = path!.startsWith('/') && !isDeletedTarget(path!) && path !== '/dev/zero';
+    // A System V segment shows its id in place of an inode.
+    const file = `${inode} ${path!.startsWith('/SYSV')}`;
+    const isFile = path!.startsWith('/') && path !== '/dev/zero';
+    if (isFile && !firstHolders.has(file)) firstHolders.set(file, `file ${pid}/${from}`);
     const base = (start - Number.parseInt(offset!, 16)).toString(16);
-    const contents = isNamed ? `${access} ${path} based at ${base}` : access!;
+    const contents = isFile ? `${access} ${firstHolders.get(file)} based at ${base}` : access!;
     const last = mappings.at(-1);
     if (last?.[1] === start && last[2] === contents) last[1] = end;
     else mappings.push([start, end, contents]);
