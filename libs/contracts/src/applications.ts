@@ -6,6 +6,8 @@ export interface Application {
   readonly port: number;
   /** It listens on localhost, which only the DRVM's users reach, so it needs no password. */
   readonly argv: readonly string[];
+  /** Environment variables that name a folder of state, each with the parent of every person's own. People share /home. */
+  readonly personalFolders?: Readonly<Record<string, string>>;
   /** Of conda-forge, for an image that lacks the program. */
   readonly packages: readonly string[];
   /** The URLs that its page polls while nobody is there. */
@@ -38,6 +40,12 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
       '--LabApp.news_url=None',
       '--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate',
     ],
+    personalFolders: {
+      // A shared layout would open one person's notebooks in the other's browser.
+      JUPYTERLAB_WORKSPACES_DIR: '/home/.jupyter/lab/people',
+      // Its files are named after the server's pid, which is the same in every task.
+      JUPYTER_RUNTIME_DIR: '/home/.local/share/jupyter/people',
+    },
     packages: ['jupyterlab', 'pip'],
     // Any reading of its API, but for opening or saving a file, or a kernel's channel.
     polls: /^\/(api|lab\/api|lsp)\/(?!contents\/.*[?&](type=|content=0)|kernels\/[^/]+\/channels)/,

@@ -9,13 +9,15 @@ const Stream = z.object({ stream: z.uuid() });
 const Position = Stream.extend({ offset: z.int().min(0) });
 const Port = z.int().min(1).max(65_535);
 const Person = z.string().min(1).max(255);
+/** A person's instance of an application. An API of 0.3.0 names no person, and means the first instance. */
+const Instance = z.object({ name: ApplicationName, user: Person.optional() });
 
 export const StreamTarget = z.discriminatedUnion('kind', [
   /** The task that listens on the port; the person's login task is tried first. */
   z.object({ kind: z.literal('port'), port: Port, user: Person }),
   /** Another host, from the person's login task and so within the DRVM's network grants. */
   z.object({ kind: z.literal('host'), address: z.union([z.ipv4(), z.ipv6()]), port: Port, user: Person }),
-  z.object({ kind: z.literal('application'), name: ApplicationName }),
+  Instance.extend({ kind: z.literal('application') }),
   /** A command, or else a shell, in the person's login task. The stream carries `LoginFrame`s. */
   z.object({
     kind: z.literal('session'),
@@ -40,12 +42,12 @@ export const StreamMethods = {
     result: z.object({ nextOffset: z.int() }),
   },
   'stream.close': { params: Stream, result: z.object({}) },
-  /** Starts it unless it runs, and waits some seconds for it to listen. Call it again until it is `ready`. */
+  /** Starts the person's instance unless it runs, and waits some seconds for it to listen. Call it again until it is `ready`. */
   'application.start': {
     params: z.object({ name: ApplicationName, user: Person }),
     result: z.object({ state: z.enum(['installing', 'launching', 'ready']) }),
   },
-  'application.stop': { params: z.object({ name: ApplicationName }), result: z.object({}) },
+  'application.stop': { params: Instance, result: z.object({}) },
 } as const;
 
 /** A frame is a type (1 byte), the body's length (3) and the body. libs/dvos/native/login.h is the other side. */

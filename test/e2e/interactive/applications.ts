@@ -97,6 +97,25 @@ export function applicationTests() {
     );
   });
 
+  test('acts as the person who opened it, and is stopped for that person only', async () => {
+    await rest('PUT', 'drvms/lab/shares/beto', { access: 'use' });
+    const [ana, beto] = await Promise.all(['ana', 'beto'].map((user) => enter('jupyterlab', user)));
+    const shell = async (app, line) => JSON.parse((await app.get('/', { 'x-run': line })).text).output;
+    for (const app of [ana, beto]) await shell(app, 'sbatch --hold --mem=50M --wrap true');
+    expect(await shell(ana, 'squeue -h -o %u | sort')).toBe('ana\nbeto');
+    expect(await shell(beto, 'scancel --me; squeue -h -o %u')).toBe('ana');
+    expect(await shell(beto, 'basename $JUPYTERLAB_WORKSPACES_DIR')).toBe('beto');
+
+    const stop = () => rest('DELETE', 'drvms/lab/applications/jupyterlab', undefined, 'beto');
+    await stop();
+    await expect(stop()).rejects.toThrow('that of ana was not stopped');
+    expect((await beto.get('/api/kernels')).status).toBe(404);
+    await expect(rest('POST', 'drvms/lab/applications/61888', undefined, 'beto')).rejects.toThrow(
+      'nothing accepts',
+    );
+    expect(await shell(ana, 'scancel --me; squeue -h')).toBe('');
+  });
+
   test('follows the shares of its DRVM', async () => {
     const app = await enter('jupyterlab', 'beto');
     const closed = once((await app.socket()).resume(), 'end');

@@ -1,7 +1,9 @@
 #!/usr/bin/python3
 # Stands in for jupyter-lab: it responds with the request that it got, and echoes an upgraded connection.
+# It runs the header X-Run in a shell, as a notebook's terminal would.
 import http.server
 import json
+import subprocess
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -14,7 +16,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 self.wfile.write(data)
             return
         size = len(self.rfile.read(int(self.headers['content-length'] or 0)))
-        body = json.dumps({'path': self.path, 'size': size, **self.headers}).encode()
+        output = self.headers['x-run'] and subprocess.getoutput(self.headers['x-run'])
+        body = json.dumps({'path': self.path, 'size': size, 'output': output, **self.headers}).encode()
         self.send_response(200)
         for cookie in 'own=1; Domain=localhost; Path=/', 'drvs_session=planted', '=drvs_session=planted':
             self.send_header('Set-Cookie', cookie)

@@ -26,7 +26,7 @@ export function registerApplication(program: Command, shell: Shell): void {
     });
   app
     .command('stop')
-    .description('stop an application, with its kernels and terminals')
+    .description('stop your instance of an application, with its kernels and terminals')
     .argument('<drvm>')
     .argument('<application>', 'jupyterlab or vscode')
     .action(async (drvm: string, application: string) => {

@@ -146,7 +146,7 @@ export class ApplicationVisit {
       link,
       typeof name === 'number'
         ? { kind: 'port', port: name, user: link.user }
-        : { kind: 'application', name },
+        : { kind: 'application', name, user: link.user },
     );
   }
 }

@@ -59,7 +59,7 @@ export class ApplicationsController {
   @Delete('applications/:application')
   @HttpCode(204)
   @Endpoint({
-    summary: 'Stop an application',
+    summary: 'Stop your instance of an application',
     problems: ['StateConflict', 'NodeUnreachable', 'ContainerUnreachable'],
     status: 204,
     idempotent: true,

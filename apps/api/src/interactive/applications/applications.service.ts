@@ -80,7 +80,7 @@ export class ApplicationsService {
   }
 
   async stop(actor: Actor, reference: string, application: string): Promise<void> {
-    const { drvm } = await this.links.open(actor, reference, new AbortController().signal);
+    const { drvm, user } = await this.links.open(actor, reference, new AbortController().signal);
     const { name } = z.object({ name: ApplicationName }).parse({ name: application });
     await this.audit.around(
       actor,
@@ -88,7 +88,7 @@ export class ApplicationsService {
       `drvm/${drvm.name}`,
       drvm.tenantId,
       { application },
-      () => this.links.primary.call(drvm, 'application.stop', { name }),
+      () => this.links.primary.call(drvm, 'application.stop', { name, user }),
     );
   }
 

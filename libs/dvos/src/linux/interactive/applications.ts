@@ -1,4 +1,5 @@
-/** A DRVM runs each application once, for all its users. */
+/** Each person has their own task of an application, so that what they do in it is done in their name. */
+import { createHash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { APPLICATIONS, APPLICATIONS_FOLDER, type ApplicationName, DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
@@ -18,22 +19,40 @@ interface Start {
   done?: Promise<void>;
 }
 
+/** Whether the port is that of an application which acts as another person. */
+export function servesAnotherPerson({ record }: Task, port: number, user: string): boolean {
+  return record.user !== user && APPLICATIONS[record.application as ApplicationName]?.port === port;
+}
+
+function personalEnvironment(name: ApplicationName, user: string): Record<string, string> {
+  // A token without an owner acts under its own name, which can be any text.
+  const folder = /^\w[\w.+@-]*$/.test(user) ? user : createHash('sha256').update(user).digest('hex');
+  const parents = Object.entries(APPLICATIONS[name].personalFolders ?? {});
+  return Object.fromEntries(parents.map(([variable, parent]) => [variable, `${parent}/${folder}`]));
+}
+
 export class Applications {
-  readonly #starts = new Map<ApplicationName, Start>();
+  /** By application and person. */
+  readonly #starts = new Map<string, Start>();
 
   constructor(private readonly primary: Primary) {}
 
-  find(name: ApplicationName): Task | undefined {
+  /** Without `user`, this finds anybody's instance. */
+  find(name: ApplicationName, user?: string): Task | undefined {
     return this.primary.table
       .alive()
-      .find(({ record, isTerminating }) => record.application === name && !isTerminating);
+      .find(
+        ({ record, isTerminating }) =>
+          record.application === name && !isTerminating && (user === undefined || record.user === user),
+      );
   }
 
   async start(name: ApplicationName, user: string): Promise<Pick<Start, 'state'>> {
-    const start = this.#starts.get(name) ?? { state: 'launching' };
-    const forget = (): boolean => this.#starts.get(name) === start && this.#starts.delete(name);
+    const key = `${name} ${user}`;
+    const start = this.#starts.get(key) ?? { state: 'launching' };
+    const forget = (): boolean => this.#starts.get(key) === start && this.#starts.delete(key);
     if (start.done === undefined) {
-      this.#starts.set(name, start);
+      this.#starts.set(key, start);
       start.done = this.#run(name, user, start);
       start.done.then(forget, () => setTimeout(forget, KEEP_FAILURE_MS).unref());
     }
@@ -44,18 +63,29 @@ export class Applications {
     return { state: start.state };
   }
 
-  async stop(name: ApplicationName): Promise<void> {
+  async stop(name: ApplicationName, user?: string): Promise<void> {
     const { tasks, signal } = this.primary;
-    const task = this.find(name);
-    if (task === undefined) return;
+    const task = this.find(name, user);
+    if (task === undefined) return this.#requireNoInstance(name);
     tasks.terminate(task, 'it was stopped');
     await within(STOP_GRACE_MS, tasks.wait(task.pid, signal));
     tasks.abort(task, 'it was stopped');
   }
 
+  /** Somebody who means to stop another person's instance must not be told that it has stopped. */
+  #requireNoInstance(name: ApplicationName): void {
+    const other = this.find(name);
+    if (other === undefined) return;
+    throw new DrvsError(
+      'StateConflict',
+      msg`you have no ${APPLICATIONS[name].title} running, and that of ${other.record.user} was not stopped`,
+      { hint: msg`To stop it, end its task: \`drvs kill ${this.primary.o.spec().drvmName} ${other.pid}\`.` },
+    );
+  }
+
   async #run(name: ApplicationName, user: string, start: Start): Promise<void> {
     const { title, port } = APPLICATIONS[name];
-    const task = this.find(name) ?? (await this.#launch(name, user, start));
+    const task = this.find(name, user) ?? (await this.#launch(name, user, start));
     const hint = msg`See its output: \`drvs logs ${this.primary.o.spec().drvmName} ${task.pid}\`.`;
     for (let waitedMs = 0; !(await isListening(task, port)); waitedMs += RETRY_MS) {
       this.primary.signal.throwIfAborted();
@@ -81,10 +111,13 @@ export class Applications {
   async #launch(name: ApplicationName, user: string, start: Start): Promise<Task> {
     const { primary } = this;
     const { argv, title } = APPLICATIONS[name];
-    const env = { PATH: `${primary.launcher.defaultEnvironment.PATH}:${APPLICATIONS_FOLDER}/${name}/bin` };
+    const env = {
+      ...personalEnvironment(name, user),
+      PATH: `${primary.launcher.defaultEnvironment.PATH}:${APPLICATIONS_FOLDER}/${name}/bin`,
+    };
     const launch = (): Promise<Task> =>
       primary.whileUnderWay(() =>
-        primary.tasks.start({ argv, env, title, node: null, user, application: name }),
+        primary.tasks.start({ argv, env, title: `${title} (${user})`, node: null, user, application: name }),
       );
     try {
       return await launch();

@@ -12,7 +12,7 @@ import type { OptionalMethods } from '../../driver/methods.js';
 import { type ResumableChannel, streamEnded } from '../init/resumable-channel.js';
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
-import { Applications } from './applications.js';
+import { Applications, servesAnotherPerson } from './applications.js';
 import { isReachable } from './listening.js';
 import { LOGIN_PORT, Logins, sessionGreeting } from './logins.js';
 
@@ -53,7 +53,7 @@ export class Interactive {
       return {};
     },
     'application.start': ({ name, user }) => this.#applications.start(name, user),
-    'application.stop': ({ name }) => this.#applications.stop(name).then(() => ({})),
+    'application.stop': ({ name, user }) => this.#applications.stop(name, user).then(() => ({})),
   };
 
   constructor(private readonly primary: Primary) {
@@ -151,7 +151,7 @@ export class Interactive {
   async #routesTo(target: StreamTarget, signal: AbortSignal): Promise<Route[]> {
     const { table, peers } = this.primary;
     if (target.kind === 'application') {
-      const task = this.#applications.find(target.name);
+      const task = this.#applications.find(target.name, target.user);
       return task ? [{ task, addresses: LOOPBACK, port: APPLICATIONS[target.name].port }] : [];
     }
     if (target.kind === 'port') {
@@ -160,6 +160,7 @@ export class Interactive {
       return table
         .alive()
         .filter((task) => isReachable(task) && peers.isUp(task.index))
+        .filter((task) => !servesAnotherPerson(task, target.port, target.user))
         .sort((a, b) => rank(a) - rank(b))
         .map((task) => ({
           task,
