@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { ApiClient } from '../support/api.js';
 import { type StartedCluster, startCluster, until } from '../support/cluster.js';
@@ -189,4 +190,67 @@ describe('a roster', () => {
       'lp@u.example|Lía',
     ]);
   });
+});
+
+describe('restricted accounts', () => {
+  const restrictAll = (admin, body = {}) => admin.post('/users/restrict-course-accounts', body);
+  const finding = async () =>
+    (await site.api.admin.post('/diagnosis'))
+      .expect(200)
+      .findings.find(({ check }) => check === 'course-accounts');
+  let pupil: Awaited<ReturnType<typeof signIn>>;
+
+  test('are what a course creates, and reach an open DRVM only through a share', async () => {
+    (await physics.post('/drvms', { name: 'research', cpu: 0.1, memoryMiB: 192 })).expect(202);
+    (await physics.post('/users', { name: 'postdoc', role: 'member', password: PASSWORD })).expect(201);
+    const { invitations, notices } = await enrol(
+      physics,
+      'waves',
+      'user,role\npupil,\npostdoc,\naide,assistant',
+    );
+    expect(notices).toContainEqual(expect.stringContaining('`drvs user restrict postdoc`'));
+    await setPassword(invitations.items.find(({ user }) => user === 'pupil'));
+    pupil = await signIn('pupil');
+    expect(await pupil.drvms()).toEqual(['waves-pupil']);
+    expect(await (await signIn('postdoc')).drvms()).toContain('research');
+    expect((await physics.get('/users/aide')).body.restricted).toBe(true);
+    const { token } = (await pupil.send('POST', '/tokens', { name: 'own', role: 'member' })).expect(201);
+    (await new ApiClient(site.api.url, token).get('/drvms/research')).expect(404);
+
+    (await physics.send('PUT', '/drvms/research/shares/group:waves', { access: 'manage' })).expect(409);
+    (await physics.send('PUT', '/drvms/research/shares/group:waves', { access: 'view' })).expect(200);
+    expect(await pupil.drvms()).toEqual(['research', 'waves-pupil']);
+    (await pupil.send('DELETE', '/drvms/research/files?path=/data')).expect(403);
+    (await physics.delete('/courses/waves/members/pupil')).expect(204);
+    expect(await pupil.drvms()).toEqual([]);
+  });
+
+  test('are members, and only their administrators lift the restriction', async () => {
+    (await pupil.send('PATCH', '/users/pupil', { restricted: false })).expect(403);
+    (await pupil.send('POST', '/users/restrict-course-accounts', { dryRun: true })).expect(403);
+    (await biology.patch('/users/pupil', { restricted: false })).expect(404);
+    (await restrictAll(biology, { tenant: 'physics' })).expect(404);
+    (await physics.post('/users', { name: 'boss', role: 'auditor', restricted: true })).expect(400);
+    (await physics.patch('/users/postdoc', { role: 'auditor', restricted: true })).expect(400);
+  });
+
+  test('of an earlier release are named by the doctor, and restricted in one request', async () => {
+    const migration = readFileSync(
+      new URL('../../prisma/migrations/20261230030100_restricted_accounts/migration.sql', import.meta.url),
+      'utf8',
+    );
+    await enrol(biology, 'cells', 'user\nzoe');
+    await site.database.pool.query(`UPDATE app_user SET restricted = false; DELETE FROM course WHERE name = 'waves';
+      ${/WITH imports[^;]+/.exec(migration)[0]}`);
+    expect(await finding()).toMatchObject({ status: 'warning', detail: expect.stringContaining('aide') });
+    (await physics.patch('/users/aide', { restricted: false })).expect(200);
+
+    const { users } = (await restrictAll(physics, { dryRun: true })).expect(200);
+    expect(['aide', 'postdoc', 'pupil', 'zoe'].filter((name) => users.includes(name))).toEqual(['pupil']);
+    expect(await pupil.drvms()).toEqual(['research']);
+    expect((await restrictAll(physics)).expect(200)).toEqual({ users });
+    expect(await pupil.drvms()).toEqual([]);
+    expect((await restrictAll(site.api.admin)).expect(200).users).toContain('zoe');
+    expect((await finding()).status).toBe('ok');
+  }, 60_000);
 });

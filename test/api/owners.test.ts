@@ -59,6 +59,8 @@ async function addPerson(name, role = 'member', tenantId = site.tenantId) {
   await tokenFor(name, role, tenantId, id);
 }
 
+const restrict = (name) => as.teacher.patch(`/users/${name}`, { restricted: true });
+
 async function ended(client, operation) {
   const result = (await client.get(`/operations/${operation.id}/wait?timeoutSeconds=120`)).expect(200);
   expect(result).toMatchObject({ state: 'succeeded' });
@@ -132,6 +134,10 @@ beforeAll(async () => {
   await tokenFor('robot', 'member', site.tenantId, actors.teacher.userId);
   (await as.teacher.post('/groups', { name: 'tutors', members: ['tutor'] })).expect(201);
   await create('commons');
+  await addPerson('newcomer');
+  // A restriction takes away nothing that was given.
+  for (const name of ['student', 'visitor']) await addPerson(name);
+  for (const name of ['student', 'visitor', 'manager', 'tutor']) (await restrict(name)).expect(200);
 }, 120_000);
 
 afterAll(async () => {
@@ -241,6 +247,8 @@ describe('the permission matrix', () => {
       await addPerson(who);
       await db.courseStaff.create({ data: { courseId, role, userId: actors[who].userId } });
     }
+    await share('commons', 'visitor', 'view', as.teacher);
+    await share('commons', 'group:tutors', 'use', as.teacher);
     // The account behind `ana`, in its own department.
     await addPerson('abroad', 'member', actors.outsider.tenantId);
     await db.user.update({ where: { name: 'ana' }, data: { accountId: actors.abroad.userId } });
@@ -274,15 +282,25 @@ describe('the permission matrix', () => {
     expect([...new Set(calls.map(({ name }) => name))].sort()).toEqual(Object.keys(NEEDED).sort());
   });
 
-  test.each(Object.entries(PEOPLE))(
-    'holds for %s, whose access is %s',
-    async (who, access) => {
+  test.each([
+    ...Object.entries(PEOPLE).map(([who, access]) => [who, 'matrix', access]),
+    ['student', 'commons', 'hidden'],
+    ['visitor', 'commons', 'view'],
+    ['tutor', 'commons', 'use'],
+  ])(
+    'holds for %s, whose access to %s is %s',
+    async (who, drvm, access) => {
+      const { id } = (await as.teacher.get(`/drvms/${drvm}`)).expect(200);
       const wrong = [];
       for (const call of calls) {
         const needed = NEEDED[call.name];
         if (needed === 'admin' && access === 'admin') continue;
+        // The null of a DRVM without a lease reads as NotFound.
+        if (call.name === 'lease' && drvm === 'commons' && access !== 'hidden') continue;
         const values = {
           ...samples,
+          drvm: id,
+          id,
           ...(/rename/.test(call.name) && { to: '/b' }),
           ...(/guest/i.test(call.name) && { action: 'restart' }),
         };
@@ -298,7 +316,7 @@ describe('the permission matrix', () => {
         if (access === 'hidden') {
           const missing = randomUUID();
           const other = await send({ drvm: missing, id: missing });
-          const isSame = text.replaceAll(samples.id, missing) === other.text;
+          const isSame = text.replaceAll(id, missing) === other.text;
           if (!isSame || !['NotFound', 'NotAllowed'].includes(code)) wrong.push([call.name, text]);
         } else if (includesAccess(access, needed)) {
           if (isUnknown || ['NotAllowed', 'InvalidInput', 'Internal'].includes(code))
@@ -347,6 +365,7 @@ describe('the permission matrix', () => {
       expect((await as.ana.get('/drvms/matrix/files?path=/')).expect(403).detail).toContain('is closed');
       // Who could not see it before learns nothing now.
       (await as.classmate.get('/drvms/matrix/files?path=/')).expect(404);
+      (await as.student.get('/drvms/matrix-open/files?path=/')).expect(404);
       (await as.teacher.get('/drvms/matrix/processes')).expect(200);
     } finally {
       await db.node.delete({ where: { id: nodeId } });
@@ -370,6 +389,17 @@ describe('the permission matrix', () => {
         access === 'hidden' ? 'NotFound' : includesAccess(access, 'use') ? 'StateConflict' : 'NotAllowed';
       expect([who, refusal.code]).toEqual([who, code]);
     }
+  });
+
+  test.each([
+    ['student', 'NotFound'],
+    ['visitor', 'NotAllowed'],
+  ])('refuses the restricted %s SSH and ports of a DRVM without an owner', async (who, code) => {
+    const user = await site.database.unrestricted.user.findUniqueOrThrow({ where: { name: who } });
+    await expect(
+      site.api.app.get(SshLogins).admit({ userId: user.id, user }, 'commons', '', new AbortController()),
+    ).rejects.toMatchObject({ code });
+    expect((await openSocket(who, 'port-forward?drvm=commons&port=80').closed).problem.code).toBe(code);
   });
 
   test('lets only those who may use a DRVM forward a port', async () => {
@@ -449,7 +479,7 @@ describe('what names a private DRVM', () => {
   }, 120_000);
 
   /** The reads that succeed and mention one of them. Each is tried plainly, with its filters, and with every id. */
-  async function readsWithTraces(who) {
+  async function readsWithTraces(who, pattern = traces) {
     const commons = (await as.teacher.get('/drvms/commons')).expect(200).id;
     const found = new Set();
     const reads = [...restCalls(), ...graphqlCalls()].filter(
@@ -484,7 +514,7 @@ describe('what names a private DRVM', () => {
           call.name,
           expect.stringMatching(/^(Internal|GRAPHQL|TooMany)/),
         ]);
-        if (code === null && traces.test(text)) found.add(call.name);
+        if (code === null && pattern.test(text)) found.add(call.name);
       }
     }
     return [...found];
@@ -504,7 +534,7 @@ describe('what names a private DRVM', () => {
     );
   }, 120_000);
 
-  const tablesWithTraces = (who) =>
+  const tablesWithTraces = (who, pattern = traces) =>
     site.database.as(actors[who], async (tx) => {
       // `private_drvm` has ids only, and the policies read it.
       const tables =
@@ -514,7 +544,7 @@ describe('what names a private DRVM', () => {
       for (const { relname } of tables) {
         const rows = await tx.$queryRawUnsafe(
           `SELECT 1 FROM "${relname}" t WHERE t::text ~ $1`,
-          traces.source,
+          pattern.source,
         );
         if (rows.length > 0) found.push(relname);
       }
@@ -591,6 +621,53 @@ describe('what names a private DRVM', () => {
   test('is recorded on the nodes, for an adoption', () => {
     expect(agent.specs.get(live).definition.request.ownerId).toBe(actors.ana.userId);
   });
+
+  test("stays hidden from a restricted member when it is opened, as do the department's other resources", async () => {
+    const { pool } = site.database;
+    const own = await create('homework', { owner: 'student' });
+    (await as.teacher.send('PUT', `/drvms/${live}/owner`, { owner: null })).expect(200);
+    (await as.teacher.post('/groups', { name: 'secret-group', members: ['ana'] })).expect(201);
+    (await as.teacher.post('/templates', { name: 'secret-template', body: SMALL })).expect(201);
+    await pool.query(`
+      DELETE FROM private_drvm WHERE drvm_id NOT IN (SELECT id FROM drvm);
+      INSERT INTO event (kind, tenant_id, text) VALUES ('image.created', '${site.tenantId}', 'secret-image');
+      INSERT INTO image SELECT gen_random_uuid(), '${site.tenantId}', name, 'sha256:' || repeat('0', 64), 1, 2, 'x64', '{}', 'import', '', '{}', ''
+        FROM unnest(ARRAY['secret-image', 'lesson']) AS name;
+      UPDATE drvm SET request = request || jsonb_build_object('image', 'lesson@sha256:' || repeat('0', 64)) WHERE id = '${own}'`);
+    const open = new RegExp(`${traces.source}|commons`);
+
+    expect(await tablesWithTraces('classmate', open)).toEqual(
+      expect.arrayContaining([
+        'alert',
+        'backup',
+        'event',
+        'operation',
+        'image',
+        'template',
+        'user_group',
+        'waiting_request',
+      ]),
+    );
+    expect(await tablesWithTraces('student', open)).toEqual([]);
+    expect(await readsWithTraces('student', open)).toEqual([]);
+    for (const path of ['drvms', 'home', 'events', 'operations', 'images'])
+      expect(JSON.stringify((await as.student.get(`/${path}`)).expect(200))).toContain('homework');
+    for (const field of subscriptionFields().filter(({ name }) =>
+      /^(clusterMap|events|telemetry)$/.test(name),
+    )) {
+      await using subscription = subscribe('student', documentOf('subscription', field, {}));
+      let text: string;
+      const first = nextOf(subscription).then((result) => (text = result.text));
+      await until(`a result of ${field.name}`, async () => {
+        for (const drvm of ['commons', own]) await share(drvm, 'visitor', 'view', as.teacher);
+        return text;
+      });
+      expect(await first).toContain('homework');
+      expect(text).not.toMatch(open);
+    }
+    for (const who of ['student', 'visitor']) (await as[who].post('/plans', { kind: 'balance' })).expect(201);
+    (await as.teacher.delete('/templates/secret-template')).expect(204);
+  }, 120_000);
 });
 
 describe('open connections end', () => {
@@ -621,6 +698,7 @@ describe('open connections end', () => {
 
   test.each([
     ['a share is withdrawn', 'partner', (id) => as.ana.delete(`/drvms/${id}/shares/partner`)],
+    ['the user is restricted', 'newcomer', () => restrict('newcomer')],
     ['the user leaves the group', 'tutor', () => as.teacher.patch('/groups/tutors', { remove: ['tutor'] })],
     [
       'the DRVM gets another owner',
@@ -635,7 +713,7 @@ describe('open connections end', () => {
   ])(
     'when %s',
     async (_, who, withdraw) => {
-      const id = await (who === 'classmate' ? create : createShared)(`streams-${who}`);
+      const id = await (['classmate', 'newcomer'].includes(who) ? create : createShared)(`streams-${who}`);
       const streams = await openStreams(who, id);
       await using output = subscribe(who, {
         query: `subscription { output(drvm: "${id}", pid: 4) { text } }`,
@@ -785,6 +863,7 @@ describe('self-service', () => {
 
   beforeAll(async () => {
     await addPerson('eva');
+    (await restrict('eva')).expect(200);
     (await as.teacher.post('/templates', { name: 'small', body: SMALL })).expect(201);
     (await site.api.admin.post('/templates', { name: 'large', body: SMALL })).expect(201);
   });
@@ -802,7 +881,7 @@ describe('self-service', () => {
         code: 'NotAllowed',
         field: Object.keys(more)[0],
       });
-    expect((await as.eva.post('/templates/large/drvms', { name: 'eva-0' })).status).toBe(403);
+    expect((await as.ana.post('/templates/large/drvms', { name: 'eva-0' })).status).toBe(403);
     expect((await as.eva.post('/drvms', { name: 'eva-0', ...SMALL })).status).toBe(403);
     expect((await use('robot', { name: 'eva-0' })).status).toBe(403);
     expect((await use('eva', { name: 'eva-0', dryRun: true })).status).toBe(200);

@@ -31,6 +31,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'user import': ['drvs user import participants.xlsx --tenant fisica --dry-run'],
   'user create': ['drvs user create ana --tenant fisica --role tenant-admin'],
   'user set': ['drvs user set ana --email ana@example.org --expires 180d'],
+  'user restrict': ['drvs user restrict ana bruno', 'drvs user restrict --course-accounts --dry-run'],
   'user recover': ['drvs user recover admin'],
   'session end': ['drvs session end --all --user ana'],
   'token create': ['drvs token create nightly --tenant fisica --role member --expires 30d'],

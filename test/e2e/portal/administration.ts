@@ -49,6 +49,11 @@ export function administrationTests() {
     expect((await stack.rest('POST', 'auth/login', { name, password: secret })).status).toBe(200);
     await closeWith('Done');
 
+    await page.getByRole('button', { name: 'Actions for ines@example.edu' }).click();
+    await page.getByRole('menuitem', { name: 'Restrict', exact: true }).click();
+    await closeWith('Restrict');
+    await page.getByRole('row', { name: /ines@example\.edu.*Restricted/ }).waitFor();
+
     await page.getByRole('searchbox', { name: 'Search', exact: true }).fill('pena');
     await page.getByRole('checkbox', { name: 'Select all (2)' }).check();
     await forSelected('Disable');

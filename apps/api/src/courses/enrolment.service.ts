@@ -164,7 +164,12 @@ export class EnrolmentService {
     return {
       ...plan,
       headers: roster.headers,
-      notices: [...roster.notices, ...plan.notices, ...(terms.endsAt ? [] : [NO_END])],
+      notices: [
+        ...roster.notices,
+        ...plan.notices,
+        ...(await unrestrictedNotices(tx, terms, plan)),
+        ...(terms.endsAt ? [] : [NO_END]),
+      ],
     };
   }
 
@@ -297,6 +302,26 @@ async function stateOf(
   const seats = await tx.courseSeat.findMany({ where: { courseId: course.id } });
   const staff = await tx.courseStaff.findMany({ where: { courseId: course.id } });
   return { name, drvms, seats, staff, members: await membersOf(tx, course.id) };
+}
+
+/** An import changes no existing account, so it says which students can use more than their own DRVM. */
+async function unrestrictedNotices(
+  tx: Transaction,
+  { tenantId }: CourseTerms,
+  { rows }: RosterPlan,
+): Promise<RosterPlan['notices']> {
+  const ids = rows.flatMap(({ entry, place }) => (place?.isJoining ? (entry.userId ?? []) : []));
+  if (ids.length === 0 || (await tx.drvm.count({ where: { tenantId, isPrivate: false } })) === 0) return [];
+  const users = await tx.user.findMany({
+    where: { id: { in: ids }, role: 'member', restricted: false },
+    select: { name: true },
+    orderBy: { name: 'asc' },
+  });
+  if (users.length === 0) return [];
+  const names = users.map(({ name }) => name).join(' ');
+  return [
+    msg`some students already have accounts that can use every DRVM without an owner; to restrict them: \`drvs user restrict ${names}\``,
+  ];
 }
 
 /** Joining a group that exists would give the course's people its shares. */

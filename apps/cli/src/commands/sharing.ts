@@ -69,7 +69,13 @@ export function registerSharing(drvm: Command, shell: Shell): void {
 function renderSharing({ drvm, owner, isPrivate, access, shares }: SharingView): string {
   const facts = renderFacts([
     ['DRVM', drvm],
-    ['Owner', owner ?? (isPrivate ? 'none; it stays private' : 'none; the whole department can use it')],
+    [
+      'Owner',
+      owner ??
+        (isPrivate
+          ? 'none; it stays private'
+          : 'none; the whole department can use it, restricted members only with a share'),
+    ],
     ['Your access', access],
   ]);
   if (shares.length === 0) return facts;

@@ -10,6 +10,7 @@ import { adminToken } from '../stack/parts.js';
 import { defaultData, hasServer, repositoryRoot } from '../stack/repository.js';
 import { registerUserAccess } from './user-access.js';
 import { registerUserImport } from './user-import.js';
+import { registerUserRestriction } from './user-restriction.js';
 
 interface ProofOptions {
   currentPasswordFile?: string;
@@ -26,6 +27,7 @@ interface CreateOptions extends ProfileOptions {
   tenant?: string;
   role: Role;
   withoutPassword?: boolean;
+  restricted?: boolean;
   passwordStdin?: boolean;
 }
 
@@ -51,6 +53,7 @@ export function registerUser(program: Command, shell: Shell): void {
         'passwordStdin',
       ),
     )
+    .option('--restricted', 'the member reaches only what they own or are given')
     .option('--display-name <text>', 'the full name')
     .option('--email <address>', 'the e-mail address')
     .option('--expires <when>', 'when the account expires, such as 180d or a date')
@@ -62,6 +65,7 @@ export function registerUser(program: Command, shell: Shell): void {
           role: options.role,
           password: options.passwordStdin ? await passwordFromStdin() : undefined,
           withoutPassword: options.withoutPassword,
+          restricted: options.restricted,
           ...profileOf(options),
         },
       });
@@ -87,6 +91,7 @@ export function registerUser(program: Command, shell: Shell): void {
           STATE: ({ state }) => state,
           'DISPLAY NAME': ({ displayName }) => displayName ?? '-',
           EMAIL: ({ email }) => email ?? '-',
+          RESTRICTED: ({ restricted }) => (restricted ? 'yes' : 'no'),
         },
         'no users',
       );
@@ -98,6 +103,7 @@ export function registerUser(program: Command, shell: Shell): void {
       ['Display name', view.displayName],
       ['E-mail', view.email],
       ['Role', view.role],
+      ['Restricted', view.restricted ? 'yes' : 'no'],
       ['Department', view.tenant],
       ['State', view.state],
       ['Expires', view.expiresAt ? formatInstant(view.expiresAt) : 'never'],
@@ -200,6 +206,7 @@ export function registerUser(program: Command, shell: Shell): void {
   }
 
   registerUserAccess(user, shell);
+  registerUserRestriction(user, shell);
 
   user
     .command('remove')

@@ -47,6 +47,8 @@ export const PeopleQuery = graphql(`
         state
         expiresAt
         hasTotp
+        restricted
+        needsRestriction
         createdAt
       }
     }
@@ -101,6 +103,14 @@ export const ChangeUserMutation = graphql(`
       id
       role
       tenant
+    }
+  }
+`);
+
+export const RestrictCourseAccountsMutation = graphql(`
+  mutation RestrictCourseAccounts {
+    restrictCourseAccounts(input: {}) {
+      users
     }
   }
 `);

@@ -13,6 +13,7 @@ export const Finding = z.object({
     'tls',
     'database',
     'redis',
+    'course-accounts',
     'backups',
     'images',
     'pool-capacity',

@@ -11,6 +11,10 @@ export const UserView = z.object({
   email: z.string().nullable(),
   state: z.enum(['active', 'disabled', 'expired']),
   expiresAt: Timestamp.nullable(),
+  restricted: z.boolean().describe('Whether this member reaches only what they own or are given'),
+  needsRestriction: z
+    .boolean()
+    .describe('Whether a course created this account unrestricted, and no administrator has decided on it'),
   hasTotp: z.boolean().describe('Whether signing in with the password also takes a one-time code'),
   oidcSubject: z.string().nullable().describe('The linked identity at the identity provider, as ISSUER|SUB'),
   createdAt: Timestamp,
@@ -18,6 +22,13 @@ export const UserView = z.object({
   password: z.string().optional().describe('A generated password; only in the response to the creation'),
 });
 export type UserView = z.infer<typeof UserView>;
+
+export const RestrictionView = z.object({
+  users: z
+    .array(z.string())
+    .describe('The names of the accounts that were restricted, or in a dry run would be'),
+});
+export type RestrictionView = z.infer<typeof RestrictionView>;
 
 export const ViewerView = z.object({
   id: z.string(),

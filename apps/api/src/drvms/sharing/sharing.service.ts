@@ -65,6 +65,7 @@ export class SharingService {
     return this.#change(actor, reference, generation, async (tx, { id, name, tenant }) => {
       const user = owner === null ? undefined : (await findUsersOf(tx, tenant, [owner], 'owner')).get(owner);
       await drvmRepository.setOwner(tx, id, user?.id ?? null);
+      if (user === undefined) await shareRepository.remove(tx, { drvmId: id });
       return user === undefined
         ? { kind: 'drvm.opened', text: `${by} opened ${name} to the whole department`, data: { by } }
         : {
@@ -85,16 +86,8 @@ export class SharingService {
   ): Promise<SharingView> {
     const by = actorLabel(actor);
     return this.#change(actor, reference, generation, async (tx, drvm) => {
-      if (!drvm.isPrivate) {
-        throw new DrvsError(
-          'StateConflict',
-          msg`${drvm.name} has no owner, so the whole department can use it`,
-          {
-            hint: msg`Give it an owner first: \`drvs drvm owner ${drvm.name} USER\`.`,
-          },
-        );
-      }
       const { name, share } = await findGrantee(tx, drvm, grantee);
+      if (!drvm.isPrivate) await requireEffectWhileOpen(tx, drvm, share, access);
       await refuseTeammate(tx, actor, name, share);
       await shareRepository.remove(tx, share);
       if ((await tx.drvmShare.count({ where: { drvmId: drvm.id } })) >= MAX_SHARES) {
@@ -190,6 +183,24 @@ async function sharingOf(tx: Transaction, drvm: DrvmRow): Promise<Omit<SharingVi
     shares: shares.sort((a, b) => a.grantee.localeCompare(b.grantee)),
     generation: drvm.generation,
   };
+}
+
+/** The shares of a DRVM without an owner only admit restricted members, and no member manages it. */
+async function requireEffectWhileOpen(
+  tx: Transaction,
+  { name }: DrvmRow,
+  { userId }: { userId?: string },
+  access: ShareAccess,
+): Promise<void> {
+  const hint = msg`Give it an owner first: \`drvs drvm owner ${name} USER\`.`;
+  if (access === 'manage')
+    throw new DrvsError('StateConflict', msg`${name} has no owner, so only administrators manage it`, {
+      hint,
+    });
+  if (userId && (await tx.user.count({ where: { id: userId, role: 'member', restricted: true } })) === 0)
+    throw new DrvsError('StateConflict', msg`${name} has no owner, so the whole department can use it`, {
+      hint,
+    });
 }
 
 /** A team's shares come from its course. */

@@ -99,7 +99,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
       ceiling: ceilingOf(own),
       exclusive: own.exclusive,
       deviceKeys: drvm.devices.flatMap(({ nodeId, device }) => (nodeId === own.nodeId ? [device.key] : [])),
-      ...(drvm.isPrivate && { shares: drvm.shares.map(recordedShareOf) }),
+      ...((drvm.isPrivate || drvm.shares.length > 0) && { shares: drvm.shares.map(recordedShareOf) }),
     },
     devices: drvm.devices
       .flatMap(({ nodeId, device }) => (nodeId === own.nodeId ? givenOf(device) : []))

@@ -149,8 +149,8 @@ export class TemplatesService {
     reference: string,
     { name, dryRun, tenant: asked, ...others }: Readonly<Record<string, unknown>>,
   ): Promise<NewDrvm> {
-    const { body, tenant } = await this.show(actor, reference);
     if ((await personalQuotaOf(this.database.unrestricted, actor.tenantId!)) === null) throw noSelfService();
+    const { body, tenant } = await this.show(actor, reference);
     if (tenant === null) {
       throw new DrvsError('NotAllowed', msg`the template ${reference} does not belong to your department`, {
         hint: '`drvs home` lists the templates that you can use.',

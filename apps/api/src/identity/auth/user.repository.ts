@@ -8,6 +8,9 @@ import { lockCredentials } from './token-lineage.js';
 export type UserRow = User & { tenant: Tenant | null };
 export const WITH_TENANT = { tenant: true } as const;
 
+/** The accounts that a course of an earlier release created, and on which no administrator has decided. */
+export const NEEDS_RESTRICTION = { needsRestriction: true, role: 'member' } as const;
+
 type TotpColumns = Pick<User, 'totpSecret' | 'totpStep' | 'recoveryCodes'>;
 export const NO_TOTP: TotpColumns = { totpSecret: null, totpStep: null, recoveryCodes: [] };
 export const hasTotp = ({ totpStep }: Pick<User, 'totpStep'>): boolean => totpStep !== null;
@@ -24,16 +27,22 @@ export const userRepository = {
     return tx.user.create({ data, include: WITH_TENANT });
   },
 
-  /** Without passwords. One parameter for all rows, which Prisma's `createMany` would bind value by value. */
+  /** Creates restricted accounts without passwords. One parameter for all rows, which Prisma's `createMany` would bind value by value. */
   async createInvited(
     tx: Transaction,
     tenantId: string,
     users: readonly Pick<User, 'id' | 'name' | 'role' | 'displayName' | 'email'>[],
   ): Promise<void> {
     await tx.$executeRaw`
-      INSERT INTO app_user (id, name, role, display_name, email, tenant_id, password_hash)
-      SELECT *, ${tenantId}::uuid, ${NO_PASSWORD}::text FROM json_to_recordset(${JSON.stringify(users)}::json)
+      INSERT INTO app_user (id, name, role, display_name, email, tenant_id, password_hash, restricted)
+      SELECT *, ${tenantId}::uuid, ${NO_PASSWORD}::text, true FROM json_to_recordset(${JSON.stringify(users)}::json)
         AS person (id uuid, name text, role text, "displayName" text, email text)`;
+  },
+
+  /** @returns the users who were restricted */
+  restrict(tx: Transaction, where: Prisma.UserWhereInput): Promise<User[]> {
+    const data = { restricted: true, needsRestriction: false, generation: { increment: 1 } };
+    return tx.user.updateManyAndReturn({ where, data });
   },
 
   /** Raises the generation. */

@@ -32,6 +32,11 @@ const profile = {
     .describe("When the account's sessions and tokens end and it can no longer sign in; null: never"),
 };
 
+const restricted = z
+  .boolean()
+  .optional()
+  .describe('A restricted member reaches only what they own or are given, not the DRVMs without an owner');
+
 export const NewUser = z.strictObject({
   name: UserName,
   /** By name or id; without it the actor's own. */
@@ -43,6 +48,7 @@ export const NewUser = z.strictObject({
     .boolean()
     .optional()
     .describe('Generate no password, for a user who is invited or uses single sign-on'),
+  restricted,
   ...profile,
 });
 export type NewUser = z.infer<typeof NewUser>;
@@ -52,6 +58,7 @@ export const UserChange = z.strictObject({
   tenant: z.string().max(100).nullable().optional(),
   password: Password.optional(),
   ...profile,
+  restricted,
   disabled: z.boolean().optional().describe("Disabling ends the user's sessions and tokens"),
   oidcSubject: z
     .string()

@@ -1,4 +1,4 @@
-import { type Page, RosterView, UserView } from '@drvs/contracts';
+import { type Page, RestrictionView, RosterView, UserView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
@@ -8,6 +8,7 @@ import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { CourseAccountsService, RestrictionRequest } from './course-accounts.service.js';
 import { RosterImport, RosterService } from './roster.service.js';
 import { NewUser, UserChange } from './user-input.js';
 import { UsersService } from './users.service.js';
@@ -18,6 +19,7 @@ export class UsersController {
   constructor(
     private readonly users: UsersService,
     private readonly rosters: RosterService,
+    private readonly courseAccounts: CourseAccountsService,
   ) {}
 
   @Get()
@@ -63,6 +65,21 @@ export class UsersController {
     @Body(new ZodPipe(RosterImport)) roster: RosterImport,
   ): Promise<RosterView> {
     return this.rosters.import(actor, roster);
+  }
+
+  @Post('restrict-course-accounts')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'Restrict the accounts that courses created unrestricted; with dryRun only name them',
+    body: RestrictionRequest,
+    response: RestrictionView,
+    idempotent: true,
+  })
+  restrictCourseAccounts(
+    @CurrentActor() actor: Actor,
+    @Body(new ZodPipe(RestrictionRequest)) request: RestrictionRequest,
+  ): Promise<RestrictionView> {
+    return this.courseAccounts.restrict(actor, request);
   }
 
   @Get(':user')

@@ -1,4 +1,4 @@
-import { ErrorTextsView, RosterRowView, RosterView, UserView } from '@drvs/contracts';
+import { ErrorTextsView, RestrictionView, RosterRowView, RosterView, UserView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -12,6 +12,7 @@ import {
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { CourseAccountsService, RestrictionRequest } from './course-accounts.service.js';
 import { RosterImport, RosterService } from './roster.service.js';
 import { NewUser, UserChange } from './user-input.js';
 import { UsersService } from './users.service.js';
@@ -37,11 +38,17 @@ type Roster = InstanceType<typeof Roster>;
 const RosterInput = inputType('RosterInput', RosterImport);
 type RosterInput = InstanceType<typeof RosterInput>;
 
+const Restriction = objectType('Restriction', RestrictionView);
+
+const RestrictionInput = inputType('RestrictionInput', RestrictionRequest);
+type RestrictionInput = InstanceType<typeof RestrictionInput>;
+
 @Resolver()
 export class UsersResolver {
   constructor(
     private readonly users: UsersService,
     private readonly rosters: RosterService,
+    private readonly courseAccounts: CourseAccountsService,
   ) {}
 
   @Query(() => UserConnection, { name: 'users' })
@@ -91,6 +98,14 @@ export class UsersResolver {
     const { displayName, email, expiresAt, oidcSubject } = input;
     const change = UserChange.parse({ ...withoutNulls(input), displayName, email, expiresAt, oidcSubject });
     return this.users.change(actor, name, change, null);
+  }
+
+  @Mutation(() => Restriction, { description: 'Restricts the accounts that courses created unrestricted' })
+  restrictCourseAccounts(
+    @Changer() actor: Actor,
+    @Args('input', { type: () => RestrictionInput }) input: RestrictionInput,
+  ): Promise<RestrictionView> {
+    return this.courseAccounts.restrict(actor, RestrictionRequest.parse(withoutNulls(input)));
   }
 
   @Mutation(() => String, { description: "Also removes the user's sessions and tokens; returns the name" })

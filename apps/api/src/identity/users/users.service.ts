@@ -44,6 +44,7 @@ export class UsersService {
 
   async create(actor: Actor, input: NewUser): Promise<UserView> {
     requirePermission(actor, 'user:write');
+    if (input.restricted) requireRestrictable(input);
     const made = input.password === undefined && !input.withoutPassword ? newPassword() : undefined;
     let passwordHash = NO_PASSWORD;
     if (input.password !== undefined) passwordHash = await hashChosenPassword(input.password, input.name);
@@ -60,8 +61,12 @@ export class UsersService {
           displayName: input.displayName,
           email: input.email,
           expiresAt: input.expiresAt,
+          restricted: input.restricted,
         });
-        await this.audit.append(tx, actor, 'user.create', `user/${row.name}`, tenantId, { role: input.role });
+        await this.audit.append(tx, actor, 'user.create', `user/${row.name}`, tenantId, {
+          role: input.role,
+          restricted: input.restricted,
+        });
         return { ...viewOf(row), ...(made === undefined ? {} : { password: made }) };
       });
     } catch (error) {
@@ -82,7 +87,7 @@ export class UsersService {
   ): Promise<UserView> {
     const before = await this.database.as(actor, (tx) => findUser(tx, reference));
     await this.#authorizeChange(actor, before, change);
-    const { password, displayName, email, disabled, expiresAt, oidcSubject } = change;
+    const { password, displayName, email, disabled, expiresAt, oidcSubject, restricted } = change;
     const passwordHash = password === undefined ? undefined : await hashChosenPassword(password, before.name);
     return this.database.system(async (tx) => {
       const row = await userRepository.lock(tx, before.id);
@@ -93,10 +98,17 @@ export class UsersService {
       if (row.role === 'supra-admin' && (disabled || expiresAt)) await requireAnotherSupraAdmin(tx, row.id);
       if (oidcSubject) await requireUnlinked(tx, oidcSubject, row.id);
       const rights = changesRole(change) ? await this.#newRights(tx, actor, row, change) : {};
-      const profile = { displayName, email, disabled, expiresAt, oidcSubject };
+      if (restricted) requireRestrictable({ ...row, ...rights });
+      const profile = { displayName, email, disabled, expiresAt, oidcSubject, restricted };
+      const decided = restricted !== undefined && { needsRestriction: false };
       const isOwn = row.id === actor.userId;
       const credentials = passwordHash && { passwordHash, hasOwnPassword: isOwn };
-      const after = await userRepository.revise(tx, row.id, { ...rights, ...credentials, ...profile });
+      const after = await userRepository.revise(tx, row.id, {
+        ...rights,
+        ...credentials,
+        ...profile,
+        ...decided,
+      });
       if (!isOwn && changesAccess(row, change)) await userRepository.unlinkFrom(tx, row.id);
       const revokedTokens = await endCredentials(tx, row, after, change);
       await this.audit.append(tx, actor, 'user.change', `user/${row.name}`, after.tenantId, {
@@ -111,7 +123,8 @@ export class UsersService {
 
   async #authorizeChange(actor: Actor, user: UserRow, change: UserChange): Promise<void> {
     const isOwn = user.id === actor.userId;
-    if (changesRole(change) || change.oidcSubject !== undefined || !isOwn || actor.tokenId !== null)
+    const changesRights = changesRole(change) || change.restricted !== undefined;
+    if (changesRights || change.oidcSubject !== undefined || !isOwn || actor.tokenId !== null)
       requirePermission(actor, 'user:write');
     // An identity that is in an administrators' group would bring that role along.
     if (change.oidcSubject) requirePermission(actor, 'setting:write');
@@ -203,6 +216,14 @@ async function endCredentials(
   return 0;
 }
 
+function requireRestrictable({ name, role }: { name: string; role: string }): void {
+  if (role === 'member') return;
+  throw new DrvsError('InvalidInput', msg`only members can be restricted, and ${name} has the role ${role}`, {
+    field: 'restricted',
+    hint: 'Give the user the role member first.',
+  });
+}
+
 async function requireUnlinked(tx: Transaction, oidcSubject: string, id: string): Promise<void> {
   const other = await tx.user.findFirst({ where: { oidcSubject, id: { not: id } } });
   if (!other) return;
@@ -233,6 +254,8 @@ function viewOf(row: UserRow): UserView {
     email,
     state: accountState(row),
     expiresAt: expiresAt?.toISOString() ?? null,
+    restricted: role === 'member' && row.restricted,
+    needsRestriction: role === 'member' && row.needsRestriction,
     hasTotp: hasTotp(row),
     oidcSubject: row.oidcSubject,
     createdAt: createdAt.toISOString(),

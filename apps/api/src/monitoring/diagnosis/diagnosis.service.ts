@@ -7,6 +7,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
+import { checkCourseAccounts } from './account-check.js';
 import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } from './cluster-checks.js';
 import type { Verdict } from './findings.js';
 import { checkImages } from './image-check.js';
@@ -42,6 +43,7 @@ export class DiagnosisService {
         redis: redisUrl === null ? undefined : await checkRedis(redisUrl),
         certificates: await checkCertificates(tx, Date.now()),
         tls: await checkTls(tx),
+        'course-accounts': await checkCourseAccounts(tx),
         backups: await checkBackups(tx, Date.now()),
         'pool-capacity': await checkPoolCapacity(tx),
         images: await checkImages(tx, this.links),

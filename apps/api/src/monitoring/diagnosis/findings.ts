@@ -8,6 +8,5 @@ export const failed = (detail: string, remedy: string): Verdict => ({ status: 'f
 
 const MAX_NAMED = 5;
 
-export const someOf = (names: readonly string[]): string =>
-  names.slice(0, MAX_NAMED).join(', ') +
-  (names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : '');
+export const someOf = (names: readonly string[], max = MAX_NAMED): string =>
+  names.slice(0, max).join(', ') + (names.length > max ? ` and ${names.length - max} more` : '');

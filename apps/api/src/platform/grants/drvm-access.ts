@@ -1,6 +1,7 @@
 /**
  * What an actor may do with one DRVM. Row-level security decides whether a member sees it at all; this decides how far
  * the access goes. Auditors see the records of a private DRVM, and its contents only through a share.
+ * A DRVM without an owner gives members `use`, and restricted members what their shares give, up to `use`.
  * After a restore of the database, a DRVM whose owner and shares may be out of date is closed to all but administrators.
  */
 import { type DrvmAccess, DrvsError, includesAccess, msg } from '@drvs/contracts';
@@ -18,17 +19,20 @@ export async function accessTo(
 ): Promise<(id: string) => DrvmAccess> {
   if (administersDrvms(actor)) return () => 'admin';
   const rows = await tx.$queryRaw<{ id: string; access: DrvmAccess | null }[]>`
-    WITH closed AS (SELECT unnest(closed_drvms()) AS id)
-    SELECT p.drvm_id::text AS id, g.access FROM private_drvm p
-      LEFT JOIN app_grants() g ON g.id = p.drvm_id AND g.id NOT IN (SELECT id FROM closed)
-    WHERE p.drvm_id = ANY(${ids}::uuid[])
-    UNION ALL SELECT id::text, NULL FROM closed WHERE id = ANY(${ids}::uuid[])`;
+    SELECT d.id::text, CASE
+        WHEN d.id = ANY ((SELECT closed_drvms())::uuid[]) THEN NULL
+        WHEN p.drvm_id IS NOT NULL THEN g.access
+        WHEN (SELECT NOT app_is_restricted()) OR g.access = 'manage' THEN 'use'
+        ELSE g.access
+      END AS access
+    FROM unnest(${ids}::uuid[]) AS d (id)
+      LEFT JOIN private_drvm p ON p.drvm_id = d.id LEFT JOIN app_grants() g ON g.id = d.id`;
   const highest = new Map<string, DrvmAccess>();
   for (const { id, access } of rows) {
     if (includesAccess(access ?? 'none', highest.get(id) ?? 'none')) highest.set(id, access ?? 'none');
   }
   const ceiling = (access: DrvmAccess) => (actor.role === 'member' || access === 'none' ? access : 'view');
-  return (id) => ceiling(highest.get(id) ?? 'use');
+  return (id) => ceiling(highest.get(id) ?? 'none');
 }
 
 /** Narrows a list of operations or events to what the actor may reach, by an index. Row-level security still checks each row. */
@@ -57,8 +61,8 @@ export async function requireAccess(
 ): Promise<void> {
   if (administersDrvms(actor)) return;
   // A member does not find a closed DRVM, but an auditor does.
-  const isOpenToAll = !isPrivate && actor.role === 'member' && includesAccess('use', needed);
-  const held = isOpenToAll ? needed : (await accessTo(tx, actor, [id]))(id);
+  const isProvenByFinding = !isPrivate && actor.role === 'member' && includesAccess('view', needed);
+  const held = isProvenByFinding ? needed : (await accessTo(tx, actor, [id]))(id);
   if (!includesAccess(held, needed)) {
     throw new DrvsError('NotAllowed', msg`this needs ${needed} access to ${name}; yours is ${held}`, {
       hint: isPrivate

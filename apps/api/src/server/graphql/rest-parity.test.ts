@@ -254,6 +254,7 @@ const COUNTERPARTS = {
     list: 'users',
     create: 'createUser',
     import: 'importUsers',
+    restrictCourseAccounts: 'restrictCourseAccounts',
     show: 'user',
     change: 'changeUser',
     remove: 'removeUser',

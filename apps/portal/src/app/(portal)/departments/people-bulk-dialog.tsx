@@ -10,7 +10,7 @@ import { BulkDialog } from '@/parts/lists/bulk-dialog';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import type { Person } from './person-menu';
 
-export type PeopleAction = 'group' | 'expire' | 'enable' | 'disable' | 'remove';
+export type PeopleAction = 'group' | 'expire' | 'restrict' | 'unrestrict' | 'enable' | 'disable' | 'remove';
 
 export function PeopleBulkDialog({
   action,
@@ -32,6 +32,8 @@ export function PeopleBulkDialog({
   const begin = async ({ name }: Person) => {
     if (action === 'remove') return client.mutation(RemoveUserMutation, { name });
     if (action === 'group') return client.mutation(ChangeGroupMutation, { group, input: { add: [name] } });
+    if (action === 'restrict' || action === 'unrestrict')
+      return client.mutation(ChangeUserMutation, { name, input: { restricted: action === 'restrict' } });
     const input =
       action === 'expire'
         ? { expiresAt: lastDay === '' ? null : endOfDay(lastDay) }

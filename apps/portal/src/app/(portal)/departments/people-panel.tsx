@@ -9,6 +9,7 @@ import { ListControls, Selectable } from '@/parts/lists/list-controls';
 import { type Filter, useList } from '@/parts/lists/use-list';
 import { Tag } from '@/parts/tag';
 import { mayManageDrvms, useViewer } from '@/session/session';
+import { CourseAccountsAlert } from './course-accounts-alert';
 import type { PeopleAction } from './people-bulk-dialog';
 import { type Person, type PersonAction, PersonMenu } from './person-menu';
 import { ViewAsButton } from './view-as-button';
@@ -25,7 +26,15 @@ const ImportPeopleDialog = dynamic(
   { ssr: false },
 );
 
-const ACTIONS: readonly PeopleAction[] = ['group', 'expire', 'enable', 'disable', 'remove'];
+const ACTIONS: readonly PeopleAction[] = [
+  'group',
+  'expire',
+  'restrict',
+  'unrestrict',
+  'enable',
+  'disable',
+  'remove',
+];
 
 type Asked =
   | { about: 'person'; action: PersonAction; person: Person }
@@ -91,6 +100,7 @@ export function PeoplePanel({
           </Button>
         )}
       </Group>
+      {mayManage && <CourseAccountsAlert people={people} onDone={onChanged} />}
       <ListControls list={list} searchHint={t('searchHint')} actions={mayManage && actions}>
         <ListTable
           label={t('people')}
@@ -116,7 +126,14 @@ export function PeoplePanel({
                 </Selectable>
               </th>
               <td>{person.tenant ?? t('wholeCluster')}</td>
-              <td>{roleOf(person.role)}</td>
+              <td>
+                {roleOf(person.role)}
+                {person.restricted && (
+                  <Text size="xs" c="dimmed">
+                    {t('restricted')}
+                  </Text>
+                )}
+              </td>
               <td>
                 <Tag color={person.state === 'active' ? 'teal' : 'orange'}>{t(`states.${person.state}`)}</Tag>
                 {person.expiresAt && (

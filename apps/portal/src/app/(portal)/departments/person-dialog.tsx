@@ -75,6 +75,16 @@ export function PersonDialog({
           {...ends}
         />
       );
+    case 'restrict':
+    case 'unrestrict':
+      return (
+        <ConfirmDialog
+          {...words}
+          what={t(`${action}What`)}
+          act={() => change({ name, input: { restricted: action === 'restrict' } })}
+          {...ends}
+        />
+      );
     case 'remove':
       return <ConfirmDialog {...words} what={t('removeUserWhat')} act={() => remove({ name })} {...ends} />;
   }

@@ -3,6 +3,8 @@ import {
   IconDevices,
   IconKey,
   IconLink,
+  IconLock,
+  IconLockOpen,
   IconPencil,
   IconShield,
   IconTrash,
@@ -20,6 +22,8 @@ export type Person = PeopleQuery['users']['nodes'][number];
 const ICONS = {
   editProfile: IconPencil,
   changeRole: IconShield,
+  restrict: IconLock,
+  unrestrict: IconLockOpen,
   link: IconLink,
   newPassword: IconKey,
   resetTotp: IconDeviceMobileOff,
@@ -35,6 +39,8 @@ export function PersonMenu({ person, onAsked }: { person: Person; onAsked: (acti
   const isDisabled = person.state === 'disabled';
   const applies: Partial<Record<PersonAction, boolean>> = {
     resetTotp: person.hasTotp,
+    restrict: person.role === 'member' && !person.restricted,
+    unrestrict: person.restricted || person.needsRestriction,
     enable: isDisabled,
     disable: !isDisabled,
   };

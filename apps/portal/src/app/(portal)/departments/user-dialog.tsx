@@ -27,6 +27,7 @@ export function UserDialog({
   const [name, setName] = useState('');
   const [profile, setProfile] = useState<Profile>({});
   const [invites, setInvites] = useState(false);
+  const [isRestricted, setRestricted] = useState(false);
   const [rights, setRights] = useState<Rights>(() => {
     const tenant = viewer.tenant ?? departments[0] ?? null;
     return { tenant, role: tenant === null ? 'auditor' : 'member' };
@@ -34,7 +35,13 @@ export function UserDialog({
   const [{ data, error, fetching }, create] = useMutation(CreateUserMutation);
   const submit = async () => {
     const response = await create({
-      input: { name: name.trim(), ...rights, ...profile, withoutPassword: invites },
+      input: {
+        name: name.trim(),
+        ...rights,
+        ...profile,
+        withoutPassword: invites,
+        restricted: isRestricted && rights.role === 'member',
+      },
     });
     if (!response.error) onDone();
   };
@@ -66,6 +73,14 @@ export function UserDialog({
           />
           <ProfileFields profile={profile} onChange={setProfile} />
           <RoleFields departments={departments} rights={rights} onChange={setRights} />
+          {rights.role === 'member' && (
+            <Checkbox
+              label={t('restricted')}
+              description={t('restrictWhat')}
+              checked={isRestricted}
+              onChange={(event) => setRestricted(event.currentTarget.checked)}
+            />
+          )}
           <Checkbox
             label={t('invite')}
             checked={invites}

@@ -46,8 +46,11 @@ export function SharingDialog({
   const add = async () => {
     if (await apply(share({ drvm, grantee: grantee.trim(), access }))) setGrantee('');
   };
-  const levels = ACCESS.map((value) => ({ value, label: t(`access.${value}`) }));
   const sharing = data?.sharing;
+  const levels = ACCESS.filter((value) => sharing?.isPrivate || value !== 'manage').map((value) => ({
+    value,
+    label: t(`access.${value}`),
+  }));
   return (
     <Dialog title={t('title', { name })} size="lg" onClose={onClose}>
       {!sharing ? (
@@ -66,7 +69,7 @@ export function SharingDialog({
               onSubmit={(owner) => apply(setOwner({ drvm, owner }))}
             />
           )}
-          {sharing.isPrivate && (
+          {(sharing.isPrivate || sharing.access === 'admin') && (
             <>
               <Divider />
               {sharing.shares.length === 0 && <Text size="sm">{t('none')}</Text>}

@@ -1,0 +1,29 @@
+import type { Prisma } from '../../gen/client.js';
+import { NEEDS_RESTRICTION } from '../../identity/auth/user.repository.js';
+import type { Transaction } from '../../platform/database/database.js';
+import { ok, someOf, type Verdict, warning } from './findings.js';
+
+/** Enough for a class. The remedy lists all. */
+const MAX_NAMED = 50;
+
+/** Names the people of courses who can use their department's DRVMs without an owner. */
+export async function checkCourseAccounts(tx: Transaction): Promise<Verdict | undefined> {
+  const namesOf = async (where: Prisma.UserWhereInput): Promise<string[]> =>
+    (await tx.user.findMany({ where, select: { name: true }, orderBy: { name: 'asc' } })).map(
+      ({ name }) => name,
+    );
+  const undecided = await namesOf(NEEDS_RESTRICTION);
+  if (undecided.length > 0) {
+    return warning(
+      `accounts that courses created can use every DRVM of their department that has no owner: ${someOf(undecided, MAX_NAMED)}`,
+      'Run `drvs user restrict --course-accounts`, which lists them and asks first. `drvs user unrestrict NAME` exempts one.',
+    );
+  }
+  if ((await tx.course.count()) === 0) return undefined;
+  const others = await namesOf({ role: 'member', restricted: false, courses: { some: {} } });
+  return ok(
+    others.length === 0
+      ? 'all students are restricted'
+      : `students are restricted, except those who were exempted or had an account before: ${someOf(others)}`,
+  );
+}
