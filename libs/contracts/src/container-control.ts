@@ -575,7 +575,7 @@ export const ContainerMethods = {
       truncate: z.boolean().default(false),
       /** In a storage pool: the size of the file afterwards. */
       size: z.int().min(0).optional(),
-      /** In a storage pool: a file that was removed meanwhile does not come back with a hole. */
+      /** A file that was removed meanwhile does not come back with a hole. */
       mustExist: z.boolean().optional(),
       parents: z.boolean().default(false),
       mode: z.int().default(0o644),
@@ -589,7 +589,12 @@ export const ContainerMethods = {
       offset: z.number().default(0),
       length: z.number().default(1_048_576),
     }),
-    result: z.object({ size: z.number(), eof: z.boolean() }),
+    result: z.object({
+      size: z.number(),
+      eof: z.boolean(),
+      /** Differs after the file was written or replaced, and may also differ otherwise. Absent where that is unknown. */
+      version: z.string().max(200).optional(),
+    }),
   },
   /**
    * (primary) Copies the disk `from` onto `to` (both NODE/NAME) while it is in use; when that is done, and it is asked again, who

@@ -1,5 +1,7 @@
 /** Directory trees, copied in batches: a list of entries, followed by the contents of the small files among them. */
 import { z } from 'zod';
+import { DrvsError } from './errors.js';
+import { msg } from './localizable/index.js';
 
 /** A batch is applied in one turn of the container's event loop, which this keeps short. */
 export const MAX_BATCH_ENTRIES = 500;
@@ -66,6 +68,12 @@ export function splitContents(
   });
   return end === body.length ? pairs : null;
 }
+
+export const fileChanged = (path: string): DrvsError =>
+  new DrvsError('StateConflict', msg`${path} was replaced or rewritten while it was read`, {
+    hint: 'Copy it again when no program writes it.',
+    details: { reason: 'file-changed' },
+  });
 
 export const FileTreeMethods = {
   /** (home) What is below a directory, depth first and sorted by name. Links are not followed. */

@@ -18,6 +18,14 @@ static int describe(int directory, const char *name, bool follows, Buffer *resul
   return 0;
 }
 
+/* Appends a string that differs after the file was written or replaced. */
+static int append_version(const char *path, Buffer *result) {
+  struct stat info;
+  if (stat(path, &info) < 0) return -1;
+  guest_print(result, "%lu %ld %ld", info.st_ino, info.st_ctim.tv_sec, info.st_ctim.tv_nsec);
+  return 0;
+}
+
 /* As many of the entries after the name `after` as fit, in the order of their bytes. */
 static int list(const char *path, const char *after, Buffer *result) {
   struct dirent **entries;
@@ -77,7 +85,7 @@ int guest_files(const GuestRequest *request, Buffer *result) {
   const char *path = request->path;
   const long long *numbers = request->numbers;
   umask(0);
-  if ASKS("stat") return describe(AT_FDCWD, path, numbers[0], result);
+  if ASKS("stat") return describe(AT_FDCWD, path, numbers[0], result) ?: numbers[1] ? append_version(path, result) : 0;
   if ASKS("list") return list(path, request->data, result);
   if ASKS("mkdir") return mkdir(path, 0755);
   if ASKS("create") return mknod(path, S_IFREG | (numbers[0] & 07777), 0);

@@ -107,7 +107,7 @@ async function copy(folder: WorkFolder, call: Call, add: (entry: ZipEntry) => Pr
 async function* readable(folder: WorkFolder, call: Call, entry: WorkEntry): AsyncGenerator<Uint8Array> {
   const hash = createHash('sha256');
   try {
-    for await (const piece of entry.inline ? [entry.inline] : piecesOf(call, entry.path, entry.size)) {
+    for await (const piece of entry.inline ? [entry.inline] : piecesOf(call, entry.path)) {
       hash.update(piece);
       yield piece;
     }

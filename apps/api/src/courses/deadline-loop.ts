@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
-import { buffer } from 'node:stream/consumers';
-import { CollectionView, DvosKind, hasOfflineFiles, msg } from '@drvs/contracts';
+import { CollectionView, DrvsError, DvosKind, hasOfflineFiles, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { Prisma } from '../gen/client.js';
@@ -10,7 +9,7 @@ import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { Recurring } from '../platform/jobs/recurring.js';
 import { RecurringService } from '../platform/jobs/recurring-service.js';
 import { assignmentRepository } from './assignment.repository.js';
-import { type Call, DrvmVisits, piecesOf, statOf, VISITS_AT_ONCE } from './drvm-visits.js';
+import { type Call, contentOf, DrvmVisits, isFileChanged, statOf, VISITS_AT_ONCE } from './drvm-visits.js';
 import { handedOutVersions, type WorkEntry, WorkFolder } from './work-folder.js';
 
 const CHECK_EVERY_MS = 1_000;
@@ -135,12 +134,13 @@ async function store(
     const { kind, mode, modifiedMs, size, path } = entry;
     const name = entry.name.toWellFormed();
     if (kind === 'directory') return entries.push({ name, kind, mode, modifiedMs });
-    if (size > LIMITS.fileBytes || bytes + size > LIMITS.bytes)
+    const room = Math.min(LIMITS.fileBytes, LIMITS.bytes - bytes);
+    const content = size > room ? null : (entry.inline ?? (await contentOf(call, path, room)));
+    if (content === null)
       return folder.problems.unshift(
         msg`${name} was left out: a copy holds ${LIMITS.bytes / MIB} MiB, and ${LIMITS.fileBytes / MIB} MiB of one file`,
       );
-    bytes += size;
-    const content = entry.inline ?? (await buffer(piecesOf(call, path, size)));
+    bytes += content.length;
     const isRewritten =
       !entry.inline && Math.abs(Date.parse((await statOf(call, path))?.modifiedAt ?? '') - modifiedMs) > 1;
     const sha256 = createHash('sha256').update(content).digest('hex');
@@ -152,6 +152,12 @@ async function store(
     if (entry.kind === 'file' && entry.inline === null) large.push(entry);
     else await keep(entry);
   }
-  for (const entry of large.sort((a, b) => a.size - b.size)) await keep(entry);
+  for (const entry of large.sort((a, b) => a.size - b.size)) {
+    // A file that a program keeps rewriting must not delay the copy of the rest.
+    await keep(entry).catch((error: unknown) => {
+      if (!isFileChanged(error)) throw error;
+      folder.problems.unshift(DrvsError.from(error).texts.message);
+    });
+  }
   return entries;
 }

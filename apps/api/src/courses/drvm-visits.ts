@@ -13,6 +13,7 @@ import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult, Reply } from '../cluster/agents/agent-link.js';
 import { nodeState } from '../cluster/nodes/node-view.js';
 import { requireNothingUnderWay } from '../drvms/containers/change-records.js';
+import { readPieces } from '../drvms/files/file-pieces.js';
 import { refuseUnfinishedRestore } from '../drvms/lifecycle/start-request.js';
 import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
 import { PoolFiles } from '../drvms/processes/pool-files.js';
@@ -32,6 +33,7 @@ const MAX_WAIT_MS = 5 * 60_000;
 /** Several rounds of the lease loop. */
 const EXPIRY_WAIT_MS = 30_000;
 const PAUSE_MS = 100;
+const MAX_READ_ATTEMPTS = 3;
 
 type Access = 'read' | 'write';
 
@@ -51,15 +53,31 @@ export async function statOf(call: Call, path: string): Promise<FileStat | null>
   }
 }
 
-/** The first `size` bytes of a file, or fewer if it has shrunk. */
-export async function* piecesOf(call: Call, path: string, size: number): AsyncGenerator<Uint8Array> {
-  for (let offset = 0; offset < size; ) {
-    const { body } = await call('file.read', { path, offset, length: Math.min(PIECE_BYTES, size - offset) });
-    if (body.length === 0) return;
-    yield body.subarray(0, size - offset);
-    offset += body.length;
+/** A whole file. @throws DrvsError StateConflict if a program replaces it meanwhile */
+export async function* piecesOf(call: Call, path: string): AsyncGenerator<Uint8Array> {
+  yield* await readPieces((range) => call('file.read', range), path);
+}
+
+/** A whole file, which is read again if a program replaces it meanwhile. @returns null if it has more than `maxBytes` */
+export async function contentOf(call: Call, path: string, maxBytes: number): Promise<Buffer | null> {
+  for (let attempt = 1; ; attempt++) {
+    const pieces: Uint8Array[] = [];
+    let bytes = 0;
+    try {
+      for await (const piece of piecesOf(call, path)) {
+        bytes += piece.length;
+        if (bytes > maxBytes) return null;
+        pieces.push(piece);
+      }
+      return Buffer.concat(pieces);
+    } catch (error) {
+      if (!isFileChanged(error) || attempt === MAX_READ_ATTEMPTS) throw error;
+    }
   }
 }
+
+export const isFileChanged = (error: unknown): boolean =>
+  DrvsError.from(error).details?.reason === 'file-changed';
 
 /** Reaches the files of a DRVM, whether it runs or not. */
 @Injectable()

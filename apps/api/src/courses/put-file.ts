@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { posix } from 'node:path';
 import type { FileStat } from '@drvs/contracts';
-import { type Call, PIECE_BYTES, piecesOf, statOf } from './drvm-visits.js';
+import { type Call, contentOf, PIECE_BYTES, statOf } from './drvm-visits.js';
 
 export interface Version {
   size: number;
@@ -41,7 +41,11 @@ export async function putFile(
     const content = await file.content();
     for (let offset = 0; offset === 0 || offset < content.length; offset += PIECE_BYTES) {
       const piece = content.subarray(offset, offset + PIECE_BYTES);
-      await call('file.write', { path: draft, offset, parents: offset === 0, mode: file.mode }, piece);
+      await call(
+        'file.write',
+        { path: draft, offset, parents: offset === 0, mustExist: offset > 0, mode: file.mode },
+        piece,
+      );
     }
     // It may have been saved during the upload.
     const now = await statOf(call, path);
@@ -63,9 +67,8 @@ async function versionOf(
   file: HandedOutFile,
 ): Promise<Version | undefined> {
   if (kind !== 'file' || !file.versions.some((version) => version.size === size)) return undefined;
-  const hash = createHash('sha256');
-  for await (const piece of piecesOf(call, file.path, size)) hash.update(piece);
-  const sha256 = hash.digest('hex');
+  const content = await contentOf(call, file.path, size);
+  const sha256 = content && createHash('sha256').update(content).digest('hex');
   return file.versions.find((version) => version.sha256 === sha256);
 }
 

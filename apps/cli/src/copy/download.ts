@@ -23,7 +23,7 @@ export async function* explainingBreak(
     if ((cause as NodeJS.ErrnoException).code !== 'ECONNRESET') throw cause;
     (await check(received, CHECK_WITHIN_MS)).destroy();
     throw new Failure('CopyIncomplete', `the download of ${path} broke off after ${received} bytes`, {
-      hint: 'The connection or a node was lost for a moment. Copy again.',
+      hint: 'A program replaced or rewrote a file meanwhile, or the connection or a node was lost. Copy again.',
       cause,
     });
   }

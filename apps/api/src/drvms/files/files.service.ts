@@ -7,6 +7,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import type { DrvmRow } from '../state/drvm-view.js';
+import { readPieces } from './file-pieces.js';
 
 /** Files travel in pieces of this size, one at a time, so that neither end's memory holds more. */
 const PIECE_BYTES = 1_048_576;
@@ -77,18 +78,7 @@ export class FilesService {
     signal: AbortSignal,
     from = 0,
   ): Promise<AsyncGenerator<Uint8Array>> {
-    const fetch = (offset: number) =>
-      this.primary.call(found, 'file.read', { path, offset, length: PIECE_BYTES }, { signal });
-    const first = await fetch(from);
-    async function* pieces(): AsyncGenerator<Uint8Array> {
-      let piece = first;
-      for (let offset = from; ; piece = await fetch(offset)) {
-        if (piece.body.length > 0) yield piece.body;
-        offset += piece.body.length;
-        if (piece.result.eof || piece.body.length === 0) return;
-      }
-    }
-    return pieces();
+    return readPieces((range) => this.primary.call(found, 'file.read', range, { signal }), path, from);
   }
 
   /**
@@ -136,7 +126,7 @@ export class FilesService {
       for await (const body of inPieces(source)) {
         signal.throwIfAborted();
         requireFits(offset + body.length, diskBytes(found), found.name);
-        const params = { ...file, offset, parents: file.parents && offset === 0 };
+        const params = { ...file, offset, parents: file.parents && offset === 0, mustExist: offset > 0 };
         const write = this.primary.call(found, 'file.write', params, { body, signal });
         // Its error is thrown in its turn.
         write.catch(() => {});
@@ -145,6 +135,11 @@ export class FilesService {
         offset += body.length;
       }
       await Promise.all(writes);
+    } catch (error) {
+      if (offset === 0 || DrvsError.from(error).code !== 'NotFound') throw error;
+      throw new DrvsError('StateConflict', msg`a program removed the unfinished upload ${file.path}`, {
+        hint: 'Try again.',
+      });
     } finally {
       await Promise.allSettled(writes);
     }

@@ -24,14 +24,16 @@ export function kindOf(stats: BigIntStats): 'file' | 'directory' | 'symlink' | n
 export async function readFile(
   home: HomeFolder,
   { path, offset, length }: Params<'file.read'>,
-): Promise<{ bytes: Uint8Array; size: number; eof: boolean }> {
+): Promise<{ bytes: Uint8Array; size: number; eof: boolean; version: string }> {
   requireRange(path, offset, length);
   await using found = await Lookup.of(home, path, 'read', { follow: true });
   await using inode = await found.directory.hold(found.name);
   await using file = await inode.open('read');
-  const { size } = await file.stat();
+  const { size, ino, ctimeMs, mtimeMs } = await file.stat();
   const bytes = await readAt(file, offset, Math.max(0, Math.min(length, MAX_READ_BYTES, size - offset)));
-  return { bytes, size, eof: offset + bytes.length >= size };
+  // The second time covers a write during this read.
+  const version = [ino, size, mtimeMs, ctimeMs, (await file.stat()).ctimeMs].join();
+  return { bytes, size, eof: offset + bytes.length >= size, version };
 }
 
 export async function writeFile(
@@ -106,6 +108,7 @@ export async function rename(home: HomeFolder, from: string, to: string): Promis
   await using source = await Lookup.of(home, from, 'write');
   await using target = await Lookup.of(home, to, 'write');
   if (source.isHome || target.isHome) throw systemError('EBUSY');
+  if (/\/\.?$/.test(to) && !source.existing.isDirectory()) throw systemError('ENOTDIR');
   if (source.existing.isFile() && target.stats !== null) {
     // A crash, or a full pool that is noticed late, must not leave neither version.
     await using inode = await source.directory.hold(source.name);

@@ -108,6 +108,14 @@ test('every name converts to well-formed Unicode and back', () => {
 });
 
 describe('the file API', () => {
+  test('does not rename a file to the name of a missing directory', async () => {
+    lab.sh('touch f');
+    await expect(lab.call('file.rename', { from: '/home/f', to: '/home/missing/' })).rejects.toThrow(
+      'not a directory',
+    );
+    expect(lab.sh('ls')).toBe('f\n');
+  });
+
   test('writes, reads, lists, renames and removes, as the user of the tasks and without setuid', async () => {
     await lab.call('file.write', { path: '/home/a/b/f', parents: true, mode: 0o6444 }, 'hello');
     await lab.call('file.write', { path: '/home/a/b/f', offset: 5 }, ' world');

@@ -7,7 +7,7 @@ export const fileMethods = (vfs: FileControl): FileMethods => ({
   'file.write': ({ path, ...options }, { body }) => vfs.writeFile(path, body, options),
   'file.read'({ path, offset, length }) {
     const { bytes, size, eof } = vfs.readFile(path, offset, length);
-    return withBody({ size, eof }, bytes);
+    return withBody({ size, eof, version: vfs.versionOf(path) }, bytes);
   },
   'file.readTree'({ path, after }) {
     const { page, contents } = readTree(vfs, path, after);

@@ -44,6 +44,12 @@ export class FileControl {
     return { bytes, size: inode.size, eof: offset + bytes.length >= inode.size };
   }
 
+  /** Differs after the file was written or replaced. */
+  versionOf(path: string): string {
+    const { number, content, size, modifiedMs, changedMs } = this.paths.regular(path);
+    return [number, content, size, modifiedMs, changedMs].join();
+  }
+
   /** @throws NotFound, InvalidInput, PayloadTooLarge */
   program(path: string, depth = 0): ProgramFile {
     const inode = this.paths.regular(path);
@@ -81,11 +87,18 @@ export class FileControl {
   writeFile(
     path: string,
     bytes: Uint8Array,
-    options: { offset?: number; truncate?: boolean; parents?: boolean; mode?: number } = {},
+    options: {
+      offset?: number;
+      truncate?: boolean;
+      parents?: boolean;
+      mode?: number;
+      mustExist?: boolean;
+    } = {},
   ): { size: number } {
     const { offset = 0, truncate = false, parents = false, mode = 0o644 } = options;
     if (!isPosition(offset)) throw invalidRange(path, offset, bytes.length);
     let inode = this.paths.findToChange(path, FOLLOW, parents);
+    if (!inode && options.mustExist) throw notFound(path);
     if (!inode && this.vfs.lookup.mustBeDirectory) throw isDirectory(path);
     if (!inode) inode = this.paths.made(this.vfs.make(FILE_REGULAR, mode & MODE_MASK), path);
     if (inode.entries) throw isDirectory(path);

@@ -10,7 +10,6 @@ import {
   msg,
   RelativePath,
   splitContents,
-  TREE_BATCH_BYTES,
   TreeBatchBuilder,
   type TreeEntry,
   withBody,
@@ -55,10 +54,8 @@ export function guestFileMethods(files: GuestFiles): FileMethods {
     'file.write': (params, { body }) => explained(params.path, 'written', () => write(files, params, body)),
     'file.read': ({ path, offset, length }) =>
       explained(path, 'read', async () => {
-        const { size } = await files.stat(path);
-        const wanted = Math.min(length, MAX_READ_BYTES, size - offset);
-        const bytes = await files.read(path, offset, wanted);
-        return withBody({ size, eof: bytes.length < wanted || offset + bytes.length >= size }, bytes);
+        const { bytes, ...result } = await files.readVersion(path, offset, Math.min(length, MAX_READ_BYTES));
+        return withBody(result, bytes);
       }),
     'file.stat': ({ path, ofLink }) =>
       explained(path, 'found', async () => statOf(path, await files.stat(path, !ofLink))),
@@ -96,6 +93,7 @@ export function guestFileMethods(files: GuestFiles): FileMethods {
 
 export const guestUploads = (files: GuestFiles): Primary['uploads'] => ({
   requireRoom: async () => {},
+  reserveUpload: async () => {},
   async openInput(path, { start = 0 } = {}) {
     const read = (offset: number, length: number): Promise<Buffer> =>
       explained(path, 'read', () => files.read(path, offset, length));
@@ -165,8 +163,8 @@ async function fill(
     if (!RelativePath.safeParse(path).success) throw systemError('ENAMETOOLONG');
     // After an error the client requests this file by itself, and reports it.
     const content =
-      kind === 'file' && size <= TREE_BATCH_BYTES
-        ? await files.read(`${root}/${path}`, 0, size).catch(unless('EACCES', 'ENOENT'))
+      kind === 'file'
+        ? await readSmall(files, `${root}/${path}`, size).catch(unless('EACCES', 'ENOENT'))
         : null;
     batch.add(
       { ...rest, path, kind: kind === 'device' ? 'special' : kind, size: kind === 'file' ? size : 0 },
@@ -174,6 +172,14 @@ async function fill(
     );
     if (kind === 'directory') await fill(files, batch, root, `${path}/`, []);
   }
+}
+
+/** @returns null unless the whole file was read, and still has the size that it was listed with */
+async function readSmall(files: GuestFiles, path: string, size: number): Promise<Buffer | null> {
+  // Several requests could each read another file.
+  if (size >= GUEST_DATA_BYTES) return null;
+  const bytes = await files.read(path, 0, size + 1);
+  return bytes.length === size ? bytes : null;
 }
 
 async function writeEntry(

@@ -1,8 +1,9 @@
 /** The files of a guest, by the system calls of native/guest-files.c. They throw the guest's errors. */
 
+import { hash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { posix } from 'node:path';
-import type { FileStat } from '@drvs/contracts';
+import { type FileStat, fileChanged } from '@drvs/contracts';
 import { systemError, unless } from '../../linux/files/directory.js';
 import { bytesOf, nameOf } from '../../linux/files/names.js';
 import { GUEST_DATA_BYTES, type GuestAgent } from './guest-agent.js';
@@ -13,7 +14,13 @@ const KINDS: Record<number, FileStat['kind']> = {
   [constants.S_IFLNK]: 'symlink',
 };
 const MAX_TIME_MS = Date.UTC(9999, 0);
+const MAX_READ_ATTEMPTS = 3;
 export const UNCHANGED = -1;
+
+interface Version {
+  size: number;
+  version: string;
+}
 
 export interface GuestFile extends Pick<FileStat, 'kind' | 'size' | 'mode' | 'target'> {
   name: string;
@@ -70,6 +77,34 @@ export class GuestFiles {
       pieces.push((await this.call('read', path, [offset + at, wanted])).subarray(0, wanted));
     }
     return Buffer.concat(pieces);
+  }
+
+  /**
+   * As `read`, but all bytes are of one file, although each request to the agent opens the path anew.
+   * @throws DrvsError StateConflict if programs keep replacing the file
+   */
+  async readVersion(
+    path: string,
+    offset: number,
+    length: number,
+  ): Promise<Version & { bytes: Buffer; eof: boolean }> {
+    for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt++) {
+      const before = await this.#versionOf(path);
+      const bytes = await this.read(path, offset, length);
+      const after = await this.#versionOf(path);
+      // A log that has only grown still has the same bytes.
+      if (after.version === before.version || bytes.equals(await this.read(path, offset, bytes.length)))
+        return { ...after, bytes, eof: bytes.length < length || offset + bytes.length >= after.size };
+    }
+    throw fileChanged(path);
+  }
+
+  /** An agent of release 0.3.0 reports no inode and change time, so the size and the modification time decide. */
+  async #versionOf(path: string): Promise<Version> {
+    const response = await this.call('stat', path, [1, 1]);
+    const [file] = parseFiles(response);
+    if (file === undefined) throw systemError('EPROTO');
+    return { size: file.size, version: hash('sha1', response) };
   }
 
   async write(path: string, offset: number, bytes: Uint8Array): Promise<void> {
