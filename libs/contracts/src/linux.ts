@@ -114,6 +114,8 @@ export const LinuxServices = {
   'task.remove': { params: z.object({ pid: Pid }), result: TaskUsage.nullable() },
   /** Installs it in the storage pool for all DRVMs, unless it is there. */
   'application.install': { params: z.object({ name: ApplicationName }), result: Done },
+  /** Installs OpenSSH's sftp-server beside the applications, unless it is there. Returns the name of its folder. */
+  'sftp.install': { params: z.object({}), result: z.object({ name: z.string() }) },
   'task.usage': { params: z.object({}), result: z.array(TaskUsage) },
 } as const;
 export type LinuxService = keyof typeof LinuxServices;

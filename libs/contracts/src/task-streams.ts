@@ -23,6 +23,8 @@ export const StreamTarget = z.discriminatedUnion('kind', [
     kind: z.literal('session'),
     user: Person,
     command: z.string().max(131_000).optional(),
+    /** Runs in place of `command`. A container of release 0.3.0 ignores it. */
+    subsystem: z.literal('sftp').optional(),
     env: z.record(z.string(), z.string()),
     terminal: z.object({ rows: z.int(), columns: z.int() }).optional(),
   }),
@@ -38,7 +40,11 @@ export const StreamMethods = {
   'stream.read': { params: Position, result: z.object({ isEnd: z.boolean() }) },
   /** Takes what fits of the body within some seconds. `isEnd` holds once all of it is taken. */
   'stream.write': {
-    params: Position.extend({ isEnd: z.boolean() }),
+    params: Position.extend({
+      isEnd: z.boolean(),
+      /** Counts an upload of this size against the disk limit first, and fails if it does not fit. */
+      reserveBytes: z.int().min(0).optional(),
+    }),
     result: z.object({ nextOffset: z.int() }),
   },
   'stream.close': { params: Stream, result: z.object({}) },

@@ -13,6 +13,7 @@ export function continuityTests() {
   let shell: ReturnType<typeof begin>;
   let app: Awaited<ReturnType<typeof enter>>;
   let socket: Socket;
+  let transfers: ReturnType<typeof begin>;
   let turn = 0;
 
   async function expectShell() {
@@ -31,6 +32,13 @@ export function continuityTests() {
     shell.type('kept=here\n');
     app = await enter('jupyterlab');
     socket = await app.socket();
+    // Both stay unfinished until a line is typed, so their servers are saved twice with a file open.
+    transfers = begin(`env scp -F config -i ana.key -l 40000 big lab@drvs:paused & up=$!
+      env scp -F config -i ana.key -l 40000 lab@drvs:other/big paused & down=$!
+      until test -s paused && ssh -n lab@drvs test -s paused; do sleep 0.02; done
+      kill -STOP $up $down; echo paused; read; kill -CONT $up $down
+      wait $up; wait $down; cmp big paused; ssh -n lab@drvs cmp paused other/big`);
+    await transfers.shows('paused');
   });
 
   test(
@@ -80,6 +88,8 @@ export function continuityTests() {
       expect((await lab()).suspended).toBe(true);
       await expectShell();
       await expectSocket();
+      transfers.type('\n');
+      expect(await transfers.ended).toEqual({ code: 0, stdout: 'paused\n', stderr: '' });
     },
     SLOW_MS,
   );

@@ -33,38 +33,59 @@ export function sshTests() {
     expect(await run(`ssh lab@drvs 'pkill -cf "^sleep 987"'`)).toBe('1\n');
   });
 
-  test('copies trees with scp and rsync, with their modes and times', async () => {
-    await run(`mkdir -p 'tree/a b' tree/empty; cp big tree; : >tree/none; echo 1 >'tree/a b/ñ'; chmod 500 'tree/a b/ñ'
+  test(
+    'copies trees with scp and rsync, with their modes and times',
+    async () => {
+      await run(`mkdir -p 'tree/a b' tree/empty; cp big tree; : >tree/none; echo 1 >'tree/a b/ñ'; chmod 500 'tree/a b/ñ'
       find tree -exec touch -d 2020-01-02 {} +
       facts() { (cd $1; find . -type f -printf '%p %m %T@\\n' | sort); }
       check() { diff -r tree $1; diff <(facts tree) <(facts $1); }
       scp -rp tree lab@drvs: && scp -rp 'lab@drvs:~/tree' by-scp && check by-scp
       rsync -a tree/ lab@drvs:other/ && rsync -a lab@drvs:other/ by-rsync && check by-rsync`);
-    expect(await run(`echo short >small; scp small lab@drvs:tree/big; ssh lab@drvs cat tree/big`)).toBe(
-      'short\n',
-    );
-  });
+      expect(await run(`echo short >small; scp small lab@drvs:tree/big; ssh lab@drvs cat tree/big`)).toBe(
+        'short\n',
+      );
+    },
+    SLOW_MS,
+  );
 
-  test('serves sftp inside /home only', async () => {
+  test('serves sftp with OpenSSH’s extensions, and shows only what a shell sees', async () => {
     const sftp = (lines) => `printf '${lines}' | sftp -qb - lab@drvs`;
     await run(
       `head -c 1500000 big >part; ${sftp('mkdir d\nput part d/f\nreput big d/f\nrename d/f d/g\nchmod 600 d/g\nln -s g d/l\nget d/l whole')}; cmp big whole`,
     );
     expect(await run(sftp('ls -l d'))).toMatch(/^-rw------- .* 20000000 .*g\nlrwx.*l$/m);
     await run(
-      `${sftp('rm d/l\nrm d/g\nrmdir d')}; ssh lab@drvs 'test ! -e d && ln -s /etc out && ln -s ../state up'`,
+      `${sftp('ln d/g d/h\nrm d/h\nrm d/l\nrm d/g\nrmdir d')}; ssh lab@drvs 'test ! -e d && ln -s ../state up'
+      scp lab@drvs:/etc/passwd accounts; ssh lab@drvs cat /etc/passwd | cmp - accounts`,
     );
     for (const copy of [
-      'lab@drvs:/etc/passwd got',
-      'lab@drvs:out/passwd got',
-      'lab@drvs:../../etc/passwd got',
+      'lab@drvs:/etc/shadow got',
       'small lab@drvs:up/x',
+      'small lab@drvs:/usr/x',
+      'small lab@drvs:missing/',
     ])
-      expect(await attempt(`scp ${copy}`)).toMatchObject({
-        code: 1,
-        stderr: expect.stringMatching(/^drvs: .*\/home/m),
-      });
-    await run('test ! -e got');
+      expect((await attempt(`scp ${copy}`)).code).toBe(1);
+    await run('test ! -e got; ssh lab@drvs test ! -e missing');
+  });
+
+  test('keeps to the file that scp has opened when a program gives its name to another', async () => {
+    await run(`ssh lab@drvs 'cp other/big from; echo new | tee new1 >new2'
+      scp -l 60000 lab@drvs:from down & down=$!
+      scp -l 60000 big lab@drvs:to & up=$!
+      until test -s down; do sleep 0.02; done
+      ssh lab@drvs 'mv new1 from; until test -s to; do sleep 0.02; done; mv to moved; mv new2 to'
+      wait $down; wait $up; cmp big down
+      ssh lab@drvs 'cmp moved other/big && echo new | cmp - to && rm from to moved'`);
+  });
+
+  test('offers no SHA-1, group18 or group exchange', async () => {
+    for (const option of [
+      '-c aes128-ctr -m hmac-sha1,hmac-sha1-etm@openssh.com',
+      '-oKexAlgorithms=diffie-hellman-group18-sha512,diffie-hellman-group-exchange-sha256',
+    ])
+      expect((await attempt(`ssh ${option} lab@drvs true`)).stderr).toContain('no matching');
+    await run('ssh -c aes128-ctr -oKexAlgorithms=diffie-hellman-group14-sha256 lab@drvs true');
   });
 
   test('forwards ports with -L, and with -D by name', async () => {

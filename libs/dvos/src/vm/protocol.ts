@@ -1,6 +1,6 @@
 /** What the primary asks of a slice. The slice's supervisor passes the services on to its agent. */
 
-import { Accelerator, ApplicationName, MAX_GUESTS } from '@drvs/contracts';
+import { Accelerator, ApplicationName, LinuxServices, MAX_GUESTS } from '@drvs/contracts';
 import { z } from 'zod';
 
 /** Of a stop, after the tasks have ended. */
@@ -31,6 +31,7 @@ export const VmServices = {
     params: z.object({ guests: z.array(z.object({ slot: Slot, index: z.int().min(0) })).max(MAX_GUESTS) }),
     result: Done,
   },
+  'sftp.install': LinuxServices['sftp.install'],
   /** Makes the disk image `/applications/<name>.img`. */
   'vm.packApplication': { params: z.object({ name: ApplicationName }), result: Done },
 } as const;

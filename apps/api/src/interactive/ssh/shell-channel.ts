@@ -1,12 +1,13 @@
 import { constants } from 'node:os';
-import type { Writable } from 'node:stream';
-import { DrvsError, LoginFrame, loginFrame } from '@drvs/contracts';
+import type { Readable, Writable } from 'node:stream';
+import { APPLICATIONS_FOLDER, DrvsError, LoginFrame, loginFrame } from '@drvs/contracts';
 import type { ServerChannel, Session } from 'ssh2';
 import { isUp } from '../../drvms/lifecycle/first-use.js';
 import { toClientError } from '../streams/client-error.js';
 import { DrvmLink, hasStopped } from '../streams/drvm-link.js';
 import { DrvmStream } from '../streams/drvm-stream.js';
 import { loginFrames } from './login-frames.js';
+import { UploadLimit } from './upload-limit.js';
 
 const MAX_VARIABLES = 64;
 /** As ssh's own failures. */
@@ -28,6 +29,21 @@ const SIGNALS = [
   'USR2',
 ] as const;
 
+interface Program {
+  command?: string;
+  subsystem?: 'sftp';
+}
+
+/** Only a container of release 0.3.0 runs the command, during a rolling upgrade. It cannot install a server. */
+const SFTP: Program = {
+  subsystem: 'sftp',
+  command: `for d in ${APPLICATIONS_FOLDER}/sftp-*; do
+  [ ! -d $d ] || LD_PRELOAD=$d/preload.so exec $d/ld.so --library-path $d $d/sftp-server -e
+done
+for server in /usr/lib*/*ssh/sftp-server; do [ ! -x $server ] || exec $server -e; done
+echo 'drvs: SFTP works again once the node of this DRVM is upgraded. Until then, use rsync or drvs cp.' >&2; exit 127`,
+};
+
 interface Options {
   link: Promise<DrvmLink>;
   env: Record<string, string>;
@@ -36,7 +52,7 @@ interface Options {
   write(to: Writable, bytes: Uint8Array): Promise<void>;
 }
 
-/** A shell or a command, in the person's login task. */
+/** A shell, a command or an SFTP server, in the person's login task. */
 export class ShellChannel {
   #terminal: { rows: number; columns: number } | undefined;
   #stream: DrvmStream | undefined;
@@ -69,7 +85,12 @@ export class ShellChannel {
       accept?.();
     });
     session.on('shell', (accept) => void this.#serve(accept()));
-    session.on('exec', (accept, _reject, { command }) => void this.#serve(accept(), command));
+    session.on('exec', (accept, _reject, { command }) => void this.#serve(accept(), { command }));
+    session.on('subsystem', (accept, reject, { name }) => {
+      if (name !== 'sftp') return reject?.();
+      this.#terminal = undefined;
+      void this.#serve(accept(), SFTP);
+    });
   }
 
   /** These are outside the channel's flow control, so they are dropped while the stream is full. */
@@ -78,23 +99,27 @@ export class ShellChannel {
       this.#stream.write(loginFrame(type, numbers));
   }
 
-  async #serve(channel: ServerChannel | undefined, command?: string): Promise<void> {
+  async #serve(channel: ServerChannel | undefined, program: Program = {}): Promise<void> {
     if (!channel) return;
     const { signal } = this.o;
     const close = (): void => void this.#stream?.destroy();
     for (const each of [channel, channel.stderr]) each.on('error', close);
     signal.addEventListener('abort', close);
     try {
-      const status = await this.#run(channel, command);
+      const status = await this.#run(channel, program);
       channel.exit(status & 0x7f ? 128 + (status & 0x7f) : status >> 8);
     } catch (error) {
-      const { message, hint } = toClientError(signal.aborted ? signal.reason : error);
-      this.#say(channel, hint ? `${message}. ${hint}` : message);
+      this.#report(channel, signal.aborted ? signal.reason : error);
       channel.exit(FAILED);
     }
     signal.removeEventListener('abort', close);
     close();
-    channel.resume().end();
+    channel.unpipe().resume().end();
+  }
+
+  #report(channel: ServerChannel, error: unknown): void {
+    const { message, hint } = toClientError(error);
+    this.#say(channel, hint ? `${message}. ${hint}` : message);
   }
 
   #say(channel: ServerChannel, text: string): void {
@@ -102,18 +127,24 @@ export class ShellChannel {
   }
 
   /** @returns the status as wait(2) gives it */
-  async #run(channel: ServerChannel, command: string | undefined): Promise<number> {
+  async #run(channel: ServerChannel, program: Program): Promise<number> {
     const { env, signal, write } = this.o;
     const link = await this.o.link;
     await this.#wake(link, channel);
     signal.throwIfAborted();
     const terminal = this.#terminal;
-    const stream = await DrvmStream.open(link, { kind: 'session', user: link.user, command, env, terminal });
+    const stream = await DrvmStream.open(link, {
+      kind: 'session',
+      user: link.user,
+      ...program,
+      env,
+      terminal,
+    });
     this.#stream = stream;
     signal.throwIfAborted();
     if (this.#terminal && this.#terminal !== terminal)
       this.#control(LoginFrame.resize, [this.#terminal.rows, this.#terminal.columns]);
-    sendInput(link, channel, stream);
+    sendInput(link, program === SFTP ? this.#withinDiskLimit(link, channel, stream) : channel, stream);
     for await (const { type, body } of loginFrames(stream)) {
       if (type === LoginFrame.exit) return body.readUInt32BE();
       // A clock on a terminal is nobody, but a command's output may be a download.
@@ -124,6 +155,15 @@ export class ShellChannel {
     throw isUp(link.drvm)
       ? new DrvsError('StateConflict', 'the login task has ended')
       : hasStopped(link.drvm);
+  }
+
+  #withinDiskLimit(link: DrvmLink, channel: ServerChannel, stream: DrvmStream): Readable {
+    const reserve = (bytes: number): Promise<void> => {
+      link.noteActivity();
+      return stream.reserve(bytes);
+    };
+    const limit = new UploadLimit(reserve, (error) => this.#report(channel, error));
+    return channel.pipe(limit).on('error', (error) => stream.destroy(error));
   }
 
   async #wake(link: DrvmLink, channel: ServerChannel): Promise<void> {
@@ -138,7 +178,7 @@ export class ShellChannel {
   }
 }
 
-function sendInput(link: DrvmLink, channel: ServerChannel, stream: DrvmStream): void {
+function sendInput(link: DrvmLink, channel: Readable, stream: DrvmStream): void {
   const end = (): boolean => stream.writable && stream.write(loginFrame(LoginFrame.endOfInput));
   stream.on('drain', () => channel.resume());
   if (channel.readableEnded) end();

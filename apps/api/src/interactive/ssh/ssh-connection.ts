@@ -6,7 +6,6 @@ import type { Connection, ServerChannel, Session, TcpipRequestInfo } from 'ssh2'
 import { DrvmLink } from '../streams/drvm-link.js';
 import { DrvmStream } from '../streams/drvm-stream.js';
 import { loginFrames } from './login-frames.js';
-import { serveSftp } from './sftp.js';
 import { ShellChannel } from './shell-channel.js';
 
 const MAX_SESSIONS = 10;
@@ -73,10 +72,6 @@ export class SshConnection {
       SSH_CONNECTION: `${from} ${socket.localAddress} ${socket.localPort}`,
     };
     new ShellChannel(session, { link, env, signal, write: (to, bytes) => this.#write(to, bytes, signal) });
-    session.on('sftp', (accept) => {
-      const sftp = accept();
-      if (sftp) serveSftp(sftp, link, this.#drained);
-    });
   }
 
   async #connect({ destIP: host, destPort: port }: TcpipRequestInfo): Promise<[DrvmLink, DrvmStream]> {

@@ -7,7 +7,7 @@ import {
   Logger,
   type OnApplicationBootstrap,
 } from '@nestjs/common';
-import ssh2, { type AuthContext, type Connection } from 'ssh2';
+import ssh2, { type Algorithms, type AuthContext, type Connection } from 'ssh2';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { clientNetwork } from '../../platform/http/client-network.js';
@@ -25,6 +25,22 @@ const MAX_ATTEMPTS = 30;
 const LOGIN_TIMEOUT_MS = 120_000;
 /** Without its optional native module, ssh2 runs ChaCha20-Poly1305 several times slower, and clients would prefer that. */
 const CIPHERS = ['aes128-gcm@openssh.com', 'aes256-gcm@openssh.com', 'aes128-ctr', 'aes256-ctr'] as const;
+const MACS = [
+  'hmac-sha2-256-etm@openssh.com',
+  'hmac-sha2-512-etm@openssh.com',
+  'hmac-sha2-256',
+  'hmac-sha2-512',
+] as const;
+/** ssh2 offers a group exchange that its server lacks, and the largest groups block the event loop before any login. */
+const KEY_EXCHANGES: Algorithms['kex'] = {
+  append: [],
+  prepend: [],
+  remove: [
+    'diffie-hellman-group-exchange-sha256',
+    'diffie-hellman-group17-sha512',
+    'diffie-hellman-group18-sha512',
+  ],
+};
 
 interface Peer {
   socket: Socket;
@@ -65,7 +81,7 @@ export class SshServer implements OnApplicationBootstrap, BeforeApplicationShutd
       {
         hostKeys: [this.#hostKey.privateKey],
         ident: 'DRVS',
-        algorithms: { cipher: [...CIPHERS], compress: ['none'] },
+        algorithms: { kex: KEY_EXCHANGES, cipher: [...CIPHERS], hmac: [...MACS], compress: ['none'] },
         keepaliveInterval: 60_000,
         keepaliveCountMax: 10,
       },

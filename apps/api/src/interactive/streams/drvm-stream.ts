@@ -36,6 +36,11 @@ export class DrvmStream extends Duplex {
     return opened;
   }
 
+  /** Counts an upload against the DRVM's disk limit. @throws DrvsError InsufficientResources */
+  async reserve(reserveBytes: number): Promise<void> {
+    await this.#call('stream.write', { stream: this.#stream, offset: 0, isEnd: false, reserveBytes });
+  }
+
   override _construct(done: (error?: Error) => void): void {
     this.link.call('stream.open', { stream: this.#stream, target: this.target }).then(() => {
       this.#calls--;

@@ -102,6 +102,11 @@ export class PoolFiles {
     await this.#usage.reserve(0, 'no task can start');
   }
 
+  /** Counts bytes that an SFTP server is about to write. @throws DrvsError InsufficientResources */
+  reserveUpload(bytes: number): Promise<void> {
+    return this.#usage.reserve(bytes, 'the upload does not fit');
+  }
+
   /** Of /home, as last measured. */
   get disk(): { limitBytes: number; usedBytes: number } {
     return { limitBytes: this.#usage.limitBytes, usedBytes: this.#usage.usedBytes };

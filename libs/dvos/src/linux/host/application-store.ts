@@ -18,7 +18,7 @@ mv -T "$draft" "$folder" || [ -d "$folder" ]`;
 
 const installing = new Map<string, Promise<void>>();
 
-export const applicationsFolderOf = (drvmFolder: string): string => join(drvmFolder, '../../applications');
+export { applicationsFolderOf } from '../files/applications-folder.js';
 
 export function installApplication(store: string, name: ApplicationName): Promise<void> {
   const folder = join(store, name);

@@ -55,6 +55,13 @@ export function hostProgramFolder(): Promise<string> {
   });
 }
 
+/** @returns the folder with the library of native/sftp */
+export function sftpPreloadFolder(): Promise<string> {
+  return build('drvs-sftp', join(SOURCES, 'sftp'), (folder, files) =>
+    compile(join(folder, 'preload.so'), ['-shared', '-fPIC', ...files]),
+  );
+}
+
 /** The folder is named after the sources, and is made once. */
 async function build(
   name: string,

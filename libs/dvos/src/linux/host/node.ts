@@ -8,6 +8,7 @@ import { readText } from '../../host/sysfs.js';
 import { fetchCriu } from './checkpoint/criu-programs.js';
 import { CriuSupport } from './checkpoint/criu-support.js';
 import { hostProgramFolder, initProgramFolder } from './init-program.js';
+import { sftpServerFiles } from './sftp-server.js';
 import type { MountSources } from './slice-mounts.js';
 import { missingSupport } from './support.js';
 
@@ -53,6 +54,7 @@ export async function fetchSources(
 /** What distributions lack in a recent enough version, and our own native programs. */
 export async function fetchPrograms(): Promise<void> {
   await Promise.all([program('runc'), program('wg'), initProgramFolder(), hostProgramFolder()]);
+  await sftpServerFiles();
   await fetchCriu().catch((error: unknown) => {
     throw new DrvsError('StateConflict', `CRIU cannot be fetched: ${reasonOf(error)}`, {
       hint: 'Run this on Debian with a mirror, for instance in a container.',

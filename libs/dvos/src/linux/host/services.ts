@@ -11,6 +11,7 @@ import {
 import type { z } from 'zod';
 import { applicationsFolderOf, installApplication } from './application-store.js';
 import type { Checkpoints } from './checkpoint/checkpoints.js';
+import { installSftpServer } from './sftp-server.js';
 import type { SliceResources } from './slice-resources.js';
 import type { SliceTasks } from './slice-tasks.js';
 import { nameTasks } from './task-names.js';
@@ -47,6 +48,8 @@ const HANDLERS: Handlers = {
   'task.remove': ({ tasks }, { pid }) => tasks.remove(pid),
   'application.install': async ({ resources: { node, drvmId } }, { name }) =>
     installApplication(applicationsFolderOf(await node.pool.pathOf(drvmId)), name),
+  'sftp.install': async ({ resources: { node, drvmId } }) =>
+    installSftpServer(applicationsFolderOf(await node.pool.pathOf(drvmId))),
   'task.usage': ({ tasks }) => tasks.usage(),
   'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),
   'checkpoint.preDump': ({ checkpoints }, { id, task }) => checkpoints.preDump(id, task),

@@ -14,7 +14,7 @@ import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
 import { Applications, servesAnotherPerson } from './applications.js';
 import { isReachable } from './listening.js';
-import { LOGIN_PORT, Logins, sessionGreeting } from './logins.js';
+import { LOGIN_PORT, Logins, sessionCommand, sessionGreeting } from './logins.js';
 
 const MAX_STREAMS = 384;
 /** A few streams get a large window. Together they hold at most 19 MiB in each direction. */
@@ -43,8 +43,9 @@ export class Interactive {
       const { bytes, isEnd } = channel.read(offset);
       return withBody({ isEnd }, bytes);
     },
-    'stream.write': async ({ stream, offset, isEnd }, context) => {
+    'stream.write': async ({ stream, offset, isEnd, reserveBytes }, context) => {
       const channel = this.#require(stream);
+      if (reserveBytes) await this.primary.uploads.reserveUpload(reserveBytes);
       await this.#until(channel, context, () => channel.write(offset, context.body, isEnd));
       return { nextOffset: channel.state.writeOffset };
     },
@@ -111,9 +112,10 @@ export class Interactive {
     // A repeated call must not run a command twice.
     const earlier = this.#find(name);
     if (earlier && (await this.#connects(earlier, signal))) return;
+    const command = target.kind === 'session' && (await sessionCommand(this.primary, target));
     for (const { task, addresses, port } of await this.#routesTo(target, signal)) {
       for (const address of addresses) {
-        const greeting = target.kind === 'session' ? sessionGreeting(task, target) : undefined;
+        const greeting = command && sessionGreeting(task, command);
         this.#requireServing();
         signal.throwIfAborted();
         const channel = task.session.connections.openResumable(name, this.#nextWindowBytes(), address, port);

@@ -81,14 +81,29 @@ export class Logins {
   }
 }
 
+/** What a session runs. The login task replaces the first argument with $SHELL. */
+export async function sessionCommand(
+  primary: Primary,
+  { command, subsystem, env, terminal }: Extract<StreamTarget, { kind: 'session' }>,
+): Promise<Uint8Array> {
+  const common = { cwd: '/home', stdin: true };
+  if (subsystem === undefined) {
+    const argv = command === undefined ? ['shell', '-l'] : ['shell', '-c', command];
+    return encodeCommand({ ...common, argv, env, terminal });
+  }
+  // With the loader as its shell, a login task of any release starts the server, and needs nothing of the image.
+  const folder = await primary.installSftpServer();
+  return encodeCommand({
+    ...common,
+    argv: ['shell', '--library-path', folder, `${folder}/sftp-server`, '-e'],
+    env: { SHELL: `${folder}/ld.so`, LD_PRELOAD: `${folder}/preload.so ${folder}/df-preload.so` },
+  });
+}
+
 /** The frames that begin a session. */
-export function sessionGreeting(
-  { record }: Task,
-  { command, env, terminal }: Extract<StreamTarget, { kind: 'session' }>,
-): Uint8Array {
-  const argv = command === undefined ? ['shell', '-l'] : ['shell', '-c', command];
+export function sessionGreeting({ record }: Task, command: Uint8Array): Uint8Array {
   return Buffer.concat([
     loginFrame(LoginFrame.key, Buffer.from(record.loginKey!)),
-    loginFrame(LoginFrame.start, encodeCommand({ argv, env, cwd: '/home', stdin: true, terminal })),
+    loginFrame(LoginFrame.start, command),
   ]);
 }

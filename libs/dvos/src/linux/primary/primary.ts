@@ -1,6 +1,7 @@
 /** The primary for one term: it assembles the parts that manage the whole DRVM, and ends them together. */
 
 import {
+  APPLICATIONS_FOLDER,
   type ApplicationName,
   type ContainerEvent,
   type ContainerSpec,
@@ -90,6 +91,7 @@ export class Primary {
   readonly interactive: Interactive = new Interactive(this);
   readonly #slurm = new SlurmRequests(this);
   readonly #changes = new Changes();
+  #sftpServerName: string | undefined;
   #underWay = 0;
   #isOpen = false;
 
@@ -127,7 +129,7 @@ export class Primary {
   }
 
   /** Where the programs and input files of tasks are. */
-  get uploads(): Pick<PoolFiles, 'openInput' | 'removeTemporary' | 'requireRoom'> {
+  get uploads(): Pick<PoolFiles, 'openInput' | 'removeTemporary' | 'requireRoom' | 'reserveUpload'> {
     return this.files;
   }
 
@@ -166,6 +168,13 @@ export class Primary {
       { name },
       { timeoutMs: Number.POSITIVE_INFINITY, signal: this.signal },
     );
+  }
+
+  /** @returns the folder in which tasks find OpenSSH's sftp-server */
+  async installSftpServer(): Promise<string> {
+    const options = { timeoutMs: Number.POSITIVE_INFINITY, signal: this.signal };
+    this.#sftpServerName ??= (await this.o.slice.agent('sftp.install', {}, options)).name;
+    return `${APPLICATIONS_FOLDER}/${this.#sftpServerName}`;
   }
 
   /** Takes charge of the tasks and slices. */

@@ -27,6 +27,7 @@ import type { NodeResources } from '../../host/node-resources.js';
 import { execute, program } from '../../host/programs.js';
 import { applicationsFolderOf } from '../../linux/host/application-store.js';
 import { initProgramFolder, SOURCES } from '../../linux/host/init-program.js';
+import { installSftpServer } from '../../linux/host/sftp-server.js';
 import { makeFolder, removeUntrusted } from '../../linux/host/slice-folder.js';
 import { hostUid, networkSpecOf, poolClaimOf, taskMemoryMiB } from '../../linux/host/spec.js';
 import { type VmParams, VmServices } from '../protocol.js';
@@ -141,6 +142,8 @@ export class VmHostSlice implements HostSlice {
         for (const { slot, index } of guests)
           await (index === this.#spec.index ? this.#network.connect(slot) : this.#network.disconnect(slot));
       },
+      'sftp.install': async () =>
+        installSftpServer(applicationsFolderOf(await this.node.pool.pathOf(this.drvmId))),
       'vm.packApplication': async ({ name }) =>
         packApplication(applicationsFolderOf(await this.node.pool.pathOf(this.drvmId)), name),
     };

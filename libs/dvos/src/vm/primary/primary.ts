@@ -11,6 +11,7 @@ import {
   type ProcessRow,
   taskAddress,
 } from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { DrvmMethod } from '../../driver/methods.js';
 import { suspendedError } from '../../driver/suspension.js';
@@ -33,6 +34,7 @@ import { Guests } from './guests.js';
 import { isShell, vmMethods } from './methods.js';
 import { powerOff, shutDownGuest } from './power.js';
 import { guestRow, LAST_RESERVED_PID, listParts, partRows } from './rows.js';
+import { copySftpServer } from './sftp-server.js';
 import { Slices } from './slices.js';
 import { isSuspended } from './suspension.js';
 
@@ -44,6 +46,7 @@ const READS_FILES = /^file\.(read|readTree|stat|list)$/;
 export class VmPrimary extends Primary {
   declare readonly peers: GuestPeers;
   readonly guests: Guests;
+  readonly #sftpCopies = new SerialQueue();
   readonly #files: GuestFiles;
   readonly #methods: Primary['methods'];
 
@@ -154,6 +157,12 @@ export class VmPrimary extends Primary {
     await guest.agent.runScript(
       `for _ in $(seq 30); do [ -e ${disk} ] || sleep 1; done; mkdir -p ${folder}; mount -r ${disk} ${folder} || :`,
     );
+  }
+
+  override async installSftpServer(): Promise<string> {
+    const folder = await super.installSftpServer();
+    await this.#sftpCopies.run(() => copySftpServer(this, this.guests.all[0]!.agent, folder));
+    return folder;
   }
 
   override async open(): Promise<void> {
