@@ -53,7 +53,7 @@ function blame(runs: SessionRun[], message: string): [SessionRun, string][] {
   return named.length > 0 ? named : runs.map((run) => [run, message]);
 }
 
-/** A run that prevents the suspension or the resume is taken out, so that the others still get theirs. */
+/** A run that prevents the suspension is taken out, so that the others still get theirs. */
 async function suspendAndResume(drvm: Drvm, runs: SessionRun[]): Promise<void> {
   const paused = () => runs.filter((run) => run.isPaused);
   for (;;) {
@@ -66,15 +66,13 @@ async function suspendAndResume(drvm: Drvm, runs: SessionRun[]): Promise<void> {
       await run.finish();
     }
   }
-  const without = [];
-  while (paused().length > 0) {
-    const failure = await drvm.attempt('resume', without.length > 0 ? { without } : {});
-    if (!failure) return;
-    for (const [run, reason] of blame(paused(), failure)) {
-      run.failure = `cannot resume: ${reason}`;
-      without.push(run.pid);
-    }
+  const failure = await drvm.attempt('resume');
+  if (!failure) {
+    const postponed = (await drvm.tasks()).filter(({ command }) => command.includes('can resume it'));
+    for (const run of paused()) run.failure = postponed.find(({ pid }) => pid === run.pid)?.command;
+    return;
   }
+  for (const run of paused()) run.failure = `cannot resume: ${failure}`;
   await succeed(stack, `drvms/${drvm.name}/stop`);
   await succeed(stack, `drvms/${drvm.name}/start`);
 }

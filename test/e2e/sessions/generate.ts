@@ -73,7 +73,8 @@ export function generateSession(seed: number, number: number): Session {
   const isBackground = random.isLucky(0.5);
   const logsOut = isLogin && isBackground && random.isLucky(0.7);
   const types = isLogin && !isBackground && random.isLucky(0.6);
-  const wait = `until [ -e ${logsOut ? 'paused-0' : 'done'} ]; do sleep 0.2; done`;
+  // With job control, each `sleep` would become the terminal's foreground group, which the session observes.
+  const wait = `set +m; until [ -e ${logsOut ? 'paused-0' : 'done'} ]; do sleep 0.2; done`;
   const line = isBackground
     ? `${random.pick(BACKGROUND).replace('%', `${PROGRAM} >output 2>&1`)} ${wait}`
     : random.pick(FOREGROUND).replace('%', types ? `${PROGRAM} --typed` : PROGRAM);

@@ -42,8 +42,11 @@ export class Applications {
     return this.primary.table
       .alive()
       .find(
-        ({ record, isTerminating }) =>
-          record.application === name && !isTerminating && (user === undefined || record.user === user),
+        ({ record, isTerminating, isPostponed }) =>
+          record.application === name &&
+          !isTerminating &&
+          !isPostponed &&
+          (user === undefined || record.user === user),
       );
   }
 
