@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { NODE_DOWN_AFTER_MS, type NodeFailureView, type NodeView } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
@@ -5,6 +6,7 @@ import { Witnesses } from '../../apps/api/src/orchestration/failure/witnesses.js
 import type { Database } from '../../apps/api/src/platform/database/database.js';
 import { type AgentPeer, containerState } from '../support/agent-peer.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
+import { runningDrvm } from '../support/guests.js';
 import { Machine } from '../support/machine.js';
 
 let started: StartedCluster;
@@ -136,19 +138,57 @@ test.each([
   expect(probed).toEqual(ports);
 });
 
-test('a node whose heartbeats wait long to be written keeps its channel', async () => {
-  const agent = agents[0]!;
-  const locked = await database.pool.connect();
+test('nodes stay up while a node is locked, a call to an agent hangs, or requests hold every connection', async () => {
+  const [hanging, locked] = agents;
+  const id = await runningDrvm(cluster, admin, {
+    name: 'lab',
+    tenant: 'physics',
+    cpu: 1,
+    memoryMiB: 512,
+    nodes: ['n1'],
+  });
+  const hang = Promise.withResolvers<void>();
+  hanging.before = (method) => (method === 'drvm.update' ? hang.promise : undefined);
+  const locker = await database.pool.connect();
+  const expectHeardFor = async (durationMs: number) => {
+    for (const end = Date.now() + durationMs; Date.now() < end; await sleep(250)) {
+      const late = await locker.query('SELECT name FROM node WHERE id <> $1 AND last_seen_at < $2', [
+        locked.nodeId,
+        new Date(Date.now() - NODE_DOWN_AFTER_MS),
+      ]);
+      expect(late.rows).toEqual([]);
+    }
+  };
+  let requests = [];
   try {
-    await locked.query('BEGIN');
-    await locked.query('SELECT id FROM node WHERE id = $1 FOR UPDATE', [agent.nodeId]);
-    await new Promise((resolve) => setTimeout(resolve, 2 * NODE_DOWN_AFTER_MS + 1_000));
-    expect(agent.isConnected).toBe(true);
+    await locker.query('BEGIN');
+    await locker.query('SELECT FROM node WHERE id = $1 FOR UPDATE', [locked.nodeId]);
+    await database.unrestricted.drvm.update({ where: { id }, data: { outbound: ['internet'] } });
+    await expectHeardFor(NODE_DOWN_AFTER_MS + 3_000);
+    expect(hanging.calls).toContainEqual({ method: 'drvm.update', drvmId: id });
+    requests = Array.from({ length: database.pool.options.max }, () =>
+      database.pool.query('SELECT FROM node WHERE id = $1 FOR KEY SHARE', [locked.nodeId]),
+    );
+    await expectHeardFor(NODE_DOWN_AFTER_MS + 1_000);
   } finally {
-    await locked.query('ROLLBACK');
-    locked.release();
+    hang.resolve();
+    await locker.query('ROLLBACK');
+    locker.release();
+    await Promise.all(requests);
   }
-}, 30_000);
+  await watch.now();
+  expect(agents.map(({ isConnected }) => isConnected)).toEqual([true, true, true]);
+  const where = { kind: { in: ['node.down', 'node.suspect'] } };
+  expect(await database.unrestricted.event.findMany({ where })).toEqual([]);
+}, 60_000);
+
+test('other traffic stands in for heartbeats that are stuck behind it', async () => {
+  const [agent] = agents;
+  agent.beat = () => agent.emit('transfer', {});
+  const since = Date.now() + 1_500;
+  await until('n1 is heard', async () => Date.parse((await node()).lastSeenAt) > since);
+  expect(await node()).toMatchObject({ state: 'up', used: { memoryMiB: 512 } });
+});
 
 describe('a node that fell silent', () => {
   test(

@@ -714,3 +714,29 @@ test(
   },
   TEST_MS,
 );
+
+test.each(['drvms/lab/network', 'tenants/physics/site-access'])(
+  'an outbound grant by %s is refused with the cause if a node cannot honour it, and can always be withdrawn',
+  async (path) => {
+    const [, lacking] = await nodes('n1', 'n2');
+    await create({ nodes: ['n1', 'n2'] });
+    const failWith = (code, message) => {
+      lacking.before = (method) => {
+        if (method === 'node.checkOutbound') throw new DrvsError(code, message);
+      };
+    };
+    const grant = (...outbound) => rest('PATCH', path, { outbound });
+    // An agent of the previous release.
+    failWith('NotFound', 'there is no call named node.checkOutbound');
+    await grant('10.1.0.0/16', '10.2.0.0/16');
+    failWith('StateConflict', 'no usable slirp4netns');
+    await expect(grant('internet')).rejects.toMatchObject({
+      code: 'StateConflict',
+      detail: 'n2: no usable slirp4netns',
+    });
+    expect((await rest('GET', path)).outbound).toEqual(['10.1.0.0/16', '10.2.0.0/16']);
+    await grant('10.1.0.0/16');
+    expect((await grant()).outbound).toEqual([]);
+  },
+  TEST_MS,
+);

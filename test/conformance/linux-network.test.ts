@@ -162,6 +162,8 @@ describeAsRoot('the private network of a linux DRVM', () => {
   let leftAgent: Host, rightAgent: Host;
 
   beforeAll(async () => {
+    // As the API has the nodes do before it accepts a grant.
+    await program('slirp4netns');
     // The site has no package mirror.
     for (const name of ['ip', 'bridge', 'tc', 'nft', 'slirp4netns']) await program(name);
     folder = mkdtempSync(join(tmpdir(), 'drvs-network-'));

@@ -306,6 +306,7 @@ export class AgentPeer {
       case 'node.check':
         return soundCheck();
       case 'node.checkFolders':
+      case 'node.checkOutbound':
       case 'node.diagnose':
       case 'node.echo':
         return {};

@@ -6,7 +6,7 @@ import {
   type RpcContext,
   type RpcPeer,
 } from '@drvs/contracts';
-import { hostsOfWritableFolders, requireSiteFolder } from '@drvs/dvos/host';
+import { hostsOfWritableFolders, requireSiteFolder, requireUplink } from '@drvs/dvos/host';
 import type { z } from 'zod';
 import { logCall } from './channel/call-log.js';
 import { checkNode } from './inventory/check.js';
@@ -75,6 +75,7 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
     await Promise.all(folders.map((path) => requireSiteFolder(path, parts.privateFolders)));
     return { hosts: hostsOfWritableFolders(folders) };
   });
+  serve('node.checkOutbound', () => requireUplink().then(() => ({})));
   serve('node.echo', ({ nonce, ...address }) => echo(address, nonce).then(() => ({})));
   serve('node.ping', ({ targets, nonce }) => Promise.all(targets.map((target) => ping(target, nonce))));
   serve('drvm.describe', ({ drvmId }) => ({ copy: supervisor.describe(drvmId) }));

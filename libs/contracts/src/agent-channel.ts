@@ -241,6 +241,8 @@ export const AgentMethods = {
     /** `hosts`: by path of a writable folder, the host whose own disk holds it; empty on a network file system. */
     result: z.object({ hosts: z.record(z.string(), z.string()).optional() }),
   },
+  /** Fails unless the node has, or can fetch, what outbound access from a private network needs. */
+  'node.checkOutbound': { params: z.object({}), result: z.object({}) },
   /** For a minute, sends datagrams that consist of `nonce` back to their sender. */
   'node.echo': { params: UdpAddress.extend({ nonce: z.uuid() }), result: z.object({}) },
   /** Whether each target echoes `nonce`. */

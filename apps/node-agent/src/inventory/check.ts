@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NodeCheck, NodeCheckItem } from '@drvs/contracts';
@@ -31,7 +31,7 @@ const HOST_CLOCKS: Clocks = { wallMs: () => Date.now(), steadyMs: () => performa
 export async function checkNode(folder: string, clocks: Clocks = HOST_CLOCKS): Promise<NodeCheck> {
   const wall = clocks.wallMs();
   const steady = clocks.steadyMs();
-  const items = [await checkCpu(clocks), await checkMemory(clocks), checkDisk(folder, clocks)];
+  const items = [await checkCpu(clocks), await checkMemory(clocks), await checkDisk(folder, clocks)];
   const tookMs = clocks.steadyMs() - steady;
   items.push(checkClock(clocks.wallMs() - wall, tookMs));
   return { at: new Date(wall).toISOString(), items, tookMs: Math.round(tookMs) };
@@ -81,20 +81,14 @@ async function checkMemory(clocks: Clocks): Promise<NodeCheckItem> {
   };
 }
 
-function checkDisk(folder: string, clocks: Clocks): NodeCheckItem {
+async function checkDisk(folder: string, clocks: Clocks): Promise<NodeCheckItem> {
   const path = join(folder, `check-${process.pid}-${randomBytes(4).toString('hex')}`);
   const written = randomBytes(DISK_BYTES);
   const begun = clocks.steadyMs();
   try {
-    const file = openSync(path, 'wx', 0o600);
-    try {
-      for (let at = 0; at < written.length; ) at += writeSync(file, written, at);
-      fsyncSync(file);
-    } finally {
-      closeSync(file);
-    }
+    await writeFile(path, written, { flag: 'wx', mode: 0o600, flush: true });
     const mibPerSecond = perSecond(DISK_BYTES / (1 << 20), clocks.steadyMs() - begun);
-    const passed = readFileSync(path).equals(written);
+    const passed = (await readFile(path)).equals(written);
     const detail = passed
       ? `${DISK_BYTES >> 20} MiB written durably and read back`
       : 'the data read back differs from the data written';
@@ -102,7 +96,7 @@ function checkDisk(folder: string, clocks: Clocks): NodeCheckItem {
   } catch (error) {
     return { name: 'disk', passed: false, detail: (error as Error).message, figures: {} };
   } finally {
-    rmSync(path, { force: true });
+    await rm(path, { force: true });
   }
 }
 

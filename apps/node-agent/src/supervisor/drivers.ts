@@ -1,7 +1,7 @@
 import type { ContainerSpec, CpuProfile, Verdict } from '@drvs/contracts';
 import { DrvsError } from '@drvs/contracts';
 import { DVOS_DRIVERS, type DvosHost, type HostSlice } from '@drvs/dvos';
-import type { ImageBuilder, NodeResources } from '@drvs/dvos/host';
+import { type ImageBuilder, type NodeResources, requireUplink } from '@drvs/dvos/host';
 
 /** The host halves of the registered drivers. A kind that has none needs only its container's process. */
 export class Drivers {
@@ -32,6 +32,8 @@ export class Drivers {
 
   async admit(spec: ContainerSpec, signal: AbortSignal): Promise<void> {
     await this.#hosts.get(spec.dvos)?.admit(spec, signal);
+    if (spec.linux && [spec.network, spec.site].some((grant) => grant?.outbound.length))
+      await requireUplink();
   }
 
   /** @throws DrvsError NotFound for a kind whose files only a container reaches */

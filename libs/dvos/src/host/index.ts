@@ -13,6 +13,7 @@ export { ImageJobs } from './images/image-jobs.js';
 export { ImagePool } from './images/image-pool.js';
 export { ImageStore } from './images/image-store.js';
 export { NodeKey } from './network/node-key.js';
+export { requireUplink } from './network/uplink.js';
 export type { NodeResources } from './node-resources.js';
 export { Pool } from './pool/pool.js';
 export { hostPressure } from './pressure.js';

@@ -8,11 +8,23 @@ type Change = Omit<Prisma.NodeUpdateManyMutationInput, 'id' | 'generation'>;
 
 const NEXT_GENERATION = { generation: { increment: 1 } };
 
+/** Waits for no row lock. A node whose row is locked is marked on its channel instead (`heardWhileLocked`). */
 const SEEN = {
   name: 'heartbeats-nodes',
-  text: `UPDATE node SET last_seen_at = $2, heard_at = NULL, used = beat.used
-    FROM jsonb_to_recordset($1::jsonb) AS beat (node_id uuid, used jsonb) WHERE node.id = beat.node_id
-    RETURNING node.id::text`,
+  text: `WITH beat AS (
+      SELECT * FROM jsonb_to_recordset($1::jsonb) AS b (node_id uuid, used jsonb)
+    ), unlocked AS (
+      SELECT beat.* FROM node JOIN beat ON beat.node_id = node.id FOR NO KEY UPDATE OF node SKIP LOCKED
+    ), channels AS (
+      SELECT node_id FROM agent_channel WHERE node_id IN (SELECT node_id FROM beat EXCEPT SELECT node_id FROM unlocked)
+      FOR NO KEY UPDATE SKIP LOCKED
+    ), marked_nodes AS (
+      UPDATE node SET last_seen_at = $2, heard_at = NULL, used = coalesce(unlocked.used, node.used)
+      FROM unlocked WHERE node.id = unlocked.node_id
+    ), marked_channels AS (
+      UPDATE agent_channel SET heard_at = $2 WHERE node_id IN (SELECT node_id FROM channels)
+    )
+    SELECT node.id::text FROM node JOIN beat ON beat.node_id = node.id`,
 };
 
 /** Part of the script that adjusts a restored database: a replacement can then enrol under a node's name at once. */
@@ -60,13 +72,22 @@ export const nodeRepository = {
   /** @returns the ids of those nodes that still exist */
   async recordHeartbeats(
     pool: pg.Pool,
-    beats: readonly { node_id: string; used: object }[],
+    beats: readonly { node_id: string; used?: object }[],
   ): Promise<string[]> {
     const { rows } = await pool.query<{ id: string }>({
       ...SEEN,
       values: [JSON.stringify(beats), new Date()],
     });
     return rows.map(({ id }) => id);
+  },
+
+  /** The ids of nodes that were heard since then, although their `lastSeenAt` may be older. */
+  async heardWhileLocked(pool: pg.Pool, since: Date): Promise<Set<string>> {
+    const { rows } = await pool.query<{ id: string }>(
+      'SELECT node_id::text AS id FROM agent_channel WHERE heard_at >= $1',
+      [since],
+    );
+    return new Set(rows.map(({ id }) => id));
   },
 
   /** Records since when each node has been above or below these CPU utilisations. */

@@ -12,6 +12,7 @@ import { RunsModule } from '../runs/runs.module.js';
 import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { AgentJobProcessor } from './agent-jobs.js';
 import { AgentsService } from './agents.service.js';
+import { NodeLiveness } from './node-liveness.js';
 import { NodeReports } from './node-reports.js';
 import { NodeWatch } from './node-watch.js';
 import { Reconciliation } from './reconciliation.js';
@@ -26,6 +27,7 @@ import { Reconciliation } from './reconciliation.js';
     ClusterMembers,
     ClusterRoster,
     EnrolmentService,
+    NodeLiveness,
     NodeReports,
     NodeSlices,
     NodeWatch,

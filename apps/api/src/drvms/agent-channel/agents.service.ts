@@ -10,6 +10,8 @@ import {
   DrvsError,
   ERROR_CODES,
   FIRST_RELEASE,
+  HEARTBEAT_MS,
+  type Heartbeat,
   isVersion,
   MAX_FRAME_BYTES,
   msg,
@@ -54,6 +56,7 @@ import { toProblem } from '../../platform/http/problem.filter.js';
 import { isId } from '../../platform/http/reference.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
 import { AgentJobProcessor } from './agent-jobs.js';
+import { NodeLiveness } from './node-liveness.js';
 import { NodeReports } from './node-reports.js';
 import { Reconciliation } from './reconciliation.js';
 
@@ -70,6 +73,8 @@ const NODE_OF_PRIMARY = {
 export const CHANNEL_PATH = '/agent/v1/channel';
 /** A connection over which nothing came for this long is dead, whatever TCP says. */
 const SILENT_FOR_MS = 2 * NODE_DOWN_AFTER_MS;
+/** A heartbeat can be stuck behind a large transfer. When it is this late, any bytes from the agent count as one. */
+const HEARTBEAT_LATE_MS = 2 * HEARTBEAT_MS;
 
 /** Takes the agents' channels, and calls agents and their containers over them. */
 @Injectable()
@@ -90,6 +95,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     private readonly jobs: JobsService,
     private readonly links: AgentLinks,
     private readonly processor: AgentJobProcessor,
+    private readonly liveness: NodeLiveness,
     private readonly reports: NodeReports,
     private readonly reconciliation: Reconciliation,
     private readonly heartbeats: Heartbeats,
@@ -160,7 +166,9 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
       refuseUpgrade(socket, status, title, JSON.stringify(toProblem(error)));
       return;
     }
-    this.#server.handleUpgrade(request, socket, head, (websocket) => this.#connected(node, websocket));
+    this.#server.handleUpgrade(request, socket, head, (websocket) =>
+      this.#connected(node, websocket, socket),
+    );
   }
 
   /** @throws DrvsError for an unknown credential, or an agent of a release that the API does not work with */
@@ -186,30 +194,19 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     });
   }
 
-  #connected(node: { id: string; name: string }, websocket: WebSocket): void {
+  #connected(node: { id: string; name: string }, websocket: WebSocket, socket: Duplex): void {
     const peer = new RpcPeer(websocketPipe(websocket), `the agent of ${node.name}`);
     const link: AgentLink = new AgentLink(node.id, node.name, peer, async (drvmId) => {
       await this.reconciliation.untilReviewed(link);
       await requireNotQuarantined(this.database.unrestricted, drvmId, node.id);
     });
-    const connectedAt = performance.now();
     const renewal = setInterval(() => this.#supervise(this.members.welcome(link)), WELCOME_EVERY_MS).unref();
     const silence = setTimeout(() => {
       peer.close('no heartbeat came');
       websocket.terminate();
     }, SILENT_FOR_MS);
-    // What arrives counts, not what is worked off: that may take long while a whole cluster connects.
-    websocket.on('message', () => silence.refresh());
-    this.#onEvent(link, 'heartbeat', async (heartbeat, receivedAt) => {
-      const containers = link.upToDate(ofDrvms(heartbeat.containers));
-      this.heartbeats.publish({ nodeId: node.id, heartbeat, containers, receivedAt });
-      const isKnown = await this.reports.heartbeat(node.id, { ...heartbeat, containers }, receivedAt);
-      if (isKnown) await this.reconciliation.compare(link, containers);
-      else peer.close('the node was removed');
-      await this.members.note(node.id, heartbeat.known);
-      if (isKnown && heartbeat.roster)
-        this.#supervise(this.roster.note(link, heartbeat.roster, receivedAt - connectedAt));
-    });
+    socket.on('data', () => silence.refresh());
+    this.#onHeartbeats(link, socket);
     this.#onEvent(link, 'inventory', (inventory) => this.reports.inventory(node.id, node.name, inventory));
     const events = this.#onEvent(link, 'container.event', (event) =>
       this.reports.containerEvent(node.id, event),
@@ -232,6 +229,40 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     this.#supervise(this.#greet(link));
   }
 
+  /** A heartbeat is a sign of life, then a report, then an occasion to reconcile. No stage waits for a later one. */
+  #onHeartbeats(link: AgentLink, socket: Duplex): void {
+    const { nodeId, peer } = link;
+    const connectedAt = performance.now();
+    let aliveAt = connectedAt;
+    let isReconciling = false;
+    const recordAlive = async (used?: Heartbeat['used']): Promise<void> => {
+      aliveAt = performance.now();
+      if (!(await this.liveness.record(nodeId, used))) peer.close('the node was removed');
+    };
+    const reconcile = async (containers: readonly ContainerState[]): Promise<void> => {
+      isReconciling = true;
+      try {
+        await this.reconciliation.compare(link, containers);
+      } finally {
+        isReconciling = false;
+      }
+    };
+    const report = async (heartbeat: Heartbeat, receivedAt: number): Promise<void> => {
+      const containers = link.upToDate(ofDrvms(heartbeat.containers));
+      this.heartbeats.publish({ nodeId, heartbeat, containers, receivedAt });
+      await this.reports.heartbeat(nodeId, { ...heartbeat, containers }, receivedAt);
+      await this.members.note(nodeId, heartbeat.known);
+      if (peer.isClosed) return;
+      if (!isReconciling) this.#supervise(reconcile(containers));
+      if (heartbeat.roster)
+        this.#supervise(this.roster.note(link, heartbeat.roster, receivedAt - connectedAt));
+    };
+    this.#onEvent(link, 'heartbeat', report, ({ used }) => this.#supervise(recordAlive(used)));
+    socket.on('data', () => {
+      if (!peer.isClosed && performance.now() - aliveAt > HEARTBEAT_LATE_MS) this.#supervise(recordAlive());
+    });
+  }
+
   /** What the node holds is compared with the ledger at once; the heartbeats do it from then on. */
   async #greet(link: AgentLink): Promise<void> {
     await this.reports.seen(link.nodeId);
@@ -251,6 +282,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     link: AgentLink,
     event: E,
     work: (params: z.infer<(typeof AgentEvents)[E]>, receivedAt: number) => Promise<void>,
+    onArrival?: (params: z.infer<(typeof AgentEvents)[E]>) => void,
   ): SerialQueue {
     const queue = new SerialQueue();
     let waiting = 0;
@@ -261,9 +293,10 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
         this.#logger.warn(`${link.nodeName} sent a malformed ${event} event: ${parsed.error.message}`);
         return;
       }
+      const data = parsed.data as z.infer<(typeof AgentEvents)[E]>;
+      onArrival?.(data);
       if (event === 'heartbeat' && waiting > 1) return;
       waiting++;
-      const data = parsed.data as z.infer<(typeof AgentEvents)[E]>;
       this.#supervise(queue.run(() => work(data, receivedAt)).finally(() => waiting--));
     });
     return queue;

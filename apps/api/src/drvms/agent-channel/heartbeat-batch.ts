@@ -18,6 +18,7 @@ interface Waiting<Beat> {
 export class HeartbeatBatch<Beat> {
   #waiting = new Map<string, Waiting<Beat>>();
   #wasLarge = false;
+  #isQueued = false;
   #timer: NodeJS.Timeout | null = null;
   readonly #writes = new SerialQueue();
 
@@ -43,14 +44,17 @@ export class HeartbeatBatch<Beat> {
     });
   }
 
-  /** One batch after another: an older heartbeat never overwrites a newer one. */
+  /** One batch after another: an older heartbeat never overwrites a newer one. All that arrive during a slow write form one batch. */
   #flush(): void {
     if (this.#timer) clearTimeout(this.#timer);
     this.#timer = null;
-    const batch = this.#waiting;
-    this.#wasLarge = batch.size > FEW;
-    this.#waiting = new Map();
+    if (this.#isQueued || this.#waiting.size === 0) return;
+    this.#isQueued = true;
     void this.#writes.run(async () => {
+      this.#isQueued = false;
+      const batch = this.#waiting;
+      this.#wasLarge = batch.size > FEW;
+      this.#waiting = new Map();
       try {
         const known = await this.write(new Map([...batch].map(([nodeId, { beat }]) => [nodeId, beat])));
         for (const [nodeId, { settle }] of batch)

@@ -39,11 +39,6 @@ interface CpuReading {
 const MIN_MEASURED_MS = 500;
 const MAX_DETAIL_LENGTH = 1_000;
 
-interface Beat {
-  used: Record<string, number>;
-  report: Report;
-}
-
 /** What a node holds, and when that came in, by this process's own clock. */
 interface Report {
   containers: readonly ContainerState[];
@@ -54,7 +49,10 @@ interface Report {
 @Injectable()
 export class NodeReports {
   readonly #readings = new Map<string, CpuReading>();
-  readonly #beats = new HeartbeatBatch<Beat>((beats) => this.#write(beats));
+  readonly #beats = new HeartbeatBatch<Report>(async (reports) => {
+    await this.#writeReports([...reports]);
+    return new Set(reports.keys());
+  });
 
   constructor(
     private readonly memoryRequests: MemoryRequests,
@@ -90,25 +88,9 @@ export class NodeReports {
     });
   }
 
-  /** False when there is no such node any more. */
-  async heartbeat(
-    nodeId: string,
-    { used, containers, energy }: Heartbeat,
-    receivedAt: number,
-  ): Promise<boolean> {
-    const rounded = Object.fromEntries(Object.entries(used).map(([key, value]) => [key, Math.round(value)]));
-    const report = { containers, receivedAt };
-    if (!(await this.#beats.add(nodeId, { used: rounded, report }))) return false;
+  async heartbeat(nodeId: string, { containers, energy }: Heartbeat, receivedAt: number): Promise<void> {
+    await this.#beats.add(nodeId, { containers, receivedAt });
     await this.energy.note(nodeId, energy);
-    return true;
-  }
-
-  async #write(beats: ReadonlyMap<string, Beat>): Promise<ReadonlySet<string>> {
-    const nodes = [...beats].map(([node_id, { used }]) => ({ node_id, used }));
-    const known = new Set(await nodeRepository.recordHeartbeats(this.database.pool, nodes));
-    const reports = [...beats].map(([nodeId, { report }]) => [nodeId, report] as const);
-    await this.#writeReports(reports.filter(([nodeId]) => known.has(nodeId)));
-    return known;
   }
 
   /** DRVMs of which a container changed its state are judged again. */

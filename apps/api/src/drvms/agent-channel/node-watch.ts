@@ -1,5 +1,6 @@
 import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
+import { nodeRepository } from '../../cluster/nodes/node.repository.js';
 import { Database } from '../../platform/database/database.js';
 import { type NewEvent, recordEvents } from '../../platform/events/record-event.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
@@ -34,9 +35,10 @@ export class NodeWatch extends RecurringService {
       where: { lastSeenAt: { not: null }, wantedState: { not: 'off' } },
       select: { id: true, name: true, lastSeenAt: true },
     });
+    const heard = await nodeRepository.heardWhileLocked(this.database.pool, new Date(downSince));
     const changed = nodes
       .map(({ id, name, lastSeenAt }) => {
-        const now: State = (lastSeenAt?.getTime() ?? 0) < downSince ? 'down' : 'up';
+        const now: State = (lastSeenAt?.getTime() ?? 0) < downSince && !heard.has(id) ? 'down' : 'up';
         return { id, name, now };
       })
       .filter(({ id, now }) => this.#known.get(id) !== now);

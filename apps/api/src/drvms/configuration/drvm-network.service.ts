@@ -1,6 +1,7 @@
 import { type DrvmNetworkView, DrvsError, msg, OutboundRange, PORTS_PER_CONTAINER } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { findTenant } from '../../identity/tenants/tenants.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -14,6 +15,7 @@ import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { portRepository } from '../state/port.repository.js';
 import { SpecPush } from '../state/spec-push.js';
+import { addsRange, requireOutboundOn } from './outbound-check.js';
 
 const Port = z.int().min(1).max(65_535);
 
@@ -36,6 +38,7 @@ export class DrvmNetwork {
   constructor(
     private readonly database: Database,
     private readonly audit: AuditService,
+    private readonly links: AgentLinks,
     private readonly specs: SpecPush,
   ) {}
 
@@ -52,7 +55,11 @@ export class DrvmNetwork {
     generation: number | null,
   ): Promise<DrvmNetworkView> {
     requirePermission(actor, 'node:write');
-    const { id } = await this.database.as(actor, (tx) => findDrvm(tx, reference));
+    const { id, ...before } = await this.database.as(actor, (tx) => findDrvm(tx, reference));
+    if (before.linuxNumber !== null && addsRange(before.outbound, outbound)) {
+      const nodes = before.slices.map(({ node }) => node);
+      await requireOutboundOn(this.links, nodes);
+    }
     try {
       const { view, nodes } = await this.database.system(async (tx) => {
         await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;

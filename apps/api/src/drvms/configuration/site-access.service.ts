@@ -20,6 +20,7 @@ import { Database } from '../../platform/database/database.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { SpecPush } from '../state/spec-push.js';
+import { addsRange, requireOutboundOn } from './outbound-check.js';
 
 const CALLS_AT_ONCE = 16;
 const CHECK_TIMEOUT_MS = 30_000;
@@ -54,7 +55,7 @@ export class SiteAccessService {
     generation: number | null,
   ): Promise<SiteAccessView> {
     requirePermission(actor, 'node:write');
-    const { id, name, folders: before } = await this.database.as(actor, (tx) => findTenant(tx, reference));
+    const { id, name, ...before } = await this.database.as(actor, (tx) => findTenant(tx, reference));
     const [folders, outbound] = [change.folders, change.outbound].map(
       (list) => list && [...new Set(list)].sort(),
     );
@@ -64,7 +65,14 @@ export class SiteAccessService {
         hint: 'List each path once.',
       });
     }
-    await this.#requireOnNodes(folders?.filter((path) => !before.includes(path)) ?? []);
+    await this.#requireOnNodes(folders?.filter((path) => !before.folders.includes(path)) ?? []);
+    if (addsRange(before.outbound, outbound)) {
+      const nodes = await this.database.unrestricted.node.findMany({
+        where: { foundTraits: { hasSome: ['dvos:linux', 'dvos:vm'] } },
+        select: { id: true, name: true },
+      });
+      await requireOutboundOn(this.links, nodes);
+    }
     const { tenant, slices } = await this.database.system(async (tx) => {
       const tenant = await tenantRepository.revise(tx, id, { folders, outbound, proxy: change.proxy });
       requireGeneration(`the tenant ${name}`, generation, tenant.generation - 1);

@@ -1,5 +1,6 @@
 import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
+import { nodeRepository } from '../../cluster/nodes/node.repository.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import { isReadOff } from '../../cluster/power/power-state.js';
 import type { NodeFailure, NodePower, Prisma } from '../../gen/client.js';
@@ -119,9 +120,13 @@ export class FailureWatch extends RecurringService {
     if (nodes.length === 0) return;
     const { mode } = await this.settings.kept();
     const isApiAlone = await this.#isApiAlone(silentSince);
+    const heard = await nodeRepository.heardWhileLocked(this.database.pool, silentSince);
     for (const node of nodes) {
       held.throwIfAborted();
-      await this.#step(node, isApiAlone, mode).catch((error: unknown) => this.#warn(error));
+      // Judged as of the read, so that a slow pass does not age the heartbeats.
+      const isAlive = isHeard(node, now);
+      if (!isAlive && heard.has(node.id)) continue;
+      await this.#step(node, isAlive, isApiAlone, mode).catch((error: unknown) => this.#warn(error));
     }
   }
 
@@ -148,7 +153,7 @@ export class FailureWatch extends RecurringService {
     return counts !== undefined && counts.heard * 2 < counts.wanted;
   }
 
-  async #step(node: WatchedNode, isApiAlone: boolean, mode: FailureMode): Promise<void> {
+  async #step(node: WatchedNode, isAlive: boolean, isApiAlone: boolean, mode: FailureMode): Promise<void> {
     const now = Date.now();
     const { failure } = node;
     const record = failure ? recordOf(failure) : { ...WELL, sinceMs: now, lookedAtMs: now };
@@ -158,7 +163,7 @@ export class FailureWatch extends RecurringService {
       record,
       node.name,
       {
-        isHeard: isHeard(node, now),
+        isHeard: isAlive,
         silentMs: now - (node.lastSeenAt?.getTime() ?? now),
         isExpectedAway: isExpectedAway(node),
         isApiAlone,

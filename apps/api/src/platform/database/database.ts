@@ -37,6 +37,8 @@ const FLUSH = { name: 'flush', text: `SELECT pg_logical_emit_message(true, 'drvs
 export class Database implements OnApplicationShutdown {
   readonly unrestricted: PrismaClient;
   readonly pool: pg.Pool;
+  /** Only for the nodes' heartbeats, which must not queue behind requests. */
+  readonly heartbeatPool: pg.Pool;
   readonly #reads: ActorStatements;
   readonly #changes: ActorStatements;
   readonly #systemChanges: pg.Pool;
@@ -62,6 +64,13 @@ export class Database implements OnApplicationShutdown {
       session: { synchronous_commit: 'off' },
     });
     this.#flusher = openPool({ connectionString, max: 1, application_name: 'drvs-flush' });
+    this.heartbeatPool = openPool({
+      connectionString,
+      max: 1,
+      application_name: 'drvs-heartbeats',
+      query_timeout: RESPONSE_TIMEOUT_MS,
+      session: { synchronous_commit: 'off' },
+    });
   }
 
   as<T>(actor: Actor, work: (tx: Transaction) => Promise<T>): Promise<T> {
@@ -143,6 +152,7 @@ export class Database implements OnApplicationShutdown {
     await this.#changes.end();
     if (!this.#systemChanges.ended) await this.#systemChanges.end();
     if (!this.#flusher.ended) await this.#flusher.end();
+    if (!this.heartbeatPool.ended) await this.heartbeatPool.end();
     if (!this.pool.ended) await this.pool.end();
   }
 }

@@ -36,7 +36,7 @@ import { setRateLimit } from './rate-limit.js';
 import { type OciHook, taskHook } from './task-hook.js';
 import { TaskRoutes } from './task-routes.js';
 import { endpointOf, Tunnel } from './tunnel.js';
-import { startUplink, stopUplink } from './uplink.js';
+import { requireUplink, startUplink, stopUplink, uplinkObstacle } from './uplink.js';
 
 /** The tasks' /etc/resolv.conf. Without an outbound grant, queries fail at once. */
 export const RESOLV_CONF = `nameserver ${DNS_ADDRESS}\n`;
@@ -106,7 +106,11 @@ export class SliceNetwork {
 
   /** Creates the network, or adopts the one that a former agent left. */
   open(spec: NetworkSpec): Promise<void> {
-    return this.#queue.run(() => this.#apply(spec));
+    return this.#queue.run(async () => {
+      // Only a new network waits for a download. In an existing one, that would hold up the tasks.
+      if (spec.network?.outbound.length && Namespace.heldBy(this.#holder) === null) await requireUplink();
+      await this.#apply(spec);
+    });
   }
 
   /** Applies new peers, grants and limits. Does nothing before `open`. */
@@ -214,13 +218,13 @@ export class SliceNetwork {
       await this.#openNamespace(spec);
       this.#timer ??= setInterval(() => this.#check(), CHECK_EVERY_MS).unref();
       await this.#applyPeers(spec);
-      await this.#applyGrants(spec);
+      const obstacle = await this.#applyGrants(spec);
       const { namespace } = this.#opened();
       const exits = [TUNNEL, UPLINK].filter((device) => namespace.devices().has(device));
       await this.#ifChanged('rate', [spec.limits.networkMbps, exits], () =>
         setRateLimit(namespace, spec.limits.networkMbps),
       );
-      this.#failure = null;
+      this.#failure = obstacle;
     } catch (error) {
       this.#failure = `the private network cannot be set up: ${(error as Error).message}`;
       throw new DrvsError('StateConflict', this.#failure, {
@@ -295,15 +299,21 @@ export class SliceNetwork {
     });
   }
 
-  async #applyGrants({ network }: NetworkSpec): Promise<void> {
+  /** @returns why granted outbound access does not work yet, or null */
+  async #applyGrants({ network }: NetworkSpec): Promise<string | null> {
     const { namespace } = this.#opened();
     const outbound = network?.outbound ?? [];
     const rules = firewallRules(outbound, outbound.length > 0 ? await this.#clusterAddresses() : []);
     await this.#ifChanged('firewall', rules, () => namespace.run('nft', ['--file', '-'], rules));
-    if (outbound.length > 0 && this.#slirp.running === null) this.#applied.delete('uplink');
+    if (outbound.length > 0 && this.#slirp.running === null) {
+      this.#applied.delete('uplink');
+      const obstacle = await uplinkObstacle();
+      if (obstacle !== null) return obstacle;
+    }
     await this.#ifChanged('uplink', outbound.length > 0, () =>
       (outbound.length > 0 ? startUplink : stopUplink)(namespace, this.#slirp),
     );
+    return null;
   }
 
   /** This host's, the peers' and the API's. */

@@ -1,4 +1,6 @@
 /** The way out of a slice's namespace: slirp4netns turns packets into ordinary sockets of the host, which forwards nothing. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { DrvsError } from '@drvs/contracts';
 import { program } from '../programs.js';
 import { TASK_MTU, UPLINK, UPLINK_ADDRESS, UPLINK_GATEWAY, UPLINK_NETWORK } from './addresses.js';
 import type { Daemon } from './daemon.js';
@@ -23,6 +25,41 @@ const SLIRP_ARGUMENTS = [
   '/dev/net/slice',
   UPLINK,
 ];
+
+/** Enough to find an installed program. */
+const FIND_WITHIN_MS = 1_000;
+const FETCH_AGAIN_MS = 60_000;
+
+let lastFailure: { message: string; atMs: number } | null = null;
+
+/** Finds or fetches slirp4netns, which can take minutes. @throws DrvsError StateConflict */
+export async function requireUplink(): Promise<void> {
+  try {
+    await program('slirp4netns');
+    lastFailure = null;
+  } catch (cause) {
+    const message = `outbound access is unavailable: ${(cause as Error).message}`;
+    lastFailure = { message, atMs: performance.now() };
+    throw new DrvsError('StateConflict', message, {
+      hint: 'Install slirp4netns on the node, or withdraw the outbound grants of the DRVM and its department.',
+      cause,
+    });
+  }
+}
+
+/** Why no uplink can start now, or null. A download continues in the background. */
+export async function uplinkObstacle(): Promise<string | null> {
+  if (lastFailure && performance.now() - lastFailure.atMs < FETCH_AGAIN_MS) return lastFailure.message;
+  const meanwhile =
+    lastFailure?.message ?? 'outbound access is unavailable until slirp4netns has been fetched';
+  return Promise.race([
+    requireUplink().then(
+      () => null,
+      (error: Error) => error.message,
+    ),
+    sleep(FIND_WITHIN_MS, meanwhile, { ref: false }),
+  ]);
+}
 
 export async function startUplink(namespace: Namespace, slirp: Daemon): Promise<void> {
   if (slirp.running === null) {
