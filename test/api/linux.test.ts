@@ -732,7 +732,7 @@ test.each(['drvms/lab/network', 'tenants/physics/site-access'])(
     failWith('StateConflict', 'no usable slirp4netns');
     await expect(grant('internet')).rejects.toMatchObject({
       code: 'StateConflict',
-      detail: 'n2: no usable slirp4netns',
+      message: 'n2: no usable slirp4netns',
     });
     expect((await rest('GET', path)).outbound).toEqual(['10.1.0.0/16', '10.2.0.0/16']);
     await grant('10.1.0.0/16');

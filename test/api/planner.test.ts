@@ -13,9 +13,11 @@ import { PlannerLoop } from '../../apps/api/src/orchestration/plans/planner-loop
 import { ScheduleClock } from '../../apps/api/src/orchestration/schedules/schedule-clock.js';
 import { SchedulesService } from '../../apps/api/src/orchestration/schedules/schedules.service.js';
 import type { Database } from '../../apps/api/src/platform/database/database.js';
+import { renderPlan } from '../../apps/cli/src/output/plan-text.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import type { TestApi } from '../support/api.js';
 import { type StartedCluster, startCluster, type TestCluster } from '../support/cluster.js';
+import { NAMED, RESTORED } from '../support/drvm-settings.js';
 import { Guests, runningDrvm } from '../support/guests.js';
 import { Machine } from '../support/machine.js';
 
@@ -285,6 +287,130 @@ describe('what was on a node that is lost', () => {
     const after = (await given()).fisica!;
     expect(Object.keys(after)).not.toContain('node3');
     expect(Object.values(after).reduce((sum, cpu) => sum + cpu, 0)).toBe(1);
+  });
+});
+
+describe("a DRVM's settings", () => {
+  const port = { node: 'node3', port: 8080, to: 80 };
+  const closed = { kind: 'port.closed', drvm: 'web', node: 'node3', name: '8080' };
+  const outagesOf = ({ steps }) => steps.flatMap(({ outages = [] }) => outages);
+  const succeeds = async (made) =>
+    expect(await carriedOut(made)).toMatchObject({ state: 'succeeded', error: null });
+  const events = async () => {
+    const where = { OR: [{ kind: { startsWith: 'port.' } }, { kind: 'device.released' }] };
+    return (await database.unrestricted.event.findMany({ where, orderBy: { id: 'asc' } })).map(
+      ({ kind }) => kind,
+    );
+  };
+
+  /** Everything that drvm-settings.ts lists as a setting, so a new one is compared too. */
+  async function settingsOf(id: string) {
+    const db = database.unrestricted;
+    const row = await db.drvm.findUniqueOrThrow({ where: { id }, include: { slices: true } });
+    const settings = {};
+    for (const name of ['request', ...RESTORED.Drvm, ...Object.keys(NAMED.Drvm)]) settings[name] = row[name];
+    for (const name of RESTORED.Slice)
+      settings[name] = row.slices.reduce((sum, slice) => sum + slice[name], 0);
+    for (const table of [...RESTORED.tables, ...Object.keys(NAMED.tables)])
+      settings[table] = await db[table[0].toLowerCase() + table.slice(1)].findMany({ where: { drvmId: id } });
+    return settings;
+  }
+
+  async function configured(name: string, on: string[], publish = [port], cpu = 1) {
+    const id = await drvm(name, cpu, 1024, on);
+    await rest('PATCH', `drvms/${name}/network`, { outbound: ['internet'], publish });
+    await rest('PATCH', `drvms/${name}/limits`, { cpuWeight: 20, cpus: [0], diskMiBps: 50 });
+    const before = await settingsOf(id);
+    return { id, expectKept: async () => expect(await settingsOf(id)).toEqual(before) };
+  }
+
+  test('depend on no slice in the schema, except for devices, whose release is reported', async () => {
+    const { rows } = await database.pool.query(`SELECT conrelid::regclass::text AS name FROM pg_constraint
+      WHERE confrelid IN ('slice'::regclass, 'device_allocation'::regclass) AND confdeltype NOT IN ('a', 'r')`);
+    // Every move deletes a slice. A table that is added here needs an outage in cluster/slices/outages.ts.
+    expect(rows).toEqual([{ name: 'device_allocation' }]);
+  });
+
+  test.each([[['node3']], [['node1', 'node2', 'node3']]])(
+    'survive a drain and a restore of a DRVM on %j',
+    async (on) => {
+      const { id, expectKept } = await configured('web', on);
+      const made = await plan({ kind: 'drain', node: 'node3' });
+      expect(renderPlan(made)).toContain('Outage: the published port node3:8080 of web is closed until');
+      expect(outcomeOf(await carriedOut(made)).outages).toEqual([closed]);
+      await expectKept();
+      const tenant = await cluster.token('tenant-admin', tenantId);
+      expect(await rest('GET', 'drvms/web/network', undefined, tenant)).toMatchObject({
+        publish: [port],
+        closedOn: ['node3'],
+      });
+      await rest('PATCH', 'drvms/web/network', { publish: [port] });
+      await expect(
+        rest('PATCH', 'drvms/web/network', { publish: [{ ...port, port: 1 }] }),
+      ).rejects.toMatchObject({ code: 'StateConflict' });
+      await succeeds(await plan({ kind: 'restore', node: 'node3', mode: 'return' }));
+      await expectKept();
+      expect(nodes[2].specs.get(id).network.publish).toEqual([{ port: 8080, to: 80 }]);
+      expect(await events()).toEqual(['port.closed', 'port.reopened']);
+    },
+  );
+
+  test.each(['balance', 'consolidate'])(
+    'survive a plan to %s, which closes no port',
+    async (kind) => {
+      if (kind === 'consolidate') await switchable(...nodes);
+      await set({
+        policy: { hotHoldSeconds: 0, coldHoldSeconds: 0, coolDownSeconds: 0, power: { headroomKept: 0.1 } },
+      });
+      // In both cases, web would be the planner's first choice.
+      const [web, other] =
+        kind === 'balance'
+          ? [await configured('web', ['node3'], [port], 2), await configured('other', ['node3'], [], 1.9)]
+          : [await configured('web', ['node3'], [port], 0.25), await configured('other', ['node2'], [], 0.5)];
+      if (kind === 'balance')
+        for (const { id } of [web, other]) for (const pid of [1, 2]) guests.run(id, pid, 'node3');
+      await succeeds(await plan({ kind }));
+      const places = await given();
+      expect(Object.keys(places.web)).toEqual(['node3']);
+      expect(places.other).not.toHaveProperty(kind === 'balance' ? 'node3' : 'node2');
+      await web.expectKept();
+      await other.expectKept();
+    },
+    240_000,
+  );
+
+  test('survive an evacuation; the device and, on removal, the port of the lost node go with an event', async () => {
+    const { id: drvmId, expectKept } = await configured('web', ['node1', 'node3']);
+    const [db, { nodeId }] = [database.unrestricted, nodes[2]];
+    const device = await db.providedDevice.create({
+      data: { nodeId, key: 'gpu:0', host: 'node3.test', type: 'gpu', name: 'card' },
+    });
+    await db.deviceAllocation.create({ data: { deviceId: device.id, nodeId, drvmId, tenantId } });
+    await cluster.lose(nodes[2]);
+    await db.nodeFailure.upsert({
+      where: { nodeId },
+      create: { nodeId, phase: 'fenced' },
+      update: { phase: 'fenced', generation: { increment: 1 } },
+    });
+    const made = await plan({ kind: 'evacuate', node: 'node3' });
+    expect(outagesOf(made)).toEqual([closed, { ...closed, kind: 'device.released', name: device.key }]);
+    await succeeds(made);
+    await expectKept();
+    expect((await rest('GET', 'nodes/node3')).ports).toEqual([{ port: 8080, drvm: 'web' }]);
+    await rest('DELETE', 'nodes/node3');
+    expect(await events()).toEqual(['port.closed', 'device.released', 'port.deleted']);
+  });
+
+  test('survive a resize, which gives up a node with a port last', async () => {
+    await configured('web', ['node1', 'node2', 'node3']);
+    const preview = (nodes) => rest('PATCH', 'drvms/web', { nodes, dryRun: true });
+    expect(outagesOf(await preview(2))).toEqual([]);
+    expect(outagesOf(await preview(1))).toEqual([closed]);
+    await ended((await rest('PATCH', 'drvms/web', { nodes: 1 })).id);
+    expect(await rest('GET', 'drvms/web/network')).toMatchObject({ publish: [port], closedOn: ['node3'] });
+    expect(outagesOf(await plan({ kind: 'drain', node: 'node3', remove: true }))).toEqual([
+      { ...closed, kind: 'port.deleted' },
+    ]);
   });
 });
 

@@ -188,7 +188,7 @@ export async function untilNodesReport(stack: Stack): Promise<void> {
 
 /** Waits until these DRVMs run by reports that are newer than this call, as after a restart. */
 export async function untilRunning(stack: Stack, ...drvms: string[]): Promise<void> {
-  // A node's second report is written after all that its first has changed.
+  // A heartbeat is recorded before its report is written, so wait for the next one too.
   await untilNodesReport(stack);
   await untilNodesReport(stack);
   for (const drvm of drvms) {

@@ -77,7 +77,13 @@ function parseUnpublished(text: string, before: { node: string; port: number }[]
   return [...before, { node, port: Number(port) }];
 }
 
-function renderNetwork({ drvm, outbound, tenantOutbound = [], publish }: DrvmNetworkView): string {
+function renderNetwork({
+  drvm,
+  outbound,
+  tenantOutbound = [],
+  publish,
+  closedOn = [],
+}: DrvmNetworkView): string {
   const ranges = [...outbound, ...tenantOutbound.map((range) => `${range} (department)`)];
   const facts = renderFacts([
     ['DRVM', drvm],
@@ -85,5 +91,9 @@ function renderNetwork({ drvm, outbound, tenantOutbound = [], publish }: DrvmNet
   ]);
   if (publish.length === 0) return facts;
   const rows = publish.map(({ node, port, to }) => [node, String(port), String(to)]);
-  return `${facts}\n${renderTable(['NODE', 'PORT', 'DRVM PORT'], rows)}`;
+  const closed = closedOn.map(
+    (node) =>
+      `\nThe ports on ${node} are closed until ${drvm} is on it again: drvs node restore ${node}, or drvs drvm resize ${drvm} nodes=+${node}\n`,
+  );
+  return `${facts}\n${renderTable(['NODE', 'PORT', 'DRVM PORT'], rows)}${closed.join('')}`;
 }

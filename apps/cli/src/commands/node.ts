@@ -230,6 +230,7 @@ function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string
       : '';
   return (
     facts +
+    part('Published ports', node.ports, { PORT: ({ port }) => String(port), DRVM: ({ drvm }) => drvm }) +
     part('Allocations', node.allocations, {
       DRVM: ({ tenant, drvm }) => `${tenant}/${drvm}`,
       CPU: ({ cpu }) => formatCpu(cpu),

@@ -2,6 +2,7 @@ import type { Schema } from '@drvs/client';
 import type { DrvmView } from '@drvs/contracts';
 import { GuestRow } from '@drvs/contracts';
 import { formatAgo, formatCpu, formatMiB } from '../quantities.js';
+import { renderOutages } from './plan-text.js';
 import { renderFacts, renderTable } from './table.js';
 
 export function renderDrvm(view: DrvmView): string {
@@ -98,6 +99,7 @@ export function renderDrvmPlan(plan: Schema<'Plan'>): string {
         step.reason,
       ]),
     ) +
+    renderOutages(plan.steps) +
     (plan.usableDiskGiB === undefined ? '' : `\nUsable disk: ${plan.usableDiskGiB} GiB\n`) +
     (plan.localMemoryMiB === undefined
       ? ''

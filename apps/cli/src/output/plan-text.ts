@@ -1,9 +1,11 @@
-import type {
-  Amounts,
-  ClusterPlanStep,
-  ClusterPlanView,
-  PlanOutcome,
-  PlanRejectionView,
+import {
+  type Amounts,
+  type ClusterPlanStep,
+  type ClusterPlanView,
+  describeOutage,
+  type Outage,
+  type PlanOutcome,
+  type PlanRejectionView,
 } from '@drvs/contracts';
 import { formatBytes, formatCpu, formatMiB } from '../quantities.js';
 import { renderTable } from './table.js';
@@ -18,9 +20,14 @@ export function renderPlan(plan: ClusterPlanView): string {
       : `${what}: ${steps.length} step${steps.length === 1 ? '' : 's'}\n\n${renderTable(
           ['STEP', 'WHAT', 'WHERE', 'CPU', 'SIZE', 'REASON'],
           steps.map(describe),
-        )}\nGain: ${gain.summary}\nCost: ${cost.summary}\n`;
+        )}\nGain: ${gain.summary}\nCost: ${cost.summary}\n${renderOutages(steps)}`;
   return rejected.length === 0 ? done : `${done}\n${renderRejected('NOT DONE', rejected)}`;
 }
+
+export const renderOutages = (steps: readonly { outages?: Outage[] }[]): string =>
+  steps
+    .flatMap(({ outages = [] }) => outages.map((outage) => `Outage: ${describeOutage(outage)}\n`))
+    .join('');
 
 function describe(step: ClusterPlanStep): string[] {
   const { reason } = step;
@@ -104,7 +111,9 @@ export function renderMoves(outcome: PlanOutcome): string {
     ...skipped.map(({ step, reason }) => `not needed: ${step}: ${reason}`),
     ...notDone.map(({ step, reason }) => `not done: ${step}: ${reason}`),
   ];
-  return lines.length === 0 ? 'nothing moved\n' : lines.map((line) => `${line}\n`).join('');
+  return lines.length === 0
+    ? 'nothing moved\n'
+    : lines.map((line) => `${line}\n`).join('') + renderOutages([outcome]);
 }
 
 /** Of a drain: what has moved, and what stays. */

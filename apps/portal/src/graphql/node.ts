@@ -37,6 +37,18 @@ export const NodeRulesQuery = graphql(`
   }
 `);
 
+export const NodePortsQuery = graphql(`
+  query NodePorts($name: String!) {
+    node(name: $name) {
+      id
+      ports {
+        port
+        drvm
+      }
+    }
+  }
+`);
+
 export const DrainNodeMutation = graphql(`
   mutation DrainNode($name: String!) {
     drainNode(name: $name) {

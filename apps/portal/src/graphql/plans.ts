@@ -20,6 +20,12 @@ graphql(`
       bytes
       pauseMs
       reason
+      outages {
+        kind
+        drvm
+        node
+        name
+      }
       why {
         code
       }

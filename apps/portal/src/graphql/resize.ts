@@ -11,6 +11,12 @@ export const PlanResizeMutation = graphql(`
         memoryMiB
         diskGiB
         reason
+        outages {
+          kind
+          drvm
+          node
+          name
+        }
         why {
           code
         }

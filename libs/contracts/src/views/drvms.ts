@@ -99,6 +99,9 @@ export const DrvmNetworkView = z.object({
     .describe('What its programs may connect to: internet, or ranges such as 10.1.0.0/16'),
   tenantOutbound: z.array(z.string()).describe('What its tenant is granted besides'),
   publish: z.array(PublishedPort),
+  closedOn: z
+    .array(z.string())
+    .describe('Nodes whose published ports are closed until the DRVM has a slice there again'),
   generation: z.int().describe('The generation of the DRVM'),
 });
 export type DrvmNetworkView = z.infer<typeof DrvmNetworkView>;

@@ -34,6 +34,7 @@ export const NodeDetailView = NodeView.extend({
   traits: z.array(z.string()),
   enforcement: NodeInventory.shape.enforcement,
   allocations: z.array(AllocationView),
+  ports: z.array(z.object({ port: z.int(), drvm: z.string() })).describe('Published ports, open or closed'),
 });
 export type NodeDetailView = z.infer<typeof NodeDetailView>;
 

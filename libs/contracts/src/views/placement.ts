@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { Timestamp } from './common.js';
-import { PlanStepWhy } from './plans.js';
+import { Outage, PlanStepWhy } from './plans.js';
 
 const Size = z.object({ cpu: z.number(), memoryMiB: z.int(), diskGiB: z.int(), networkMbps: z.int() });
 const PlacedSlice = z.object({ node: z.string(), index: z.int(), ...Size.shape });
@@ -11,7 +11,13 @@ export const PlanView = z.object({
   kind: z.string(),
   snapshot: z.string(),
   steps: z.array(
-    z.object({ action: z.string(), ...PlacedSlice.shape, reason: z.string(), why: PlanStepWhy }),
+    z.object({
+      action: z.string(),
+      ...PlacedSlice.shape,
+      reason: z.string(),
+      why: PlanStepWhy,
+      outages: z.array(Outage).optional(),
+    }),
   ),
   localMemoryMiB: z.int().optional().describe('Of the creation of a vm DRVM: the RAM of its guests'),
   remoteMemoryMiB: z.int().optional().describe('What its other slices would lend to its guest'),

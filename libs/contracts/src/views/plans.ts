@@ -6,8 +6,32 @@ export const PlanStepWhy = z
   .object({ code: z.string().describe('One of a fixed set of codes') })
   .describe('The reason in machine-readable form');
 
+export const Outage = z
+  .object({
+    kind: z
+      .enum(['port.closed', 'port.deleted', 'device.released'])
+      .describe('The kind of the event that reports it'),
+    drvm: z.string(),
+    node: z.string(),
+    name: z.string().describe("The port's number, or the device's key"),
+  })
+  .describe('A published port or a device that a DRVM can no longer use after it has left a node');
+export type Outage = z.infer<typeof Outage>;
+
+export function describeOutage({ kind, drvm, node, name }: Outage): string {
+  switch (kind) {
+    case 'port.closed':
+      return `the published port ${node}:${name} of ${drvm} is closed until ${drvm} is on ${node} again`;
+    case 'port.deleted':
+      return `the published port ${node}:${name} of ${drvm} is deleted with ${node}; publish it on another node`;
+    case 'device.released':
+      return `the device ${node}/${name} is detached from ${drvm}, which leaves ${node}; attach another one`;
+  }
+}
+
 const Step = z.object({
   reason: z.string(),
+  outages: z.array(Outage).optional(),
   why: PlanStepWhy.extend({ data: z.record(z.string(), z.union([z.string(), z.number()])) })
     .optional()
     .describe('The reason in machine-readable form'),
@@ -148,6 +172,8 @@ export interface PlanOutcome {
   notDone: { step: string; reason: string }[];
   /** What the plan left where it is, and why. */
   stays: PlanRejectionView[];
+  /** Caused by the steps that were carried out. */
+  outages?: Outage[];
 }
 
 /** The result of a `node.maintain`, of each node in the order in which they were named. */

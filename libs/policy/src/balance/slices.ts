@@ -80,6 +80,7 @@ function best(
     loadOf(slice) > 0 &&
     movedSlices[slice] === 0 &&
     ledger.whyItStays(slice) === null &&
+    !snapshot.slices[slice].hasPublishedPort &&
     hasCooled(snapshot.slices[slice].movedAtMs, snapshot.atMs, policy.coolDownSeconds);
   const slices = ledger.slicesOn[node]
     .filter(mayMove)

@@ -144,7 +144,9 @@ function empty(emptying: Emptying, node: number): PlanStep[] {
   }
   let joules = power.bootSeconds * power.fullWatts;
   for (const slice of slices) {
-    const stays = ledger.whyItStays(slice);
+    const stays = ledger.snapshot.slices[slice].hasPublishedPort
+      ? 'published-port'
+      : ledger.whyItStays(slice);
     if (stays !== null) {
       rejections.add(name, stays, sliceName(ledger, slice));
       return [];

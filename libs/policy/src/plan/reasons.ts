@@ -49,6 +49,7 @@ export type RejectionRule =
   | 'stopped-home'
   | 'batch-primary'
   | 'no-migration'
+  | 'published-port'
   | 'quorum'
   | 'replica-down'
   | 'old-release'
@@ -86,6 +87,7 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   'stopped-home': 'its DRVM is stopped, and its files are there',
   'batch-primary': 'the queue and files of a batch DRVM cannot move while it runs',
   'no-migration': 'its DVOS cannot migrate running programs',
+  'published-port': 'a move would close a published port',
   quorum: 'its replicated DRVM would have too few nodes to fail over',
   'replica-down': 'another node of its replicated DRVM is down',
   'old-release': 'its DRVM runs containers of a release whose programs cannot move to newer ones',
@@ -125,6 +127,7 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   'home-lost': 'bring the node back, or restore a snapshot of the DRVM (`drvs drvm restore`)',
   'batch-primary': 'stop the DRVM (`drvs drvm stop`); its jobs stay queued',
   'no-migration': 'wait until its programs on that node have exited, or stop them (`drvs kill`)',
+  'published-port': 'unpublish the port (`drvs drvm network`), or drain the node',
   quorum:
     'add or uncordon a node that the DRVM is not on, or accept the risk (`drvs node drain NODE --allow-unprotected`)',
   'replica-down': 'bring that node back, or replace it (`drvs plan evacuate NODE`)',

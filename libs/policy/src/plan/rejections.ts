@@ -10,6 +10,7 @@ const NEVER: ReadonlySet<RejectionRule> = new Set([
   'cpu-mismatch',
   'no-power-control',
   'pinned-process',
+  'published-port',
   'no-other-slice',
   'moved-on',
 ]);

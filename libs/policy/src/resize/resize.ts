@@ -23,6 +23,8 @@ export interface ResizableSlice {
   processes: number;
   /** It runs the DRVM's servers. */
   isHome: boolean;
+  /** The DRVM has a published port or a device on its node. */
+  isBound?: boolean;
 }
 
 /** What a node could give besides what it has given; may be negative where hardware was lost. */
@@ -160,11 +162,12 @@ function chooseNodes(
   }
   requireCount(wish);
   if (wish <= slices.length) {
-    // The primary goes last, and of the others those that are down, then those from which the least has to move.
+    // The primary goes last, and of the others those that are down, then the unbound ones from which the least has to move.
     const order = [...slices].sort(
       (a, b) =>
         Number(a.isHome) - Number(b.isHome) ||
         Number(isDown(byId.get(b.nodeId))) - Number(isDown(byId.get(a.nodeId))) ||
+        Number(a.isBound ?? false) - Number(b.isBound ?? false) ||
         a.processes - b.processes ||
         a.guaranteed.cpuMilli - b.guaranteed.cpuMilli ||
         (a.node < b.node ? 1 : -1),

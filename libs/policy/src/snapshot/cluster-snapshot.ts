@@ -108,6 +108,8 @@ export interface SliceRecord {
     | 'no-migration'
     | 'replica-down'
     | 'old-release';
+  /** A move would close a published port, so the slice is not moved merely for load or energy. */
+  hasPublishedPort?: boolean;
   /** The servers and files of its DRVM are in it: they are lost with its node. */
   isHome?: boolean;
   /** It has the only image of its suspended DRVM's programs. */

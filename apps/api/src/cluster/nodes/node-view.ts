@@ -16,6 +16,7 @@ import { placeOf, probationOf, traitsOf } from './node-rules.js';
 
 export const WITH_LEDGER = {
   inventories: true,
+  ports: { select: { port: true, drvm: { select: { name: true } } }, orderBy: { port: 'asc' } },
   slices: {
     include: { drvm: { select: { name: true, replicas: true } }, tenant: { select: { name: true } } },
     orderBy: { drvmId: 'asc' as const },
@@ -52,7 +53,11 @@ export type NodeSummary = Pick<Node, (typeof NODE_FIELDS)[number]> & {
 };
 
 export type SliceRow = Slice & { drvm: { name: string; replicas: number }; tenant: { name: string } };
-export type NodeRow = Node & { inventories: Inventory[]; slices: SliceRow[] };
+export type NodeRow = Node & {
+  inventories: Inventory[];
+  slices: SliceRow[];
+  ports: { port: number; drvm: { name: string } }[];
+};
 
 /**
  * What a drain has to move off: a slice with programs in it, or one that is a DRVM's primary (its servers and files are
@@ -193,6 +198,7 @@ export function nodeDetailViewOf(row: NodeRow, actor: Actor, now = Date.now()): 
           notes: ['not reported'],
         },
     allocations: row.slices.map((slice) => allocationViewOf(slice, row.name)),
+    ports: row.ports.map(({ port, drvm }) => ({ port, drvm: drvm.name })),
   };
 }
 

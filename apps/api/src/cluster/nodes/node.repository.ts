@@ -1,6 +1,7 @@
 import type pg from 'pg';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { recordDeletedPorts } from '../slices/outages.js';
 
 /** A transaction, or the client itself for a write that stands alone. */
 type Writer = Pick<Transaction, 'node' | '$executeRaw'>;
@@ -112,7 +113,8 @@ export const nodeRepository = {
         AND (node.hot_since, node.cold_since) IS DISTINCT FROM (marks.hot_since, marks.cold_since)`;
   },
 
-  async remove(tx: Writer, id: string): Promise<void> {
+  async remove(tx: Transaction, id: string): Promise<void> {
+    await recordDeletedPorts(tx, id);
     await tx.node.delete({ where: { id } });
   },
 };

@@ -4,6 +4,7 @@ import {
   DrvmView,
   NeighboursView,
   NetworkInterface,
+  NodeDetailView,
   NodeView,
 } from '@drvs/contracts';
 import { Field, InputType } from '@nestjs/graphql';
@@ -37,9 +38,10 @@ export const Node = objectType(
       slices: z.array(Slice.schema),
       interfaces: z.array(NetworkInterface),
       devices: z.array(Device),
+      ports: NodeDetailView.shape.ports.optional(),
     })
     .describe('A node; a tenant sees only its own share of it'),
-  { labels: 'Label', interfaces: 'NetworkInterface', devices: 'Device' },
+  { labels: 'Label', interfaces: 'NetworkInterface', devices: 'Device', ports: 'NodePort' },
 );
 export type Node = InstanceType<typeof Node>;
 

@@ -1,6 +1,7 @@
 import type pg from 'pg';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { recordReopenedPorts, recordSliceOutages } from './outages.js';
 
 /** A transaction, or the client itself for a write that stands alone. */
 type Writer = Pick<Transaction, 'slice' | '$executeRaw'>;
@@ -70,11 +71,14 @@ const CONTAINERS = {
  * To renew a spec is to give it a new generation, so that the node is sent it again.
  */
 export const sliceRepository = {
-  create(tx: Writer, data: Prisma.SliceUncheckedCreateInput): Promise<{ id: string }> {
-    return tx.slice.create({ data, select: { id: true } });
+  async create(tx: Transaction, data: Prisma.SliceUncheckedCreateInput): Promise<{ id: string }> {
+    const slice = await tx.slice.create({ data, select: { id: true } });
+    await recordReopenedPorts(tx, data.drvmId, data.nodeId);
+    return slice;
   },
 
-  async remove(tx: Writer, where: Where): Promise<void> {
+  async remove(tx: Transaction, where: Where): Promise<void> {
+    await recordSliceOutages(tx, where);
     await tx.slice.deleteMany({ where });
   },
 

@@ -44,7 +44,9 @@ export class DrvmNetwork {
 
   async show(actor: Actor, reference: string): Promise<DrvmNetworkView> {
     requirePermission(actor, 'drvm:read');
-    return this.database.as(actor, async (tx) => viewOf(tx, await findDrvm(tx, reference)));
+    const drvm = await this.database.as(actor, (tx) => findDrvm(tx, reference));
+    // A tenant cannot read the name of a node that it has left.
+    return this.database.system((tx) => viewOf(tx, drvm));
   }
 
   /** Programs go on; connections that are open stay open. @throws DrvsError StateConflict for a port that is another DRVM's */
@@ -68,10 +70,16 @@ export class DrvmNetwork {
         await drvmRepository.revise(tx, id, outbound ? { outbound: [...new Set(outbound)] } : {});
         if (publish !== undefined) {
           const owner = { drvmId: id, tenantId: drvm.tenantId };
+          const present = await portsOf(tx, id);
           await portRepository.unpublish(tx, { drvmId: id });
           await portRepository.publish(
             tx,
-            publish.map(({ node, port, to }) => ({ ...owner, nodeId: nodeOf(drvm, node), port, target: to })),
+            publish.map(({ node, port, to }) => ({
+              ...owner,
+              nodeId: nodeOf(drvm, present, node, port),
+              port,
+              target: to,
+            })),
           );
         }
         const after = await viewOf(tx, await findDrvm(tx, id));
@@ -100,9 +108,19 @@ export class DrvmNetwork {
   }
 }
 
-function nodeOf(drvm: DrvmRow, name: string): string {
-  const slice = drvm.slices.find(({ node, nodeId }) => node.name === name || nodeId === name);
-  if (slice !== undefined) return slice.nodeId;
+const portsOf = (tx: Transaction, drvmId: string) =>
+  tx.publishedPort.findMany({ where: { drvmId }, include: { node: { select: { name: true } } } });
+
+/** A new port needs a slice on its node. A closed one may stay in the list. */
+function nodeOf(
+  drvm: DrvmRow,
+  present: Awaited<ReturnType<typeof portsOf>>,
+  name: string,
+  port: number,
+): string {
+  const places = [...drvm.slices, ...present.filter((each) => each.port === port)];
+  const place = places.find(({ node, nodeId }) => node.name === name || nodeId === name);
+  if (place !== undefined) return place.nodeId;
   throw new DrvsError('StateConflict', msg`${drvm.name} has no slice on ${name}`, {
     field: 'publish',
     hint: msg`Ports are published on its own nodes: ${drvm.slices.map(({ node }) => node.name).join(', ')}.`,
@@ -110,19 +128,16 @@ function nodeOf(drvm: DrvmRow, name: string): string {
 }
 
 async function viewOf(tx: Transaction, drvm: DrvmRow): Promise<DrvmNetworkView> {
-  const ports = await tx.publishedPort.findMany({ where: { drvmId: drvm.id } });
-  const names = new Map(drvm.slices.map(({ nodeId, node }) => [nodeId, node.name]));
-  const publish = ports.map(({ nodeId, port, target }) => ({
-    node: names.get(nodeId) ?? nodeId,
-    port,
-    to: target,
-  }));
+  const ports = await portsOf(tx, drvm.id);
+  const publish = ports.map(({ node, port, target }) => ({ node: node.name, port, to: target }));
+  const closed = ports.filter(({ nodeId }) => !drvm.slices.some((slice) => slice.nodeId === nodeId));
   return {
     drvm: drvm.name,
     drvmId: drvm.id,
     outbound: drvm.outbound,
     tenantOutbound: drvm.linuxNumber === null ? [] : (await findTenant(tx, drvm.tenantId)).outbound,
     publish: publish.sort((a, b) => a.node.localeCompare(b.node) || a.port - b.port),
+    closedOn: [...new Set(closed.map(({ node }) => node.name))].sort(),
     generation: drvm.generation,
   };
 }

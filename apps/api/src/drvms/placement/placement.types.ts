@@ -14,7 +14,7 @@ export const Plan = objectType(
     steps: z.array(PlanView.shape.steps.element.partial({ why: true })),
     rejected: z.array(PlanRejection.schema),
   }),
-  { steps: 'PlanStep' },
+  { steps: 'PlanStep', outages: 'Outage' },
 );
 export type Plan = InstanceType<typeof Plan>;
 

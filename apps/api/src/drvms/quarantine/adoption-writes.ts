@@ -38,8 +38,9 @@ export async function writeAdoption(
   const adopted = members.filter(({ reason }) => latest || reason !== null);
   const nodeIds = adopted.map(({ nodeId }) => nodeId);
   const replaced = { drvmId, ...(!latest && { nodeId: { in: nodeIds } }) };
-  await portRepository.unpublish(tx, replaced);
-  await deviceRepository.detach(tx, replaced);
+  // A copy knows only the ports and devices of its own node.
+  await portRepository.unpublish(tx, { drvmId, nodeId: { in: nodeIds } });
+  await deviceRepository.detach(tx, { drvmId, nodeId: { in: nodeIds } });
   await sliceRepository.remove(tx, replaced);
   await sliceRepository.remove(tx, { drvmId, index: { in: adopted.map(({ spec }) => spec.index) } });
   await recordAdoption(tx, drvmId, nodeIds, adoption.leftovers);

@@ -23,6 +23,7 @@ import {
 } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { NODE_BINDINGS, type NodeBindings, outagesOfLeaving } from '../../cluster/slices/outages.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
 import { OperationsService } from '../../operations/operations.service.js';
@@ -62,6 +63,8 @@ const GIB = 1_024 * MIB;
 
 /** What the programs of a DRVM use on each of its nodes, by the node's name; null for one that is stopped. */
 type Use = ReadonlyMap<string, { memoryMiB: number; processes: number }> | null;
+
+type BoundDrvm = DrvmRow & NodeBindings;
 
 /** Takes requests to make DRVMs larger or smaller, or to bring them to other nodes. */
 @Injectable()
@@ -147,9 +150,12 @@ export class ResizeService {
     input: ResizeDrvm,
     generation: number | null,
     use: Use,
-  ): Promise<{ drvm: DrvmRow; plan: ResizePlan; nodes: ResizeNode[] }> {
+  ): Promise<{ drvm: BoundDrvm; plan: ResizePlan; nodes: ResizeNode[] }> {
     await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
-    const drvm = await findDrvm(tx, id);
+    const drvm = {
+      ...(await findDrvm(tx, id)),
+      ...(await tx.drvm.findUniqueOrThrow({ where: { id }, select: NODE_BINDINGS })),
+    };
     requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
     await requireNothingUnderWay(tx, id, null);
     if (drvm.authorityCertificate === null) {
@@ -270,7 +276,7 @@ function nodesOf({ nodes: wish }: ResizeDrvm, nodes: readonly ResizeNode[]) {
   return { add: wish.add.map(idOf), remove: wish.remove.map(idOf) };
 }
 
-function slicesOf(drvm: DrvmRow, use: Use): ResizableSlice[] {
+function slicesOf(drvm: BoundDrvm, use: Use): ResizableSlice[] {
   return drvm.slices.map((slice) => {
     const there = use?.get(slice.node.name);
     return {
@@ -281,6 +287,7 @@ function slicesOf(drvm: DrvmRow, use: Use): ResizableSlice[] {
       inUse: { ...NO_RESOURCES, memoryMiB: there && there.processes > 0 ? there.memoryMiB : 0 },
       processes: there?.processes ?? 0,
       isHome: slice.index === drvm.homeIndex,
+      isBound: outagesOfLeaving(drvm, slice.node).length > 0,
     };
   });
 }
@@ -371,7 +378,7 @@ function planFor(actor: Actor, work: () => ResizePlan): ResizePlan {
 const ACTIONS = { comes: 'slice.add', changes: 'slice.resize', goes: 'slice.remove' } as const;
 
 function planViewOf(
-  drvm: DrvmRow,
+  drvm: BoundDrvm,
   plan: ResizePlan,
   nodes: readonly ResizeNode[],
   seesAll: boolean,
@@ -391,7 +398,16 @@ function planViewOf(
       const index = drvm.slices.find((own) => own.nodeId === nodeId)?.index ?? next++;
       const { cpu, memoryMiB, diskGiB, networkMbps } = toAmounts(slice.after?.guaranteed ?? NO_RESOURCES);
       const amounts = { cpu, memoryMiB, diskGiB, networkMbps };
-      return { action: ACTIONS[action], node, index, ...amounts, reason, why };
+      const outages = action === 'goes' ? outagesOfLeaving(drvm, { id: nodeId, name: node }) : [];
+      return {
+        action: ACTIONS[action],
+        node,
+        index,
+        ...amounts,
+        reason,
+        why,
+        ...(outages.length > 0 && { outages }),
+      };
     }),
     gain: {
       cpu: after.cpu - before.cpu,

@@ -1,4 +1,10 @@
-import type { ClusterPlanStep, ClusterPlanView, PlanRejectionView, ResourceAmounts } from '@drvs/contracts';
+import type {
+  ClusterPlanStep,
+  ClusterPlanView,
+  Outage,
+  PlanRejectionView,
+  ResourceAmounts,
+} from '@drvs/contracts';
 import {
   adviceFor,
   type Departure,
@@ -19,6 +25,7 @@ import {
   planWake,
   type RestoreMode,
 } from '@drvs/policy';
+import { outagesOfLeaving, portOutages } from '../../cluster/slices/outages.js';
 import { chargedOf, fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { liveSnapshot } from './live-snapshot.js';
 import type { Observation } from './live-state.service.js';
@@ -79,7 +86,10 @@ export function clusterPlan(
   const { gain, cost } = plan;
   return {
     snapshot: plan.snapshot,
-    steps,
+    steps: steps.map((step) => {
+      const outages = outagesOf(seen, step);
+      return outages.length === 0 ? step : { ...step, outages };
+    }),
     gain: {
       strainBefore: rounded(gain.strainBefore),
       strainAfter: rounded(gain.strainAfter),
@@ -128,6 +138,14 @@ function planFor(input: PlanInput, wish: PlanWish, seen: Observation, seesAll: b
         wish.done.flatMap((step) => policyStepOf(seen, step)),
       );
   }
+}
+
+function outagesOf({ drvms }: Observation, step: ClusterPlanStep): Outage[] {
+  if (step.action === 'remove-node')
+    return drvms.flatMap((drvm) => portOutages('port.deleted', drvm, { id: step.nodeId, name: step.node }));
+  if (!('fromId' in step) || step.isPart) return [];
+  const drvm = drvms.find(({ id }) => id === step.drvmId);
+  return drvm ? outagesOfLeaving(drvm, { id: step.fromId, name: step.from }) : [];
 }
 
 function rejectionOf({ what, reason, rule, when }: Plan['rejected'][number]): PlanRejectionView {

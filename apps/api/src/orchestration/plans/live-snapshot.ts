@@ -21,6 +21,7 @@ import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import { plannerPower } from '../../cluster/power/power-model.js';
 import { isReadOff } from '../../cluster/power/power-state.js';
+import type { NodeBindings } from '../../cluster/slices/outages.js';
 import { hostOf, nodeTermsOf } from '../../drvms/placement/placement-terms.js';
 import { ceilingOf, heldOf } from '../../drvms/state/container-spec.js';
 import { isImageOnPrimary } from '../../drvms/state/image-node.js';
@@ -67,11 +68,11 @@ export type LiveDrvm = Pick<
   | 'replicas'
   | 'dvos'
   | 'suspendedAt'
-> & {
-  affinities: Pick<DrvmAffinity, 'otherId' | 'kind'>[];
-  devices: { nodeId: string }[];
-  tenant: { weight: number };
-};
+> &
+  NodeBindings & {
+    affinities: Pick<DrvmAffinity, 'otherId' | 'kind'>[];
+    tenant: { weight: number };
+  };
 
 export interface LiveState {
   atMs: number;
@@ -237,6 +238,7 @@ function sliceRecord(
     idleSinceMs: slice.idleSince?.getTime() ?? null,
     movedAtMs: movedAtMs.get(`${drvmId}@${nodeId}`) ?? null,
     ...(stays === null ? {} : { stays }),
+    ...(drvm?.ports.some((port) => port.nodeId === nodeId) && { hasPublishedPort: true }),
     ...(isReleased && { toStart: chargedOf({ ...slice, isReleased: false }) }),
     ...(drvm?.suspendedAt && { isSuspended: true }),
     // A replica of a stopped DRVM takes over as soon as an evacuation starts its containers.

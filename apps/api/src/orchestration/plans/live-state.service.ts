@@ -3,6 +3,7 @@ import { capabilitiesOf, DrvsError, includesAccess, type ProcessRow } from '@drv
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { LocalNodes } from '../../cluster/power/local-nodes.js';
+import { NODE_BINDINGS } from '../../cluster/slices/outages.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
 import { learnedPauseCosts } from '../../drvms/state/pause-costs.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -147,7 +148,7 @@ function readDrvms(tx: Transaction): Promise<LiveDrvm[]> {
       suspendedAt: true,
       request: true,
       affinities: { select: { otherId: true, kind: true } },
-      devices: { select: { nodeId: true } },
+      ...NODE_BINDINGS,
       tenant: { select: { weight: true } },
     },
   });

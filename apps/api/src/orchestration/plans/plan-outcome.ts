@@ -70,6 +70,8 @@ function note(outcome: PlanOutcome, step: ClusterPlanStep, output: unknown): voi
       outcome.stays.push({ what, rule, reason, when: 'not-now', advice: adviceFor(rule)! });
     }
   }
+  if (step.outages && slice.data?.stayed === undefined)
+    outcome.outages = [...(outcome.outages ?? []), ...step.outages];
   const resized = Resized.safeParse(output);
   if (resized.success) outcome.resized.push(resized.data.resized);
 }

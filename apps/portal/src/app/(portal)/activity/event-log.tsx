@@ -11,7 +11,7 @@ import { LogList } from './log-list';
 
 const COLORS: readonly [RegExp, string][] = [
   [/fail|lost|fenced|down|overcommitted/, 'red'],
-  [/degraded|drain|cordon|warning|ending|alert/, 'orange'],
+  [/degraded|drain|cordon|warning|ending|alert|port\.(closed|deleted)|device\.released/, 'orange'],
   [/migrat|moved|balanc/, 'violet'],
 ];
 const colorOf = (kind: string): string => COLORS.find(([pattern]) => pattern.test(kind))?.[1] ?? 'gray';

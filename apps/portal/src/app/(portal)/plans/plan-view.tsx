@@ -4,6 +4,7 @@ import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import type { PlanFieldsFragment } from '@/gen/graphql';
 import { useAmounts } from '@/parts/amounts';
+import { Outages } from '@/parts/outages';
 import { Rejected } from '@/parts/rejected';
 import { Tag } from '@/parts/tag';
 import { useWords } from '@/parts/use-words';
@@ -34,6 +35,7 @@ export function PlanView({ plan, children }: { plan: PlanFieldsFragment; childre
             {t('cost', { moves: cost.moves, bytes: bytes(cost.bytes), pause: duration(cost.pauseMs) })}
           </Text>
         )}
+        <Outages of={plan.steps.flatMap(({ outages }) => outages ?? [])} />
         {plan.steps.length > 0 && (
           <List type="ordered" spacing="xs" size="sm">
             {plan.steps.map((step, position) => (

@@ -10,6 +10,7 @@ import { useAmounts } from '@/parts/amounts';
 import { byName } from '@/parts/by-name';
 import { Dialog } from '@/parts/dialog';
 import { DialogButtons, Form } from '@/parts/form';
+import { Outages } from '@/parts/outages';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Rejected } from '@/parts/rejected';
 import { Trouble } from '@/parts/trouble';
@@ -178,6 +179,7 @@ export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => voi
           )}
           {previewed !== null && <Rejected title={t('rejected', { count: rejected.length })} of={rejected} />}
         </section>
+        {previewed !== null && <Outages of={steps.flatMap(({ outages }) => outages ?? [])} />}
         {refusal && <Trouble error={refusal} />}
         <DialogButtons
           onClose={onClose}

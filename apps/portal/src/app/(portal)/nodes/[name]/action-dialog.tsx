@@ -2,15 +2,17 @@
 import { Radio, Stack, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
-import { type CombinedError, useMutation } from 'urql';
+import { type CombinedError, useMutation, useQuery } from 'urql';
 import {
   DrainNodeMutation,
+  NodePortsQuery,
   RestoreNodeMutation,
   RetireNodeMutation,
   SwitchNodeMutation,
 } from '@/graphql/node';
 import { Dialog } from '@/parts/dialog';
 import { DialogButtons } from '@/parts/form';
+import { Outages } from '@/parts/outages';
 import { Trouble } from '@/parts/trouble';
 
 export type Action = 'drain' | 'restore' | 'off' | 'on' | 'remove';
@@ -40,6 +42,18 @@ export function ActionDialog({
   const [restoring, restore] = useMutation(RestoreNodeMutation);
   const [retiring, retire] = useMutation(RetireNodeMutation);
   const [switching, switchPower] = useMutation(SwitchNodeMutation);
+  const [published] = useQuery({
+    query: NodePortsQuery,
+    variables: { name },
+    pause: action !== 'drain' && action !== 'remove',
+    requestPolicy: 'network-only',
+  });
+  const outages = (published.data?.node?.ports ?? []).map(({ port, drvm }) => ({
+    kind: action === 'remove' ? 'port.deleted' : 'port.closed',
+    drvm,
+    node: name,
+    name: String(port),
+  }));
 
   const submit = async () => {
     setError(null);
@@ -81,6 +95,7 @@ export function ActionDialog({
     >
       <Stack>
         <Text size="sm">{t(`${action}.what`, { name })}</Text>
+        <Outages of={outages} />
         {action === 'restore' && (
           <Radio.Group value={mode} onChange={setMode} label={t('restore.mode')}>
             <Stack gap="xs" mt="xs">
