@@ -63,7 +63,10 @@ async function inTurns(guests, rounds, action) {
   return { unit: 'ms', ours: times[0], peer: '0.3.0', peers: times[1] };
 }
 
-execFileSync('test/compatibility/build-release.sh', [RELEASE], { cwd: ROOT, stdio: ['ignore', 2, 2] });
+execFileSync(join(ROOT, 'test/compatibility/build-release.sh'), [RELEASE], {
+  cwd: ROOT,
+  stdio: ['ignore', 2, 2],
+});
 const report = new Report();
 const stacks = [];
 try {
