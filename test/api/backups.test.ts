@@ -153,7 +153,7 @@ describeWith('restic')('A backup', () => {
     await create('rival', { nodes: ['node6'] });
     await addImage();
     await create('lab', { dvos: 'linux', image: 'tools', applications: ['jupyterlab'], nodes: ['node6'] });
-    await create('pair', { dvos: 'vm', guests: 2, memoryMiB: 1_024, nodes: ['node6'] });
+    await create('pair', { dvos: 'vm', guests: 2, shutdownSeconds: 300, memoryMiB: 1_024, nodes: ['node6'] });
     const user = await db.user.create({
       data: { name: 'ana', passwordHash: '', role: 'member', tenantId: site.tenantId },
     });

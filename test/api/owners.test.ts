@@ -194,7 +194,7 @@ describe('the permission matrix', () => {
         snapshots.create openConsole closeConsole consoleTicket removeFile makeDirectory renameFile runProgram
         killProcess migrateProcess createSnapshot snapshots.remove snapshots.restore deleteSnapshot restoreSnapshot`,
       manage: `drvms.start drvms.stop drvms.suspend drvms.resume sharing.share sharing.unshare
-        startDrvm stopDrvm suspendDrvm resumeDrvm shareDrvm unshareDrvm`,
+        startDrvm stopDrvm suspendDrvm resumeDrvm shareDrvm unshareDrvm guests.configure configureGuests`,
       admin: `drvms.remove resize.resize devices.attach devices.detach devices.move leases.set leases.remove leases.extend
         drvmContainers.changeLimits drvmContainers.rotateKeys drvmNetwork.change drvmRules.change mending.mend
         sharing.setOwner quarantine.adopt quarantine.purge deleteDrvm resizeDrvm planResize attachDevice detachDevice

@@ -65,6 +65,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs drvm resize aula cpu=4 memory=2Gi',
     'drvs drvm resize aula nodes=+node4,-node2 --dry-run',
   ],
+  'guest set': ['drvs guest set aula --shutdown-timeout 5m'],
   'drvm rules': ['drvs drvm rules aula', 'drvs drvm rules aula anti-affinity=banco require=ssd tolerate='],
   'drvm suspend': ['drvs drvm suspend aula'],
   'drvm resume': ['drvs drvm resume aula'],

@@ -1,11 +1,13 @@
 import {
   type AgentMethod,
   AgentMethods,
+  CONFIRM_EVENTS,
   DrvsError,
   msg,
   type RpcContext,
   type RpcPeer,
 } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
 import { hostsOfWritableFolders, requireSiteFolder, requireUplink } from '@drvs/dvos/host';
 import type { z } from 'zod';
 import { logCall } from './channel/call-log.js';
@@ -17,6 +19,7 @@ import { witness } from './power/witness.js';
 
 /** Before the host goes off, guests get this long to end by themselves. */
 const SHUTDOWN_GRACE_MS = 5_000;
+const CONFIRM_MS = 5_000;
 
 /** Serves AgentMethods on a new connection to the API. */
 export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
@@ -41,6 +44,8 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
   serve('drvm.update', (spec) => supervisor.update(spec));
   serve('drvm.stop', async ({ drvmId, graceMs }) => {
     await supervisor.stop(drvmId, graceMs);
+    // The operation takes its warnings from the events of the stop, so the API must have recorded them.
+    await within(CONFIRM_MS, Promise.allSettled([peer.call(CONFIRM_EVENTS, {})]));
     return {};
   });
   serve('drvm.suspend', ({ drvmId, timeoutMs }) => supervisor.get(drvmId).suspendAndStop(timeoutMs));

@@ -103,5 +103,11 @@ export const BackupRepositoryView = z.object({
 });
 export type BackupRepositoryView = z.infer<typeof BackupRepositoryView>;
 
-export const SnapshotView = z.object({ name: z.string() });
+export const SnapshotView = z.object({
+  name: z.string(),
+  warnings: z
+    .array(z.string())
+    .optional()
+    .describe('Of a new snapshot: names each guest that could not be frozen'),
+});
 export type SnapshotView = z.infer<typeof SnapshotView>;

@@ -665,6 +665,8 @@ export const ContainerEvent = z.object({
     'memory.wanted',
     /** For the API alone, which mails its text. Data: `user` and `subject`. */
     'job.mail',
+    'guest.power-cut',
+    'guest.not-frozen',
     'peer.lost',
     'peer.back',
     'system.restarted',

@@ -43,6 +43,8 @@ export const EVENT_DATA = {
   'drvm.suspend': ['by'],
   'drvm.suspended': [],
   'drvm.unshared': ['by', 'grantee'],
+  'guest.not-frozen': ['guest'],
+  'guest.power-cut': ['guest', 'cause'],
   'home.moved': [],
   'image.created': ['by', 'image'],
   'image.deleted': ['by', 'image'],

@@ -15,12 +15,38 @@ export const LENDER_OVERHEAD_MIB = 24;
 const MIN_GUEST_MIB = 192;
 const MIN_SHARE_MIB = 16;
 
+/** Longer than the 90 seconds that systemd gives a service to stop. */
+export const DEFAULT_SHUTDOWN_SECONDS = 120;
+/** `TimeoutStopSec` of drvs-containers.service must exceed it. */
+export const MAX_SHUTDOWN_SECONDS = 900;
+/** Time to end a guest's tasks before its shutdown, and to flush its disk afterwards. */
+const STOP_OVERHEAD_MS = 25_000;
+
+export const ShutdownSeconds = z
+  .int()
+  .min(1)
+  .max(MAX_SHUTDOWN_SECONDS)
+  .describe(
+    `For vm: how long a guest may take to shut down before its power is cut; by default ${DEFAULT_SHUTDOWN_SECONDS}`,
+  );
+
+/** The settings of a DRVM's guests that can change after its creation. */
+export const GuestSettings = z.strictObject({ shutdownSeconds: ShutdownSeconds });
+export type GuestSettings = z.infer<typeof GuestSettings>;
+
 export const VmSpec = z.object({
   guests: z.int().min(1).max(MAX_GUESTS).default(1),
   /** Of each part of the remote memory. */
   memoryReplicas: z.int().min(1).max(2).default(1),
+  shutdownSeconds: ShutdownSeconds.optional(),
 });
 export type VmSpec = z.infer<typeof VmSpec>;
+
+export const shutdownSecondsOf = (spec: VmSpec): number => spec.shutdownSeconds ?? DEFAULT_SHUTDOWN_SECONDS;
+
+/** The time that guests add to the stop of a DRVM. Every timeout around a stop includes it. */
+export const guestStopMs = (spec: VmSpec | undefined): number =>
+  spec ? shutdownSecondsOf(spec) * 1_000 + STOP_OVERHEAD_MS : 0;
 
 export const guestName = (number: number): string => `guest${number}`;
 
@@ -99,7 +125,7 @@ export type Accelerator = z.infer<typeof Accelerator>;
 
 export const GuestRow = z.object({
   name: z.string(),
-  state: z.enum(['off', 'booting', 'running', 'migrating', 'paused', 'unreachable']),
+  state: z.enum(['off', 'booting', 'running', 'migrating', 'paused', 'unreachable', 'stopping']),
   detail: z.string().describe('What is wrong, if anything'),
   node: z.string().nullable(),
   address: z.string(),
@@ -109,6 +135,7 @@ export const GuestRow = z.object({
   remoteMemoryMiB: z.int().describe('On other slices; the guest uses it as swap'),
   pagingBytesPerSecond: z.number().describe('To and from its remote memory'),
   diskGiB: z.number(),
+  warning: z.string().optional().describe('Present if its last restart cut its power'),
 });
 export type GuestRow = z.infer<typeof GuestRow>;
 
@@ -119,13 +146,15 @@ export type GuestAction = z.infer<typeof GuestAction>;
 export const GuestMethods = {
   'guest.list': { params: z.object({}), result: z.array(GuestRow) },
   'guest.control': {
-    params: z.object({ guest: z.string().max(100), action: GuestAction }),
+    params: z.object({ guest: z.string().max(100), action: GuestAction, force: z.boolean().optional() }),
     result: GuestRow,
   },
+  /** Makes the stop of the DRVM, which is under way or about to begin, cut the power of its guests. */
+  'guest.skipShutdown': { params: z.object({}), result: z.object({}) },
   'guest.listSnapshots': { params: z.object({}), result: z.array(z.string()) },
   /** Of the disks of all guests. `restore` restarts them. */
   'guest.snapshot': {
     params: z.object({ name: z.string().max(255), action: z.enum(['create', 'restore', 'delete']) }),
-    result: z.object({}),
+    result: z.object({ warnings: z.array(z.string()).optional() }),
   },
 } as const;

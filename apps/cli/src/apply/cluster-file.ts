@@ -1,5 +1,5 @@
 /** The file of `drvs apply`: its schema, and the lines that its errors name. Amounts are read as on the command line. */
-import { PLANNER_KINDS, PLANNER_MODES } from '@drvs/contracts';
+import { PLANNER_KINDS, PLANNER_MODES, ShutdownSeconds } from '@drvs/contracts';
 import {
   decodeText,
   InputError,
@@ -73,6 +73,7 @@ const Drvm = z.strictObject({
   dvos: z.string().optional(),
   image: z.string().optional(),
   guests: quoted(z.int().min(1)).optional(),
+  shutdownSeconds: quoted(ShutdownSeconds).optional(),
   replicas: quoted(z.int().min(1)).optional(),
   onDemand: quoted(z.boolean()).optional(),
 });

@@ -1,5 +1,10 @@
 /** The cluster as it is, in the form of the file. */
-import type { AllocationView, DrvmView, TenantView } from '@drvs/contracts';
+import {
+  type AllocationView,
+  DEFAULT_SHUTDOWN_SECONDS,
+  type DrvmView,
+  type TenantView,
+} from '@drvs/contracts';
 import { stringify } from 'yaml';
 import type { ApiClient } from '../api/client.js';
 import { fromApi, written } from './amounts.js';
@@ -81,7 +86,7 @@ function drvmOf(view: DrvmView, slices: readonly AllocationView[]): Drvm {
     owner: view.owner,
     dvos: view.dvos,
     image: view.image?.split('@')[0],
-    ...(view.guests && { guests: view.guests }),
+    ...(view.guests && { guests: view.guests, shutdownSeconds: view.shutdownSeconds }),
     replicas: view.memoryReplicas ?? view.replicas,
     onDemand: view.onDemand,
   };
@@ -93,6 +98,7 @@ const DEFAULTS: Readonly<Record<string, unknown>> = {
   owner: null,
   dvos: 'mol',
   replicas: 1,
+  shutdownSeconds: DEFAULT_SHUTDOWN_SECONDS,
   onDemand: false,
 };
 

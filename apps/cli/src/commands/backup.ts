@@ -8,6 +8,7 @@ import type { Shell } from '../shell.js';
 import { registerBackupSettings } from './backup-settings.js';
 import { noWait } from './no-wait.js';
 import { parseNodes } from './placement-options.js';
+import { noteWarnings } from './warnings.js';
 
 const ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const WHICH = 'a backup id, or a DRVM name for its newest backup';
@@ -334,6 +335,5 @@ function created(shell: Shell, operation: { id: string; result?: unknown }): Pro
 }
 
 function warnOf(shell: Shell, { result }: { result?: unknown }): void {
-  for (const warning of (result as { warnings?: string[] } | null)?.warnings ?? [])
-    shell.note(`warning: ${warning}`);
+  noteWarnings(shell, result);
 }

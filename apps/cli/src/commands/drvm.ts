@@ -15,6 +15,7 @@ import { registerResize } from './resize.js';
 import { registerRules } from './rules.js';
 import { registerSharing } from './sharing.js';
 import { registerSnapshots } from './snapshots.js';
+import { noteWarnings } from './warnings.js';
 
 type Names = [string, ...string[]];
 
@@ -85,19 +86,31 @@ export function registerDrvm(program: Command, shell: Shell): void {
       .action(
         async (
           names: Names,
-          options: { wait: boolean; fresh?: boolean; acceptStale?: boolean; discardPrograms?: boolean },
+          options: {
+            wait: boolean;
+            fresh?: boolean;
+            acceptStale?: boolean;
+            discardPrograms?: boolean;
+            force?: boolean;
+          },
         ) => {
           const { api } = shell;
-          const { fresh, acceptStale, discardPrograms } = options;
+          const { fresh, acceptStale, discardPrograms, force } = options;
           const body =
-            fresh || acceptStale || discardPrograms ? { fresh, acceptStale, discardPrograms } : undefined;
+            fresh || acceptStale || discardPrograms || force
+              ? { fresh, acceptStale, discardPrograms, force }
+              : undefined;
           const begin = (drvm: string) => api.post(`/drvms/{drvm}/${action}`, { drvm, body });
           if (names.length > 1) return operateEach(shell, names, begin, done, options.wait);
           const [name] = names;
-          if ((await shell.ended(await begin(name), options.wait)) === null) return;
+          const ended = await shell.ended(await begin(name), options.wait);
+          if (ended === null) return;
+          noteWarnings(shell, ended.result);
           shell.result(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} ${done}\n`);
         },
       );
+    if (action === 'stop')
+      command.option('--force', 'cut the power of the guests of a vm DRVM, also during a stop');
     if (action !== 'start') continue;
     command
       .option('--fresh', 'if its storage is lost, start empty; any remaining data is set aside')

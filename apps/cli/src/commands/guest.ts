@@ -1,15 +1,34 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { GuestAction } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { renderGuests } from '../output/drvm-text.js';
 import { Shell } from '../shell.js';
+import { shutdownTimeout } from './placement-options.js';
+
+const POLL_MS = 1_000;
 
 export function registerGuest(program: Command, shell: Shell): void {
   const group = program.command('guest').description('manage the guests of a vm DRVM');
-  const control = async (drvm: string, guest: string, action: GuestAction): Promise<void> =>
-    shell.result(
-      await shell.api.post('/drvms/{drvm}/guests/{guest}/control', { drvm, guest, body: { action } }),
-      (row) => renderGuests([row]),
-    );
+  const control = async (
+    drvm: string,
+    guest: string,
+    action: GuestAction,
+    force?: boolean,
+  ): Promise<void> => {
+    const { api } = shell;
+    let row = await api.post('/drvms/{drvm}/guests/{guest}/control', {
+      drvm,
+      guest,
+      body: { action, force },
+    });
+    if (row.state === 'stopping') shell.note(`${guest} is still shutting down; --force cuts its power`);
+    while (row.state === 'stopping') {
+      await delay(POLL_MS);
+      row = (await api.list('/drvms/{drvm}/guests', { drvm })).find(({ name }) => name === guest)!;
+    }
+    if (row.warning) shell.note(`warning: ${row.warning}`);
+    shell.result(row, () => renderGuests([{ ...row, warning: undefined }]));
+  };
 
   group
     .command('list')
@@ -25,7 +44,25 @@ export function registerGuest(program: Command, shell: Shell): void {
     .description("shut a guest down, and boot it with the DRVM's present size")
     .argument('<drvm>')
     .argument('[guest]', 'its name', 'guest1')
-    .action((drvm: string, guest: string) => control(drvm, guest, 'restart'));
+    .option('--force', 'cut its power instead; data that is not yet on its disk is lost')
+    .action((drvm: string, guest: string, { force }: { force?: boolean }) =>
+      control(drvm, guest, 'restart', force),
+    );
+
+  group
+    .command('set')
+    .description('set how long the guests may take to shut down before their power is cut')
+    .argument('<drvm>')
+    .addOption(shutdownTimeout().makeOptionMandatory())
+    .action(async (drvm: string, options: { shutdownTimeout: number }) =>
+      shell.result(
+        await shell.api.patch('/drvms/{drvm}/guests', {
+          drvm,
+          body: { shutdownSeconds: options.shutdownTimeout },
+        }),
+        ({ shutdownSeconds }) => `the guests of ${drvm} have ${shutdownSeconds} s to shut down\n`,
+      ),
+    );
 
   group
     .command('reset')

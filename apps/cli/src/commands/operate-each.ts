@@ -2,6 +2,7 @@ import type { OperationView } from '@drvs/contracts';
 import { bodyOf, Failure, type FailureBody } from '../failure.js';
 import { onOneLine } from '../output/table.js';
 import { assertSucceeded, type Shell } from '../shell.js';
+import { noteWarnings } from './warnings.js';
 
 interface Outcome {
   name: string;
@@ -35,6 +36,7 @@ export async function operateEach(
     try {
       outcome.operation = await shell.awaitEnd(outcome.operation);
       assertSucceeded(outcome.operation);
+      noteWarnings(shell, outcome.operation.result, `${outcome.name}: `);
     } catch (thrown) {
       outcome.error = bodyOf(thrown);
     }

@@ -1,5 +1,12 @@
 import type { RouteBody } from '@drvs/client';
-import { parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps, parseWholeNumber } from '@drvs/input';
+import {
+  parseCpu,
+  parseDiskGiB,
+  parseDurationSeconds,
+  parseMemoryMiB,
+  parseNetworkMbps,
+  parseWholeNumber,
+} from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { parseAmounts } from '../quantities.js';
@@ -18,6 +25,7 @@ export interface PlacementOptions {
   onDemand?: boolean;
   replicas?: number;
   guests?: number;
+  shutdownTimeout?: number;
   replicate?: boolean;
   policy?: Placement['policy'];
   maxCpu?: number;
@@ -38,6 +46,12 @@ const words = (text: string, before: string[] = []): string[] => [
     .map((word) => word.trim())
     .filter((word) => word !== ''),
 ];
+
+export const shutdownTimeout = (): Option =>
+  new Option(
+    '--shutdown-timeout <duration>',
+    'how long a guest of a vm DRVM may take to shut down, up to 15m; a new DRVM has 2m',
+  ).argParser((text) => parseDurationSeconds(text));
 
 export function addPlacementOptions(command: Command): Command {
   return command
@@ -64,6 +78,7 @@ export function addPlacementOptions(command: Command): Command {
       'with --dvos vm: how many guests share its slices (default: 1)',
       parseWholeNumber,
     )
+    .addOption(shutdownTimeout())
     .option('--replicate', 'replicate the programs that are run in it by default (needs --replicas)')
     .addOption(new Option('--policy <policy>', 'placement policy').choices(['spread', 'pack']))
     .option('--max-cpu <cpus>', 'total vCPUs it may reach by borrowing', (text) => parseCpu(text))
@@ -96,6 +111,7 @@ export function placementBody(options: PlacementOptions): Placement {
     onDemand: options.onDemand,
     replicas: options.replicas,
     guests: options.guests,
+    shutdownSeconds: options.shutdownTimeout,
     replicate: options.replicate,
     policy: options.policy,
     ceiling: ceilingOf(options),

@@ -2,6 +2,7 @@ import type { SnapshotView } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { Failure } from '../failure.js';
 import type { Shell } from '../shell.js';
+import { noteWarnings } from './warnings.js';
 
 /** All files of a DRVM as they were at one moment. */
 export function registerSnapshots(drvm: Command, shell: Shell): void {
@@ -11,10 +12,9 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
     .argument('<drvm>')
     .option('--name <name>', 'snapshot name (default: the current time)')
     .action(async (name: string, options: { name?: string }) => {
-      shell.result(
-        await shell.api.post('/drvms/{drvm}/snapshots', { drvm: name, body: options }),
-        (made) => `${made.name}\n`,
-      );
+      const made = await shell.api.post('/drvms/{drvm}/snapshots', { drvm: name, body: options });
+      noteWarnings(shell, made);
+      shell.result(made, () => `${made.name}\n`);
     });
 
   drvm

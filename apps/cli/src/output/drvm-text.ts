@@ -20,6 +20,7 @@ export function renderDrvm(view: DrvmView): string {
       ['Disk', view.usableDiskGiB === undefined ? null : `${view.usableDiskGiB} GiB usable`],
       ...(view.replicas > 1 ? [['Protected', protection(view)] as [string, string]] : []),
       ...(view.replicate ? [['Programs', 'replicated by default'] as [string, string]] : []),
+      ['Shutdown timeout', view.shutdownSeconds === undefined ? null : `${view.shutdownSeconds} s`],
       ['Created', formatAgo(view.createdAt, Date.now())],
     ]) +
     (view.nodes.length === 0
@@ -77,7 +78,9 @@ export function renderGuests(guests: readonly GuestRow[]): string {
     ]),
   );
   const details = renderFacts(
-    guests.flatMap(({ name, detail }): [string, string][] => (detail ? [[name, detail]] : [])),
+    guests.flatMap(({ name, detail, warning }) =>
+      [detail, warning].flatMap((text): [string, string][] => (text ? [[name, text]] : [])),
+    ),
   );
   return (
     table +

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Failure } from '../failure.js';
 import { type DataFolder, readStack, type StackFile } from './data-folder.js';
+import { longestGuestStopMs } from './guest-stop.js';
 import { partsOf, STACK_MARK } from './parts.js';
 import {
   endProcess,
@@ -38,7 +39,8 @@ export async function stopStack(
   let ran = false;
   if (isSupervised(before)) {
     ran = true;
-    await stopBySupervisor(folder, before, report);
+    const guestsMs = longestGuestStopMs(...(stack?.nodes ?? []).map(({ name }) => folder.node(name)));
+    await stopBySupervisor(folder, before, SUPERVISOR_STOP_MS + guestsMs, report);
   }
   const left = readRunFile(folder);
   if (stack !== null) ran = (await stopWithoutSupervisor(root, folder, stack, left, report)) || ran;
@@ -60,11 +62,12 @@ export async function stopStack(
 async function stopBySupervisor(
   folder: DataFolder,
   run: RunFile,
+  withinMs: number,
   report: (text: string) => void,
 ): Promise<void> {
   signalProcess(run.supervisor, 'SIGTERM');
   const reported = new Set<string>();
-  const deadline = new Deadline(SUPERVISOR_STOP_MS);
+  const deadline = new Deadline(withinMs);
   while (isAlive(run.supervisor)) {
     for (const { name, state } of readRunFile(folder)?.parts ?? []) {
       if (state === 'stopped' && !reported.has(name)) {

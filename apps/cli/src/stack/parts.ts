@@ -9,6 +9,7 @@ import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { backupPrograms } from './backup-programs.js';
 import type { DataFolder, StackFile } from './data-folder.js';
 import { exposureVariables } from './exposure.js';
+import { longestGuestStopMs } from './guest-stop.js';
 import { localPowerSocket } from './local-power.js';
 import {
   asUser,
@@ -235,7 +236,9 @@ function agentPart(
     stopSignal: 'SIGUSR2',
     get stopGraceMs() {
       const isSuspending = existsSync(join(data, SUSPEND_REQUEST_FILE));
-      return STOP_CONTAINERS_GRACE_MS + (isSuspending ? SUSPEND_AT_SHUTDOWN_MS : 0);
+      return (
+        STOP_CONTAINERS_GRACE_MS + longestGuestStopMs(data) + (isSuspending ? SUSPEND_AT_SHUTDOWN_MS : 0)
+      );
     },
     async launch() {
       launchedAtMs = Date.now();

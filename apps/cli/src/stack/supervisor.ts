@@ -10,6 +10,7 @@ import { spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { DataFolder } from './data-folder.js';
+import { longestGuestStopMs } from './guest-stop.js';
 import { type LocalNodes, readSwitchedOff, writeSwitchedOff } from './local-power.js';
 import { openLog, rotate, sizeOf, tail } from './log-file.js';
 import { AFTER_STOP_MS, type Part } from './parts.js';
@@ -238,7 +239,10 @@ export async function stopPart(
       cwd: '/',
       stdio: ['ignore', log, log],
     });
-    const timer = setTimeout(() => child.kill('SIGKILL'), AFTER_STOP_MS);
+    const timer = setTimeout(
+      () => child.kill('SIGKILL'),
+      AFTER_STOP_MS + longestGuestStopMs(folder.node(part.name)),
+    );
     const code = await new Promise<number | null>((resolve) => {
       child.on('error', () => resolve(null));
       child.on('exit', resolve);

@@ -7,7 +7,8 @@ import { type EventBacklog, MAX_KEPT_EVENTS } from './event-backlog.js';
 
 const NAME = 'container.event';
 
-export const isAboutProgram = ({ kind }: ContainerEvent): boolean => kind.startsWith('process.');
+export const isAboutProgram = ({ kind }: ContainerEvent): boolean =>
+  kind.startsWith('process.') || kind.startsWith('guest.');
 
 export class EventSender {
   /** Oldest first. */

@@ -25,6 +25,9 @@ import { keyOf, newestKey } from './key-ring.js';
 import type { SupervisorSettings } from './settings.js';
 import { SpecUpdates } from './spec-updates.js';
 
+/** Guests may take minutes to shut down. Users can watch that, and cut it short. */
+const SERVED_WHILE_ENDING: readonly ContainerMethod[] = ['guest.list', 'guest.skipShutdown'];
+
 /**
  * The requests for one DRVM's container on this node. While the container is wanted, a ContainerWatch owns its process.
  * Requests run one after another, and those that stop the process end the watch first.
@@ -41,6 +44,8 @@ export class ContainerSupervisor {
   readonly #watch: ContainerWatch;
   #spec: ContainerSpec | null;
   /** During an update `#spec` is still the former one, which the watch must not apply. */
+  /** The container while it is being stopped. */
+  #ending: Running | null = null;
   #isUpdating = false;
 
   constructor(
@@ -238,7 +243,8 @@ export class ContainerSupervisor {
 
   /** Forwards a call, with body, chunks and cancellation in both directions. The caller sets the time limit. */
   async call(method: ContainerMethod, params: unknown, context: RpcContext): Promise<unknown> {
-    const link = (this.#watch.running ?? (await this.#watch.adopted()))?.link;
+    const ending = SERVED_WHILE_ENDING.includes(method) ? this.#ending : null;
+    const link = (this.#watch.running ?? ending ?? (await this.#watch.adopted()))?.link;
     if (!link || link.peer.isClosed) {
       throw new DrvsError(
         'ContainerUnreachable',
@@ -311,8 +317,10 @@ export class ContainerSupervisor {
     await this.#watch.end();
     const running = this.#watch.running ?? this.#process.recorded();
     this.#watch.running = null;
+    this.#ending = running;
     if (running)
       await this.#process.terminate(running, graceMs, (status) => this.#usage.recordLast(status), isAlone);
+    this.#ending = null;
     if (this.store.exists) {
       await this.#watch.cleanUp();
       this.settings.devices.withdraw(this.drvmId, []);

@@ -10,7 +10,7 @@ import { FOLDER_ARGUMENT, LISTEN_ARGUMENT } from './drvm-folder.js';
  *     sh -c '…join…; exec "$@"' sh N procs-file… unshare … -- setpriv … -- node … container.js …
  */
 
-export const launchOf = ({ dvos, limits }: ContainerSpec): Launch => DVOS_DRIVERS[dvos].launch(limits);
+export const launchOf = (spec: ContainerSpec): Launch => DVOS_DRIVERS[spec.dvos].launch(spec.limits, spec);
 
 export interface LaunchPlan {
   privileges: Privileges;

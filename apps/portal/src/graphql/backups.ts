@@ -85,6 +85,7 @@ export const CreateSnapshotMutation = graphql(`
   mutation CreateSnapshot($drvm: ID!) {
     createSnapshot(drvm: $drvm) {
       name
+      warnings
     }
   }
 `);

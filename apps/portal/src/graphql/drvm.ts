@@ -71,6 +71,7 @@ export const DrvmQuery = graphql(`
       replicas
       usableDiskGiB
       guests
+      shutdownSeconds
       protection {
         reason
         detail
@@ -212,8 +213,8 @@ export const ResumeDrvmMutation = graphql(`
 `);
 
 export const StopDrvmMutation = graphql(`
-  mutation StopDrvm($id: ID!) {
-    stopDrvm(id: $id) {
+  mutation StopDrvm($id: ID!, $force: Boolean) {
+    stopDrvm(id: $id, force: $force) {
       id
     }
   }

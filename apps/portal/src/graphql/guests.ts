@@ -11,13 +11,22 @@ export const GuestsQuery = graphql(`
       localMemoryMiB
       remoteMemoryMiB
       pagingBytesPerSecond
+      warning
+    }
+  }
+`);
+
+export const ConfigureGuestsMutation = graphql(`
+  mutation ConfigureGuests($drvm: ID!, $shutdownSeconds: Int!) {
+    configureGuests(drvm: $drvm, shutdownSeconds: $shutdownSeconds) {
+      shutdownSeconds
     }
   }
 `);
 
 export const ControlGuestMutation = graphql(`
-  mutation ControlGuest($drvm: ID!, $guest: ID!, $action: String!) {
-    controlGuest(drvm: $drvm, guest: $guest, action: $action) {
+  mutation ControlGuest($drvm: ID!, $guest: ID!, $action: String!, $force: Boolean) {
+    controlGuest(drvm: $drvm, guest: $guest, action: $action, force: $force) {
       name
     }
   }

@@ -16,6 +16,11 @@ function Failure({ error }: { error: CombinedError }) {
   return [title, ...more].join(' ');
 }
 
+/** A warning stays until it is closed. */
+export function notifyWarning(message: string): void {
+  show({ color: 'yellow', message, autoClose: false });
+}
+
 export function notifyDone(title: string, message = ''): void {
   show({ color: 'teal', title, message, autoClose: 5_000 });
 }

@@ -50,6 +50,7 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
   }
   const hasEnded = ENDED.includes(operation.state);
   const moved = movedOf(operation.result);
+  const { warnings = [] }: { warnings?: string[] } = JSON.parse(operation.result || 'null') ?? {};
   return (
     <Paper
       className="card"
@@ -100,6 +101,11 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
             })}
           </Alert>
         )}
+        {warnings.map((warning) => (
+          <Alert key={warning} color="yellow">
+            {phrase(warning)}
+          </Alert>
+        ))}
         {operation.error && <Refusal error={operation.error} />}
       </Stack>
     </Paper>

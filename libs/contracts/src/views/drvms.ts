@@ -52,6 +52,7 @@ export const DrvmView = z.object({
       'The number of nodes that keep its state once all are in sync; with 1, it is lost with its node',
     ),
   guests: z.int().optional().describe('Of a vm DRVM'),
+  shutdownSeconds: z.int().optional().describe('Of a vm DRVM: how long a guest may take to shut down'),
   memoryReplicas: z.int().optional().describe('Of a vm DRVM: the copies of its remote memory'),
   usableDiskGiB: z
     .number()

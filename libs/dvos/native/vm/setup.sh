@@ -57,6 +57,16 @@ cd /
 if [ -d /run/systemd/system ]; then
   systemd-run --quiet --no-block --unit drvs-guest -p Restart=always -p OOMScoreAdjust=-900 -p OOMPolicy=continue \
     -p TasksMax=infinity -p TimeoutStopSec=5 /.drvs/bin/drvs-guest "$port"
+  # The default image masks logind to boot faster, so nothing else listens to ACPI's power button.
+  if [ "$(readlink /etc/systemd/system/systemd-logind.service)" = /dev/null ]; then
+    cat >/.drvs/power-button <<'END'
+modprobe -a button evdev
+for path in /sys/class/input/event*; do
+  grep -q 'Power Button' "$path/device/name" && head -c 24 "/dev/input/${path##*/}" >/dev/null && exec poweroff
+done
+END
+    systemd-run --quiet --no-block --unit drvs-power-button -p OOMScoreAdjust=-900 /bin/sh /.drvs/power-button
+  fi
 else
   setsid /.drvs/bin/drvs-guest "$port" </dev/null >/dev/console 2>&1 &
 fi

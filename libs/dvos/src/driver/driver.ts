@@ -1,4 +1,4 @@
-import type { ResourceAmounts } from '@drvs/contracts';
+import type { ContainerSpec, ResourceAmounts } from '@drvs/contracts';
 import type { NodeResources } from '../host/node-resources.js';
 import type { DvosHost } from './host.js';
 
@@ -18,7 +18,7 @@ export interface Launch {
 export interface DvosDriver {
   /** Probes this host. @returns the traits to add to the node; null when the kind cannot run here */
   fingerprint(): readonly string[] | null;
-  launch(limits: ResourceAmounts): Launch;
+  launch(limits: ResourceAmounts, spec?: ContainerSpec): Launch;
   /** Called once, when the agent starts. A kind whose container needs no privileges has none. */
   createHost?(node: NodeResources): DvosHost;
   /** Fills the programs folder now, as a node otherwise does at its first need. */

@@ -187,6 +187,10 @@ export class LinuxContainer implements DvosContainer {
     await this.options.transport.close();
   }
 
+  protected get spec(): ContainerSpec {
+    return this.#spec;
+  }
+
   protected async preparePrimary(_state: StateFolder): Promise<CreatePrimary> {
     return (options, table, jobs) => new Primary(options, table, jobs);
   }

@@ -5,13 +5,13 @@
  *                      └──────▶ VmSlice (every node) ──▶ agent: jails, taps
  */
 
+import { guestStopMs } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
 import type { ContainerOptions, ContainerStatus } from '../driver/container.js';
 import { LinuxContainer } from '../linux/container.js';
 import type { CreatePrimary } from '../linux/role.js';
 import type { StateFolder } from '../processes/state-folder.js';
 import { VmPrimary } from './primary/primary.js';
-import { GUEST_SHUTDOWN_MS } from './protocol.js';
 import { readGuestRecords } from './record.js';
 import { VmSlice } from './slice.js';
 
@@ -48,7 +48,7 @@ export class VmContainer extends LinuxContainer {
     await super.stopSlice(0);
     if (graceMs === 0) return;
     const isDone = (): boolean => this.#local.jails.size === 0 || !this.peers.isUp(this.role.place.index);
-    await poll(isDone, { timeoutMs: graceMs + GUEST_SHUTDOWN_MS, intervalMs: 50 });
+    await poll(isDone, { timeoutMs: graceMs + guestStopMs(this.spec.vm), intervalMs: 50 });
   }
 
   protected override receive(from: number, frame: Uint8Array): void {

@@ -3,9 +3,6 @@
 import { Accelerator, ApplicationName, LinuxServices, MAX_GUESTS } from '@drvs/contracts';
 import { z } from 'zod';
 
-/** Of a stop, after the tasks have ended. */
-export const GUEST_SHUTDOWN_MS = 35_000;
-
 /** Never used twice, so a lender that was restarted cannot pass for the one that had the pages. */
 export const JailName = z.string().regex(/^[a-z][0-9a-f]{10}$/);
 export const SocketName = z.string().regex(/^[a-z][0-9a-f]{10}\.[a-z]{3,6}$/);

@@ -47,6 +47,8 @@ const GuestRecord = z.object({
   stops: z.int().optional(),
   /** By its own user. It stays off until it or the DRVM is restarted. */
   isPoweredOff: z.boolean().optional(),
+  /** A user has asked for a restart, and the guest has not shut down yet. */
+  isRestarting: z.boolean().optional(),
   instance: Instance.optional(),
   /** While it is suspended. */
   saved: Instance.optional(),

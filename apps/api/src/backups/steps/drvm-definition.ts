@@ -52,7 +52,7 @@ export function definitionOf(drvm: DrvmRow): Definition {
       ...(drvm.image !== null && { image: drvm.image }),
       ...Object.fromEntries(asked.filter(([field]) => field === 'applications')),
       replicas: drvm.replicas,
-      ...(vm && { guests: vm.guests, replicas: vm.memoryReplicas }),
+      ...(vm && { guests: vm.guests, replicas: vm.memoryReplicas, shutdownSeconds: vm.shutdownSeconds }),
       ...(drvm.replicate && { replicate: true }),
       ...(drvm.onDemand && { onDemand: true }),
       nodes: slices.length,

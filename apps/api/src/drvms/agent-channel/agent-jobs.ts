@@ -4,6 +4,7 @@ import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { transferTimeMs } from '../../operations/transfer-time.js';
 import { Database } from '../../platform/database/database.js';
 import { CopyVerdicts } from '../quarantine/copy-verdicts.js';
+import { readGuestStopMs } from '../state/vm-spec.js';
 
 /** Longer than an agent needs when all is well; the operation's own deadline is the one that the user sees. */
 const TIMEOUT_MS: Readonly<Record<AgentJob, number>> = {
@@ -62,7 +63,8 @@ export class AgentJobProcessor {
         return (await link.call(name, AgentJobs[name].parse(data).spec, options)).result;
       case 'drvm.stop': {
         const { drvmId, graceMs } = AgentJobs[name].parse(data);
-        return (await link.call(name, { drvmId, graceMs }, options)).result;
+        const timeoutMs = options.timeoutMs + (await readGuestStopMs(this.database.unrestricted, drvmId));
+        return (await link.call(name, { drvmId, graceMs }, { signal, timeoutMs })).result;
       }
       case 'drvm.suspend': {
         const { drvmId, timeoutMs } = AgentJobs[name].parse(data);

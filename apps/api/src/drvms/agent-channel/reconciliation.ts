@@ -1,4 +1,5 @@
 import { type ContainerState, DrvsError, msg, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { within } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import type { AgentLink } from '../../cluster/agents/agent-link.js';
 import { NodeSlices } from '../../cluster/agents/node-slices.js';
@@ -16,6 +17,7 @@ const MAX_BACKOFF_MS = 60_000;
 /** A container must be missed by this many reports in a row before it is started again. */
 const MISSED_REPORTS = 2;
 const STOP_GRACE_MS = 5_000;
+const STOP_WAIT_MS = 1_000;
 const UPDATE_TIMEOUT_MS = 10_000;
 
 /**
@@ -83,8 +85,10 @@ export class Reconciliation {
       else this.#missed.set(key, missed);
       if (missed >= MISSED_REPORTS) await this.#startAgain(link, drvm.id, drvm.name);
       else if (drvm.wantedState === 'stopped' && ['starting', 'running', 'degraded'].includes(state)) {
-        await this.#once(`${key}/stop`, () =>
-          link.call('drvm.stop', { drvmId: drvm.id, graceMs: STOP_GRACE_MS }),
+        // A guest may take minutes to shut down, and the node's other DRVMs must not wait for it.
+        await within(
+          STOP_WAIT_MS,
+          this.#once(`${key}/stop`, () => this.#stop(link, drvm.id)),
         );
       } else if (
         container &&
@@ -110,6 +114,13 @@ export class Reconciliation {
       // Refused for what is in use there, or overtaken by a newer one: the next report shows which.
       this.#logger.warn(`${drvm.name} on ${link.nodeName}: ${(error as Error).message}`);
     }
+  }
+
+  /** The agent limits the time of the stop. After a failure, the next report tries again. */
+  async #stop(link: AgentLink, drvmId: string): Promise<void> {
+    await link
+      .call('drvm.stop', { drvmId, graceMs: STOP_GRACE_MS }, { timeoutMs: Number.POSITIVE_INFINITY })
+      .catch((error: Error) => this.#logger.warn(`stopping ${drvmId} on ${link.nodeName}: ${error.message}`));
   }
 
   async #readdress(drvmId: string, index: number, host: string): Promise<void> {

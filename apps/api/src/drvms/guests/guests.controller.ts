@@ -1,5 +1,5 @@
-import { GuestAction, GuestRow, Page } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Param, Post } from '@nestjs/common';
+import { GuestAction, GuestRow, GuestSettings, Page } from '@drvs/contracts';
+import { Body, Controller, Get, HttpCode, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -8,7 +8,10 @@ import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { GuestsService } from './guests.service.js';
 
-const Control = z.object({ action: GuestAction });
+const Control = z.object({
+  action: GuestAction,
+  force: z.boolean().optional().describe('Cut the power instead of shutting the guest down'),
+});
 
 @ApiTags('processes')
 @Controller('api/v1/drvms/:drvm/guests')
@@ -25,11 +28,27 @@ export class GuestsController {
     return { items: await this.guests.list(actor, drvm), nextCursor: null };
   }
 
+  @Patch()
+  @Endpoint({
+    summary: 'Set how long the guests of a vm DRVM may take to shut down',
+    body: GuestSettings,
+    response: GuestSettings,
+    problems: ['OperationUnderWay'],
+  })
+  configure(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Body(new ZodPipe(GuestSettings)) settings: GuestSettings,
+  ): Promise<GuestSettings> {
+    return this.guests.configure(actor, drvm, settings);
+  }
+
   @Post(':guest/control')
   @HttpCode(200)
   @Endpoint({
     summary: 'Restart a guest, or reset it to its image',
-    description: 'A reset deletes all its files and snapshots.',
+    description:
+      'A reset deletes all its files and snapshots. A guest that is still shutting down after 45 seconds is returned as `stopping`, and its restart continues.',
     body: Control,
     response: GuestRow,
     problems: ['StateConflict', 'OperationUnderWay', 'ContainerUnreachable'],
@@ -38,8 +57,8 @@ export class GuestsController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('guest') guest: string,
-    @Body(new ZodPipe(Control)) { action }: z.infer<typeof Control>,
+    @Body(new ZodPipe(Control)) { action, force }: z.infer<typeof Control>,
   ): Promise<GuestRow> {
-    return this.guests.control(actor, drvm, guest, action);
+    return this.guests.control(actor, drvm, guest, action, force);
   }
 }

@@ -1,5 +1,5 @@
-import { GuestAction, GuestRow } from '@drvs/contracts';
-import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { GuestAction, GuestRow, GuestSettings } from '@drvs/contracts';
+import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
@@ -7,6 +7,7 @@ import { IdArg } from '../../platform/graphql/id-argument.js';
 import { GuestsService } from './guests.service.js';
 
 const Guest = objectType('Guest', GuestRow);
+const GuestSettingsObject = objectType('GuestSettings', GuestSettings);
 
 @Resolver()
 export class GuestsResolver {
@@ -15,6 +16,17 @@ export class GuestsResolver {
   @Query(() => [Guest], { description: 'The guests of a vm DRVM' })
   guests(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<GuestRow[]> {
     return this.service.list(actor, drvm);
+  }
+
+  @Mutation(() => GuestSettingsObject, {
+    description: 'Sets how long the guests of a vm DRVM may take to shut down',
+  })
+  configureGuests(
+    @Changer() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @Args('shutdownSeconds', { type: () => Int }) shutdownSeconds: number,
+  ): Promise<GuestSettings> {
+    return this.service.configure(actor, drvm, GuestSettings.parse({ shutdownSeconds }));
   }
 
   @Mutation(() => Guest)
@@ -27,7 +39,13 @@ export class GuestsResolver {
       description: 'restart, or reset, which deletes all its files and snapshots',
     })
     action: string,
+    @Args('force', {
+      type: () => Boolean,
+      nullable: true,
+      description: 'Cut the power instead of shutting the guest down',
+    })
+    force?: boolean | null,
   ): Promise<GuestRow> {
-    return this.service.control(actor, drvm, guest, GuestAction.parse(action));
+    return this.service.control(actor, drvm, guest, GuestAction.parse(action), force === true);
   }
 }

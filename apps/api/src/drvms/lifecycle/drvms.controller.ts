@@ -14,6 +14,7 @@ import { CREATION_RESPONSES, type CreationResponse, respondToCreation } from './
 import { NewDrvms } from './drvm-batch.js';
 import { DrvmQuery } from './drvm-query.js';
 import { type CreatedDrvm, DrvmsService } from './drvms.service.js';
+import { StopDrvm } from './guest-stop.js';
 import { QueueService } from './queue.service.js';
 import { ResumeDrvm } from './resume-without.js';
 import { StartDrvm } from './start-request.js';
@@ -98,6 +99,8 @@ export class DrvmsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Stop a DRVM; its files are kept',
+    description: "The `warnings` of the operation's result name each guest whose power was cut.",
+    body: StopDrvm,
     ...STARTS_OPERATION,
     ifMatch: true,
   })
@@ -105,8 +108,9 @@ export class DrvmsController {
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
     @IfMatch() generation: number | null,
+    @Body(new ZodPipe(StopDrvm)) request: StopDrvm,
   ): Promise<OperationView> {
-    return this.drvms.stop(actor, reference, generation);
+    return this.drvms.stop(actor, reference, generation, request);
   }
 
   @Post(':drvm/suspend')

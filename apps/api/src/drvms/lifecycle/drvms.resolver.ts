@@ -111,8 +111,17 @@ export class DrvmsResolver {
   }
 
   @Mutation(() => Operation)
-  async stopDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.drvms.stop(actor, id, null));
+  async stopDrvm(
+    @Changer() actor: Actor,
+    @IdArg('id') id: string,
+    @Args('force', {
+      type: () => Boolean,
+      nullable: true,
+      description: 'For vm: cut the power of its guests',
+    })
+    force?: boolean | null,
+  ): Promise<Operation> {
+    return operationObject(await this.drvms.stop(actor, id, null, { force: force === true }));
   }
 
   @Mutation(() => Operation, { description: 'Saves its programs, stops it, and releases its CPU and memory' })

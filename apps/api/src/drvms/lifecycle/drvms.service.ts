@@ -7,10 +7,12 @@ import {
   type OperationView,
   type Page,
   type PlanView,
+  requireFeature,
 } from '@drvs/contracts';
 import { isEligible, type NodeSnapshot, type PlacementPlan, type PlacementRequest } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
 import {
@@ -79,6 +81,7 @@ import {
 } from './creation.js';
 import { type BatchMember, type NewDrvms, type PlacedMember, placeAll } from './drvm-batch.js';
 import { conditionOf, type DrvmQuery } from './drvm-query.js';
+import { guestStopParams, type StopDrvm, skipShutdown } from './guest-stop.js';
 import { type ResumeDrvm, withoutParams } from './resume-without.js';
 import { movesToStart, noteRefusedStart } from './room-to-start.js';
 import { refuseUnfinishedRestore, requireDiscardable, resetParams, type StartDrvm } from './start-request.js';
@@ -149,6 +152,7 @@ export class DrvmsService {
     private readonly database: Database,
     private readonly operations: OperationsService,
     private readonly audit: AuditService,
+    private readonly links: AgentLinks,
   ) {
     this.#reads = new DrvmReads(database);
   }
@@ -425,8 +429,25 @@ export class DrvmsService {
     return this.#command(actor, reference, generation, 'drvm.start', request);
   }
 
-  async stop(actor: Actor, reference: string, generation: number | null): Promise<OperationView> {
-    return this.#command(actor, reference, generation, 'drvm.stop');
+  async stop(
+    actor: Actor,
+    reference: string,
+    generation: number | null,
+    { force }: StopDrvm = {},
+  ): Promise<OperationView> {
+    if (!force) return this.#command(actor, reference, generation, 'drvm.stop');
+    const drvm = await this.#findToCommand(actor, reference, 'drvm.stop', {});
+    requireFeature(drvm.dvos, 'guests', 'force');
+    requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
+    const underWay = await this.database.unrestricted.operation.findFirst({
+      where: { drvmId: drvm.id, kind: 'drvm.stop', endedAt: null },
+    });
+    const operation = underWay?.id ?? (await this.#accept(actor, drvm.id, generation, 'drvm.stop', {}));
+    await this.database.system((tx) =>
+      this.audit.append(tx, actor, 'drvm.stop', `drvm/${drvm.name}`, drvm.tenantId, { operation, force }),
+    );
+    await skipShutdown(this.links, drvm);
+    return this.operations.show(actor, operation);
   }
 
   async suspend(actor: Actor, reference: string, generation: number | null): Promise<OperationView> {
@@ -454,10 +475,21 @@ export class DrvmsService {
     kind: LifecycleCommand,
     request: StartRequest = {},
   ): Promise<OperationView> {
+    const { id } = await this.#findToCommand(actor, reference, kind, request);
+    return this.operations.show(actor, await this.#accept(actor, id, generation, kind, request));
+  }
+
+  /** @throws DrvsError NotAllowed unless the actor may give the DRVM this command */
+  async #findToCommand(
+    actor: Actor,
+    reference: string,
+    kind: LifecycleCommand,
+    request: StartRequest,
+  ): Promise<DrvmRow> {
     // Only an administrator gives up files that may yet be recovered.
     requirePermission(actor, request.fresh || request.acceptStale ? 'drvm:write' : 'drvm:read');
     if (actor.role !== 'member') requirePermission(actor, 'drvm:write');
-    const { id } = await this.database.as(actor, async (tx) => {
+    return this.database.as(actor, async (tx) => {
       const drvm = await findDrvm(tx, reference);
       if (!drvm.isPrivate) requirePermission(actor, 'drvm:write');
       await requireAccess(tx, actor, drvm, kind === 'drvm.delete' ? 'owner' : 'manage');
@@ -472,7 +504,6 @@ export class DrvmsService {
       if (isOwnersDeletion && (await personalQuotaOf(tx, drvm.tenantId)) === null) throw noSelfService();
       return drvm;
     });
-    return this.operations.show(actor, await this.#accept(actor, id, generation, kind, request));
   }
 
   /** Starts a DRVM on demand for an actor who is known to be allowed to use it. @returns the operation's id */
@@ -531,6 +562,7 @@ export class DrvmsService {
           ...(wasReleased && { wasReleased, needsRoom }),
           ...(isResume && { isResume }),
           ...((isResume || kind === 'drvm.suspend') && { memoryBytes: memoryBytesOf(drvm) }),
+          ...(kind === 'drvm.stop' && (await guestStopParams(tx, drvm))),
           ...resetParams(request, drvm),
           ...withoutParams(request, drvm),
         },

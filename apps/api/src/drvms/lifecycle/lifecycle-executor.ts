@@ -52,6 +52,8 @@ import { isReplicated } from '../state/protection.js';
 import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
 import { sendSpec } from '../state/send-spec.js';
 import { recordDeletion, recordFailedCreation } from '../state/tombstones.js';
+import { readGuestStopMs } from '../state/vm-spec.js';
+import { powerCutsDuring } from './guest-stop.js';
 import {
   DEADLINE_MS,
   IMAGE_BUILD_MS,
@@ -105,14 +107,19 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   }
 
   plan(kind: OperationKind, slices: readonly PlannedSlice[], params?: unknown): LifecycleStep[] {
-    const { memoryBytes, mayBuildImage, ...variant } = (params ?? {}) as LifecycleParams &
+    const { memoryBytes, mayBuildImage, shutdownMs, ...variant } = (params ?? {}) as LifecycleParams &
       Partial<LifecycleStep>;
-    return lifecycleSteps(kind, slices, variant).map((step) => ({ ...step, memoryBytes, mayBuildImage }));
+    return lifecycleSteps(kind, slices, variant).map((step) => ({
+      ...step,
+      memoryBytes,
+      mayBuildImage,
+      shutdownMs,
+    }));
   }
 
-  deadlineMs({ action, memoryBytes = 0, mayBuildImage }: LifecycleStep): number {
+  deadlineMs({ action, memoryBytes = 0, mayBuildImage, shutdownMs = 0 }: LifecycleStep): number {
     if (mayBuildImage && action === 'start') return IMAGE_BUILD_MS;
-    return DEADLINE_MS[action] + transferTimeMs(memoryBytes);
+    return DEADLINE_MS[action] + transferTimeMs(memoryBytes) + (action === 'stop' ? shutdownMs : 0);
   }
 
   perform(step: LifecycleStep, context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
@@ -169,7 +176,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       if (settle) await this.database.system(settle);
     };
     const { memoryBytes, mayBuildImage } = context.params;
-    const steps = this.plan(kind, context.slices, { memoryBytes, mayBuildImage });
+    const shutdownMs = await readGuestStopMs(this.database.unrestricted, context.drvmId);
+    const steps = this.plan(kind, context.slices, { memoryBytes, mayBuildImage, shutdownMs });
     for (const phase of phasesOf(steps.slice(0, -1))) {
       for (const outcome of await Promise.allSettled(phase.map(performAndSettle)))
         if (outcome.status === 'rejected') throw outcome.reason;
@@ -504,7 +512,10 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
 
   async #settleStopped(context: OperationContext): Promise<StepOutcome> {
     const { drvmId, kind, slices } = context;
-    const { name } = await this.#drvm(drvmId);
+    const { name, dvos } = await this.#drvm(drvmId);
+    const warnings = capabilitiesOf(dvos).guests
+      ? await powerCutsDuring(this.database.unrestricted, context)
+      : [];
     const isSuspend = kind === 'drvm.suspend';
     const nodes = slices.map(({ nodeName }) => nodeName);
     return {
@@ -518,6 +529,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         drvm: name,
         drvmId,
         ...(kind === 'drvm.create' && { nodes }),
+        ...(warnings.length > 0 && { warnings }),
         ...(isSuspend && (context.outputOf('suspend', null) as object)),
       },
       event:

@@ -31,6 +31,8 @@ export interface LifecycleStep extends PlannedStep<Action> {
   memoryBytes?: number;
   /** The first vm DRVM of a storage pool builds the default image. */
   mayBuildImage?: boolean;
+  /** The time that guests add to a stop. */
+  shutdownMs?: number;
 }
 
 const PHASES: Partial<Record<OperationKind, readonly Phase<Action>[]>> = {

@@ -11,6 +11,7 @@ import {
   msg,
   type PlanView,
   requireFeature,
+  ShutdownSeconds,
   usableDiskGiB,
 } from '@drvs/contracts';
 import {
@@ -51,6 +52,7 @@ export const NewDrvm = z.strictObject({
     .max(MAX_GUESTS)
     .optional()
     .describe('For vm: how many guests share its slices; by default 1'),
+  shutdownSeconds: ShutdownSeconds.optional(),
   applications: z
     .array(ApplicationName)
     .max(10)

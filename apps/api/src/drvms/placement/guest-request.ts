@@ -15,11 +15,13 @@ interface Asked {
   dvos: string;
   replicas: number;
   guests?: number;
+  shutdownSeconds?: number;
 }
 
 /** @returns undefined for a kind without guests. @throws DrvsError InvalidInput */
-export function vmSpecAsked({ dvos, replicas, guests }: Asked): VmSpec | undefined {
+export function vmSpecAsked({ dvos, replicas, guests, shutdownSeconds }: Asked): VmSpec | undefined {
   if (guests !== undefined) requireFeature(dvos, 'guests', 'guests');
+  if (shutdownSeconds !== undefined) requireFeature(dvos, 'guests', 'shutdownSeconds');
   if (!capabilitiesOf(dvos).guests) return undefined;
   if (replicas > ((guests ?? 1) > 1 ? 1 : 2)) {
     throw new DrvsError(
@@ -28,7 +30,7 @@ export function vmSpecAsked({ dvos, replicas, guests }: Asked): VmSpec | undefin
       { field: 'replicas' },
     );
   }
-  return { guests: guests ?? 1, memoryReplicas: replicas };
+  return { guests: guests ?? 1, memoryReplicas: replicas, shutdownSeconds };
 }
 
 /** Of all guests together. @throws DrvsError if the slices are too small for them */

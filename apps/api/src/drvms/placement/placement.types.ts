@@ -41,6 +41,8 @@ export class CreateDrvmInput {
   @Field(() => String, { nullable: true, description: 'For linux and vm: NAME or NAME@DIGEST' })
   image?: string;
   @Field(() => Int, { nullable: true, description: 'For vm' }) guests?: number;
+  @Field(() => Int, { nullable: true, description: 'For vm: how long a guest may take to shut down' })
+  shutdownSeconds?: number;
   @Field(() => Float) cpu!: number;
   @Field(() => Int) memoryMiB!: number;
   @Field(() => Int, { nullable: true }) diskGiB?: number;

@@ -1,5 +1,21 @@
-import { capabilitiesOf, VmSpec } from '@drvs/contracts';
+import { capabilitiesOf, guestStopMs, shutdownSecondsOf, VmSpec } from '@drvs/contracts';
+import { type Transaction } from '../../platform/database/database.js';
 
 /** Undefined for a kind without guests. */
-export const vmSpecOf = ({ dvos, request }: { dvos: string; request?: unknown }): VmSpec | undefined =>
-  capabilitiesOf(dvos).guests ? VmSpec.parse((request as { vm?: unknown } | undefined)?.vm ?? {}) : undefined;
+export function vmSpecOf({
+  dvos,
+  request,
+}: {
+  dvos: string;
+  request?: unknown;
+}): Required<VmSpec> | undefined {
+  if (!capabilitiesOf(dvos).guests) return undefined;
+  const spec = VmSpec.parse((request as { vm?: unknown } | undefined)?.vm ?? {});
+  return { ...spec, shutdownSeconds: shutdownSecondsOf(spec) };
+}
+
+/** The time that guests add to a stop of the DRVM. */
+export async function readGuestStopMs(tx: Pick<Transaction, 'drvm'>, id: string): Promise<number> {
+  const drvm = await tx.drvm.findUnique({ where: { id }, select: { dvos: true, request: true } });
+  return drvm ? guestStopMs(vmSpecOf(drvm)) : 0;
+}

@@ -2,6 +2,7 @@ import { DrvsError, isOlderVersion } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { nodeState } from '../../cluster/nodes/node-view.js';
 import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
+import { readGuestStopMs } from '../../drvms/state/vm-spec.js';
 import type { Node } from '../../gen/client.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -54,7 +55,7 @@ export class UpgradeSteps {
         subject: `drvm/${drvm.name}`,
         tenantId: drvm.tenantId,
         drvmId,
-        params: { isRestart: true, cause },
+        params: { isRestart: true, cause, shutdownMs: await readGuestStopMs(tx, drvm.id) },
         actor,
       });
     });

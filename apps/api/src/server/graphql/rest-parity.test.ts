@@ -196,7 +196,7 @@ const COUNTERPARTS = {
     remove: 'deleteAssignment',
     submissions: 'submissions',
   },
-  guests: { list: 'guests', control: 'controlGuest' },
+  guests: { list: 'guests', control: 'controlGuest', configure: 'configureGuests' },
   jobQueue: {
     list: 'jobs',
     submit: 'submitJob',

@@ -10,7 +10,7 @@ import { IDLE_MS, restarted } from '../../linux/files/home-archives.js';
 import { HomeExport } from '../../linux/files/home-export.js';
 import { diskPath, qcow2Node } from '../qemu/command-line.js';
 import type { Qmp } from '../qemu/qmp.js';
-import { cancelBackup, cancelledBackups, whileFrozen } from './disks.js';
+import { cancelBackup, cancelledBackups, warnNotFrozen, whileFrozen } from './disks.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { powerOff } from './power.js';
@@ -130,8 +130,10 @@ export class GuestBackups {
         throw qmp.isClosed || cancelledBackups.has(qmp) ? restarted('backup') : error;
       }
     }
-    return [...unfrozen, ...guests.all.filter(({ record }) => record.saved)].map(
-      ({ name }) => `the file systems of ${name} could not be frozen, so its copy is as after a power cut`,
+    return warnNotFrozen(
+      guests,
+      [...unfrozen, ...guests.all.filter(({ record }) => record.saved)],
+      'its backup',
     );
   }
 

@@ -62,6 +62,15 @@ export async function whileFrozen(guests: readonly Guest[], work: () => Promise<
   return [...unfrozen];
 }
 
+/** Records an event for each guest. @param copy names the snapshot or backup. @returns the warnings */
+export function warnNotFrozen(guests: Guests, unfrozen: readonly Guest[], copy: string): string[] {
+  return unfrozen.map(({ name }) => {
+    const text = `the file systems of ${name} could not be frozen, so ${copy} is as after a power cut`;
+    guests.emit('guest.not-frozen', text, null, { guest: name });
+    return text;
+  });
+}
+
 export const cancelledBackups = new WeakSet<Qmp>();
 
 export async function cancelBackup(qmp: Qmp): Promise<void> {

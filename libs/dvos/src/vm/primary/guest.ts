@@ -16,6 +16,14 @@ export const EMULATED_BOOT_MS = 240_000;
 /** Guests are the places of tasks, with indexes above those of slices. */
 const FIRST_INDEX = 2_000;
 
+export interface Shutdown {
+  /** Why the guest's tasks end. */
+  readonly reason: string;
+  readonly seconds: number;
+  /** Runs from the first press of the power button. */
+  deadline: Deadline | null;
+}
+
 export class Guest {
   readonly name: string;
   readonly index: number;
@@ -25,6 +33,9 @@ export class Guest {
   problem: string | null = null;
   /** The process of it that is moving. */
   moving: string | null = null;
+  shutdown: Shutdown | null = null;
+  /** Says that the last shutdown ended in a power cut. */
+  warning: string | undefined;
   pagingBytesPerSecond = 0;
   #qmp: Qmp | null = null;
   #lan: Duplex | null = null;
@@ -64,13 +75,18 @@ export class Guest {
   }
 
   get isUsable(): boolean {
-    return this.agent.isUp && this.guests.primary.nodes.usable().some(({ index }) => index === this.index);
+    return (
+      !this.shutdown &&
+      this.agent.isUp &&
+      this.guests.primary.nodes.usable().some(({ index }) => index === this.index)
+    );
   }
 
   get state(): GuestRow['state'] {
     const { instance, isPoweredOff } = this.record;
     if (!instance && (isPoweredOff || this.problem !== null)) return 'off';
     if (instance && !this.guests.slices.peers.isUp(instance.qemu.index)) return 'unreachable';
+    if (instance && (this.shutdown || this.record.isRestarting)) return 'stopping';
     if (this.moving === instance?.qemu.name) return 'migrating';
     if (this.problem !== null) return 'paused';
     if (this.isUsable) return 'running';

@@ -48,6 +48,8 @@ export class Guests {
   refusal: ResumeRefusal | undefined;
   /** No guest may boot or resume. */
   isHeld: boolean;
+  /** Until it passes, a shutdown cuts the power at once. */
+  forcedStop = new Deadline(0);
   readonly #queue = new SerialQueue();
   readonly #routes = new Map<number, string>();
   readonly #changes = new Changes();

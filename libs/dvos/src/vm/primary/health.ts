@@ -6,8 +6,9 @@ import { partsOf } from '../record.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { cancelMigration } from './migration.js';
-import { powerOff, shutDownGuest } from './power.js';
+import { powerOff } from './power.js';
 import { findLostShare, repairShares } from './remote-memory.js';
+import { beginShutdown, endShutdown, restartReason } from './shutdown.js';
 
 interface BlockStatistics {
   'node-name': string;
@@ -32,7 +33,11 @@ export async function checkGuest(guests: Guests, guest: Guest): Promise<void> {
   if (!slices.peers.isUp(qemu.index)) return;
   guest.connect();
   if (partsOf(instance).some(({ jail }) => primary.nodes.isStopping(jail.index)))
-    return shutDownGuest(guests, guest, DRVM_STOPPED);
+    beginShutdown(guests, guest, DRVM_STOPPED);
+  if (guest.record.isRestarting) beginShutdown(guests, guest, restartReason(guest));
+  const { shutdown } = guest;
+  if (shutdown && !guests.forcedStop.hasPassed) return endShutdown(guests, guest, shutdown.reason, 'forced');
+  if (shutdown?.deadline?.hasPassed) return endShutdown(guests, guest, shutdown.reason, 'timeout');
   const lost = await findLostShare(guests, guest);
   if (lost !== undefined) return failGuest(guests, guest, `its memory on ${lost} was lost`);
   const { qmp } = guest;
@@ -40,17 +45,19 @@ export async function checkGuest(guests: Guests, guest: Guest): Promise<void> {
   const status = await qmp.status();
   if (status === 'internal-error') return failGuest(guests, guest, 'its virtual CPU has failed');
   if (status === 'shutdown') {
+    if (shutdown) return powerOff(guests, guest, shutdown.reason);
     guest.record.isPoweredOff = true;
     return powerOff(guests, guest, `${guest.name} was powered off`);
   }
   guest.problem = status === 'io-error' ? await ioProblem(qmp) : null;
   if (status !== 'running') await qmp.call('cont');
   await sample(guests, guest);
-  await repairShares(guests, guest);
+  if (!shutdown) await repairShares(guests, guest);
 }
 
 async function failGuest(guests: Guests, guest: Guest, cause: string): Promise<void> {
   const text = `${guest.name} has stopped: ${cause}`;
+  if (guest.shutdown) return endShutdown(guests, guest, `node lost: ${text}`, 'failure');
   await powerOff(guests, guest, `node lost: ${text}`);
   if (!guests.isHeld && guest.record.stops === guests.stops)
     guests.emit('system.restarted', `${text}. It boots again.`);

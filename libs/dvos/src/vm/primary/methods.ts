@@ -1,6 +1,7 @@
 /** The requests that a `vm` DRVM serves otherwise than `linux`, but for those about files. */
 
 import { type ConsoleRow, DrvsError, guestName, MAX_GUESTS, type OpenConsole } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
 import type { OptionalMethods } from '../../driver/methods.js';
 import { suspendWithin } from '../../driver/suspension.js';
 import type { Primary } from '../../linux/primary/primary.js';
@@ -11,14 +12,16 @@ import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { migratePart } from './migration.js';
 import { awaitDisconnected } from './outbound.js';
-import { controlGuest } from './power.js';
 import { guestRow, listParts } from './rows.js';
 import { SERIAL_CONSOLES_FROM } from './serial-console.js';
+import { controlGuest } from './shutdown.js';
 import { changeSnapshot, listSnapshots } from './snapshots.js';
 import { suspendGuests } from './suspension.js';
 
 /** People share the guest's one user, and so one login task. */
 const USER = 'user';
+/** A forced stop may be cancelled before it begins, and must not affect a later one. */
+const FORCED_STOP_MS = 60_000;
 
 export const isShell = ({ command, echo }: OpenConsole): boolean => command.length === 0 && echo;
 
@@ -66,12 +69,17 @@ export function vmMethods(guests: Guests, base: Primary['methods']): Primary['me
         guests.change(() => suspendGuests(guests, signal)),
       ),
     'guest.list': () => guests.all.map((guest) => guestRow(guests, guest)),
-    async 'guest.control'({ guest, action }) {
-      await controlGuest(guests, guests.named(guest), action);
+    async 'guest.control'({ guest, action, force }) {
+      await controlGuest(guests, guests.named(guest), action, force);
       return guestRow(guests, guests.named(guest));
     },
+    'guest.skipShutdown'() {
+      guests.forcedStop = new Deadline(FORCED_STOP_MS);
+      guests.wake();
+      return {};
+    },
     'guest.listSnapshots': () => listSnapshots(guests),
-    'guest.snapshot': (params) => guests.change(() => changeSnapshot(guests, params)).then(() => ({})),
+    'guest.snapshot': (params) => guests.change(() => changeSnapshot(guests, params)),
   };
 }
 

@@ -1,10 +1,8 @@
 /** Boots guests, and turns them off. */
 
-import { DrvsError, type GuestAction, layOutGuests, msg } from '@drvs/contracts';
+import { DrvsError, layOutGuests, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
-import { logFailure } from '../../driver/log-failure.js';
-import { GUEST_SHUTDOWN_MS } from '../protocol.js';
-import { diskPath, guestCommand, MACHINE_TYPE } from '../qemu/command-line.js';
+import { guestCommand, MACHINE_TYPE } from '../qemu/command-line.js';
 import type { Qmp } from '../qemu/qmp.js';
 import { type Instance, liveCopies, newJail } from '../record.js';
 import { prepareDisk } from './disks.js';
@@ -12,8 +10,6 @@ import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { forwardCopy, startLenders } from './remote-memory.js';
 
-const TASK_GRACE_MS = 5_000;
-/** Of the time for a shutdown, this much is kept for flushing the disk. */
 const FLUSH_MS = 5_000;
 
 export async function bootGuests(guests: Guests, waiting: readonly Guest[]): Promise<void> {
@@ -75,22 +71,6 @@ export async function switchTo(guests: Guests, guest: Guest, instance: Instance,
   await qmp.call('cont');
 }
 
-export async function shutDownGuest(guests: Guests, guest: Guest, reason: string): Promise<void> {
-  const { tasks, signal } = guests.primary;
-  const shutDown = async (): Promise<void> => {
-    const { qmp, agent } = guest;
-    // ACPI's power button needs a daemon in the guest, and the agent may be missing too.
-    if (agent.isUp) agent.runScript('sync; poweroff').catch(logFailure(`powering ${guest.name} off`));
-    else await qmp.call('system_powerdown');
-    await qmp.until(async () => (await qmp.status()) !== 'running');
-  };
-  const ending = guest.tasks;
-  for (const task of ending) tasks.terminate(task, reason);
-  await within(TASK_GRACE_MS, Promise.allSettled(ending.map(({ pid }) => tasks.wait(pid, signal))));
-  await within(GUEST_SHUTDOWN_MS - FLUSH_MS, shutDown()).catch(logFailure(`shutting ${guest.name} down`));
-  await powerOff(guests, guest, reason);
-}
-
 /** As a power cut. @throws DrvsError, and keeps the record, unless its QEMU is known to be gone */
 export async function powerOff(guests: Guests, guest: Guest, reason: string): Promise<void> {
   const { instance } = guest.record;
@@ -100,24 +80,11 @@ export async function powerOff(guests: Guests, guest: Guest, reason: string): Pr
   await guests.slices.kill(instance.qemu);
   guest.disconnect();
   guest.record.instance = undefined;
+  // The disk may grow at a boot that a user has asked for.
+  if (guest.record.isRestarting) guest.record.stops = undefined;
+  guest.record.isRestarting = undefined;
+  guest.shutdown = null;
   guest.problem = null;
   guest.loseTasks(reason);
   await guests.store();
-}
-
-export function controlGuest(guests: Guests, guest: Guest, action: GuestAction): Promise<void> {
-  const { slices } = guests;
-  return guests.change(async () => {
-    if (action === 'restart' && guest.agent.isUp)
-      await shutDownGuest(guests, guest, `${guest.name} was restarted`);
-    await powerOff(guests, guest, `${guest.name} was restarted`);
-    if (action === 'reset') await slices.run(slices.peers.self, 'rm -f "$1"', diskPath(guest.record.number));
-    Object.assign(
-      guest.record,
-      { isPoweredOff: undefined, stops: undefined },
-      action === 'reset' && { diskBytes: undefined },
-    );
-    await guests.store();
-    guests.wake();
-  });
 }

@@ -20,7 +20,6 @@ import type { NodeLoad } from '../../linux/primary/placement.js';
 import { Primary, type PrimaryOptions } from '../../linux/primary/primary.js';
 import type { Task } from '../../linux/primary/task.js';
 import type { Handover } from '../../linux/primary/task-table.js';
-import { DRVM_STOPPED } from '../../linux/primary/tasks.js';
 import { applyReport } from '../../linux/primary/usage.js';
 import type { Peers } from '../../linux/slice/peers.js';
 import { guestFileMethods, guestUploads } from '../agent/file-methods.js';
@@ -32,9 +31,9 @@ import type { Guest } from './guest.js';
 import { GuestPeers } from './guest-peers.js';
 import { Guests } from './guests.js';
 import { isShell, vmMethods } from './methods.js';
-import { powerOff, shutDownGuest } from './power.js';
 import { guestRow, LAST_RESERVED_PID, listParts, partRows } from './rows.js';
 import { copySftpServer } from './sftp-server.js';
+import { stopGuests } from './shutdown.js';
 import { Slices } from './slices.js';
 import { isSuspended } from './suspension.js';
 
@@ -189,11 +188,7 @@ export class VmPrimary extends Primary {
     guests.reader?.close();
     const isAffected = ({ instance }: Guest): boolean =>
       !isAlone || partsOf(instance).some(({ jail }) => jail.index === this.peers.self);
-    const stop = (guest: Guest): Promise<void> =>
-      (graceMs > 0 ? shutDownGuest : powerOff)(guests, guest, DRVM_STOPPED).catch(
-        logFailure(`stopping ${guest.name}`),
-      );
-    await guests.change(() => Promise.all(guests.running.filter(isAffected).map(stop)));
+    await stopGuests(guests, isAffected, graceMs > 0);
     await super.stop(0, isAlone || isSuspended(guests));
   }
 

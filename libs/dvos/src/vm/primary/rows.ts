@@ -67,5 +67,6 @@ export function guestRow({ slices }: Guests, guest: Guest): GuestRow {
     remoteMemoryMiB: instance?.shares.reduce((sum, { sizeMiB }) => sum + sizeMiB, 0) ?? 0,
     pagingBytesPerSecond: instance ? guest.pagingBytesPerSecond : 0,
     diskGiB: Number((diskBytes / 2 ** 30).toFixed(2)),
+    warning: guest.warning,
   };
 }

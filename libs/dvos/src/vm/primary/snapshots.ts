@@ -3,7 +3,7 @@
 import { DrvsError, msg } from '@drvs/contracts';
 import type { Params } from '../../driver/methods.js';
 import { diskPath } from '../qemu/command-line.js';
-import { whileFrozen } from './disks.js';
+import { warnNotFrozen, whileFrozen } from './disks.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { powerOff } from './power.js';
@@ -27,7 +27,7 @@ export async function listSnapshots(guests: Guests): Promise<string[]> {
 export async function changeSnapshot(
   guests: Guests,
   { name, action }: Params<'guest.snapshot'>,
-): Promise<void> {
+): Promise<{ warnings?: string[] }> {
   const { slices, all, primary } = guests;
   const lists = await Promise.all(all.map((guest) => snapshotsOf(guests, guest)));
   const holders = all.filter((_, nth) => lists[nth]!.includes(name));
@@ -40,7 +40,8 @@ export async function changeSnapshot(
         ? guest.qmp.call(command, { device: 'disk', name: tag })
         : offline(guest, flag));
   };
-  if (action === 'delete') return apply(holders, 'blockdev-snapshot-delete-internal-sync', '-d');
+  if (action === 'delete')
+    return apply(holders, 'blockdev-snapshot-delete-internal-sync', '-d').then(() => ({}));
   if (action === 'create') {
     if (holders.length > 0) throw new DrvsError('AlreadyExists', msg`${name} exists`);
     if (Buffer.byteLength(name) > 100 || name.includes('\0'))
@@ -55,8 +56,10 @@ export async function changeSnapshot(
         { hint: 'Delete a snapshot first.' },
       );
     }
-    await whileFrozen(guests.running, () => apply(all, 'blockdev-snapshot-internal-sync', '-c'));
-    return;
+    const unfrozen = await whileFrozen(guests.running, () =>
+      apply(all, 'blockdev-snapshot-internal-sync', '-c'),
+    );
+    return unfrozen.length > 0 ? { warnings: warnNotFrozen(guests, unfrozen, `the snapshot ${name}`) } : {};
   }
   const lacking = all.find((guest) => !holders.includes(guest));
   if (lacking) throw new DrvsError('NotFound', msg`${lacking.name} has no snapshot ${name}`);
@@ -65,4 +68,5 @@ export async function changeSnapshot(
     await offline(guest, '-a');
     Object.assign(guest.record, { isPoweredOff: undefined, stops: undefined });
   }
+  return {};
 }

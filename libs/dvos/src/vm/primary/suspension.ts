@@ -181,7 +181,12 @@ export async function discardOutdated(guests: Guests): Promise<void> {
 
 export async function discardSaved(guests: Guests, reason: string): Promise<void> {
   for (const { record, tasks } of guests.all.filter((guest) => !guest.record.instance)) {
-    Object.assign(record, { saved: undefined, isPoweredOff: undefined, stops: undefined });
+    Object.assign(record, {
+      saved: undefined,
+      isPoweredOff: undefined,
+      isRestarting: undefined,
+      stops: undefined,
+    });
     for (const task of tasks) guests.primary.tasks.abort(task, reason);
   }
   await guests.store();

@@ -71,6 +71,9 @@ const HistoryPanel = dynamic(() => import('@/parts/history-panel').then((loaded)
 const OutputPanel = dynamic(() => import('./output-panel').then((loaded) => loaded.OutputPanel), {
   ssr: false,
 });
+const GuestShutdown = dynamic(() => import('./guest-shutdown').then((loaded) => loaded.GuestShutdown), {
+  ssr: false,
+});
 const GuestsPanel = dynamic(() => import('./guests-panel').then((loaded) => loaded.GuestsPanel), {
   ssr: false,
 });
@@ -298,7 +301,13 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           />
         ))}
       </SimpleGrid>
-      {kind?.guests && isUsable && drvm.state !== 'stopped' && <GuestsPanel drvm={drvm.id} mayUse={mayRun} />}
+      {kind?.guests && isUsable && drvm.state !== 'stopped' && (
+        <GuestsPanel drvm={drvm.id} mayUse={mayRun}>
+          {mayManage && drvm.shutdownSeconds && (
+            <GuestShutdown drvm={drvm.id} seconds={drvm.shutdownSeconds} onStop={setOperation} />
+          )}
+        </GuestsPanel>
+      )}
       {typeof drvm.usableDiskGiB === 'number' && (
         <Text size="sm" c="dimmed">
           {t('usableDisk', { gib: drvm.usableDiskGiB })}

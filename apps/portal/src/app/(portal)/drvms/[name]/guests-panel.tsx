@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Paper, Text, Title } from '@mantine/core';
+import { Alert, Button, Group, Paper, Text, Title } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { ReactNode, useState } from 'react';
 import { useMutation } from 'urql';
@@ -10,13 +10,23 @@ import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ScrollBox } from '@/parts/scroll-box';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
+import { useWords } from '@/parts/use-words';
 
 const REFRESH_MS = 3_000;
 const COLUMNS = ['name', 'state', 'node', 'address', 'accelerator', 'local', 'remote', 'paging'] as const;
-const ACTIONS = ['restart', 'reset'] as const;
+const ACTIONS = ['restart', 'force', 'reset'] as const;
 
-export function GuestsPanel({ drvm, mayUse }: { drvm: string; mayUse: boolean }): ReactNode {
+export function GuestsPanel({
+  drvm,
+  mayUse,
+  children,
+}: {
+  drvm: string;
+  mayUse: boolean;
+  children?: ReactNode;
+}): ReactNode {
   const t = useTranslations('guests');
+  const { phrase } = useWords();
   const { amount } = useAmounts();
   const { data, error, refresh } = usePolledQuery({ query: GuestsQuery, variables: { drvm } }, REFRESH_MS);
   const [, control] = useMutation(ControlGuestMutation);
@@ -61,17 +71,28 @@ export function GuestsPanel({ drvm, mayUse }: { drvm: string; mayUse: boolean })
           </tbody>
         </Table>
       </ScrollBox>
+      {data.guests.map(
+        ({ name, warning }) =>
+          warning && (
+            <Alert key={name} color="yellow" mt="xs">
+              {phrase(warning)}
+            </Alert>
+          ),
+      )}
       {data.guests.some(({ remoteMemoryMiB }) => remoteMemoryMiB > 0) && (
         <Text size="sm" c="dimmed" mt="xs">
           {t('remoteUse')}
         </Text>
       )}
+      {children}
       {asked && (
         <ConfirmDialog
           title={t(`${asked.action}.title`, asked)}
           what={t(`${asked.action}.what`)}
           does={t(`${asked.action}.does`)}
-          act={() => control({ drvm, ...asked })}
+          act={() =>
+            control({ drvm, ...asked, ...(asked.action === 'force' && { action: 'restart', force: true }) })
+          }
           onClose={() => setAsked(null)}
           onDone={() => {
             setAsked(null);

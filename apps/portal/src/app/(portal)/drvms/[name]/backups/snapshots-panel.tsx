@@ -15,13 +15,15 @@ import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListHead } from '@/parts/list-head';
 import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
-import { notifyDone, notifyFailure } from '@/parts/notify';
+import { notifyDone, notifyFailure, notifyWarning } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
 import { usePolledQuery } from '@/parts/use-polled-query';
+import { useWords } from '@/parts/use-words';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 
 export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) {
   const t = useTranslations('backups');
+  const { phrase } = useWords();
   const mayChange = allows(useDrvmAccess(drvm), 'use');
   const { data, error, refresh } = usePolledQuery({
     query: SnapshotsQuery,
@@ -35,6 +37,7 @@ export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) 
   const take = async () => {
     const result = await create({ drvm });
     if (result.error) notifyFailure(t('failed'), result.error);
+    for (const warning of result.data?.createSnapshot.warnings ?? []) notifyWarning(phrase(warning));
     refresh();
   };
   return (
