@@ -740,3 +740,44 @@ test.each(['drvms/lab/network', 'tenants/physics/site-access'])(
   },
   TEST_MS,
 );
+
+describe('guests and their programs', () => {
+  test('a refresh builds one image for each pool, and names a node that fails', async () => {
+    const [first, second] = await Promise.all(
+      ['a', 'a', 'b'].map((pool, at) => node(`n${at}`, ['dvos:vm', `pool:${pool}`])),
+    );
+    const refresh = async (body) => ended(await rest('POST', 'node-refreshes', body));
+    expect((await refresh({})).result.lines.slice(2)).toEqual([
+      'n2: programs refreshed',
+      'n0: image refreshed',
+      'n2: image refreshed',
+    ]);
+    first.before = (method) => {
+      if (method === 'node.refresh') throw new DrvsError('Timeout', 'no mirror');
+    };
+    const failed = await refresh({ nodes: ['n0', 'n1', 'n1'], image: false });
+    expect(failed.error.message).toBe('the refresh is incomplete: n0: no mirror');
+    expect(second.calls.filter(({ method }) => method === 'node.refresh')).toHaveLength(2);
+    await expect(refresh({ nodes: ['n9'] })).rejects.toThrow('there is no node n9');
+    await expect(rest('POST', 'node-refreshes', {}, member)).rejects.toThrow('403');
+  });
+
+  test('the shutdown timeout comes from a template, and a change reaches the node', async () => {
+    await db.tenant.updateMany({ data: { allowedDvos: ['mol', 'linux', 'vm'] } });
+    const agent = await node('n0', ['dvos:vm', 'pool:a']);
+    await rest('POST', 'templates', {
+      name: 'slow',
+      body: { dvos: 'vm', cpu: 1, memoryMiB: 1_024, guests: 2, shutdownSeconds: 300 },
+    });
+    const { drvm, operation } = await rest('POST', 'templates/slow/drvms', {
+      name: 'lab',
+      tenant: 'physics',
+    });
+    await succeeds(operation);
+    const before = agent.specs.get(drvm.id);
+    expect(before.vm.shutdownSeconds).toBe(300);
+    await rest('PATCH', 'drvms/lab/guests', { shutdownSeconds: 600 });
+    expect(agent.specs.get(drvm.id).vm).toEqual({ guests: 2, memoryReplicas: 1, shutdownSeconds: 600 });
+    expect(agent.specs.get(drvm.id).generation).toBeGreaterThan(before.generation);
+  });
+});

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { program } from '../../libs/dvos/src/host/programs.js';
 import { putFile } from '../support/drvm-files.js';
@@ -18,7 +19,10 @@ import {
   SLOW_MS,
   sh,
   stack,
+  start,
   startWriter,
+  until,
+  warningOf,
 } from './vm/site.js';
 import { useTinyImage } from './vm/tiny-image.js';
 
@@ -50,12 +54,40 @@ describeOnNodes('A vm DRVM', 2, () => {
       client.stdin.end('pong\n');
       expect(await text(client.stdout)).toBe('pong\n');
     }
+  });
+
+  test('shuts down by ACPI without its agent, and warns of a snapshot that is not frozen', async () => {
+    await sh('echo "sleep 4; echo flushed >/home/last" >/home/at-shutdown');
+    await start('echo; sleep 1; sudo pkill -STOP -o drvs-guest');
+    await delay(2_000);
+    expect(await drvs('guest restart lab')).not.toHaveProperty('warning');
+    expect(await warningOf('drvm snapshot lab --name booting')).toContain('guest1 could not be frozen');
+    expect(await sh('cat /home/last; echo sleep 9999 >/home/at-shutdown')).toBe('flushed\n');
+    expect(await drvs('drvm snapshot lab --name frozen')).toEqual({ name: 'frozen' });
+  });
+
+  test('warns of each power cut: after its timeout, and by force during a restart or a stop', async () => {
+    await drvs('guest set lab --shutdown-timeout 1s');
+    expect(await warningOf('guest restart lab')).toContain('did not shut down within 1 s');
+    await drvs('guest set lab --shutdown-timeout 15m');
+    for (const command of ['guest restart lab', 'drvm stop lab']) {
+      const patient = warningOf(command);
+      await until('it shuts down', async () => (await guests())[0].state === 'stopping');
+      expect(await warningOf(`${command} --force`)).toContain('guest1 was cut on request');
+      expect(await patient).toContain('guest1 was cut on request');
+    }
+    const kinds = (await stack.list('events'))
+      .map(({ kind }) => kind)
+      .filter((kind) => kind.startsWith('guest.'));
+    expect(kinds.sort()).toEqual(['guest.not-frozen', ...Array(3).fill('guest.power-cut')]);
     await drvs('drvm delete lab --yes');
   });
 
   test.each([
     [{ memoryMiB: 400 }, 'needs 192'],
     [{ guests: 2 }, 'needs 192'],
+    [{ shutdownSeconds: 901 }, '900'],
+    [{ dvos: 'mol', shutdownSeconds: 60 }, 'does not support guests'],
     [{ replicas: 3 }, 'at most 2'],
     [{ dvos: 'mol', guests: 2 }, 'does not support guests'],
   ])('is refused with %j', async (more, cause) => {

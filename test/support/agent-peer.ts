@@ -310,6 +310,8 @@ export class AgentPeer {
       case 'node.diagnose':
       case 'node.echo':
         return {};
+      case 'node.refresh':
+        return { lines: [`${AgentMethods[method].params.parse(raw).what} refreshed`] };
       case 'node.ping':
         return AgentMethods[method].params.parse(raw).targets.map(() => true);
       case 'node.shutdown':

@@ -45,6 +45,7 @@ import { FailureModule } from './orchestration/failure/failure.module.js';
 import { MaintenanceModule } from './orchestration/maintenance/maintenance.module.js';
 import { PlansModule } from './orchestration/plans/plans.module.js';
 import { PowerModule } from './orchestration/power/power.module.js';
+import { RefreshModule } from './orchestration/refresh/refresh.module.js';
 import { SchedulesModule } from './orchestration/schedules/schedules.module.js';
 import { ApiProcessesModule } from './platform/api-processes/api-processes.module.js';
 import { AuditModule } from './platform/audit/audit.module.js';
@@ -112,6 +113,7 @@ export class AppModule {
         FilesModule,
         JobQueueModule,
         GuestsModule,
+        RefreshModule,
         BackupsModule,
         ImagesModule,
         PlansModule,

@@ -73,9 +73,16 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
   serve('image.restore', (request, { signal }) => imageJobs.restore(request, signal).then(() => ({})));
   serve('node.check', () => checkNode(data.path));
   serve('node.diagnose', async () => {
-    const [ofPool, checkpoints] = await Promise.all([pool.diagnose(), drivers.checkMigration()]);
-    return { pool: ofPool, checkpoints };
+    const [ofPool, checkpoints, versions] = await Promise.all([
+      pool.diagnose(),
+      drivers.checkMigration(),
+      drivers.diagnoseVersions(),
+    ]);
+    return { pool: ofPool, checkpoints, ...versions };
   });
+  serve('node.refresh', async ({ what, allowUntested }) => ({
+    lines: await drivers.refresh(what, allowUntested),
+  }));
   serve('node.checkFolders', async ({ folders }) => {
     await Promise.all(folders.map((path) => requireSiteFolder(path, parts.privateFolders)));
     return { hosts: hostsOfWritableFolders(folders) };

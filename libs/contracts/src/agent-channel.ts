@@ -233,7 +233,17 @@ export const AgentMethods = {
   /** The checks of `drvs doctor` that only the node can make. One that does not apply is left out. */
   'node.diagnose': {
     params: z.object({}),
-    result: z.object({ pool: Verdict.optional(), checkpoints: Verdict.optional() }),
+    result: z.object({
+      pool: Verdict.optional(),
+      checkpoints: Verdict.optional(),
+      programs: Verdict.optional(),
+      'guest-image': Verdict.optional(),
+    }),
+  },
+  /** Fetches the node's programs again, or rebuilds the default image of its pool. It may take minutes. */
+  'node.refresh': {
+    params: z.object({ what: z.enum(['programs', 'image']), allowUntested: z.boolean() }),
+    result: z.object({ lines: z.array(z.string()) }),
   },
   /** Fails unless guests can be shown these folders of the node. */
   'node.checkFolders': {

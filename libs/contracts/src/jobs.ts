@@ -22,6 +22,7 @@ export const OPERATION_KINDS = [
   'plan.apply',
   'node.power-off',
   'node.power-on',
+  'node.refresh',
   'node.maintain',
   'backup.create',
   'backup.verify',

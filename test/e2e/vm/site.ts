@@ -46,6 +46,13 @@ export async function sh(script, guest = 'guest1', drvm = 'lab') {
   return stdout;
 }
 
+/** Runs a command that must succeed. @returns its first warning */
+export async function warningOf(line) {
+  const result = await stack.drvs(...words(line));
+  expect(result).toEqual({ ...result, code: 0 });
+  return /^warning: .*/m.exec(result.stderr)?.[0];
+}
+
 /** Returns once it has printed something. */
 export async function start(script, more = {}) {
   const { pid } = await startTask(stack, 'lab', ['bash', '-ec', script], more);

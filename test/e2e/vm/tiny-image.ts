@@ -8,13 +8,15 @@ import { local, stack } from './site.js';
 const FILES = {
   'grub.cfg':
     'linux /vmlinuz root=/dev/vda1 rw console=ttyS0 quiet cryptomgr.notests fsck.mode=skip init=/bin/sh -- /rc\ninitrd /initrd.img\nboot\n',
-  rc: 'mount -r -t vfat /dev/vdb1 /mnt; sh /mnt/setup; sleep infinity\n',
+  rc: `mount -r -t vfat /dev/vdb1 /mnt; sh /mnt/setup; modprobe -a button evdev
+button=$(grep -l 'Power Button' /sys/class/input/event*/device/name | cut -d/ -f5); head -c 24 /dev/input/$button >/dev/null
+sh /home/at-shutdown; sync; echo o >/proc/sysrq-trigger; sleep infinity\n`,
   edits: 'write rc rc\ncd /boot/grub\nrm grub.cfg\nwrite grub.cfg grub.cfg\n',
 };
 const BUILD = `"$0" convert -O raw "$1" tiny; debugfs -w -f edits 'tiny?offset=1048576' 2>&1
 mkdir -p -m 700 "$2"; "$0" convert -O qcow2 tiny "$2/default.qcow2"; rm tiny`;
 
-/** Makes the pool's default image one whose init is a script. */
+/** Makes the pool's default image one whose init is a script. At ACPI's power button it runs `/home/at-shutdown`. */
 export async function useTinyImage() {
   for (const [name, text] of Object.entries(FILES)) writeFileSync(local(name), text);
   const args = [await program('qemu-img'), await buildDebianImage(), `${stack.data}/pool/images`];

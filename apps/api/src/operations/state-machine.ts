@@ -86,6 +86,7 @@ export const ROLLBACK_MODES: Readonly<Record<OperationKind, RollbackMode>> = {
   'plan.apply': 'by-steps',
   'node.power-off': 'by-steps',
   'node.power-on': 'by-steps',
+  'node.refresh': 'by-steps',
   'node.maintain': 'when-cancelled',
   'backup.create': 'whole',
   'backup.verify': 'whole',

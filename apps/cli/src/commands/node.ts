@@ -13,12 +13,14 @@ import { registerMaintain } from './maintain.js';
 import { noWait } from './no-wait.js';
 import { followPlan, outcomeOf, type RestoreMode, restoreMode, unprotectedOption } from './plan.js';
 import { registerPower } from './power.js';
+import { registerRefresh } from './refresh.js';
 
 const of = (used: string, total: string): string => `${used}/${total}`;
 
 export function registerNode(program: Command, shell: Shell): void {
   const node = program.command('node').description('manage cluster nodes and their resources');
 
+  registerRefresh(node, shell);
   registerPower(node, shell);
   registerFailure(node, shell);
 

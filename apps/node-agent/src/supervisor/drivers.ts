@@ -1,12 +1,21 @@
 import type { ContainerSpec, CpuProfile, Verdict } from '@drvs/contracts';
 import { DrvsError } from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
 import { DVOS_DRIVERS, type DvosHost, type HostSlice } from '@drvs/dvos';
-import { type ImageBuilder, type NodeResources, requireUplink } from '@drvs/dvos/host';
+import {
+  diagnosePrograms,
+  type ImageBuilder,
+  type NodeResources,
+  refreshPrograms,
+  requireUplink,
+  type VersionedProgram,
+} from '@drvs/dvos/host';
 
 /** The host halves of the registered drivers. A kind that has none needs only its container's process. */
 export class Drivers {
   /** By kind. */
   readonly #hosts = new Map<string, DvosHost>();
+  readonly #refreshes = new SerialQueue();
 
   constructor(node: NodeResources) {
     for (const [kind, driver] of Object.entries(DVOS_DRIVERS)) {
@@ -28,6 +37,36 @@ export class Drivers {
   async checkMigration(): Promise<Verdict | undefined> {
     const verdicts = await Promise.all([...this.#hosts.values()].map((host) => host.checkMigration?.()));
     return verdicts.find((verdict) => verdict && verdict.status !== 'ok') ?? verdicts.find(Boolean);
+  }
+
+  async diagnoseVersions(): Promise<{ programs?: Verdict; 'guest-image'?: Verdict }> {
+    // The check of the pool reports a pool that does not respond.
+    const image = this.#defaultImage()
+      ?.diagnose()
+      .catch(() => undefined);
+    return { programs: await diagnosePrograms(this.#programs()), 'guest-image': await image };
+  }
+
+  /** @returns a line about each program or image */
+  refresh(what: 'programs' | 'image', allowUntested: boolean): Promise<string[]> {
+    return this.#refreshes.run(async () => {
+      if (what === 'programs') return refreshPrograms(this.#programs(), allowUntested);
+      const image = this.#defaultImage();
+      if (image === undefined) throw new DrvsError('StateConflict', 'the node cannot run vm DRVMs now');
+      return [await image.refresh()];
+    });
+  }
+
+  #usableHosts(): DvosHost[] {
+    return [...this.#hosts.values()].filter((host) => host.fingerprint().isUsable);
+  }
+
+  #programs(): VersionedProgram[] {
+    return this.#usableHosts().flatMap(({ programs = [] }) => programs);
+  }
+
+  #defaultImage(): DvosHost['defaultImage'] {
+    return this.#usableHosts().find(({ defaultImage }) => defaultImage)?.defaultImage;
   }
 
   async admit(spec: ContainerSpec, signal: AbortSignal): Promise<void> {

@@ -109,6 +109,14 @@ export const ReleaseNodeMutation = graphql(`
   }
 `);
 
+export const RefreshNodesMutation = graphql(`
+  mutation RefreshNodes($input: RefreshNodesInput!) {
+    refreshNodes(input: $input) {
+      id
+    }
+  }
+`);
+
 export const CheckNodeMutation = graphql(`
   mutation CheckNode($node: String!) {
     checkNode(node: $node) {

@@ -8,6 +8,8 @@ export const Finding = z.object({
     'ports',
     'disk',
     'checkpoints',
+    'programs',
+    'guest-image',
     'pool',
     'certificates',
     'tls',

@@ -6,6 +6,7 @@ export {
   debianSecurityMirror,
   fromCondaForge,
   fromDebian,
+  installedPackages,
   installOnce,
   isComplete,
   programsFolder,

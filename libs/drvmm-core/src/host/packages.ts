@@ -2,7 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { chmod, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { basename, delimiter, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,7 +15,16 @@ const INSTALL_WITHIN_MS = 10 * 60_000;
 /** Written last: an installation without it was stopped in the middle. */
 const STAMP = '.complete';
 
+const PACKAGE_LIST = '.packages';
+
 export const isComplete = (target: string): boolean => existsSync(join(target, STAMP));
+
+/** Names the exact builds that `fromDebian` or `fromCondaForge` installed. Undefined if an earlier release did not record them. */
+export async function installedPackages(target: string): Promise<string | undefined> {
+  const [debian, conda] = [join(target, PACKAGE_LIST), join(target, 'conda-meta')];
+  if (existsSync(conda)) return (await readdir(conda)).sort().join('\n');
+  return existsSync(debian) ? readFile(debian, 'utf8') : undefined;
+}
 
 /** Where programs are installed that the machine did not have: one place for all checkouts. */
 export function programsFolder(): string {
@@ -132,6 +141,7 @@ export async function fromDebian(
       const files = (await readdir(archive)).filter((name) => name.endsWith('.deb'));
       for (const file of files) await run('dpkg-deb', ['-x', join(archive, file), join(part, 'root')]);
       await rename(join(part, 'root'), target);
+      await writeFile(join(target, PACKAGE_LIST), files.sort().join('\n'));
     } finally {
       await rm(part, { recursive: true, force: true });
     }

@@ -8,6 +8,7 @@ import { type RpcContext } from '@drvs/contracts';
 import type { Cgroup } from '../host/cgroups/cgroup-tree.js';
 import type { ImageBuilder } from '../host/images/image-job.js';
 import type { NetworkStatus } from '../host/network/slice-network.js';
+import { type VersionedProgram } from '../host/program-versions.js';
 
 /** One for each kind on a node. */
 export interface DvosHost {
@@ -15,6 +16,10 @@ export interface DvosHost {
   fingerprint(): { isUsable: boolean; notes: string[]; cpu?: Partial<CpuProfile> };
   /** For `drvs doctor`, within 10 s: whether its guests can be saved and restored here. Nothing if they cannot run here. */
   checkMigration?(): Promise<Verdict | undefined>;
+  /** The programs that `drvs doctor` lists and `drvs node refresh` updates. */
+  readonly programs?: readonly VersionedProgram[];
+  /** An image that the kind builds itself, once for each storage pool. */
+  readonly defaultImage?: { diagnose(): Promise<Verdict | undefined>; refresh(): Promise<string> };
   /** Quick checks before a start is accepted. @throws DrvsError */
   admit(spec: ContainerSpec, signal: AbortSignal): Promise<void>;
   /** Creates the storage of a new DRVM without a container. */

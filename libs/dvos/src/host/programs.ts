@@ -13,10 +13,14 @@ import {
   reasonOf,
   searched,
 } from '@drvs/drvmm-core/host';
+import { currentGeneration } from './program-generations.js';
+import { TESTED_VERSIONS } from './tested-versions.js';
 
 interface Source {
   /** The package of conda-forge. */
   conda?: string;
+  /** The newest release to take from conda-forge, which keeps old ones. */
+  condaUpTo?: string;
   /** The package of the host's Debian or Ubuntu release. */
   debian?: string;
   /** Rejects a build that is too old. */
@@ -27,6 +31,7 @@ const SOURCES = {
   // Time namespaces came with runc 1.2.
   runc: {
     conda: 'runc',
+    condaUpTo: TESTED_VERSIONS.runc.to,
     debian: 'runc',
     isUsable: async (path) => (await execute(path, ['features'])).includes('"time"'),
   },
@@ -56,15 +61,18 @@ const SYSTEM_FOLDERS = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/
 const DEFAULT_TIMEOUT_MS = 120_000;
 const MAX_ERROR_CHARACTERS = 4_000;
 
-const found = new Map<ProgramName, Promise<string>>();
+/** By name and generation, so that a refresh takes effect in every agent of the host. */
+const found = new Map<string, Promise<string>>();
 
 /** @returns its absolute path. @throws DrvsError when the host has none and none can be fetched; the next call tries again. */
 export function program(name: ProgramName): Promise<string> {
-  let path = found.get(name);
+  const { conda, debian }: Source = SOURCES[name];
+  const key = [name, conda && condaFolder(conda), debian && debianFolder(debian)].join();
+  let path = found.get(key);
   if (path === undefined) {
     path = findOrFetch(name);
-    found.set(name, path);
-    path.catch(() => found.delete(name));
+    found.set(key, path);
+    path.catch(() => found.delete(key));
   }
   return path;
 }
@@ -79,8 +87,43 @@ export function isObtainable(name: ProgramName): boolean {
   );
 }
 
-const condaFolder = (conda: string): string => join(programsFolder(), conda);
-const debianFolder = (debian: string): string => join(programsFolder(), `${debian}-debian`);
+const condaBase = (conda: string): string => join(programsFolder(), conda);
+const debianBase = (debian: string): string => join(programsFolder(), `${debian}-debian`);
+const condaFolder = (conda: string): string => currentGeneration(condaBase(conda));
+const debianFolder = (debian: string): string => currentGeneration(debianBase(debian));
+
+function condaSpec(name: ProgramName): string {
+  const { conda, condaUpTo }: Source = SOURCES[name];
+  return condaUpTo === undefined ? conda! : `${conda}<=${condaUpTo}.999`;
+}
+
+export interface InstalledProgram {
+  readonly path: string;
+  /** Absent for the host's own program. */
+  readonly fetched?: {
+    /** The folder of its first generation. */
+    readonly base: string;
+    /** Fetches the latest packages. @returns the program's path */
+    fetchInto(folder: string, allowUntested: boolean): Promise<string>;
+  };
+}
+
+/** What `program` would return, without fetching anything. */
+export async function installedProgram(name: ProgramName): Promise<InstalledProgram | undefined> {
+  const { conda, debian }: Source = SOURCES[name];
+  const path = (await find(name)) ?? candidates(name).find((each) => each.startsWith(programsFolder()));
+  if (path === undefined) return undefined;
+  const isDebian = debian !== undefined && path.startsWith(debianBase(debian));
+  if (!isDebian && (conda === undefined || !path.startsWith(condaBase(conda)))) return { path };
+  const fetchInto = async (folder: string, allowUntested: boolean): Promise<string> => {
+    if (isDebian) await fetchFromDebian(name, debian, folder);
+    else await fromCondaForge(folder, allowUntested ? conda! : condaSpec(name), name, () => {});
+    if (!isComplete(folder))
+      throw new Error(`the node has no ${isDebian ? 'apt' : 'micromamba'} to fetch it with`);
+    return join(folder, isDebian ? '' : 'bin', name);
+  };
+  return { path, fetched: { base: isDebian ? debianBase(debian) : condaBase(conda!), fetchInto } };
+}
 
 function candidates(name: ProgramName): string[] {
   const { conda, debian }: Source = SOURCES[name];
@@ -102,8 +145,8 @@ async function findOrFetch(name: ProgramName): Promise<string> {
   const { conda, debian }: Source = SOURCES[name];
   const fetches = [
     async () => {},
-    async () => conda && fromCondaForge(condaFolder(conda), conda, name, () => {}),
-    async () => debian && fetchFromDebian(name, debian),
+    async () => conda && fromCondaForge(condaFolder(conda), condaSpec(name), name, () => {}),
+    async () => debian && fetchFromDebian(name, debian, debianFolder(debian)),
   ];
   const reasons: string[] = [];
   for (const fetch of fetches) {
@@ -119,8 +162,8 @@ async function findOrFetch(name: ProgramName): Promise<string> {
 }
 
 /** Unpacked packages are not where the dynamic linker looks, so a script beside them starts the program. */
-async function fetchFromDebian(name: string, debian: string): Promise<void> {
-  const root = await fromDebian(debianFolder(debian), debian, name, () => {});
+async function fetchFromDebian(name: string, debian: string, target: string): Promise<void> {
+  const root = await fromDebian(target, debian, name, () => {});
   if (root === null) return;
   const path = SYSTEM_FOLDERS.map((folder) => join(root, folder, name)).find((file) => existsSync(file));
   if (path === undefined) return;

@@ -53,6 +53,7 @@ import { FailureModule } from '../../orchestration/failure/failure.module.js';
 import { MaintenanceModule } from '../../orchestration/maintenance/maintenance.module.js';
 import { PlansModule } from '../../orchestration/plans/plans.module.js';
 import { PowerModule } from '../../orchestration/power/power.module.js';
+import { RefreshModule } from '../../orchestration/refresh/refresh.module.js';
 import { SchedulesModule } from '../../orchestration/schedules/schedules.module.js';
 import { formatErrors, MAX_FAULTS } from '../../platform/graphql/errors.js';
 import { isOwnOrigin } from '../../platform/http/own-origin.js';
@@ -92,6 +93,7 @@ const MAX_COMPILED_FIELDS = 300;
     RunsModule,
     JobQueueModule,
     GuestsModule,
+    RefreshModule,
     ImagesModule,
     LeasesModule,
     NodesModule,

@@ -53,6 +53,7 @@ import { PlannerSettingsResolver } from '../../orchestration/plans/planner-setti
 import { PlansResolver } from '../../orchestration/plans/plans.resolver.js';
 import { WhatIfResolver } from '../../orchestration/plans/what-if.resolver.js';
 import { PowerResolver } from '../../orchestration/power/power.resolver.js';
+import { RefreshResolver } from '../../orchestration/refresh/refresh.resolver.js';
 import { SchedulesResolver } from '../../orchestration/schedules/schedules.resolver.js';
 import { AuditResolver } from '../../platform/audit/audit.resolver.js';
 import { SettingsResolver } from '../../platform/settings/settings.resolver.js';
@@ -114,6 +115,7 @@ export const RESOLVERS = [
   RunsResolver,
   JobQueueResolver,
   GuestsResolver,
+  RefreshResolver,
   DrvmNetworkResolver,
   SiteAccessResolver,
   DvosKindsResolver,

@@ -196,6 +196,7 @@ const COUNTERPARTS = {
     remove: 'deleteAssignment',
     submissions: 'submissions',
   },
+  refresh: { start: 'refreshNodes' },
   guests: { list: 'guests', control: 'controlGuest', configure: 'configureGuests' },
   jobQueue: {
     list: 'jobs',

@@ -172,6 +172,11 @@ export class Pool {
     return join(this.path!, 'drvms', checkDrvmId(drvmId));
   }
 
+  async imagesFolder(): Promise<string> {
+    await this.ensureUsable();
+    return join(this.path!, 'images');
+  }
+
   /** Sets the directory quota, where the pool has one. Otherwise the supervisor measures. */
   async setLimit({ drvmId, homeGiB }: PoolClaim): Promise<void> {
     if (this.#limits.get(drvmId)?.homeGiB === homeGiB) return;

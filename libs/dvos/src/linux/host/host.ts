@@ -7,6 +7,8 @@ import type { DvosHost } from '../../driver/host.js';
 import type { ImageJob, ImageRecipe } from '../../host/images/image-job.js';
 import { hostMounts } from '../../host/mount-table.js';
 import type { NodeResources } from '../../host/node-resources.js';
+import { installedProgram } from '../../host/programs.js';
+import { TESTED_VERSIONS } from '../../host/tested-versions.js';
 import { OfflineFiles } from '../files/offline-files.js';
 import { diagnoseCriu } from './checkpoint/criu-support.js';
 import { build } from './image-build.js';
@@ -16,6 +18,10 @@ import { poolClaimOf } from './spec.js';
 import { missingSupport } from './support.js';
 
 export class LinuxHost implements DvosHost {
+  readonly programs: DvosHost['programs'] = [
+    { name: 'runc', tested: TESTED_VERSIONS.runc, find: () => installedProgram('runc') },
+    { name: 'criu', tested: TESTED_VERSIONS.criu, find: () => this.#node.criu.installed() },
+  ];
   readonly #node: LinuxNode;
   #offlineFiles: OfflineFiles | undefined;
   readonly #slices = new Map<string, LinuxSlice>();

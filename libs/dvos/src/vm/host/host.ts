@@ -5,12 +5,23 @@ import { join } from 'node:path';
 import type { ContainerSpec } from '@drvs/contracts';
 import type { DvosHost } from '../../driver/host.js';
 import type { NodeResources } from '../../host/node-resources.js';
-import { isObtainable } from '../../host/programs.js';
+import { installedProgram, isObtainable } from '../../host/programs.js';
+import { TESTED_VERSIONS } from '../../host/tested-versions.js';
 import { missingSupport } from '../../linux/host/support.js';
+import { diagnoseDefaultImage, refreshDefaultImage } from './pool-images.js';
 import { hasKvm, QEMU_PROGRAMS } from './qemu.js';
 import { VmHostSlice } from './slice.js';
 
 export class VmHost implements DvosHost {
+  readonly programs: DvosHost['programs'] = QEMU_PROGRAMS.map((name) => ({
+    name,
+    tested: TESTED_VERSIONS.qemu,
+    find: () => installedProgram(name),
+  }));
+  readonly defaultImage: DvosHost['defaultImage'] = {
+    diagnose: async () => diagnoseDefaultImage(await this.node.pool.imagesFolder()),
+    refresh: async () => refreshDefaultImage(await this.node.pool.imagesFolder()),
+  };
   readonly #folder: string;
   readonly #slices = new Map<string, VmHostSlice>();
 

@@ -3,7 +3,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type ApplicationName, DrvsError, msg } from '@drvs/contracts';
+import { type ApplicationName, DrvsError, msg, type Verdict } from '@drvs/contracts';
 import {
   debianMirror,
   debianSecurityMirror,
@@ -14,10 +14,13 @@ import {
 import { startChild } from '../../host/images/child.js';
 import { hexOf } from '../../host/images/image-pool.js';
 import { runOnPool, unlessHung } from '../../host/pool/pool-command.js';
+import { addGeneration, currentGeneration } from '../../host/program-generations.js';
 import { execute, hostEnvironment, program } from '../../host/programs.js';
 import { installApplication } from '../../linux/host/application-store.js';
 import { SOURCES } from '../../linux/host/init-program.js';
 
+const DEFAULT_IMAGE = 'default.qcow2';
+const MAX_IMAGE_AGE_MS = 90 * 86_400_000;
 const BUILD_TIMEOUT_MS = 30 * 60_000;
 /** $1: the target; $2: a unique name; $3: a script that writes "$draft". The first node to finish wins. */
 const CREATE_ONCE = `[ -e "$1" ] && exit; draft=$1.$2.part; trap 'rm -f "$draft"' EXIT
@@ -33,13 +36,22 @@ async function createOnce(path: string, script: string, source: string): Promise
 const existsInPool = async (path: string): Promise<boolean> =>
   (await unlessHung(path, runOnPool('[ -e "$1" ]', path))).code === 0;
 
+const buildScript = (): Promise<string> => readFile(join(SOURCES, 'vm/build-image.sh'), 'utf8');
+
+async function buildBase(packages: readonly string[]): Promise<string> {
+  const hash = createHash('sha256')
+    .update((await buildScript()) + packages)
+    .digest('hex');
+  return join(programsFolder(), `guest-image-${hash.slice(0, 16)}`);
+}
+
 /** @param packages Debian's, besides the usual ones. @returns the path of a qcow2 file on this node */
 export async function buildDebianImage(packages: readonly string[] = []): Promise<string> {
-  const script = await readFile(join(SOURCES, 'vm/build-image.sh'), 'utf8');
-  const hash = createHash('sha256')
-    .update(script + packages)
-    .digest('hex');
-  const folder = join(programsFolder(), `guest-image-${hash.slice(0, 16)}`);
+  return buildInto(currentGeneration(await buildBase(packages)), packages);
+}
+
+async function buildInto(folder: string, packages: readonly string[]): Promise<string> {
+  const script = await buildScript();
   await installOnce(folder, async () => {
     const args = [
       await program('mmdebstrap'),
@@ -68,11 +80,53 @@ export async function buildDebianImage(packages: readonly string[] = []): Promis
   return join(folder, 'image.qcow2');
 }
 
-const defaultImageOf = (drvmFolder: string): string => join(drvmFolder, '../../images/default.qcow2');
+const defaultImageOf = (drvmFolder: string): string => join(drvmFolder, '../../images', DEFAULT_IMAGE);
+
+/** The image's apt sources are kept beside it, with the time of its build. */
+const copySources = (image: string): string =>
+  `cp --preserve=timestamps "$(dirname "${image}")/sources" "$1.sources"`;
 
 export async function ensureDefaultImage(drvmFolder: string): Promise<void> {
   const path = defaultImageOf(drvmFolder);
-  if (!(await existsInPool(path))) await createOnce(path, 'cp "$4" "$draft"', await buildDebianImage());
+  if (await existsInPool(path)) return;
+  const image = await buildDebianImage();
+  await createOnce(path, `cp "$4" "$draft" && ${copySources('$4')}`, image);
+}
+
+/** Builds the image from today's packages. @returns what has happened */
+export async function refreshDefaultImage(images: string): Promise<string> {
+  if (!(await existsInPool(join(images, DEFAULT_IMAGE))))
+    return 'the default guest image is built when it is first needed';
+  if ((await debianSecurityMirror()) === undefined)
+    throw new DrvsError('StateConflict', "the node's apt sources lack Debian's security archive");
+  await addGeneration(await buildBase([]), (folder) => buildInto(folder, []).then(() => true));
+  await replaceDefaultImage(images, await buildDebianImage());
+  return 'the default guest image was rebuilt; existing DRVMs keep theirs';
+}
+
+/** A rename leaves the former file to the DRVMs that have pinned it. */
+export async function replaceDefaultImage(images: string, image: string): Promise<void> {
+  const script = `draft=$1.$2.part; trap 'rm -f "$draft"' EXIT
+cp "$3" "$draft" && chmod 444 "$draft" && sync "$draft" && mv -f "$draft" "$1" && ${copySources('$3')}`;
+  await execute('sh', ['-c', script, 'sh', join(images, DEFAULT_IMAGE), randomUUID(), image], {
+    timeoutMs: BUILD_TIMEOUT_MS,
+  });
+}
+
+/** Undefined while the pool has no default image. */
+export async function diagnoseDefaultImage(images: string): Promise<Verdict | undefined> {
+  const path = join(images, DEFAULT_IMAGE);
+  if (!(await existsInPool(path))) return undefined;
+  const script = 'grep -q -e "-security " "$1.sources" && stat -c %Y "$1.sources"';
+  const { code, output } = await unlessHung(path, runOnPool(script, path));
+  const remedy = 'Run `drvs node refresh`. Existing guests update themselves with apt: docs/using/vm.md.';
+  if (code !== 0)
+    return { status: 'warning', detail: "the default guest image lacks Debian's security updates", remedy };
+  const builtAt = new Date(Number(output) * 1_000);
+  const detail = `the default guest image has the security updates of ${builtAt.toISOString().slice(0, 10)}`;
+  return Date.now() - builtAt.getTime() > MAX_IMAGE_AGE_MS
+    ? { status: 'warning', detail, remedy }
+    : { status: 'ok', detail, remedy: null };
 }
 
 /** An overlay is garbage on any other image, so the DRVM keeps a hard link to its own. */

@@ -5,6 +5,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fromDebian, installOnce, isComplete, programsFolder, searched } from '@drvs/drvmm-core/host';
+import { currentGeneration } from '../../../host/program-generations.js';
 import { program } from '../../../host/programs.js';
 import { hostProgramFolder } from '../init-program.js';
 
@@ -64,14 +65,14 @@ export const hostCriu = (): string | undefined =>
     .map((folder) => join(folder, 'criu'))
     .find((path) => existsSync(path));
 
-const fetchedFolder = (): string => join(programsFolder(), `criu-${DEBIAN_SUITE}`);
+export const criuBase = (): string => join(programsFolder(), `criu-${DEBIAN_SUITE}`);
+const fetchedFolder = (): string => currentGeneration(criuBase());
 
 /** Whether the node has some CRIU, working or not. */
 export const hasCriu = (): boolean => hostCriu() !== undefined || isComplete(fetchedFolder());
 
 /** It needs a newer C library than the host's, so it starts through the loader that comes with it. */
-export async function fetchCriu(): Promise<string> {
-  const root = fetchedFolder();
+export async function fetchCriu(root = fetchedFolder()): Promise<string> {
   if (!isComplete(root) && (await fromDebian(root, 'criu', 'CRIU', () => {}, DEBIAN_SUITE)) === null) {
     throw new Error('there is no apt to fetch it with');
   }

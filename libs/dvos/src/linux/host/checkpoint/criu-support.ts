@@ -1,8 +1,17 @@
 /** Whether this node can save and restore tasks. Only a real checkpoint tells: some releases of CRIU pass their own check and then fail. */
 import { DrvsError, type Verdict } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
-import { reasonOf } from '@drvs/drvmm-core/host';
-import { type CriuEnvironment, environmentOf, fetchCriu, hasCriu, hostCriu } from './criu-programs.js';
+import { isComplete, reasonOf } from '@drvs/drvmm-core/host';
+import { currentGeneration, generationsOf } from '../../../host/program-generations.js';
+import { type InstalledProgram } from '../../../host/programs.js';
+import {
+  type CriuEnvironment,
+  criuBase,
+  environmentOf,
+  fetchCriu,
+  hasCriu,
+  hostCriu,
+} from './criu-programs.js';
 
 /** A failure is remembered for this long, so that a drain does not fetch and probe once per task. */
 const RETRY_AFTER_MS = 60_000;
@@ -39,6 +48,10 @@ export async function diagnoseCriu(trial: Promise<void> | undefined): Promise<Ve
 
 export class CriuSupport {
   #found: Promise<CriuEnvironment> | undefined;
+  /** The newest fetched CRIU at the time of the last search. */
+  #generation: string | undefined;
+  /** The CRIU that has passed the probe. */
+  #path: string | undefined;
   #failure: { reason: string; atMs: number } | undefined;
 
   /** @param onChange called when `notes` has changed */
@@ -61,13 +74,32 @@ export class CriuSupport {
       this.#failure.atMs = Number.POSITIVE_INFINITY;
       this.#found = undefined;
     }
+    const generation = currentGeneration(criuBase());
+    if (generation !== this.#generation) this.#found = undefined;
+    this.#generation = generation;
     this.#found ??= this.#find(probe, signal);
     return this.#found;
   }
 
+  /** The CRIU that has passed the probe. Before the probe, a fetched one counts: it is there because the host's failed. */
+  async installed(): Promise<InstalledProgram | undefined> {
+    const base = criuBase();
+    const generation = currentGeneration(base);
+    const probed = generation === this.#generation ? this.#path : undefined;
+    const path = probed ?? (isComplete(generation) ? await fetchCriu() : hostCriu());
+    if (path === undefined) return undefined;
+    return path === hostCriu() ? { path } : { path, fetched: { base, fetchInto: fetchCriu } };
+  }
+
   async #find(probe: Probe, signal: AbortSignal): Promise<CriuEnvironment> {
     const reasons: string[] = [];
-    const candidates = { "the host's CRIU": async () => hostCriu(), "Debian's CRIU": fetchCriu };
+    // A refreshed CRIU that fails on this kernel must not keep suspended tasks from resuming.
+    const earlier = generationsOf(criuBase()).slice(1).filter(isComplete);
+    const candidates: Record<string, () => Promise<string | undefined>> = {
+      "the host's CRIU": async () => hostCriu(),
+      "Debian's CRIU": fetchCriu,
+      ...Object.fromEntries(earlier.map((folder) => [folder, () => fetchCriu(folder)])),
+    };
     for (const [name, find] of Object.entries(candidates)) {
       try {
         const criu = await find();
@@ -75,6 +107,7 @@ export class CriuSupport {
         const environment = await environmentOf(criu);
         signal.throwIfAborted();
         await probe(environment);
+        this.#path = criu;
         this.#record(undefined);
         return environment;
       } catch (error) {

@@ -13,6 +13,10 @@ const ActionDialog = dynamic(() => import('./action-dialog').then((loaded) => lo
 /** In between the power is on its way; what is quarantined is released first. */
 const SWITCHABLE = ['on', 'off', 'failed', 'joining'];
 
+const RefreshDialog = dynamic(() => import('./refresh-dialog').then((loaded) => loaded.RefreshDialog), {
+  ssr: false,
+});
+
 /** What may be done with the node as it is now; each is asked about once more, with what it means. */
 export function NodeActions({
   name,
@@ -30,6 +34,7 @@ export function NodeActions({
 }) {
   const t = useTranslations('nodeActions');
   const [action, setAction] = useState<Action | null>(null);
+  const [isRefreshing, setRefreshing] = useState(false);
   const isClosed = state === 'drained' || state === 'draining' || state === 'off';
   const isOff = power === 'off' || power === 'failed';
   return (
@@ -63,8 +68,15 @@ export function NodeActions({
             {t(isOff ? 'on.do' : 'off.do')}
           </Button>
         )}
-        <NodeMenu name={name} probation={probation} power={power} onRemove={() => setAction('remove')} />
+        <NodeMenu
+          name={name}
+          probation={probation}
+          power={power}
+          onRefresh={() => setRefreshing(true)}
+          onRemove={() => setAction('remove')}
+        />
       </Group>
+      {isRefreshing && <RefreshDialog name={name} onClose={() => setRefreshing(false)} />}
       {action && (
         <ActionDialog
           action={action}

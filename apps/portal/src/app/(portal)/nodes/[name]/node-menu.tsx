@@ -1,5 +1,5 @@
 import { Button } from '@mantine/core';
-import { IconChecklist, IconChevronDown, IconCircleCheck, IconTrash } from '@tabler/icons-react';
+import { IconChecklist, IconChevronDown, IconCircleCheck, IconRefresh, IconTrash } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useMutation } from 'urql';
 import { AcceptNodeMutation, CheckNodeMutation, ReleaseNodeMutation } from '@/graphql/node';
@@ -11,12 +11,14 @@ export function NodeMenu({
   name,
   probation,
   power,
+  onRefresh,
   onRemove,
 }: {
   name: string;
   /** How its burn-in check went; null while it is not known. */
   probation: string | null;
   power: string | null;
+  onRefresh: () => void;
   onRemove: () => void;
 }) {
   const t = useTranslations('nodeActions');
@@ -39,6 +41,9 @@ export function NodeMenu({
     >
       <MenuItem icon={IconChecklist} onClick={() => report(check({ node: name }), t('checking', { name }))}>
         {t('check')}
+      </MenuItem>
+      <MenuItem icon={IconRefresh} onClick={onRefresh}>
+        {t('refresh.do')}
       </MenuItem>
       {probation === 'failed' && (
         <MenuItem
