@@ -759,7 +759,7 @@ describe('guests and their programs', () => {
     expect(failed.error.message).toBe('the refresh is incomplete: n0: no mirror');
     expect(second.calls.filter(({ method }) => method === 'node.refresh')).toHaveLength(2);
     await expect(refresh({ nodes: ['n9'] })).rejects.toThrow('there is no node n9');
-    await expect(rest('POST', 'node-refreshes', {}, member)).rejects.toThrow('403');
+    await expect(rest('POST', 'node-refreshes', {}, member)).rejects.toThrow('node:write');
   });
 
   test('the shutdown timeout comes from a template, and a change reaches the node', async () => {

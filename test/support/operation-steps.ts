@@ -7,6 +7,7 @@ import { resizeSteps } from '../../apps/api/src/drvms/resize/resize-steps.js';
 import { type PlannedSlice, type PlannedStep } from '../../apps/api/src/operations/operation-plan.js';
 import { planSteps } from '../../apps/api/src/orchestration/plans/plan-steps.js';
 import { POWER_OPERATIONS, powerSteps } from '../../apps/api/src/orchestration/power/power-steps.js';
+import { RefreshExecutor } from '../../apps/api/src/orchestration/refresh/refresh-executor.js';
 
 /** The steps of an operation that has no parameters. */
 export function planOperation(kind: OperationKind, slices: readonly PlannedSlice[]): PlannedStep[] {
@@ -18,5 +19,9 @@ export function planOperation(kind: OperationKind, slices: readonly PlannedSlice
   if (kind === 'drvm.open') return OpenExecutor.prototype.plan();
   if (kind === 'plan.apply') return planSteps([]);
   if (kind === 'node.maintain') return [];
+  if (kind === 'node.refresh') {
+    const nodes = [{ id: 'n', name: 'node1' }];
+    return RefreshExecutor.prototype.plan(kind, slices, { nodes, builders: nodes, allowUntested: false });
+  }
   throw new Error(`no steps are known for ${kind}`);
 }

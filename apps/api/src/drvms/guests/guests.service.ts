@@ -8,6 +8,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -69,6 +70,7 @@ export class GuestsService {
       const drvm = await findDrvm(tx, id);
       const request = { ...(drvm.request as object), vm: { ...vmSpecOf(drvm), ...settings } };
       await drvmRepository.revise(tx, id, { request });
+      await sliceRepository.renewSpecsOfDrvm(tx, id);
       await this.audit.append(tx, actor, 'guest.configure', `drvm/${name}`, tenantId, settings);
     });
     await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
