@@ -47,7 +47,7 @@ const apiLayers = {
     'usage',
     'webhooks',
   ],
-  orchestration: ['failure', 'maintenance', 'schedules', 'plans', 'power'],
+  orchestration: ['failure', 'maintenance', 'refresh', 'schedules', 'plans', 'power'],
   courses: [],
   interactive: ['applications', 'ssh', 'streams'],
   backups: ['api', 'steps', 'control-plane', 'repository'],
