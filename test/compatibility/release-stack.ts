@@ -17,21 +17,34 @@ export class ReleaseStack {
   stack: Stack;
   checkout: string;
 
-  constructor(version: string) {
+  constructor(
+    version: string,
+    readonly nodes = NODES,
+  ) {
     beforeAll(async () => {
       this.checkout = await releaseCheckout(version);
       // 0.1.0 works only with a database in UTC.
-      const variables = version === '0.1.0' ? { TZ: 'UTC' } : {};
-      this.stack = await startStackFrom(this.checkout, ['--no-demo', '--no-portal'], variables);
+      const variables = version === '0.1.0' ? { TZ: 'UTC' } : { DRVS_SSH_PORT: '0' };
+      this.stack = await startStackFrom(
+        this.checkout,
+        ['--no-demo', '--no-portal', '--nodes', String(nodes.length)],
+        variables,
+      );
       await this.drvs('tenant create physics cpu=40');
       // On a busy host, the restart of an agent must not be taken for the loss of its node.
       await this.stack.rest('PUT', 'failures/settings', { mode: 'off' });
-      for (const node of NODES) await this.drvs(`node inventory ${node} set cpu.ratio=12`);
+      for (const node of nodes) await this.drvs(`node inventory ${node} set cpu.ratio=12`);
     }, RELEASE_BUILD_TIMEOUT_MS);
     afterAll(() => this.stack?.stop(), 120_000);
   }
 
   drvs = (line: string) => this.stack.json(...words(line));
+  /** A request that must succeed. It costs far less than a command. @returns the response's body */
+  rest = async (method: string, path: string, sent?: object, token?: string) => {
+    const { status, body } = await this.stack.rest(method, path, sent, token);
+    if (status >= 300) throw new Error(`${method} ${path}: ${JSON.stringify(body)}`);
+    return body;
+  };
   show = async (drvm: string) => (await this.stack.rest('GET', `drvms/${drvm}`)).body;
   row = async (drvm: string, pid: number) =>
     (await this.stack.rest('GET', `drvms/${drvm}/processes/${pid}`)).body;
@@ -43,7 +56,7 @@ export class ReleaseStack {
     const path = this.local('.config/drvs/config.json');
     const released = await readFile(path);
     this.stack.switchTo(ROOT);
-    await this.drvs('up --detach --no-demo --no-portal --data data');
+    await this.drvs(`up --detach --no-demo --no-portal --nodes ${this.nodes.length} --data data`);
     await writeFile(path, released);
   }
 

@@ -1,9 +1,10 @@
 // Under emulation, systemd takes most of a boot.
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { hostEnvironment, program } from '../../../libs/dvos/src/host/programs.js';
 import { buildDebianImage } from '../../../libs/dvos/src/vm/host/pool-images.js';
-import { local, stack } from './site.js';
+import { stack } from './site.js';
 
 const FILES = {
   'grub.cfg':
@@ -17,8 +18,9 @@ const BUILD = `"$0" convert -O raw "$1" tiny; debugfs -w -f edits 'tiny?offset=1
 mkdir -p -m 700 "$2"; "$0" convert -O qcow2 tiny "$2/default.qcow2"; rm tiny`;
 
 /** Makes the pool's default image one whose init is a script. At ACPI's power button it runs `/home/at-shutdown`. */
-export async function useTinyImage() {
-  for (const [name, text] of Object.entries(FILES)) writeFileSync(local(name), text);
-  const args = [await program('qemu-img'), await buildDebianImage(), `${stack.data}/pool/images`];
-  execFileSync('sh', ['-ec', BUILD, ...args], { cwd: local(''), env: hostEnvironment() });
+export async function useTinyImage({ data } = stack) {
+  const cwd = dirname(data);
+  for (const [name, text] of Object.entries(FILES)) writeFileSync(join(cwd, name), text);
+  const args = [await program('qemu-img'), await buildDebianImage(), `${data}/pool/images`];
+  execFileSync('sh', ['-ec', BUILD, ...args], { cwd, env: hostEnvironment() });
 }
