@@ -8,6 +8,7 @@ import { afterAll, expect } from '@jest/globals';
 import fc from 'fast-check';
 import { cCompiler, compileC } from '../../support/c-program.js';
 import { isInstalled } from '../../support/installed-programs.js';
+import { scaled } from '../../support/lab.js';
 import { testWith } from '../../support/requirements.js';
 import { Site } from '../../support/site.js';
 import { eventually, ROOT } from '../../support/stack.js';
@@ -23,14 +24,19 @@ const HAS_BALLAST = process.env.CHAOS_EXTENTS === '1';
 const RECOVERY_TIMEOUT_MS = 180_000;
 const ACTIONS = { ...COMMANDS, ...PROCEDURES };
 /** Without CHAOS_MINUTES. Where an order is given, the writers must be alive when the action begins. */
-const SHORT_RUN = {
-  drain: { order: 'after' },
-  'suspend and resume': { order: 'after' },
-  'suspend and drain': {},
-  'lease end, backup and restore': {},
-  'database restore': {},
-};
-const MAX_ROUNDS = DURATION_MS > 0 ? Number.POSITIVE_INFINITY : 5;
+const SHORT_RUN = scaled({
+  ci: {
+    drain: { order: 'after', fault: 'wiped disk', drvm: 'replicated', role: 'primary' },
+    'suspend and resume': { order: 'after', fault: 'blackout', drvm: 'plain' },
+  },
+  lab: {
+    drain: { order: 'after' },
+    'suspend and resume': { order: 'after' },
+    'suspend and drain': {},
+    'lease end, backup and restore': {},
+    'database restore': {},
+  },
+});
 const HAS_LEDGER = process.getuid?.() === 0 && ['cc', 'debian-sources', 'numpy'].every(isInstalled);
 
 let site: Site;
@@ -66,11 +72,11 @@ function roundsOf(pass) {
     ),
     { seed: SEED * 1000 + pass, numRuns: 1, unbiased: true },
   );
-  return actions.slice(0, MAX_ROUNDS).map((action, index) => ({
+  return actions.map((action, index) => ({
     ...rounds[index],
-    ...(chosen === SHORT_RUN && SHORT_RUN[action]),
     action,
     fault: faults[index % faults.length],
+    ...(chosen === SHORT_RUN && SHORT_RUN[action]),
   }));
 }
 
@@ -215,8 +221,11 @@ async function run() {
   const write = (choice) =>
     Promise.all(workloads.map(async (each) => each.start(number, await nodeOf({ drvm: each.drvm, choice }))));
   if (HAS_BALLAST) for (const workload of workloads) await workload.addBallast();
-  await write(0);
-  for (const workload of workloads) await verify(workload, false);
+  // A flipped byte needs lines that were verified before its round.
+  if (DURATION_MS > 0 || scaled({ ci: false, lab: true })) {
+    await write(0);
+    for (const workload of workloads) await verify(workload, false);
+  }
 
   const end = Date.now() + DURATION_MS;
   for (let pass = 0; pass === 0 || Date.now() < end; pass++) {

@@ -5,10 +5,13 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { addBallast } from '../support/ballast.js';
 import { describeFiles, putFile, succeed } from '../support/drvm-files.js';
+import { scaled } from '../support/lab.js';
 import { describeWith } from '../support/requirements.js';
 import { eventually, type Stack, startStack, untilRunning, words } from '../support/stack.js';
 
 const SLOW_MS = 600_000;
+/** The long form adds a file with remote extents, and a first attempt with a mistyped repository. */
+const IS_LONG = scaled({ ci: false, lab: true });
 const DRVMS = {
   aula: { nodes: 3, replicas: 2, cpu: 0.9, memoryMiB: 768, diskGiB: 3 },
   archivo: { cpu: 0.3, memoryMiB: 256 },
@@ -34,10 +37,12 @@ describeWith('restic')('A cluster of which only the backup repository is left', 
         files[name] = await describeFiles(stack, name);
         expect(files[name]).toHaveLength(3);
       }
-      const run = async (...line: string[]) =>
-        expect(await stack.drvs('run', 'aula', ...line)).toMatchObject({ code: 0 });
-      await addBallast(run, stack.data, (await stack.rest('GET', 'drvms/aula')).body.id);
-      files.aula = await describeFiles(stack, 'aula');
+      if (IS_LONG) {
+        const run = async (...line: string[]) =>
+          expect(await stack.drvs('run', 'aula', ...line)).toMatchObject({ code: 0 });
+        await addBallast(run, stack.data, (await stack.rest('GET', 'drvms/aula')).body.id);
+        files.aula = await describeFiles(stack, 'aula');
+      }
       await succeed(stack, 'drvms/archivo/stop');
       const definitions = async () =>
         (await stack.list('drvms')).map(({ id, name, state, replicas, nodes }) => [
@@ -67,10 +72,11 @@ describeWith('restic')('A cluster of which only the backup repository is left', 
           '--restore',
           from,
         );
-      expect(await up('mistyped')).toMatchObject({
-        code: 1,
-        stderr: expect.stringContaining('there is no backup repository at'),
-      });
+      if (IS_LONG)
+        expect(await up('mistyped')).toMatchObject({
+          code: 1,
+          stderr: expect.stringContaining('there is no backup repository at'),
+        });
       const restored = await up(repository);
       expect(restored).toMatchObject({
         code: 0,
