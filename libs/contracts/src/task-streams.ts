@@ -53,7 +53,8 @@ export const StreamMethods = {
     params: z.object({ name: ApplicationName, user: Person }),
     result: z.object({ state: z.enum(['installing', 'launching', 'ready']) }),
   },
-  'application.stop': { params: Instance, result: z.object({}) },
+  /** Stops the person's instance. With `orAll`, a person who has none stops everybody's. */
+  'application.stop': { params: Instance.extend({ orAll: z.boolean().optional() }), result: z.object({}) },
 } as const;
 
 /** A frame is a type (1 byte), the body's length (3) and the body. libs/dvos/native/login.h is the other side. */

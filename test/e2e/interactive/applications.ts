@@ -114,6 +114,8 @@ export function applicationTests() {
       'nothing accepts',
     );
     expect(await shell(ana, 'scancel --me; squeue -h')).toBe('');
+    await rest('DELETE', 'drvms/lab/applications/jupyterlab');
+    expect((await ana.get('/api/kernels')).status).toBe(404);
   });
 
   test('follows the shares of its DRVM', async () => {

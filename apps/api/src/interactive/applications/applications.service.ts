@@ -9,6 +9,7 @@ import { newSecret, sha256 } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
+import { administersDrvms } from '../../platform/grants/drvm-access.js';
 import { DrvmLinks } from '../streams/drvm-link.js';
 import { DrvmStream } from '../streams/drvm-stream.js';
 import { originOf } from './origins.js';
@@ -88,7 +89,7 @@ export class ApplicationsService {
       `drvm/${drvm.name}`,
       drvm.tenantId,
       { application },
-      () => this.links.primary.call(drvm, 'application.stop', { name, user }),
+      () => this.links.primary.call(drvm, 'application.stop', { name, user, orAll: administersDrvms(actor) }),
     );
   }
 

@@ -66,10 +66,16 @@ export class Applications {
     return { state: start.state };
   }
 
-  async stop(name: ApplicationName, user?: string): Promise<void> {
+  async stop(name: ApplicationName, user?: string, orAll = false): Promise<void> {
+    const own = this.find(name, user);
+    if (own !== undefined) return this.#end(own);
+    if (!orAll) return this.#requireNoInstance(name);
+    const all = this.primary.table.alive().filter(({ record }) => record.application === name);
+    await Promise.all(all.map((task) => this.#end(task)));
+  }
+
+  async #end(task: Task): Promise<void> {
     const { tasks, signal } = this.primary;
-    const task = this.find(name, user);
-    if (task === undefined) return this.#requireNoInstance(name);
     tasks.terminate(task, 'it was stopped');
     await within(STOP_GRACE_MS, tasks.wait(task.pid, signal));
     tasks.abort(task, 'it was stopped');

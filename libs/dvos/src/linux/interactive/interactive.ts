@@ -54,7 +54,8 @@ export class Interactive {
       return {};
     },
     'application.start': ({ name, user }) => this.#applications.start(name, user),
-    'application.stop': ({ name, user }) => this.#applications.stop(name, user).then(() => ({})),
+    'application.stop': ({ name, user, orAll }) =>
+      this.#applications.stop(name, user, orAll).then(() => ({})),
   };
 
   constructor(private readonly primary: Primary) {
