@@ -10,11 +10,14 @@ flock 9
 rm -rf "$folder"
 mkdir "$folder"
 git archive "$commit" | tar -x -C "$folder"
-# Hard links save an install. Where they do not match the release's lock file, its ./drvs installs its own packages.
+# Hard links save most of an install: npm replaces only the packages that differ. The release's ./drvs checks the result.
 shopt -s nullglob
 cp -al --parents node_modules {apps,libs}/*/node_modules "$folder"
 cd "$folder"
 rm -f node_modules/.drvs-lock
+# npm rewrites this file in place, so it must not stay a link to ours.
+cp --remove-destination ../../../node_modules/.package-lock.json node_modules
+npm install --no-save --ignore-scripts --include=dev --no-audit --no-fund --prefer-offline --loglevel=error
 DRVS_SKIP_INSTALL='' ./drvs --version
 node scripts/build.mjs --all --no-portal --quiet
 touch .complete
