@@ -1,10 +1,10 @@
 // The comparison and the trial restore: what they let through, and what they stop.
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { scaled } from '../support/lab.js';
+import { labTest, scaled } from '../support/lab.js';
 import { describeAsRoot } from '../support/requirements.js';
 import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
 
@@ -79,17 +79,21 @@ print(data.count(b'x') == len(data))`;
   });
 
   test('that cannot resume keeps nobody out, waits through another suspension, and resumes once it can', async () => {
-    const reader = (name) =>
-      start(
-        'sh',
-        '-c',
-        `echo kept > $0; exec 3< $0; : > $0.ready; until [ -e $0.go ]; do sleep 0.1; done; cat <&3`,
-        name,
-      );
+    const script = `import os, socket, sys, time
+name = sys.argv[1]
+open(name, 'w').write('kept')
+file, listener = open(name), socket.create_server(name + '.socket', family=socket.AF_UNIX)
+open(name + '.ready', 'w').close()
+while not os.path.exists(name + '.go'): time.sleep(0.1)
+socket.socket(socket.AF_UNIX).connect(name + '.socket')
+print(file.read())`;
+    const reader = (name) => start('/usr/bin/python3', '-c', script, name);
     const names = ['late', 'killed', 'healthy'];
     const [late, killed, healthy] = await Promise.all(names.map(reader));
     for (const name of names) await appears(`${name}.ready`);
     await suspend();
+    const boundAt = () => statSync(inHome('killed.socket'), { throwIfNoEntry: false })?.mtimeMs;
+    const before = boundAt();
     for (const name of names) writeFileSync(inHome(`${name}.go`), '');
     for (const name of ['late', 'killed']) renameSync(inHome(name), inHome(`${name}.away`));
     await drvm.restart();
@@ -101,6 +105,8 @@ print(data.count(b'x') == len(data))`;
     );
     await drvm.call('process.kill', { pid: killed, signal: 'KILL' });
     expect(await suspend()).toMatchObject({ processes: 1 });
+    // The failed restores have put back the socket that they replaced, which could have been another task's.
+    expect(boundAt()).toBe(before);
     await drvm.restart();
 
     renameSync(inHome('late.away'), inHome('late'));
@@ -108,7 +114,16 @@ print(data.count(b'x') == len(data))`;
     await drvm.until(() => readdirSync(inHome('../state/checkpoints')).length === 0);
   });
 
-  describe.each(scaled({ ci: REPAIRS.slice(0, 3), lab: REPAIRS }))(
+  labTest('can be suspended with 19 others in its slice', async () => {
+    const waits = 'until [ -e many.go ]; do sleep 2; done; echo resumed';
+    const pids = await Promise.all(Array.from({ length: 20 }, () => start('sh', '-c', waits)));
+    expect(await suspend()).toMatchObject({ processes: 20 });
+    writeFileSync(inHome('many.go'), '');
+    await drvm.restart();
+    for (const pid of pids) expect((await drvm.outputOf(pid)).stdout).toBe('resumed\n');
+  });
+
+  describe.each(scaled({ ci: REPAIRS.slice(0, 2), lab: REPAIRS }))(
     'without the repair of %s',
     (repair, name, reason) => {
       test('stays where it is, unharmed and pinned, in a move and in a suspension', async () => {

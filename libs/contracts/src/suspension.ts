@@ -59,7 +59,7 @@ export const SUSPEND_NOTICE_PREFIX = 'suspend-notice.';
 export const SUSPEND_REQUEST_FILE = 'suspend-request';
 export const SUSPEND_REPORT_FILE = 'suspend-report.json';
 /** A DRVM that is not saved by then is stopped instead. */
-export const SUSPEND_AT_SHUTDOWN_MS = 45_000;
+export const SUSPEND_AT_SHUTDOWN_MS = 110_000;
 export const SuspendReport = z.array(
   z.object({ drvm: z.string(), result: SuspendResult.optional(), error: z.string().optional() }),
 );

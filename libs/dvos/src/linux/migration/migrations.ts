@@ -111,6 +111,7 @@ export class Migrations {
     const startedMs = performance.now();
     const move: Move = { task, source: task.index, target, bytes: 0, pauseMs: 0, holdsLocks: false, mode };
     const [from, to] = [task.record.node, this.primary.peers.nameOf(target)];
+    let formerFailure: string | undefined;
     for (let rounds = 1; ; rounds++) {
       this.#requireMovable(task, target);
       using attempt = new Attempt(this.primary, task);
@@ -124,7 +125,12 @@ export class Migrations {
           move.mode = 'stop-and-copy';
           continue;
         }
-        if (outcome.kind === 'stayed' && pinnedBy(outcome.error) && rounds < MAX_DUMPS) continue;
+        // A restore costs a whole pause, so one that has gone wrong twice in the same way is not tried again.
+        const { details, message } = DrvsError.from(outcome.error);
+        const isLasting = details?.stage !== undefined && message === formerFailure;
+        formerFailure = message;
+        if (outcome.kind === 'stayed' && pinnedBy(outcome.error) && rounds < MAX_DUMPS && !isLasting)
+          continue;
         throw this.#report(task, failure, pinnedBy(outcome.error));
       }
       const { bytes, pauseMs } = move;
@@ -268,7 +274,7 @@ class PreCopyFailed extends Error {}
 const mayBeDueToPreCopy = ({ kind, error }: Exclude<MoveOutcome, { kind: 'moved' }>): boolean =>
   error instanceof PreCopyFailed ||
   (kind === 'stayed' &&
-    (!pinnedBy(error) || DrvsError.from(error).details?.isRestoreFailure === true) &&
+    (!pinnedBy(error) || DrvsError.from(error).details?.stage === 'restore') &&
     ['MigrationFailed', 'InsufficientResources'].includes(DrvsError.from(error).code));
 
 /** @returns the bytes that it has sent */

@@ -49,10 +49,14 @@ export class CheckpointImages {
     renameSync(`${path}.part`, path);
   }
 
+  isOverridden(name: string): boolean {
+    return existsSync(join(this.folder, `${name}.saved`));
+  }
+
   /** Gives CRIU other contents than `read` returns. */
   override(name: string, contents: Buffer): void {
     const path = join(this.folder, name);
-    if (existsSync(path) && !existsSync(`${path}.saved`)) linkSync(path, `${path}.saved`);
+    if (existsSync(path) && !this.isOverridden(name)) linkSync(path, `${path}.saved`);
     this.write(name, contents);
   }
 }

@@ -371,6 +371,6 @@ const failed =
     if (action === 'save' && error.isRefusal) throw pinnedError(explainRefusal(error.message));
     const reason = `CRIU cannot ${action} it: ${error.message}`;
     throw error.isRefusal
-      ? pinnedError(reason, { isRestoreFailure: true })
+      ? pinnedError(reason, { stage: 'restore' })
       : new DrvsError('MigrationFailed', reason);
   };

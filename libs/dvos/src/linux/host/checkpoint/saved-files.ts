@@ -250,6 +250,8 @@ export class SavedFiles {
       }
     }
     await this.#editTables(this.#read('files.img'));
+    // Another task may have bound these names since, and needs its sockets back if this restore fails.
+    if (!this.isOfMove) await this.#onSocketFiles('setAside');
   }
 
   /** Edits a trial's copy of the checkpoint. */
@@ -272,8 +274,10 @@ export class SavedFiles {
 
   /** Removes the names that were created in `/home` for a restore, once that has ended. */
   async removeLeftovers(): Promise<void> {
-    if (!this.folder.hasBegun('restore')) return;
-    if (this.folder.isReleased('restore')) await this.#deleted.removeLinks();
+    if (!this.#images.isOverridden('files.img')) return;
+    const hasRun = this.folder.isReleased('restore');
+    if (!this.isOfMove) await this.#onSocketFiles(hasRun ? 'remove' : 'putBack');
+    if (hasRun) await this.#deleted.removeLinks();
     else await this.#deleted.removeLeftovers();
   }
 

@@ -92,6 +92,7 @@ export class SavedProcesses {
     );
     throw pinnedError(
       msg`a restore would change it: ${difference.what} was "${before}", and would be "${after}"`,
+      { stage: 'comparison' },
     );
   }
 
