@@ -1,13 +1,23 @@
-import { globSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { guestStopMs, VmSpec } from '@drvs/contracts';
 
 /** The time that the slowest guest may add to a stop of the agents that have these data folders. */
 export function longestGuestStopMs(...agentFolders: string[]): number {
-  const running = agentFolders.flatMap((cwd) =>
-    globSync('drvms/*/runtime.json', { cwd }).map((path) => join(cwd, path, '../spec.json')),
-  );
-  return Math.max(0, ...running.map((path) => guestStopMs(readVmSpec(path))));
+  const running = agentFolders
+    .flatMap(drvmFoldersOf)
+    .filter((folder) => existsSync(join(folder, 'runtime.json')));
+  return Math.max(0, ...running.map((folder) => guestStopMs(readVmSpec(join(folder, 'spec.json')))));
+}
+
+/** The packaged command line also runs on Node 20, which has no `globSync`. */
+function drvmFoldersOf(agentFolder: string): string[] {
+  try {
+    return readdirSync(join(agentFolder, 'drvms')).map((name) => join(agentFolder, 'drvms', name));
+  } catch {
+    // The agent has had no DRVM, or its folder is damaged.
+    return [];
+  }
 }
 
 function readVmSpec(path: string): VmSpec | undefined {
