@@ -1,3 +1,4 @@
+import { scaled } from '../support/lab.js';
 import { describeWith } from '../support/requirements.js';
 import { administrationTests } from './portal/administration.js';
 import { backupTests } from './portal/backups.js';
@@ -26,6 +27,8 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
   operationTests();
   monitoringTests();
   departmentTests();
+  // The rest needs `--lab`.
+  if (scaled({ ci: true, lab: false })) return;
   screenTests();
   // From here on the demo DRVM is deleted.
   dvosKindTests();

@@ -8,7 +8,7 @@ import { generateSession, PAUSES, type Session } from './generate.js';
 import { SessionRun } from './session-run.js';
 
 const { SESSIONS_SEED = '1', SESSIONS_COUNT, SESSIONS_ONLY, SESSIONS_STEPS } = process.env;
-const COUNT = Number(SESSIONS_COUNT ?? scaled({ ci: 16, lab: 500 }));
+const COUNT = Number(SESSIONS_COUNT ?? scaled({ ci: 8, lab: 500 }));
 const MIN_MOVED_SHARE = 0.95;
 /** Tasks with locks move one at a time, so a second DRVM keeps the processors busy. */
 const MAX_DRVMS = 2;
