@@ -20,6 +20,8 @@ const EXCEPTIONS = {
   'platform/api-processes/api-processes.ts': /^node$/,
   // One statement records a failover in both tables.
   'drvms/state/drvm.repository.ts': /^slice$/,
+  // One statement records a heartbeat on the node, or on its channel while the node's row is locked.
+  'cluster/nodes/node.repository.ts': /^agent_channel$/,
   // Updates the identity of attached devices with the devices themselves, and lies below their repository.
   'cluster/nodes/found-devices.ts': /^device_allocation$/,
   // The only row also holds the state of the agents' Raft group; the two files share no other column.
