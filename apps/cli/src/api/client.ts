@@ -55,7 +55,7 @@ interface SendOptions {
   idempotencyKey?: string;
   /** 0 for no second try. */
   retryMs?: number;
-  /** How long the response may take to begin; a minute by default. */
+  /** How long the response may take to begin while the API is alive; eleven minutes by default. */
   silenceMs?: number;
 }
 
@@ -190,6 +190,7 @@ export class ApiClient {
         body: options.bytes ? options.bytes() : json,
         signal: options.signal,
         silenceMs: options.silenceMs,
+        livenessUrl: new URL(`${this.url}/healthz`),
       });
       // An API of the first release logs under an id of its own.
       commandRequest.hasResponse ||= response.headers[REQUEST_ID_HEADER] === commandRequest.id;

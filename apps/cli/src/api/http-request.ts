@@ -1,13 +1,18 @@
 /** One HTTP request by Node's own client: it is there already, a library for it takes longer to load than most commands run. */
-import { Agent, type IncomingMessage, type RequestOptions } from 'node:http';
+import { Agent, type ClientRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Trust } from '@drvs/client/node';
 import type { WebSocket } from 'ws';
 
 const CONNECT_TIMEOUT_MS = 5_000;
-/** How long nothing may come or go until the response begins; after that it may be silent as long as it likes. */
-const MAX_SILENCE_MS = 60_000;
+/**
+ * How long nothing may come or go until the response begins; after that it may be silent as long as it likes. The API waits up to
+ * ten minutes for a program to load or a guest to boot, and its own error should arrive first.
+ */
+const MAX_SILENCE_MS = 660_000;
+/** While a response is awaited, the server's liveness is probed this often, and has this long to respond. */
+const PROBE_MS = 30_000;
 
 export interface HttpRequest {
   method: string;
@@ -15,6 +20,8 @@ export interface HttpRequest {
   body?: string | Buffer | Readable;
   signal?: AbortSignal;
   silenceMs?: number;
+  /** Tells a slow request from a server that hangs. */
+  livenessUrl?: URL;
 }
 
 /** The connections to one address, kept open between requests. */
@@ -22,7 +29,10 @@ export class HttpConnections {
   #agent: Agent | null = null;
 
   /** @param trust in place of the system's authorities */
-  constructor(private readonly trust?: Trust) {}
+  constructor(
+    private readonly trust?: Trust,
+    private readonly probeMs = PROBE_MS,
+  ) {}
 
   async #agentFor(url: URL): Promise<Agent> {
     if (url.protocol !== 'https:') this.#agent ??= new Agent({ keepAlive: true });
@@ -44,7 +54,7 @@ export class HttpConnections {
   /** The response, its body unread. @throws the system's error when nothing responds, ETIMEDOUT when it takes too long */
   async request(
     url: URL,
-    { method, headers, body, signal, silenceMs }: HttpRequest,
+    { method, headers, body, signal, silenceMs, livenessUrl }: HttpRequest,
   ): Promise<IncomingMessage> {
     const isSecure = url.protocol === 'https:';
     const http = isSecure ? await import('node:https') : await import('node:http');
@@ -60,6 +70,7 @@ export class HttpConnections {
         socket.once('connect', () => clearTimeout(timer)).once('close', () => clearTimeout(timer));
       });
       request.setTimeout(silenceMs ?? MAX_SILENCE_MS, () => giveUp('response timed out'));
+      if (livenessUrl) this.#probeUntilResponse(request, livenessUrl);
       request.on('response', (response) => {
         request.setTimeout(0);
         resolve(response);
@@ -68,6 +79,26 @@ export class HttpConnections {
       if (body === undefined || typeof body === 'string' || Buffer.isBuffer(body)) request.end(body);
       else pipeline(body, request).catch(reject);
     });
+  }
+
+  /** Fails the request with the error of a probe. An upload that advances needs none. */
+  #probeUntilResponse(request: ClientRequest, url: URL): void {
+    let sentBytes: number | undefined;
+    let isWaiting = true;
+    const timer = setInterval(() => {
+      const before = sentBytes;
+      sentBytes = request.socket?.bytesWritten;
+      if (before !== undefined && before !== sentBytes) return;
+      this.request(url, { method: 'GET', headers: {}, silenceMs: this.probeMs }).then(
+        (response) => response.resume(),
+        (error: Error) => isWaiting && request.destroy(error),
+      );
+    }, this.probeMs);
+    const stop = (): void => {
+      isWaiting = false;
+      clearInterval(timer);
+    };
+    request.once('response', stop).once('close', stop);
   }
 
   /** Ends them, also those in use. */

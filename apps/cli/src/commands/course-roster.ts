@@ -17,7 +17,6 @@ import { formatInstant, parseTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 export const COURSE = 'its name, or DEPARTMENT~NAME';
-const RESPONSE_WITHIN_MS = 300_000;
 const POLL_MS = 1_000;
 
 interface InvitationOptions {
@@ -89,7 +88,7 @@ export function registerCourseRoster(course: Command, shell: Shell): void {
     const { template, tenant, teams: perTeam, until: endsAt, keep: keepSeconds } = options;
     const terms = { name, template, tenant, perTeam, endsAt, keepSeconds };
     return importRoster(shell, name, options, (sync) =>
-      shell.api.post('/courses', { body: { ...terms, ...sync }, silenceMs: RESPONSE_WITHIN_MS }),
+      shell.api.post('/courses', { body: { ...terms, ...sync } }),
     );
   });
 
@@ -100,7 +99,7 @@ export function registerCourseRoster(course: Command, shell: Shell): void {
       .argument('<course>', COURSE),
   ).action((name: string, options: RosterOptions) =>
     importRoster(shell, name, options, (body) =>
-      shell.api.post('/courses/{course}/sync', { course: name, body, silenceMs: RESPONSE_WITHIN_MS }),
+      shell.api.post('/courses/{course}/sync', { course: name, body }),
     ),
   );
 

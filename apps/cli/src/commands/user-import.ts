@@ -5,9 +5,6 @@ import { reportImport } from '../output/import-report.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 
-/** The API hashes a password for each new user before it responds. */
-const RESPONSE_WITHIN_MS = 300_000;
-
 export function registerUserImport(user: Command, shell: Shell): void {
   user
     .command('import')
@@ -19,7 +16,6 @@ export function registerUserImport(user: Command, shell: Shell): void {
       const bytes = await readInputFile(shell, file, MAX_TABLE_BYTES);
       const report = await shell.api.post('/users/import', {
         body: { file: bytes.toString('base64'), tenant, dryRun },
-        silenceMs: RESPONSE_WITHIN_MS,
       });
       reportImport(shell, report, render);
     });
