@@ -781,3 +781,22 @@ describe('guests and their programs', () => {
     expect(agent.specs.get(drvm.id).generation).toBeGreaterThan(before.generation);
   });
 });
+
+test(
+  'the DRVM of a restricted member has no writable site folder',
+  async () => {
+    const [agent] = await nodes('n1');
+    const folders = ['/opt/software', '/scratch/physics:rw'];
+    await db.tenant.update({ where: { name: 'physics' }, data: { folders } });
+    await rest('POST', 'users', { name: 'student', role: 'member', tenant: 'physics', restricted: true });
+    const id = await create({ nodes: ['n1'], owner: 'student' });
+    const given = () => agent.specs.get(id).site.folders;
+    expect(given()).toEqual(['/opt/software']);
+    await rest('PATCH', 'users/student', { restricted: false });
+    await until('the node has both folders', () => given().length === 2);
+    await rest('PATCH', 'users/student', { restricted: true });
+    await until('the node has one folder again', () => given().length === 1);
+    expect(given()).toEqual(['/opt/software']);
+  },
+  TEST_MS,
+);

@@ -5,6 +5,7 @@ import {
   DrvsError,
   DvosKind,
   type GivenDevice,
+  isWritableFolder,
   type ResourceAmounts,
   StorageVersion,
   type Tuning,
@@ -43,6 +44,8 @@ export const WITH_SPEC = {
   devices: { include: { device: true }, orderBy: { id: 'asc' } },
   ports: { orderBy: { port: 'asc' } },
   shares: WITH_GROUP,
+  owner: { select: { role: true, restricted: true } },
+  seat: { select: { id: true } },
 } satisfies Prisma.DrvmInclude;
 
 export type SpecifiedDrvm = Prisma.DrvmGetPayload<{ include: typeof WITH_SPEC }>;
@@ -67,7 +70,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
   if (!own?.certificate || drvm.authorityCertificate === null) {
     throw new DrvsError('Internal', `slice ${index} of ${drvm.name} has no certificate`);
   }
-  const { folders, outbound, proxy } = drvm.tenant;
+  const { outbound, proxy } = drvm.tenant;
   const primary = drvm.slices.find((slice) => slice.index === drvm.homeIndex) ?? own;
   const runsProgramsOfPrimary = (peer: typeof own) => isOldContainer(peer) === isOldContainer(primary);
   return {
@@ -89,7 +92,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     ...(drvm.linuxNumber !== null && {
       linux: { number: drvm.linuxNumber, image: digestOf(drvm.image), homeGiB: pooledDiskGiB(drvm) },
       ...(capabilitiesOf(drvm.dvos).guests && { vm: vmSpecOf(drvm) }),
-      site: { folders, outbound, proxy },
+      site: { folders: siteFoldersOf(drvm), outbound, proxy },
     }),
     definition: {
       tenant: drvm.tenant.name,
@@ -129,6 +132,12 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     authorityCertificate: drvm.authorityCertificate,
     certificate: own.certificate,
   };
+}
+
+/** The writable folders hold the department's own work, which restricted members must not reach. */
+function siteFoldersOf({ tenant, owner, seat }: SpecifiedDrvm): string[] {
+  const isRestricted = owner ? owner.role === 'member' && owner.restricted : seat !== null;
+  return isRestricted ? tenant.folders.filter((folder) => !isWritableFolder(folder)) : tenant.folders;
 }
 
 /**
