@@ -67,4 +67,6 @@ process.once(
     process.send({ started: true });
   },
 );
+// The parent puts the cause into the errors of its calls, since a CI service may keep little of the output.
+process.on('uncaughtExceptionMonitor', (error) => process.send({ failure: error.stack }));
 process.on('disconnect', () => process.exit(0));

@@ -58,7 +58,10 @@ async function issue(authority, commonName, serial) {
   };
 }
 
-const gone = (index) => ({ code: 'ContainerUnreachable', message: `container ${index} is gone` });
+const gone = (index, { child, failure = '' }) => ({
+  code: 'ContainerUnreachable',
+  message: `container ${index} is gone (${child.signalCode ?? child.exitCode}) ${failure}`,
+});
 
 /** Nodes are node1..nodeN; node1 is home. `call(method, params, {at, body})` goes to container `at`, by default home. */
 export async function startDrvm({
@@ -125,6 +128,7 @@ export async function startDrvm({
     await new Promise((resolve, reject) => {
       child.on('message', (message) => {
         if (message.started) resolve();
+        else if (message.failure) container.failure = message.failure;
         else if (message.event) events.push(message.event);
         else if (message.chunk)
           waiting.get(message.id)?.onChunk?.(message.chunk, Buffer.from(message.bytes, 'base64'));
@@ -135,7 +139,7 @@ export async function startDrvm({
       });
       child.once('exit', (code, signal) => {
         reject(new Error(`container ${index} ended: ${signal ?? code}`));
-        for (const { answer } of waiting.values()) answer({ error: gone(index) });
+        for (const { answer } of waiting.values()) answer({ error: gone(index, container) });
       });
       child.send({
         spec,
@@ -156,7 +160,7 @@ export async function startDrvm({
     const id = nextId++;
     const answer = new Promise((resolve) => waiting.set(id, { answer: resolve, onChunk }));
     child.send({ id, method, params, body: body && Buffer.from(body).toString('base64') }, (error) => {
-      if (error) waiting.get(id)?.answer({ error: gone(at) });
+      if (error) waiting.get(id)?.answer({ error: gone(at, containers[at]) });
     });
     const { result, error, bytes } = await answer;
     if (error) throw Object.assign(new Error(error.message), { code: error.code });
