@@ -122,7 +122,7 @@ static void take_output(Terminal *terminal) {
 bool take_terminals(FILE *facts, bool takes_queues) {
   for_each_descriptor(note_descriptor);
   for (const Descriptor *each = descriptors; each; each = each->next) {
-    fprintf(facts, "terminal descriptor %d of process %d\t%sblocking\n", each->fd, each->process->pid, each->flags & O_NONBLOCK ? "non-" : "");
+    fprintf(facts, "terminal descriptor %d of process %d\tflags %o\n", each->fd, each->process->pid, each->flags & (O_APPEND | O_NONBLOCK | O_ASYNC));
   }
   for (Terminal *terminal = terminals; terminal && takes_queues; terminal = terminal->next) {
     Header *header = &terminal->header;

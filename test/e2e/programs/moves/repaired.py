@@ -154,11 +154,13 @@ def half_line():
     echo = b"line\r\nend^\b^C129"
     until(lambda: struct.unpack("i", fcntl.ioctl(keyboard, termios.FIONREAD, bytes(4)))[0] == len(echo))
     os.write(terminal, b"shown\n")
+    fcntl.fcntl(terminal, fcntl.F_SETFL, os.O_APPEND)  # as make does
     moved()
     assert read_all(keyboard, len(echo) + 7) == echo + b"shown\r\n"
     os.write(keyboard, b"\x7f34\n")
     assert [os.read(terminal, 99) for _ in range(4)] == [b"line\n", b"end", b"", b"\x031234\n"]
     assert os.get_blocking(keyboard) and os.get_blocking(terminal)
+    assert fcntl.fcntl(terminal, fcntl.F_GETFL) & os.O_APPEND
 
 
 @case

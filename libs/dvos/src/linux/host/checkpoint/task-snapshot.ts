@@ -168,9 +168,9 @@ class SnapshotReader {
     this.locks.push(...heldLocks(pid, fd, info));
     const kind = /^(pipe|socket):/.exec(target)?.[1];
     if (kind && !this.#firstHolders.has(target)) this.#firstHolders.set(target, `${kind} ${pid}/${fd}`);
-    // CRIU has made the source's terminals non-blocking by now. The plugin has read that flag before.
+    // CRIU has replaced the status flags of the source's terminals by now. The plugin has read them before.
     // A terminal that TIOCGPTPEER has opened with O_CLOEXEC shows that flag on every descriptor.
-    const compared = /^\/dev\/pt/.test(target) ? LASTING_FLAGS & ~(O_NONBLOCK | O_CLOEXEC) : LASTING_FLAGS;
+    const compared = /^\/dev\/pt/.test(target) ? O_WRONLY | O_RDWR | O_PATH : LASTING_FLAGS;
     const parts = [
       this.#firstHolders.get(target) ?? nameOf(target),
       `flags ${(Number.parseInt(fieldOf(info, 'flags'), 8) & compared).toString(8)}`,
