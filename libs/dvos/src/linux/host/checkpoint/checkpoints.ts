@@ -26,8 +26,10 @@ import type { CheckpointHost } from './checkpoint-host.js';
 import { mib } from './checkpoint-store.js';
 import { explainRefusal, pinnedError } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
-import { type Purpose, SavedFiles } from './saved-files.js';
+import { RestoredFiles } from './restored-files.js';
+import type { Purpose } from './saved-files.js';
 import { SavedProcesses } from './saved-processes.js';
+import { SourceFiles } from './source-files.js';
 import { packState, unpackState } from './state-archive.js';
 import { type NodeProfile, nodeProfile, requireCompatible, taskProfile } from './task-profile.js';
 
@@ -96,7 +98,7 @@ export class Checkpoints {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
-      const files = new SavedFiles(this.host, folder);
+      const files = new SourceFiles(this.host, folder);
       const purpose: Purpose = keepsRunning ? 'checkpoint' : keepsLocks ? 'suspension' : 'move';
       const isTargetOlder = purpose === 'move' && !defersLocks;
       const variables = isTargetOlder ? { DRVS_OLDER_TARGET: 'yes' } : undefined;
@@ -150,7 +152,7 @@ export class Checkpoints {
   revert(id: string, task: TaskIdentity): Promise<{ isRestored: boolean }> {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.folder(id);
-      await new SavedFiles(this.host, folder).settle().catch(this.host.warn('socket files not settled'));
+      await new SourceFiles(this.host, folder).settle().catch(this.host.warn('socket files not settled'));
       await folder.stop('dump');
       if (!folder.hasBegun('restore') && this.host.processesOf(task.pid).length > 0) {
         await this.host.connect(task);
@@ -228,9 +230,10 @@ export class Checkpoints {
     await this.#queue.run(id, async () => {
       await abort();
       await this.host.trials.remove(folder);
-      const files = new SavedFiles(this.host, folder);
-      await files.settle().catch(this.host.warn('socket files not settled'));
-      await files.removeLeftovers().catch(this.host.warn('files of a restore not removed'));
+      await new SourceFiles(this.host, folder).settle().catch(this.host.warn('socket files not settled'));
+      await new RestoredFiles(this.host, folder)
+        .removeLeftovers()
+        .catch(this.host.warn('files of a restore not removed'));
       await this.host.store.remove(id);
       this.#restoring.delete(id);
       this.#arriving.delete(id);
@@ -280,23 +283,23 @@ export class Checkpoints {
     { isReverting = false, defersLocks = false, isLate = false },
   ): Promise<void> {
     const runtime = await this.host.runtime();
-    const [files, processes] = [new SavedFiles(this.host, folder), new SavedProcesses(folder)];
+    const [files, processes] = [new RestoredFiles(this.host, folder), new SavedProcesses(folder)];
     let bundle: Bundle = { bundle: '', pidFile: '' };
     let plan: RestorePlan | undefined;
     if (!folder.hasBegun('restore')) {
       await files.beforeRestore();
       plan = processes.planRestore();
-      bundle = await this.host.prepareRestore(task, files.siteFolders, isReverting);
+      bundle = await this.host.prepareRestore(task, files.saved.siteFolders, isReverting);
     }
     this.#restoring.set(id, task.pid);
     await folder.restore(runtime, this.host.containerOf(task.pid), bundle, plan).catch(failed('restore'));
     if (folder.isReleased('restore')) return;
-    const hasLockedSource = defersLocks && files.holdsLocks;
+    const hasLockedSource = defersLocks && files.saved.holdsLocks;
     if (!hasLockedSource)
       await folder.takeLocks(isLate ? LATE_LOCK_WAIT_MS : undefined).catch(failed('restore'));
     // A source that takes its task back has no better copy to offer.
     const isSource = folder.hasBegun('dump');
-    const hasSource = files.isOfMove && !isSource && (hasLockedSource || !files.holdsLocks);
+    const hasSource = files.saved.isOfMove && !isSource && (hasLockedSource || !files.saved.holdsLocks);
     await files.verify(this.host.processesOf(task.pid), { hasSource, isLate });
     if (!isSource) await processes.compare();
   }

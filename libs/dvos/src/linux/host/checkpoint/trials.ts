@@ -15,7 +15,7 @@ import { type CheckpointFolder, type Runtime, StepFailed } from './checkpoint-fo
 import { availableMemoryBytes, mib } from './checkpoint-store.js';
 import type { Home } from './home-commands.js';
 import { pinnedError } from './obstacles.js';
-import { SavedFiles } from './saved-files.js';
+import { RestoredFiles } from './restored-files.js';
 import { SavedProcesses } from './saved-processes.js';
 
 /** Larger tasks of a slice are tried one at a time, to spare the host's memory. */
@@ -63,7 +63,7 @@ export class Trials {
   async remove({ trial }: CheckpointFolder): Promise<void> {
     if (!trial.exists) return;
     await this.kill(trial);
-    await new SavedFiles(this.home, trial)
+    await new RestoredFiles(this.home, trial)
       .removeLeftovers()
       .catch(this.slice.warn('trial files not removed'));
     await trial.remove();
@@ -84,7 +84,7 @@ export class Trials {
     for (const name of readdirSync(checkpoint.images))
       linkSync(join(checkpoint.images, name), join(trial.images, name));
     await this.#writeBundle(trial, task);
-    await new SavedFiles(this.home, trial).beforeTrial();
+    await new RestoredFiles(this.home, trial).beforeTrial();
     const processes = new SavedProcesses(trial);
     const bundle = { bundle: trial.path, pidFile: join(trial.path, 'init.pid') };
     await trial.restore(runtime, nameOf(trial), bundle, processes.planRestore()).catch((error: unknown) => {

@@ -1,0 +1,146 @@
+/** At the target: does for a task's files what CRIU does not, so that the task finds them as it left them or does not run. */
+
+import { join } from 'node:path';
+import { msg, siteFolderPath } from '@drvs/contracts';
+import { hostMounts, mountOf } from '../../../host/mount-table.js';
+import { unlessHung } from '../../../host/pool/pool-command.js';
+import { execute } from '../../../host/programs.js';
+import { hostsOfWritableFolders } from '../../../host/site-folders.js';
+import { hostProgramFolder } from '../init-program.js';
+import type { CheckpointFolder } from './checkpoint-folder.js';
+import { differenceOf, isSameFile, SavedFile, statusesOf } from './file-identity.js';
+import { replayEvents } from './file-watches.js';
+import { type Home } from './home-commands.js';
+import { pinnedError, walkObstacle, watchObstacle } from './obstacles.js';
+import { isInHome, openFilesOf } from './open-files.js';
+import { isRepairing } from './repairs.js';
+import { SavedFiles } from './saved-files.js';
+import { HOME, withoutFifoData, withoutSharedSizes, withoutSocketFiles } from './shared-files.js';
+import { withTerminalNames } from './terminals.js';
+import { withCorrectTimers } from './timerfds.js';
+
+/** A remount first writes back what the node has cached. */
+const REMOUNT_TIMEOUT_MS = 60_000;
+
+export class RestoredFiles {
+  readonly saved: SavedFiles;
+
+  constructor(
+    private readonly home: Home,
+    private readonly folder: CheckpointFolder,
+  ) {
+    this.saved = new SavedFiles(home, folder);
+  }
+
+  /** Edits the checkpoint for this node. */
+  async beforeRestore(): Promise<void> {
+    const { sharedMemory } = this.saved.findings ?? {};
+    if (sharedMemory !== undefined && !this.saved.isPoolLocal) throw pinnedError(sharedMemory);
+    // A source that takes its task back has nothing outdated, and must not fail here.
+    if (!this.folder.hasBegun('dump')) {
+      await this.#dropCachedNames(this.home.poolFolder);
+      for (const [path, host] of Object.entries(hostsOfWritableFolders(this.saved.siteFolders))) {
+        if (host !== this.saved.findings?.site?.hosts?.[path])
+          throw pinnedError(
+            msg`${path} is on a node's own disk, so a task that moves would lose what it wrote`,
+          );
+        await this.#dropCachedNames(path);
+      }
+    }
+    await this.#editTables(this.saved.table);
+    // Another task may have bound these names since, and needs its sockets back if this restore fails.
+    if (!this.saved.isOfMove) await this.saved.onSocketFiles('setAside');
+  }
+
+  /** Edits a trial's copy of the checkpoint. */
+  beforeTrial(): Promise<void> {
+    return this.#editTables(withoutSocketFiles(this.saved.table));
+  }
+
+  async #editTables(saved: Buffer): Promise<void> {
+    const { files = [], privateFolders } = this.saved.findings ?? {};
+    const named = withTerminalNames(saved, this.saved.images.read('tty-info.img'));
+    const table = withCorrectTimers(withoutSharedSizes(named, this.saved.siteFolders.map(siteFolderPath)));
+    this.saved.images.override(
+      'files.img',
+      isRepairing('deleted-files') ? await this.saved.deleted.rename(table, privateFolders) : table,
+    );
+    const alive = await this.#fifosStillOpen(files.filter(({ isFifo }) => isFifo));
+    if (alive.length > 0)
+      this.saved.images.override(
+        'fifo-data.img',
+        withoutFifoData(this.saved.images.read('fifo-data.img'), alive),
+      );
+  }
+
+  /** Removes the names that were created in `/home` for a restore, once that has ended. */
+  async removeLeftovers(): Promise<void> {
+    if (!this.saved.images.isOverridden('files.img')) return;
+    const hasRun = this.folder.isReleased('restore');
+    if (!this.saved.isOfMove) await this.saved.onSocketFiles(hasRun ? 'remove' : 'putBack');
+    if (hasRun) await this.saved.deleted.removeLinks();
+    else await this.saved.deleted.removeLeftovers();
+  }
+
+  /** An NFS client remembers names and attributes for a minute, and would hide from the task what it did on its former node. */
+  async #dropCachedNames(folder: string): Promise<void> {
+    const mount = mountOf(hostMounts(), folder);
+    if (!mount?.type.startsWith('nfs')) return;
+    const revalidate = join(await hostProgramFolder(), 'drvs-revalidate');
+    await unlessHung(folder, execute(revalidate, [mount.path]), REMOUNT_TIMEOUT_MS);
+  }
+
+  /** If the source is on this host and holds its copy, the kernel still has their data. @returns their inodes */
+  async #fifosStillOpen(fifos: readonly SavedFile[]): Promise<string[]> {
+    if (fifos.length === 0) return [];
+    const here = ({ path }: SavedFile): string => join(this.saved.homeFolder, path.slice(HOME.length));
+    const statuses = await statusesOf(
+      this.home.poolFolder,
+      fifos.flatMap((fifo) => [fifo.link, here(fifo)]),
+    );
+    return fifos.flatMap((fifo) => {
+      const [held, named] = [statuses.get(fifo.link), statuses.get(here(fifo))];
+      return held?.isFifo && held.device === named?.device && held.inode === named.inode ? [held.inode] : [];
+    });
+  }
+
+  /**
+   * While the restored task is held.
+   * @param hasSource its source is frozen, and can run on in its place
+   * @param isLate other tasks have run since it was suspended
+   * @throws DrvsError with `details.pinned` if it must not run
+   */
+  async verify(
+    pids: readonly number[],
+    { hasSource, isLate }: { hasSource: boolean; isLate: boolean },
+  ): Promise<void> {
+    const findings = this.saved.findings;
+    if (findings === undefined) return;
+    const { purpose, files, unwatchedSinceMs, listings, walked } = findings;
+    if (files.length > 0) {
+      const restored = await this.saved.identify((await openFilesOf(pids)).filter(isInHome));
+      const hasSameInodes = restored.homeInode === findings.homeInode;
+      const difference = differenceOf(files, restored.files, {
+        hasSameInodes,
+        hasLostLocks: purpose === 'checkpoint' || isLate,
+      });
+      if (difference !== undefined) throw pinnedError(difference);
+    }
+    if (findings.site?.files.length) await this.#verifySiteFiles(pids, findings.site.files);
+    const watched = await replayEvents(this.home, this.saved.watches, unwatchedSinceMs, listings);
+    // Otherwise no other copy is left, and all other tasks were stopped too, or the task has been lost.
+    if (!hasSource) return;
+    const hasNewDevice = walked !== undefined && walked.device !== (await this.saved.homeDevice());
+    const obstacle = watchObstacle(watched) ?? walkObstacle(hasNewDevice ? walked.path : undefined);
+    if (obstacle !== undefined) throw pinnedError(obstacle);
+  }
+
+  /** Each node may have its own copy of a site's folder, so size and time stand for identity unless it is the same file. */
+  async #verifySiteFiles(pids: readonly number[], saved: readonly SavedFile[]): Promise<void> {
+    const siteFolders = this.saved.siteFolders.map(siteFolderPath);
+    const restored = await this.saved.identifySiteFiles(await openFilesOf(pids, siteFolders), siteFolders);
+    const copies = saved.filter((file) => !restored.some((now) => isSameFile(file, now)));
+    const difference = differenceOf(copies, restored, { hasSameInodes: false, hasLostLocks: false });
+    if (difference !== undefined) throw pinnedError(difference);
+  }
+}

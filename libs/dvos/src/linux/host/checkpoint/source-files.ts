@@ -1,0 +1,159 @@
+/** At the source: finds what keeps a task's files from moving, and records what a restore must find again. */
+
+import { dirname } from 'node:path';
+import { siteFolderPath, writablePathsOf } from '@drvs/contracts';
+import { hostMounts, mountOf } from '../../../host/mount-table.js';
+import { hostsOfWritableFolders } from '../../../host/site-folders.js';
+import { TEX_FOLDER } from '../task-root.js';
+import type { CheckpointFolder } from './checkpoint-folder.js';
+import { lostEventsOf, quietListings, unreadQueues } from './file-watches.js';
+import { type Home } from './home-commands.js';
+import { mappedLockObstacle } from './mapped-locks.js';
+import {
+  connectionObstacle,
+  directoryObstacle,
+  hiddenLockObstacle,
+  leaseObstacle,
+  mayBeShared,
+  pinnedError,
+  sharedUseObstacle,
+  sharingObstacles,
+  siteFileObstacle,
+  walkedFiles,
+  walkObstacle,
+  watchObstacle,
+} from './obstacles.js';
+import {
+  holdsSharedLock,
+  isInAny,
+  isInHome,
+  isPrivate,
+  type OpenFile,
+  openFilesOf,
+  processesOfUser,
+} from './open-files.js';
+import { type Findings, type Purpose, SavedFiles } from './saved-files.js';
+import { reopenedNames, socketPaths } from './shared-files.js';
+
+/** The kernel stamps files with a clock that lags by up to a tick. */
+const CLOCK_TICK_MS = 10;
+
+export class SourceFiles {
+  private readonly saved: SavedFiles;
+
+  constructor(
+    private readonly home: Home,
+    private readonly folder: CheckpointFolder,
+  ) {
+    this.saved = new SavedFiles(home, folder);
+  }
+
+  /** Spares the task a pause that would be in vain. @throws DrvsError with `details.pinned` */
+  async check(pids: readonly number[], purpose: Purpose, siteFolders: string[]): Promise<OpenFile[]> {
+    const paths = siteFolders.map(siteFolderPath);
+    const files = await openFilesOf(pids, paths);
+    const shared = files.filter((file) => file.isLocked || (file.isSharedMapping && file.isWritable));
+    const obstacle =
+      directoryObstacle(files) ??
+      walkObstacle((await walkedFiles(files.filter(({ path }) => isPrivate(path))))[0]?.path) ??
+      leaseObstacle(files) ??
+      siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
+      sharedUseObstacle(shared.find(({ path }) => isInAny(writablePathsOf(siteFolders), `${path}/`))?.path) ??
+      (purpose === 'checkpoint' ? undefined : await connectionObstacle(pids[0]!));
+    if (obstacle !== undefined) throw pinnedError(obstacle);
+    return files;
+  }
+
+  /** While the saved task is held. A repeated call gives the same result. @throws DrvsError with `details.pinned` */
+  async record(
+    pids: readonly number[],
+    purpose: Purpose,
+    siteFolders: string[],
+  ): Promise<{ holdsLocks: boolean }> {
+    const known = this.saved.findings;
+    if (known !== undefined) return known;
+    const files = await this.check(pids, purpose, siteFolders);
+    const hidden = await mappedLockObstacle(pids, files, this.home.uid, writablePathsOf(siteFolders));
+    if (hidden !== undefined) throw pinnedError(hidden);
+    const findings = await this.#examine(pids, files, purpose);
+    findings.site = await this.#examineSite(files, siteFolders);
+    this.saved.record(findings);
+    if (purpose === 'move') await this.saved.onSocketFiles('setAside');
+    return findings;
+  }
+
+  async #examine(pids: readonly number[], open: readonly OpenFile[], purpose: Purpose): Promise<Findings> {
+    const { direct, links } = reopenedNames(this.saved.table, this.saved.images.read('remap-fpath.img'));
+    // CRIU removes its link as soon as the task runs on.
+    if (purpose === 'checkpoint' && links.length > 0)
+      throw pinnedError('it has a removed hard link of a file in /home open; close that file');
+    const names = new Set(direct);
+    const { homeInode, files } = await this.saved.identify(
+      open.filter((file) => !file.isDeleted && names.has(file.path)),
+    );
+    for (const { path } of files) names.delete(path);
+    const [changed] = names;
+    if (changed !== undefined)
+      throw pinnedError(`its open file ${changed} was replaced while it was being saved`);
+    const fifos = new Set(files.filter(({ isFifo }) => isFifo).map(({ path }) => path));
+    const { always, mapping } = purpose === 'checkpoint' ? {} : await this.#sharing(pids, open, fifos);
+    const lockable = this.saved.poolType.startsWith('fuse')
+      ? open.filter((file) => isInHome(file) && !fifos.has(file.path))
+      : [];
+    const unread = unreadQueues(this.folder.factsOf('dump') ?? {});
+    const obstacle =
+      always ??
+      watchObstacle(lostEventsOf(unread, this.saved.watches)) ??
+      (this.saved.isPoolLocal ? undefined : mapping) ??
+      (await hiddenLockObstacle(this.home.poolFolder, lockable));
+    if (obstacle !== undefined) throw pinnedError(obstacle);
+    const unwatchedSinceMs = unread.length > 0 ? 0 : this.folder.stoppedAtMs - CLOCK_TICK_MS;
+    const [walked] = await walkedFiles(open.filter(({ path }) => isInHome({ path: `${path}/` })));
+    const deleted = this.saved.deleted;
+    const touched = ['/home', ...deleted.touchedFolders, ...socketPaths(this.saved.table).map(dirname)];
+    return {
+      purpose,
+      holdsLocks: holdsSharedLock(open),
+      homeInode,
+      files,
+      sharedMemory: mapping?.toString(),
+      unwatchedSinceMs,
+      listings: await quietListings(this.home, this.saved.watches, touched, unwatchedSinceMs),
+      privateFolders: deleted.privateFolders(pids[0]!),
+      walked: walked && { path: walked.path, device: await this.saved.homeDevice() },
+    };
+  }
+
+  async #examineSite(open: readonly OpenFile[], folders: string[]): Promise<Findings['site']> {
+    const files = await this.saved.identifySiteFiles(open, folders.map(siteFolderPath));
+    const writable = writablePathsOf(folders);
+    const used = [...files.filter(({ isFifo }) => isFifo), ...this.saved.watches].find(({ path }) =>
+      isInAny(writable, `${path}/`),
+    );
+    const onFuse = writable.filter((path) => mountOf(hostMounts(), path)?.type.startsWith('fuse'));
+    const obstacle =
+      sharedUseObstacle(used?.path ?? socketPaths(this.saved.table, writable)[0]) ??
+      (await hiddenLockObstacle(
+        this.home.poolFolder,
+        open.filter(({ path }) => isInAny(onFuse, path)),
+      ));
+    if (obstacle !== undefined) throw pinnedError(obstacle);
+    return { folders, files, hosts: hostsOfWritableFolders(folders) };
+  }
+
+  async #sharing(
+    pids: readonly number[],
+    open: readonly OpenFile[],
+    fifos: ReadonlySet<string>,
+  ): Promise<ReturnType<typeof sharingObstacles>> {
+    const own = open.filter((file) => mayBeShared(file, fifos));
+    if (own.length === 0) return {};
+    return sharingObstacles(own, await openFilesOf(await processesOfUser(this.home.uid, pids)), fifos);
+  }
+
+  /** At the source of a move, when its copy has ended or is about to run on. */
+  async settle(): Promise<void> {
+    if (!this.folder.hasBegun('dump') || !this.saved.isOfMove) return;
+    await this.saved.onSocketFiles(this.folder.isReleased('dump') ? 'remove' : 'putBack');
+  }
+}
