@@ -102,6 +102,9 @@ const SharingDialog = dynamic(() => import('./sharing-dialog').then((loaded) => 
   ssr: false,
 });
 
+/** A guest and its remote memory are listed as processes, but print nothing. */
+const hasOutput = ({ command }: { command: string }): boolean => !/^\[(memory of )?guest\d+\]$/.test(command);
+
 export function DrvmScreen({ name, id }: { name: string; id: string | null }) {
   return (
     <FoundDrvm name={name} id={id} everyMs={REFRESH_MS}>
@@ -174,8 +177,10 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   }, [data]);
   const known = [...(page?.processes ?? []), ...(page?.chosen ? [page.chosen] : [])];
   // The program shown by default stays when it ends; only another choice replaces its output.
-  if (chosenPid === null && known[0]) setChosenPid(known[0].pid);
+  const firstProgram = known.find(hasOutput);
+  if (chosenPid === null && firstProgram) setChosenPid(firstProgram.pid);
   const shownPid = chosenPid ?? (page && ended[0]?.pid) ?? null;
+  const shownCommand = [...known, ...ended].find((process) => process.pid === shownPid)?.command ?? '';
   const migrate = (pid: number, to: string | null) =>
     setMigrating({ processes: known.filter((process) => process.pid === pid).slice(0, 1), to });
   const mark = (process: Process, isMarked: boolean) =>
@@ -420,13 +425,13 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
         />
         <EndedPrograms programs={ended} chosenPid={shownPid} onChoose={choose} />
       </Paper>
-      {shownPid !== null && drvm.state !== 'stopped' && (
+      {shownPid !== null && hasOutput({ command: shownCommand }) && drvm.state !== 'stopped' && (
         <OutputPanel
           key={`${drvm.id}/${shownPid}`}
           drvm={drvm.id}
           pid={shownPid}
           isJustStarted={shownPid === startedPid}
-          command={[...known, ...ended].find((process) => process.pid === shownPid)?.command ?? ''}
+          command={shownCommand}
         />
       )}
       <HistoryPanel subject={{ drvm: drvm.id }} operations={drvm.operations} />

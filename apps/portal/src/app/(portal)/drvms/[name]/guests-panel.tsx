@@ -52,7 +52,7 @@ export function GuestsPanel({
                 <td className="figure">{Math.round(guest.pagingBytesPerSecond / 2 ** 20)} MiB/s</td>
                 {mayUse && (
                   <td>
-                    <Group gap="xs" wrap="nowrap">
+                    <Group gap="xs">
                       {ACTIONS.map((action) => (
                         <Button
                           key={action}
