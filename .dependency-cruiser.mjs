@@ -12,19 +12,23 @@ const mayImport = {
 const libraries = ['contracts', 'input', 'policy', 'drvmm-core', 'dvos', 'client'];
 
 /** The folders of libs/dvos/src, from the top. Each other folder of source is a kind of DVOS. Only `vm` imports another kind. */
-const belowKinds = ['storage', 'wasm', 'processes', 'sockets', 'loader', 'abi', 'driver', 'host'];
+const belowKinds = ['processes', 'driver', 'host'];
 const kinds = readdirSync(new URL('libs/dvos/src', import.meta.url), { withFileTypes: true })
-  .filter((entry) => entry.isDirectory() && ![...belowKinds, 'guest', 'testing'].includes(entry.name))
+  .filter((entry) => entry.isDirectory() && !belowKinds.includes(entry.name))
   .map(({ name }) => name);
+const inWebassembly = (...folders) => folders.map((folder) => `webassembly/${folder}`);
+const belowMolAndBatch = [...inWebassembly('storage', 'wasm', 'sockets', 'loader', 'abi'), ...belowKinds];
 const dvosMayImport = {
   ...Object.fromEntries(kinds.map((kind) => [kind, belowKinds])),
   vm: ['linux', ...belowKinds],
-  storage: ['processes', 'sockets', 'abi', 'driver'],
+  'webassembly/mol': belowMolAndBatch,
+  'webassembly/batch': belowMolAndBatch,
+  'webassembly/storage': [...inWebassembly('sockets', 'abi'), 'processes', 'driver'],
+  'webassembly/wasm': [...inWebassembly('sockets', 'loader', 'abi'), 'processes', 'driver'],
+  'webassembly/sockets': ['webassembly/abi', 'processes'],
+  'webassembly/loader': [],
+  'webassembly/abi': ['processes'],
   processes: ['driver'],
-  wasm: ['sockets', 'loader', 'abi', 'driver'],
-  sockets: ['abi'],
-  loader: [],
-  abi: [],
   driver: ['host'],
   host: [],
 };
@@ -189,7 +193,7 @@ export default {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '(/dist/|/\\.next/|/gen/|libs/dvos/src/guest/|libs/dvos/sdk/)' },
+    exclude: { path: '(/dist/|/\\.next/|/gen/|libs/dvos/src/webassembly/guest/|libs/dvos/sdk/)' },
     tsConfig: { fileName: 'tsconfig.json' },
     tsPreCompilationDeps: true,
     enhancedResolveOptions: {

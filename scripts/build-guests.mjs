@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-const source = join(root, 'libs/dvos/src/guest');
+const source = join(root, 'libs/dvos/src/webassembly/guest');
 const packages = join(root, 'libs/dvos/sdk/assemblyscript');
 const target = join(root, 'libs/dvos/dist/guest');
 
@@ -62,7 +62,7 @@ export async function buildGuests({ force = false, folder = '.' } = {}) {
     if (!force && (await changedAt(out)) > Math.max(sharedAt, ...own)) continue;
     const { default: asc } = await import('assemblyscript/asc');
     const result = await asc.main([
-      join('libs/dvos/src/guest', folder, entry),
+      join('libs/dvos/src/webassembly/guest', folder, entry),
       '--baseDir',
       root,
       '--outFile',

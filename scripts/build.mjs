@@ -51,6 +51,14 @@ async function* files(folder) {
 
 const changedAt = async (path) => (await stat(path).catch(() => null))?.mtimeMs ?? 0;
 
+/**
+ * Modules in a library's dist/ that only import another one. A container outlives an upgrade or a rollback of its agent
+ * and starts vCPU threads from the installed files, so their entry point has the same path in every release.
+ */
+const FORWARDERS = {
+  'libs/dvos': { 'wasm/kernel/vcpu/main.js': '../../../webassembly/wasm/kernel/vcpu/main.js' },
+};
+
 async function transpile(name) {
   const { transform } = await import('@swc/core');
   const swcrc = JSON.parse(await readFile(join(root, '.swcrc'), 'utf8'));
@@ -62,7 +70,7 @@ async function transpile(name) {
   let written = 0;
   for await (const path of files(source)) {
     if (!path.endsWith('.ts') || path.endsWith('.test.ts') || path.endsWith('.d.ts')) continue;
-    if (relative(source, path).startsWith('guest/')) continue; // AssemblyScript, built on its own
+    if (relative(source, path).startsWith('webassembly/guest/')) continue; // AssemblyScript, built on its own
     const out = join(target, relative(source, path)).replace(/\.ts$/, '.js');
     wanted.add(out).add(`${out}.map`);
     if ((await changedAt(out)) > (await changedAt(path))) continue;
@@ -77,6 +85,12 @@ async function transpile(name) {
     await write(`${out}.map`, map);
     await write(out, `${code}\n//# sourceMappingURL=${out.split('/').at(-1)}.map\n`);
     written++;
+  }
+  for (const [path, imported] of Object.entries(FORWARDERS[name] ?? {})) {
+    const out = join(target, path);
+    wanted.add(out);
+    await mkdir(dirname(out), { recursive: true });
+    await write(out, `import '${imported}';\n`);
   }
   for await (const path of files(target)) {
     if (!wanted.has(path) && !path.includes('/guest/') && !path.endsWith('.part'))
@@ -229,7 +243,7 @@ async function buildAll() {
   // The guest programs before the portal, not beside it: on a small machine the two together swap.
   if (await exists('scripts/build-guests.mjs')) {
     const reads = [
-      'libs/dvos/src/guest',
+      'libs/dvos/src/webassembly/guest',
       'libs/dvos/sdk/assemblyscript',
       'scripts/build-guests.mjs',
       'node_modules/assemblyscript/package.json',

@@ -23,7 +23,7 @@ export const apps = {
     programs: {
       main: 'apps/node-agent/src/main.ts',
       container: 'apps/node-agent/src/container/main.ts',
-      loader: 'libs/dvos/src/loader/main.ts',
+      loader: 'libs/dvos/src/webassembly/loader/main.ts',
       'image-converter': 'libs/dvos/src/host/images/converter/main.ts',
       'offline-files': 'libs/dvos/src/linux/files/offline-main.ts',
     },

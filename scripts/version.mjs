@@ -13,7 +13,7 @@ const COPIES = {
   'libs/dvos/sdk/assemblyscript/dvos/package.json': [OWN_VERSION],
   'libs/dvos/sdk/rust/Cargo.toml': [/(?<=^version = ")[^"]+/gm],
   // What `uname -r` prints in a DRVM.
-  'libs/dvos/src/guest/userland/system.ts': [/(?<=has\("r"\)\) parts\.push\(")[^"]+/g],
+  'libs/dvos/src/webassembly/guest/userland/system.ts': [/(?<=has\("r"\)\) parts\.push\(")[^"]+/g],
   'apps/api/openapi.json': [OWN_VERSION],
   'docs/api/README.md': [/(?<=^# DRVS )\S+/gm],
 };

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
-import { Mailbox, State } from '../../libs/dvos/dist/wasm/kernel/vcpu/mailbox.js';
+import { Mailbox, State } from '../../libs/dvos/dist/webassembly/wasm/kernel/vcpu/mailbox.js';
 import { startAlone } from './support/alone.mjs';
 import { Report } from './support/report.mjs';
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { beforeAll, expect, test } from '@jest/globals';
-import { KNOWN_IMPORTS } from '../../libs/dvos/src/loader/imports.js';
+import { KNOWN_IMPORTS } from '../../libs/dvos/src/webassembly/loader/imports.js';
 import { describeWith } from '../support/requirements.js';
 import { ROOT } from '../support/stack.js';
 import {

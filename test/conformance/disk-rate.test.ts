@@ -1,6 +1,6 @@
 import { VFS } from '@drvs/drvmm-core';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { LENGTH, VFS_READ } from '../../libs/dvos/src/abi/vfs-calls.js';
+import { LENGTH, VFS_READ } from '../../libs/dvos/src/webassembly/abi/vfs-calls.js';
 import { Drvm } from './drvm.js';
 import { assemble } from './programs.js';
 

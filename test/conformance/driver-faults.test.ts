@@ -7,8 +7,8 @@ import { type BlockDevice, DeviceBackEnd, DiskBackEnd } from '@drvs/drvmm-core';
 import { MolContainer } from '@drvs/dvos';
 import { instrument } from '@drvs/dvos/loader';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { openHostDisk } from '../../libs/dvos/src/mol/devices/host-disk.js';
-import { nobody, specAlone } from '../../libs/dvos/src/testing/alone.js';
+import { openHostDisk } from '../../libs/dvos/src/webassembly/mol/devices/host-disk.js';
+import { nobody, specAlone } from '../../libs/dvos/src/webassembly/testing/alone.js';
 import { scaled } from '../support/lab.js';
 import { assemble, unlessGone } from './programs.js';
 

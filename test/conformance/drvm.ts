@@ -20,7 +20,7 @@ import { createTransport } from '@drvs/drvmm-core';
 import { createContainer, type DvosContainer } from '@drvs/dvos';
 import { instrument } from '@drvs/dvos/loader';
 import type { z } from 'zod';
-import type { Supervision } from '../../libs/dvos/src/mol/servers/rs/rs.js';
+import type { Supervision } from '../../libs/dvos/src/webassembly/mol/servers/rs/rs.js';
 import { freePort } from '../support/ports.js';
 import { Authority, type Identity } from './authority.js';
 

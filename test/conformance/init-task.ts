@@ -5,7 +5,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Ending } from '../../libs/dvos/src/abi/ending.js';
 import { initProgramFolder } from '../../libs/dvos/src/linux/host/init-program.js';
 import type { Command } from '../../libs/dvos/src/linux/init/command.js';
 import {
@@ -13,6 +12,7 @@ import {
   InitSession,
   type InitSessionState,
 } from '../../libs/dvos/src/linux/init/session.js';
+import type { Ending } from '../../libs/dvos/src/processes/ending.js';
 
 interface Options extends Pick<InitHandlers, 'log' | 'resumesOutput'> {
   request?: InitHandlers['request'];

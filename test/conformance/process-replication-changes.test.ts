@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { DVOS_MEMORY_MIB, type ProcessRow } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { BackupStore } from '../../libs/dvos/src/mol/process-replication/backup-store.js';
+import { BackupStore } from '../../libs/dvos/src/webassembly/mol/process-replication/backup-store.js';
 import { Drvm } from './drvm.js';
 import { assemble } from './programs.js';
 

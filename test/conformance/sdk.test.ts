@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { KNOWN_IMPORTS } from '../../libs/dvos/src/loader/imports.js';
+import { KNOWN_IMPORTS } from '../../libs/dvos/src/webassembly/loader/imports.js';
 import { cCompiler, moduleOfC } from '../support/c-program.js';
 import { parseTaskPage } from '../support/task-page.js';
 import { Drvm } from './drvm.js';

@@ -16,13 +16,13 @@ import {
 import { MolContainer } from '@drvs/dvos';
 import { instrument } from '@drvs/dvos/loader';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { DS_EXCLUSIVE, DS_NOHANG } from '../../libs/dvos/src/abi/ds-calls.js';
-import type { Server, ServerPort } from '../../libs/dvos/src/abi/server.js';
-import type { Pm } from '../../libs/dvos/src/mol/servers/pm/pm.js';
-import type { DsServer } from '../../libs/dvos/src/storage/ds/ds.js';
-import type { TtyServer } from '../../libs/dvos/src/storage/tty/main.js';
-import type { VfsServer } from '../../libs/dvos/src/storage/vfs/main.js';
-import { nobody, specAlone } from '../../libs/dvos/src/testing/alone.js';
+import { DS_EXCLUSIVE, DS_NOHANG } from '../../libs/dvos/src/webassembly/abi/ds-calls.js';
+import type { Server, ServerPort } from '../../libs/dvos/src/webassembly/abi/server.js';
+import type { Pm } from '../../libs/dvos/src/webassembly/mol/servers/pm/pm.js';
+import type { DsServer } from '../../libs/dvos/src/webassembly/storage/ds/ds.js';
+import type { TtyServer } from '../../libs/dvos/src/webassembly/storage/tty/main.js';
+import type { VfsServer } from '../../libs/dvos/src/webassembly/storage/vfs/main.js';
+import { nobody, specAlone } from '../../libs/dvos/src/webassembly/testing/alone.js';
 import { scaled } from '../support/lab.js';
 import { assemble } from './programs.js';
 

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { World } from '@drvs/drvmm-core';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { Nodes } from '../../libs/dvos/src/mol/nodes/nodes.js';
-import { Balancer } from '../../libs/dvos/src/mol/servers/sched/balancer.js';
-import { StreamEnd } from '../../libs/dvos/src/sockets/stream-end.js';
-import { Streams } from '../../libs/dvos/src/sockets/streams.js';
+import { Nodes } from '../../libs/dvos/src/webassembly/mol/nodes/nodes.js';
+import { Balancer } from '../../libs/dvos/src/webassembly/mol/servers/sched/balancer.js';
+import { StreamEnd } from '../../libs/dvos/src/webassembly/sockets/stream-end.js';
+import { Streams } from '../../libs/dvos/src/webassembly/sockets/streams.js';
 import { cCompiler, moduleOfC } from '../support/c-program.js';
 import { scaled } from '../support/lab.js';
 import { Drvm } from './drvm.js';

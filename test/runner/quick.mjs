@@ -19,10 +19,10 @@ const EXCLUDED = [
   'apps/node-agent/src/{agent,guest,update}.test.ts',
   'libs/drvmm-core/src/{simulation/ipc-world,transport/link-session}.test.ts',
   'libs/dvos/src/linux/files/pool-files.test.ts',
-  'libs/dvos/src/loader/{compile-cost,guest-programs,instrument}.test.ts',
-  'libs/dvos/src/mol/cache/cache.test.ts',
-  'libs/dvos/src/storage/extents/simulation.test.ts',
-  'libs/dvos/src/wasm/wasi/differential.test.ts',
+  'libs/dvos/src/webassembly/loader/{compile-cost,guest-programs,instrument}.test.ts',
+  'libs/dvos/src/webassembly/mol/cache/cache.test.ts',
+  'libs/dvos/src/webassembly/storage/extents/simulation.test.ts',
+  'libs/dvos/src/webassembly/wasm/wasi/differential.test.ts',
 ];
 
 /** @type {(file: string) => boolean} */

@@ -15,9 +15,9 @@ import {
 } from '../driver/container.js';
 import { checkUse } from '../driver/container-use.js';
 import { type DrvmMethod, type Params, type Reply, serveForwarded } from '../driver/methods.js';
+import { PublishedPorts } from '../driver/published-ports.js';
 import { commonStatus, type LifecycleState } from '../driver/status.js';
 import type { StateFolder } from '../processes/state-folder.js';
-import { PublishedPorts } from '../sockets/published-ports.js';
 import { SliceMigration } from './migration/slice-migration.js';
 import { servePublished } from './network/published.js';
 import { Primary } from './primary/primary.js';

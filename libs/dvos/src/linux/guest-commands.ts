@@ -1,8 +1,8 @@
 /** The primary's part of the commands in a task's `/.drvs/bin`: `on`, `on-ssh`, `nodes` and `tasks`. */
 import { DrvsError, type ProcessRow } from '@drvs/contracts';
 import { z } from 'zod';
-import type { Ending } from '../abi/ending.js';
-import { signalNamed } from '../abi/signals.js';
+import type { Ending } from '../processes/ending.js';
+import { signalNamed } from '../processes/signals.js';
 import type { Caller, Command } from './init/command.js';
 import { type GuestNode, slotsOf } from './init/settings.js';
 

@@ -9,7 +9,7 @@
 import type { Duplex } from 'node:stream';
 import { DrvsError, msg } from '@drvs/contracts';
 import { z } from 'zod';
-import { type Ending, endingOfExit, endingOfSignal } from '../../abi/ending.js';
+import { type Ending, endingOfExit, endingOfSignal } from '../../processes/ending.js';
 import { type Command, encodeCommand } from './command.js';
 import { Connections, type RequestHandler } from './connections.js';
 import { Frame, MAX_DATA_BYTES, offsetAt, ProtocolViolation, wordAt, words } from './frames.js';

@@ -1,5 +1,5 @@
 /** Notices an `srun` or `salloc` that was killed, and frees what it held. While it lives, it always has a request waiting. */
-import { SIGKILL } from '../../abi/signals.js';
+import { SIGKILL } from '../../processes/signals.js';
 import type { Primary } from '../primary/primary.js';
 import { endStep } from './steps.js';
 

@@ -2,8 +2,8 @@
 import type { JobState } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { shareOf } from '@drvs/policy';
-import { SIGTERM } from '../../abi/signals.js';
 import { logFailure } from '../../driver/log-failure.js';
+import { SIGTERM } from '../../processes/signals.js';
 import type { Primary } from '../primary/primary.js';
 import { jobSlices } from './capacity.js';
 import { filesOf } from './job-environment.js';

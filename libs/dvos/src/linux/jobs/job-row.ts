@@ -1,5 +1,5 @@
 import type { JobRow } from '@drvs/contracts';
-import { signalByNumber } from '../../abi/signals.js';
+import { signalByNumber } from '../../processes/signals.js';
 import { filesOf } from './job-environment.js';
 import { countOf, elapsedMsOf, type Job, sizeOf } from './job-record.js';
 import type { Selection } from './job-table.js';

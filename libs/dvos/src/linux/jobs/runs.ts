@@ -8,8 +8,8 @@
  * A job leaves COMPLETING only when all its tasks have ended, so two runs of it never overlap.
  */
 import { DrvsError, type JobState } from '@drvs/contracts';
-import { SIGCONT, SIGTERM } from '../../abi/signals.js';
 import { logFailure } from '../../driver/log-failure.js';
+import { SIGCONT, SIGTERM } from '../../processes/signals.js';
 import { saveTask } from '../migration/saved-tasks.js';
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';

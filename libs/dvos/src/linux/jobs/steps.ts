@@ -1,5 +1,5 @@
 /** The steps of a job. `srun` starts their processes itself; the primary shares out the job's CPUs, and passes signals. */
-import { SIGKILL, SIGTERM } from '../../abi/signals.js';
+import { SIGKILL, SIGTERM } from '../../processes/signals.js';
 import type { Primary } from '../primary/primary.js';
 import { type Exit, elapsedMsOf, type Job, type Step } from './job-record.js';
 

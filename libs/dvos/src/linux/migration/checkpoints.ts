@@ -1,8 +1,8 @@
 /** `run --checkpoint-every` at the primary: saves tasks to the pool, and resumes them once recovery.ts knows the old copy is gone. */
 import { DrvsError } from '@drvs/contracts';
-import { endingOfSignal } from '../../abi/ending.js';
-import { SIGKILL } from '../../abi/signals.js';
 import { logFailure } from '../../driver/log-failure.js';
+import { endingOfSignal } from '../../processes/ending.js';
+import { SIGKILL } from '../../processes/signals.js';
 import { leastLoaded, type NodeLoad } from '../primary/placement.js';
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';

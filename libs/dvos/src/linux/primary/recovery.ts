@@ -3,9 +3,9 @@
  * joined again and has confirmed the removal, or the control plane has fenced the node and dropped it from the spec.
  */
 import { DrvsError } from '@drvs/contracts';
-import { endingOfSignal } from '../../abi/ending.js';
-import { SIGKILL } from '../../abi/signals.js';
 import { logFailure } from '../../driver/log-failure.js';
+import { endingOfSignal } from '../../processes/ending.js';
+import { SIGKILL } from '../../processes/signals.js';
 import { leastLoaded, type NodeLoad } from './placement.js';
 import type { Primary } from './primary.js';
 import type { Task } from './task.js';

@@ -7,9 +7,9 @@
  */
 import { DrvsError, type ExitStatus, msg, type TaskUsage } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
-import { type Ending, endingOfSignal } from '../../abi/ending.js';
-import { exitCodeOfSignal, SIGCONT, SIGHUP, SIGKILL, SIGTERM, signalNamed } from '../../abi/signals.js';
 import { logFailure } from '../../driver/log-failure.js';
+import { type Ending, endingOfSignal } from '../../processes/ending.js';
+import { exitCodeOfSignal, SIGCONT, SIGHUP, SIGKILL, SIGTERM, signalNamed } from '../../processes/signals.js';
 import { callPeer, NO_TIMEOUT } from '../slice/protocol.js';
 import type { TaskRequest } from './launcher.js';
 import type { Primary } from './primary.js';

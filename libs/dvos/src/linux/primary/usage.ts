@@ -1,7 +1,7 @@
 /** Applies the slices' reports to the task table. */
 import type { TaskUsage } from '@drvs/contracts';
-import { endingOfSignal } from '../../abi/ending.js';
-import { SIGKILL } from '../../abi/signals.js';
+import { endingOfSignal } from '../../processes/ending.js';
+import { SIGKILL } from '../../processes/signals.js';
 import { callPeer, type SliceReport } from '../slice/protocol.js';
 import type { Primary } from './primary.js';
 import type { Task } from './task.js';

@@ -3,8 +3,8 @@
 import { once } from 'node:events';
 import { chmodSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
-import { SIGTERM } from '../../abi/signals.js';
 import { logFailure } from '../../driver/log-failure.js';
+import { SIGTERM } from '../../processes/signals.js';
 import { encodeFrame, Frame } from '../init/frames.js';
 import type { Peers } from './peers.js';
 import { encodeLinkFrame, LinkFrame, type LinkMessage } from './protocol.js';

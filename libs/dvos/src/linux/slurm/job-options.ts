@@ -1,5 +1,5 @@
 /** The options that `sbatch`, `srun` and `salloc` share. */
-import { signalNamed } from '../../abi/signals.js';
+import { signalNamed } from '../../processes/signals.js';
 import { defaultMemoryPerCpuMiB } from '../jobs/capacity.js';
 import { definedOf, PARTITION } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';

@@ -1,4 +1,4 @@
-import { SIGKILL, signalNamed } from '../../abi/signals.js';
+import { SIGKILL, signalNamed } from '../../processes/signals.js';
 import { controlJobs } from '../jobs/job-control.js';
 import { JobError } from '../jobs/job-error.js';
 import { isRunning } from '../jobs/job-record.js';

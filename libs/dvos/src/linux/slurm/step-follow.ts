@@ -1,5 +1,5 @@
 /** While its ranks run, `srun` keeps a request waiting for signals. It repeats that with their statuses when they have ended. */
-import { SIGKILL, signalByNumber } from '../../abi/signals.js';
+import { SIGKILL, signalByNumber } from '../../processes/signals.js';
 import { type Actions, ask } from '../jobs/actions.js';
 import type { Exit, Step } from '../jobs/job-record.js';
 import { formatIndexes } from '../jobs/ranges.js';

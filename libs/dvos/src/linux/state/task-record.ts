@@ -1,6 +1,6 @@
 import { Reservation } from '@drvs/contracts';
 import { z } from 'zod';
-import { EndingShape } from '../../abi/ending.js';
+import { EndingShape } from '../../processes/ending.js';
 
 /** What a task needs to start again. */
 export const StoredCommand = z.object({
