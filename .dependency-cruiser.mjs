@@ -11,7 +11,7 @@ const mayImport = {
 };
 const libraries = ['contracts', 'input', 'policy', 'drvmm-core', 'dvos', 'client'];
 
-/** The folders of libs/dvos/src, from the top. Each other folder of source is a kind of DVOS. Only `vm` imports another kind. */
+/** The folders of libs/dvos/src, from the top. Each other folder of source is a kind of DVOS. `linux` and `vm` share `supervisor`. */
 const belowKinds = ['processes', 'driver', 'host'];
 const kinds = readdirSync(new URL('libs/dvos/src', import.meta.url), { withFileTypes: true })
   .filter((entry) => entry.isDirectory() && !belowKinds.includes(entry.name))
@@ -20,7 +20,8 @@ const inWebassembly = (...folders) => folders.map((folder) => `webassembly/${fol
 const belowMolAndBatch = [...inWebassembly('storage', 'wasm', 'sockets', 'loader', 'abi'), ...belowKinds];
 const dvosMayImport = {
   ...Object.fromEntries(kinds.map((kind) => [kind, belowKinds])),
-  vm: ['linux', ...belowKinds],
+  linux: ['supervisor', ...belowKinds],
+  vm: ['supervisor', ...belowKinds],
   'webassembly/mol': belowMolAndBatch,
   'webassembly/batch': belowMolAndBatch,
   'webassembly/storage': [...inWebassembly('sockets', 'abi'), 'processes', 'driver'],
@@ -171,10 +172,17 @@ export default {
       },
     },
     {
-      name: 'no-circles-in-the-agent',
+      name: 'no-circles-in-the-agent-and-supervisors',
       comment: 'Here type-only imports count too.',
       severity: 'error',
-      from: { path: ['^apps/node-agent/src/', '^libs/dvos/src/host/', '^libs/dvos/src/[^/]+/host/'] },
+      from: {
+        path: [
+          '^apps/node-agent/src/',
+          '^libs/dvos/src/host/',
+          '^libs/dvos/src/[^/]+/host/',
+          '^libs/dvos/src/(linux|vm|supervisor)/',
+        ],
+      },
       to: { circular: true },
     },
     {

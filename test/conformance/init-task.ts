@@ -5,14 +5,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { initProgramFolder } from '../../libs/dvos/src/linux/host/init-program.js';
-import type { Command } from '../../libs/dvos/src/linux/init/command.js';
+import type { Ending } from '../../libs/dvos/src/processes/ending.js';
+import { initProgramFolder } from '../../libs/dvos/src/supervisor/host/init-program.js';
+import type { Command } from '../../libs/dvos/src/supervisor/init/command.js';
 import {
   type InitHandlers,
   InitSession,
   type InitSessionState,
-} from '../../libs/dvos/src/linux/init/session.js';
-import type { Ending } from '../../libs/dvos/src/processes/ending.js';
+} from '../../libs/dvos/src/supervisor/init/session.js';
 
 interface Options extends Pick<InitHandlers, 'log' | 'resumesOutput'> {
   request?: InitHandlers['request'];

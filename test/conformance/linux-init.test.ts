@@ -5,8 +5,8 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { initProgramFolder } from '../../libs/dvos/src/linux/host/init-program.js';
-import { OUTPUT_WINDOW_BYTES } from '../../libs/dvos/src/linux/init/session.js';
+import { initProgramFolder } from '../../libs/dvos/src/supervisor/host/init-program.js';
+import { OUTPUT_WINDOW_BYTES } from '../../libs/dvos/src/supervisor/init/session.js';
 import { describeWith } from '../support/requirements.js';
 import { endInitTasks, InitTask } from './init-task.js';
 

@@ -3,13 +3,13 @@ import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterEach, beforeAll, expect, jest, test } from '@jest/globals';
+import { endingOfSignal } from '../../libs/dvos/src/processes/ending.js';
 import {
   type GuestStart,
   type GuestSystem,
   serveGuestRequest,
-} from '../../libs/dvos/src/linux/guest-commands.js';
-import { initProgramFolder } from '../../libs/dvos/src/linux/host/init-program.js';
-import { endingOfSignal } from '../../libs/dvos/src/processes/ending.js';
+} from '../../libs/dvos/src/supervisor/guest-commands.js';
+import { initProgramFolder } from '../../libs/dvos/src/supervisor/host/init-program.js';
 import { describeWith } from '../support/requirements.js';
 import { endInitTasks, InitTask } from './init-task.js';
 

@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
-import { readTaskJournal } from '../../libs/dvos/src/linux/state/task-journal.js';
+import { readTaskJournal } from '../../libs/dvos/src/supervisor/state/task-journal.js';
 import { operate, putFile } from '../support/drvm-files.js';
 import { scopeOf } from '../support/linux-host.js';
 import { startLinuxStack, startTask, supervisorPidOf } from '../support/linux-stack.js';

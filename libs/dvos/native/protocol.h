@@ -1,4 +1,4 @@
-/* The protocol between init and the primary. libs/dvos/src/linux/init/ is the other side. */
+/* The protocol between init and the primary. libs/dvos/src/supervisor/init/ is the other side. */
 #pragma once
 
 enum { PROTOCOL_VERSION = 1, HEADER_BYTES = 8, MAX_DATA_BYTES = 64 * 1024 };

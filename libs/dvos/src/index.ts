@@ -2,8 +2,9 @@
  * The systems that can run in a DRVM. `mol` is a multi-server operating system whose processes are spread over its nodes,
  * `batch` a job queue, `linux` runs native programs, and `vm` whole kernels. Each folder imports only those below it:
  *
- *     vm/                  a kind that runs the tasks of `linux` in guests
- *     linux/ webassembly/  the other kinds (`mol` and `batch` are in webassembly/); all are registered in kinds.ts
+ *     linux/ vm/           the kinds with native tasks, in containers or in guests; all kinds are registered in kinds.ts
+ *     supervisor/          what those two share: the primary's role, the task table, consoles, logins and files
+ *     webassembly/         the kinds `mol` and `batch`, which use none of the above
  *     processes/           what every kind keeps of its processes: signals, endings, journal, output log, streams, consoles
  *     driver/              the interface of a kind, and what the containers of all kinds share
  *     host/                what the agent and the drivers' host halves share: cgroups, pool, private network, images

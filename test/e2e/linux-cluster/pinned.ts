@@ -3,7 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { readTaskJournal } from '../../../libs/dvos/src/linux/state/task-journal.js';
+import { readTaskJournal } from '../../../libs/dvos/src/supervisor/state/task-journal.js';
 import { putFile } from '../../support/drvm-files.js';
 import { labTest } from '../../support/lab.js';
 import { startTask } from '../../support/linux-stack.js';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeAll, expect, it } from '@jest/globals';
-import { readTaskJournal } from '../../../libs/dvos/src/linux/state/task-journal.js';
+import { readTaskJournal } from '../../../libs/dvos/src/supervisor/state/task-journal.js';
 import { putFile } from '../../support/drvm-files.js';
 import { ROOT } from '../../support/stack.js';
 

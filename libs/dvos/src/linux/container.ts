@@ -1,232 +1,37 @@
-import {
-  type ContainerEvent,
-  type ContainerMethod,
-  type ContainerSpec,
-  DrvsError,
-  msg,
-  type RpcContext,
-} from '@drvs/contracts';
-import { LEFT_DRVM } from '@drvs/drvmm-core';
-import {
-  type ContainerOptions,
-  type ContainerStatus,
-  callContainer,
-  type DvosContainer,
-} from '../driver/container.js';
-import { checkUse } from '../driver/container-use.js';
-import { type DrvmMethod, type Params, type Reply, serveForwarded } from '../driver/methods.js';
-import { PublishedPorts } from '../driver/published-ports.js';
-import { commonStatus, type LifecycleState } from '../driver/status.js';
-import type { StateFolder } from '../processes/state-folder.js';
+/** The supervisor of a `linux` DRVM on one node (docs/internals/linux.md). Its tasks run in containers on the slices. */
+
+import type { ContainerOptions } from '../driver/container.js';
+import { decodeLinkFrame, LinkFrame } from '../supervisor/slice/protocol.js';
+import { Supervisor, type SupervisorKind, type SupervisorParts } from '../supervisor/supervisor.js';
+import { JobTable } from './jobs/job-table.js';
 import { SliceMigration } from './migration/slice-migration.js';
-import { servePublished } from './network/published.js';
-import { Primary } from './primary/primary.js';
-import { applyReport } from './primary/usage.js';
-import { Requests } from './requests.js';
-import { type CreatePrimary, Role } from './role.js';
-import { typedAgent } from './slice/agent.js';
-import { Peers } from './slice/peers.js';
-import { decodeLinkFrame, LinkFrame, servePeers } from './slice/protocol.js';
-import { Slice } from './slice/slice.js';
+import { LinuxPrimary } from './primary.js';
 
-/**
- * The supervisor of a `linux` DRVM on one node (docs/internals/linux.md).
- *
- *     agent ──request──▶ Requests ──▶ Primary (one node; Role says which): task table, streams, consoles, placement
- *                                        │ task.start, task.remove     ▲ the inits' connections
- *                                        ▼                             │
- *     agent ◀──runc────────────────── Slice (every node) ─────────── Relay ◀── drvs-init in each task
- */
-export class LinuxContainer implements DvosContainer {
-  protected readonly peers: Peers;
-  protected readonly slice: Slice;
-  protected readonly role: Role;
-  readonly #requests: Requests;
-  readonly #published: PublishedPorts;
-  #spec: ContainerSpec;
-  #state: LifecycleState = 'starting';
-  #stopping: Promise<void> | null = null;
-
-  constructor(private readonly options: ContainerOptions) {
-    const { transport, incarnation } = options;
-    const spec = (): ContainerSpec => this.#spec;
-    this.#spec = options.spec;
-    const agent = typedAgent(options.agent);
-    const peers = new Peers(transport, spec);
-    const slice = new Slice({
-      restart: options.restart,
-      incarnation,
-      agent,
-      peers,
-      spec,
-      primaryIndex: () => this.role.place.index,
-      follow: (claim) => this.role.follow(claim),
-    });
-    this.peers = peers;
-    this.slice = slice;
-    this.role = new Role({
-      peers,
-      slice,
-      spec,
-      isStorageOnly: options.spec.storageOnly === true,
-      emit: (event) => this.#emit(event),
-      preparePrimary: (state) => this.preparePrimary(state),
-    });
-    this.#requests = new Requests(this.role, slice, peers, transport);
-    new SliceMigration(peers, agent, slice).serve();
-    const host = spec().peers.find(({ index }) => index === peers.self)?.host ?? '127.0.0.1';
-    this.#published = new PublishedPorts(host, (socket, port) => void servePublished(this, socket, port));
-    peers.onFrame = (from, frame) => this.receive(from, frame);
-    servePeers(peers, 'primary.report', async (report, from) => {
-      if (this.role.primary) applyReport(this.role.primary, from, report);
-      return {};
-    });
+export class LinuxContainer extends Supervisor<LinuxPrimary> {
+  constructor(options: ContainerOptions) {
+    super(options, linuxKind);
   }
+}
 
-  async start(): Promise<void> {
-    const { transport } = this.options;
-    if (this.#spec.linux === undefined)
-      throw new DrvsError('InvalidInput', 'the spec has no `linux` section');
-    transport.events = {
-      ipc: (from, frame) => {
-        this.receive(from, frame);
-        return false;
-      },
-      peerUp: (index) => this.#peerUp(index),
-      peerLost: (index, reason) => this.peerLost(index, reason),
-      control: (index, rpc) => {
-        this.peers.serve(index, rpc);
-        serveForwarded(rpc, (method, params, context) => this.#requests.serve(method, params, context));
-        void this.role.primary?.nodes.join(index);
-      },
-      drained: () => this.slice.relay.resume(),
-    };
-    transport.setPeers(this.#spec.peers);
-    await transport.start();
-    this.#state = 'running';
-    this.#publish();
-    // Neither ends while the pool is unusable; the status says why.
-    void this.slice.open().then(() => this.role.reconcile());
-  }
-
-  status(): ContainerStatus {
-    const slice = this.slice;
-    const { place, failure } = this.role;
-    const problem = slice.failure?.message ?? failure?.message ?? slice.refusal ?? null;
-    const isUndecided = problem === null && slice.refusal === undefined && this.peers.isUp(place.index);
-    const isJoining = this.#state === 'running' && isUndecided;
-    const other = [...(slice.isOpen ? slice.files.troubles() : []), ...this.#published.troubles];
-    return {
-      ...commonStatus(this.options, this.#spec, isJoining ? 'starting' : this.#state, {
-        blocking: [problem, this.role.primary?.suspension.trouble ?? null],
-        other,
-      }),
-      storage: { version: null, isLost: slice.failure?.code === 'StorageLost' },
-      resumeRefusal: this.role.primary?.suspension.refusal ?? undefined,
-      resumeLoss: this.role.primary?.suspension.loss,
-      failingCheckpoints: this.role.primary?.checkpoints.failing,
-      jobs: this.role.primary?.jobs.counts,
-      processes: slice.tasks.pids().length,
-      guestMemoryBytes: slice.memoryBytes,
-      refused: { ...this.options.transport.refused, frames: 0 },
-      disk: slice.isOpen ? slice.files.counters : { readBytes: 0, writtenBytes: 0, operations: 0 },
-      home: { index: place.index, epoch: place.epoch },
-    };
-  }
-
-  request<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
-    return this.#requests.request(method, params, context);
-  }
-
-  call(method: ContainerMethod, params: unknown, context: RpcContext): Promise<unknown> {
-    return callContainer(this, method, params, context);
-  }
-
-  async update(spec: ContainerSpec): Promise<void> {
-    if (spec.drvmId !== this.#spec.drvmId || spec.index !== this.#spec.index || spec.linux === undefined)
-      throw new DrvsError('InvalidInput', msg`the spec is of container ${spec.index} of DRVM ${spec.drvmId}`);
-    if (spec.generation < this.#spec.generation) return;
-    this.#checkUse(spec);
-    this.#spec = spec;
-    this.options.transport.setPeers(spec.peers);
-    this.role.specChanged();
-    this.slice.update();
-    this.#publish();
-    this.role.primary?.recovery.check();
-  }
-
-  /** A node that the spec omits while its link is down has been fenced, so its tasks do not count. */
-  #checkUse(spec: ContainerSpec): void {
-    const { place, primary, movingTo } = this.role;
-    checkUse({
-      spec,
-      before: this.#spec,
-      home: (spec.homeEpoch ?? 0) >= place.epoch ? spec.home : place.index,
-      memoryBytes: this.slice.memoryBytes,
-      // The limit of /home is that of all slices together.
-      fileBytes: 0,
-      nameOf: (index) => this.peers.nameOf(index),
-      processesOn: (index) => (primary && this.peers.isUp(index) ? primary.countOn(index) : 0),
-      isGoingTo: (index) => index === movingTo,
-    });
-  }
-
-  stop(graceMs: number, isAlone = false): Promise<void> {
-    this.#stopping ??= this.#stop(graceMs, isAlone);
-    return this.#stopping;
-  }
-
-  async #stop(graceMs: number, isAlone: boolean): Promise<void> {
-    this.#state = 'stopping';
-    this.#publish();
-    const { primary } = this.role;
-    await primary?.stop(graceMs, isAlone);
-    await this.stopSlice(primary ? 0 : graceMs);
-    this.role.close();
-    this.slice.close();
-    await this.options.transport.close();
-  }
-
-  protected get spec(): ContainerSpec {
-    return this.#spec;
-  }
-
-  protected async preparePrimary(_state: StateFolder): Promise<CreatePrimary> {
-    return (options, table, jobs) => new Primary(options, table, jobs);
-  }
-
-  protected stopSlice(graceMs: number): Promise<void> {
-    return this.slice.stop(graceMs);
-  }
-
-  #publish(): void {
-    const { network, storageOnly } = this.#spec;
-    this.#published.set(this.#state === 'running' && !storageOnly ? (network?.publish ?? []) : []);
-  }
-
-  protected receive(from: number, frame: Uint8Array): void {
-    const message = decodeLinkFrame(frame);
-    if (message.kind === LinkFrame.toInit) this.slice.relay.fromPrimary(message);
-    else this.role.primary?.links.receive(from, message);
-  }
-
-  #peerUp(index: number): void {
-    const node = this.peers.nameOf(index);
-    if (this.role.primary) this.#emit({ kind: 'peer.back', pid: null, node, text: `${node} is reachable` });
-  }
-
-  protected peerLost(index: number, reason: string): void {
-    const { primary, place } = this.role;
-    const node = this.peers.nameOf(index);
-    const isExpected =
-      this.#state === 'stopping' || reason.endsWith(LEFT_DRVM) || primary?.nodes.isStopping(index);
-    if (!isExpected && (primary || index === place.index))
-      this.#emit({ kind: 'peer.lost', pid: null, node, text: `${node} is lost: ${reason}` });
-    if (index === place.index) this.slice.relay.reset();
-    primary?.nodeLost(index);
-  }
-
-  #emit(event: Omit<ContainerEvent, 'drvmId' | 'at'>): void {
-    this.options.emit({ ...event, drvmId: this.#spec.drvmId, at: new Date().toISOString() });
-  }
+function linuxKind({ peers, slice, role }: SupervisorParts<LinuxPrimary>): SupervisorKind<LinuxPrimary> {
+  new SliceMigration(peers, slice.agent, slice).serve();
+  return {
+    async preparePrimary(state) {
+      const jobs = await JobTable.read(state);
+      return (options, table) => new LinuxPrimary(options, table, jobs);
+    },
+    status: (shared) => ({
+      ...shared,
+      resumeRefusal: role.primary?.suspension.refusal ?? undefined,
+      resumeLoss: role.primary?.suspension.loss,
+      failingCheckpoints: role.primary?.checkpoints.failing,
+      jobs: role.primary?.jobs.counts,
+    }),
+    receive(from, frame) {
+      const message = decodeLinkFrame(frame);
+      if (message.kind === LinkFrame.toInit) slice.relay.fromPrimary(message);
+      else role.primary?.system.parts.links.receive(from, message);
+    },
+    stopSlice: (graceMs) => slice.stop(graceMs),
+  };
 }

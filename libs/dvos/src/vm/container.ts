@@ -1,5 +1,5 @@
 /**
- * The supervisor of a `vm` DRVM on one node (docs/internals/vm.md). It is that of `linux`, with guests as the places of tasks.
+ * The supervisor of a `vm` DRVM on one node (docs/internals/vm.md). Its tasks run in guests.
  *
  *     VmPrimary ──▶ Guests ──QMP, agent and serial line, through Tunnels──▶ QEMU ──NBD, through Tunnels──▶ lenders
  *                      └──────▶ VmSlice (every node) ──▶ agent: jails, taps
@@ -7,56 +7,52 @@
 
 import { guestStopMs } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
-import type { ContainerOptions, ContainerStatus } from '../driver/container.js';
-import { LinuxContainer } from '../linux/container.js';
-import type { CreatePrimary } from '../linux/role.js';
-import type { StateFolder } from '../processes/state-folder.js';
+import type { CallAgent, ContainerOptions } from '../driver/container.js';
+import { Supervisor, type SupervisorKind, type SupervisorParts } from '../supervisor/supervisor.js';
 import { VmPrimary } from './primary/primary.js';
+import { troublesOf } from './primary/rows.js';
 import { readGuestRecords } from './record.js';
 import { VmSlice } from './slice.js';
 
-export class VmContainer extends LinuxContainer {
-  readonly #local: VmSlice;
-
+export class VmContainer extends Supervisor<VmPrimary> {
   constructor(options: ContainerOptions) {
-    super(options);
-    this.#local = new VmSlice(this.peers, this.slice, options.agent!, this.role);
+    super(options, (parts) => vmKind(parts, options.agent!));
   }
+}
 
-  override status(): ContainerStatus {
-    const status = { ...super.status(), processes: this.#local.jails.size, jobs: undefined };
-    const { primary } = this.role;
-    if (!(primary instanceof VmPrimary) || status.state === 'stopping') return status;
-    const { troubles, isReady, refusal, counters } = primary.guests;
-    return {
-      ...status,
-      state: status.state === 'running' && troubles.length > 0 ? 'degraded' : status.state,
-      detail: [status.detail, ...troubles].filter(Boolean).join('; '),
-      isReady: status.isReady && isReady,
-      resumeRefusal: refusal,
-      disk: counters,
-    };
-  }
-
-  protected override async preparePrimary(state: StateFolder): Promise<CreatePrimary> {
-    const records = await readGuestRecords(state);
-    return (options, table, jobs) => new VmPrimary(options, table, jobs, records, this.#local.tunnels);
-  }
-
-  /** The primary shuts down the guests that use this slice. */
-  protected override async stopSlice(graceMs: number): Promise<void> {
-    await super.stopSlice(0);
-    if (graceMs === 0) return;
-    const isDone = (): boolean => this.#local.jails.size === 0 || !this.peers.isUp(this.role.place.index);
-    await poll(isDone, { timeoutMs: graceMs + guestStopMs(this.spec.vm), intervalMs: 50 });
-  }
-
-  protected override receive(from: number, frame: Uint8Array): void {
-    this.#local.tunnels.receive(from, frame);
-  }
-
-  protected override peerLost(index: number, reason: string): void {
-    this.#local.tunnels.peerLost(index);
-    super.peerLost(index, reason);
-  }
+function vmKind(
+  { peers, slice, role, spec }: SupervisorParts<VmPrimary>,
+  agent: CallAgent,
+): SupervisorKind<VmPrimary> {
+  const { jails, tunnels } = new VmSlice(peers, slice, agent, role);
+  return {
+    async preparePrimary(state) {
+      const records = await readGuestRecords(state);
+      return (options, table) => new VmPrimary(options, table, records, tunnels);
+    },
+    status(shared) {
+      const { primary } = role;
+      const status = { ...shared, processes: jails.size, failingCheckpoints: primary ? 0 : undefined };
+      if (primary === null || status.state === 'stopping') return status;
+      const { isReady, refusal, counters } = primary.guests;
+      const troubles = troublesOf(primary.guests);
+      return {
+        ...status,
+        state: status.state === 'running' && troubles.length > 0 ? 'degraded' : status.state,
+        detail: [status.detail, ...troubles].filter(Boolean).join('; '),
+        isReady: status.isReady && isReady,
+        resumeRefusal: refusal,
+        disk: counters,
+      };
+    },
+    receive: (from, frame) => tunnels.receive(from, frame),
+    peerLost: (index) => tunnels.peerLost(index),
+    // The primary shuts down the guests that use this slice.
+    async stopSlice(graceMs) {
+      await slice.stop(0);
+      if (graceMs === 0) return;
+      const isDone = (): boolean => jails.size === 0 || !peers.isUp(role.place.index);
+      await poll(isDone, { timeoutMs: graceMs + guestStopMs(spec().vm), intervalMs: 50 });
+    },
+  };
 }

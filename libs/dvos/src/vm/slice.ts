@@ -5,9 +5,9 @@ import { chmodSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import type { CallAgent } from '../driver/container.js';
-import type { Role } from '../linux/role.js';
-import type { Peers } from '../linux/slice/peers.js';
-import type { Slice } from '../linux/slice/slice.js';
+import type { Role } from '../supervisor/role.js';
+import type { Peers } from '../supervisor/slice/peers.js';
+import type { Slice } from '../supervisor/slice/slice.js';
 import { forwardedSocket, type VmMethod, VmMethods, type VmParams } from './protocol.js';
 import { joinStreams, Tunnels } from './tunnels.js';
 

@@ -3,7 +3,7 @@
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
-import type { Peers } from '../linux/slice/peers.js';
+import type { Peers } from '../supervisor/slice/peers.js';
 import { SocketName } from './protocol.js';
 
 const Kind = { open: 0, data: 1, ack: 2, close: 3 } as const;

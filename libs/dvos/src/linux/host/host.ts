@@ -9,13 +9,13 @@ import { hostMounts } from '../../host/mount-table.js';
 import type { NodeResources } from '../../host/node-resources.js';
 import { installedProgram } from '../../host/programs.js';
 import { TESTED_VERSIONS } from '../../host/tested-versions.js';
-import { OfflineFiles } from '../files/offline-files.js';
+import { OfflineFiles } from '../../supervisor/files/offline-files.js';
+import { poolClaimOf } from '../../supervisor/host/spec.js';
+import { missingSupport } from '../../supervisor/host/support.js';
 import { diagnoseCriu } from './checkpoint/criu-support.js';
 import { build } from './image-build.js';
 import { type LinuxNode, linuxNode } from './node.js';
 import { LinuxSlice } from './slice.js';
-import { poolClaimOf } from './spec.js';
-import { missingSupport } from './support.js';
 
 export class LinuxHost implements DvosHost {
   readonly programs: DvosHost['programs'] = [

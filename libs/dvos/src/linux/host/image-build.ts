@@ -12,10 +12,10 @@ import { type ImageJob, type ImageRecipe, linesOf, printable } from '../../host/
 import type { ImageStore } from '../../host/images/image-store.js';
 import { RESOLV_CONF } from '../../host/network/slice-network.js';
 import { program } from '../../host/programs.js';
+import { makeFolder } from '../../supervisor/host/slice-folder.js';
 import { MountPoints } from './mounts.js';
 import { maxOpenFiles } from './node.js';
 import { ociSpec } from './oci-spec.js';
-import { makeFolder } from './slice-folder.js';
 import type { SliceResources } from './slice-resources.js';
 import { writeReadable } from './task-root.js';
 

@@ -5,12 +5,12 @@ import { reasonOf } from '@drvs/drvmm-core/host';
 import type { NodeResources } from '../../host/node-resources.js';
 import { program } from '../../host/programs.js';
 import { readText } from '../../host/sysfs.js';
+import { hostProgramFolder, initProgramFolder } from '../../supervisor/host/init-program.js';
+import { sftpServerFiles } from '../../supervisor/host/sftp-server.js';
+import { missingSupport } from '../../supervisor/host/support.js';
 import { fetchCriu } from './checkpoint/criu-programs.js';
 import { CriuSupport } from './checkpoint/criu-support.js';
-import { hostProgramFolder, initProgramFolder } from './init-program.js';
-import { sftpServerFiles } from './sftp-server.js';
 import type { MountSources } from './slice-mounts.js';
-import { missingSupport } from './support.js';
 
 /** Every user can traverse it, wherever the checkout and the data folder are. */
 const RUN_FOLDER = '/run/drvs';

@@ -9,9 +9,9 @@ import {
   type RpcHandler,
 } from '@drvs/contracts';
 import type { z } from 'zod';
-import { applicationsFolderOf, installApplication } from './application-store.js';
+import { applicationsFolderOf, installApplication } from '../../supervisor/host/application-store.js';
+import { installSftpServer } from '../../supervisor/host/sftp-server.js';
 import type { Checkpoints } from './checkpoint/checkpoints.js';
-import { installSftpServer } from './sftp-server.js';
 import type { SliceResources } from './slice-resources.js';
 import type { SliceTasks } from './slice-tasks.js';
 import { nameTasks } from './task-names.js';

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { slotsOf } from '../init/settings.js';
+import { slotsOf } from '../../supervisor/init/settings.js';
 import type { Bind } from './oci-spec.js';
 import { CPU_TOPOLOGY, writeReadable } from './task-root.js';
 

@@ -17,8 +17,8 @@ import type { GivenDevice } from '@drvs/contracts';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import { execute } from '../../host/programs.js';
 import { listNames, readText } from '../../host/sysfs.js';
+import { makeFolder } from '../../supervisor/host/slice-folder.js';
 import type { Bind } from './oci-spec.js';
-import { makeFolder } from './slice-folder.js';
 
 export const DEVICES_FOLDER = '/dev/host';
 

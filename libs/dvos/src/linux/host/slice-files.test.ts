@@ -20,9 +20,9 @@ import { describeAsRoot } from '../../../../../test/support/requirements.js';
 import { CgroupTree } from '../../host/cgroups/cgroup-tree.js';
 import { Hierarchies } from '../../host/cgroups/hierarchies.js';
 import { mountOf, parseMounts } from '../../host/mount-table.js';
+import { takeOverFolder } from '../../supervisor/host/slice-folder.js';
+import { missingSupport } from '../../supervisor/host/support.js';
 import { removeRuncState } from './runc.js';
-import { takeOverFolder } from './slice-folder.js';
-import { missingSupport } from './support.js';
 import { TaskLimits } from './task-limits.js';
 import { copyPublic, generateRoot } from './task-root.js';
 

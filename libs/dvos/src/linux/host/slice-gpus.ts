@@ -9,7 +9,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { type ContainerSpec, DrvsError } from '@drvs/contracts';
 import { type Gpu, type GpuFindings } from '../../host/gpu.js';
 import { listNames } from '../../host/sysfs.js';
-import { gpuKeysOf } from '../gpu-keys.js';
+import { gpuKeysOf } from '../../supervisor/gpu-keys.js';
 import type { Bind } from './oci-spec.js';
 import { createNode } from './slice-devices.js';
 import { hostImageFolders, makePublicFolder, writeReadable } from './task-root.js';

@@ -5,12 +5,12 @@ import { APPLICATIONS_FOLDER, isWritableFolder, siteFolderOf, siteFolderPath } f
 import { hostMounts, type Mount, mountOf } from '../../host/mount-table.js';
 import { execute } from '../../host/programs.js';
 import { requireSiteFolder } from '../../host/site-folders.js';
-import { applicationsFolderOf } from './application-store.js';
+import { applicationsFolderOf } from '../../supervisor/host/application-store.js';
+import type { SliceFolder } from '../../supervisor/host/slice-folder.js';
 import { MountPoints } from './mounts.js';
 import type { Bind } from './oci-spec.js';
 import { SHARE_FILES } from './share-view.js';
 import { DEVICES_FOLDER } from './slice-devices.js';
-import type { SliceFolder } from './slice-folder.js';
 import { CPU_TOPOLOGY, hostImageFolders, makePublicFolder, TEX_FOLDER } from './task-root.js';
 
 export interface MountSources {

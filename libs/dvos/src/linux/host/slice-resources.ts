@@ -14,14 +14,20 @@ import { type ContainerSpec, DrvsError, type GivenDevice, type SliceLayout } fro
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import { SliceNetwork } from '../../host/network/slice-network.js';
+import {
+  makeFolder,
+  removeUntrusted,
+  replaceJson,
+  type SliceFolder,
+  sliceFolder,
+} from '../../supervisor/host/slice-folder.js';
+import { hostUid, networkSpecOf, poolClaimOf } from '../../supervisor/host/spec.js';
 import { unmountAll } from './mounts.js';
 import { fetchSources, type LinuxNode } from './node.js';
 import type { Bind } from './oci-spec.js';
 import { SliceDevices } from './slice-devices.js';
-import { makeFolder, removeUntrusted, replaceJson, type SliceFolder, sliceFolder } from './slice-folder.js';
 import { attachedGpus, gpuEnvironment, gpuFiles, gpuNodes, revokeGpus } from './slice-gpus.js';
 import { type MountSources, SliceMounts } from './slice-mounts.js';
-import { hostUid, networkSpecOf, poolClaimOf } from './spec.js';
 import { generateRoot, hostImageEnvironment } from './task-root.js';
 
 interface Opened extends MountSources {

@@ -5,14 +5,19 @@ import { DrvsError, MAX_TASKS, msg, TaskIdentity, type TaskUsage } from '@drvs/c
 import { KeyedQueue, Semaphore } from '@drvs/drvmm-core/async';
 import { pin, usableCpus } from '../../host/cgroups/affinity.js';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import {
+  makeFolder,
+  removeUntrusted,
+  replaceJson,
+  takeOverFolder,
+} from '../../supervisor/host/slice-folder.js';
+import { hostUid } from '../../supervisor/host/spec.js';
 import { maxOpenFiles } from './node.js';
 import { ociSpec } from './oci-spec.js';
 import { OomScores } from './oom-scores.js';
 import { removeRuncState } from './runc.js';
 import { ShareView } from './share-view.js';
-import { makeFolder, removeUntrusted, replaceJson, takeOverFolder } from './slice-folder.js';
 import type { SliceResources } from './slice-resources.js';
-import { hostUid } from './spec.js';
 import { Task } from './task.js';
 import { freeze, thaw } from './task-freezer.js';
 import { TaskLimits } from './task-limits.js';

@@ -9,13 +9,13 @@ import type { ContainerSpec, GivenDevice, RpcHandler } from '@drvs/contracts';
 import type { HostSlice } from '../../driver/host.js';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import type { NetworkStatus } from '../../host/network/slice-network.js';
+import { hostUid, poolClaimOf, taskMemoryMiB } from '../../supervisor/host/spec.js';
 import { CheckpointHost } from './checkpoint/checkpoint-host.js';
 import { Checkpoints } from './checkpoint/checkpoints.js';
 import { fetchSources, type LinuxNode } from './node.js';
 import { linuxServices } from './services.js';
 import { SliceResources } from './slice-resources.js';
 import { SliceTasks } from './slice-tasks.js';
-import { hostUid, poolClaimOf, taskMemoryMiB } from './spec.js';
 
 export class LinuxSlice implements HostSlice {
   readonly isolation = 'tasks in runc containers with user namespaces and seccomp';

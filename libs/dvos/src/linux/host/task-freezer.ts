@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
 import { execute } from '../../host/programs.js';
-import { hostProgramFolder } from './init-program.js';
+import { hostProgramFolder } from '../../supervisor/host/init-program.js';
 
 /** A process that takes longer is blocked in the kernel. */
 const FREEZE_TIMEOUT_MS = 20_000;

@@ -18,12 +18,11 @@ import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import { TASK_UID } from '@drvs/contracts';
 import { hostMounts } from '../../host/mount-table.js';
 import { RESOLV_CONF } from '../../host/network/slice-network.js';
+import { PROGRAM_FOLDERS } from '../../supervisor/host/support.js';
 
 /** All that tasks see of /sys. MPI and numerical libraries read it. */
 export const CPU_TOPOLOGY = '/sys/devices/system/cpu';
 const FOLDERS = ['.drvs/bin', '.drvs/link', 'dev', 'etc/drvs', 'home', 'proc', 'tmp', 'var', CPU_TOPOLOGY];
-/** Links into /usr on most hosts. */
-export const PROGRAM_FOLDERS = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32'];
 
 /** What programs in /usr need of /etc. Not listed: whatever may hold a credential, such as pip.conf, npmrc and gitconfig. */
 const HOST_ETC = [

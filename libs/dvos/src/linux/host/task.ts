@@ -2,10 +2,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TaskIdentity, TaskUsage } from '@drvs/contracts';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import type { SliceFolder } from '../../supervisor/host/slice-folder.js';
 import type { Bind } from './oci-spec.js';
 import { type RuncOptions, runc } from './runc.js';
 import { ShareView } from './share-view.js';
-import type { SliceFolder } from './slice-folder.js';
 import { siteFoldersIn } from './slice-mounts.js';
 
 /** One task's container on this node. It has no state of its own, so the next agent finds it as it is. */

@@ -1,6 +1,6 @@
 /** Notices an `srun` or `salloc` that was killed, and frees what it held. While it lives, it always has a request waiting. */
 import { SIGKILL } from '../../processes/signals.js';
-import type { Primary } from '../primary/primary.js';
+import type { JobDeps } from './job-deps.js';
 import { endStep } from './steps.js';
 
 /** How long a command has for its next request: after it has closed one, and after a response. */
@@ -13,14 +13,14 @@ export class Callers {
   /** By the token of the command. */
   readonly #known = new Map<string, { requests: number; dueMs: number }>();
 
-  constructor(private readonly primary: Primary) {}
+  constructor(private readonly deps: Pick<JobDeps, 'jobs' | 'table' | 'links' | 'signal' | 'isFrozen'>) {}
 
   /** Holds a command's request until `isMet`. */
   async wait(token: string, isMet: () => boolean, signal: AbortSignal): Promise<void> {
     const caller = this.#callerOf(token);
     caller.requests++;
     try {
-      await this.primary.jobs.changes.until(isMet, signal, this.primary.signal);
+      await this.deps.jobs.changes.until(isMet, signal, this.deps.signal);
     } finally {
       caller.requests--;
       caller.dueMs = performance.now() + (signal.aborted ? AFTER_CLOSE_MS : AFTER_RESPONSE_MS);
@@ -28,7 +28,7 @@ export class Callers {
   }
 
   check(): void {
-    const { table, runs } = this.primary.jobs;
+    const { table, runs } = this.deps.jobs;
     const needed = new Set<string>();
     const isGone = (token: string, pid: number): boolean => {
       needed.add(token);
@@ -40,17 +40,17 @@ export class Callers {
         runs.stop(job, 'CANCELLED', 'the command that asked for it has ended');
       for (const step of job.run?.steps ?? [])
         if (!step.exit && isGone(step.token, step.callerPid))
-          endStep(this.primary, job, step, { code: 0, signal: SIGKILL });
+          endStep(this.deps, job, step, { code: 0, signal: SIGKILL });
     }
     for (const [token, { requests }] of this.#known)
       if (requests === 0 && !needed.has(token)) this.#known.delete(token);
   }
 
   #isGone(token: string, pid: number): boolean {
-    const { table, links, freeze } = this.primary;
+    const { table, links, isFrozen } = this.deps;
     const [task, caller] = [table.find(pid), this.#callerOf(token)];
     if (task === undefined || task.state === 'ended') return true;
-    const canAsk = task.state === 'running' && links.isConnected(task) && !freeze.isInForce;
+    const canAsk = task.state === 'running' && links.isConnected(task) && !isFrozen();
     if (!canAsk) caller.dueMs = Math.max(caller.dueMs, performance.now() + AFTER_RESPONSE_MS);
     return caller.requests === 0 && caller.dueMs < performance.now();
   }

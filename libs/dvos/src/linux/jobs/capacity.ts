@@ -1,8 +1,8 @@
 /** What the slices have for jobs. */
 import type { JobRequest } from '@drvs/contracts';
 import { type NodeAmounts, placeJob } from '@drvs/policy';
-import { slotsOf } from '../init/settings.js';
-import type { Primary } from '../primary/primary.js';
+import { slotsOf } from '../../supervisor/init/settings.js';
+import type { Parts } from '../../supervisor/primary/parts.js';
 import { JobError } from './job-error.js';
 
 const MIB = 1_048_576;
@@ -23,8 +23,10 @@ export interface JobSlice {
   readonly freeGpus: string[];
 }
 
+export type CapacityDeps = Parts<'table' | 'nodes' | 'peers'>;
+
 /** Those that respond and run a release with jobs. */
-export function jobSlices({ nodes, table }: Primary): JobSlice[] {
+export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
   const tasks = Map.groupBy(
     table.alive().filter(({ state }) => state !== 'lost'),
     ({ index }) => index,
@@ -61,15 +63,15 @@ export function jobSlices({ nodes, table }: Primary): JobSlice[] {
 }
 
 /** Half of a CPU's share, which leaves room for the tasks outside jobs. */
-export function defaultMemoryPerCpuMiB(primary: Primary): number {
-  const shares = jobSlices(primary).map(({ size }) => Math.floor(size.memoryMiB / size.cpus / 2));
+export function defaultMemoryPerCpuMiB(deps: CapacityDeps): number {
+  const shares = jobSlices(deps).map(({ size }) => Math.floor(size.memoryMiB / size.cpus / 2));
   return Math.max(KEPT_MIB, shares.length > 0 ? Math.min(...shares) : 0);
 }
 
 /** A slice that does not respond may be large enough, so nothing is refused meanwhile. @throws JobError */
-export function requireFit(primary: Primary, request: JobRequest): void {
-  const ceilings = jobSlices(primary).map(({ ceiling }) => ({ ...ceiling, parts: 0 }));
-  if (ceilings.length < primary.peers.all().length || placeJob(request, ceilings)) return;
+export function requireFit(deps: CapacityDeps, request: JobRequest): void {
+  const ceilings = jobSlices(deps).map(({ ceiling }) => ({ ...ceiling, parts: 0 }));
+  if (ceilings.length < deps.peers.all().length || placeJob(request, ceilings)) return;
   const describe = ({ cpus, memoryMiB, gpus }: NodeAmounts): string =>
     `${cpus} CPUs, ${memoryMiB}M and ${gpus} GPUs`;
   const sizes = [...Map.groupBy(ceilings, describe)].map(

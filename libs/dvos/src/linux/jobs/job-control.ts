@@ -1,13 +1,13 @@
 import type { JobAction } from '@drvs/contracts';
-import type { Primary } from '../primary/primary.js';
 import { requeue } from './job-end.js';
 import { JobError } from './job-error.js';
+import type { MailDeps } from './job-mail.js';
 import { countOf, hasEnded, isRunning, type Job } from './job-record.js';
 import type { Selection } from './job-table.js';
 
 /** Applies `change` to the selected jobs. Resolves when that is durable. */
 export async function changeJobs(
-  { jobs }: Primary,
+  { jobs }: Pick<MailDeps, 'jobs'>,
   selections: readonly Selection[],
   change: (job: Job) => void,
 ): Promise<void> {
@@ -22,17 +22,17 @@ export async function changeJobs(
 
 /** It passes over the jobs that have ended, except to requeue them. @throws JobError */
 export function controlJobs(
-  primary: Primary,
+  deps: MailDeps,
   all: readonly Selection[],
   action: JobAction,
   user: string,
 ): Promise<void> {
-  const { runs, table } = primary.jobs;
+  const { runs, table } = deps.jobs;
   const selections = all.filter(({ job }) =>
     action === 'requeue' ? job.state !== 'PENDING' : !hasEnded(job),
   );
   if (action === 'cancel')
-    return changeJobs(primary, selections, (job) => runs.stop(job, 'CANCELLED', `cancelled by ${user}`));
+    return changeJobs(deps, selections, (job) => runs.stop(job, 'CANCELLED', `cancelled by ${user}`));
   const refuse = (message: string): JobError => new JobError(message, { code: 'StateConflict' });
   if (selections.length === 0)
     throw refuse(action === 'requeue' ? 'Job is pending execution' : 'Job has already finished');
@@ -41,12 +41,12 @@ export function controlJobs(
   );
   if (added.length > 0) table.requireRoom({ jobs: 0, records: added.length, weight: 0 });
   if (action !== 'requeue')
-    return changeJobs(primary, selections, (job) => Object.assign(job, { isHeld: action === 'hold' }));
+    return changeJobs(deps, selections, (job) => Object.assign(job, { isHeld: action === 'hold' }));
   if (selections.some(({ job }) => !table.submissionOf(job).mayRequeue))
     throw refuse('Only batch jobs without --no-requeue can be requeued');
-  return changeJobs(primary, selections, (job) => {
+  return changeJobs(deps, selections, (job) => {
     job.detail = `requeued by ${user}`;
     if (isRunning(job)) runs.stop(job, 'PENDING');
-    else requeue(primary, job);
+    else requeue(deps, job);
   });
 }

@@ -4,10 +4,10 @@ import { within } from '@drvs/drvmm-core/async';
 import { shareOf } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
 import { SIGTERM } from '../../processes/signals.js';
-import type { Primary } from '../primary/primary.js';
 import { jobSlices } from './capacity.js';
+import type { JobDeps } from './job-deps.js';
 import { filesOf } from './job-environment.js';
-import { mailAbout } from './job-mail.js';
+import { type MailDeps, mailAbout } from './job-mail.js';
 import { taskOutputOf } from './job-output.js';
 import { elapsedMsOf, hostOf, type Job, sizeOf } from './job-record.js';
 import { addUsage } from './job-usage.js';
@@ -25,8 +25,8 @@ const CAUSES: Partial<Record<JobState, string>> = {
 };
 
 /** For a job whose tasks have all ended. */
-export async function finishRun(primary: Primary, job: Job): Promise<void> {
-  const { runs, table } = primary.jobs;
+export async function finishRun(deps: JobDeps, job: Job): Promise<void> {
+  const { runs, table } = deps.jobs;
   const run = job.run!;
   const tasks = runs.tasksOf(job).filter((task) => task !== undefined);
   const endedAt = Math.max(run.startedAt, ...tasks.map(({ record }) => record.endedAt ?? 0));
@@ -53,17 +53,17 @@ export async function finishRun(primary: Primary, job: Job): Promise<void> {
         .slice(0, MAX_DETAIL_CHARACTERS) || job.detail;
     const note = noteOf(job);
     if (note && files.stderr.startsWith('/home/'))
-      await primary.files
+      await deps.files
         .append(files.stderr, `slurmstepd: error: ${note}\n`)
         .catch(logFailure('noting the end of a job'));
   }
-  primary.signal.throwIfAborted();
+  deps.signal.throwIfAborted();
   for (const step of run.steps.filter(({ exit }) => !exit))
     Object.assign(step, { endedAt, exit: { code: 0, signal: SIGTERM } });
   job.endedAt = endedAt;
-  charge(primary, job, { isLast: true });
-  if (run.stop!.state === 'PENDING') requeue(primary, job);
-  else endJob(primary, job, run.stop!.state!);
+  charge(deps, job, { isLast: true });
+  if (run.stop!.state === 'PENDING') requeue(deps, job);
+  else endJob(deps, job, run.stop!.state!);
 }
 
 function noteOf({ id, run, detail }: Job): string | undefined {
@@ -75,25 +75,25 @@ function noteOf({ id, run, detail }: Job): string | undefined {
   return `*** JOB ${id} ON ${hostOf(run!.parts[0]!)} CANCELLED AT ${formatInstant(at)}${cause} ***${detail ? ` (${detail})` : ''}`;
 }
 
-export function endJob(primary: Primary, job: Job, state: JobState): void {
+export function endJob(deps: MailDeps, job: Job, state: JobState): void {
   job.state = state;
   job.endedAt ??= Date.now();
-  primary.jobs.table.saveLater(job);
-  mailAbout(primary, job, 'END');
-  primary.jobs.wake();
+  deps.jobs.table.saveLater(job);
+  mailAbout(deps, job, 'END');
+  deps.jobs.wake();
 }
 
 /** For a job of which nothing runs. It will start from its beginning. */
-export function requeue(primary: Primary, job: Job): void {
+export function requeue(deps: MailDeps, job: Job): void {
   const restarts = job.run ? (job.restarts ?? 0) + 1 : job.restarts;
   Object.assign(job, { state: 'PENDING', run: undefined, pid: undefined, endedAt: undefined, restarts });
-  primary.jobs.table.saveLater(job);
-  mailAbout(primary, job, 'REQUEUE');
+  deps.jobs.table.saveLater(job);
+  mailAbout(deps, job, 'REQUEUE');
 }
 
 /** Adds the time since the last charge of this run to its person's account. */
-export function charge(primary: Primary, job: Job, { isLast }: { isLast: boolean }): void {
-  const { table } = primary.jobs;
+export function charge(deps: JobDeps, job: Job, { isLast }: { isLast: boolean }): void {
+  const { table } = deps.jobs;
   const [run, submission] = [job.run!, table.submissionOf(job)];
   const { user } = submission;
   const durationMs = Math.max(0, elapsedMsOf(job) - (run.savedAtMs ?? 0));
@@ -112,7 +112,7 @@ export function charge(primary: Primary, job: Job, { isLast }: { isLast: boolean
     durationMs *
       shareOf(
         run.parts,
-        jobSlices(primary).map(({ size }) => size),
+        jobSlices(deps).map(({ size }) => size),
       ),
     usage,
     Date.now(),

@@ -1,7 +1,7 @@
 /** The variables and file names of a job. */
 import { resolve } from 'node:path/posix';
 import { taskAddress } from '@drvs/contracts';
-import type { Primary } from '../primary/primary.js';
+import type { JobDeps } from './job-deps.js';
 import { hostOf, type Job, type Submission } from './job-record.js';
 import { formatCounts, formatHosts } from './ranges.js';
 
@@ -17,7 +17,10 @@ export const definedOf = (
   );
 
 /** Its nodes are the host names of its tasks, which stay valid when those move. */
-export function jobEnvironment({ jobs, table, o }: Primary, job: Job): Record<string, string> {
+export function jobEnvironment(
+  { jobs, table, spec }: Pick<JobDeps, 'jobs' | 'table' | 'spec'>,
+  job: Job,
+): Record<string, string> {
   const { array, request, partition = PARTITION, account } = jobs.table.submissionOf(job);
   const { parts, key } = job.run!;
   const hosts = formatHosts(parts.map(hostOf));
@@ -28,7 +31,7 @@ export function jobEnvironment({ jobs, table, o }: Primary, job: Job): Record<st
     SLURM_JOB_USER: TASK_USER,
     SLURM_JOB_PARTITION: partition,
     SLURM_JOB_ACCOUNT: account,
-    SLURM_CLUSTER_NAME: o.spec().drvmName,
+    SLURM_CLUSTER_NAME: spec().drvmName,
     SLURM_JOB_NODELIST: hosts,
     SLURM_NODELIST: hosts,
     SLURM_JOB_NUM_NODES: parts.length,

@@ -1,10 +1,12 @@
-import type { Primary } from '../primary/primary.js';
+import type { JobDeps } from './job-deps.js';
 import { elapsedMsOf, hasEnded, type Job } from './job-record.js';
 import { formatDuration } from './times.js';
 
+export type MailDeps = Pick<JobDeps, 'jobs' | 'spec' | 'emit' | 'peers'>;
+
 /** Asks the API to mail the job's person, if `--mail-type` says so. An array counts as one job unless that has ARRAY_TASKS. */
 export function mailAbout(
-  { jobs: { table }, o, peers }: Primary,
+  { jobs: { table }, spec, emit, peers }: MailDeps,
   job: Job,
   occasion: 'BEGIN' | 'END' | 'REQUEUE',
 ): void {
@@ -20,7 +22,7 @@ export function mailAbout(
   const matching = ['ALL', occasion, hasFailed && 'FAIL', states.includes('TIMEOUT') && 'TIME_LIMIT'];
   if (!mailTypes.some((type) => matching.includes(type))) return;
   const what = { BEGIN: 'began', REQUEUE: 'was requeued', END: `ended: ${states.join(', ')}` }[occasion];
-  const [name, drvm] = [isSummary ? id : table.nameOf(job), o.spec().drvmName];
+  const [name, drvm] = [isSummary ? id : table.nameOf(job), spec().drvmName];
   const subject = `Job ${name} (${job.name}) in ${drvm} ${what}`;
   const { exit } = job.run ?? {};
   const lines = [
@@ -31,7 +33,7 @@ export function mailAbout(
     !isSummary && job.detail,
     `See: drvs job show ${drvm} ${name}`,
   ];
-  o.emit({
+  emit({
     kind: 'job.mail',
     pid: null,
     node: peers.nameOf(peers.self),

@@ -1,6 +1,6 @@
 import { DrvsError, type JobOutput } from '@drvs/contracts';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
+import type { Task } from '../../supervisor/primary/task.js';
+import type { JobDeps } from './job-deps.js';
 import { filesOf } from './job-environment.js';
 import type { Job } from './job-record.js';
 
@@ -9,7 +9,7 @@ const NOTHING = { text: '', bytes: 0 };
 
 /** The end of a job's output. That of an interactive job went to its terminal. */
 export async function outputOf(
-  { jobs, files }: Primary,
+  { jobs, files }: Pick<JobDeps, 'jobs' | 'files'>,
   job: Job,
   stream: 'stdout' | 'stderr',
 ): Promise<JobOutput> {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import type { StateFolder } from '../../processes/state-folder.js';
-import { StoredCommand } from '../state/task-record.js';
+import { StoredCommand } from '../../supervisor/state/task-record.js';
 
 /** With `script`, which is in base64, `argv` has only its arguments. */
 const Payload = StoredCommand.extend({ script: z.string().optional(), umask: z.int().optional() });

@@ -3,13 +3,12 @@ import { randomUUID } from 'node:crypto';
 import { DrvsError } from '@drvs/contracts';
 import type { JobPart } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
-import type { Command } from '../init/command.js';
-import { jobLauncherEnvironment } from '../init/settings.js';
-import { resumeSaved } from '../migration/saved-tasks.js';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
+import type { Command } from '../../supervisor/init/command.js';
+import { jobLauncherEnvironment } from '../../supervisor/init/settings.js';
+import type { Task } from '../../supervisor/primary/task.js';
 import { ACTIONS_PROGRAM, createFile } from './actions.js';
 import { jobSlices } from './capacity.js';
+import type { JobDeps } from './job-deps.js';
 import { definedOf, filesOf, jobEnvironment, partEnvironment } from './job-environment.js';
 import { mailAbout } from './job-mail.js';
 import type { Payload } from './job-payloads.js';
@@ -21,8 +20,8 @@ const HOST_FILE = '/dev/shm/slurm_hosts';
 /** After a start has failed. */
 const RETRY_MS = 10_000;
 
-export function startJob(primary: Primary, job: Job, parts: readonly JobPart[]): void {
-  const tasks = parts.map((part) => taskFor(primary, job, part));
+export function startJob(deps: JobDeps, job: Job, parts: readonly JobPart[]): void {
+  const tasks = parts.map((part) => taskFor(deps, job, part));
   const placed = parts.map((part, position) => ({ ...part, pid: tasks[position]!.pid }));
   job.run = {
     key: randomUUID(),
@@ -38,14 +37,14 @@ export function startJob(primary: Primary, job: Job, parts: readonly JobPart[]):
   job.state = 'RUNNING';
   if (job.notBefore !== undefined) Object.assign(job, { notBefore: undefined, detail: undefined });
   const starting = (): Promise<void> =>
-    launch(primary, job, tasks).catch((error: unknown) => putBack(primary, job, tasks, error));
-  primary.jobs.whileBusy([job], starting).catch(logFailure(`starting job ${job.id}`));
+    launch(deps, job, tasks).catch((error: unknown) => putBack(deps, job, tasks, error));
+  deps.jobs.whileBusy([job], starting).catch(logFailure(`starting job ${job.id}`));
 }
 
-function taskFor(primary: Primary, job: Job, { node, cpus, memoryMiB, gpus }: JobPart): Task {
-  const { table, jobs, peers } = primary;
+function taskFor(deps: JobDeps, job: Job, { node, cpus, memoryMiB, gpus }: JobPart): Task {
+  const { table, jobs, peers } = deps;
   const index = peers.indexOf(node);
-  const free = gpus > 0 ? jobSlices(primary).find((slice) => slice.index === index)!.freeGpus : [];
+  const free = gpus > 0 ? jobSlices(deps).find((slice) => slice.index === index)!.freeGpus : [];
   const place = { index, node, job: job.id, reservation: { cpus, memoryMiB, gpus: free.slice(0, gpus) } };
   if (job.pid === undefined) {
     const { user } = jobs.table.submissionOf(job);
@@ -65,13 +64,13 @@ function taskFor(primary: Primary, job: Job, { node, cpus, memoryMiB, gpus }: Jo
   return task;
 }
 
-async function launch(primary: Primary, job: Job, tasks: readonly Task[]): Promise<void> {
-  const { jobs, launcher, files } = primary;
+async function launch(deps: JobDeps, job: Job, tasks: readonly Task[]): Promise<void> {
+  const { jobs, launcher, files } = deps;
   const [head, ...others] = tasks as [Task, ...Task[]];
   const { kind, id } = jobs.table.submissionOf(job);
   await jobs.table.save(job);
   await files.requireRoom();
-  if (head.record.queued?.checkpoint) return resumeSaved(primary, head);
+  if (head.record.queued?.checkpoint) return deps.resumeSaved(head);
   const payload = kind === 'interactive' ? undefined : await jobs.table.payloads.read(id);
   const server = {
     argv: [ACTIONS_PROGRAM, 'serve'],
@@ -84,13 +83,13 @@ async function launch(primary: Primary, job: Job, tasks: readonly Task[]): Promi
   };
   await Promise.all(others.map((task) => start(task, server)));
   head.record.queued = undefined;
-  await start(head, payload ? commandOf(primary, job, payload) : server);
-  mailAbout(primary, job, 'BEGIN');
+  await start(head, payload ? commandOf(deps, job, payload) : server);
+  mailAbout(deps, job, 'BEGIN');
 }
 
-function commandOf(primary: Primary, job: Job, { script, umask = 0o022, ...command }: Payload): Command {
+function commandOf(deps: JobDeps, job: Job, { script, umask = 0o022, ...command }: Payload): Command {
   if (script === undefined) return command;
-  const submission = primary.jobs.table.submissionOf(job);
+  const submission = deps.jobs.table.submissionOf(job);
   const { stdin, stdout, stderr } = filesOf(job, submission)!;
   // The output of the run that was cut off says why this one began.
   const mode = (submission.openMode ?? (job.restarts ? 'append' : 'truncate'))[0]!;
@@ -105,7 +104,7 @@ function commandOf(primary: Primary, job: Job, { script, umask = 0o022, ...comma
   const env = definedOf({
     ...command.env,
     ...jobLauncherEnvironment(command.env, HOST_FILE),
-    ...jobEnvironment(primary, job),
+    ...jobEnvironment(deps, job),
     ...partEnvironment(job, 0),
     SLURM_NODEID: 0,
     SLURM_PROCID: 0,
@@ -118,13 +117,13 @@ function commandOf(primary: Primary, job: Job, { script, umask = 0o022, ...comma
 }
 
 /** Its command has not run, so this is no restart. */
-async function putBack(primary: Primary, job: Job, tasks: readonly Task[], error: unknown): Promise<void> {
-  primary.signal.throwIfAborted();
+async function putBack(deps: JobDeps, job: Job, tasks: readonly Task[], error: unknown): Promise<void> {
+  deps.signal.throwIfAborted();
   const { code, message } = DrvsError.from(error);
   const detail = `it could not be started: ${message}`;
   for (const task of tasks) {
-    if (task.record.queued) primary.tasks.lose(task, detail);
-    else primary.tasks.abort(task, detail);
+    if (task.record.queued) deps.tasks.lose(task, detail);
+    else deps.tasks.abort(task, detail);
   }
   if (job.run!.stop || (job.pid !== undefined && tasks[0]!.state === 'ended')) return;
   // Its script or its checkpoint is unusable, which waiting does not change.
@@ -135,7 +134,7 @@ async function putBack(primary: Primary, job: Job, tasks: readonly Task[], error
     'PayloadTooLarge',
     'InvalidInput',
   ].includes(code);
-  const { table, scheduling } = primary.jobs;
+  const { table, scheduling } = deps.jobs;
   const notBefore = Date.now() + RETRY_MS;
   if (!isLasting) for (const { node } of job.run!.parts) scheduling.avoid(node, notBefore);
   Object.assign(job, { state: 'PENDING', detail, notBefore });

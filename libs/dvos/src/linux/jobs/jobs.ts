@@ -5,10 +5,10 @@
 import type { JobCounts } from '@drvs/contracts';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
-import type { Primary } from '../primary/primary.js';
 import { Callers } from './callers.js';
 import { requireFit } from './capacity.js';
 import { Dependencies } from './dependencies.js';
+import type { JobDeps } from './job-deps.js';
 import type { Payload } from './job-payloads.js';
 import { type Job, type Submission } from './job-record.js';
 import type { JobTable } from './job-table.js';
@@ -40,14 +40,15 @@ export class Jobs {
   #restUntilMs = 0;
 
   constructor(
-    private readonly primary: Primary,
+    private readonly deps: Omit<JobDeps, 'jobs'>,
     readonly table: JobTable,
   ) {
-    this.runs = new Runs(primary, table);
-    this.scheduling = new Scheduling(primary, table);
-    this.callers = new Callers(primary);
+    const own: JobDeps = { ...deps, jobs: this };
+    this.runs = new Runs(own, table);
+    this.scheduling = new Scheduling(own, table);
+    this.callers = new Callers(own);
     const timer = setInterval(() => this.wake(), PASS_EVERY_MS).unref();
-    primary.signal.addEventListener('abort', () => clearInterval(timer));
+    deps.signal.addEventListener('abort', () => clearInterval(timer));
   }
 
   get counts(): JobCounts {
@@ -66,8 +67,8 @@ export class Jobs {
   }
 
   async #submit({ submission, job: fields, payload }: NewJob): Promise<Job> {
-    const { table, primary } = this;
-    requireFit(primary, submission.request);
+    const { table, deps } = this;
+    requireFit(deps, submission.request);
     if (fields.dependency) new Dependencies(table).requirePossible(fields.dependency);
     const isCorresponding = fields.dependency?.terms.some(({ kind }) => kind === 'aftercorr') === true;
     const count = fields.indexes?.length ?? 1;
@@ -77,7 +78,7 @@ export class Jobs {
       records * JSON.stringify({ ...fields, indexes: undefined }).length +
       Math.floor(JSON.stringify(payload ?? null).length / PAYLOAD_BYTES_PER_WEIGHT);
     table.requireRoom({ jobs: count, records, weight });
-    await primary.files.requireRoom();
+    await deps.files.requireRoom();
     const id = table.nextId();
     if (payload) await table.payloads.write(id, payload);
     const job: Job = { ...fields, id, submission: id, state: 'PENDING' };
@@ -114,7 +115,7 @@ export class Jobs {
   async whileBusy(jobs: readonly Job[], work: () => Promise<void>): Promise<void> {
     for (const job of jobs) this.#busy.add(job);
     try {
-      await this.primary.track(work());
+      await this.deps.track(work());
     } finally {
       for (const job of jobs) this.#busy.delete(job);
       this.wake();
@@ -137,11 +138,11 @@ export class Jobs {
 
   #pass(): void {
     this.#timer = undefined;
-    if (this.primary.signal.aborted) return;
+    if (this.deps.signal.aborted) return;
     const beganMs = performance.now();
     try {
       this.runs.measureAll();
-      if (this.primary.acceptsWork) {
+      if (this.deps.acceptsWork()) {
         this.runs.superviseAll();
         this.callers.check();
         this.scheduling.run();

@@ -1,10 +1,9 @@
-import type { Command } from '../init/command.js';
-import type { TaskRequest } from '../primary/launcher.js';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
-import { defaultMemoryPerCpuMiB } from './capacity.js';
+import type { Command } from '../../supervisor/init/command.js';
+import type { Task, TaskRequest } from '../../supervisor/primary/task.js';
+import { type CapacityDeps, defaultMemoryPerCpuMiB } from './capacity.js';
 import { TASK_USER } from './job-environment.js';
 import { JobError } from './job-error.js';
+import type { Jobs } from './jobs.js';
 
 /** Each holds one of the DRVM's addresses while it waits. */
 const MAX_QUEUED_RUNS = 1_000;
@@ -12,12 +11,12 @@ const MAX_NAME_CHARACTERS = 100;
 
 /** `drvs run --cpu --memory`: makes a new task wait in the queue. It has its pid meanwhile, so a client can attach to it. */
 export async function queueRun(
-  primary: Primary,
+  deps: CapacityDeps & { jobs: Jobs },
   task: Task,
   { cpus = 1, memoryMiB, node, user = TASK_USER }: TaskRequest,
   command: Command,
 ): Promise<void> {
-  const { jobs, table } = primary;
+  const { jobs, table } = deps;
   const { argv, env, cwd, stdin, terminals } = command;
   if (table.alive().filter(({ record }) => record.queued).length >= MAX_QUEUED_RUNS)
     throw new JobError(`${MAX_QUEUED_RUNS} runs are waiting already. Submit a job array instead.`, {
@@ -31,7 +30,7 @@ export async function queueRun(
     cpusPerRank: cpus,
     minParts: 1,
     maxParts: 1,
-    memoryMiB: memoryMiB ?? cpus * defaultMemoryPerCpuMiB(primary),
+    memoryMiB: memoryMiB ?? cpus * defaultMemoryPerCpuMiB(deps),
     nodes: node === null ? undefined : [node],
   };
   const { id } = await jobs.submit({

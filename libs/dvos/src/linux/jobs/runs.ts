@@ -10,9 +10,8 @@
 import { DrvsError, type JobState } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { SIGCONT, SIGTERM } from '../../processes/signals.js';
-import { saveTask } from '../migration/saved-tasks.js';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
+import type { Task } from '../../supervisor/primary/task.js';
+import type { JobDeps } from './job-deps.js';
 import { charge, endJob, finishRun } from './job-end.js';
 import { elapsedMsOf, hasEnded, isRunning, type Job, leftMsOf } from './job-record.js';
 import type { JobTable } from './job-table.js';
@@ -27,14 +26,14 @@ const MAX_RESTARTS = 10;
 
 export class Runs {
   constructor(
-    private readonly primary: Primary,
+    private readonly deps: JobDeps,
     private readonly table: JobTable,
   ) {}
 
   /** By part. A failover may have lost a task that had not started. */
   tasksOf({ id, run }: Job): (Task | undefined)[] {
     return (run?.parts ?? []).map(({ pid }) => {
-      const task = this.primary.table.find(pid);
+      const task = this.deps.table.find(pid);
       return task?.record.job === id ? task : undefined;
     });
   }
@@ -44,7 +43,7 @@ export class Runs {
     if (hasEnded(job)) return;
     if (job.state === 'PENDING') {
       job.detail = detail;
-      endJob(this.primary, job, state ?? 'CANCELLED');
+      endJob(this.deps, job, state ?? 'CANCELLED');
       return;
     }
     const run = job.run!;
@@ -57,7 +56,7 @@ export class Runs {
     run.stop = { at: run.stop?.at ?? Date.now(), state };
     Object.assign(job, { state: 'COMPLETING', detail });
     this.table.saveLater(job);
-    this.primary.jobs.wake();
+    this.deps.jobs.wake();
   }
 
   #terminate(job: Job): void {
@@ -70,7 +69,7 @@ export class Runs {
     const { kind } = this.table.submissionOf(job);
     const [head] = this.tasksOf(job);
     if (kind === 'interactive' || (kind === 'batch' && target === 'steps')) {
-      for (const step of runningSteps(job)) signalStep(this.primary, job, step, signal);
+      for (const step of runningSteps(job)) signalStep(this.deps, job, step, signal);
     } else if (head?.state === 'running' || head?.state === 'migrating')
       head.session.signal(signal, target === 'script' ? 'command' : 'all');
   }
@@ -104,7 +103,7 @@ export class Runs {
   }
 
   superviseAll(): void {
-    const { table, jobs } = this.primary;
+    const { table, jobs } = this.deps;
     for (const job of this.table.active().filter((each) => !jobs.isBusy(each))) {
       if (isRunning(job)) this.#supervise(job);
       else if (job.pid !== undefined && !table.find(job.pid)?.record.queued)
@@ -140,8 +139,8 @@ export class Runs {
       alive.length < tasks.length || head!.record.queued || (isInteractive && runningSteps(job).length === 0);
     if (isOver || Date.now() - job.run!.stop!.at > KILL_WAIT_MS) for (const task of alive) this.#kill(task);
     if (alive.length === 0)
-      this.primary.jobs
-        .whileBusy([job], () => finishRun(this.primary, job))
+      this.deps.jobs
+        .whileBusy([job], () => finishRun(this.deps, job))
         .catch(logFailure(`ending job ${job.id}`));
   }
 
@@ -168,7 +167,7 @@ export class Runs {
       );
     } else if (ending) {
       // Whether a silent node has lost its task, and so cut the script short, shows when it returns or is fenced.
-      if (tasks.every((task) => task!.state === 'ended' || this.primary.nodes.hasJoined(task!.index)))
+      if (tasks.every((task) => task!.state === 'ended' || this.deps.nodes.hasJoined(task!.index)))
         this.stop(job, undefined);
     } else if (tasks.some((task) => task!.state === 'ended'))
       this.stop(job, 'FAILED', 'one of its tasks was killed');
@@ -177,7 +176,7 @@ export class Runs {
   #enforceLimit(job: Job, head: Task): void {
     const { warning, isSavedAtLimit } = this.table.submissionOf(job);
     const [run, leftMs] = [job.run!, leftMsOf(job)];
-    enforceStepLimits(this.primary, job);
+    enforceStepLimits(this.deps, job);
     // A warning that is due at once would find no step, and no handler in the script.
     const isWarningDue =
       warning && leftMs <= warning.seconds * 1_000 && elapsedMsOf(job) >= Math.min(leftMs, KILL_WAIT_MS);
@@ -189,8 +188,8 @@ export class Runs {
     if (leftMs > 0) return;
     if (!isSavedAtLimit || -leftMs > SAVE_WITHIN_MS) this.stop(job, 'TIMEOUT');
     else
-      this.primary.jobs
-        .whileBusy([job], () => saveTask(this.primary, head))
+      this.deps.jobs
+        .whileBusy([job], () => this.deps.saveTask(head))
         .catch((error: unknown) => {
           job.detail = `it could not be saved at its time limit: ${DrvsError.from(error).message}`;
         });
@@ -200,7 +199,7 @@ export class Runs {
   #waitAgain(job: Job, head: Task): void {
     Object.assign(job, { state: 'PENDING', pid: head.pid });
     if (head.record.queued!.checkpoint) {
-      charge(this.primary, job, { isLast: false });
+      charge(this.deps, job, { isLast: false });
       Object.assign(job.run!, { savedAtMs: elapsedMsOf(job), isWarned: undefined });
       job.detail = 'it was saved at its time limit, to continue from there';
     } else job.run = undefined;
@@ -208,6 +207,6 @@ export class Runs {
   }
 
   #kill(task: Task): void {
-    if (!task.isTerminating) this.primary.tasks.kill(task.pid, 'KILL');
+    if (!task.isTerminating) this.deps.tasks.kill(task.pid, 'KILL');
   }
 }

@@ -10,10 +10,10 @@ import {
   type WaitingJob,
 } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
+import type { Task } from '../../supervisor/primary/task.js';
 import { jobSlices } from './capacity.js';
 import { Dependencies } from './dependencies.js';
+import type { JobDeps } from './job-deps.js';
 import { countOf, isRunning, type Job, leftMsOf } from './job-record.js';
 import { startJob } from './job-start.js';
 import type { JobTable } from './job-table.js';
@@ -40,7 +40,7 @@ export class Scheduling {
   #isMoving = false;
 
   constructor(
-    private readonly primary: Primary,
+    private readonly deps: JobDeps,
     private readonly table: JobTable,
   ) {}
 
@@ -67,7 +67,7 @@ export class Scheduling {
   }
 
   run(): void {
-    const { table, primary } = this;
+    const { table, deps } = this;
     const active = table.active();
     this.#reasons.clear();
     const state = this.#stateOf(active);
@@ -75,7 +75,7 @@ export class Scheduling {
     const isPaused = this.#isMoving || performance.now() < this.#pausedUntilMs;
     const { starts, moves, first, tooLarge } = scheduleJobs(isPaused ? { ...state, waiting: [] } : state);
     this.#commonReason = isPaused ? 'Resources' : first ? 'Priority' : 'None';
-    const lacksNodes = state.nodes.length < primary.peers.all().length;
+    const lacksNodes = state.nodes.length < deps.peers.all().length;
     for (const id of tooLarge) this.#reasons.set(id, lacksNodes ? 'ReqNodeNotAvail' : 'Resources');
     if (first) this.#reasons.set(first.id, 'Resources');
     this.counts = {
@@ -87,10 +87,10 @@ export class Scheduling {
     };
     for (const { id, parts } of starts) {
       const job = table.find(id)!;
-      if (primary.table.freeSlots >= parts.length || job.pid !== undefined)
-        startJob(primary, table.split({ job, indexes: job.indexes?.slice(-1) }), parts);
+      if (deps.table.freeSlots >= parts.length || job.pid !== undefined)
+        startJob(deps, table.split({ job, indexes: job.indexes?.slice(-1) }), parts);
     }
-    if (moves.length > 0) void primary.track(this.#move(moves));
+    if (moves.length > 0) void deps.track(this.#move(moves));
   }
 
   #stateOf(active: readonly Job[]): QueueState {
@@ -104,7 +104,7 @@ export class Scheduling {
     const waiting = active
       .filter(
         (job) =>
-          job.state === 'PENDING' && !this.primary.jobs.isBusy(job) && this.#isEligible(job, dependencies),
+          job.state === 'PENDING' && !this.deps.jobs.isBusy(job) && this.#isEligible(job, dependencies),
       )
       .sort(
         (a, b) =>
@@ -115,7 +115,7 @@ export class Scheduling {
       )
       .flatMap((job) => this.#waitingOf(job, started));
     return {
-      nodes: jobSlices(this.primary).flatMap(({ isOpen, offered }) =>
+      nodes: jobSlices(this.deps).flatMap(({ isOpen, offered }) =>
         isOpen && !isAvoided(offered.node) ? offered : [],
       ),
       running: running.map((job) => this.#runningOf(job)),
@@ -129,7 +129,7 @@ export class Scheduling {
   #isEligible(job: Job, dependencies: Dependencies): boolean {
     const isMet = dependencies.isMet(job);
     if (isMet === false && this.table.submissionOf(job).endsOnFailedDependency)
-      this.primary.jobs.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
+      this.deps.jobs.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
     if (!isMet) this.#reasons.set(job.id, isMet === false ? 'DependencyNeverSatisfied' : 'Dependency');
     return isMet === true && ownReasonOf(job) === undefined;
   }
@@ -150,7 +150,7 @@ export class Scheduling {
     if (array) started.set(job.submission, others + count);
     // A drain takes a node out of the DRVM.
     const nodes = request.nodes?.filter((name) =>
-      this.primary.peers.all().some(({ nodeName }) => nodeName === name),
+      this.deps.peers.all().some(({ nodeName }) => nodeName === name),
     );
     const saved = job.run && { memoryMiB: job.run.parts[0]!.memoryMiB };
     return {
@@ -164,7 +164,7 @@ export class Scheduling {
 
   /** A task that is moving holds room on both nodes. */
   #runningOf(job: Job): RunningJob {
-    const { table, peers } = this.primary;
+    const { table, peers } = this.deps;
     const { user, request } = this.table.submissionOf(job);
     const { parts } = job.run!;
     const mayMove =
@@ -196,12 +196,12 @@ export class Scheduling {
   }
 
   async #move(moves: Schedule['moves']): Promise<void> {
-    const { table, migrations, jobs } = this.primary;
+    const { table, migrate, jobs } = this.deps;
     this.#isMoving = true;
     const moving = moves.map(async ({ id, part, to }) => {
       const { pid } = this.table.find(id)!.run!.parts[part]!;
       this.#movedAtMs.set(table.known(pid), performance.now());
-      await migrations.migrate(pid, to, randomUUID());
+      await migrate(pid, to, randomUUID());
     });
     await Promise.all(moving.map((move) => move.catch(logFailure('making room for a job'))));
     this.#isMoving = false;

@@ -1,6 +1,6 @@
 /** The steps of a job. `srun` starts their processes itself; the primary shares out the job's CPUs, and passes signals. */
 import { SIGKILL, SIGTERM } from '../../processes/signals.js';
-import type { Primary } from '../primary/primary.js';
+import type { JobDeps } from './job-deps.js';
 import { type Exit, elapsedMsOf, type Job, type Step } from './job-record.js';
 
 const MAX_ENDED_STEPS = 100;
@@ -16,6 +16,8 @@ export interface StepRequest {
   maxParts: number;
   maxRanksPerPart: number;
 }
+
+type StepDeps = Pick<JobDeps, 'jobs'>;
 
 export const runningSteps = ({ run }: Job): Step[] =>
   run?.steps.filter(({ number, exit }) => number !== undefined && !exit) ?? [];
@@ -48,7 +50,7 @@ export function placeStep(request: StepRequest, freeCpus: readonly number[]): nu
   return ranks;
 }
 
-export function signalStep({ jobs }: Primary, job: Job, step: Step, signal: number): void {
+export function signalStep({ jobs }: StepDeps, job: Job, step: Step, signal: number): void {
   step.signals = [...step.signals, { position: (step.signals.at(-1)?.position ?? 0) + 1, signal }].slice(
     -MAX_KEPT_SIGNALS,
   );
@@ -56,16 +58,16 @@ export function signalStep({ jobs }: Primary, job: Job, step: Step, signal: numb
   jobs.wake();
 }
 
-export function enforceStepLimits(primary: Primary, job: Job): void {
+export function enforceStepLimits(deps: StepDeps, job: Job): void {
   for (const step of runningSteps(job)) {
     const overMs = elapsedMsOf(job) - (step.deadlineMs ?? Number.POSITIVE_INFINITY);
     const due = overMs > STEP_KILL_WAIT_MS ? SIGKILL : SIGTERM;
-    if (overMs > 0 && !step.signals.some(({ signal }) => signal === due)) signalStep(primary, job, step, due);
+    if (overMs > 0 && !step.signals.some(({ signal }) => signal === due)) signalStep(deps, job, step, due);
   }
 }
 
 /** An interactive job ends with the command that asked for it. */
-export function endStep({ jobs }: Primary, job: Job, step: Step, exit: Exit): void {
+export function endStep({ jobs }: StepDeps, job: Job, step: Step, exit: Exit): void {
   const run = job.run!;
   Object.assign(step, { exit, endedAt: Date.now(), signals: [] });
   const forgotten = run.steps.filter((each) => each.exit).slice(0, -MAX_ENDED_STEPS);

@@ -3,15 +3,18 @@ import { randomUUID } from 'node:crypto';
 import { DrvsError, msg, type TaskIdentity } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
-import { callPeer, type Method, NO_TIMEOUT, type Params, type Result } from '../slice/protocol.js';
+import type { Parts } from '../../supervisor/primary/parts.js';
+import type { Task } from '../../supervisor/primary/task.js';
+import { NO_TIMEOUT } from '../../supervisor/slice/protocol.js';
+import { callPeer, type Method, type Params, type Result } from './peer-methods.js';
 import { POLL_MS, unlessStalled } from './stall-watch.js';
 
 /** An init closes its link at once, but its slice may have very little CPU. */
 const DETACH_TIMEOUT_MS = 60_000;
 /** A node that takes longer finishes in the background. */
 const DISCARD_WAIT_MS = 10_000;
+
+export type AttemptDeps = Parts<'peers' | 'signal' | 'tasks'>;
 
 export class Attempt implements Disposable {
   readonly id = randomUUID();
@@ -21,7 +24,7 @@ export class Attempt implements Disposable {
   readonly #disconnections: number;
 
   constructor(
-    private readonly primary: Primary,
+    private readonly deps: AttemptDeps,
     private readonly task: Task,
   ) {
     const { session } = task;
@@ -30,7 +33,7 @@ export class Attempt implements Disposable {
     this.#isGone = () =>
       this.isCutOff || task.session !== session || task.state === 'ended' || task.state === 'lost';
     const end = (): void => this[Symbol.dispose]();
-    task.changes.until(this.#isGone, primary.signal, this.#over.signal).then(end, end);
+    task.changes.until(this.#isGone, deps.signal, this.#over.signal).then(end, end);
   }
 
   /** The task's node has stopped responding since. It ends the attempt by itself when it joins again. */
@@ -40,14 +43,14 @@ export class Attempt implements Disposable {
 
   /** The task has ended, was lost or was cut off since, or this is no longer the primary. */
   get isObsolete(): boolean {
-    return this.#isGone() || this.primary.signal.aborted;
+    return this.#isGone() || this.deps.signal.aborted;
   }
 
   /** It has no time limit, but fails as soon as the attempt is obsolete or the node is lost. */
   async call<M extends Method>(index: number, method: M, params: Omit<Params<M>, 'id'>): Promise<Result<M>> {
     this.requireCurrent();
     const options = { ...NO_TIMEOUT, signal: this.#over.signal };
-    const { peers } = this.primary;
+    const { peers } = this.deps;
     return callPeer(peers, index, method, { ...params, id: this.id } as Params<M>, options).catch(
       (error: unknown) => {
         throw peers.isUp(index) ? error : peers.unreachable(index);
@@ -57,7 +60,7 @@ export class Attempt implements Disposable {
 
   /** For a call that saves or restores checkpoint `id`. @throws DrvsError Timeout when none of these nodes makes progress */
   watch<T>(indexes: readonly number[], call: Promise<T>, id: string = this.id): Promise<T> {
-    const { peers } = this.primary;
+    const { peers } = this.deps;
     const nodes = indexes.map((index) => ({
       name: peers.nameOf(index),
       progress: () => callPeer(peers, index, 'migration.progress', { id }, { timeoutMs: POLL_MS }),
@@ -72,19 +75,19 @@ export class Attempt implements Disposable {
   /** CRIU cannot save a task that is connected to anything outside it. */
   async disconnect(): Promise<void> {
     this.requireCurrent();
-    const detached = this.primary.tasks.disconnect(this.task).then(() => true);
+    const detached = this.deps.tasks.disconnect(this.task).then(() => true);
     if (await within(DETACH_TIMEOUT_MS, detached)) return;
     throw new DrvsError('Timeout', msg`its init did not respond within ${DETACH_TIMEOUT_MS / 1_000} s`);
   }
 
   async connect(): Promise<void> {
     this.requireCurrent();
-    await this.primary.tasks.connect(this.task);
+    await this.deps.tasks.connect(this.task);
   }
 
   /** Never throws: a node that cannot be reached does the same when it joins again. */
   async discard(index: number, withTask: boolean): Promise<void> {
-    const { peers, signal } = this.primary;
+    const { peers, signal } = this.deps;
     const isLeftToJoin = signal.aborted || (this.isCutOff && index === this.task.index);
     if (!peers.isUp(index) || isLeftToJoin) return;
     const discarding = callPeer(peers, index, 'migration.discard', { id: this.id, withTask }, NO_TIMEOUT);

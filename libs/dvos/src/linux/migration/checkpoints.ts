@@ -3,10 +3,11 @@ import { DrvsError } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { endingOfSignal } from '../../processes/ending.js';
 import { SIGKILL } from '../../processes/signals.js';
-import { leastLoaded, type NodeLoad } from '../primary/placement.js';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
-import { Attempt, pinnedBy } from './attempt.js';
+import type { Parts } from '../../supervisor/primary/parts.js';
+import { leastLoaded, type NodeLoad } from '../../supervisor/primary/placement.js';
+import type { Task } from '../../supervisor/primary/task.js';
+import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
+import type { Freeze } from './freeze.js';
 import { StoredCheckpoints } from './stored-checkpoints.js';
 import type { Turns } from './turns.js';
 
@@ -26,6 +27,11 @@ interface Schedule {
   readonly refusals: Map<number, number>;
 }
 
+type CheckpointDeps = Parts<
+  'table' | 'nodes' | 'files' | 'stateFolder' | 'track' | 'announce' | 'acceptsWork'
+> &
+  AttemptDeps & { freeze: Freeze };
+
 export class Checkpoints {
   readonly #stored: StoredCheckpoints;
   readonly #schedules = new Map<Task, Schedule>();
@@ -34,12 +40,12 @@ export class Checkpoints {
   #hasGarbage = true;
 
   constructor(
-    private readonly primary: Primary,
+    private readonly deps: CheckpointDeps,
     private readonly turns: Turns,
   ) {
-    this.#stored = new StoredCheckpoints(primary.stateFolder, primary.files.shell);
+    this.#stored = new StoredCheckpoints(deps.stateFolder, deps.files.shell);
     const timer = setInterval(() => this.#check(), CHECK_EVERY_MS).unref();
-    primary.signal.addEventListener('abort', () => clearInterval(timer));
+    deps.signal.addEventListener('abort', () => clearInterval(timer));
   }
 
   /** Stored checkpoints that no task names any more go at the next check. */
@@ -60,7 +66,7 @@ export class Checkpoints {
 
   /** How many tasks have failed to take their first checkpoint, or a later one more than once. */
   get failing(): number {
-    return this.primary.table.alive().filter(({ record: { checkpoints } }) => {
+    return this.deps.table.alive().filter(({ record: { checkpoints } }) => {
       return (checkpoints?.failures?.count ?? 0) > (checkpoints?.last ? 1 : 0);
     }).length;
   }
@@ -74,16 +80,14 @@ export class Checkpoints {
   }
 
   #check(): void {
-    const { primary } = this;
-    if (!primary.acceptsWork) return;
-    for (const task of primary.table.alive().filter(({ record }) => record.checkpoints)) {
+    const { deps } = this;
+    if (!deps.acceptsWork()) return;
+    for (const task of deps.table.alive().filter(({ record }) => record.checkpoints)) {
       const schedule = this.#scheduleOf(task);
-      if (task.state !== 'running' || !primary.nodes.hasJoined(task.index) || schedule.dueAt > Date.now())
+      if (task.state !== 'running' || !deps.nodes.hasJoined(task.index) || schedule.dueAt > Date.now())
         continue;
       schedule.dueAt = Number.POSITIVE_INFINITY;
-      primary
-        .track(this.turns.take(task, () => this.#take(task, schedule)))
-        .catch(logFailure('a checkpoint'));
+      deps.track(this.turns.take(task, () => this.#take(task, schedule))).catch(logFailure('a checkpoint'));
     }
     for (const task of this.#schedules.keys()) {
       if (task.state === 'ended') this.#hasGarbage = this.#schedules.delete(task);
@@ -91,7 +95,7 @@ export class Checkpoints {
     if (!this.#hasGarbage) return;
     this.#hasGarbage = false;
     const named = () =>
-      primary.table
+      deps.table
         .alive()
         .flatMap(({ record }) => [
           record.checkpoints?.last?.id,
@@ -100,7 +104,7 @@ export class Checkpoints {
         ])
         .filter((id) => id !== undefined);
     const removing = this.#stored.removeAllBut(() => new Set([...this.#inUse, ...named()]));
-    primary.track(removing).catch(logFailure('removing old checkpoints'));
+    deps.track(removing).catch(logFailure('removing old checkpoints'));
   }
 
   /** The interval runs from its end, so that a slow pool cannot keep the task frozen. */
@@ -111,7 +115,7 @@ export class Checkpoints {
       schedule.dueAt = Date.now();
       return;
     }
-    using attempt = new Attempt(this.primary, task);
+    using attempt = new Attempt(this.deps, task);
     this.#inUse.add(attempt.id);
     try {
       const at = await this.#save(task, attempt);
@@ -124,7 +128,7 @@ export class Checkpoints {
       record.pinned = pinnedBy(error) ?? record.pinned;
       const reason = DrvsError.from(error).message;
       record.checkpoints!.failures = { count: (record.checkpoints!.failures?.count ?? 0) + 1, reason };
-      this.primary.table.saveLater(task);
+      this.deps.table.saveLater(task);
       this.#reportOnce(task, `${task.command} has no new checkpoint: ${reason}`);
     } finally {
       await attempt.discard(index, false);
@@ -149,7 +153,7 @@ export class Checkpoints {
       await attempt.connect();
     } catch (error) {
       if (!attempt.isObsolete)
-        this.primary.tasks.lose(task, `checkpoint failed: ${DrvsError.from(error).message}`);
+        this.deps.tasks.lose(task, `checkpoint failed: ${DrvsError.from(error).message}`);
       throw error;
     }
     if (failure !== undefined) throw failure;
@@ -164,7 +168,7 @@ export class Checkpoints {
     record.checkpoints!.last = { id: attempt.id, at };
     record.checkpoints!.failures = undefined;
     record.pinned = undefined;
-    await this.primary.table.save(task);
+    await this.deps.table.save(task);
     this.#inUse.delete(former);
   }
 
@@ -172,14 +176,14 @@ export class Checkpoints {
     const schedule = this.#scheduleOf(task);
     // CRIU's reasons contain pids and inode numbers.
     const kind = text.replace(/[0-9a-fx]*\d[0-9a-f]*/g, '');
-    if (schedule.failure !== kind) this.primary.emit('process.migration-failed', task, text);
+    if (schedule.failure !== kind) this.deps.announce('process.migration-failed', task, text);
     schedule.failure = kind;
   }
 
   /** For a lost task of which no copy can be running. It stays lost until some node takes it. */
   resume(task: Task): void {
     const { refusals } = this.#scheduleOf(task);
-    const nodes = this.primary.nodes.usable().filter(({ index }) => (refusals.get(index) ?? 0) <= Date.now());
+    const nodes = this.deps.nodes.usable().filter(({ index }) => (refusals.get(index) ?? 0) <= Date.now());
     let node: NodeLoad;
     try {
       node = leastLoaded(nodes);
@@ -187,22 +191,22 @@ export class Checkpoints {
       // `ps` shows that it waits for a node.
       return;
     }
-    void this.primary.track(this.#resume(task, node));
+    void this.deps.track(this.#resume(task, node));
   }
 
   async #resume(task: Task, { index, name }: NodeLoad): Promise<void> {
-    const { primary } = this;
+    const { deps } = this;
     const { record, command } = task;
     const [lost, last, schedule] = [record.lost!, record.checkpoints!.last!, this.#scheduleOf(task)];
     Object.assign(record, { index, node: name, target: undefined, pinned: undefined });
     task.state = 'starting';
     task.cpus = null;
     task.renewSession();
-    using attempt = new Attempt(primary, task);
+    using attempt = new Attempt(deps, task);
     let wasTried = false;
     try {
-      await primary.table.save(task);
-      await primary.freeze.outside(async () => {
+      await deps.table.save(task);
+      await deps.freeze.outside(async () => {
         await attempt.call(index, 'checkpoint.reserve', { task: attempt.identity, stored: last.id });
         wasTried = true;
         await attempt.call(index, 'checkpoint.load', { stored: last.id });
@@ -218,10 +222,10 @@ export class Checkpoints {
     record.lost = undefined;
     schedule.dueAt = Date.now() + record.checkpoints!.everySeconds * 1_000;
     task.changes.notify();
-    primary.table.saveLater(task);
-    void primary.nodes.route();
+    deps.table.saveLater(task);
+    void deps.nodes.route();
     const text = `${command} resumed on ${name} from its checkpoint of ${new Date(last.at).toISOString()}: ${lost}`;
-    primary.emit('process.restarted', task, text, { command, lost });
+    deps.announce('process.restarted', task, text, { command, lost });
     await attempt.discard(index, false);
   }
 
@@ -236,7 +240,7 @@ export class Checkpoints {
       this.#hasGarbage = true;
     }
     const reason = `${lost}, and it could not be resumed: ${error.message}`;
-    if (this.primary.recovery.isRecoverable(task)) this.primary.tasks.lose(task, lost);
-    else this.primary.tasks.end(task, endingOfSignal(SIGKILL, reason), lost);
+    if (task.isRecoverable) this.deps.tasks.lose(task, lost);
+    else this.deps.tasks.end(task, endingOfSignal(SIGKILL, reason), lost);
   }
 }

@@ -6,9 +6,9 @@ import { DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
-import { callPeer, NO_TIMEOUT } from '../slice/protocol.js';
+import type { Parts } from '../../supervisor/primary/parts.js';
+import type { Task } from '../../supervisor/primary/task.js';
+import { callPeer, NO_TIMEOUT } from '../../supervisor/slice/protocol.js';
 
 /** For the starts and writes in progress, and then for the slices. */
 const TIMEOUT_MS = 30_000;
@@ -20,7 +20,7 @@ export class Freeze {
   #frozen: { except: number; indexes: number[] } | null = null;
   #underWay = 0;
 
-  constructor(private readonly primary: Primary) {}
+  constructor(private readonly deps: Parts<'peers' | 'table' | 'signal'>) {}
 
   get isInForce(): boolean {
     return (this.#frozen?.indexes.length ?? 0) > 0;
@@ -28,7 +28,7 @@ export class Freeze {
 
   /** Runs `work` while no freeze is in force; the next one waits for it. */
   async outside<T>(work: () => Promise<T>): Promise<T> {
-    while (this.#frozen !== null) await this.#changes.until(() => this.#frozen === null, this.primary.signal);
+    while (this.#frozen !== null) await this.#changes.until(() => this.#frozen === null, this.deps.signal);
     this.#underWay++;
     try {
       return await work();
@@ -40,7 +40,7 @@ export class Freeze {
 
   /** One at a time, and while no other task is being saved. Call `end` also if this fails. */
   async begin({ pid }: Task): Promise<void> {
-    const { peers, table, signal } = this.primary;
+    const { peers, table, signal } = this.deps;
     const frozen = { except: pid, indexes: [] as number[] };
     this.#frozen = frozen;
     if (!(await this.#changes.within(TIMEOUT_MS, () => this.#underWay === 0, signal)))
@@ -63,7 +63,7 @@ export class Freeze {
   /** Never throws: a slice that has lost the primary thaws its tasks when it joins again. */
   async end({ pid }: Task): Promise<void> {
     if (this.#frozen?.except !== pid) return;
-    const { peers } = this.primary;
+    const { peers } = this.deps;
     const thawing = this.#frozen.indexes
       .splice(0)
       .filter((index) => peers.isUp(index))

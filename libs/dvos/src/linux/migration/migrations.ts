@@ -9,9 +9,10 @@ import {
   type TaskProfile,
 } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
-import { Attempt, pinnedBy } from './attempt.js';
+import type { Parts } from '../../supervisor/primary/parts.js';
+import type { Task } from '../../supervisor/primary/task.js';
+import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
+import type { Freeze } from './freeze.js';
 import { type MoveOutcome, type MoveSteps, runMove } from './move-protocol.js';
 import type { Turns } from './turns.js';
 
@@ -31,11 +32,13 @@ interface Move {
   mode: MigrationMode | undefined;
 }
 
+type MigrationDeps = Parts<'table' | 'nodes' | 'announce' | 'isStopping'> & AttemptDeps & { freeze: Freeze };
+
 export class Migrations {
   readonly #byKey = new Map<string, { pid: number; to: string; result: Promise<MigrationResult> }>();
 
   constructor(
-    private readonly primary: Primary,
+    private readonly deps: MigrationDeps,
     private readonly turns: Turns,
   ) {}
 
@@ -52,7 +55,7 @@ export class Migrations {
         },
       );
     }
-    const [task, target] = [this.primary.table.known(pid), this.primary.peers.indexOf(to)];
+    const [task, target] = [this.deps.table.known(pid), this.deps.peers.indexOf(to)];
     if (task.destination !== undefined) {
       throw new DrvsError('MigrationUnderWay', msg`process ${pid} is already migrating`, {
         hint: 'Wait for that migration to finish, then try again.',
@@ -74,7 +77,7 @@ export class Migrations {
   #requireMovable(task: Task, target: number): void {
     const { pid, state, record } = task;
     if (record.ending) throw alreadyExited(task);
-    if (this.primary.isStopping) throw new DrvsError('StateConflict', 'the DRVM is stopping');
+    if (this.deps.isStopping()) throw new DrvsError('StateConflict', 'the DRVM is stopping');
     if (state !== 'running') {
       throw new DrvsError(
         'StateConflict',
@@ -83,13 +86,13 @@ export class Migrations {
     }
     if (task.index === target)
       throw new DrvsError('InvalidInput', msg`process ${pid} is already on that node`, { field: 'to' });
-    if (!this.primary.nodes.hasJoined(task.index)) throw this.primary.peers.unreachable(task.index);
-    this.primary.nodes.require(target);
+    if (!this.deps.nodes.hasJoined(task.index)) throw this.deps.peers.unreachable(task.index);
+    this.deps.nodes.require(target);
   }
 
   /** The target's agent checks what tasks use now. Jobs may still grow into what they have reserved. */
   #requireUnreserved(task: Task, target: number): void {
-    const { nodes, table } = this.primary;
+    const { nodes, table } = this.deps;
     if (task.record.reservation) nodes.requireJobs(target);
     const { name, memoryLimitBytes } = nodes.require(target);
     const there = table
@@ -110,12 +113,12 @@ export class Migrations {
   async #move(task: Task, target: number, mode: MigrationMode | undefined): Promise<MigrationResult> {
     const startedMs = performance.now();
     const move: Move = { task, source: task.index, target, bytes: 0, pauseMs: 0, holdsLocks: false, mode };
-    const [from, to] = [task.record.node, this.primary.peers.nameOf(target)];
+    const [from, to] = [task.record.node, this.deps.peers.nameOf(target)];
     let formerFailure: string | undefined;
     for (let rounds = 1; ; rounds++) {
       this.#requireMovable(task, target);
-      using attempt = new Attempt(this.primary, task);
-      const outcome = await runMove(this.#steps(move, attempt)).finally(() => this.primary.freeze.end(task));
+      using attempt = new Attempt(this.deps, task);
+      const outcome = await runMove(this.#steps(move, attempt)).finally(() => this.deps.freeze.end(task));
       if (outcome.kind !== 'moved') {
         const failure = this.#settleFailure(task, attempt, outcome);
         move.holdsLocks ||= DrvsError.from(outcome.error).details?.holdsLocks === true;
@@ -135,9 +138,9 @@ export class Migrations {
       }
       const { bytes, pauseMs } = move;
       task.record.pinned = undefined;
-      if (!attempt.isObsolete) this.primary.tasks.finishMove(task);
+      if (!attempt.isObsolete) this.deps.tasks.finishMove(task);
       const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause${move.mode === 'pre-copy' ? ' after a pre-copy' : ''}${move.holdsLocks ? ', with the other tasks frozen for its file locks' : ''}`;
-      this.primary.emit('process.migrated', task, text, { from, to, pauseMs, bytes });
+      this.deps.announce('process.migrated', task, text, { from, to, pauseMs, bytes });
       return {
         pid: task.pid,
         from,
@@ -151,7 +154,7 @@ export class Migrations {
   }
 
   #steps(move: Move, attempt: Attempt): MoveSteps {
-    const { tasks, freeze, table } = this.primary;
+    const { tasks, freeze, table } = this.deps;
     const { turns } = this;
     const { task, source, target } = move;
     let [pausedAtMs, isCommitted, awaitsLocks] = [0, false, false];
@@ -215,7 +218,7 @@ export class Migrations {
   /** Leaves the task running, lost or ended. @returns the caller's error */
   #settleFailure(task: Task, attempt: Attempt, outcome: Exclude<MoveOutcome, { kind: 'moved' }>): DrvsError {
     const { pid, record } = task;
-    const { tasks, signal } = this.primary;
+    const { tasks, signal } = this.deps;
     signal.throwIfAborted();
     const error = DrvsError.from(outcome.error);
     if (outcome.kind !== 'lost' && !attempt.isObsolete) {
@@ -257,9 +260,9 @@ export class Migrations {
   #report(task: Task, failure: DrvsError, pinned: string | undefined): DrvsError {
     if (pinned !== undefined && task.state === 'running') {
       task.record.pinned = pinned;
-      this.primary.table.saveLater(task);
+      this.deps.table.saveLater(task);
     }
-    this.primary.emit('process.migration-failed', task, failure.message);
+    this.deps.announce('process.migration-failed', task, failure.message);
     return failure;
   }
 }

@@ -1,6 +1,7 @@
 /** What the primary asks of the slices to move, save and resume a task. `id` names one attempt on all nodes. */
 import { CheckpointFile, CheckpointServices, TaskIdentity, TaskProfile } from '@drvs/contracts';
 import { z } from 'zod';
+import { PeerMethods, peerProtocol } from '../../supervisor/slice/protocol.js';
 
 const Attempt = z.object({ id: z.uuid() });
 const OfTask = Attempt.extend({ task: TaskIdentity });
@@ -8,7 +9,8 @@ const OfTask = Attempt.extend({ task: TaskIdentity });
 const Deferring = Attempt.extend({ defersLocks: z.boolean().optional() });
 const Done = z.object({});
 
-export const MigrationMethods = {
+const MigrationMethods = {
+  ...PeerMethods,
   'migration.prepare': { params: OfTask, result: TaskProfile },
   'migration.reserve': { params: OfTask.extend({ profile: TaskProfile }), result: Done },
   /** After `migration.reserve`: the target fetches the memory of the running task from `source`, as the checkpoint `parent`. */
@@ -53,3 +55,9 @@ export const MigrationMethods = {
     result: Done,
   },
 } as const;
+
+export type Method = keyof typeof MigrationMethods;
+export type Params<M extends Method> = z.output<(typeof MigrationMethods)[M]['params']>;
+export type Result<M extends Method> = z.output<(typeof MigrationMethods)[M]['result']>;
+
+export const { callPeer, servePeers } = peerProtocol(MigrationMethods);

@@ -9,9 +9,11 @@ import { DrvsError } from '@drvs/contracts';
 import { unlessAborted } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import { RESUME_RETRY_MS } from '../../driver/suspension.js';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
-import { Attempt } from './attempt.js';
+import type { Parts } from '../../supervisor/primary/parts.js';
+import type { Task } from '../../supervisor/primary/task.js';
+import { Attempt, type AttemptDeps } from './attempt.js';
+import type { Checkpoints } from './checkpoints.js';
+import type { Freeze } from './freeze.js';
 import { about, forEach } from './several-tasks.js';
 
 /** The pause between attempts at postponed tasks doubles up to this. */
@@ -25,28 +27,33 @@ interface Work {
   failure?: DrvsError;
 }
 
+export type ResumptionDeps = Parts<
+  'table' | 'nodes' | 'launcher' | 'spec' | 'emit' | 'track' | 'acceptsWork' | 'isStorageOnly'
+> &
+  AttemptDeps & { freeze: Freeze; checkpoints: Checkpoints };
+
 export class Resumption {
   /** Why this primary has started without a task whose checkpoint was damaged. */
   loss: string | undefined;
 
   /** @param requireWanted throws if the DRVM is being suspended again */
   constructor(
-    private readonly primary: Primary,
+    private readonly deps: ResumptionDeps,
     private readonly requireWanted: () => void,
   ) {}
 
   get #name(): string {
-    return this.primary.o.spec().drvmName;
+    return this.deps.spec().drvmName;
   }
 
   /** @throws DrvsError, and then all of them are still suspended */
   async restore(tasks: readonly Task[], signal: AbortSignal): Promise<void> {
-    const { primary } = this;
+    const { deps } = this;
     const beganMs = performance.now();
     using attempts = new DisposableStack();
     const all = tasks.map((task): Work => {
       task.state = 'starting';
-      return { task, attempt: attempts.use(new Attempt(primary, task)) };
+      return { task, attempt: attempts.use(new Attempt(deps, task)) };
     });
     const healthy = (): Work[] => all.filter(({ failure }) => failure === undefined);
     try {
@@ -61,12 +68,12 @@ export class Resumption {
     const [restored, failed] = [healthy(), all.filter(({ failure }) => failure)];
     for (const { task } of restored) task.record.suspended = undefined;
     const settled = this.#settle(failed);
-    const forgotten = Promise.all([settled, ...restored.map(({ task }) => primary.table.save(task))]).then(
-      () => primary.nodes.route(),
+    const forgotten = Promise.all([settled, ...restored.map(({ task }) => deps.table.save(task))]).then(() =>
+      deps.nodes.route(),
     );
     await Promise.allSettled([forgotten]);
     await forEach(restored, (each) => this.#release(each, forgotten));
-    primary.checkpoints.collectGarbage();
+    deps.checkpoints.collectGarbage();
     if (restored.length === 0) return;
     const data = { processes: restored.length, totalMs: Math.round(performance.now() - beganMs) };
     this.emit('system.resumed', `${this.#name} has resumed ${restored.length} processes`, data);
@@ -74,8 +81,8 @@ export class Resumption {
 
   /** Goes on until no task is postponed, or `signal` aborts. */
   async retryPostponed(signal: AbortSignal): Promise<void> {
-    const { primary } = this;
-    const postponed = (): Task[] => primary.table.alive().filter(({ isPostponed }) => isPostponed);
+    const { deps } = this;
+    const postponed = (): Task[] => deps.table.alive().filter(({ isPostponed }) => isPostponed);
     for (
       let pauseMs = RESUME_RETRY_MS;
       postponed().length > 0;
@@ -83,14 +90,14 @@ export class Resumption {
     ) {
       await sleep(pauseMs, null, { ref: false });
       if (signal.aborted) return;
-      if (!primary.acceptsWork) continue;
-      const restoring = primary.freeze.outside(() => this.restore(postponed(), signal));
-      await primary.track(restoring).catch(logFailure('resuming postponed tasks'));
+      if (!deps.acceptsWork()) continue;
+      const restoring = deps.freeze.outside(() => this.restore(postponed(), signal));
+      await deps.track(restoring).catch(logFailure('resuming postponed tasks'));
     }
   }
 
   async #putBack(all: readonly Work[]): Promise<void> {
-    for (const { task } of all) this.primary.tasks.lose(task, 'suspended');
+    for (const { task } of all) this.deps.tasks.lose(task, 'suspended');
     await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
   }
 
@@ -103,7 +110,7 @@ export class Resumption {
       if (!task.isPostponed) this.emit('system.resume-failed', text.trim());
       task.record.suspended!.postponed = failure!.message;
     }
-    await Promise.all([this.#putBack(failed), ...failed.map(({ task }) => this.primary.table.save(task))]);
+    await Promise.all([this.#putBack(failed), ...failed.map(({ task }) => this.deps.table.save(task))]);
     for (const { task, failure } of damaged.filter(({ task }) => task.state !== 'ended')) {
       this.loss = about(task, failure).message;
       await this.discard(this.loss, [task]);
@@ -115,7 +122,7 @@ export class Resumption {
     const { task } = work;
     const { record, index: own } = task;
     const ownName = record.node;
-    const nodes = this.primary.nodes
+    const nodes = this.deps.nodes
       .usable()
       .sort((a, b) => Number(b.index === own) - Number(a.index === own) || b.freeBytes - a.freeBytes);
     let refusal: unknown;
@@ -132,15 +139,15 @@ export class Resumption {
         refusal ??= error;
         if (attempt.isObsolete || DrvsError.from(error).code === 'StorageDamaged') throw error;
         await attempt.discard(index, true);
-        work.attempt = attempts.use(new Attempt(this.primary, task));
+        work.attempt = attempts.use(new Attempt(this.deps, task));
       }
     }
     Object.assign(record, { index: own, node: ownName });
-    throw refusal ?? this.primary.peers.unreachable(own);
+    throw refusal ?? this.deps.peers.unreachable(own);
   }
 
   async #release({ task, attempt }: Work, forgotten: Promise<void>): Promise<void> {
-    const { tasks, launcher } = this.primary;
+    const { tasks, launcher } = this.deps;
     try {
       await forgotten;
       await attempt.call(task.index, 'migration.release', {});
@@ -158,11 +165,11 @@ export class Resumption {
 
   /** The tasks are lost, as with their nodes. A restore of the files also ends those that would start again. */
   async discard(reason: string, discarded: readonly Task[]): Promise<void> {
-    const { tasks, table, checkpoints, o } = this.primary;
+    const { tasks, table, checkpoints, isStorageOnly } = this.deps;
     for (const task of discarded) {
       task.record.suspended = undefined;
       task.state = 'starting';
-      if (o.isStorageOnly) tasks.abort(task, notResumed(reason));
+      if (isStorageOnly) tasks.abort(task, notResumed(reason));
       else tasks.lose(task, notResumed(reason));
     }
     checkpoints.collectGarbage();
@@ -170,12 +177,12 @@ export class Resumption {
       ? 'one of its programs'
       : 'its programs';
     this.emit('system.resume-failed', `${this.#name} starts without ${lacking}: ${reason}`);
-    await table.flush().catch(o.isStorageOnly ? undefined : logFailure('storing the task table'));
+    await table.flush().catch(isStorageOnly ? undefined : logFailure('storing the task table'));
   }
 
   emit(kind: `system.${'suspended' | 'resumed' | 'resume-failed'}`, text: string, data = {}): void {
-    const { peers, o } = this.primary;
-    o.emit({ kind, pid: null, node: peers.nameOf(peers.self), text, data });
+    const { peers, emit } = this.deps;
+    emit({ kind, pid: null, node: peers.nameOf(peers.self), text, data });
   }
 }
 

@@ -4,19 +4,25 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
-import { Attempt, pinnedBy } from './attempt.js';
+import type { Parts } from '../../supervisor/primary/parts.js';
+import type { Task } from '../../supervisor/primary/task.js';
+import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
+import type { Checkpoints } from './checkpoints.js';
+import type { Freeze } from './freeze.js';
+import type { Turns } from './turns.js';
 
 /** A failure is reported this late, so that the next attempt does not follow at once. */
 const RETRY_MS = 2_000;
 
+type SaveDeps = Parts<'table' | 'nodes'> &
+  AttemptDeps & { freeze: Freeze; checkpoints: Checkpoints; turns: Turns };
+
 /** @throws DrvsError, and then the task runs on unless it is lost */
-export async function saveTask(primary: Primary, task: Task): Promise<void> {
+export async function saveTask(deps: SaveDeps, task: Task): Promise<void> {
   try {
-    await primary.turns.take(task, async () => {
-      using attempt = new Attempt(primary, task);
-      await primary.checkpoints.whileKept(attempt.id, () => save(primary, task, attempt));
+    await deps.turns.take(task, async () => {
+      using attempt = new Attempt(deps, task);
+      await deps.checkpoints.whileKept(attempt.id, () => save(deps, task, attempt));
     });
   } catch (error) {
     await delay(RETRY_MS);
@@ -24,7 +30,7 @@ export async function saveTask(primary: Primary, task: Task): Promise<void> {
   }
 }
 
-async function save({ table, tasks }: Primary, task: Task, attempt: Attempt): Promise<void> {
+async function save({ table, tasks }: SaveDeps, task: Task, attempt: Attempt): Promise<void> {
   const { index, record } = task;
   const refuse = (reason: string): DrvsError => new DrvsError('MigrationFailed', reason);
   const requireNoLocks = ({ holdsLocks }: { holdsLocks?: boolean }): void => {
@@ -55,7 +61,7 @@ async function save({ table, tasks }: Primary, task: Task, attempt: Attempt): Pr
   await attempt.discard(index, true);
 }
 
-async function revert(tasks: Primary['tasks'], task: Task, attempt: Attempt): Promise<void> {
+async function revert(tasks: SaveDeps['tasks'], task: Task, attempt: Attempt): Promise<void> {
   try {
     await attempt.call(task.index, 'migration.revert', {});
     await attempt.connect();
@@ -66,18 +72,18 @@ async function revert(tasks: Primary['tasks'], task: Task, attempt: Attempt): Pr
 }
 
 /** On the node that its record names. After a failure, the record has the checkpoint if the task has not run. */
-export async function resumeSaved(primary: Primary, task: Task): Promise<void> {
+export async function resumeSaved(deps: SaveDeps, task: Task): Promise<void> {
   const { index, record } = task;
   const stored = record.queued!.checkpoint!;
   task.renewSession();
-  using attempt = new Attempt(primary, task);
+  using attempt = new Attempt(deps, task);
   try {
-    await primary.freeze.outside(async () => {
+    await deps.freeze.outside(async () => {
       await attempt.call(index, 'checkpoint.reserve', { task: attempt.identity, stored });
       await attempt.watch([index], attempt.call(index, 'checkpoint.load', { stored }));
       attempt.requireCurrent();
       record.queued = undefined;
-      await primary.table.save(task);
+      await deps.table.save(task);
       attempt.requireCurrent();
       // From here on, a node that is cut off may be running it.
       task.state = 'running';
@@ -90,7 +96,7 @@ export async function resumeSaved(primary: Primary, task: Task): Promise<void> {
     throw error;
   }
   task.changes.notify();
-  void primary.nodes.route();
-  primary.checkpoints.collectGarbage();
+  void deps.nodes.route();
+  deps.checkpoints.collectGarbage();
   await attempt.discard(index, false);
 }

@@ -1,6 +1,6 @@
 /** What suspending and resuming all tasks of a DRVM have in common. */
 import { DrvsError, msg } from '@drvs/contracts';
-import type { Task } from '../primary/task.js';
+import type { Task } from '../../supervisor/primary/task.js';
 
 /** More would only slow each other down. */
 const TASKS_AT_ONCE = 4;

@@ -11,11 +11,12 @@ import {
 } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
-import type { Agent } from '../slice/agent.js';
-import type { Peers } from '../slice/peers.js';
-import { callPeer, NO_TIMEOUT, servePeers } from '../slice/protocol.js';
-import type { Slice } from '../slice/slice.js';
+import type { Agent } from '../../supervisor/slice/agent.js';
+import type { Peers } from '../../supervisor/slice/peers.js';
+import { NO_TIMEOUT } from '../../supervisor/slice/protocol.js';
+import type { Slice } from '../../supervisor/slice/slice.js';
 import { ImageReceiver, type SendChunk, sendImages } from './image-stream.js';
+import { callPeer, servePeers } from './peer-methods.js';
 import { StoredCheckpoints } from './stored-checkpoints.js';
 
 interface Checkpoint {

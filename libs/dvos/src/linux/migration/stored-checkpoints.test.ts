@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
-import { PoolShell } from '../files/pool-shell.js';
+import { PoolShell } from '../../supervisor/files/pool-shell.js';
 import { StoredCheckpoints } from './stored-checkpoints.js';
 
 const path = mkdtempSync(join(tmpdir(), 'drvs-state-'));

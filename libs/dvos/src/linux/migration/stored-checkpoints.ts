@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { CheckpointFile, DrvsError, msg, TaskProfile } from '@drvs/contracts';
 import { z } from 'zod';
 import { ifMissing, type StateFolder } from '../../processes/state-folder.js';
-import type { PoolShell } from '../files/pool-shell.js';
+import type { PoolShell } from '../../supervisor/files/pool-shell.js';
 
 const Index = z.object({ profile: TaskProfile, files: z.array(CheckpointFile) });
 export type CheckpointIndex = z.infer<typeof Index>;

@@ -33,11 +33,11 @@ import {
   suspendedError,
   suspendWithin,
 } from '../../driver/suspension.js';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
-import { DRVM_STOPPED } from '../primary/tasks.js';
+import type { Parts } from '../../supervisor/primary/parts.js';
+import type { Task } from '../../supervisor/primary/task.js';
+import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
 import { Attempt, pinnedBy } from './attempt.js';
-import { Resumption } from './resumption.js';
+import { Resumption, type ResumptionDeps } from './resumption.js';
 import { about, forEach } from './several-tasks.js';
 
 const POLL_MS = 50;
@@ -86,8 +86,8 @@ export class Suspension {
 
   readonly #resumption: Resumption;
 
-  constructor(private readonly primary: Primary) {
-    this.#resumption = new Resumption(primary, () => {
+  constructor(private readonly deps: Parts<'untilQuiet'> & ResumptionDeps) {
+    this.#resumption = new Resumption(deps, () => {
       if (this.result !== null || this.#suspending !== null) throw suspendedError(this.#name);
     });
   }
@@ -97,16 +97,16 @@ export class Suspension {
   }
 
   get #suspended(): Task[] {
-    return this.primary.table.alive().filter(({ record }) => record.suspended);
+    return this.deps.table.alive().filter(({ record }) => record.suspended);
   }
 
   /** The suspended tasks that requests must wait for. */
   get #waiting(): Task[] {
-    return this.#suspended.filter(({ isPostponed }) => !isPostponed || this.primary.o.isStorageOnly);
+    return this.#suspended.filter(({ isPostponed }) => !isPostponed || this.deps.isStorageOnly);
   }
 
   get #name(): string {
-    return this.primary.o.spec().drvmName;
+    return this.deps.spec().drvmName;
   }
 
   /** No task may start, move or restart. */
@@ -116,7 +116,7 @@ export class Suspension {
 
   /** Why the DRVM is not ready. */
   get trouble(): string | null {
-    if (this.primary.o.isStorageOnly || this.result !== null || this.#suspending !== null) return null;
+    if (this.deps.isStorageOnly || this.result !== null || this.#suspending !== null) return null;
     return this.#waiting.length > 0 || this.#resuming ? (this.refusal?.message ?? RESUMING) : null;
   }
 
@@ -132,11 +132,11 @@ export class Suspension {
     if (this.result !== null) throw suspendedError(this.#name);
     if (this.#waiting.length === 0) return;
     // The others can resume once the task that is refused has been given up.
-    if (method === 'process.kill' && !this.primary.o.isStorageOnly) {
+    if (method === 'process.kill' && !this.deps.isStorageOnly) {
       this.refusal = null;
       return;
     }
-    if (discardsImage(method, this.#name, this.primary.o.isStorageOnly, this.refusal))
+    if (discardsImage(method, this.#name, this.deps.isStorageOnly, this.refusal))
       await this.#resumption.discard(RESTORED, this.#waiting);
   }
 
@@ -146,16 +146,15 @@ export class Suspension {
     if (unsaved !== undefined) this.#shutdown ??= shutdownWithin(timeoutMs);
     if (unsaved === 'end') this.#shutdown!.consent.resolve();
     const limitMs = timeoutMs + (unsaved === undefined ? 0 : SHUTDOWN_OVERTIME_MS);
-    const closed = AbortSignal.any([this.#closed.signal, this.primary.signal]);
+    const closed = AbortSignal.any([this.#closed.signal, this.deps.signal]);
     this.#suspending ??= suspendWithin(this.#name, limitMs, closed, async (signal) => {
       const beganMs = performance.now();
       if (this.#waiting.length === 0 && this.#resuming) await unlessAborted(this.#resuming, signal);
       if (this.result !== null) return this.result;
       const waiting = this.#waiting.length;
-      if (waiting === 0) await this.primary.untilQuiet(signal);
-      const tasks = this.primary.table.alive().filter(({ state }) => state === 'running');
-      if (unlessIdle && this.primary.table.alive().length === 0)
-        return { processes: 0, bytes: 0, totalMs: 0 };
+      if (waiting === 0) await this.deps.untilQuiet(signal);
+      const tasks = this.deps.table.alive().filter(({ state }) => state === 'running');
+      if (unlessIdle && this.deps.table.alive().length === 0) return { processes: 0, bytes: 0, totalMs: 0 };
       // A resume that has not forgotten its checkpoints yet gives up.
       const { bytes, ...rest } = waiting === 0 ? await this.#save(tasks, signal) : { bytes: 0 };
       const processes = this.#suspended.length;
@@ -177,12 +176,12 @@ export class Suspension {
     tasks: readonly Task[],
     signal: AbortSignal,
   ): Promise<Pick<SuspendResult, 'bytes' | 'unsaved'>> {
-    const { primary } = this;
+    const { deps } = this;
     using attempts = new DisposableStack();
     // The smallest first, in case time runs out.
     const all = tasks
       .toSorted((a, b) => a.memoryBytes - b.memoryBytes)
-      .map((task): Work => ({ task, attempt: attempts.use(new Attempt(primary, task)) }));
+      .map((task): Work => ({ task, attempt: attempts.use(new Attempt(deps, task)) }));
     const unsaved: UnsavedTask[] = [];
     for (const task of tasks) task.state = 'migrating';
     try {
@@ -200,11 +199,11 @@ export class Suspension {
     } catch (error) {
       await forEach(all, restoreIfRetired);
       await forEach(all, (each) => this.#revert(each));
-      primary.checkpoints.collectGarbage();
+      deps.checkpoints.collectGarbage();
       throw error;
     }
     const bytes = all.filter(isBeingSaved).reduce((sum, each) => sum + each.bytes!, 0);
-    for (const { task } of all) primary.tasks.lose(task, 'suspended');
+    for (const { task } of all) deps.tasks.lose(task, 'suspended');
     await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
     return { bytes, ...(unsaved.length > 0 && { unsaved }) };
   }
@@ -230,7 +229,7 @@ export class Suspension {
         await this.#revert(each);
         if (each.attempt.isObsolete) return;
         each.task.state = 'migrating';
-        const attempt = attempts.use(new Attempt(this.primary, each.task));
+        const attempt = attempts.use(new Attempt(this.deps, each.task));
         Object.assign(each, { attempt, isTouched: false, failure: undefined });
       });
     }
@@ -253,7 +252,7 @@ export class Suspension {
   }
 
   async #endUnsaved(all: readonly Work[], signal: AbortSignal): Promise<UnsavedTask[]> {
-    const { tasks, recovery } = this.primary;
+    const { tasks } = this.deps;
     this.#requireSavable(all);
     const rest = failed(all);
     if (rest.length === 0) return [];
@@ -264,7 +263,7 @@ export class Suspension {
         node: record.node,
         command,
         reason: failure!.message,
-        restarts: recovery.isRecoverable(task),
+        restarts: task.isRecoverable,
       };
     });
     const { report, consent } = this.#shutdown!;
@@ -279,13 +278,13 @@ export class Suspension {
   }
 
   async #record(all: readonly Work[]): Promise<void> {
-    const { table, o } = this.primary;
+    const { table, spec } = this.deps;
     for (const { task, attempt } of all) {
       task.settleUsage();
       task.record.pinned = undefined;
       task.record.suspended = {
         id: attempt.id,
-        stops: o.spec().stops ?? 0,
+        stops: spec().stops ?? 0,
         live: structuredClone(task.save()),
       };
     }
@@ -294,7 +293,7 @@ export class Suspension {
   }
 
   async #revert({ task, attempt, isTouched, failure }: Work): Promise<void> {
-    const { tasks, table } = this.primary;
+    const { tasks, table } = this.deps;
     if (failure && !attempt.isObsolete) task.record.pinned = pinnedBy(failure) ?? task.record.pinned;
     try {
       if (task.record.suspended) {
@@ -316,11 +315,11 @@ export class Suspension {
 
   /** Called when the primary has opened. It goes on until the tasks run, are given up, or the primary closes. */
   async resume(): Promise<void> {
-    const { o, nodes, peers, tasks } = this.primary;
-    const signal = AbortSignal.any([this.#closed.signal, this.primary.signal]);
+    const { spec, isStorageOnly, nodes, peers, tasks } = this.deps;
+    const signal = AbortSignal.any([this.#closed.signal, this.deps.signal]);
     for (const task of this.#suspended)
-      if (task.record.suspended!.stops < (o.spec().stops ?? 0)) tasks.abort(task, DRVM_STOPPED);
-    if (o.isStorageOnly) return;
+      if (task.record.suspended!.stops < (spec().stops ?? 0)) tasks.abort(task, DRVM_STOPPED);
+    if (isStorageOnly) return;
     const deadline = new Deadline(AWAIT_NODES_MS);
     const isOver = (): boolean => signal.aborted || this.result !== null || this.#waiting.length === 0;
     const attempt = async (): Promise<void> => {

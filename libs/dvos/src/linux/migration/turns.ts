@@ -1,5 +1,5 @@
 import { Changes } from '../../driver/changes.js';
-import type { Task } from '../primary/task.js';
+import type { Task } from '../../supervisor/primary/task.js';
 
 /** More would only lengthen each other's pauses. */
 const MAX_AT_ONCE = 4;

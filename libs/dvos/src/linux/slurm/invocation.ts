@@ -1,5 +1,10 @@
+import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Actions } from '../jobs/actions.js';
-import type { Primary } from '../primary/primary.js';
+import type { Jobs } from '../jobs/jobs.js';
+
+export type SlurmDeps = Parts<
+  'table' | 'nodes' | 'launcher' | 'peers' | 'signal' | 'spec' | 'emit' | 'whileUnderWay'
+> & { jobs: Jobs };
 
 /** One run of a command, in a task or for the API. */
 export interface Invocation {
@@ -30,6 +35,6 @@ export interface GuestInvocation extends Invocation {
 
 /** Lines go to standard output, and the command then succeeds. */
 export type Reply = Actions | { lines: Iterable<string> };
-export type SlurmCommand = (primary: Primary, invocation: GuestInvocation) => Reply | Promise<Reply>;
+export type SlurmCommand = (deps: SlurmDeps, invocation: GuestInvocation) => Reply | Promise<Reply>;
 
 export const SUCCESS: Actions = ['exit', '0'];

@@ -1,14 +1,13 @@
 /** The options that `sbatch`, `srun` and `salloc` share. */
 import { signalNamed } from '../../processes/signals.js';
+import { variablePairs } from '../../supervisor/primary/image-environment.js';
 import { defaultMemoryPerCpuMiB } from '../jobs/capacity.js';
 import { definedOf, PARTITION } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import type { Dependency, Submission } from '../jobs/job-record.js';
 import type { NewJob } from '../jobs/jobs.js';
 import { parseDuration, parseInstant } from '../jobs/times.js';
-import { variablePairs } from '../primary/image-environment.js';
-import type { Primary } from '../primary/primary.js';
-import type { Invocation } from './invocation.js';
+import type { Invocation, SlurmDeps } from './invocation.js';
 import { REQUEST_OPTIONS, requestOf } from './job-request.js';
 import { type Options, optionsOf, parsed, parseInteger } from './options.js';
 
@@ -29,7 +28,7 @@ const MAIL_TYPES = ['NONE', 'BEGIN', 'END', 'FAIL', 'REQUEUE', 'ALL', 'TIME_LIMI
 
 /** @throws JobError */
 export function newJobOf(
-  primary: Primary,
+  deps: SlurmDeps,
   options: Options,
   { user, token, cwd }: Invocation,
   defaultName: string,
@@ -42,8 +41,8 @@ export function newJobOf(
   if (options.has('mail-user'))
     notices.push('mail goes to the address of your DRVS account, not to --mail-user');
   const site = {
-    nodes: primary.peers.all().map(({ nodeName }) => nodeName),
-    defaultMemoryPerCpuMiB: defaultMemoryPerCpuMiB(primary),
+    nodes: deps.peers.all().map(({ nodeName }) => nodeName),
+    defaultMemoryPerCpuMiB: defaultMemoryPerCpuMiB(deps),
   };
   const request = requestOf(options, site, notices);
   const mailTypes = parsed(options, 'mail-type', (text) => parseMailTypes(text, notices));

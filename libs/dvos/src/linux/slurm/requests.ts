@@ -1,12 +1,11 @@
 /** Serves Slurm's commands in tasks. A command sends its invocation, and then the follow-up requests that responses name. */
 import { DrvsError } from '@drvs/contracts';
+import type { Task } from '../../supervisor/primary/task.js';
 import { type Actions, ask } from '../jobs/actions.js';
 import { TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
-import type { Primary } from '../primary/primary.js';
-import type { Task } from '../primary/task.js';
 import { Question, readInvocation } from './guest-request.js';
-import { type SlurmCommand, SUCCESS } from './invocation.js';
+import { type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import { EarlyOutput } from './options.js';
 import { sacct } from './sacct.js';
 import { awaitJob, sbatch } from './sbatch.js';
@@ -33,14 +32,14 @@ export class SlurmRequests {
   /** By the token of their command. */
   readonly #listings = new Map<string, Listing>();
 
-  constructor(private readonly primary: Primary) {}
+  constructor(private readonly deps: SlurmDeps) {}
 
   /** @returns the response as slurm.c reads it. After a rejection, the command asks again. */
   async serve(task: Task, [kind, ...fields]: string[], signal: AbortSignal): Promise<string> {
     const responding = kind === 'slurm' ? this.#invoke(task, fields, signal) : this.#followUp(fields, signal);
     const actions = await responding.catch((error: unknown) => {
       signal.throwIfAborted();
-      this.primary.signal.throwIfAborted();
+      this.deps.signal.throwIfAborted();
       return actionsFor(error, fields[0] ?? '');
     });
     return `0 ${actions.join('\0')}`;
@@ -50,14 +49,14 @@ export class SlurmRequests {
     const invocation = readInvocation(fields, { pid, user: record.user ?? TASK_USER, signal });
     const command = COMMANDS.get(invocation.name);
     if (command === undefined) throw new JobError('no such command', { exitCode: 2 });
-    const reply = await command(this.primary, invocation);
+    const reply = await command(this.deps, invocation);
     if (Array.isArray(reply)) return reply;
     return this.#page(invocation.name, invocation.token, 0, { lines: reply.lines[Symbol.iterator]() });
   }
 
   async #followUp([name = '', kind, subject = '', ...rest]: string[], signal: AbortSignal): Promise<Actions> {
-    if (kind === 'wait') return awaitJob(this.primary, Number(subject), signal);
-    if (kind === 'step') return followStep(this.primary, name, [subject, ...rest], signal);
+    if (kind === 'wait') return awaitJob(this.deps, Number(subject), signal);
+    if (kind === 'step') return followStep(this.deps, name, [subject, ...rest], signal);
     const listing = this.#listings.get(subject);
     if (listing === undefined)
       throw new JobError('the listing was interrupted, and is incomplete; run the command again');

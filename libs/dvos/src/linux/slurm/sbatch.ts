@@ -1,4 +1,5 @@
 import { basename, dirname, resolve } from 'node:path/posix';
+import { unchangedShareVariables } from '../../supervisor/primary/site-environment.js';
 import { type Actions, ask } from '../jobs/actions.js';
 import { requireFit } from '../jobs/capacity.js';
 import { filesOf } from '../jobs/job-environment.js';
@@ -6,9 +7,7 @@ import { JobError, unknownJob } from '../jobs/job-error.js';
 import { hasEnded, hostOf, type Job } from '../jobs/job-record.js';
 import type { NewJob } from '../jobs/jobs.js';
 import { MAX_ARRAY_INDEX, MAX_ARRAY_JOBS, parseIndexes } from '../jobs/ranges.js';
-import type { Primary } from '../primary/primary.js';
-import { unchangedShareVariables } from '../primary/site-environment.js';
-import { type Invocation, type SlurmCommand, SUCCESS } from './invocation.js';
+import { type Invocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import {
   exported,
   JOB_OPTIONS,
@@ -37,19 +36,19 @@ const VARIABLES =
 const MAX_ENVIRONMENT_BYTES = 512 * 1024;
 const FAILED = 'Batch job submission failed: ';
 
-export const sbatch: SlurmCommand = async (primary, invocation) => {
-  const { options, request } = await batchJobOf(primary, invocation);
+export const sbatch: SlurmCommand = async (deps, invocation) => {
+  const { options, request } = await batchJobOf(deps, invocation);
   request.payload!.env.SLURM_SUBMIT_HOST = hostOf(invocation);
   if (options.has('test-only')) {
-    requireFit(primary, request.submission.request);
+    requireFit(deps, request.submission.request);
     return [
       'err',
       `${noticeLines('sbatch', request.submission)}sbatch: the job is valid, and was not submitted\n`,
       ...SUCCESS,
     ];
   }
-  const { submission: id } = await primary
-    .whileUnderWay(() => primary.jobs.submit(request))
+  const { submission: id } = await deps
+    .whileUnderWay(() => deps.jobs.submit(request))
     .catch((error: unknown) => {
       throw error instanceof JobError ? new JobError(FAILED + error.message, { hint: error.hint }) : error;
     });
@@ -64,7 +63,7 @@ export const sbatch: SlurmCommand = async (primary, invocation) => {
 
 /** `--wait`: exits with the highest code of the jobs. */
 export async function awaitJob(
-  { jobs, signal: closed }: Primary,
+  { jobs, signal: closed }: SlurmDeps,
   id: number,
   signal: AbortSignal,
 ): Promise<Actions> {
@@ -78,7 +77,7 @@ export async function awaitJob(
 
 /** @throws JobError */
 export async function batchJobOf(
-  primary: Primary,
+  deps: SlurmDeps,
   invocation: Invocation,
 ): Promise<{ options: Options; request: NewJob }> {
   const {
@@ -88,7 +87,7 @@ export async function batchJobOf(
   const script = await scriptOf(invocation, given.get('wrap'), path);
   const options = merged(directivesOf(script), invocation.env, given);
   const request = newJobOf(
-    primary,
+    deps,
     options,
     invocation,
     given.has('wrap') ? 'wrap' : basename(path ?? 'sbatch'),
@@ -110,7 +109,7 @@ export async function batchJobOf(
   if (options.has('array')) makeArray(request, options.get('array')!);
   if (options.has('requeue-checkpoint')) makeSavable(request);
   const env = {
-    ...exported(options, ownVariablesOf(invocation.env), primary.launcher.defaultEnvironment),
+    ...exported(options, ownVariablesOf(invocation.env), deps.launcher.defaultEnvironment),
     ...optionEnvironment(options, submission, invocation.cwd),
     PWD: submission.cwd,
   };

@@ -8,9 +8,8 @@ import { MAX_QUEUED_RECORDS } from '../jobs/job-table.js';
 import { formatHosts, MAX_ARRAY_JOBS, parseHosts } from '../jobs/ranges.js';
 import { KILL_WAIT_MS } from '../jobs/runs.js';
 import { formatDuration, formatInstant } from '../jobs/times.js';
-import type { Primary } from '../primary/primary.js';
 import { formatMiB } from './columns.js';
-import type { GuestInvocation } from './invocation.js';
+import type { GuestInvocation, SlurmDeps } from './invocation.js';
 import { exitTextOf, inOrder, type Listed, reasonOf, selectJobs, startOf } from './job-selection.js';
 import { SLURM_VERSION } from './options.js';
 import { tresOf } from './sacct.js';
@@ -22,7 +21,7 @@ type Entry = Record<string, string | number | undefined>[];
 
 /** @throws JobError */
 export function show(
-  primary: Primary,
+  deps: SlurmDeps,
   { env, user }: GuestInvocation,
   words: string[],
   isOneLine: boolean,
@@ -45,17 +44,17 @@ export function show(
     if (hosts.length === 0) throw new JobError('host list is empty');
     return is('hostnames') ? hosts : [formatHosts(hosts)];
   }
-  if (is('config')) return configOf(primary);
-  if (is('partitions')) return [textOf(partitionOf(primary))];
+  if (is('config')) return configOf(deps);
+  if (is('partitions')) return [textOf(partitionOf(deps))];
   if (is('nodes')) {
-    const nodes = nodeInfos(primary).filter(
+    const nodes = nodeInfos(deps).filter(
       ({ name }) => subject === undefined || parseHosts(subject).includes(name),
     );
     if (nodes.length === 0) throw new JobError(`Node ${subject} not found`);
     return nodes.map((node) => textOf(nodeOf(node)));
   }
   if (!is('jobs', 'jobid')) throw new JobError(`show ${given} is not supported by DRVS`);
-  const listed = selectJobs(primary.jobs, subject ? [subject] : undefined, new Map(), user).filter(
+  const listed = selectJobs(deps.jobs, subject ? [subject] : undefined, new Map(), user).filter(
     ({ job }) => subject || !hasEnded(job),
   );
   if (listed.length === 0 && subject) throw unknownJob();
@@ -125,21 +124,21 @@ const nodeOf = (node: NodeInfo): Entry => [
   { Partitions: PARTITION },
 ];
 
-function partitionOf(primary: Primary): Entry {
-  const nodes = nodeInfos(primary);
+function partitionOf(deps: SlurmDeps): Entry {
+  const nodes = nodeInfos(deps);
   return [
     { PartitionName: PARTITION },
     { Default: 'YES', DefaultTime: 'NONE', MaxTime: 'UNLIMITED' },
     { Nodes: formatHosts(nodes.map(({ name }) => name)) },
     { State: 'UP', TotalCPUs: nodes.reduce((sum, { cpus }) => sum + cpus, 0), TotalNodes: nodes.length },
-    { DefMemPerCPU: defaultMemoryPerCpuMiB(primary) },
+    { DefMemPerCPU: defaultMemoryPerCpuMiB(deps) },
   ];
 }
 
-function configOf(primary: Primary): string[] {
+function configOf(deps: SlurmDeps): string[] {
   const settings = {
-    ClusterName: primary.o.spec().drvmName,
-    DefMemPerCPU: defaultMemoryPerCpuMiB(primary),
+    ClusterName: deps.spec().drvmName,
+    DefMemPerCPU: defaultMemoryPerCpuMiB(deps),
     JobRequeue: 1,
     KillWait: `${KILL_WAIT_MS / 1_000} sec`,
     MaxArraySize: MAX_ARRAY_JOBS,

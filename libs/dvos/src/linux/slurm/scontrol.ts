@@ -1,12 +1,11 @@
 import type { JobAction } from '@drvs/contracts';
+import { variablePairs } from '../../supervisor/primary/image-environment.js';
 import { Dependencies } from '../jobs/dependencies.js';
 import { changeJobs, controlJobs } from '../jobs/job-control.js';
 import { JobError } from '../jobs/job-error.js';
 import { hasEnded, type Job } from '../jobs/job-record.js';
 import { parseInstant } from '../jobs/times.js';
-import { variablePairs } from '../primary/image-environment.js';
-import type { Primary } from '../primary/primary.js';
-import { type SlurmCommand, SUCCESS } from './invocation.js';
+import { type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import { parseDependency, parseLimit, textOf } from './job-options.js';
 import { type Listed, selectJobs } from './job-selection.js';
 import { OptionReader, type Options, parseCount, parsed, parseInteger, SLURM_VERSION } from './options.js';
@@ -25,15 +24,15 @@ const ACTIONS = new Map<string, JobAction>([
   ['requeuehold', 'requeue'],
 ]);
 
-export const scontrol: SlurmCommand = async (primary, invocation) => {
+export const scontrol: SlurmCommand = async (deps, invocation) => {
   const {
     options,
     operands: [given = '', ...words],
   } = READER.read(invocation.args);
   const command = given.toLowerCase();
-  if (command === 'show') return { lines: show(primary, invocation, words, options.has('oneliner')) };
+  if (command === 'show') return { lines: show(deps, invocation, words, options.has('oneliner')) };
   if (command === 'ping')
-    return { lines: [`Slurmctld(primary) at ${primary.peers.nameOf(primary.peers.self)} is UP`] };
+    return { lines: [`Slurmctld(primary) at ${deps.peers.nameOf(deps.peers.self)} is UP`] };
   if (command === 'version') return { lines: [`slurm ${SLURM_VERSION}`] };
   const action = ACTIONS.get(command);
   if (!action && command !== 'update')
@@ -42,24 +41,24 @@ export const scontrol: SlurmCommand = async (primary, invocation) => {
     );
   const [names, settings] = [words.filter((word) => !isSetting(word)), words.filter(isSetting)];
   const selected = selectJobs(
-    primary.jobs,
+    deps.jobs,
     names.map((name) => name.replace(/^job(id)?(=|$)/i, '')),
     new Map(),
     invocation.user,
   );
   if (selected.length === 0)
     throw new JobError(`Invalid job id specified for job ${names.join(',')}`, { prefix: '' });
-  await primary.whileUnderWay(async () => {
+  await deps.whileUnderWay(async () => {
     if (!action)
       return update(
-        primary,
+        deps,
         selected,
         new Map(variablePairs(settings).map(([name, value]) => [name.toLowerCase(), value])),
       );
-    const controlling = controlJobs(primary, selected, action, invocation.user);
+    const controlling = controlJobs(deps, selected, action, invocation.user);
     await Promise.all([
       controlling,
-      command === 'requeuehold' && controlJobs(primary, selected, 'hold', invocation.user),
+      command === 'requeuehold' && controlJobs(deps, selected, 'hold', invocation.user),
     ]);
   });
   return SUCCESS;
@@ -67,17 +66,17 @@ export const scontrol: SlurmCommand = async (primary, invocation) => {
 
 const isSetting = (word: string): boolean => word.includes('=') && !/^job(id)?=/i.test(word);
 
-function update(primary: Primary, all: readonly Listed[], settings: Options): Promise<void> {
-  const changes = [...settings.keys()].map((name) => changeOf(primary, settings, name));
+function update(deps: SlurmDeps, all: readonly Listed[], settings: Options): Promise<void> {
+  const changes = [...settings.keys()].map((name) => changeOf(deps, settings, name));
   const selected = all.filter(({ job }) => !hasEnded(job));
   if (selected.length === 0) throw new JobError('Job has already finished');
-  return changeJobs(primary, selected, (job) => {
+  return changeJobs(deps, selected, (job) => {
     for (const change of changes) change(job);
   });
 }
 
 /** @throws JobError, before anything has changed */
-function changeOf({ jobs: { table } }: Primary, settings: Options, name: string): (job: Job) => void {
+function changeOf({ jobs: { table } }: SlurmDeps, settings: Options, name: string): (job: Job) => void {
   const assign =
     (fields: Partial<Job>) =>
     (job: Job): void =>

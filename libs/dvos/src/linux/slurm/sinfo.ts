@@ -2,9 +2,8 @@
 import { jobSlices } from '../jobs/capacity.js';
 import { PARTITION } from '../jobs/job-environment.js';
 import { formatHosts, parseHosts } from '../jobs/ranges.js';
-import type { Primary } from '../primary/primary.js';
 import { columnsOf, comparing, type Field, linesOf } from './columns.js';
-import type { SlurmCommand } from './invocation.js';
+import type { SlurmCommand, SlurmDeps } from './invocation.js';
 import { OptionReader, parsed } from './options.js';
 
 const READER = new OptionReader(
@@ -31,14 +30,14 @@ export interface NodeInfo {
   gpus: number;
 }
 
-export function nodeInfos(primary: Primary): NodeInfo[] {
-  const slices = jobSlices(primary);
-  return primary.peers
+export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
+  const slices = jobSlices(deps);
+  return deps.peers
     .all()
     .map(({ index, nodeName: name }): NodeInfo => {
       const slice = slices.find((each) => each.index === index);
       const { cpus = 0, memoryMiB = 0, gpus = 0 } = slice?.size ?? {};
-      const held = primary.table
+      const held = deps.table
         .alive()
         .flatMap((task) => (task.index === index && task.state !== 'lost' && task.record.reservation) || []);
       const [takenCpus = 0, takenMiB = 0] = (['cpus', 'memoryMiB'] as const).map((key) =>
@@ -94,13 +93,13 @@ const PROPERTIES: readonly Field<NodeInfo[]>[] = [
   ['', 'AllocMem', 'ALLOCMEM', ([node]) => node!.takenMiB],
 ];
 
-export const sinfo: SlurmCommand = (primary, { args }) => {
+export const sinfo: SlurmCommand = (deps, { args }) => {
   const { options } = READER.read(args);
   const [names, states] = [
     parsed(options, 'nodes', parseHosts),
     options.get('states')?.toLowerCase().split(','),
   ];
-  const nodes = nodeInfos(primary).filter(
+  const nodes = nodeInfos(deps).filter(
     ({ name, state }) =>
       (names?.includes(name) ?? true) &&
       (states?.some((each) => [state, SHORT_STATES[state]].includes(each)) ?? true),

@@ -2,14 +2,13 @@
 
 import { basename } from 'node:path/posix';
 import { logFailure } from '../../driver/log-failure.js';
-import { jobLauncherEnvironment } from '../init/settings.js';
+import { jobLauncherEnvironment } from '../../supervisor/init/settings.js';
 import { type Actions, forkAll, setAll } from '../jobs/actions.js';
 import { jobEnvironment } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import { elapsedMsOf, hostOf, type Job, type Step } from '../jobs/job-record.js';
 import { freeCpusOf, placeStep, runningSteps } from '../jobs/steps.js';
-import type { Primary } from '../primary/primary.js';
-import type { GuestInvocation, SlurmCommand } from './invocation.js';
+import type { GuestInvocation, SlurmCommand, SlurmDeps } from './invocation.js';
 import {
   JOB_OPTIONS,
   newJobOf,
@@ -44,7 +43,7 @@ const SALLOC = new OptionReader('salloc [OPTION...] [COMMAND [ARGUMENT...]]', JO
 const MAX_RUNNING_STEPS = 256;
 const ANNOUNCE_WAIT_MS = 500;
 
-export const srun: SlurmCommand = async (primary, invocation) => {
+export const srun: SlurmCommand = async (deps, invocation) => {
   const { options, operands: command } = SRUN.read(invocation.args);
   if (options.get('mpi') === 'list')
     return { lines: ['MPI plugin types are...', '\tnone', '\tpmi2', '\tpmix'] };
@@ -54,11 +53,11 @@ export const srun: SlurmCommand = async (primary, invocation) => {
   const isMpi = usesMpi(options, command, invocation);
   const { job, env } =
     id === undefined
-      ? await allocate(primary, options, invocation, basename(command[0]!))
-      : { job: ownJob(primary, id, invocation), env: {} };
+      ? await allocate(deps, options, invocation, basename(command[0]!))
+      : { job: ownJob(deps, id, invocation), env: {} };
   try {
     const inJob = { ...invocation, env: { ...invocation.env, ...env } };
-    const step = await stepOf(primary, job, options, inJob, {
+    const step = await stepOf(deps, job, options, inJob, {
       name:
         textOf(options, 'job-name') ??
         basename(command[0]!)
@@ -66,23 +65,23 @@ export const srun: SlurmCommand = async (primary, invocation) => {
           .replace(/\p{Cc}/gu, '?'),
       isMpi,
     });
-    const actions = launchStep(primary, job, step, options, inJob, command);
-    await storeStep(primary, job, step, invocation);
+    const actions = launchStep(deps, job, step, options, inJob, command);
+    await storeStep(deps, job, step, invocation);
     return [...enter(env, invocation), ...actions];
   } catch (error) {
     if (!(error instanceof JobError)) throw error;
     if (job.run) job.run.steps = job.run.steps.filter(({ token }) => token !== invocation.token);
-    if (id === undefined) primary.jobs.runs.stop(job, 'FAILED', error.message);
+    if (id === undefined) deps.jobs.runs.stop(job, 'FAILED', error.message);
     throw error;
   }
 };
 
-export const salloc: SlurmCommand = async (primary, invocation) => {
+export const salloc: SlurmCommand = async (deps, invocation) => {
   const { options, operands } = SALLOC.read(invocation.args);
   requireUnicode(invocation.args);
-  const { job, env } = await allocate(primary, options, invocation, basename(operands[0] ?? 'interactive'));
+  const { job, env } = await allocate(deps, options, invocation, basename(operands[0] ?? 'interactive'));
   const step = newStep(invocation);
-  await storeStep(primary, job, step, invocation);
+  await storeStep(deps, job, step, invocation);
   const command = operands.length > 0 ? operands : [invocation.env.SHELL ?? '/bin/sh'];
   return [
     ...['err', options.has('quiet') ? '' : `salloc: Granted job allocation ${job.id}\n`],
@@ -119,7 +118,7 @@ function usesMpi(options: Options, [program, script]: string[], { env, contains 
   );
 }
 
-function ownJob({ jobs }: Primary, id: string, { env }: GuestInvocation): Job {
+function ownJob({ jobs }: SlurmDeps, id: string, { env }: GuestInvocation): Job {
   const job = jobs.table.find(Number(id));
   if (!job?.run || job.endedAt) throw new JobError(`Slurm job ${id} has expired or does not exist`);
   if (job.run.key !== env.DRVS_JOB_KEY) throw new JobError('--jobid of another job is not supported by DRVS');
@@ -128,18 +127,18 @@ function ownJob({ jobs }: Primary, id: string, { env }: GuestInvocation): Job {
 
 /** Waits until the job runs. */
 async function allocate(
-  primary: Primary,
+  deps: SlurmDeps,
   options: Options,
   invocation: GuestInvocation,
   name: string,
 ): Promise<{ job: Job; env: Record<string, string> }> {
-  const { jobs } = primary;
+  const { jobs } = deps;
   const { token, signal } = invocation;
-  const request = newJobOf(primary, options, invocation, name);
+  const request = newJobOf(deps, options, invocation, name);
   Object.assign(request.submission, { kind: 'interactive', callerPid: invocation.pid });
   const say = (key: string, text: string): void => invocation.say(key, options.has('quiet') ? '' : text);
   say('notices', noticeLines(invocation.name, request.submission));
-  const job = await primary.whileUnderWay(() => jobs.submit(request));
+  const job = await deps.whileUnderWay(() => jobs.submit(request));
   const waitsSinceMs = performance.now();
   await jobs.callers.wait(
     token,
@@ -155,7 +154,7 @@ async function allocate(
     job,
     env: {
       ...optionEnvironment(options, request.submission, invocation.cwd),
-      ...jobEnvironment(primary, job),
+      ...jobEnvironment(deps, job),
       SLURM_SUBMIT_HOST: hostOf(invocation),
     },
   };
@@ -175,7 +174,7 @@ const newStep = ({ token, pid }: GuestInvocation): Step => ({
 
 /** Waits until the job has CPUs for a step, and takes them. */
 async function stepOf(
-  primary: Primary,
+  deps: SlurmDeps,
   job: Job,
   options: Options,
   invocation: GuestInvocation,
@@ -202,7 +201,7 @@ async function stepOf(
       ? placeStep(request, isOverlapping ? all : freeCpusOf(job))
       : null;
   while (!isOver() && place() === null)
-    await primary.jobs.callers.wait(token, () => isOver() || place() !== null, signal);
+    await deps.jobs.callers.wait(token, () => isOver() || place() !== null, signal);
   if (isOver()) throw refuse('Job/step already completing or completed');
   const deadlineMs = limitSeconds ? elapsedMsOf(job) + limitSeconds * 1_000 : undefined;
   const step = {
@@ -218,10 +217,10 @@ async function stepOf(
   return step;
 }
 
-async function storeStep(primary: Primary, job: Job, step: Step, { signal }: GuestInvocation): Promise<void> {
+async function storeStep(deps: SlurmDeps, job: Job, step: Step, { signal }: GuestInvocation): Promise<void> {
   const { steps } = job.run!;
   if (!steps.some(({ token }) => token === step.token)) steps.push(step);
-  await primary.jobs.callers.wait(step.token, () => true, signal);
+  await deps.jobs.callers.wait(step.token, () => true, signal);
   // A full pool must not fail a job that runs.
-  await primary.whileUnderWay(() => primary.jobs.table.save(job).catch(logFailure('storing a job step')));
+  await deps.whileUnderWay(() => deps.jobs.table.save(job).catch(logFailure('storing a job step')));
 }

@@ -4,26 +4,26 @@ import { type Actions, ask } from '../jobs/actions.js';
 import type { Exit, Step } from '../jobs/job-record.js';
 import { formatIndexes } from '../jobs/ranges.js';
 import { endStep } from '../jobs/steps.js';
-import type { Primary } from '../primary/primary.js';
+import type { SlurmDeps } from './invocation.js';
 
 /** @param seen the position of the last signal that it has passed on */
 export const askAboutStep = (command: string, job: number, token: string, seen: number): Actions =>
   ask(command, 'step', job, token, seen);
 
 export async function followStep(
-  primary: Primary,
+  deps: SlurmDeps,
   command: string,
   [id, token = '', seen, statuses]: string[],
   signal: AbortSignal,
 ): Promise<Actions> {
-  const job = primary.jobs.table.find(Number(id));
+  const job = deps.jobs.table.find(Number(id));
   const step = job?.run?.steps.find((each) => each.token === token);
   if (statuses !== undefined) {
     const exits = statuses
       .split(' ')
       .map((status): Exit => ({ code: (Number(status) >> 8) & 0xff, signal: Number(status) & 0x7f }));
     const worst = exits.reduce((a, b) => (shellCodeOf(b) > shellCodeOf(a) ? b : a));
-    if (job?.run && step) await primary.whileUnderWay(async () => endStep(primary, job, step, worst));
+    if (job?.run && step) await deps.whileUnderWay(async () => endStep(deps, job, step, worst));
     const text =
       command === 'salloc' ? `salloc: Relinquishing job allocation ${id}\n` : failuresOf(exits, step);
     return ['err', text, 'exit', `${shellCodeOf(worst)}`];
@@ -31,7 +31,7 @@ export async function followStep(
   const isOver = (): boolean => job?.run === undefined || job.endedAt !== undefined;
   const next = (): Step['signals'][number] | undefined =>
     step?.signals.find(({ position }) => position > Number(seen));
-  await primary.jobs.callers.wait(token, () => isOver() || next() !== undefined, signal);
+  await deps.jobs.callers.wait(token, () => isOver() || next() !== undefined, signal);
   if (!isOver())
     return [
       step!.isMpi ? 'signal-launcher' : 'signal',

@@ -1,13 +1,12 @@
 /** The actions with which `srun` starts the ranks of a step: by itself, or through `mpirun`, which also serves PMIx or PMI. */
 import { resolve } from 'node:path/posix';
+import { shareEnvironment, unchangedShareVariables } from '../../supervisor/primary/site-environment.js';
 import { ACTIONS_PROGRAM, type Actions, type Child, forkAll, setAll } from '../jobs/actions.js';
 import { expandPattern, partEnvironment, type RankPlace } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import { hostOf, type Job, type Step } from '../jobs/job-record.js';
 import { formatCounts, formatHosts } from '../jobs/ranges.js';
-import type { Primary } from '../primary/primary.js';
-import { shareEnvironment, unchangedShareVariables } from '../primary/site-environment.js';
-import type { GuestInvocation } from './invocation.js';
+import type { GuestInvocation, SlurmDeps } from './invocation.js';
 import { exported } from './job-options.js';
 import { type Options, oneOf, parsed } from './options.js';
 import { askAboutStep } from './step-follow.js';
@@ -21,14 +20,14 @@ interface Rank extends RankPlace {
 
 /** @throws JobError */
 export function launchStep(
-  primary: Primary,
+  deps: SlurmDeps,
   job: Job,
   step: Step,
   options: Options,
   invocation: GuestInvocation,
   command: readonly string[],
 ): Actions {
-  const submission = primary.jobs.table.submissionOf(job);
+  const submission = deps.jobs.table.submissionOf(job);
   const ranks = ranksOf(
     job,
     step,
@@ -73,7 +72,7 @@ export function launchStep(
   const killsOnFailure =
     (options.get('kill-on-bad-exit') ?? invocation.env.SLURM_KILL_BAD_EXIT ?? '0') !== '0';
   return [
-    ...setAll(stepEnvironment(primary, job, step, options, invocation)),
+    ...setAll(stepEnvironment(deps, job, step, options, invocation)),
     ...(killsOnFailure ? ['kill-on-failure'] : []),
     ...(isTerminal && isRemote(ranks[0]!) ? ['raw'] : []),
     ...(step.isMpi
@@ -120,7 +119,7 @@ function inputOf(job: Job, rank: Rank, input = 'all'): Actions {
 }
 
 function stepEnvironment(
-  primary: Primary,
+  deps: SlurmDeps,
   job: Job,
   step: Step,
   options: Options,
@@ -128,7 +127,7 @@ function stepEnvironment(
 ): Record<string, string | number | undefined> {
   const parts = job.run!.parts.filter((_, position) => step.ranks[position]! > 0);
   const ranks = step.ranks.reduce((sum, count) => sum + count, 0);
-  const kept = exported(options, env, { ...primary.launcher.defaultEnvironment, PATH: env.PATH ?? '' });
+  const kept = exported(options, env, { ...deps.launcher.defaultEnvironment, PATH: env.PATH ?? '' });
   const changed = Object.keys({ ...env, ...kept }).filter(
     (name) => kept[name] !== env[name] && (name in kept || !/^(SLURM|DRVS)_/.test(name)),
   );

@@ -16,10 +16,10 @@ import {
 } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import type { FileMethods, Params } from '../../driver/methods.js';
-import { codeOf, systemError, unless } from '../../linux/files/directory.js';
-import { fileError, MORE_DISK_HINT } from '../../linux/files/file-errors.js';
-import { MAX_READ_BYTES } from '../../linux/files/file-operations.js';
-import type { Primary } from '../../linux/primary/primary.js';
+import { codeOf, systemError, unless } from '../../supervisor/files/directory.js';
+import { fileError, MORE_DISK_HINT } from '../../supervisor/files/file-errors.js';
+import { MAX_READ_BYTES } from '../../supervisor/files/file-operations.js';
+import type { TaskKind } from '../../supervisor/primary/kind.js';
 import { GUEST_DATA_BYTES } from './guest-agent.js';
 import { type GuestFile, type GuestFiles, UNCHANGED } from './guest-files.js';
 
@@ -91,7 +91,7 @@ export function guestFileMethods(files: GuestFiles): FileMethods {
   };
 }
 
-export const guestUploads = (files: GuestFiles): Primary['uploads'] => ({
+export const guestUploads = (files: GuestFiles): TaskKind['uploads'] => ({
   requireRoom: async () => {},
   reserveUpload: async () => {},
   async openInput(path, { start = 0 } = {}) {

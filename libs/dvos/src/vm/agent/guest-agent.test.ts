@@ -2,7 +2,7 @@ import { Duplex } from 'node:stream';
 import { setImmediate as tick } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { encodeFrame } from '../../linux/init/frames.js';
+import { encodeFrame } from '../../supervisor/init/frames.js';
 import { guestFileMethods } from './file-methods.js';
 import { GuestAgent } from './guest-agent.js';
 import { GuestFiles } from './guest-files.js';

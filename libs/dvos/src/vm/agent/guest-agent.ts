@@ -5,10 +5,10 @@ import type { Duplex } from 'node:stream';
 import { getSystemErrorName } from 'node:util';
 import { DrvsError, msg } from '@drvs/contracts';
 import { Deadline, KeyedQueue, within } from '@drvs/drvmm-core/async';
-import { systemError } from '../../linux/files/directory.js';
-import { bytesOf } from '../../linux/files/names.js';
-import { words } from '../../linux/init/frames.js';
-import { LinkFrame, type LinkMessage } from '../../linux/slice/protocol.js';
+import { systemError } from '../../supervisor/files/directory.js';
+import { bytesOf } from '../../supervisor/files/names.js';
+import { words } from '../../supervisor/init/frames.js';
+import { LinkFrame, type LinkMessage } from '../../supervisor/slice/protocol.js';
 
 const Type = { hello: 1, opened: 2, data: 3, files: 4, system: 5, tasks: 6 } as const;
 type Service = 'files' | 'system' | 'tasks';

@@ -4,8 +4,8 @@ import { hash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { posix } from 'node:path';
 import { type FileStat, fileChanged } from '@drvs/contracts';
-import { systemError, unless } from '../../linux/files/directory.js';
-import { bytesOf, nameOf } from '../../linux/files/names.js';
+import { systemError, unless } from '../../supervisor/files/directory.js';
+import { bytesOf, nameOf } from '../../supervisor/files/names.js';
 import { GUEST_DATA_BYTES, type GuestAgent } from './guest-agent.js';
 
 const KINDS: Record<number, FileStat['kind']> = {

@@ -7,7 +7,7 @@ import type { DvosHost } from '../../driver/host.js';
 import type { NodeResources } from '../../host/node-resources.js';
 import { installedProgram, isObtainable } from '../../host/programs.js';
 import { TESTED_VERSIONS } from '../../host/tested-versions.js';
-import { missingSupport } from '../../linux/host/support.js';
+import { missingSupport } from '../../supervisor/host/support.js';
 import { diagnoseDefaultImage, refreshDefaultImage } from './pool-images.js';
 import { hasKvm, QEMU_PROGRAMS } from './qemu.js';
 import { VmHostSlice } from './slice.js';

@@ -11,8 +11,8 @@ import { taskDevice } from '../../host/network/addresses.js';
 import { Daemon } from '../../host/network/daemon.js';
 import type { NodeResources } from '../../host/node-resources.js';
 import { execute, program } from '../../host/programs.js';
-import { SOURCES } from '../../linux/host/init-program.js';
-import { hostUid, taskMemoryMiB } from '../../linux/host/spec.js';
+import { SOURCES } from '../../supervisor/host/init-program.js';
+import { hostUid, taskMemoryMiB } from '../../supervisor/host/spec.js';
 import type { VmParams, VmResult } from '../protocol.js';
 import { qemuCommand } from './qemu.js';
 

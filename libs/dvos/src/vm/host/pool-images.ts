@@ -16,8 +16,8 @@ import { hexOf } from '../../host/images/image-pool.js';
 import { runOnPool, unlessHung } from '../../host/pool/pool-command.js';
 import { addGeneration, currentGeneration } from '../../host/program-generations.js';
 import { execute, hostEnvironment, program } from '../../host/programs.js';
-import { installApplication } from '../../linux/host/application-store.js';
-import { SOURCES } from '../../linux/host/init-program.js';
+import { installApplication } from '../../supervisor/host/application-store.js';
+import { SOURCES } from '../../supervisor/host/init-program.js';
 
 const DEFAULT_IMAGE = 'default.qcow2';
 const MAX_IMAGE_AGE_MS = 90 * 86_400_000;

@@ -6,8 +6,8 @@ import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { ArchiveMethods } from '../../driver/methods.js';
 import { RESTORED } from '../../driver/suspension.js';
-import { IDLE_MS, restarted } from '../../linux/files/home-archives.js';
-import { HomeExport } from '../../linux/files/home-export.js';
+import { IDLE_MS, restarted } from '../../supervisor/files/home-archives.js';
+import { HomeExport } from '../../supervisor/files/home-export.js';
 import { diskPath, qcow2Node } from '../qemu/command-line.js';
 import type { Qmp } from '../qemu/qmp.js';
 import { cancelBackup, cancelledBackups, warnNotFrozen, whileFrozen } from './disks.js';
@@ -36,14 +36,14 @@ export class GuestBackups {
   readonly methods: Pick<ArchiveMethods, `archive.${'beginExport' | 'read' | 'endExport' | 'commitImport'}`> =
     {
       'archive.beginExport': async ({ session }) => {
-        const { primary, all } = this.guests;
+        const { deps, all } = this.guests;
         const current = this.#export?.session === session ? this.#export : this.#begin(session);
         current.idle.refresh();
         const isPreparing = (await within(RESPOND_WITHIN_MS, current.copied)) === undefined;
-        return { files: all.length, bytes: primary.files.disk.usedBytes, isEstimate: true, isPreparing };
+        return { files: all.length, bytes: deps.files.disk.usedBytes, isEstimate: true, isPreparing };
       },
       'archive.read': ({ session, sequence }) =>
-        this.guests.primary.files.guard(async () => {
+        this.guests.deps.files.guard(async () => {
           const current = this.#export;
           if (current?.session !== session || current.sequence !== sequence) throw restarted('backup');
           current.idle.refresh();
@@ -65,16 +65,16 @@ export class GuestBackups {
             guest.record.diskBytes = undefined;
           }
           await discardSaved(this.guests, RESTORED);
-          return this.guests.primary.files.methods['archive.commitImport'](params, context);
+          return this.guests.deps.files.methods['archive.commitImport'](params, context);
         }),
     };
 
   #begin(session: string): Export {
-    const { o } = this.guests.primary;
+    const { slice, spec } = this.guests.deps;
     const copied = this.#end().then(() => this.#copy(`/pool/${FOLDER}/${session}/home`));
     const tree = new HomeExport({
-      folder: join(o.slice.layout.poolFolder, FOLDER, session),
-      owner: hostUidOf(o.spec().linux!, TASK_UID),
+      folder: join(slice.layout.poolFolder, FOLDER, session),
+      owner: hostUidOf(spec().linux!, TASK_UID),
     });
     const idle = setTimeout(() => this.#end().catch(logFailure('ending a backup')), IDLE_MS).unref();
     this.#export = { session, sequence: 0, copied, tree, idle };

@@ -44,7 +44,7 @@ export class DiskReader {
     await poll(() => agent.isUp || !agent.isAttached, {
       timeoutMs: EMULATED_BOOT_MS,
       intervalMs: 50,
-      signal: guests.primary.signal,
+      signal: guests.deps.signal,
     });
     if (!agent.isUp) throw agent.notResponding();
   }

@@ -31,7 +31,7 @@ export async function prepareDisk(
   index: number,
 ): Promise<{ isDirect: boolean }> {
   const { number, diskBytes, stops } = record;
-  const limitMiB = Math.floor((guests.primary.o.spec().linux!.homeGiB * 1024) / guests.all.length);
+  const limitMiB = Math.floor((guests.deps.spec().linux!.homeGiB * 1024) / guests.all.length);
   // While a slice moves, its disk counts twice. So a disk grows only at a boot that a user has asked for.
   const mayGrow = stops !== guests.stops;
   // The rest is for qcow2's tables.

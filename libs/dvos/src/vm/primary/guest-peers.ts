@@ -8,9 +8,9 @@ import {
   type RpcReply,
   type TaskUsage,
 } from '@drvs/contracts';
-import { unless } from '../../linux/files/directory.js';
-import type { PeerLinks, Peers } from '../../linux/slice/peers.js';
-import { decodeLinkFrame, type SliceReport } from '../../linux/slice/protocol.js';
+import { unless } from '../../supervisor/files/directory.js';
+import type { PeerLinks, Peers } from '../../supervisor/slice/peers.js';
+import { decodeLinkFrame, type SliceReport } from '../../supervisor/slice/protocol.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { guestRow } from './rows.js';

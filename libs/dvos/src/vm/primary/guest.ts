@@ -3,12 +3,14 @@
 import type { Duplex } from 'node:stream';
 import { DrvsError, type GuestRow, guestName, msg } from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
-import type { Task } from '../../linux/primary/task.js';
+import type { Parts } from '../../supervisor/primary/parts.js';
+import type { Task } from '../../supervisor/primary/task.js';
 import { GuestAgent } from '../agent/guest-agent.js';
 import type { Qmp } from '../qemu/qmp.js';
 import type { GuestRecord, Instance } from '../record.js';
-import type { Guests } from './guests.js';
+import type { Lan } from './lan.js';
 import { SerialConsole } from './serial-console.js';
+import type { Slices } from './slices.js';
 
 /** An agent that is silent for longer is no longer waited for. */
 const AGENT_WAIT_MS = 90_000;
@@ -22,6 +24,13 @@ export interface Shutdown {
   readonly seconds: number;
   /** Runs from the first press of the power button. */
   deadline: Deadline | null;
+}
+
+interface GuestDeps extends Parts<'table' | 'links' | 'nodes' | 'tasks'> {
+  readonly slices: Slices;
+  readonly lan: Lan | null;
+  /** Asks for a reconciliation. */
+  wake(): void;
 }
 
 export class Guest {
@@ -44,7 +53,7 @@ export class Guest {
 
   constructor(
     readonly record: GuestRecord,
-    private readonly guests: Guests,
+    private readonly deps: GuestDeps,
   ) {
     this.name = guestName(record.number);
     this.index = FIRST_INDEX + record.number;
@@ -52,7 +61,7 @@ export class Guest {
     this.agent = new GuestAgent(this.name, {
       up: (identity) => this.#agentUp(identity),
       down: () => this.expectAgent(),
-      link: (message) => guests.primary.links.receive(this.index, message),
+      link: (message) => deps.links.receive(this.index, message),
     });
   }
 
@@ -66,26 +75,24 @@ export class Guest {
 
   get qmp(): Qmp {
     if (this.#qmp?.isClosed !== false)
-      this.#qmp = this.guests.slices.openQmp(this.instance.qemu, (event) => this.onEvent(event));
+      this.#qmp = this.deps.slices.openQmp(this.instance.qemu, (event) => this.onEvent(event));
     return this.#qmp;
   }
 
   get tasks(): Task[] {
-    return this.guests.primary.table.alive().filter(({ index }) => index === this.index);
+    return this.deps.table.alive().filter(({ index }) => index === this.index);
   }
 
   get isUsable(): boolean {
     return (
-      !this.shutdown &&
-      this.agent.isUp &&
-      this.guests.primary.nodes.usable().some(({ index }) => index === this.index)
+      !this.shutdown && this.agent.isUp && this.deps.nodes.usable().some(({ index }) => index === this.index)
     );
   }
 
   get state(): GuestRow['state'] {
     const { instance, isPoweredOff } = this.record;
     if (!instance && (isPoweredOff || this.problem !== null)) return 'off';
-    if (instance && !this.guests.slices.peers.isUp(instance.qemu.index)) return 'unreachable';
+    if (instance && !this.deps.slices.peers.isUp(instance.qemu.index)) return 'unreachable';
     if (instance && (this.shutdown || this.record.isRestarting)) return 'stopping';
     if (this.moving === instance?.qemu.name) return 'migrating';
     if (this.problem !== null) return 'paused';
@@ -108,7 +115,7 @@ export class Guest {
 
   /** Opens the connections that are missing. @param qmp that of a new process */
   connect(qmp?: Qmp): void {
-    const { slices, lan } = this.guests;
+    const { slices, lan } = this.deps;
     const { index, name } = this.instance.qemu;
     const open = (kind: string): Duplex => slices.open(index, `${name}.${kind}`);
     if (qmp) this.disconnect();
@@ -128,7 +135,7 @@ export class Guest {
 
   /** Its kernel or its agent is gone, and its tasks with it. */
   loseTasks(reason: string): void {
-    const { tasks, nodes } = this.guests.primary;
+    const { tasks, nodes } = this.deps;
     this.#identity = null;
     this.expectAgent();
     this.agent.abandon();
@@ -141,13 +148,13 @@ export class Guest {
       this.agent.detach();
       this.loseTasks(`${this.name} has rebooted`);
     }
-    if (event === 'SHUTDOWN') this.guests.wake();
+    if (event === 'SHUTDOWN') this.deps.wake();
   }
 
   #agentUp(identity: number): void {
     if (identity === this.#identity) return;
     if (this.#identity !== null) this.loseTasks(`the agent in ${this.name} has restarted`);
     this.#identity = identity;
-    void this.guests.primary.nodes.join(this.index);
+    void this.deps.nodes.join(this.index);
   }
 }

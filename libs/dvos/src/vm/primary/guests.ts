@@ -18,29 +18,29 @@ import {
 import { Deadline, SerialQueue } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
-import { AWAIT_NODES_MS, refusalOf } from '../../driver/suspension.js';
-import type { Primary } from '../../linux/primary/primary.js';
+import type { Basics } from '../../supervisor/primary/kind.js';
+import type { Parts } from '../../supervisor/primary/parts.js';
 import type { VmResult } from '../protocol.js';
 import { type GuestRecord, type Jail, partsOf, writeGuestRecords } from '../record.js';
-import { DiskReader } from './disk-reader.js';
 import { Guest } from './guest.js';
-import { checkGuest } from './health.js';
 import { Lan } from './lan.js';
-import { bootGuests } from './power.js';
-import { troubleOf } from './rows.js';
 import type { Slices } from './slices.js';
-import { discardOutdated, resumeGuests } from './suspension.js';
 
 const CHECK_EVERY_MS = 2_000;
 /** A start of the DRVM waits this long for its guests to boot. Requests wait on. */
 const START_WAIT_MS = 30_000;
-const BOOT_RETRY_MS = 10_000;
+
+interface GuestsDeps
+  extends Parts<'table' | 'links' | 'nodes' | 'tasks'>,
+    Basics<'slice' | 'files' | 'stateFolder' | 'signal' | 'spec' | 'emit' | 'track'> {
+  reconcile(): Promise<void>;
+  /** The process that reads the disk of a suspended guest. No record names it. */
+  readerJail(): Jail | null | undefined;
+}
 
 export class Guests {
   readonly all: Guest[];
   readonly lan: Lan | null;
-  /** Only when a suspended DRVM is started for its files. */
-  readonly reader: DiskReader | null;
   readonly counters: DiskCounters = { readBytes: 0, writtenBytes: 0, operations: 0 };
   /** By slice, as last listed. */
   readonly jails = new Map<number, VmResult<'vm.list'>>();
@@ -50,37 +50,38 @@ export class Guests {
   isHeld: boolean;
   /** Until it passes, a shutdown cuts the power at once. */
   forcedStop = new Deadline(0);
+  /** Until it passes, a boot that has failed is not tried again. */
+  nextBoot = new Deadline(0);
+  /** While a boot waits for slices to join. */
+  slicesAwaited: Deadline | null = null;
   readonly #queue = new SerialQueue();
   readonly #routes = new Map<number, string>();
   readonly #changes = new Changes();
   readonly #startWait = new Deadline(START_WAIT_MS);
   #isDue = true;
   #isStored = true;
-  #nextBoot = new Deadline(0);
-  #slicesAwaited: Deadline | null = null;
 
   constructor(
-    readonly primary: Primary,
+    readonly deps: GuestsDeps,
     readonly slices: Slices,
     records: GuestRecord[],
     isStorageOnly: boolean,
   ) {
     this.isHeld = isStorageOnly;
     this.lan = this.spec.guests > 1 ? new Lan() : null;
+    const guestDeps = { ...deps, slices, lan: this.lan, wake: () => this.wake() };
     this.all = Array.from(
       { length: this.spec.guests },
-      (_, nth) => new Guest(records[nth] ?? { number: nth + 1 }, this),
+      (_, nth) => new Guest(records[nth] ?? { number: nth + 1 }, guestDeps),
     );
-    this.reader =
-      isStorageOnly && records[0]?.saved && records[0].isSynced ? new DiskReader(this, this.all[0]!) : null;
   }
 
   get spec(): VmSpec {
-    return this.primary.o.spec().vm!;
+    return this.deps.spec().vm!;
   }
 
   get stops(): number {
-    return this.primary.o.spec().stops ?? 0;
+    return this.deps.spec().stops ?? 0;
   }
 
   get running(): Guest[] {
@@ -97,14 +98,6 @@ export class Guests {
     );
   }
 
-  get troubles(): string[] {
-    if (this.isHeld) return [];
-    const troubles = this.all.flatMap((guest) =>
-      troubleOf(guest) ? `${guest.name}: ${troubleOf(guest)}` : [],
-    );
-    return troubles.length > 0 || this.isReady ? troubles : ['its guests are starting'];
-  }
-
   /** @throws DrvsError NotFound */
   named(name: string): Guest {
     const guest = this.all.find((each) => each.name === name);
@@ -116,7 +109,7 @@ export class Guests {
 
   /** What the slices have free. Those that are being drained come last. */
   rooms(): VmRoom[] {
-    const usable = this.primary.nodes.usable();
+    const usable = this.deps.nodes.usable();
     const parts = this.running.flatMap(({ instance }) => partsOf(instance));
     return this.slices.peers
       .all()
@@ -125,7 +118,7 @@ export class Guests {
         const node = usable.find((each) => each.index === index);
         if (node === undefined) return [];
         // A guest cannot give memory back.
-        const { borrowedMiB = 0 } = this.primary.nodes.reportOf(index)!;
+        const { borrowedMiB = 0 } = this.deps.nodes.reportOf(index)!;
         const usedMiB = parts.reduce(
           (sum, { jail, chargedMiB }) => sum + (jail.index === index ? chargedMiB : 0),
           0,
@@ -139,30 +132,30 @@ export class Guests {
   }
 
   async watch(): Promise<void> {
-    while (!this.primary.signal.aborted) {
+    while (!this.deps.signal.aborted) {
       this.#isDue = false;
       await this.change(async () => {});
-      await this.#changes.within(this.#slicesAwaited ? 100 : CHECK_EVERY_MS, () => this.#isDue);
+      await this.#changes.within(this.slicesAwaited ? 100 : CHECK_EVERY_MS, () => this.#isDue);
     }
   }
 
   wake(): void {
     this.#isDue = true;
-    this.#nextBoot = new Deadline(0);
+    this.nextBoot = new Deadline(0);
     this.#changes.notify();
   }
 
   change<T>(work: () => Promise<T>): Promise<T> {
-    const reconcile = (): Promise<void> => this.#reconcile().catch(logFailure('checking the guests'));
-    return this.primary.track(this.#queue.run(() => work().finally(reconcile)));
+    const reconcile = (): Promise<void> => this.deps.reconcile().catch(logFailure('checking the guests'));
+    return this.deps.track(this.#queue.run(() => work().finally(reconcile)));
   }
 
   /** After a failure, nobody knows which version the pool has, so nothing is killed or continued until a write succeeds. */
   async store(): Promise<void> {
-    this.primary.signal.throwIfAborted();
+    this.deps.signal.throwIfAborted();
     this.#isStored = false;
     await writeGuestRecords(
-      this.primary.stateFolder,
+      this.deps.stateFolder,
       this.all.map(({ record }) => record),
     );
     this.#isStored = true;
@@ -175,7 +168,7 @@ export class Guests {
     data?: ContainerEvent['data'],
   ): void {
     const { peers } = this.slices;
-    this.primary.o.emit({ kind, pid, node: peers.nameOf(peers.self), text, data });
+    this.deps.emit({ kind, pid, node: peers.nameOf(peers.self), text, data });
   }
 
   /** A failure is made up for by the next reconciliation. */
@@ -202,10 +195,10 @@ export class Guests {
       instance.mirror?.to.name,
       ...partsOf(instance).map(({ jail }) => jail.name),
     ]);
-    named.push(this.reader?.jail?.name);
+    named.push(this.deps.readerJail()?.name);
     const sweeps = peers.all().map(async ({ index }) => {
       try {
-        if (!this.primary.nodes.hasJoined(index)) throw peers.unreachable(index);
+        if (!this.deps.nodes.hasJoined(index)) throw peers.unreachable(index);
         const jails = await this.slices.call(index, 'vm.list', {});
         this.jails.set(index, jails);
         for (const { name } of jails) if (!named.includes(name)) await this.slices.kill({ index, name });
@@ -225,37 +218,5 @@ export class Guests {
       !this.slices.peers.has(index) ||
       this.jails.get(index)?.some((jail) => jail.name === name && jail.isRunning) === false
     );
-  }
-
-  async #reconcile(): Promise<void> {
-    if (this.primary.signal.aborted) return;
-    await this.sweep();
-    await Promise.all(
-      this.running.map((guest) => checkGuest(this, guest).catch(logFailure(`checking ${guest.name}`))),
-    );
-    await discardOutdated(this);
-    await this.#bootWaiting();
-    await this.route();
-  }
-
-  async #bootWaiting(): Promise<void> {
-    const waiting = this.all.filter(({ record }) => !record.instance && !record.isPoweredOff);
-    if (this.isHeld || waiting.length === 0 || !this.#nextBoot.hasPassed) return;
-    this.#slicesAwaited ??= new Deadline(AWAIT_NODES_MS);
-    if (this.rooms().length < this.slices.peers.all().length && !this.#slicesAwaited.hasPassed) return;
-    this.#slicesAwaited = null;
-    const saved = waiting.filter(({ record }) => record.saved);
-    try {
-      await this.sweep();
-      await (saved.length > 0 ? resumeGuests(this, saved) : bootGuests(this, waiting));
-      this.refusal = undefined;
-    } catch (cause) {
-      const error = DrvsError.from(cause);
-      const { code, message, hint } = error;
-      this.refusal =
-        saved.length > 0 ? refusalOf(this.primary.o.spec().drvmName, error) : { code, message, hint };
-      for (const guest of waiting) guest.problem = message;
-      this.#nextBoot = new Deadline(BOOT_RETRY_MS);
-    }
   }
 }

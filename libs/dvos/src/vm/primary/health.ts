@@ -1,6 +1,6 @@
 /** The periodic check of a guest that should be running. */
 
-import { DRVM_STOPPED } from '../../linux/primary/tasks.js';
+import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
 import type { Qmp } from '../qemu/qmp.js';
 import { partsOf } from '../record.js';
 import type { Guest } from './guest.js';
@@ -19,7 +19,7 @@ interface BlockStatistics {
 const samples = new WeakMap<Qmp, { atMs: number; devices: BlockStatistics[] }>();
 
 export async function checkGuest(guests: Guests, guest: Guest): Promise<void> {
-  const { slices, primary } = guests;
+  const { slices, deps } = guests;
   const { instance } = guest;
   const { qemu } = instance;
   if (guests.isGone(qemu)) {
@@ -32,7 +32,7 @@ export async function checkGuest(guests: Guests, guest: Guest): Promise<void> {
   }
   if (!slices.peers.isUp(qemu.index)) return;
   guest.connect();
-  if (partsOf(instance).some(({ jail }) => primary.nodes.isStopping(jail.index)))
+  if (partsOf(instance).some(({ jail }) => deps.nodes.isStopping(jail.index)))
     beginShutdown(guests, guest, DRVM_STOPPED);
   if (guest.record.isRestarting) beginShutdown(guests, guest, restartReason(guest));
   const { shutdown } = guest;

@@ -1,12 +1,12 @@
-/** The requests that a `vm` DRVM serves otherwise than `linux`, but for those about files. */
+/** The requests that a `vm` DRVM serves in its own way, but for those about files. */
 
 import { type ConsoleRow, DrvsError, guestName, MAX_GUESTS, type OpenConsole } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import type { OptionalMethods } from '../../driver/methods.js';
 import { suspendWithin } from '../../driver/suspension.js';
-import type { Primary } from '../../linux/primary/primary.js';
-import type { Task } from '../../linux/primary/task.js';
 import { ConsoleManager } from '../../processes/consoles.js';
+import type { Task } from '../../supervisor/primary/task.js';
+import type { PrimaryMethods, TaskSystem } from '../../supervisor/primary/task-system.js';
 import { GuestBackups } from './backups.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
@@ -23,16 +23,33 @@ const USER = 'user';
 /** A forced stop may be cancelled before it begins, and must not affect a later one. */
 const FORCED_STOP_MS = 60_000;
 
+const unknownJob = (): never => {
+  throw new DrvsError('NotFound', 'Invalid job id specified');
+};
+/** A `vm` DRVM has no job queue. `job.submit` is refused by its capabilities. */
+const NO_JOBS: Omit<OptionalMethods['slurmJobs'], 'job.submit'> = {
+  'job.list': () => [],
+  'job.usage': () => [],
+  'job.pause': () => ({}),
+  'job.show': unknownJob,
+  'job.output': unknownJob,
+  'job.control': unknownJob,
+};
+
 export const isShell = ({ command, echo }: OpenConsole): boolean => command.length === 0 && echo;
 
-export function vmMethods(guests: Guests, base: Primary['methods']): Primary['methods'] {
-  const { primary } = guests;
+export function vmMethods(
+  guests: Guests,
+  { methods: base, interactive, consoles }: Pick<TaskSystem, 'methods' | 'interactive' | 'consoles'>,
+): PrimaryMethods {
+  const { deps } = guests;
   /** A service of the system belongs to no task, so the login task connects to it. */
-  const ensureLogin = (signal: AbortSignal): Promise<Task> => primary.interactive.logins.ensure(USER, signal);
+  const ensureLogin = (signal: AbortSignal): Promise<Task> => interactive.logins.ensure(USER, signal);
   return {
     ...base,
+    ...NO_JOBS,
     ...new GuestBackups(guests).methods,
-    ...consoleMethods(guests),
+    ...consoleMethods(guests, consoles),
     'process.start'(params, context) {
       const node = params.node ?? guestName(1);
       if (node !== guestName(1) && params.temporaryFiles?.includes(params.program)) {
@@ -65,7 +82,7 @@ export function vmMethods(guests: Guests, base: Primary['methods']): Primary['me
       return base['port.connect']!(params, context);
     },
     'system.suspend': ({ timeoutMs }) =>
-      suspendWithin(primary.o.spec().drvmName, timeoutMs, primary.signal, (signal) =>
+      suspendWithin(deps.spec().drvmName, timeoutMs, deps.signal, (signal) =>
         guests.change(() => suspendGuests(guests, signal)),
       ),
     'guest.list': () => guests.all.map((guest) => guestRow(guests, guest)),
@@ -83,13 +100,12 @@ export function vmMethods(guests: Guests, base: Primary['methods']): Primary['me
   };
 }
 
-function consoleMethods(guests: Guests): OptionalMethods['consoles'] {
+function consoleMethods(guests: Guests, { methods: tasks }: ConsoleManager): OptionalMethods['consoles'] {
   const guestOf = ({ node }: OpenConsole): Guest => guests.named(node ?? guestName(1));
-  const tasks = guests.primary.consoles.methods;
   const { methods: serial } = new ConsoleManager({
     maxConsoles: MAX_GUESTS,
     replaysToFirstViewer: true,
-    closed: guests.primary.signal,
+    closed: guests.deps.signal,
     all: () => guests.all.map((guest) => guest.serial),
     start: async (request) => guestOf(request).serial,
   });

@@ -50,7 +50,7 @@ export async function migratePart(
   if (index === jail.index) return result;
   guest.moving = jail.name;
   try {
-    guests.primary.nodes.require(index);
+    guests.deps.nodes.require(index);
     await settleMirror(guests, guest);
     if (jail === guest.instance.qemu) Object.assign(result, await moveGuest(guests, guest, index, mode));
     else result.bytes = await moveCopy(guests, guest, jail, index);

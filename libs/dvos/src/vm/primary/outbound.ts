@@ -29,10 +29,10 @@ async function findPeer({ agent, record }: Guest): Promise<string | undefined> {
 
 /** @throws DrvsError MigrationFailed if that pid is a guest, and keeps such a connection open */
 export async function awaitDisconnected(
-  { primary, running, slices }: Guests,
+  { deps, running, slices }: Guests,
   { pid, to }: Params<'process.migrate'>,
 ): Promise<void> {
-  const { network, site } = primary.o.spec();
+  const { network, site } = deps.spec();
   const guest = running.find(
     ({ record, instance }) => record.number === pid && slices.nameOf(instance.qemu.index) !== to,
   );
@@ -42,7 +42,7 @@ export async function awaitDisconnected(
     peer = await findPeer(guest);
     return peer === undefined;
   };
-  if (await poll(isDisconnected, { timeoutMs: WAIT_MS, intervalMs: 1_000, signal: primary.signal })) return;
+  if (await poll(isDisconnected, { timeoutMs: WAIT_MS, intervalMs: 1_000, signal: deps.signal })) return;
   throw new DrvsError(
     'MigrationFailed',
     msg`${guest.name} cannot move to ${to}: ${connectedOutside(peer!)}`,

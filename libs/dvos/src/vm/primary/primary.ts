@@ -1,4 +1,4 @@
-/** The primary of a `vm` DRVM: that of `linux`, with its tasks and files in guests. */
+/** The primary of a `vm` DRVM: the shared task system, with its tasks and files in guests. */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import {
@@ -9,28 +9,28 @@ import {
   msg,
   type OpenConsole,
   type ProcessRow,
+  requireFeature,
   taskAddress,
 } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
-import type { DrvmMethod } from '../../driver/methods.js';
+import type { DrvmMethod, FileMethods } from '../../driver/methods.js';
 import { suspendedError } from '../../driver/suspension.js';
-import type { JobTable } from '../../linux/jobs/job-table.js';
-import type { NodeLoad } from '../../linux/primary/placement.js';
-import { Primary, type PrimaryOptions } from '../../linux/primary/primary.js';
-import type { Task } from '../../linux/primary/task.js';
-import type { Handover } from '../../linux/primary/task-table.js';
-import { applyReport } from '../../linux/primary/usage.js';
-import type { Peers } from '../../linux/slice/peers.js';
+import { type PrimaryMethods, TaskSystem } from '../../supervisor/primary/task-system.js';
+import type { Handover } from '../../supervisor/primary/task-table.js';
+import { applyReport } from '../../supervisor/primary/usage.js';
+import type { Primary, PrimaryOptions } from '../../supervisor/role.js';
 import { guestFileMethods, guestUploads } from '../agent/file-methods.js';
 import { GuestFiles } from '../agent/guest-files.js';
 import { applicationDisk } from '../qemu/command-line.js';
 import { type GuestRecord, partsOf } from '../record.js';
 import type { Tunnels } from '../tunnels.js';
+import { DiskReader } from './disk-reader.js';
 import type { Guest } from './guest.js';
 import { GuestPeers } from './guest-peers.js';
 import { Guests } from './guests.js';
 import { isShell, vmMethods } from './methods.js';
+import { reconcile } from './reconcile.js';
 import { guestRow, LAST_RESERVED_PID, listParts, partRows } from './rows.js';
 import { copySftpServer } from './sftp-server.js';
 import { stopGuests } from './shutdown.js';
@@ -38,106 +38,122 @@ import { Slices } from './slices.js';
 import { isSuspended } from './suspension.js';
 
 const MEASURE_EVERY_MS = 5_000;
-/** These need a guest's agent. */
-const IN_GUEST = /^(file\.|process\.start|stream\.open|port\.connect|application\.start)/;
-const READS_FILES = /^file\.(read|readTree|stat|list)$/;
 
-export class VmPrimary extends Primary {
-  declare readonly peers: GuestPeers;
+type Need = 'readFiles' | 'writeFiles' | 'agent' | 'console' | 'disk';
+/** What a request needs of a guest. Other requests are admitted at once. */
+const NEEDS: Record<keyof FileMethods, Need> & Partial<Record<DrvmMethod, Need>> = {
+  'file.list': 'readFiles',
+  'file.read': 'readFiles',
+  'file.readTree': 'readFiles',
+  'file.stat': 'readFiles',
+  'file.makeDirectory': 'writeFiles',
+  'file.remove': 'writeFiles',
+  'file.rename': 'writeFiles',
+  'file.write': 'writeFiles',
+  'file.writeTree': 'writeFiles',
+  'application.start': 'agent',
+  'port.connect': 'agent',
+  'process.start': 'agent',
+  'stream.open': 'agent',
+  'console.open': 'console',
+  'guest.control': 'disk',
+  'guest.snapshot': 'disk',
+};
+
+export class VmPrimary implements Primary {
+  readonly system: TaskSystem;
   readonly guests: Guests;
-  readonly #sftpCopies = new SerialQueue();
-  readonly #files: GuestFiles;
-  readonly #methods: Primary['methods'];
+  readonly methods: PrimaryMethods;
+  readonly #peers: GuestPeers;
+  /** Only when a suspended DRVM is started for its files. */
+  readonly #diskReader: DiskReader | null;
 
-  constructor(
-    options: PrimaryOptions & { peers: Peers },
-    table: Handover,
-    jobs: JobTable,
-    records: GuestRecord[],
-    tunnels: Tunnels,
-  ) {
-    // The tasks of a suspended guest outlast a start for its storage alone.
-    super(
-      { ...options, peers: new GuestPeers(options.peers), isStorageOnly: false },
-      { ...table, lastPid: Math.max(table.lastPid, LAST_RESERVED_PID) },
-      jobs,
-    );
-    this.guests = new Guests(
-      this,
-      new Slices(options.peers, tunnels, this.signal),
-      records,
-      options.isStorageOnly,
-    );
-    this.peers.guests = this.guests;
-    this.#files = new GuestFiles({
+  constructor(options: PrimaryOptions, table: Handover, records: GuestRecord[], tunnels: Tunnels) {
+    const peers = new GuestPeers(options.peers);
+    const files = new GuestFiles({
       ask: (...request) => (this.#reader ?? this.guests.all[0]!).agent.ask(...request),
     });
-    this.#methods = { ...vmMethods(this.guests, super.methods), ...guestFileMethods(this.#files) };
+    const sftpCopies = new SerialQueue();
+    this.system = new TaskSystem(
+      // The tasks of a suspended guest outlast a start for its storage alone.
+      { ...options, peers, isStorageOnly: false },
+      { ...table, lastPid: Math.max(table.lastPid, LAST_RESERVED_PID) },
+      {
+        uploads: guestUploads(files),
+        addressOf: ({ index }) => taskAddress(peers.guestAt(index)!.record.number),
+        placesToRestart: (task) =>
+          parts.nodes
+            .usable()
+            .flatMap((node) => (node.index === task.index ? { ...node, isOpen: true } : [])),
+        rows: (tasks) => this.#rows(tasks),
+        installApplication: (name) => this.#installApplication(name),
+        copySftpServer: (folder) =>
+          sftpCopies.run(() => copySftpServer(parts, this.guests.all[0]!.agent, folder)),
+        queueRun: async () => requireFeature('vm', 'slurmJobs'),
+        isHolding: () => false,
+        isFrozen: () => false,
+        outsideFreeze: (work) => work(),
+      },
+    );
+    const { parts } = this.system;
+    const { isStorageOnly } = options;
+    const guests: Guests = new Guests(
+      { ...parts, reconcile: () => reconcile(guests), readerJail: () => this.#diskReader?.jail },
+      new Slices(options.peers, tunnels, parts.signal),
+      records,
+      isStorageOnly,
+    );
+    const isReadable = isStorageOnly && records[0]?.saved && records[0].isSynced;
+    this.#diskReader = isReadable ? new DiskReader(guests, guests.all[0]!) : null;
+    this.guests = guests;
+    this.#peers = peers;
+    peers.guests = guests;
+    this.methods = { ...vmMethods(guests, this.system), ...guestFileMethods(files) };
   }
 
-  get #reader(): Guests['reader'] {
-    return isSuspended(this.guests) ? this.guests.reader : null;
+  get #reader(): DiskReader | null {
+    return isSuspended(this.guests) ? this.#diskReader : null;
   }
 
-  override get methods(): Primary['methods'] {
-    return this.#methods;
-  }
-
-  override get uploads(): Primary['uploads'] {
-    return guestUploads(this.#files);
-  }
-
-  override get launcherEnvironment(): Record<string, string> {
-    return {};
-  }
-
-  override placesToRestart(task: Task): NodeLoad[] {
-    return this.nodes
-      .usable()
-      .flatMap((node) => (node.index === task.index ? { ...node, isOpen: true } : []));
-  }
-
-  override addressOf({ index }: Task): string {
-    return taskAddress(this.peers.guestAt(index)!.record.number);
-  }
-
-  override countOn(index: number): number {
+  countOn(index: number): number {
     return listParts(this.guests).filter(({ jail }) => jail.index === index).length;
   }
 
   /** A task is on no node of its own, so drains and planners see only its guest. */
-  override rows(ended?: readonly Task[]): ProcessRow[] {
-    if (ended) return super.rows(ended);
+  #rows(own: ProcessRow[]): ProcessRow[] {
     if (isSuspended(this.guests)) return [];
-    const tasks = super.rows().map((row) => ({
+    const tasks = own.map((row) => ({
       ...row,
       node: `${guestRow(this.guests, this.guests.named(row.node)).node ?? ''}/${row.node}`,
     }));
     return [...partRows(this.guests), ...tasks];
   }
 
-  override admit(method: DrvmMethod, params: unknown, signal: AbortSignal): Promise<void> | undefined {
+  admit(method: DrvmMethod, params: unknown, signal: AbortSignal): Promise<void> | undefined {
+    const need = NEEDS[method];
+    if (need === undefined) return undefined;
     const { guests } = this;
-    if (this.#reader && !this.isStopping && READS_FILES.test(method)) return this.#reader.open();
-    const needsAgent = IN_GUEST.test(method);
-    const changesDisk = method === 'guest.control' || method === 'guest.snapshot';
-    if (isSuspended(guests) && (changesDisk || (needsAgent && guests.isHeld)))
-      throw suspendedError(this.o.spec().drvmName);
-    if (!needsAgent && method !== 'console.open') return undefined;
+    const { spec, isStopping, signal: closed } = this.system.parts;
+    if (this.#reader && !isStopping() && need === 'readFiles') return this.#reader.open();
+    const needsFiles = need === 'readFiles' || need === 'writeFiles';
+    const needsAgent = needsFiles || need === 'agent';
+    if (isSuspended(guests) && (need === 'disk' || (needsAgent && guests.isHeld)))
+      throw suspendedError(spec().drvmName);
+    if (need === 'disk') return undefined;
     // Only its own kernel may read a guest's disk, so a course's hand-out or collection boots it.
-    if (guests.isHeld && !this.isStopping && method.startsWith('file.')) {
+    if (guests.isHeld && !isStopping() && needsFiles) {
       guests.isHeld = false;
       guests.wake();
     }
-    if (guests.isHeld) throw new DrvsError('StateConflict', msg`${this.o.spec().drvmName} is not running`);
+    if (guests.isHeld) throw new DrvsError('StateConflict', msg`${spec().drvmName} is not running`);
     const guest = guests.named((params as { node?: string | null }).node ?? guestName(1));
     // Without an agent, a console is the serial one.
     if (guest.isUsable || (!needsAgent && isShell(params as OpenConsole) && guest.state !== 'running'))
       return undefined;
-    return guest.untilUsable(AbortSignal.any([signal, this.signal]));
+    return guest.untilUsable(AbortSignal.any([signal, closed]));
   }
 
-  override async installApplication(name: ApplicationName): Promise<void> {
+  async #installApplication(name: ApplicationName): Promise<void> {
     const { guests } = this;
     const guest = guests.all[0]!;
     await guests.slices.call(guest.instance.qemu.index, 'vm.packApplication', { name });
@@ -158,50 +174,45 @@ export class VmPrimary extends Primary {
     );
   }
 
-  override async installSftpServer(): Promise<string> {
-    const folder = await super.installSftpServer();
-    await this.#sftpCopies.run(() => copySftpServer(this, this.guests.all[0]!.agent, folder));
-    return folder;
-  }
-
-  override async open(): Promise<void> {
-    await super.open();
+  async open(): Promise<void> {
+    await this.system.open();
     void this.guests.watch();
     for (const guest of this.guests.all) void this.#watchTasks(guest);
   }
 
-  override async handOver(timeoutMs: number): Promise<Handover | null> {
+  async handOver(timeoutMs: number): Promise<Handover | null> {
     const saveScreens = async (): Promise<void> => {
       for (const { record, serial } of this.guests.all)
         record.screen = { end: serial.screen.end, base64: serial.screen.pack() };
       await this.guests.store();
     };
     void this.guests.change(saveScreens).catch(logFailure('storing the serial consoles'));
-    return super.handOver(timeoutMs);
+    return this.system.handOver(timeoutMs);
   }
 
   /** @param isAlone a guest that does not use this slice runs on */
-  override async stop(graceMs: number, isAlone: boolean): Promise<void> {
+  async stop(graceMs: number, isAlone: boolean): Promise<void> {
     const { guests } = this;
     guests.isHeld = true;
-    this.isStopping = true;
-    guests.reader?.close();
+    this.system.term.beginStop();
+    this.#diskReader?.close();
     const isAffected = ({ instance }: Guest): boolean =>
-      !isAlone || partsOf(instance).some(({ jail }) => jail.index === this.peers.self);
+      !isAlone || partsOf(instance).some(({ jail }) => jail.index === this.#peers.self);
     await stopGuests(guests, isAffected, graceMs > 0);
-    await super.stop(0, isAlone || isSuspended(guests));
+    await this.system.stop(0, isAlone || isSuspended(guests));
   }
 
   /** Also notices an agent that hangs, and an init that root has killed. */
   async #watchTasks(guest: Guest): Promise<void> {
-    for (; !this.signal.aborted; await delay(MEASURE_EVERY_MS, undefined, { ref: false })) {
+    const { parts } = this.system;
+    for (; !parts.signal.aborted; await delay(MEASURE_EVERY_MS, undefined, { ref: false })) {
       const report =
-        guest.isUsable && (await this.peers.report(guest).catch(logFailure(`measuring ${guest.name}`)));
-      if (!report || this.signal.aborted) continue;
+        guest.isUsable && (await this.#peers.report(guest).catch(logFailure(`measuring ${guest.name}`)));
+      if (!report || parts.signal.aborted) continue;
       for (const task of guest.tasks)
         if (report.tasks.some(({ pid, isRunning }) => pid === task.pid && !isRunning))
-          this.links.disconnect(task);
-      applyReport(this, guest.index, report);
+          parts.links.disconnect(task);
+      applyReport(parts, guest.index, report);
     }
   }
 }

@@ -70,3 +70,12 @@ export function guestRow({ slices }: Guests, guest: Guest): GuestRow {
     warning: guest.warning,
   };
 }
+
+/** Why the DRVM is degraded or not ready. */
+export function troublesOf(guests: Guests): string[] {
+  if (guests.isHeld) return [];
+  const troubles = guests.all.flatMap((guest) =>
+    troubleOf(guest) ? `${guest.name}: ${troubleOf(guest)}` : [],
+  );
+  return troubles.length > 0 || guests.isReady ? troubles : ['its guests are starting'];
+}

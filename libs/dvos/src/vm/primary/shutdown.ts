@@ -6,7 +6,7 @@
 import { type GuestAction, guestStopMs, shutdownSecondsOf } from '@drvs/contracts';
 import { Deadline, poll, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
-import { DRVM_STOPPED } from '../../linux/primary/tasks.js';
+import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
 import { diskPath } from '../qemu/command-line.js';
 import type { Guest, Shutdown } from './guest.js';
 import type { Guests } from './guests.js';
@@ -31,8 +31,8 @@ export function beginShutdown(guests: Guests, guest: Guest, reason: string): voi
   void askToShutDown(guests, guest, guest.shutdown).catch(logFailure(`shutting ${guest.name} down`));
 }
 
-async function askToShutDown({ primary }: Guests, guest: Guest, shutdown: Shutdown): Promise<void> {
-  const { tasks, signal } = primary;
+async function askToShutDown({ deps }: Guests, guest: Guest, shutdown: Shutdown): Promise<void> {
+  const { tasks, signal } = deps;
   const ending = guest.tasks;
   for (const task of ending) tasks.terminate(task, shutdown.reason);
   await within(TASK_GRACE_MS, Promise.allSettled(ending.map(({ pid }) => tasks.wait(pid, signal))));

@@ -2,7 +2,7 @@
 
 import type { Duplex } from 'node:stream';
 import { DrvsError } from '@drvs/contracts';
-import type { Peers } from '../../linux/slice/peers.js';
+import type { Peers } from '../../supervisor/slice/peers.js';
 import { type VmMethod, VmMethods, type VmParams, type VmResult } from '../protocol.js';
 import { Qmp } from '../qemu/qmp.js';
 import { type Jail, mainSocket } from '../record.js';

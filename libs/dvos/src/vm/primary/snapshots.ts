@@ -28,7 +28,7 @@ export async function changeSnapshot(
   guests: Guests,
   { name, action }: Params<'guest.snapshot'>,
 ): Promise<{ warnings?: string[] }> {
-  const { slices, all, primary } = guests;
+  const { slices, all, deps } = guests;
   const lists = await Promise.all(all.map((guest) => snapshotsOf(guests, guest)));
   const holders = all.filter((_, nth) => lists[nth]!.includes(name));
   const tag = SNAPSHOT_PREFIX + name;
@@ -48,7 +48,7 @@ export async function changeSnapshot(
       throw new DrvsError('InvalidInput', 'the name of a snapshot has at most 100 bytes, and no NUL');
     if (
       lists.some((list) => list.length >= MAX_SNAPSHOTS) ||
-      (await primary.files.usedBytes()) > primary.files.disk.limitBytes
+      (await deps.files.usedBytes()) > deps.files.disk.limitBytes
     ) {
       throw new DrvsError(
         'InsufficientResources',

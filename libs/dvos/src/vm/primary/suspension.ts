@@ -3,7 +3,7 @@
 import { DrvsError, msg, type SuspendResult, type VmRoom } from '@drvs/contracts';
 import { unlessAborted, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
-import { DRVM_STOPPED } from '../../linux/primary/tasks.js';
+import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
 import { qcow2Node } from '../qemu/command-line.js';
 import type { Qmp } from '../qemu/qmp.js';
 import {
@@ -34,13 +34,13 @@ const removeSaved = ({ slices }: Guests): Promise<string> =>
 export const isSuspended = ({ all }: Guests): boolean => all.some(({ record }) => record.saved);
 
 export async function suspendGuests(guests: Guests, signal: AbortSignal): Promise<SuspendResult> {
-  const { running, primary, slices } = guests;
+  const { running, deps, slices } = guests;
   const beganMs = performance.now();
   await unlessAborted(Promise.all(running.map(syncDisk)), signal);
   await Promise.all(running.map(({ qmp }) => qmp.call('stop')));
   try {
     for (const guest of running) await unlessAborted(save(guests, guest), signal);
-    await primary.table.flush();
+    await deps.table.flush();
   } catch (error) {
     if (!isSuspended(guests)) await removeSaved(guests).catch(logFailure('removing a failed suspension'));
     throw error;
@@ -56,8 +56,8 @@ export async function suspendGuests(guests: Guests, signal: AbortSignal): Promis
   }
   await guests.store();
   guests.isHeld = true;
-  const processes = primary.table.alive().length + running.length;
-  guests.emit('system.suspended', `${primary.o.spec().drvmName} is suspended`, null, { processes, bytes });
+  const processes = deps.table.alive().length + running.length;
+  guests.emit('system.suspended', `${deps.spec().drvmName} is suspended`, null, { processes, bytes });
   return { processes, bytes, totalMs: performance.now() - beganMs };
 }
 
@@ -135,8 +135,8 @@ export async function resumeGuests(guests: Guests, saved: readonly Guest[]): Pro
   }
   for (const [nth, guest] of saved.entries()) await switchTo(guests, guest, instances[nth]!, loaded[nth]!);
   await removeSaved(guests).catch(logFailure('removing the saved memory'));
-  const { table, o } = guests.primary;
-  guests.emit('system.resumed', `${o.spec().drvmName} has resumed`, null, {
+  const { table, spec } = guests.deps;
+  guests.emit('system.resumed', `${spec().drvmName} has resumed`, null, {
     processes: table.alive().length + saved.length,
   });
 }
@@ -187,7 +187,7 @@ export async function discardSaved(guests: Guests, reason: string): Promise<void
       isRestarting: undefined,
       stops: undefined,
     });
-    for (const task of tasks) guests.primary.tasks.abort(task, reason);
+    for (const task of tasks) guests.deps.tasks.abort(task, reason);
   }
   await guests.store();
   await removeSaved(guests);

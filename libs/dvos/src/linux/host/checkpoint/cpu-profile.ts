@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type CpuProfile, DrvsError } from '@drvs/contracts';
 import { listedCpu } from '../../../host/cpu.js';
 import { execute } from '../../../host/programs.js';
-import { initProgramFolder } from '../init-program.js';
+import { initProgramFolder } from '../../../supervisor/host/init-program.js';
 
 /** In the environment of an init whose task may enable AMX. It moves with the task, as its seccomp filter does. */
 export const AMX_MARK = 'DRVS_AMX=on';

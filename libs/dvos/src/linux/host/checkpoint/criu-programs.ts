@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { fromDebian, installOnce, isComplete, programsFolder, searched } from '@drvs/drvmm-core/host';
 import { currentGeneration } from '../../../host/program-generations.js';
 import { program } from '../../../host/programs.js';
-import { hostProgramFolder } from '../init-program.js';
+import { hostProgramFolder } from '../../../supervisor/host/init-program.js';
 
 /** Debian 12 and 13 have releases of CRIU that fail on recent kernels. */
 const DEBIAN_SUITE = 'forky';

@@ -5,7 +5,7 @@ import { DrvsError, type Localizable, msg, reviveMessage } from '@drvs/contracts
 import { connectedOutside, externalPeers } from '../../../host/network/external-peers.js';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
-import { hostProgramFolder } from '../init-program.js';
+import { hostProgramFolder } from '../../../supervisor/host/init-program.js';
 import { mib } from './checkpoint-store.js';
 import { MAX_DELETED_FILE_BYTES } from './criu-programs.js';
 import { distinctFiles } from './file-identity.js';

@@ -6,7 +6,7 @@ import { hostMounts, mountOf } from '../../../host/mount-table.js';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
 import { hostsOfWritableFolders } from '../../../host/site-folders.js';
-import { hostProgramFolder } from '../init-program.js';
+import { hostProgramFolder } from '../../../supervisor/host/init-program.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
 import { differenceOf, isSameFile, SavedFile, statusesOf } from './file-identity.js';
 import { replayEvents } from './file-watches.js';

@@ -3,7 +3,7 @@ import type { TaskUsage } from '@drvs/contracts';
 import { endingOfSignal } from '../../processes/ending.js';
 import { SIGKILL } from '../../processes/signals.js';
 import { callPeer, type SliceReport } from '../slice/protocol.js';
-import type { Primary } from './primary.js';
+import type { Parts } from './parts.js';
 import type { Task } from './task.js';
 
 /** A node that takes longer is shown as it was last seen. */
@@ -11,13 +11,15 @@ const MEASURE_TIMEOUT_MS = 2_000;
 /** A single report may have been taken before the task started or arrived. */
 const MAX_MISSED_REPORTS = 3;
 
-export function applyReport(primary: Primary, index: number, report: SliceReport): void {
-  const { nodes, table, tasks, links } = primary;
+export type UsageDeps = Parts<'table' | 'links' | 'nodes' | 'tasks' | 'peers' | 'announce'>;
+
+export function applyReport(deps: UsageDeps, index: number, report: SliceReport): void {
+  const { nodes, table, tasks, links } = deps;
   nodes.reported(index, report);
   const there = table.alive().filter((task) => task.index === index && task.state !== 'lost');
   if (report.isStopping) for (const task of there) tasks.terminate(task);
   if (report.tasks === null) return;
-  applyUsage(primary, index, report.tasks);
+  applyUsage(deps, index, report.tasks);
   const running = new Set(report.tasks.filter(({ isRunning }) => isRunning).map(({ pid }) => pid));
   for (const task of there.filter(({ state }) => state === 'running')) {
     task.missedReports = running.has(task.pid) || links.isConnected(task) ? 0 : task.missedReports + 1;
@@ -27,31 +29,31 @@ export function applyReport(primary: Primary, index: number, report: SliceReport
 }
 
 /** Asks the nodes that have tasks for their present usage. */
-export async function measure(primary: Primary): Promise<void> {
-  const { table, nodes, peers } = primary;
+export async function measure(deps: UsageDeps): Promise<void> {
+  const { table, nodes, peers } = deps;
   const indexes = [...new Set(table.alive().map(({ index }) => index))].filter((index) =>
     nodes.hasJoined(index),
   );
   await Promise.allSettled(
     indexes.map(async (index) => {
       const { tasks } = await callPeer(peers, index, 'slice.measure', {}, { timeoutMs: MEASURE_TIMEOUT_MS });
-      applyUsage(primary, index, tasks ?? []);
+      applyUsage(deps, index, tasks ?? []);
     }),
   );
 }
 
-function applyUsage(primary: Primary, index: number, usages: readonly TaskUsage[]): void {
+function applyUsage(deps: UsageDeps, index: number, usages: readonly TaskUsage[]): void {
   for (const usage of usages) {
-    const task = primary.table.find(usage.pid);
+    const task = deps.table.find(usage.pid);
     if (task?.index !== index || task.state !== 'running') continue;
-    reportLimits(primary, task, usage);
+    reportLimits(deps, task, usage);
     task.measured(usage, performance.now());
   }
 }
 
-function reportLimits(primary: Primary, task: Task, { memoryKills, refusedForks }: TaskUsage): void {
+function reportLimits(deps: UsageDeps, task: Task, { memoryKills, refusedForks }: TaskUsage): void {
   const { command, usage } = task;
-  if (memoryKills > 0) primary.tasks.noteMemoryKill(task);
+  if (memoryKills > 0) deps.tasks.noteMemoryKill(task);
   if (refusedForks > 0 && !usage?.refusedForks)
-    primary.emit('process.limited', task, `${command} has reached its limit of processes and threads`);
+    deps.announce('process.limited', task, `${command} has reached its limit of processes and threads`);
 }

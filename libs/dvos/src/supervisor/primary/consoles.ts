@@ -3,7 +3,7 @@
 import { type Console, ConsoleManager } from '../../processes/consoles.js';
 import { TERMINAL_PROGRAM } from '../interactive/logins.js';
 import { imageEnvironment } from './image-environment.js';
-import type { Primary } from './primary.js';
+import type { Parts } from './parts.js';
 import type { Task } from './task.js';
 import { TaskScreen } from './task-screen.js';
 
@@ -14,15 +14,17 @@ const END_OF_FILE = 0x04;
 /** A console that was closed is killed after this, if it ignores SIGHUP. */
 const HANG_UP_GRACE_MS = 5_000;
 
-export const taskConsoles = (primary: Primary): ConsoleManager =>
+export const taskConsoles = (
+  deps: Parts<'table' | 'tasks' | 'launcher' | 'slice' | 'signal'>,
+): ConsoleManager =>
   new ConsoleManager({
     maxConsoles: MAX_CONSOLES,
     replaysToFirstViewer: true,
-    closed: primary.signal,
-    all: () => primary.table.all().flatMap((task) => (task.screen ? consoleOf(primary, task) : [])),
+    closed: deps.signal,
+    all: () => deps.table.all().flatMap((task) => (task.screen ? consoleOf(deps, task) : [])),
     async start({ command, env, node, avoid, rows, columns, echo, user, login }, number, restart) {
-      const { SHELL = 'bash' } = imageEnvironment(primary.o.slice.layout.environment);
-      const task = await primary.tasks.start({
+      const { SHELL = 'bash' } = imageEnvironment(deps.slice.layout.environment);
+      const task = await deps.launcher.start({
         argv: command.length === 0 ? [SHELL, '-l'] : command,
         ...(login &&
           restart && { argv: [TERMINAL_PROGRAM, 'TERM', ...Object.keys(env)], title: `terminal (${user})` }),
@@ -33,11 +35,11 @@ export const taskConsoles = (primary: Primary): ConsoleManager =>
         console: { number, rows, columns, isTerminal: echo },
         restart,
       });
-      return consoleOf(primary, task);
+      return consoleOf(deps, task);
     },
   });
 
-function consoleOf({ tasks }: Primary, task: Task): Console {
+function consoleOf({ tasks }: Parts<'tasks'>, task: Task): Console {
   const { pid, command, record, changes } = task;
   const terminal = record.console!;
   const isConnected = (): boolean => task.state === 'running' || task.state === 'migrating';

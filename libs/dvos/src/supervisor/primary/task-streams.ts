@@ -2,13 +2,15 @@
 import { type Attach, DrvsError, type InputStatus, msg } from '@drvs/contracts';
 import type { Params } from '../../driver/methods.js';
 import { AttachedStreams, type OutputRequest, type OutputSource } from '../../processes/streams.js';
-import type { Primary } from './primary.js';
+import type { Basics } from './kind.js';
 import type { Task } from './task.js';
+import type { TaskTable } from './task-table.js';
+import type { Tasks } from './tasks.js';
 
 export class TaskStreams extends AttachedStreams {
-  constructor(private readonly primary: Primary) {
-    super(primary.signal);
-    for (const { pid } of primary.table.alive()) this.expectClient(pid);
+  constructor(private readonly deps: Basics<'peers' | 'signal'> & { table: TaskTable; tasks: Tasks }) {
+    super(deps.signal);
+    for (const { pid } of deps.table.alive()) this.expectClient(pid);
   }
 
   /** From now on the task waits for a client to acknowledge its output. */
@@ -19,12 +21,12 @@ export class TaskStreams extends AttachedStreams {
   }
 
   protected sourceOf({ pid, attached }: OutputRequest, signal: AbortSignal): OutputSource {
-    const task = this.primary.table.known(pid);
+    const task = this.deps.table.known(pid);
     const { log, record, changes } = task;
     return {
       end: () => log.end,
       hasEnded: () => record.ending !== undefined,
-      exit: () => this.primary.tasks.diagnosed(task, { isUrgent: attached === true }),
+      exit: () => this.deps.tasks.diagnosed(task, { isUrgent: attached === true }),
       read: (offset) => {
         this.closed.throwIfAborted();
         return log.read(offset);
@@ -34,7 +36,7 @@ export class TaskStreams extends AttachedStreams {
   }
 
   acknowledge({ pid, offset, close }: Params<'process.acknowledge'>): void {
-    const task = this.primary.table.known(pid);
+    const task = this.deps.table.known(pid);
     const { streams, session, log } = task;
     streams.acknowledged = Math.max(streams.acknowledged ?? 0, Math.min(offset, log.end));
     if (close && !streams.isOutputClosed) {
@@ -49,13 +51,13 @@ export class TaskStreams extends AttachedStreams {
   }
 
   input({ pid, offset, end }: Params<'process.input'>, bytes: Uint8Array): InputStatus {
-    const task = this.primary.table.known(pid);
+    const task = this.deps.table.known(pid);
     const { streams, session, state, record } = task;
     const received = streams.inputOffset ?? 0;
     if (state === 'ended') return { nextOffset: offset, closed: true };
     // A session without an init does not pass to the next primary.
     if (record.queued && bytes.length > 0) return { nextOffset: 0, closed: false };
-    if (streams.isOrphaned) throw this.primary.peers.unreachable(task.index);
+    if (streams.isOrphaned) throw this.deps.peers.unreachable(task.index);
     if (!streams.isInputStreamed || session.isInputClosed) return { nextOffset: received, closed: true };
     if (offset > received) {
       throw new DrvsError('InvalidInput', msg`offset ${offset} leaves a gap in the input of process ${pid}`, {
@@ -69,13 +71,13 @@ export class TaskStreams extends AttachedStreams {
     if (end && streams.inputOffset === offset + bytes.length) {
       session.endInput();
       record.attached = { stdin: true, inputEnd: streams.inputOffset };
-      this.primary.table.saveLater(task);
+      this.deps.table.saveLater(task);
     }
     return { nextOffset: streams.inputOffset, closed: session.isInputClosed };
   }
 
   protected untilInputRoom(pid: number, signal: AbortSignal): Promise<void> {
-    const task = this.primary.table.known(pid);
+    const task = this.deps.table.known(pid);
     return task.changes.until(
       () => task.state === 'ended' || (task.session.hasInputRoom && !task.record.queued),
       signal,
@@ -85,13 +87,13 @@ export class TaskStreams extends AttachedStreams {
 
   /** Unfinished input stays open. */
   protected release(pid: number): void {
-    const task = this.primary.table.find(pid);
+    const task = this.deps.table.find(pid);
     if (task === undefined) return;
     task.streams.acknowledged = null;
     task.pace();
   }
 
   override expectClient(pid: number): void {
-    if (typeof this.primary.table.find(pid)?.streams.acknowledged === 'number') super.expectClient(pid);
+    if (typeof this.deps.table.find(pid)?.streams.acknowledged === 'number') super.expectClient(pid);
   }
 }

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { APPLICATIONS, APPLICATIONS_FOLDER, type ApplicationName, DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
-import type { Primary } from '../primary/primary.js';
+import type { Parts } from '../primary/parts.js';
 import type { Task } from '../primary/task.js';
 import { isListening } from './listening.js';
 
@@ -18,6 +18,10 @@ interface Start {
   state: 'installing' | 'launching' | 'ready';
   done?: Promise<void>;
 }
+
+export type ApplicationDeps = Parts<
+  'table' | 'tasks' | 'launcher' | 'signal' | 'spec' | 'whileUnderWay' | 'installApplication'
+>;
 
 /** Whether the port is that of an application which acts as another person. */
 export function servesAnotherPerson({ record }: Task, port: number, user: string): boolean {
@@ -35,11 +39,11 @@ export class Applications {
   /** By application and person. */
   readonly #starts = new Map<string, Start>();
 
-  constructor(private readonly primary: Primary) {}
+  constructor(private readonly deps: ApplicationDeps) {}
 
   /** Without `user`, this finds anybody's instance. */
   find(name: ApplicationName, user?: string): Task | undefined {
-    return this.primary.table
+    return this.deps.table
       .alive()
       .find(
         ({ record, isTerminating, isPostponed }) =>
@@ -70,12 +74,12 @@ export class Applications {
     const own = this.find(name, user);
     if (own !== undefined) return this.#end(own);
     if (!orAll) return this.#requireNoInstance(name);
-    const all = this.primary.table.alive().filter(({ record }) => record.application === name);
+    const all = this.deps.table.alive().filter(({ record }) => record.application === name);
     await Promise.all(all.map((task) => this.#end(task)));
   }
 
   async #end(task: Task): Promise<void> {
-    const { tasks, signal } = this.primary;
+    const { tasks, signal } = this.deps;
     tasks.terminate(task, 'it was stopped');
     await within(STOP_GRACE_MS, tasks.wait(task.pid, signal));
     tasks.abort(task, 'it was stopped');
@@ -88,16 +92,16 @@ export class Applications {
     throw new DrvsError(
       'StateConflict',
       msg`you have no ${APPLICATIONS[name].title} running, and that of ${other.record.user} was not stopped`,
-      { hint: msg`To stop it, end its task: \`drvs kill ${this.primary.o.spec().drvmName} ${other.pid}\`.` },
+      { hint: msg`To stop it, end its task: \`drvs kill ${this.deps.spec().drvmName} ${other.pid}\`.` },
     );
   }
 
   async #run(name: ApplicationName, user: string, start: Start): Promise<void> {
     const { title, port } = APPLICATIONS[name];
     const task = this.find(name, user) ?? (await this.#launch(name, user, start));
-    const hint = msg`See its output: \`drvs logs ${this.primary.o.spec().drvmName} ${task.pid}\`.`;
+    const hint = msg`See its output: \`drvs logs ${this.deps.spec().drvmName} ${task.pid}\`.`;
     for (let waitedMs = 0; !(await isListening(task, port)); waitedMs += RETRY_MS) {
-      this.primary.signal.throwIfAborted();
+      this.deps.signal.throwIfAborted();
       const { ending } = task.record;
       if (ending) {
         const cause = ending.reason ?? msg`exit code ${ending.exitCode}`;
@@ -118,15 +122,15 @@ export class Applications {
 
   /** The user's or the image's own program comes first in the PATH. */
   async #launch(name: ApplicationName, user: string, start: Start): Promise<Task> {
-    const { primary } = this;
+    const { deps } = this;
     const { argv, title } = APPLICATIONS[name];
     const env = {
       ...personalEnvironment(name, user),
-      PATH: `${primary.launcher.defaultEnvironment.PATH}:${APPLICATIONS_FOLDER}/${name}/bin`,
+      PATH: `${deps.launcher.defaultEnvironment.PATH}:${APPLICATIONS_FOLDER}/${name}/bin`,
     };
     const launch = (): Promise<Task> =>
-      primary.whileUnderWay(() =>
-        primary.tasks.start({ argv, env, title: `${title} (${user})`, node: null, user, application: name }),
+      deps.whileUnderWay(() =>
+        deps.launcher.start({ argv, env, title: `${title} (${user})`, node: null, user, application: name }),
       );
     try {
       return await launch();
@@ -134,7 +138,7 @@ export class Applications {
       if (DrvsError.from(error).code !== 'NotFound') throw error;
     }
     start.state = 'installing';
-    await primary.installApplication(name);
+    await deps.installApplication(name);
     start.state = 'launching';
     return launch();
   }

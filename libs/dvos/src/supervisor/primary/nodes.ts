@@ -5,8 +5,10 @@ import { within } from '@drvs/drvmm-core/async';
 import { redirectTargetOf } from '../../driver/forwarded-call.js';
 import { logFailure } from '../../driver/log-failure.js';
 import { callPeer, NO_TIMEOUT, type SliceReport } from '../slice/protocol.js';
+import type { Basics } from './kind.js';
 import type { NodeLoad } from './placement.js';
-import type { Primary } from './primary.js';
+import type { Task } from './task.js';
+import type { TaskTable } from './task-table.js';
 
 const JOIN_RETRY_MS = 2_000;
 /** A slice that joins waits this long for the others to list it. */
@@ -24,11 +26,17 @@ interface Member {
   hosts?: string;
 }
 
+interface NodesDeps extends Basics<'claim' | 'peers' | 'files' | 'signal' | 'superseded' | 'isFrozen'> {
+  readonly table: TaskTable;
+  lose(task: Task, reason: string): void;
+  onAdmitted(): void;
+}
+
 export class Nodes {
   readonly #members = new Map<number, Member>();
   #routeTimer: NodeJS.Timeout | undefined;
 
-  constructor(private readonly primary: Primary) {}
+  constructor(private readonly deps: NodesDeps) {}
 
   /** Nothing runs there that the primary does not know of. */
   hasJoined(index: number): boolean {
@@ -45,8 +53,8 @@ export class Nodes {
 
   /** The nodes that can run a task now, those being drained included. */
   usable(): NodeLoad[] {
-    const tasks = Map.groupBy(this.primary.table.alive(), ({ index }) => index);
-    return this.primary.peers.all().flatMap(({ index, nodeName, isClosed }) => {
+    const tasks = Map.groupBy(this.deps.table.alive(), ({ index }) => index);
+    return this.deps.peers.all().flatMap(({ index, nodeName, isClosed }) => {
       const { report, isAdmitted } = this.#members.get(index) ?? {};
       if (!report || !isAdmitted || report.isStopping) return [];
       const { cpuMilli, memoryLimitBytes } = report;
@@ -61,32 +69,28 @@ export class Nodes {
   require(index: number): NodeLoad {
     const node = this.usable().find((each) => each.index === index);
     if (node !== undefined) return node;
-    throw this.#members.get(index)?.failure ?? this.primary.peers.unreachable(index);
+    throw this.#members.get(index)?.failure ?? this.deps.peers.unreachable(index);
   }
 
   /** @throws DrvsError if its release would drop what it does not know of jobs */
   requireJobs(index: number): void {
     if (this.reportOf(index)?.jobs) return;
-    throw new DrvsError(
-      'StateConflict',
-      msg`${this.primary.peers.nameOf(index)} runs a release without jobs`,
-      {
-        hint: 'Finish the upgrade: drvs upgrade',
-      },
-    );
+    throw new DrvsError('StateConflict', msg`${this.deps.peers.nameOf(index)} runs a release without jobs`, {
+      hint: 'Finish the upgrade: drvs upgrade',
+    });
   }
 
   /** Resolves after the first attempt. Further ones follow until it succeeds or the session ends. */
   async join(index: number): Promise<void> {
     const member: Member = {};
     this.#members.set(index, member);
-    const isCurrent = (): boolean => this.#members.get(index) === member && !this.primary.signal.aborted;
+    const isCurrent = (): boolean => this.#members.get(index) === member && !this.deps.signal.aborted;
     const attempt = async (): Promise<void> => {
       try {
         await this.#join(index, member, isCurrent);
       } catch (error) {
         if (!isCurrent()) return;
-        if (redirectTargetOf(error) !== null) return this.primary.o.superseded();
+        if (redirectTargetOf(error) !== null) return this.deps.superseded();
         member.failure = DrvsError.from(error);
         this.#admit(index, member.failure.message).catch(logFailure('refusing a slice'));
         void delay(JOIN_RETRY_MS, undefined, { ref: false }).then(() =>
@@ -98,14 +102,14 @@ export class Nodes {
   }
 
   async #join(index: number, member: Member, isCurrent: () => boolean): Promise<void> {
-    const { peers, table, tasks, claim, files, freeze, signal } = this.primary;
+    const { peers, table, lose, claim, files, isFrozen, signal } = this.deps;
     const kept = table.alive().filter((task) => task.index === index && task.state !== 'lost');
     const moving = kept.filter(({ state, record }) => state === 'running' && record.target !== undefined);
     const params = {
       claim,
       keep: kept.map(({ pid }) => pid),
       resume: moving.map(({ pid }) => pid),
-      staysFrozen: freeze.isInForce,
+      staysFrozen: isFrozen(),
     };
     const { pids, proof, report } = await callPeer(peers, index, 'slice.join', params, {
       ...NO_TIMEOUT,
@@ -114,7 +118,7 @@ export class Nodes {
     if (!isCurrent()) return;
     member.report = report;
     for (const task of kept.filter((each) => each.index === index && !pids.includes(each.pid)))
-      tasks.lose(task, `node lost: the slice on ${peers.nameOf(index)} has failed or was restarted`);
+      lose(task, `node lost: the slice on ${peers.nameOf(index)} has failed or was restarted`);
     for (const task of moving.filter(({ state }) => state === 'running')) {
       task.record.target = undefined;
       table.saveLater(task);
@@ -124,11 +128,11 @@ export class Nodes {
     await within(HOSTS_WAIT_MS, this.#sendHosts());
     await this.#admit(index, null);
     this.routeLater();
-    this.primary.recovery.check();
+    this.deps.onAdmitted();
   }
 
   async #admit(index: number, refusal: string | null): Promise<void> {
-    await callPeer(this.primary.peers, index, 'slice.admit', { refusal });
+    await callPeer(this.deps.peers, index, 'slice.admit', { refusal });
   }
 
   left(index: number): void {
@@ -144,9 +148,9 @@ export class Nodes {
 
   /** Updates the host lists of Open MPI and GNU parallel, and what df shows, where they are out of date. A failure is retried at the next report. */
   async #sendHosts(): Promise<void> {
-    const { peers, signal } = this.primary;
+    const { peers, signal } = this.deps;
     const nodes = this.usable().map(({ name, cpuMilli, isOpen }) => ({ name, cpuMilli, isOpen }));
-    const settings = { nodes, disk: this.primary.files.disk };
+    const settings = { nodes, disk: this.deps.files.disk };
     const hosts = JSON.stringify(settings);
     const sends = [...this.#members].map(async ([index, member]) => {
       if (!member.isAdmitted || member.hosts === hosts || signal.aborted) return;
@@ -163,7 +167,7 @@ export class Nodes {
   async route(): Promise<void> {
     clearTimeout(this.#routeTimer);
     this.#routeTimer = undefined;
-    const { peers, table, signal } = this.primary;
+    const { peers, table, signal } = this.deps;
     if (signal.aborted) return;
     const placed = table.alive().filter(({ state }) => state !== 'lost');
     const tasks = placed.map(({ pid, slot, index }) => ({ pid, slot, index }));

@@ -4,8 +4,9 @@ import type { Hierarchies } from '../../host/cgroups/hierarchies.js';
 import type { Privileges } from '../../host/privileges.js';
 import { isObtainable } from '../../host/programs.js';
 import { readText } from '../../host/sysfs.js';
-import { PROGRAM_FOLDERS } from './task-root.js';
 
+/** Links into /usr on most hosts. */
+export const PROGRAM_FOLDERS = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32'];
 const NAMESPACES = ['user', 'pid', 'mnt', 'ipc', 'uts', 'net', 'time'];
 const PROGRAMS = ['runc', 'cc', 'ip', 'nft'] as const;
 

@@ -18,7 +18,7 @@ export class TaskPorts {
   readonly #served = new WeakMap<Task, Set<number>>();
 
   constructor(
-    private readonly table: () => TaskTable,
+    private readonly table: TaskTable,
     private readonly addressOf: (task: Task) => string,
   ) {}
 
@@ -81,14 +81,14 @@ export class TaskPorts {
   /** Oldest first, but a task that is moving responds only afterwards. */
   #candidates(port: number): Task[] {
     const rank = (task: Task) => (this.#served.get(task)?.has(port) ? 0 : task.state === 'running' ? 1 : 2);
-    return this.table()
+    return this.table
       .alive()
       .filter(isReachable)
       .sort((a, b) => rank(a) - rank(b));
   }
 
   #running(pid: number): Task {
-    const task = this.table().known(pid);
+    const task = this.table.known(pid);
     if (isReachable(task)) return task;
     throw new DrvsError('NotFound', msg`task ${pid} is not running`, { hint: '`drvs ps` lists the tasks.' });
   }

@@ -2,17 +2,19 @@
 
 import { constants } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
-import { type Attach, DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { type Command, encodeCommand } from '../init/command.js';
-import { queueRun } from '../jobs/queued-run.js';
 import { callPeer } from '../slice/protocol.js';
-import type { TaskRecord } from '../state/task-record.js';
 import { imageEnvironment } from './image-environment.js';
+import type { Basics, TaskKind } from './kind.js';
+import type { Nodes } from './nodes.js';
 import { leastLoaded, withOneOpen } from './placement.js';
-import type { Primary } from './primary.js';
 import { proxyEnvironment, shareEnvironment, withDeviceEnvironment } from './site-environment.js';
-import type { Task } from './task.js';
+import type { Task, TaskRequest } from './task.js';
+import type { TaskStreams } from './task-streams.js';
+import type { TaskTable } from './task-table.js';
+import type { Tasks } from './tasks.js';
 
 /** After this, a program that cannot be executed ends with 126 or 127, as in a shell. */
 const EXEC_TIMEOUT_MS = 15_000;
@@ -31,41 +33,25 @@ const DEFAULT_ENVIRONMENT = {
   PATH: '/home/.local/bin:/.drvs/bin/slurm:/usr/local/bin:/usr/bin:/bin:/.drvs/bin',
 };
 
-export interface TaskRequest
-  extends Pick<Command, 'argv' | 'terminals' | 'caller'>,
-    Pick<
-      TaskRecord,
-      'requestKey' | 'stdinPath' | 'temporaryFiles' | 'console' | 'user' | 'loginKey' | 'application'
-    > {
-  /** Added to the default environment. */
-  readonly env?: Readonly<Record<string, string>>;
-  readonly cwd?: string;
-  /** Shown in place of `argv[0]`. */
-  readonly name?: string;
-  /** Shown in place of the whole command. */
-  readonly title?: string;
-  readonly ppid?: number;
-  /** Null: the least loaded. */
-  readonly node: string | null;
-  readonly avoid?: readonly string[];
-  readonly restart?: boolean;
-  readonly checkpointEverySeconds?: number;
-  readonly attach?: Attach;
-  /** With either, it waits in the job queue. */
-  readonly cpus?: number;
-  readonly memoryMiB?: number;
+interface LauncherDeps
+  extends Basics<'peers' | 'slice' | 'spec' | 'signal' | 'announce' | 'isStopping'>,
+    Pick<TaskKind, 'uploads' | 'launcherEnvironment' | 'queueRun' | 'outsideFreeze'> {
+  readonly table: TaskTable;
+  readonly nodes: Nodes;
+  readonly tasks: Tasks;
+  readonly streams: TaskStreams;
 }
 
 export class Launcher {
   readonly #starting = new Map<string, Promise<Task>>();
 
-  constructor(private readonly primary: Primary) {}
+  constructor(private readonly deps: LauncherDeps) {}
 
   get defaultEnvironment(): Record<string, string> {
     return {
-      ...this.primary.launcherEnvironment,
+      ...this.deps.launcherEnvironment,
       ...DEFAULT_ENVIRONMENT,
-      ...imageEnvironment(this.primary.o.slice.layout.environment),
+      ...imageEnvironment(this.deps.slice.layout.environment),
     };
   }
 
@@ -75,7 +61,7 @@ export class Launcher {
     if (requestKey === undefined) return this.#start(request);
     const known =
       this.#starting.get(requestKey) ??
-      this.primary.table.all().find(({ record }) => record.requestKey === requestKey);
+      this.deps.table.all().find(({ record }) => record.requestKey === requestKey);
     if (known !== undefined) return known;
     const starting = this.#start(request).finally(() => this.#starting.delete(requestKey));
     this.#starting.set(requestKey, starting);
@@ -83,7 +69,7 @@ export class Launcher {
   }
 
   async #start(request: TaskRequest): Promise<Task> {
-    const { uploads, tasks } = this.primary;
+    const { uploads, tasks } = this.deps;
     const command = this.#commandOf(request);
     const commandBytes = encodeCommand(command).length;
     if (request.restart) this.#requireRoomToKeep(commandBytes);
@@ -91,13 +77,13 @@ export class Launcher {
     const task = this.#add(request, command);
     try {
       if (isQueued(request)) {
-        await queueRun(this.primary, task, request, command);
+        await this.deps.queueRun(task, request, command);
         return task;
       }
       await this.launch(task, command);
       const { command: shown, record } = task;
       if (record.ppid === 0)
-        this.primary.emit('process.started', task, `${shown} started on ${record.node}`, { command: shown });
+        this.deps.announce('process.started', task, `${shown} started on ${record.node}`, { command: shown });
       if (!request.caller) await this.#requireExecuted(task, command.argv[0]!);
     } catch (error) {
       // The caller may try again with the same key and files.
@@ -112,7 +98,7 @@ export class Launcher {
   async #requireExecuted(task: Task, program: string): Promise<void> {
     const hasTried = (): boolean =>
       task.execErrno !== null || task.state === 'ended' || task.state === 'lost';
-    await task.changes.within(EXEC_TIMEOUT_MS, hasTried, this.primary.signal);
+    await task.changes.within(EXEC_TIMEOUT_MS, hasTried, this.deps.signal);
     if (task.execErrno) throw execError(program, task.execErrno);
   }
 
@@ -123,7 +109,7 @@ export class Launcher {
   }
 
   #requireRoomToKeep(bytes: number): void {
-    const kept = this.primary.table.alive().flatMap(({ record }) => record.restart ?? []);
+    const kept = this.deps.table.alive().flatMap(({ record }) => record.restart ?? []);
     if (kept.reduce((sum, command) => sum + encodeCommand(command).length, bytes) <= MAX_KEPT_COMMAND_BYTES)
       return;
     throw new DrvsError(
@@ -136,9 +122,9 @@ export class Launcher {
   }
 
   #add(request: TaskRequest, { argv, env, cwd, stdin, terminals }: Command): Task {
-    const { nodes, peers, table, streams, isStopping } = this.primary;
+    const { nodes, peers, table, streams, isStopping } = this.deps;
     const { requestKey, stdinPath, temporaryFiles, console, ppid = 0, name = argv[0], attach } = request;
-    if (isStopping) throw new DrvsError('StateConflict', 'the DRVM is stopping and accepts no tasks');
+    if (isStopping()) throw new DrvsError('StateConflict', 'the DRVM is stopping and accepts no tasks');
     const node =
       request.node === null
         ? isQueued(request)
@@ -175,10 +161,10 @@ export class Launcher {
 
   /** Starts the container of a task in the state `starting`, and gives it the command. */
   async launch(task: Task, command: Command): Promise<void> {
-    const { peers, table, nodes, freeze } = this.primary;
+    const { peers, table, nodes, outsideFreeze } = this.deps;
     const { session, identity, index, record } = task;
     record.outputBase = task.log.end;
-    const starting = freeze.outside(async () => {
+    const starting = outsideFreeze(async () => {
       if (task.session !== session) return undefined;
       return callPeer(peers, index, 'task.start', identity, { timeoutMs: START_TIMEOUT_MS });
     });
@@ -190,7 +176,7 @@ export class Launcher {
     };
     const env = {
       ...shareEnvironment(reserved ?? nodes.reportOf(index)),
-      ...proxyEnvironment(this.primary.o.spec().site?.proxy, command.env),
+      ...proxyEnvironment(this.deps.spec().site?.proxy, command.env),
       ...withDeviceEnvironment(started?.environment, command.env),
     };
     session.start({ ...command, env, terminal: record.console?.isTerminal ? record.console : null });
@@ -208,16 +194,16 @@ export class Launcher {
       task.session === session && task.state !== 'ended' && task.state !== 'lost';
     task.streams.inputOffset = offset;
     this.#feed(task, stdinPath, isCurrent).catch((error: unknown) => {
-      if (!isCurrent() || this.primary.signal.aborted) return;
+      if (!isCurrent() || this.deps.signal.aborted) return;
       logFailure(`reading the input of task ${task.pid}`)(error);
       // An end of file would pass for complete input.
-      this.primary.tasks.abort(task, `its input file could not be read: ${DrvsError.from(error).message}`);
+      this.deps.tasks.abort(task, `its input file could not be read: ${DrvsError.from(error).message}`);
     });
   }
 
   async #feed(task: Task, path: string, isCurrent: () => boolean): Promise<void> {
     const { session, streams, changes } = task;
-    const { uploads, signal } = this.primary;
+    const { uploads, signal } = this.deps;
     const isOver = (): boolean => !isCurrent() || signal.aborted || session.isInputClosed;
     await changes.until(() => task.state !== 'starting', signal);
     for await (const chunk of await uploads.openInput(path, { start: streams.inputOffset ?? 0 })) {

@@ -9,12 +9,14 @@ import { DrvsError, type HomeMoveResult, type HomePlace, msg } from '@drvs/contr
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { Changes } from '../driver/changes.js';
 import { redirectTo } from '../driver/forwarded-call.js';
+import type { DrvmMethod } from '../driver/methods.js';
 import type { StateFolder } from '../processes/state-folder.js';
-import { JobTable } from './jobs/job-table.js';
-import type { Primary, PrimaryOptions } from './primary/primary.js';
+import type { PrimaryMethods, TaskSystem } from './primary/task-system.js';
 import { Handover, readTable } from './primary/task-table.js';
+import type { TermOptions } from './primary/term.js';
 import type { Peers } from './slice/peers.js';
 import { type Claim, callPeer, servePeers } from './slice/protocol.js';
+import type { Slice } from './slice/slice.js';
 import { latestClaim, stakeClaim, successorOf } from './state/claims.js';
 
 const RETRY_MS = 2_000;
@@ -23,22 +25,32 @@ const QUIESCE_TIMEOUT_MS = 20_000;
 /** How long a request waits for a change of the role. */
 const SETTLE_TIMEOUT_MS = 25_000;
 
-export type CreatePrimary = (
-  options: PrimaryOptions & { peers: Peers },
-  table: Handover,
-  jobs: JobTable,
-) => Primary;
-
-interface RoleOptions extends Pick<PrimaryOptions, 'slice' | 'spec' | 'emit' | 'isStorageOnly'> {
-  readonly peers: Peers;
-  /** Reads what else a primary needs of the state folder. */
-  preparePrimary(state: StateFolder): Promise<CreatePrimary>;
+/** The primary of a kind for one term: the shared task system, and the kind's own parts. */
+export interface Primary extends Pick<TaskSystem, 'open' | 'handOver' | 'stop'> {
+  readonly system: TaskSystem;
+  readonly methods: PrimaryMethods;
+  /** Why the DRVM is not ready. */
+  readonly trouble?: string | null;
+  /** @returns what a request must wait for, if anything. That rejects if the request is refused. */
+  admit(method: DrvmMethod, params: unknown, signal: AbortSignal): Promise<void> | undefined;
+  /** How much must leave a slice before it can be removed. */
+  countOn(index: number): number;
+  /** @throws DrvsError if that slice cannot be the next primary */
+  requireSuccessor?(index: number): void;
 }
 
-export class Role {
+export type PrimaryOptions = TermOptions & { readonly peers: Peers };
+
+interface RoleOptions<P> extends Pick<PrimaryOptions, 'peers' | 'spec' | 'emit' | 'isStorageOnly'> {
+  readonly slice: Slice;
+  /** Reads what else a primary needs of the state folder. */
+  preparePrimary(state: StateFolder): Promise<(options: PrimaryOptions, table: Handover) => P>;
+}
+
+export class Role<P extends Primary = Primary> {
   /** The primary as far as it is known here. */
   place: Claim;
-  primary: Primary | null = null;
+  primary: P | null = null;
   /** Why the last change of the role failed. It is being retried. */
   failure: DrvsError | null = null;
   /** The index that this primary is moving to. */
@@ -50,7 +62,7 @@ export class Role {
   #isClosed = false;
   readonly #changes = new Changes();
 
-  constructor(private readonly o: RoleOptions) {
+  constructor(private readonly o: RoleOptions<P>) {
     this.place = { ...this.#specPlace(), term: 0 };
     servePeers(o.peers, 'primary.prepare', async ({ needed }) => this.#prepare(needed));
     servePeers(o.peers, 'primary.takeOver', async (claim, _from, { body }) => {
@@ -135,7 +147,8 @@ export class Role {
       const { index, epoch } = latest !== null && latest.epoch > named.epoch ? latest : named;
       const term = latest?.term ?? 0;
       if (index !== self) return this.#setPlace({ index, epoch, term });
-      if (this.primary?.claim.term === term && this.primary.claim.epoch === epoch) return;
+      const held = this.primary?.system.parts.claim;
+      if (held?.term === term && held.epoch === epoch) return;
       await this.#vacate();
       // The term of a takeover that has failed halfway is still this supervisor's.
       const isResumed = latest?.index === self && latest.epoch === epoch && this.#handover?.term === term;
@@ -155,7 +168,7 @@ export class Role {
       });
     }
     this.#stepDown();
-    this.#handover = { term: primary.claim.term + 1, table };
+    this.#handover = { term: primary.system.parts.claim.term + 1, table };
     return table;
   }
 
@@ -164,19 +177,19 @@ export class Role {
     const stateFolder = this.#fencedState(claim);
     const handed = this.#handover?.term === claim.term ? this.#handover.table : null;
     const table = handed ?? (await readTable(stateFolder));
-    const jobTable = await JobTable.read(stateFolder);
     const createPrimary = await this.o.preparePrimary(stateFolder);
     await slice.files.serve(
-      () => this.primary?.filesInUse() ?? table.tasks.flatMap(({ record }) => record.temporaryFiles ?? []),
+      () =>
+        this.primary?.system.parts.table.filesInUse() ??
+        table.tasks.flatMap(({ record }) => record.temporaryFiles ?? []),
     );
     if (this.#isClosed) return;
     const former = this.place;
     this.#setPlace(claim);
     this.#handover = null;
     this.primary = createPrimary(
-      { ...this.o, claim, stateFolder, superseded: () => void this.reconcile() },
+      { ...this.o, claim, stateFolder, files: slice.files, superseded: () => void this.reconcile() },
       table,
-      jobTable,
     );
     const node = peers.nameOf(peers.self);
     if (former.index !== claim.index) {
@@ -190,7 +203,7 @@ export class Role {
       });
     } else if (
       !handed &&
-      this.primary.table.alive().some(({ record }) => !record.suspended && !record.queued)
+      this.primary.system.parts.table.alive().some(({ record }) => !record.suspended && !record.queued)
     )
       emit({ kind: 'system.restarted', pid: null, node, text: 'the primary container was restarted' });
     await this.primary.open();
@@ -201,17 +214,18 @@ export class Role {
     const { primary } = this;
     const { peers } = this.o;
     if (primary === null) throw this.redirect();
-    const { epoch, term } = primary.claim;
+    const { claim, nodes, table } = primary.system.parts;
+    const { epoch, term } = claim;
     const result = { home: to, homeEpoch: epoch, bytes: 0, files: 0, pauseMs: 0, totalMs: 0, rounds: 0 };
     if (to === peers.self) return result;
     if (!peers.has(to)) throw new DrvsError('NotFound', msg`the DRVM has no container ${to}`);
-    primary.nodes.require(to);
-    if (primary.jobs.table.active().length > 0) primary.nodes.requireJobs(to);
-    const needed = primary.table
+    nodes.require(to);
+    primary.requireSuccessor?.(to);
+    const needed = table
       .alive()
       .flatMap(({ state, index }) => (state === 'lost' || !peers.isUp(index) ? [] : [index]));
     await callPeer(peers, to, 'primary.prepare', { needed: [...new Set(needed)] });
-    await Promise.all([primary.table.flush(), primary.jobs.flush()]);
+    await primary.system.flush();
     const pausedMs = performance.now();
     const body = Buffer.from(JSON.stringify(await this.#vacate()));
     await this.#handOver({ index: to, epoch: epoch + 1, term: term + 1 }, body);
@@ -274,7 +288,7 @@ export class Role {
 
   #stepDown(): void {
     if (this.primary === null) return;
-    this.primary.close();
+    this.primary.system.close();
     this.primary = null;
     this.o.slice.files.stopServing();
   }
@@ -298,7 +312,7 @@ export class Role {
         state.guard(async () => {
           const successor = await successorOf(state, claim);
           if (successor === null) return work();
-          if (this.primary?.claim === claim) void this.reconcile();
+          if (this.primary?.system.parts.claim === claim) void this.reconcile();
           throw redirectTo(successor, this.o.peers.nameOf(successor.index));
         }),
     };

@@ -1,6 +1,7 @@
 /** The primary's end of SSH sessions and applications: resumable streams into tasks. */
 import {
   APPLICATIONS,
+  APPLICATIONS_FOLDER,
   DrvsError,
   msg,
   type RpcContext,
@@ -10,11 +11,11 @@ import {
 } from '@drvs/contracts';
 import type { OptionalMethods } from '../../driver/methods.js';
 import { type ResumableChannel, streamEnded } from '../init/resumable-channel.js';
-import type { Primary } from '../primary/primary.js';
+import type { Parts } from '../primary/parts.js';
 import type { Task } from '../primary/task.js';
-import { Applications, servesAnotherPerson } from './applications.js';
+import { type ApplicationDeps, Applications, servesAnotherPerson } from './applications.js';
 import { isReachable } from './listening.js';
-import { LOGIN_PORT, Logins, sessionCommand, sessionGreeting } from './logins.js';
+import { LOGIN_PORT, type LoginDeps, Logins, sessionCommand, sessionGreeting } from './logins.js';
 
 const MAX_STREAMS = 384;
 /** A few streams get a large window. Together they hold at most 19 MiB in each direction. */
@@ -28,11 +29,16 @@ interface Route {
   port: number;
 }
 
+type InteractiveDeps = Parts<'slice' | 'uploads' | 'isHolding' | 'copySftpServer'> &
+  LoginDeps &
+  ApplicationDeps;
+
 export class Interactive {
   readonly logins: Logins;
   readonly #applications: Applications;
   /** Keeps what a task has sent just before its end. */
   readonly #known = new Map<string, ResumableChannel>();
+  #sftpServerName: string | undefined;
 
   readonly methods: OptionalMethods['logins'] = {
     'stream.open': ({ stream, target }, { signal }) => this.#open(stream, target, signal).then(() => ({})),
@@ -45,7 +51,7 @@ export class Interactive {
     },
     'stream.write': async ({ stream, offset, isEnd, reserveBytes }, context) => {
       const channel = this.#require(stream);
-      if (reserveBytes) await this.primary.uploads.reserveUpload(reserveBytes);
+      if (reserveBytes) await this.deps.uploads.reserveUpload(reserveBytes);
       await this.#until(channel, context, () => channel.write(offset, context.body, isEnd));
       return { nextOffset: channel.state.writeOffset };
     },
@@ -58,18 +64,27 @@ export class Interactive {
       this.#applications.stop(name, user, orAll).then(() => ({})),
   };
 
-  constructor(private readonly primary: Primary) {
-    this.logins = new Logins(primary);
-    this.#applications = new Applications(primary);
+  constructor(private readonly deps: InteractiveDeps) {
+    this.logins = new Logins(deps);
+    this.#applications = new Applications(deps);
     const sweep = setInterval(() => {
       for (const channel of this.#all())
         if (performance.now() - channel.usedAtMs > STREAM_ABANDONED_MS) this.#close(channel);
     }, WAIT_MS).unref();
-    primary.signal.addEventListener('abort', () => clearInterval(sweep));
+    deps.signal.addEventListener('abort', () => clearInterval(sweep));
+  }
+
+  /** @returns the folder in which tasks find OpenSSH's sftp-server */
+  async #installSftpServer(): Promise<string> {
+    const options = { timeoutMs: Number.POSITIVE_INFINITY, signal: this.deps.signal };
+    this.#sftpServerName ??= (await this.deps.slice.agent('sftp.install', {}, options)).name;
+    const folder = `${APPLICATIONS_FOLDER}/${this.#sftpServerName}`;
+    await this.deps.copySftpServer?.(folder);
+    return folder;
   }
 
   #all(): ResumableChannel[] {
-    const open = this.primary.table.alive().flatMap(({ session }) => session.connections.resumable);
+    const open = this.deps.table.alive().flatMap(({ session }) => session.connections.resumable);
     return [...new Set([...open, ...this.#known.values()])];
   }
 
@@ -89,8 +104,8 @@ export class Interactive {
 
   /** What happened to a channel after it was saved would be lost. */
   #requireServing(): void {
-    this.primary.signal.throwIfAborted();
-    if (this.primary.suspension.isHolding)
+    this.deps.signal.throwIfAborted();
+    if (this.deps.isHolding())
       throw new DrvsError('OperationUnderWay', 'the DRVM is being suspended or resumed', {
         hint: 'Try again.',
       });
@@ -101,7 +116,7 @@ export class Interactive {
       this.#requireServing();
       return isMet();
     };
-    if (!check()) await channel.changes.within(WAIT_MS, check, signal, this.primary.signal);
+    if (!check()) await channel.changes.within(WAIT_MS, check, signal, this.deps.signal);
   }
 
   #close(channel: ResumableChannel | undefined): void {
@@ -113,7 +128,8 @@ export class Interactive {
     // A repeated call must not run a command twice.
     const earlier = this.#find(name);
     if (earlier && (await this.#connects(earlier, signal))) return;
-    const command = target.kind === 'session' && (await sessionCommand(this.primary, target));
+    const command =
+      target.kind === 'session' && (await sessionCommand(() => this.#installSftpServer(), target));
     for (const { task, addresses, port } of await this.#routesTo(target, signal)) {
       for (const address of addresses) {
         const greeting = command && sessionGreeting(task, command);
@@ -129,7 +145,7 @@ export class Interactive {
 
   async #connects(channel: ResumableChannel, signal: AbortSignal): Promise<boolean> {
     const { state } = channel;
-    await channel.changes.until(() => state.phase !== 'connecting', signal, this.primary.signal);
+    await channel.changes.until(() => state.phase !== 'connecting', signal, this.deps.signal);
     this.#requireServing();
     const isRefused = state.phase === 'refused';
     if (isRefused) this.#close(channel);
@@ -152,7 +168,7 @@ export class Interactive {
   }
 
   async #routesTo(target: StreamTarget, signal: AbortSignal): Promise<Route[]> {
-    const { table, peers } = this.primary;
+    const { table, peers } = this.deps;
     if (target.kind === 'application') {
       const task = this.#applications.find(target.name, target.user);
       return task ? [{ task, addresses: LOOPBACK, port: APPLICATIONS[target.name].port }] : [];
@@ -167,7 +183,7 @@ export class Interactive {
         .sort((a, b) => rank(a) - rank(b))
         .map((task) => ({
           task,
-          addresses: [...LOOPBACK, '::1', this.primary.addressOf(task)],
+          addresses: [...LOOPBACK, '::1', this.deps.addressOf(task)],
           port: target.port,
         }));
     }

@@ -74,9 +74,9 @@ export class Requests {
     const admission = primary.admit(method, params, context.signal);
     if (admission) await admission;
     const methods = { ...primary.methods, 'home.move': ({ to }: Params<'home.move'>) => role.move(to) };
-    const work = async (): Promise<Reply<M>> =>
-      invoke(primary.o.spec().dvos, methods, method, params, context);
-    const reply = CHANGING_FILES.has(method) ? primary.freeze.outside(work) : work();
-    return WAITING_METHODS.has(method) ? reply : primary.track(reply);
+    const { spec, outsideFreeze, track } = primary.system.parts;
+    const work = async (): Promise<Reply<M>> => invoke(spec().dvos, methods, method, params, context);
+    const reply = CHANGING_FILES.has(method) ? outsideFreeze(work) : work();
+    return WAITING_METHODS.has(method) ? reply : track(reply);
   }
 }

@@ -1,8 +1,15 @@
 /** A task as the primary knows it: its stored record, the session with its init, and its streams. */
-import { OUTPUT_WINDOW_BYTES, type ProcessRow, type TaskIdentity, type TaskUsage } from '@drvs/contracts';
+import {
+  type Attach,
+  OUTPUT_WINDOW_BYTES,
+  type ProcessRow,
+  type TaskIdentity,
+  type TaskUsage,
+} from '@drvs/contracts';
 import { z } from 'zod';
 import { Changes } from '../../driver/changes.js';
 import type { OutputLog } from '../../processes/output-log.js';
+import type { Command } from '../init/command.js';
 import { type InitHandlers, InitSession, InitSessionState } from '../init/session.js';
 import type { Peers } from '../slice/peers.js';
 import type { TaskRecord } from '../state/task-record.js';
@@ -34,6 +41,31 @@ export const LiveState = z.object({
   isStopped: z.boolean(),
 });
 export type LiveState = z.infer<typeof LiveState>;
+
+export interface TaskRequest
+  extends Pick<Command, 'argv' | 'terminals' | 'caller'>,
+    Pick<
+      TaskRecord,
+      'requestKey' | 'stdinPath' | 'temporaryFiles' | 'console' | 'user' | 'loginKey' | 'application'
+    > {
+  /** Added to the default environment. */
+  readonly env?: Readonly<Record<string, string>>;
+  readonly cwd?: string;
+  /** Shown in place of `argv[0]`. */
+  readonly name?: string;
+  /** Shown in place of the whole command. */
+  readonly title?: string;
+  readonly ppid?: number;
+  /** Null: the least loaded. */
+  readonly node: string | null;
+  readonly avoid?: readonly string[];
+  readonly restart?: boolean;
+  readonly checkpointEverySeconds?: number;
+  readonly attach?: Attach;
+  /** With either, it waits in the job queue. */
+  readonly cpus?: number;
+  readonly memoryMiB?: number;
+}
 
 /** The init's messages that concern more than the task itself. */
 export type TaskHandlers = Pick<InitHandlers, 'exit' | 'violation' | 'request' | 'joined' | 'resumesOutput'>;
@@ -122,6 +154,11 @@ export class Task {
   /** It could not resume with its DRVM, and waits in its checkpoint. */
   get isPostponed(): boolean {
     return this.record.suspended?.postponed !== undefined;
+  }
+
+  /** Whether it starts again after it is lost. */
+  get isRecoverable(): boolean {
+    return this.record.restart !== undefined || this.record.checkpoints?.last !== undefined;
   }
 
   get identity(): TaskIdentity {

@@ -63,6 +63,11 @@ export class TaskTable {
     return [...this.#alive.values()];
   }
 
+  /** The uploads that tasks still need. */
+  filesInUse(): string[] {
+    return this.alive().flatMap(({ record }) => record.temporaryFiles ?? []);
+  }
+
   get freeSlots(): number {
     return MAX_TASKS - this.#slots.size;
   }

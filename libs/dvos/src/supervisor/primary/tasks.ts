@@ -11,9 +11,11 @@ import { logFailure } from '../../driver/log-failure.js';
 import { type Ending, endingOfSignal } from '../../processes/ending.js';
 import { exitCodeOfSignal, SIGCONT, SIGHUP, SIGKILL, SIGTERM, signalNamed } from '../../processes/signals.js';
 import { callPeer, NO_TIMEOUT } from '../slice/protocol.js';
-import type { TaskRequest } from './launcher.js';
-import type { Primary } from './primary.js';
+import type { Basics } from './kind.js';
+import type { Links } from './links.js';
+import type { Nodes } from './nodes.js';
 import type { Task } from './task.js';
+import type { TaskTable } from './task-table.js';
 
 /** An init that has not reported the exit this long after SIGKILL is removed with its container. */
 const KILL_TIMEOUT_MS = 3_000;
@@ -32,19 +34,23 @@ const GIVE_UP_GRACE_MS = 5_000;
 const NODE_LOST = 'node lost';
 export const DRVM_STOPPED = 'the DRVM was stopped';
 
-export class Tasks {
-  constructor(private readonly primary: Primary) {}
+interface TasksDeps extends Basics<'peers' | 'signal' | 'track' | 'announce' | 'uploads' | 'onEnd'> {
+  readonly table: TaskTable;
+  readonly links: Links;
+  readonly nodes: Nodes;
+  /** A task has begun to wait for its recovery. */
+  onLost(): void;
+}
 
-  start(request: TaskRequest): Promise<Task> {
-    return this.primary.launcher.start(request);
-  }
+export class Tasks {
+  constructor(private readonly deps: TasksDeps) {}
 
   /** @param signalName a name or a number */
   kill(pid: number, signalName: string): { pid: number; signal: string } {
     const signal = signalNamed(signalName);
     if (signal === undefined)
       throw new DrvsError('InvalidInput', msg`there is no signal ${signalName}`, { field: 'signal' });
-    const task = this.primary.table.known(pid);
+    const task = this.deps.table.known(pid);
     const { ending } = task.record;
     if (ending)
       throw new DrvsError('NotFound', msg`process ${pid} has already exited (exit code ${ending.exitCode})`);
@@ -54,7 +60,7 @@ export class Tasks {
       task.isTerminating = true;
       // On a node that is cut off it still runs, and gets the signal when that returns.
       setTimeout(
-        () => this.primary.peers.isUp(task.index) && this.end(task, endingOfSignal(SIGKILL)),
+        () => this.deps.peers.isUp(task.index) && this.end(task, endingOfSignal(SIGKILL)),
         KILL_TIMEOUT_MS,
       ).unref();
     }
@@ -77,8 +83,8 @@ export class Tasks {
   }
 
   async wait(pid: number, signal: AbortSignal): Promise<ExitStatus> {
-    const { record, changes } = this.primary.table.known(pid);
-    await changes.until(() => record.ending !== undefined, signal, this.primary.signal);
+    const { record, changes } = this.deps.table.known(pid);
+    await changes.until(() => record.ending !== undefined, signal, this.deps.signal);
     return record.ending!;
   }
 
@@ -99,20 +105,20 @@ export class Tasks {
     if (record.hasMemoryKills) return;
     record.hasMemoryKills = true;
     if (record.ending?.reason === null) record.ending = { ...record.ending, reason: memoryKillOf(task) };
-    this.primary.table.saveLater(task);
+    this.deps.table.saveLater(task);
     const text = `${command}: a process was killed because ${record.reservation ? 'its job' : record.node} ran out of memory`;
-    this.primary.emit('process.limited', task, text);
+    this.deps.announce('process.limited', task, text);
   }
 
   /** Ends a task as if it were lost, but with time to clean up. Resolves when nothing of it runs on a node that responds. */
   async giveUp(task: Task, reason: string): Promise<void> {
-    if (!this.primary.recovery.isRecoverable(task)) {
+    if (!task.isRecoverable) {
       task.givenUpBecause = reason;
       this.terminate(task);
-      await within(GIVE_UP_GRACE_MS, this.wait(task.pid, this.primary.signal));
+      await within(GIVE_UP_GRACE_MS, this.wait(task.pid, this.deps.signal));
     }
     this.lose(task, reason);
-    if (this.primary.peers.isUp(task.index)) await this.removeFrom(task.index, task.pid);
+    if (this.deps.peers.isUp(task.index)) await this.removeFrom(task.index, task.pid);
   }
 
   /** The command has exited, or its init has vanished. Only the agent knows whether a SIGKILL was for lack of memory. */
@@ -131,7 +137,7 @@ export class Tasks {
       task.record.hasMemoryKills = true;
       this.end(task, { ...ending, reason: task.record.reservation ? OVER_RESERVATION : OUT_OF_MEMORY });
     };
-    void this.primary.track(diagnose());
+    void this.deps.track(diagnose());
   }
 
   /** Kills a task for a reason of the DRVM's own. */
@@ -148,7 +154,7 @@ export class Tasks {
       task.state = 'lost';
       task.changes.notify();
     } else if (task.isTerminating) this.end(task, endingOfSignal(SIGKILL));
-    else if (this.primary.recovery.isRecoverable(task)) this.#awaitRecovery(task, reason);
+    else if (task.isRecoverable) this.#awaitRecovery(task, reason);
     else this.end(task, endingOfSignal(SIGKILL, reason), reason);
   }
 
@@ -163,14 +169,14 @@ export class Tasks {
     task.session.close();
     task.settleUsage();
     task.changes.notify();
-    this.primary.table.saveLater(task);
-    queueMicrotask(() => this.primary.recovery.check());
+    this.deps.table.saveLater(task);
+    queueMicrotask(() => this.deps.onLost());
   }
 
   /** A task and its descendants that may still run, the youngest first. Its next run would start them again. */
   #familyOf(task: Task): Task[] {
     const pids = new Set([task.pid]);
-    const all = this.primary.table.all().sort((a, b) => a.pid - b.pid);
+    const all = this.deps.table.all().sort((a, b) => a.pid - b.pid);
     for (const { pid, record } of all) if (pids.has(record.ppid)) pids.add(pid);
     const mayRun = ({ record: { ending } }: Task) =>
       ending === undefined || ending.reason?.startsWith(NODE_LOST);
@@ -179,7 +185,7 @@ export class Tasks {
 
   /** @param lost why, if a failure of the DRVM has ended it */
   end(task: Task, status: Ending, lost = task.givenUpBecause): void {
-    const { table, signal, uploads } = this.primary;
+    const { table, signal, uploads } = this.deps;
     if (task.state === 'ended' || signal.aborted) return;
     const { record, command } = task;
     const { temporaryFiles = [] } = record;
@@ -188,8 +194,7 @@ export class Tasks {
     const places = placesOf(task);
     const countedMs = task.usage?.cpuMs ?? 0;
     const { hasExited } = task.session;
-    if (record.queued?.checkpoint || record.suspended) this.primary.checkpoints.collectGarbage();
-    if (record.job !== undefined) this.primary.jobs.wake();
+    this.deps.onEnd?.(task);
     task.state = 'ended';
     this.#hangUpChildren(task);
     // The history must not hold on to frames that were in transit.
@@ -212,7 +217,7 @@ export class Tasks {
     // Until then, its init can give the last output and the status to a later primary.
     const isSafe = hasExited ? within(STORE_WAIT_MS, stored) : Promise.resolve();
     task.removed = isSafe.then(() => this.#cleanUp(task, places, countedMs));
-    const inUse = new Set(this.primary.filesInUse());
+    const inUse = new Set(table.filesInUse());
     const unused = temporaryFiles.filter((path) => !inUse.has(path));
     if (unused.length > 0) void uploads.removeTemporary(unused);
     // As for a shell's children, the exit of an `on` command is reported to its caller only, unless the DRVM has ended it.
@@ -220,12 +225,12 @@ export class Tasks {
     if (record.isSilent && lost === undefined) return;
     const text = `${command} ended: ${ending.signal ?? `exit code ${ending.exitCode}`}${ending.reason ? `, ${ending.reason}` : ''}`;
     const data = { command, ending: ending.signal ?? String(ending.exitCode), ...(lost && { lost }) };
-    this.primary.emit('process.exited', task, text, data);
+    this.deps.announce('process.exited', task, text, data);
   }
 
   /** Their connections to its `on` commands may never close by themselves. */
   #hangUpChildren({ pid }: Task): void {
-    for (const child of this.primary.table.alive().filter(({ record }) => record.ppid === pid)) {
+    for (const child of this.deps.table.alive().filter(({ record }) => record.ppid === pid)) {
       if (child.state === 'starting') this.end(child, endingOfSignal(SIGHUP));
       else child.session.hangUp();
     }
@@ -233,7 +238,7 @@ export class Tasks {
 
   /** A node that cannot be reached removes the task when it joins again. */
   async #cleanUp(task: Task, places: number[], countedMs: number): Promise<void> {
-    const { table, nodes, peers, signal } = this.primary;
+    const { table, nodes, peers, signal } = this.deps;
     const removals = places
       .filter((index) => peers.isUp(index))
       .map((index) => this.removeFrom(index, task.pid));
@@ -251,31 +256,31 @@ export class Tasks {
 
   /** Resolves when nothing of the task runs on that node. @returns its last usage there */
   removeFrom(index: number, pid: number): Promise<TaskUsage | null> {
-    return callPeer(this.primary.peers, index, 'task.remove', { pid }, NO_TIMEOUT);
+    return callPeer(this.deps.peers, index, 'task.remove', { pid }, NO_TIMEOUT);
   }
 
   /** Resolves when the init has closed its link and cannot open another. The caller sets the time limit. */
   async disconnect({ index, pid, session }: Task): Promise<void> {
-    await callPeer(this.primary.peers, index, 'task.listen', { pid, isOpen: false });
+    await callPeer(this.deps.peers, index, 'task.listen', { pid, isOpen: false });
     await session.detach();
   }
 
   /** Lets the init connect again, on the node where the table has the task. */
   async connect({ index, pid }: Task): Promise<void> {
-    await callPeer(this.primary.peers, index, 'task.listen', { pid, isOpen: true }, NO_TIMEOUT);
+    await callPeer(this.deps.peers, index, 'task.listen', { pid, isOpen: true }, NO_TIMEOUT);
   }
 
   /** From now on a copy may exist on `target`. Call `finishMove` in the end, also after a failure. */
   async beginMove(task: Task, target: number): Promise<void> {
     task.state = 'migrating';
     Object.assign(task.record, { target, isMoveResumable: true });
-    await this.primary.table.save(task);
+    await this.deps.table.save(task);
   }
 
   /** Makes it a task of the target. Store that before it runs there. */
   commitMove(task: Task): void {
     const { record, index: source } = task;
-    const { peers, nodes } = this.primary;
+    const { peers, nodes } = this.deps;
     if (task.state !== 'migrating' || record.target === undefined)
       throw new DrvsError('StateConflict', msg`process ${task.pid} has ended or was lost while it migrated`);
     // The source stays on record until `finishMove`: the stopped original may still be there.
@@ -288,7 +293,7 @@ export class Tasks {
   cutOff(task: Task): void {
     task.state = 'running';
     task.disconnections++;
-    this.primary.links.disconnect(task);
+    this.deps.links.disconnect(task);
     task.changes.notify();
   }
 
@@ -299,7 +304,7 @@ export class Tasks {
     task.missedReports = 0;
     task.record.target = undefined;
     task.changes.notify();
-    this.primary.table.saveLater(task);
+    this.deps.table.saveLater(task);
   }
 }
 

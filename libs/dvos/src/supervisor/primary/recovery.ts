@@ -6,41 +6,41 @@ import { DrvsError } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { endingOfSignal } from '../../processes/ending.js';
 import { SIGKILL } from '../../processes/signals.js';
+import type { Basics } from './kind.js';
+import type { Parts } from './parts.js';
 import { leastLoaded, type NodeLoad } from './placement.js';
-import type { Primary } from './primary.js';
 import type { Task } from './task.js';
 
 const CHECK_EVERY_MS = 1_000;
 
+type RecoveryDeps = Parts<'table' | 'nodes' | 'tasks' | 'launcher'> &
+  Basics<'peers' | 'signal' | 'track' | 'announce' | 'acceptsWork' | 'placesToRestart' | 'resume'>;
+
 export class Recovery {
   readonly #confirming = new Set<Task>();
 
-  constructor(private readonly primary: Primary) {
+  constructor(private readonly deps: RecoveryDeps) {
     const timer = setInterval(() => this.check(), CHECK_EVERY_MS).unref();
-    primary.signal.addEventListener('abort', () => clearInterval(timer));
-  }
-
-  isRecoverable({ record }: Task): boolean {
-    return record.restart !== undefined || record.checkpoints?.last !== undefined;
+    deps.signal.addEventListener('abort', () => clearInterval(timer));
   }
 
   check(): void {
-    const { table, tasks, peers, acceptsWork } = this.primary;
+    const { table, tasks, peers, acceptsWork } = this.deps;
     const fenced = table.alive().filter(({ state, index }) => state === 'running' && !peers.has(index));
     for (const task of fenced) tasks.lose(task, `node lost: ${task.record.node} was fenced or removed`);
-    if (!acceptsWork) return;
+    if (!acceptsWork()) return;
     for (const task of table.alive()) {
       if (task.state !== 'lost' || task.record.queued || task.isPostponed || this.#confirming.has(task))
         continue;
       for (const index of task.suspects.keys()) if (!peers.has(index)) task.suspects.delete(index);
       if (task.suspects.size > 0) this.#confirmRemoval(task);
-      else if (task.record.checkpoints?.last) this.primary.checkpoints.resume(task);
+      else if (task.record.checkpoints?.last) this.deps.resume?.(task);
       else this.#place(task);
     }
   }
 
   #confirmRemoval(task: Task): void {
-    const { nodes, tasks } = this.primary;
+    const { nodes, tasks } = this.deps;
     const index = [...task.suspects.keys()].find((each) => nodes.hasJoined(each));
     if (index === undefined) return;
     this.#confirming.add(task);
@@ -60,16 +60,16 @@ export class Recovery {
   #place(task: Task): void {
     let node: NodeLoad;
     try {
-      node = leastLoaded(this.primary.placesToRestart(task));
+      node = leastLoaded(this.deps.placesToRestart(task));
     } catch {
       // `ps` shows that it waits for a node.
       return;
     }
-    void this.primary.track(this.#restart(task, node));
+    void this.deps.track(this.#restart(task, node));
   }
 
   async #restart(task: Task, node: NodeLoad): Promise<void> {
-    const { launcher, tasks } = this.primary;
+    const { launcher, tasks } = this.deps;
     const { record, command } = task;
     const lost = record.lost!;
     task.state = 'starting';
@@ -86,7 +86,7 @@ export class Recovery {
     const { session } = task;
     try {
       await launcher.launch(task, record.restart!);
-      this.primary.emit('process.restarted', task, `${command} restarted on ${node.name}: ${lost}`, {
+      this.deps.announce('process.restarted', task, `${command} restarted on ${node.name}: ${lost}`, {
         command,
         lost,
       });

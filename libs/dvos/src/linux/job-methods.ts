@@ -2,21 +2,23 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path/posix';
 import { DrvsError, MAX_JOB_SCRIPT_BYTES } from '@drvs/contracts';
-import type { OptionalMethods, Params } from '../../driver/methods.js';
-import { changeJobs, controlJobs } from '../jobs/job-control.js';
-import { JobError, unknownJob } from '../jobs/job-error.js';
-import { outputOf } from '../jobs/job-output.js';
-import { hasEnded } from '../jobs/job-record.js';
-import { jobRow } from '../jobs/job-row.js';
-import type { Selection } from '../jobs/job-table.js';
-import type { Invocation } from '../slurm/invocation.js';
-import { batchJobOf, requireOnlyOptions } from '../slurm/sbatch.js';
-import type { Primary } from './primary.js';
+import type { OptionalMethods, Params } from '../driver/methods.js';
+import type { Parts } from '../supervisor/primary/parts.js';
+import { changeJobs, controlJobs } from './jobs/job-control.js';
+import { JobError, unknownJob } from './jobs/job-error.js';
+import { outputOf } from './jobs/job-output.js';
+import { hasEnded } from './jobs/job-record.js';
+import { jobRow } from './jobs/job-row.js';
+import type { Selection } from './jobs/job-table.js';
+import type { Invocation, SlurmDeps } from './slurm/invocation.js';
+import { batchJobOf, requireOnlyOptions } from './slurm/sbatch.js';
 
 const HOME = '/home';
 
-export function jobMethods(primary: Primary): OptionalMethods['slurmJobs'] {
-  const { jobs } = primary;
+type JobMethodDeps = Parts<'files'> & SlurmDeps;
+
+export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
+  const { jobs } = deps;
   const { table } = jobs;
   /** Of an array: one that waits or runs, or else one that has failed. */
   const one = (name: string): Selection => {
@@ -29,7 +31,7 @@ export function jobMethods(primary: Primary): OptionalMethods['slurmJobs'] {
   return {
     async 'job.submit'(params) {
       requireOnlyOptions(params.options);
-      const { options, request } = await batchJobOf(primary, invocationOf(primary, params));
+      const { options, request } = await batchJobOf(deps, invocationOf(deps, params));
       const local = ['wait', 'test-only'].find((name) => options.has(name));
       if (local) throw new JobError(`--${local} works only with sbatch in a task`);
       if (params.script !== undefined) request.submission.command = undefined;
@@ -45,10 +47,10 @@ export function jobMethods(primary: Primary): OptionalMethods['slurmJobs'] {
         .slice(0, limit)
         .map((job) => jobRow(jobs, { job })),
     'job.show': ({ job }) => jobRow(jobs, one(job)),
-    'job.output': ({ job, stream }) => outputOf(primary, one(job).job, stream),
+    'job.output': ({ job, stream }) => outputOf(deps, one(job).job, stream),
     async 'job.control'({ job, action, user }) {
       one(job);
-      await controlJobs(primary, table.select(job), action, user);
+      await controlJobs(deps, table.select(job), action, user);
       return jobRow(jobs, one(job));
     },
     'job.usage': () =>
@@ -63,15 +65,15 @@ export function jobMethods(primary: Primary): OptionalMethods['slurmJobs'] {
 }
 
 /** They were submitted for the files that a restore replaces, and could overwrite those that it brings back. */
-export function holdJobsForRestore(primary: Primary): Promise<void> {
-  const all = primary.jobs.table.active().map((job) => ({ job }));
-  return changeJobs(primary, all, (job) =>
+export function holdJobsForRestore(deps: JobMethodDeps): Promise<void> {
+  const all = deps.jobs.table.active().map((job) => ({ job }));
+  return changeJobs(deps, all, (job) =>
     Object.assign(job, { isHeld: true, detail: 'held because /home was restored from a backup' }),
   );
 }
 
 function invocationOf(
-  { launcher, files }: Primary,
+  { launcher, files }: JobMethodDeps,
   {
     script,
     path: name = script === undefined ? undefined : 'sbatch',

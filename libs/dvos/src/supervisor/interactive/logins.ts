@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, LoginFrame, loginFrame, msg, type StreamTarget } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { encodeCommand } from '../init/command.js';
-import type { Primary } from '../primary/primary.js';
+import type { Parts } from '../primary/parts.js';
 import type { Task } from '../primary/task.js';
 import { isListening } from './listening.js';
 
@@ -15,14 +15,18 @@ const RETRY_MS = 10;
 /** A login task lingers for minutes after a connection, so one that has just accepted is not about to end. */
 const CHECKED_FOR_MS = 60_000;
 
+export type LoginDeps = Parts<
+  'table' | 'nodes' | 'launcher' | 'peers' | 'signal' | 'whileUnderWay' | 'addressOf'
+>;
+
 export class Logins {
   readonly #checked = new WeakMap<Task, Deadline>();
 
-  constructor(private readonly primary: Primary) {}
+  constructor(private readonly deps: LoginDeps) {}
 
   /** One on a node that does not respond is passed over, so that its person can still log in. */
   find(user: string): Task | undefined {
-    const { table, peers } = this.primary;
+    const { table, peers } = this.deps;
     return table
       .alive()
       .find(
@@ -39,7 +43,7 @@ export class Logins {
   async ensure(user: string, signal: AbortSignal): Promise<Task> {
     const deadline = new Deadline(LISTEN_TIMEOUT_MS);
     for (let starts = 0; ; await delay(RETRY_MS)) {
-      for (const each of [signal, this.primary.signal]) each.throwIfAborted();
+      for (const each of [signal, this.deps.signal]) each.throwIfAborted();
       const task = this.find(user) ?? (starts++ === 0 ? await this.#start(user) : undefined);
       if (task === undefined || deadline.hasPassed)
         throw new DrvsError('StateConflict', msg`the login task of ${user} does not accept sessions`, {
@@ -56,20 +60,20 @@ export class Logins {
   async serveTerminal({ record }: Task, signal: AbortSignal): Promise<string> {
     try {
       const task = await this.ensure(record.user ?? 'root', signal);
-      await this.primary.nodes.route();
-      return `0 ${this.primary.addressOf(task)} ${task.record.loginKey}`;
+      await this.deps.nodes.route();
+      return `0 ${this.deps.addressOf(task)} ${task.record.loginKey}`;
     } catch (error) {
       const { code, message } = DrvsError.from(error);
       // The primary is moving, and the command asks again.
-      if (code === 'OperationUnderWay' || this.primary.signal.aborted) throw error;
+      if (code === 'OperationUnderWay' || this.deps.signal.aborted) throw error;
       return `125 drvs: ${message}\r\n`;
     }
   }
 
   #start(user: string): Promise<Task> {
     const loginKey = randomBytes(16).toString('hex');
-    return this.primary.whileUnderWay(() =>
-      this.primary.tasks.start({
+    return this.deps.whileUnderWay(() =>
+      this.deps.launcher.start({
         argv: ['/.drvs/bin/drvs-login'],
         title: `login (${user})`,
         env: { DRVS_LOGIN_KEY: loginKey },
@@ -83,7 +87,7 @@ export class Logins {
 
 /** What a session runs. The login task replaces the first argument with $SHELL. */
 export async function sessionCommand(
-  primary: Primary,
+  installSftpServer: () => Promise<string>,
   { command, subsystem, env, terminal }: Extract<StreamTarget, { kind: 'session' }>,
 ): Promise<Uint8Array> {
   const common = { cwd: '/home', stdin: true };
@@ -92,7 +96,7 @@ export async function sessionCommand(
     return encodeCommand({ ...common, argv, env, terminal });
   }
   // With the loader as its shell, a login task of any release starts the server, and needs nothing of the image.
-  const folder = await primary.installSftpServer();
+  const folder = await installSftpServer();
   return encodeCommand({
     ...common,
     argv: ['shell', '--library-path', folder, `${folder}/sftp-server`, '-e'],

@@ -2,13 +2,17 @@
  * How a primary takes over the tasks of one that has failed. It has their records and stored output; the rest comes from each
  * task's init, which keeps its output until that is stored. Whether a task still exists shows when its node joins (nodes.ts).
  */
-import type { Primary } from './primary.js';
+
+import type { Parts } from './parts.js';
 import type { Task, TaskHandlers } from './task.js';
 
 const PRIMARY_LOST = 'node lost: the DRVM’s primary was restarted or replaced';
 
 /** For a task without a session. */
-export function adopt({ o, tasks, streams }: Primary, task: Task): void {
+export function adopt(
+  { isStorageOnly, tasks, streams }: Parts<'isStorageOnly' | 'tasks' | 'streams'>,
+  task: Task,
+): void {
   const { suspended, lost, target, isMoveResumable, attached, queued, job } = task.record;
   if (queued && attached) streams.attach(task, attached);
   if (queued && attached?.inputEnd === 0) task.session.endInput();
@@ -17,7 +21,7 @@ export function adopt({ o, tasks, streams }: Primary, task: Task): void {
     task.record.requestKey = undefined;
     tasks.abort(task, PRIMARY_LOST);
   } else if (
-    o.isStorageOnly ||
+    isStorageOnly ||
     suspended ||
     queued ||
     lost !== undefined ||
@@ -31,9 +35,9 @@ export function adopt({ o, tasks, streams }: Primary, task: Task): void {
   }
 }
 
-/** What happens when an init enters a session: after a start, a restore from a checkpoint, or a failover. */
+/** What happens when an init enters a session: after a start, a restore from a checkpoint, or a failover. A task may exist before `deps`. */
 export const joinHandlers = (
-  primary: Primary,
+  deps: () => Parts<'table' | 'tasks' | 'launcher'>,
   task: Task,
 ): Pick<TaskHandlers, 'joined' | 'resumesOutput'> => ({
   resumesOutput(offset) {
@@ -47,7 +51,7 @@ export const joinHandlers = (
     }
     if (record.outputBase !== log.end - offset) {
       record.outputBase = log.end - offset;
-      primary.table.saveLater(task);
+      deps().table.saveLater(task);
     }
     return 0;
   },
@@ -56,15 +60,15 @@ export const joinHandlers = (
     const { record, streams, session, changes } = task;
     if (streams.isOrphaned) {
       streams.isOrphaned = false;
-      if (!isStarted) return primary.tasks.lose(task, PRIMARY_LOST);
+      if (!isStarted) return deps().tasks.lose(task, PRIMARY_LOST);
       const inputEnd = record.attached?.inputEnd;
       // An end of file would pass for complete input.
       if (inputEnd !== undefined && inputEnd > inputOffset)
-        return primary.tasks.lose(task, `${PRIMARY_LOST}, and some of the task’s input was lost with it`);
+        return deps().tasks.lose(task, `${PRIMARY_LOST}, and some of the task’s input was lost with it`);
       if (inputEnd !== undefined) session.endInput();
       if (streams.isInputStreamed) streams.inputOffset = inputOffset;
       changes.notify();
     }
-    if (streams.inputOffset === null) primary.launcher.feed(task, inputOffset);
+    if (streams.inputOffset === null) deps().launcher.feed(task, inputOffset);
   },
 });

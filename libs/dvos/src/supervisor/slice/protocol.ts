@@ -1,7 +1,6 @@
 /** What the supervisors of one DRVM send to each other, besides forwarded ContainerMethods. */
 import { HomePlace, LinuxServices, type RpcCallOptions, type RpcContext, TaskUsage } from '@drvs/contracts';
 import { z } from 'zod';
-import { MigrationMethods } from '../migration/peer-methods.js';
 import type { PeerLinks, Peers } from './peers.js';
 
 /** `term` grows each time that a supervisor opens the state folder as the primary (state/claims.ts). */
@@ -32,8 +31,7 @@ export type SliceReport = z.infer<typeof SliceReport>;
 const Done = z.object({});
 const Pid = z.object({ pid: z.int() });
 
-const PeerMethods = {
-  ...MigrationMethods,
+export const PeerMethods = {
   /** The primary takes charge of a slice. The response comes when every task but `keep` is gone there. */
   'slice.join': {
     params: z.object({
@@ -69,32 +67,42 @@ const PeerMethods = {
   'primary.takeOver': { params: Claim, result: Done },
 } as const;
 
-export type Method = keyof typeof PeerMethods;
-export type Params<M extends Method> = z.output<(typeof PeerMethods)[M]['params']>;
-export type Result<M extends Method> = z.output<(typeof PeerMethods)[M]['result']>;
-
 export const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY };
 
-export async function callPeer<M extends Method>(
-  peers: PeerLinks,
-  index: number,
-  method: M,
-  params: Params<M>,
-  options?: RpcCallOptions,
-): Promise<Result<M>> {
-  const { result } = await peers.call(index, method, params, options);
-  return PeerMethods[method].result.parse(result) as Result<M>;
+type MethodTable = Record<string, { params: z.ZodType; result: z.ZodType }>;
+
+/** Typed calls and handlers for a table of methods. */
+export interface PeerProtocol<T extends MethodTable> {
+  callPeer<M extends keyof T & string>(
+    peers: PeerLinks,
+    index: number,
+    method: M,
+    params: z.output<T[M]['params']>,
+    options?: RpcCallOptions,
+  ): Promise<z.output<T[M]['result']>>;
+  servePeers<M extends keyof T & string>(
+    peers: Peers,
+    method: M,
+    handler: (
+      params: z.output<T[M]['params']>,
+      from: number,
+      context: RpcContext,
+    ) => Promise<z.output<T[M]['result']>>,
+  ): void;
 }
 
-export function servePeers<M extends Method>(
-  peers: Peers,
-  method: M,
-  handler: (params: Params<M>, from: number, context: RpcContext) => Promise<Result<M>>,
-): void {
-  peers.handle(method, (params, context, from) =>
-    handler(PeerMethods[method].params.parse(params) as Params<M>, from, context),
-  );
-}
+export const peerProtocol = <T extends MethodTable>(methods: T): PeerProtocol<T> => ({
+  async callPeer(peers, index, method, params, options) {
+    const { result } = await peers.call(index, method, params, options);
+    return methods[method]!.result.parse(result) as never;
+  },
+  servePeers: (peers, method, handler) =>
+    peers.handle(method, (params, context, from) =>
+      handler(methods[method]!.params.parse(params) as never, from, context),
+    ),
+});
+
+export const { callPeer, servePeers } = peerProtocol(PeerMethods);
 
 /** Frames that carry an init's connection between its node and the primary: u8 kind, u32 pid, u32 connection, bytes. */
 export const LinkFrame = { opened: 0, fromInit: 1, closed: 2, toInit: 3 } as const;

@@ -1,0 +1,116 @@
+/** The primary of a `linux` DRVM: the shared task system, with CRIU's moves and checkpoints, and the job queue. */
+
+import { taskAddress } from '@drvs/contracts';
+import type { DrvmMethod } from '../driver/methods.js';
+import { GUEST_ENVIRONMENT } from '../supervisor/init/settings.js';
+import { type PrimaryMethods, TaskSystem } from '../supervisor/primary/task-system.js';
+import type { Handover } from '../supervisor/primary/task-table.js';
+import type { Primary, PrimaryOptions } from '../supervisor/role.js';
+import { holdJobsForRestore, jobMethods } from './job-methods.js';
+import type { JobTable } from './jobs/job-table.js';
+import { Jobs } from './jobs/jobs.js';
+import { queueRun } from './jobs/queued-run.js';
+import { Checkpoints } from './migration/checkpoints.js';
+import { Freeze } from './migration/freeze.js';
+import { Migrations } from './migration/migrations.js';
+import { resumeSaved, saveTask } from './migration/saved-tasks.js';
+import { Suspension } from './migration/suspension.js';
+import { Turns } from './migration/turns.js';
+import { SlurmRequests } from './slurm/requests.js';
+
+export class LinuxPrimary implements Primary {
+  readonly system: TaskSystem;
+  readonly checkpoints: Checkpoints;
+  readonly suspension: Suspension;
+  readonly jobs: Jobs;
+  readonly methods: PrimaryMethods;
+
+  constructor(options: PrimaryOptions, handover: Handover, jobTable: JobTable) {
+    const { slice, files } = options;
+    this.system = new TaskSystem(options, handover, {
+      uploads: files,
+      launcherEnvironment: GUEST_ENVIRONMENT,
+      addressOf: ({ slot }) => taskAddress(slot),
+      placesToRestart: () => parts.nodes.usable(),
+      async installApplication(name) {
+        const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: parts.signal };
+        await slice.agent('application.install', { name }, call);
+      },
+      queueRun: (task, request, command) => queueRun(withJobs, task, request, command),
+      resume: (task) => this.checkpoints.resume(task),
+      serveCommand: (task, fields, signal) =>
+        fields[0]?.startsWith('slurm') ? slurm.serve(task, fields, signal) : undefined,
+      isHolding: () => this.suspension.isHolding,
+      isFrozen: () => freeze.isInForce,
+      outsideFreeze: (work) => freeze.outside(work),
+      onOpen: () => void this.suspension.resume(),
+      onEnd: ({ record }) => {
+        if (record.queued?.checkpoint || record.suspended) this.checkpoints.collectGarbage();
+        if (record.job !== undefined) this.jobs.wake();
+      },
+      flush: () => this.jobs.flush(),
+    });
+    const { parts } = this.system;
+    const freeze = new Freeze(parts);
+    const turns = new Turns(parts.signal);
+    const migrations = new Migrations({ ...parts, freeze }, turns);
+    this.jobs = new Jobs(
+      {
+        ...parts,
+        migrate: (pid, to, requestKey) => migrations.migrate(pid, to, requestKey),
+        saveTask: (task) => saveTask(withCheckpoints, task),
+        resumeSaved: (task) => resumeSaved(withCheckpoints, task),
+      },
+      jobTable,
+    );
+    this.checkpoints = new Checkpoints({ ...parts, freeze }, turns);
+    const withCheckpoints = { ...parts, freeze, turns, checkpoints: this.checkpoints };
+    this.suspension = new Suspension(withCheckpoints);
+    const withJobs = { ...parts, jobs: this.jobs };
+    const slurm = new SlurmRequests(withJobs);
+    this.methods = {
+      ...this.system.methods,
+      ...jobMethods(withJobs),
+      async 'archive.commitImport'(params, context) {
+        await holdJobsForRestore(withJobs);
+        return files.methods['archive.commitImport'](params, context);
+      },
+      'system.suspend': (params) => this.suspension.suspend(params),
+      'process.migrate': ({ pid, to, requestKey, mode }) => migrations.migrate(pid, to, requestKey, mode),
+    };
+  }
+
+  get trouble(): string | null {
+    return this.suspension.trouble;
+  }
+
+  admit(method: DrvmMethod): Promise<void> | undefined {
+    const { suspension } = this;
+    return method !== 'system.suspend' && suspension.isHolding ? suspension.admit(method) : undefined;
+  }
+
+  countOn(index: number): number {
+    return this.system.parts.table
+      .alive()
+      .filter(({ state, record }) => state !== 'lost' && [record.index, record.target].includes(index))
+      .length;
+  }
+
+  requireSuccessor(index: number): void {
+    if (this.jobs.table.active().length > 0) this.system.parts.nodes.requireJobs(index);
+  }
+
+  open(): Promise<void> {
+    return this.system.open();
+  }
+
+  handOver(timeoutMs: number): Promise<Handover | null> {
+    return this.system.handOver(timeoutMs);
+  }
+
+  async stop(graceMs: number, isAlone: boolean): Promise<void> {
+    this.system.term.beginStop();
+    await this.suspension.close();
+    await this.system.stop(graceMs, isAlone);
+  }
+}

@@ -1,0 +1,44 @@
+import type { ApplicationName, ProcessRow } from '@drvs/contracts';
+import type { PoolFiles } from '../files/pool-files.js';
+import type { Command } from '../init/command.js';
+import type { NodeLoad } from './placement.js';
+import type { Task, TaskRequest } from './task.js';
+import type { Term, TermOptions } from './term.js';
+
+/** What the shared parts of a primary ask of its kind. They call none of it while they are being assembled. */
+export interface TaskKind {
+  /** Where the programs and input files of tasks are. */
+  readonly uploads: Pick<PoolFiles, 'openInput' | 'removeTemporary' | 'requireRoom' | 'reserveUpload'>;
+  /** For Open MPI and GNU parallel. */
+  readonly launcherEnvironment?: Record<string, string>;
+  addressOf(task: Task): string;
+  /** Where a lost task may start again. */
+  placesToRestart(task: Task): NodeLoad[];
+  /** What `ps` shows, given the rows of the tasks. */
+  rows?(tasks: ProcessRow[]): ProcessRow[];
+  installApplication(name: ApplicationName): Promise<void>;
+  /** Makes the SFTP server, which is on the pool, visible to tasks in `folder`. */
+  copySftpServer?(folder: string): Promise<void>;
+  /** Makes a new task wait in the job queue. */
+  queueRun(task: Task, request: TaskRequest, command: Command): Promise<void>;
+  /** Continues a lost task from its checkpoint. */
+  resume?(task: Task): void;
+  /** Serves a command of a task. @returns undefined for a command that is not the kind's own */
+  serveCommand?(task: Task, fields: string[], signal: AbortSignal): Promise<string> | undefined;
+  /** Whether a suspension keeps all tasks from starting, moving and restarting. */
+  isHolding(): boolean;
+  /** Whether tasks are frozen for the move of a file lock. */
+  isFrozen(): boolean;
+  /** Runs `work` while no tasks are frozen. */
+  outsideFreeze<T>(work: () => Promise<T>): Promise<T>;
+  /** Called when the slices have joined, before lost tasks start again. */
+  onOpen?(): void;
+  /** Called just before a task ends. */
+  onEnd?(task: Task): void;
+  /** Stores the kind's own journal. */
+  flush?(): Promise<void>;
+}
+
+export type BasicParts = TermOptions & Omit<Term, 'open' | 'beginStop' | 'quiesce' | 'close'> & TaskKind;
+/** The named members of the term and the kind. */
+export type Basics<Name extends keyof BasicParts> = Pick<BasicParts, Name>;

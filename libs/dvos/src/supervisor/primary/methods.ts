@@ -1,0 +1,39 @@
+import type { ProcessRow } from '@drvs/contracts';
+import type { OptionalMethods, ProcessMethods } from '../../driver/methods.js';
+import type { Parts } from './parts.js';
+import { measure, type UsageDeps } from './usage.js';
+
+const done = (_: unknown): Record<string, never> => ({});
+
+export const processMethods = (
+  deps: UsageDeps & Parts<'launcher' | 'streams' | 'uploads'>,
+  rows: () => ProcessRow[],
+): ProcessMethods & OptionalMethods['streamedInput'] => ({
+  async 'process.start'({ program, args, stdinPath, ...request }) {
+    await deps.uploads.requireRoom();
+    const { pid, record } = await deps.launcher.start({
+      ...request,
+      argv: [program, ...args],
+      stdinPath: stdinPath ?? undefined,
+    });
+    return { pid, node: record.node };
+  },
+  'process.list': () => measure(deps).then(rows),
+  'process.listEnded': ({ limit }) =>
+    deps.table
+      .ended()
+      .slice(-limit)
+      .reverse()
+      .map((task) => task.row(deps.peers)),
+  'process.kill': ({ pid, signal }) => deps.tasks.kill(pid, signal),
+  async 'process.wait'({ pid }, { signal }) {
+    const task = deps.table.known(pid);
+    await deps.tasks.wait(pid, signal);
+    return deps.tasks.diagnosed(task, { isUrgent: true });
+  },
+  'process.output': (params, context) => deps.streams.output(params, context),
+  'process.acknowledge': (params) => done(deps.streams.acknowledge(params)),
+  'process.detach': ({ pid }) => done(deps.streams.detach(pid)),
+  'process.input': (params, { body }) => deps.streams.input(params, body),
+  'process.awaitInputRoom': ({ pid }, { signal }) => deps.streams.awaitInputRoom(pid, signal).then(done),
+});
