@@ -10,16 +10,16 @@ import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { settingRepository } from '../../platform/settings/setting.repository.js';
 import { DrvmsService } from '../lifecycle/drvms.service.js';
+import { ResizeService } from '../resize/resize.service.js';
+import { type LeaseChange, leaseRepository } from '../state/lease.repository.js';
+import { isIdle, QuietWatch } from './idle.js';
 import {
   type DrvmFacts,
   evaluateLease,
   type LeaseClock,
   type LeaseEffect,
   readLeaseClock,
-} from '../placement/lease-machine.js';
-import { ResizeService } from '../resize/resize.service.js';
-import { type LeaseChange, leaseRepository } from '../state/lease.repository.js';
-import { isIdle, QuietWatch } from './idle.js';
+} from './lease-machine.js';
 import { shrunkTo } from './shrink.js';
 
 const POLL_INTERVAL_MS = 5_000;

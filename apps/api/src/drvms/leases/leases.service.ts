@@ -9,7 +9,6 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { marksBehind } from '../placement/lease-machine.js';
 import {
   changedTerms,
   hasEnd,
@@ -20,6 +19,7 @@ import {
 } from '../placement/lease-request.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { leaseRepository } from '../state/lease.repository.js';
+import { marksBehind } from '../state/lease-warnings.js';
 
 const MAX_EXTENSIONS = 1_000;
 

@@ -1,6 +1,6 @@
 import { DrvsError, IDLE_ACTIONS } from '@drvs/contracts';
 import { z } from 'zod';
-import { marksBehind } from './lease-machine.js';
+import { marksBehind } from '../state/lease-warnings.js';
 
 const MINUTE_S = 60;
 const DAY_S = 86_400;

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { WARNINGS_S } from '../state/lease-warnings.js';
 import {
   type DrvmFacts,
   evaluateLease,
   type LeaseClock,
   type LeaseFacts,
   readLeaseClock,
-  WARNINGS_S,
 } from './lease-machine.js';
 
 const DAY = 86_400_000;

@@ -9,6 +9,7 @@
  * files stay for as long as the lease says. The idle action is done once for each time that it falls idle.
  */
 import type { IdleAction } from '@drvs/contracts';
+import { marksBehind } from '../state/lease-warnings.js';
 
 export interface LeaseFacts {
   state: 'active' | 'ended';
@@ -39,9 +40,6 @@ export type LeaseEffect =
   | { do: 'idle-since'; atMs: number | null }
   | { do: 'idle'; action: IdleAction };
 
-/** Before the end, largest first. */
-export const WARNINGS_S = [7 * 86_400, 86_400, 3_600, 300] as const;
-
 /** @param isSure false right after the clock has jumped forward, and for a lease on hold: then nothing is stopped, ended or deleted yet */
 export function evaluateLease(
   lease: LeaseFacts,
@@ -66,11 +64,6 @@ function evaluateEnded(
   if (!isSure || isBusy) return [];
   if (nowMs >= (endedAtMs ?? endsAtMs) + keepMs) return [{ do: 'delete' }];
   return isRunning ? [STOP] : [];
-}
-
-/** The last of the marks that lie behind so short a time: whoever sets such a lease knows it, and is not warned of it. */
-export function marksBehind(leftSeconds: number): number | null {
-  return WARNINGS_S.filter((seconds) => leftSeconds <= seconds).at(-1) ?? null;
 }
 
 function warning({ endsAtMs, warnedSeconds }: LeaseFacts, nowMs: number): LeaseEffect[] {
