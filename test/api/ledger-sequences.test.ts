@@ -6,7 +6,7 @@ import pg from 'pg';
 import { InventoryService } from '../../apps/api/src/cluster/nodes/inventory.service.js';
 import { ChangeRecords } from '../../apps/api/src/drvms/containers/change-records.js';
 import { SliceChanges } from '../../apps/api/src/drvms/containers/slice-changes.js';
-import { DrvmsService } from '../../apps/api/src/drvms/lifecycle/drvms.service.js';
+import { DrvmCreationService } from '../../apps/api/src/drvms/lifecycle/drvm-creation.service.js';
 import {
   type NewDrvm,
   NewDrvm as NewDrvmSchema,
@@ -31,7 +31,7 @@ let postgres: TestPostgres;
 let api: TestApi;
 let watch: pg.Client;
 let database: Database;
-let drvms: DrvmsService;
+let drvms: DrvmCreationService;
 let changes: SliceChanges;
 let inventory: InventoryService;
 let nodes: { id: string; name: string; total: ResourceAmounts }[];
@@ -49,7 +49,7 @@ beforeAll(async () => {
   api = await startApi(databaseUrl);
   await holdOperations(api);
   database = api.app.get(Database);
-  drvms = api.app.get(DrvmsService);
+  drvms = api.app.get(DrvmCreationService);
   changes = api.app.get(SliceChanges);
   inventory = api.app.get(InventoryService);
   nodes = [];

@@ -8,7 +8,7 @@
 import { type CourseImportView, type CourseRowView, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { MAX_BATCH_SIZE } from '../drvms/lifecycle/drvm-batch.js';
-import { DrvmsService } from '../drvms/lifecycle/drvms.service.js';
+import { DrvmCreationService } from '../drvms/lifecycle/drvm-creation.service.js';
 import { tenantAsked } from '../drvms/placement/drvm-request.js';
 import { addManagers } from '../drvms/sharing/sharing.service.js';
 import { TemplatesService } from '../drvms/templates/templates.service.js';
@@ -56,7 +56,7 @@ export class EnrolmentService {
     private readonly database: Database,
     private readonly courses: CoursesService,
     private readonly templates: TemplatesService,
-    private readonly drvms: DrvmsService,
+    private readonly creation: DrvmCreationService,
     private readonly links: LinksService,
     private readonly audit: AuditService,
   ) {}
@@ -261,7 +261,7 @@ export class EnrolmentService {
       const seats = wanted.slice(first, first + MAX_BATCH_SIZE);
       const drvms = seats.map(({ drvmName, userIds }) => ({ ...request, name: drvmName, owner: userIds[0] }));
       try {
-        const made = await this.drvms.createMany(actor, { tenant: course.tenantId, drvms });
+        const made = await this.creation.createMany(actor, { tenant: course.tenantId, drvms });
         for (const [index, seat] of seats.entries()) seat.drvmId = made[index]!.drvm.id;
       } catch (error) {
         if (!(error instanceof DrvsError)) throw error;

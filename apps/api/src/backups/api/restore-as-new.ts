@@ -1,6 +1,6 @@
 import { DrvsError, type ErrorCode, type OperationView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { DrvmsService } from '../../drvms/lifecycle/drvms.service.js';
+import { DrvmCreationService } from '../../drvms/lifecycle/drvm-creation.service.js';
 import { NewDrvm, tenantAsked } from '../../drvms/placement/drvm-request.js';
 import type { BackupWork } from '../../drvms/state/backup-work.js';
 import { recordedOwnerId } from '../../drvms/state/drvm-owner.js';
@@ -26,7 +26,7 @@ const notApplied = (setting: string, detail: string): string =>
 export class RestoreAsNew {
   constructor(
     private readonly database: Database,
-    private readonly drvms: DrvmsService,
+    private readonly creation: DrvmCreationService,
     private readonly images: ImageBackups,
   ) {}
 
@@ -68,7 +68,7 @@ export class RestoreAsNew {
         wantedBefore,
         ...(all.length > 0 && { warnings: all }),
       };
-      return (await this.drvms.create(actor, input, { work, owner })).operation;
+      return (await this.creation.create(actor, input, { work, owner })).operation;
     };
     try {
       if (Object.keys(bindings).length === 0) return await create(request, []);

@@ -9,7 +9,7 @@ import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { settingRepository } from '../../platform/settings/setting.repository.js';
-import { DrvmsService } from '../lifecycle/drvms.service.js';
+import { DrvmCommandsService } from '../lifecycle/drvm-commands.service.js';
 import { ResizeService } from '../resize/resize.service.js';
 import { type LeaseChange, leaseRepository } from '../state/lease.repository.js';
 import { isIdle, QuietWatch } from './idle.js';
@@ -51,7 +51,7 @@ export class LeaseLoop extends RecurringService {
   constructor(
     private readonly database: Database,
     private readonly session: LedgerSession,
-    private readonly drvms: DrvmsService,
+    private readonly commands: DrvmCommandsService,
     private readonly resizes: ResizeService,
   ) {
     super();
@@ -125,10 +125,10 @@ export class LeaseLoop extends RecurringService {
         );
       }
       case 'stop':
-        await this.drvms.stop(SYSTEM, lease.drvmId, null);
+        await this.commands.stop(SYSTEM, lease.drvmId, null);
         return;
       case 'delete':
-        await this.drvms.remove(SYSTEM, lease.drvmId, null);
+        await this.commands.remove(SYSTEM, lease.drvmId, null);
         return this.#record(lease, {
           kind: 'lease.files-deleted',
           text: `the files of ${name} are being deleted: the retention period of its lease is over`,
@@ -151,8 +151,8 @@ export class LeaseLoop extends RecurringService {
     if ((await this.database.unrestricted.lease.count({ where: unchanged })) === 0) return;
     const since = lease.idleSince?.toISOString() ?? 'some time ago';
     const summary = `${name} has been idle since ${since}`;
-    if (action === 'stop') await this.drvms.stop(SYSTEM, lease.drvmId, null);
-    if (action === 'suspend') await this.drvms.suspend(SYSTEM, lease.drvmId, null);
+    if (action === 'stop') await this.commands.stop(SYSTEM, lease.drvmId, null);
+    if (action === 'suspend') await this.commands.suspend(SYSTEM, lease.drvmId, null);
     if (action === 'shrink') {
       const target = shrunkTo(lease.drvm.slices, lease.drvm.dvos);
       if (target !== null) await this.resizes.resize(SYSTEM, lease.drvmId, target, null);

@@ -5,7 +5,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import type { EndpointDescription } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import type { NewDrvm } from '../placement/drvm-request.js';
-import type { DrvmsService } from './drvms.service.js';
+import type { DrvmCreationService } from './drvm-creation.service.js';
 import type { QueueService } from './queue.service.js';
 
 export type CreationResponse =
@@ -26,12 +26,15 @@ export const CREATION_RESPONSES = {
 export async function respondToCreation(
   actor: Actor,
   input: NewDrvm,
-  { drvms, queue }: { drvms: Pick<DrvmsService, 'plan'>; queue: Pick<QueueService, 'createOrWait'> },
+  {
+    creation,
+    queue,
+  }: { creation: Pick<DrvmCreationService, 'plan'>; queue: Pick<QueueService, 'createOrWait'> },
   reply: FastifyReply,
 ): Promise<CreationResponse> {
   if (input.dryRun) {
     void reply.status(200);
-    return drvms.plan(actor, input);
+    return creation.plan(actor, input);
   }
   const created = await queue.createOrWait(actor, input);
   if ('waiting' in created) {

@@ -19,8 +19,8 @@ import { requestParts } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput } from '../placement/placement.types.js';
 import { Drvm } from '../state/drvms.types.js';
 import { NewDrvms } from './drvm-batch.js';
+import { DrvmCreationService } from './drvm-creation.service.js';
 import { DrvmObjects } from './drvm-objects.js';
-import { DrvmsService } from './drvms.service.js';
 
 @InputType({ description: 'One DRVM of a batch' })
 class BatchDrvmInput extends OmitType(CreateDrvmInput, [
@@ -43,7 +43,7 @@ class CreatedDrvm {
 @Resolver(() => CreatedDrvm)
 export class DrvmBatchResolver {
   constructor(
-    private readonly drvms: DrvmsService,
+    private readonly creation: DrvmCreationService,
     private readonly reads: DrvmObjects,
     private readonly work: OperationsService,
   ) {}
@@ -58,7 +58,7 @@ export class DrvmBatchResolver {
     tenant?: string,
   ): Promise<CreatedDrvm[]> {
     const request = NewDrvms.parse(withoutNulls({ tenant, drvms: drvms.map(requestParts) }));
-    const made = await this.drvms.createMany(actor, request);
+    const made = await this.creation.createMany(actor, request);
     return made.map(({ operationId, drvm }) => ({ operationId, drvmId: drvm.id, name: drvm.name }));
   }
 

@@ -12,8 +12,10 @@ import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 import { CREATION_RESPONSES, type CreationResponse, respondToCreation } from './creation-response.js';
 import { NewDrvms } from './drvm-batch.js';
+import { DrvmCommandsService } from './drvm-commands.service.js';
+import { type CreatedDrvm, DrvmCreationService } from './drvm-creation.service.js';
 import { DrvmQuery } from './drvm-query.js';
-import { type CreatedDrvm, DrvmsService } from './drvms.service.js';
+import { DrvmsService } from './drvms.service.js';
 import { StopDrvm } from './guest-stop.js';
 import { QueueService } from './queue.service.js';
 import { ResumeDrvm } from './resume-without.js';
@@ -24,6 +26,8 @@ import { StartDrvm } from './start-request.js';
 export class DrvmsController {
   constructor(
     private readonly drvms: DrvmsService,
+    private readonly creation: DrvmCreationService,
+    private readonly commands: DrvmCommandsService,
     private readonly queue: QueueService,
   ) {}
 
@@ -50,7 +54,7 @@ export class DrvmsController {
     @Body(new ZodPipe(NewDrvm)) input: NewDrvm,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<CreationResponse> {
-    return respondToCreation(actor, input, { drvms: this.drvms, queue: this.queue }, reply);
+    return respondToCreation(actor, input, { creation: this.creation, queue: this.queue }, reply);
   }
 
   @Post('batch')
@@ -67,7 +71,7 @@ export class DrvmsController {
     @CurrentActor() actor: Actor,
     @Body(new ZodPipe(NewDrvms)) input: NewDrvms,
   ): Promise<{ items: CreatedDrvm[] }> {
-    return { items: await this.drvms.createMany(actor, input) };
+    return { items: await this.creation.createMany(actor, input) };
   }
 
   @Get(':drvm')
@@ -92,7 +96,7 @@ export class DrvmsController {
     @IfMatch() generation: number | null,
     @Body(new ZodPipe(StartDrvm)) request: StartDrvm,
   ): Promise<OperationView> {
-    return this.drvms.start(actor, reference, generation, request);
+    return this.commands.start(actor, reference, generation, request);
   }
 
   @Post(':drvm/stop')
@@ -110,7 +114,7 @@ export class DrvmsController {
     @IfMatch() generation: number | null,
     @Body(new ZodPipe(StopDrvm)) request: StopDrvm,
   ): Promise<OperationView> {
-    return this.drvms.stop(actor, reference, generation, request);
+    return this.commands.stop(actor, reference, generation, request);
   }
 
   @Post(':drvm/suspend')
@@ -126,7 +130,7 @@ export class DrvmsController {
     @Param('drvm') reference: string,
     @IfMatch() generation: number | null,
   ): Promise<OperationView> {
-    return this.drvms.suspend(actor, reference, generation);
+    return this.commands.suspend(actor, reference, generation);
   }
 
   @Post(':drvm/resume')
@@ -145,7 +149,7 @@ export class DrvmsController {
     @IfMatch() generation: number | null,
     @Body(new ZodPipe(ResumeDrvm)) request: ResumeDrvm,
   ): Promise<OperationView> {
-    return this.drvms.resume(actor, reference, generation, request);
+    return this.commands.resume(actor, reference, generation, request);
   }
 
   @Delete(':drvm')
@@ -160,6 +164,6 @@ export class DrvmsController {
     @Param('drvm') reference: string,
     @IfMatch() generation: number | null,
   ): Promise<OperationView> {
-    return this.drvms.remove(actor, reference, generation);
+    return this.commands.remove(actor, reference, generation);
   }
 }

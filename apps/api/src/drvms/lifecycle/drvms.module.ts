@@ -14,6 +14,8 @@ import { CandidatesService } from '../placement/candidates.service.js';
 import { RunsModule } from '../runs/runs.module.js';
 import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { CandidatesController } from './candidates.controller.js';
+import { DrvmCommandsService } from './drvm-commands.service.js';
+import { DrvmCreationService } from './drvm-creation.service.js';
 import { DrvmsController } from './drvms.controller.js';
 import { DrvmsService } from './drvms.service.js';
 import { DvosKindsController } from './dvos-kinds.controller.js';
@@ -23,6 +25,8 @@ import { QueueService } from './queue.service.js';
 
 const SERVICES = [
   DrvmsService,
+  DrvmCreationService,
+  DrvmCommandsService,
   DrvmRules,
   DrvmNetwork,
   SiteAccessService,

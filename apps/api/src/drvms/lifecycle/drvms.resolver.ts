@@ -24,6 +24,8 @@ import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { newDrvm } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput, Plan } from '../placement/placement.types.js';
 import { Drvm, DrvmConnection, DrvmOperation } from '../state/drvms.types.js';
+import { DrvmCommandsService } from './drvm-commands.service.js';
+import { DrvmCreationService } from './drvm-creation.service.js';
 import { DrvmObjects, drvmObject } from './drvm-objects.js';
 import { DrvmQuery } from './drvm-query.js';
 import { DrvmsService } from './drvms.service.js';
@@ -41,6 +43,8 @@ export class DrvmsResolver {
   constructor(
     private readonly reads: DrvmObjects,
     private readonly drvms: DrvmsService,
+    private readonly creation: DrvmCreationService,
+    private readonly commands: DrvmCommandsService,
     private readonly work: OperationsService,
   ) {}
 
@@ -73,13 +77,13 @@ export class DrvmsResolver {
 
   @Mutation(() => DrvmOperation)
   async createDrvm(@Changer() actor: Actor, @Args('input') input: CreateDrvmInput): Promise<DrvmOperation> {
-    const { drvm, operation } = await this.drvms.create(actor, newDrvm(input));
+    const { drvm, operation } = await this.creation.create(actor, newDrvm(input));
     return { drvm: await this.reads.requireDrvm(actor, drvm.id), operation: operationObject(operation) };
   }
 
   @Mutation(() => Plan, { description: 'Where it would be placed now; nothing is changed' })
   planDrvm(@Changer() actor: Actor, @Args('input') input: CreateDrvmInput): Promise<Plan> {
-    return this.drvms.plan(actor, newDrvm(input));
+    return this.creation.plan(actor, newDrvm(input));
   }
 
   @Mutation(() => Operation)
@@ -102,7 +106,7 @@ export class DrvmsResolver {
     discardPrograms?: boolean,
   ): Promise<Operation> {
     return operationObject(
-      await this.drvms.start(actor, id, null, {
+      await this.commands.start(actor, id, null, {
         fresh: fresh === true,
         acceptStale: acceptStale === true,
         discardPrograms: discardPrograms === true,
@@ -121,12 +125,12 @@ export class DrvmsResolver {
     })
     force?: boolean | null,
   ): Promise<Operation> {
-    return operationObject(await this.drvms.stop(actor, id, null, { force: force === true }));
+    return operationObject(await this.commands.stop(actor, id, null, { force: force === true }));
   }
 
   @Mutation(() => Operation, { description: 'Saves its programs, stops it, and releases its CPU and memory' })
   async suspendDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.drvms.suspend(actor, id, null));
+    return operationObject(await this.commands.suspend(actor, id, null));
   }
 
   @Mutation(() => Operation, { description: 'Starts a suspended DRVM; its programs continue' })
@@ -141,11 +145,11 @@ export class DrvmsResolver {
     without?: number[] | null,
   ): Promise<Operation> {
     const request = new ZodPipe(ResumeDrvm).transform({ without: without ?? undefined });
-    return operationObject(await this.drvms.resume(actor, id, null, request));
+    return operationObject(await this.commands.resume(actor, id, null, request));
   }
 
   @Mutation(() => Operation)
   async deleteDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.drvms.remove(actor, id, null));
+    return operationObject(await this.commands.remove(actor, id, null));
   }
 }

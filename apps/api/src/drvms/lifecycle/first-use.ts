@@ -5,7 +5,7 @@ import { OperationsService } from '../../operations/operations.service.js';
 import { type Actor, SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
-import { DrvmsService } from './drvms.service.js';
+import { DrvmCommandsService } from './drvm-commands.service.js';
 import { startLine } from './start-line.js';
 
 /** A request waits this long for the start, which goes on without it. */
@@ -20,7 +20,7 @@ const OVERTAKEN = new Set(['OperationUnderWay', 'StateConflict']);
 export class FirstUse {
   constructor(
     private readonly database: Database,
-    private readonly drvms: DrvmsService,
+    private readonly commands: DrvmCommandsService,
     private readonly operations: OperationsService,
   ) {}
 
@@ -115,8 +115,8 @@ export class FirstUse {
       );
     try {
       const id = onDemand
-        ? await this.drvms.startForUse(actor, drvmId)
-        : (await this.drvms.start(actor, drvmId, null)).id;
+        ? await this.commands.startForUse(actor, drvmId)
+        : (await this.commands.start(actor, drvmId, null)).id;
       await startLine.leave(unrestricted, drvmId);
       return id;
     } catch (error) {

@@ -30,7 +30,7 @@ import { NewDrvm, requireReplicas } from '../placement/drvm-request.js';
 import { vmSpecAsked } from '../placement/guest-request.js';
 import { leaseColumns } from '../placement/lease-request.js';
 import { devicesAsked } from '../placement/placement-terms.js';
-import { DrvmsService } from './drvms.service.js';
+import { DrvmCreationService } from './drvm-creation.service.js';
 import { afterRefusal, isDue, isHolding, type WaitingTurn } from './queue-rule.js';
 
 const POLL_INTERVAL_MS = 2_000;
@@ -56,7 +56,7 @@ export class QueueService extends RecurringService {
   constructor(
     private readonly database: Database,
     private readonly session: LedgerSession,
-    private readonly drvms: DrvmsService,
+    private readonly creation: DrvmCreationService,
     private readonly audit: AuditService,
   ) {
     super();
@@ -74,7 +74,7 @@ export class QueueService extends RecurringService {
       };
     }
     try {
-      return await this.drvms.create(actor, input);
+      return await this.creation.create(actor, input);
     } catch (error) {
       if (input.whenFull !== 'wait' || !isForNow(error)) throw error;
       return { waiting: await this.#enqueue(actor, input, null, (error as DrvsError).message) };
@@ -261,7 +261,7 @@ export class QueueService extends RecurringService {
     try {
       const actor = await this.#stillAllowed(row);
       const input = NewDrvm.parse(row.input);
-      const { drvm, operation } = await this.drvms.create(actor, input);
+      const { drvm, operation } = await this.creation.create(actor, input);
       await this.#end(row, 'admitted', 'there was room', drvm.id, operation.id);
       return true;
     } catch (error) {

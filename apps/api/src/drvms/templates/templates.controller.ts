@@ -14,7 +14,7 @@ import {
   type CreationResponse,
   respondToCreation,
 } from '../lifecycle/creation-response.js';
-import { DrvmsService } from '../lifecycle/drvms.service.js';
+import { DrvmCreationService } from '../lifecycle/drvm-creation.service.js';
 import { QueueService } from '../lifecycle/queue.service.js';
 import { Import, NewTemplate, TemplateChange, TemplateUse } from './template-request.js';
 import { TemplatesService } from './templates.service.js';
@@ -26,7 +26,7 @@ const Use = z.record(z.string(), z.unknown());
 export class TemplatesController {
   constructor(
     private readonly templates: TemplatesService,
-    private readonly drvms: DrvmsService,
+    private readonly creation: DrvmCreationService,
     private readonly queue: QueueService,
   ) {}
 
@@ -108,12 +108,12 @@ export class TemplatesController {
   ): Promise<CreationResponse> {
     if (actor.role === 'member') {
       const own = await this.templates.ownRequestOf(actor, reference, over);
-      const drvms = { plan: this.drvms.planOwn.bind(this.drvms) };
-      const queue = { createOrWait: this.drvms.createOwn.bind(this.drvms) };
-      return respondToCreation(actor, own, { drvms, queue }, reply);
+      const creation = { plan: this.creation.planOwn.bind(this.creation) };
+      const queue = { createOrWait: this.creation.createOwn.bind(this.creation) };
+      return respondToCreation(actor, own, { creation, queue }, reply);
     }
     const input = await this.templates.requestOf(actor, reference, over);
-    return respondToCreation(actor, input, { drvms: this.drvms, queue: this.queue }, reply);
+    return respondToCreation(actor, input, { creation: this.creation, queue: this.queue }, reply);
   }
 
   @Post(':template/import')

@@ -7,8 +7,8 @@ import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { parseJson } from '../../platform/http/valid-input.js';
+import { DrvmCreationService } from '../lifecycle/drvm-creation.service.js';
 import { DrvmObjects } from '../lifecycle/drvm-objects.js';
-import { DrvmsService } from '../lifecycle/drvms.service.js';
 import { requestParts } from '../placement/create-drvm-input.js';
 import { LeaseInput } from '../placement/placement.types.js';
 import { DrvmOperation } from '../state/drvms.types.js';
@@ -50,7 +50,7 @@ class ImportRowInput {
 export class TemplatesResolver {
   constructor(
     private readonly templates: TemplatesService,
-    private readonly drvms: DrvmsService,
+    private readonly creation: DrvmCreationService,
     private readonly reads: DrvmObjects,
   ) {}
 
@@ -112,8 +112,8 @@ export class TemplatesResolver {
     const over = withoutNulls({ name, owner, tenant });
     const { drvm, operation } =
       actor.role === 'member'
-        ? await this.drvms.createOwn(actor, await this.templates.ownRequestOf(actor, template, over))
-        : await this.drvms.create(actor, await this.templates.requestOf(actor, template, over));
+        ? await this.creation.createOwn(actor, await this.templates.ownRequestOf(actor, template, over))
+        : await this.creation.create(actor, await this.templates.requestOf(actor, template, over));
     return { drvm: await this.reads.requireDrvm(actor, drvm.id), operation: operationObject(operation) };
   }
 
