@@ -3,7 +3,7 @@
 //
 //   ./drvs test                    every package and the main flows (test/runner/quick.mjs)
 //   ./drvs test --all              every file but the lab's, as in CI
-//   ./drvs test --lab              what is too long for CI (test/support/lab.ts)
+//   ./drvs test --lab [PART…]      what is too long for CI, or some parts of it (test/runner/lab-parts.json)
 //   ./drvs test [--lab] -- PATH…   only these test files (nothing else is checked)
 //   -t PATTERN                     only the tests whose names match; also after the paths
 //   --no-check                     without types, lint and the rest of scripts/check.mjs
@@ -14,7 +14,7 @@ import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { isLabOnly, runsInLab } from '../test/runner/lab.mjs';
+import { isLabOnly, LAB_PARTS, partsOf, runsInLab } from '../test/runner/lab.mjs';
 import { isQuick, requirementsOf } from '../test/runner/quick.mjs';
 import { RELEASES } from './releases.mjs';
 import { allRequirements, installLine, installRequirements } from './test-setup.mjs';
@@ -37,7 +37,7 @@ const RUNS = [
   {
     name: 'packages',
     workersPerProcessor: 0.5,
-    pattern: /^(apps|libs|test\/(api|packages|portal|runner|sim))\//,
+    pattern: /^(apps|libs|test\/(api|native|packages|portal|runner|sim))\//,
   },
   // These start whole DRVMs or clusters.
   { name: 'whole', workersPerProcessor: 1, pattern: /^test\/(chaos|compatibility|conformance|e2e)\// },
@@ -62,7 +62,16 @@ try {
   console.error(`error: ${error.message}`);
   process.exit(2);
 }
-const { values: options, positionals: paths } = parsed;
+const { values: options, positionals } = parsed;
+/** With `--lab` and without `--`, a plain word names a part of the lab. */
+const parts = positionals.filter((word) => options.lab && !process.argv.includes('--') && !/[./]/.test(word));
+const paths = positionals.filter((word) => !parts.includes(word));
+if (parts.some((part) => !Object.hasOwn(LAB_PARTS, part)) || (parts.length > 0 && paths.length > 0)) {
+  console.error(
+    `error: name either parts of the lab (${Object.keys(LAB_PARTS).join(', ')}), or files after --`,
+  );
+  process.exit(2);
+}
 const mode = options.lab ? 'lab' : options.all || paths.length > 0 ? 'all' : 'quick';
 const isQuickRun = mode === 'quick';
 const nameFilter = options.testNamePattern;
@@ -202,9 +211,12 @@ const everyFile = paths.length > 0 ? [] : await testFiles();
 const SELECTIONS = {
   quick: (file) => isQuick(file) && !isLabOnly(file),
   all: (file) => !isLabOnly(file),
-  lab: (file) => runsInLab(join(root, file)),
+  lab: (file) =>
+    runsInLab(join(root, file)) && (parts.length === 0 || partsOf(file).some((part) => parts.includes(part))),
 };
 const files = everyFile.filter(SELECTIONS[mode]);
+/** @type {(part: string) => boolean} whether the run has the work that belongs to this part of the lab */
+const covers = (part) => paths.length === 0 && (parts.length === 0 || parts.includes(part));
 // Beside the build and the static checks, which need none of them.
 const installation = installRequirements(
   isQuickRun
@@ -220,7 +232,7 @@ const failures = [];
 try {
   let isBuilt = true;
   // Beside the build, which leaves a processor idle.
-  const releases = paths.length === 0 && !isQuickRun ? buildReleases() : null;
+  const releases = covers('releases') && !isQuickRun ? buildReleases() : null;
   if (paths.length === 0) {
     isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--all'])) === 0;
     if (isBuilt && !options['no-check'] && !options.lab && !interrupted) {
@@ -235,7 +247,7 @@ try {
   await releases;
   await installation;
   if (isBuilt && !interrupted) {
-    const simulation = paths.length === 0 && !nameFilter ? simulate() : null;
+    const simulation = covers('webassembly') && !nameFilter ? simulate() : null;
     const groups = await (paths.length > 0
       ? Promise.all([jest('paths', [`--maxWorkers=${workersFor(1)}`, ...paths], folder)])
       : Promise.all(

@@ -27,6 +27,8 @@ export async function endInitTasks(): Promise<void> {
 }
 
 export class InitTask {
+  /** Gives the folder of drvs-init. The lab replaces it with a sanitized build. */
+  static programs = initProgramFolder;
   session: InitSession;
   socket: Socket | null = null;
   process!: ChildProcess;
@@ -44,7 +46,7 @@ export class InitTask {
   }
 
   static async start(command: Partial<Command> | string, options: Options = {}): Promise<InitTask> {
-    const programs = await initProgramFolder();
+    const programs = await InitTask.programs();
     const task = new InitTask(await mkdtemp(join(tmpdir(), 'drvs-init-')), options);
     running.add(task);
     const given = typeof command === 'string' ? { argv: ['sh', '-c', command] } : command;

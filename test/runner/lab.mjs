@@ -1,5 +1,6 @@
 // Which files `./drvs test --lab` runs.
 import { globSync, readFileSync } from 'node:fs';
+import { matchesGlob } from 'node:path';
 
 /** With these, CI comes too close to its time limit on a slow machine. They still run without `--lab` when they are named. */
 const TOO_SLOW_FOR_CI = [
@@ -18,3 +19,10 @@ const usesLab = (path) => /\/support\/lab\.js';$/m.test(readFileSync(path, 'utf8
 /** @type {(path: string) => boolean} the groups of `NAME.test.ts` may be in a folder `NAME` */
 export const runsInLab = (path) =>
   isLabOnly(path) || [path, ...globSync(path.replace(/\.test\.ts$/, '/*.ts'))].some(usesLab);
+
+/** @type {Record<string, string[]>} by the name of each part, the patterns of its files */
+export const LAB_PARTS = JSON.parse(readFileSync(new URL('lab-parts.json', import.meta.url), 'utf8'));
+
+/** @type {(file: string) => string[]} the parts that claim a file, whose path is relative to the root */
+export const partsOf = (file) =>
+  Object.keys(LAB_PARTS).filter((part) => LAB_PARTS[part].some((pattern) => matchesGlob(file, pattern)));

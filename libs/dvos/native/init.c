@@ -9,8 +9,14 @@ static void receive_for_stream(uint8_t type, int stream, const uint8_t *body, si
   if (type == FRAME_CLOSE) streams_close_output(stream);
 }
 
-/* The primary is trusted. Types that this version does not know are ignored. */
+static bool is_truncated(uint8_t type, const uint8_t *body, size_t length) {
+  if (type == FRAME_OPEN) return length <= 4 || !memchr(body + 4, 0, length - 4);
+  return length < (type == FRAME_RESIZE ? 8 : type == FRAME_CREDIT ? 4 : 0);
+}
+
+/* The primary is trusted. Truncated frames, and types that this version does not know, are ignored. */
 void init_receive(uint8_t type, uint32_t argument, const uint8_t *body, size_t length) {
+  if (is_truncated(type, body, length)) return;
   if (type == FRAME_START) command_start(body, length);
   else if (type == FRAME_SIGNAL) command_signal(argument);
   else if (type == FRAME_RESIZE) streams_resize(word_at(body, 0), word_at(body, 1));

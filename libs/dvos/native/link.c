@@ -125,6 +125,7 @@ static void read_frames(void *unused) {
     const uint8_t *frame = buffer_data(&incoming), *body = frame + HEADER_BYTES;
     uint32_t argument = word_at(frame, 1);
     if (frame[0] == FRAME_DETACH) return disconnect();
+    if (frame[0] == FRAME_WELCOME && frame_length(frame) < HEADER_BYTES + 4) return disconnect();
     if (frame[0] == FRAME_WELCOME) welcome(argument, word_at(body, 0));
     else if (frame[0] == FRAME_ACK) acknowledge(argument);
     else {

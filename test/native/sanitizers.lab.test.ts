@@ -1,0 +1,44 @@
+// The tests of init and `on`, with a build under AddressSanitizer and UndefinedBehaviorSanitizer.
+import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { InitTask } from '../conformance/init-task.js';
+import { compile, NATIVE, SANITIZERS } from './compile.js';
+
+const folder = mkdtempSync(join(tmpdir(), 'drvs-sanitized-'));
+const { programs } = InitTask;
+
+beforeAll(async () => {
+  const bin = join(folder, 'bin');
+  cpSync(await programs(), bin, { recursive: true, verbatimSymlinks: true });
+  // Tasks get no variables from here. Init keeps its memory until it ends, and as pid 1 it must have no signal handlers.
+  const options = `log_path=${folder}/report:detect_leaks=0:handle_segv=0:handle_sigbus=0:handle_sigfpe=0`;
+  const settings = ['asan', 'ubsan'].map(
+    (name) => `const char *__${name}_default_options(void) { return "${options}"; }`,
+  );
+  writeFileSync(join(folder, 'settings.c'), settings.join('\n'));
+  const sources = globSync(`${NATIVE}/*.c`).filter((path) => !path.endsWith('df-preload.c'));
+  compile('cc', [
+    ...SANITIZERS,
+    '-static-libasan',
+    '-static-libubsan',
+    '-o',
+    join(bin, 'drvs-init'),
+    join(folder, 'settings.c'),
+    ...sources,
+  ]);
+  InitTask.programs = async () => bin;
+}, 400_000);
+
+afterAll(() => {
+  InitTask.programs = programs;
+  rmSync(folder, { recursive: true });
+});
+
+await import('../conformance/linux-init.test.js');
+await import('../conformance/linux-on.test.js');
+
+test('the sanitizers have reported nothing', () => {
+  expect(globSync(`${folder}/report*`).map((path) => readFileSync(path, 'utf8'))).toEqual([]);
+});
