@@ -28,7 +28,7 @@ describeAsRoot('a linux task', () => {
   const start = async (program, ...args) =>
     (await drvm.call('process.start', { program, args, node: 'node1' })).pid;
   const rowOf = async (pid) => (await drvm.call('process.list', {})).find((row) => row.pid === pid);
-  const move = (pid) => drvm.call('process.migrate', { pid, to: 'node2', requestKey: randomUUID() });
+  const move = (pid, to = 'node2') => drvm.call('process.migrate', { pid, to, requestKey: randomUUID() });
   const suspend = () => drvm.call('system.suspend', { timeoutMs: SLOW_MS });
 
   async function startCases(folder, ...cases) {
@@ -61,6 +61,26 @@ describeAsRoot('a linux task', () => {
     await drvm.restart();
     expect(listing()).toEqual(before);
     await expectUnharmed(pid, 'all');
+  });
+
+  test('survives killing a child at the moment when it runs again', async () => {
+    // CRIU releases the parent's many threads before the child. The wall clock shows the parent that it has moved.
+    const script = `import os, subprocess, threading, time
+threading.stack_size(65536)
+for _ in range(200): threading.Thread(target=time.sleep, args=(9999,), daemon=True).start()
+while not os.path.exists('killer.go'):
+    child = subprocess.Popen(['sleep', '9999'])
+    before = now = time.time()
+    open('killer.ready', 'w').close()
+    while now - before < 0.2 and not os.path.exists('killer.go'): before, now = now, time.time()
+    child.kill()
+    assert child.wait() == -9
+print('ok')`;
+    const pid = await start('/usr/bin/python3', '-c', script);
+    await appears('killer.ready');
+    for (const to of ['node2', 'node1', 'node2']) await move(pid, to);
+    writeFileSync(inHome('killer.go'), '');
+    expect((await drvm.outputOf(pid)).stdout).toBe('ok\n');
   });
 
   test('can be suspended while it fills 90 % of its slice', async () => {

@@ -7,9 +7,13 @@
 #include "waits.h"
 
 #include <dlfcn.h>
+#include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 /* From sys/ptrace.h, which declares the function with other types. */
 enum { DETACH = 17, SET_OPTIONS = 0x4200, GET_SIGNAL = 0x4202, SEIZE = 0x4206, EVENT_STOP = 128, EXIT_KILL = 1 << 20 };
@@ -19,13 +23,25 @@ static void rename_stop(siginfo_t *stop) {
   if (stop->si_code >> 8 == EVENT_STOP && (stop->si_signo == SIGTTIN || stop->si_signo == SIGTTOU)) stop->si_signo = SIGSTOP;
 }
 
+/*
+ * CRIU detaches restored threads one by one. One that runs already may kill one that still waits, and CRIU would then kill the
+ * whole task. A thread that its sibling's exec has killed is reaped, or EXIT_KILL would reach the new program through it.
+ */
+static long release_killed(pid_t thread) {
+  bool is_leader = syscall(SYS_tgkill, thread, thread, 0) == 0;
+  if (!is_leader) waitpid(thread, NULL, __WALL);
+  return 0;
+}
+
 long ptrace(int request, pid_t thread, void *address, void *data) {
   static long (*real)(int, ...);
   if (!real) real = dlsym(RTLD_NEXT, "ptrace");
   if (request == SET_OPTIONS && getenv("DRVS_PRE_DUMP")) wait_continue(thread, false);
   if (request == DETACH && getenv("DRVS_PRE_DUMP")) wait_admit_signals(thread);
-  if ((request == SEIZE || request == SET_OPTIONS) && strcmp(getenv("DRVS_STEP") ?: "", "restore") == 0) data = (void *)((long)data | EXIT_KILL);
+  bool is_restoring = strcmp(getenv("DRVS_STEP") ?: "", "restore") == 0;
+  if ((request == SEIZE || request == SET_OPTIONS) && is_restoring) data = (void *)((long)data | EXIT_KILL);
   long result = real(request, thread, address, data);
+  if (request == DETACH && is_restoring && result < 0 && errno == ESRCH) return release_killed(thread);
   if (request == GET_SIGNAL && result == 0) rename_stop(data);
   return result;
 }
