@@ -12,7 +12,7 @@ const SOURCES = [
 const NOT_SOURCE = /\.test\.ts$|\/gen\/|\/testing\//;
 /** Start-up, commands on the API's host, agents and the protocols themselves: only tagged texts need a translation. */
 const NOT_IN_THE_PORTAL =
-  /node-agent|drvmm-core|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|dvos\/src\/(linux\/)?host\/(?!pool\/pool-command)|policy\/src\/(simulation\/trace|snapshot)\//;
+  /node-agent|drvmm-core|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|dvos\/src\/((linux|supervisor)\/)?host\/(?!pool\/pool-command)|policy\/src\/(simulation\/trace|snapshot)\//;
 
 /** The literals that an argument can evaluate to. Tagged ones are found on their own. */
 function literalsOf(node: ts.Node | undefined): (ts.StringLiteralLike | ts.TemplateExpression)[] {
