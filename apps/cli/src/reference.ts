@@ -62,7 +62,7 @@ const choicesText = (choices: readonly string[] | undefined): string =>
 
 function presetText(value: unknown): string {
   if (value === undefined || value === true || value === false) return '';
-  if (Array.isArray(value) && value.length === 0) return '';
+  if (typeof value === 'object' && Object.keys(value ?? {}).length === 0) return '';
   return `default \`${String(value)}\``;
 }
 

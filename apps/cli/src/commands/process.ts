@@ -59,7 +59,7 @@ export function registerProcess(program: Command, shell: Shell): void {
     .addOption(
       new Option(
         '--mode <mode>',
-        'how memory is transferred (default: pre-copy; linux has only stop-and-copy)',
+        'how memory is transferred (default: pre-copy; linux chooses by the task size)',
       ).choices(MigrationMode.options),
     )
     .option('--dry-run', 'show the estimated cost and any obstacles without migrating')
