@@ -12,6 +12,15 @@ const ALL_MODULES = `epoll fcntl fileio file_eintr fork1 glob io mailbox mmap op
 const MODULES = (process.env.PYTHON_MODULES ?? ALL_MODULES).split(/[\s,]+/);
 /** The moves are spread over the time that the undisturbed run took. */
 const MOVES = Number(process.env.PYTHON_MOVES ?? 10);
+/** Cases that notice what docs/using/linux-migration.md says a move changes, each with the failure that this causes. */
+const DOCUMENTED = [
+  // An edge-triggered epoll set reports its ready descriptors again.
+  [/\.TestEPoll\.test_control_and_wait$/, /\] is not false/],
+  // A blocked write returns a partial count.
+  [/SignalsTest\.test_interrupted_write_unbuffered$/, /ZeroDivisionError not raised/],
+  // A relative timeout counts again.
+  [/SelectorTestCase\.test_timeout$/, /dt <= 2\.0, dt\)\n.*: ([2-9]|\d\d)\./],
+];
 const HANG_MS = 400_000;
 jest.setTimeout(SLOW_MS);
 
@@ -30,7 +39,8 @@ async function runModule(drvm: Drvm, module: string, moveEveryMs?: number) {
   let moves = 0;
   for (; await isRunning(); await sleep(moveEveryMs ?? 100)) {
     if (!moveEveryMs) continue;
-    const refusal = await drvm.move(pid);
+    // The task may have ended since the check.
+    const refusal = await drvm.move(pid).catch(String);
     if (!refusal) moves++;
     else if (!existsSync(`${folder}/results.json`)) refusals.push(refusal);
     if (moves + refusals.length === MOVES) rmSync(`${folder}/repeat`, { force: true });
@@ -66,10 +76,13 @@ describeAsRoot("Python's test suite", () => {
       const plain = await runModule(drvm, module);
       const { cases, moves, refusals } = await runModule(drvm, module, plain.ms / MOVES);
       const passing = Object.keys(plain.cases).filter((name) => plain.cases[name].outcome === 'passed');
-      const harmed = passing.filter((name) => cases[name]?.outcome !== 'passed');
+      const changed = passing.filter((name) => cases[name]?.outcome !== 'passed');
+      const harmed = changed.filter(
+        (name) => !DOCUMENTED.some(([id, failure]) => id.test(name) && failure.test(cases[name]?.detail)),
+      );
       allMoves += moves;
       print(
-        `test_${module}: ${passing.length} cases, ${harmed.length} harmed; ${moves} moves, ${refusals.length} refused`,
+        `test_${module}: ${passing.length} cases, ${changed.length} changed, ${harmed.length} harmed; ${moves} moves, ${refusals.length} refused`,
       );
       for (const line of tally(refusals)) print(line);
       for (const name of harmed) print(`  HARMED ${name}: ${cases[name]?.detail ?? 'not run'}`);
