@@ -37,7 +37,7 @@ testWith('libfuzzer')(
     mkdirSync(join(folder, 'corpus'));
     writeFileSync(join(folder, 'corpus/session'), SESSION);
     const options = [`-runs=${RUNS}`, `-seed=${process.env.PROPERTY_SEED ?? 1}`, '-max_len=512'];
-    const { status, stderr } = spawnSync('./fuzzer', [...options, 'corpus'], {
+    const { status, stderr } = spawnSync(join(folder, 'fuzzer'), [...options, 'corpus'], {
       cwd: folder,
       encoding: 'utf8',
     });
