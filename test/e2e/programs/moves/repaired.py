@@ -164,6 +164,20 @@ def half_line():
 
 
 @case
+def jvm_counters():
+    "a Java virtual machine"
+    os.makedirs("/tmp/hsperfdata_user", exist_ok=True)
+    fd = os.open(f"/tmp/hsperfdata_user/{os.getpid()}", os.O_RDWR | os.O_CREAT)
+    os.write(fd, b"counters")
+    fcntl.flock(fd, fcntl.LOCK_EX)
+    libc.mmap.restype = ctypes.c_void_p
+    address = libc.mmap(None, 8, mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+    os.close(fd)
+    moved()
+    assert ctypes.string_at(address, 8) == b"counters"
+
+
+@case
 def full_terminal():
     "a half-typed line, and a terminal's other unread input and output"
     ends, sent = os.openpty(), [b"", b""]

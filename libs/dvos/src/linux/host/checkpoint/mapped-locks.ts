@@ -11,6 +11,8 @@ const MAPPING = /^\S+ \S+ \S+ (\S+) (\d+) +(\/.*)$/gm;
 const LOCK = /\d+: ((?:FLOCK|OFDLCK) .* (\w+:\w+:\d+) .*)/g;
 /** The copy from which the init runs (native/main.c). */
 const OWN_PROGRAM = /^\/dev\/shm\/#/;
+/** Every JVM locks its counters so, against JVMs of other pid namespaces that share its `/tmp`. A task's `/tmp` has no such user. */
+const JVM_COUNTERS = /^\/tmp\/hsperfdata_[^/]+\/\d+$/;
 
 const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '');
 
@@ -29,7 +31,8 @@ export async function mappedLockObstacle(
   const paths = new Map<string, string>();
   for (const pid of pids) {
     for (const [, device, inode, path] of (await read(`/proc/${pid}/maps`)).matchAll(MAPPING))
-      if (isInAny(folders, path!) && !OWN_PROGRAM.test(path!)) paths.set(`${device}:${inode}`, path!);
+      if (isInAny(folders, path!) && !OWN_PROGRAM.test(path!) && !JVM_COUNTERS.test(path!))
+        paths.set(`${device}:${inode}`, path!);
   }
   // Reading /proc/locks waits for every processor of the host.
   if (paths.size === 0) return undefined;
