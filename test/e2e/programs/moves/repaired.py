@@ -178,6 +178,16 @@ def jvm_counters():
 
 
 @case
+def protection_keys():
+    "Node.js and other programs that ask for memory protection keys"
+    key = libc.pkey_alloc(0, 0)
+    libc.mmap.restype = ctypes.c_void_p
+    address = libc.mmap(None, 4096, mmap.PROT_READ, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS, -1, ctypes.c_long(0))
+    moved()
+    assert libc.pkey_mprotect(ctypes.c_void_p(address), ctypes.c_size_t(4096), mmap.PROT_WRITE, key) == 0
+
+
+@case
 def full_terminal():
     "a half-typed line, and a terminal's other unread input and output"
     ends, sent = os.openpty(), [b"", b""]

@@ -4,7 +4,7 @@
  */
 import { constants } from 'node:os';
 
-const { EAFNOSUPPORT, ENOSYS, EPERM } = constants.errno;
+const { EAFNOSUPPORT, ENOSPC, ENOSYS, EPERM } = constants.errno;
 const CLONE_NEWUSER = 0x1000_0000;
 const ARCH_REQ_XCOMP_PERM = 0x1023;
 /** Unix, IPv4, IPv6 and netlink. Some others, such as vsock, are not confined by a network namespace. */
@@ -41,6 +41,8 @@ export const SECCOMP_PROFILE = {
   syscalls: [
     fail(DENIED, EPERM),
     fail(UNIMPLEMENTED, ENOSYS),
+    // As on a processor without protection keys. CRIU does not restore them, and V8 aborts when its key is gone.
+    fail(['pkey_alloc'], ENOSPC),
     fail(['clone', 'unshare'], EPERM, {
       op: 'SCMP_CMP_MASKED_EQ',
       value: CLONE_NEWUSER,
