@@ -26,8 +26,8 @@ interface Move {
   readonly target: number;
   bytes: number;
   pauseMs: number;
-  /** It was seen to hold a file lock, so the other tasks are frozen while it moves. */
-  holdsLocks: boolean;
+  /** Why the other tasks are frozen while it moves: they could take its locks, or change what it watches unnoticed. */
+  freezesFor?: 'its file locks' | 'the files that it watches';
   /** Unless the user has chosen, the first check decides. */
   mode: MigrationMode | undefined;
 }
@@ -112,7 +112,7 @@ export class Migrations {
 
   async #move(task: Task, target: number, mode: MigrationMode | undefined): Promise<MigrationResult> {
     const startedMs = performance.now();
-    const move: Move = { task, source: task.index, target, bytes: 0, pauseMs: 0, holdsLocks: false, mode };
+    const move: Move = { task, source: task.index, target, bytes: 0, pauseMs: 0, mode };
     const [from, to] = [task.record.node, this.deps.peers.nameOf(target)];
     let formerFailure: string | undefined;
     for (let rounds = 1; ; rounds++) {
@@ -121,7 +121,9 @@ export class Migrations {
       const outcome = await runMove(this.#steps(move, attempt)).finally(() => this.deps.freeze.end(task));
       if (outcome.kind !== 'moved') {
         const failure = this.#settleFailure(task, attempt, outcome);
-        move.holdsLocks ||= DrvsError.from(outcome.error).details?.holdsLocks === true;
+        const { details, message } = DrvsError.from(outcome.error);
+        if (details?.holdsLocks === true) move.freezesFor = 'its file locks';
+        if (details?.missesEvents === true) move.freezesFor ??= 'the files that it watches';
         // One round bounds the time. If it fails, for lack of room or on an older node, the task moves without it.
         if (move.mode === 'pre-copy' && mayBeDueToPreCopy(outcome) && !attempt.isObsolete) {
           logFailure(`pre-copying task ${task.pid}`)(outcome.error);
@@ -129,7 +131,6 @@ export class Migrations {
           continue;
         }
         // A restore costs a whole pause, so one that has gone wrong twice in the same way is not tried again.
-        const { details, message } = DrvsError.from(outcome.error);
         const isLasting = details?.stage !== undefined && message === formerFailure;
         formerFailure = message;
         if (outcome.kind === 'stayed' && pinnedBy(outcome.error) && rounds < MAX_DUMPS && !isLasting)
@@ -139,7 +140,7 @@ export class Migrations {
       const { bytes, pauseMs } = move;
       task.record.pinned = undefined;
       if (!attempt.isObsolete) this.deps.tasks.finishMove(task);
-      const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause${move.mode === 'pre-copy' ? ' after a pre-copy' : ''}${move.holdsLocks ? ', with the other tasks frozen for its file locks' : ''}`;
+      const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause${move.mode === 'pre-copy' ? ' after a pre-copy' : ''}${move.freezesFor ? `, with the other tasks frozen for ${move.freezesFor}` : ''}`;
       this.deps.announce('process.migrated', task, text, { from, to, pauseMs, bytes });
       return {
         pid: task.pid,
@@ -161,14 +162,14 @@ export class Migrations {
     return {
       async check() {
         const profile = await attempt.call(source, 'migration.prepare', { task: attempt.identity });
-        move.holdsLocks ||= profile.holdsLocks === true;
-        if (move.holdsLocks) await turns.alone(task);
+        if (profile.holdsLocks) move.freezesFor = 'its file locks';
+        if (move.freezesFor) await turns.alone(task);
         move.mode = modeOf(profile, move.mode);
         const isPreCopy = move.mode === 'pre-copy';
         const room = isPreCopy ? { ...profile, largeProcessBytes: [] } : profile;
         await attempt.call(target, 'migration.reserve', { task: attempt.identity, profile: room });
         move.bytes = isPreCopy ? await preCopy(move, attempt, profile) : 0;
-        if (move.holdsLocks) await freeze.begin(task);
+        if (move.freezesFor) await freeze.begin(task);
       },
       async begin() {
         attempt.requireCurrent();

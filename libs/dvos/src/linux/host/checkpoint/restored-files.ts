@@ -132,7 +132,7 @@ export class RestoredFiles {
     if (!hasSource) return;
     const hasNewDevice = walked !== undefined && walked.device !== (await this.saved.homeDevice());
     const obstacle = watchObstacle(watched) ?? walkObstacle(hasNewDevice ? walked.path : undefined);
-    if (obstacle !== undefined) throw pinnedError(obstacle);
+    if (obstacle !== undefined) throw pinnedError(obstacle, { missesEvents: watched !== undefined });
   }
 
   /** Each node may have its own copy of a site's folder, so size and time stand for identity unless it is the same file. */

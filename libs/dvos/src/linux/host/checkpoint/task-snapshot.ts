@@ -15,6 +15,8 @@ const [O_ASYNC, O_CLOEXEC, O_PATH] = [0o20000, 0o2000000, 0o10000000];
 const LASTING_FLAGS =
   O_WRONLY | O_RDWR | O_APPEND | O_NONBLOCK | O_SYNC | O_DIRECT | O_ASYNC | O_CLOEXEC | O_PATH;
 const EPOLL_ERROR_AND_HANG_UP = 0x18n;
+/** A restored watch lacks this flag, and so also reports events of files that were deleted while open. */
+const IN_EXCL_UNLINK = 0x400_0000n;
 const CREDENTIALS = ['CapInh', 'CapPrm', 'CapEff', 'CapBnd', 'CapAmb', 'NoNewPrivs', 'Seccomp'];
 /** The other limits are capped by those of the node. */
 const LIMITS = /^Max (?:cpu time|file size|data size|stack size|core file size|address space) +(\S+)/gm;
@@ -22,7 +24,7 @@ const LIMITS = /^Max (?:cpu time|file size|data size|stack size|core file size|a
 const STAT = { state: 0, terminal: 4, foreground: 5, policy: 38, exitStatus: 49 };
 /** The lines of fdinfo that describe eventfds, signalfds, timerfds, epoll sets, inotify watches and terminals. */
 const DETAILS =
-  /^(eventfd-count:.*|eventfd-semaphore: 1|sigmask:.*|clockid:.*|it_interval:.*|tty-index:.*|tfd:.* data: +\w+)|^inotify (wd:\w+) .*?( mask:\w+)/gm;
+  /^(eventfd-count:.*|eventfd-semaphore: 1|sigmask:.*|clockid:.*|it_interval:.*|tty-index:.*|tfd:.* data: +\w+)|^inotify (wd:\w+) .*? mask:(\w+)/gm;
 const MAPPING = /^(\w+)-(\w+) (\S+) (\w+) (\S+ \d+) *(.*)$/gm;
 const KERNEL_MAPPING = /^\[(vdso|vvar|vsyscall|uprobes)/;
 /** Reading is synchronous, since /proc of a stopped task never blocks. The agent's other work gets a turn this often. */
@@ -178,7 +180,8 @@ class SnapshotReader {
     if (target.startsWith('/')) parts.push(`offset ${fieldOf(info, 'pos')}`);
     if (isPrivate(target) && !isDeletedTarget(target)) parts.push(...this.#identity(`${folder}/fd/${fd}`));
     const details = [...withEpollErrors(info).matchAll(DETAILS)].map(
-      ([, line, watch, mask]) => line ?? `${watch}${mask}`,
+      ([, line, watch, mask]) =>
+        line ?? `${watch} mask:${(BigInt(`0x${mask}`) & ~IN_EXCL_UNLINK).toString(16)}`,
     );
     return [...parts, ...details.sort()].join(', ').replace(/\s+/g, ' ');
   }
