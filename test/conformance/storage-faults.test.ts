@@ -154,6 +154,22 @@ describe('a cold start with replicas', () => {
   );
 
   test(
+    'the replica takes over from a primary that stays away',
+    async () => {
+      const { primary, replica, other } = await roles();
+      const text = await write('/before the absence');
+      await blackout();
+      await start([replica, other]);
+      expect((await roles()).primary).toBe(replica);
+      await start([primary]);
+      await ready();
+      expect(await read('/before the absence')).toBe(text);
+    },
+    TIMEOUT_MS,
+  );
+
+  // Last: two of the three voters lose entries, after which their consensus logs need not agree.
+  test(
     'the replica takes over from a rolled-back primary, although the third disk is empty',
     async () => {
       const { primary } = await roles();
@@ -171,21 +187,10 @@ describe('a cold start with replicas', () => {
     },
     TIMEOUT_MS,
   );
+});
 
-  test(
-    'the replica takes over from a primary that stays away',
-    async () => {
-      const { primary, replica, other } = await roles();
-      const text = await write('/before the absence');
-      await blackout();
-      await start([replica, other]);
-      expect((await roles()).primary).toBe(replica);
-      await start([primary]);
-      await ready();
-      expect(await read('/before the absence')).toBe(text);
-    },
-    TIMEOUT_MS,
-  );
+describe('a cold start with an outdated replica', () => {
+  useDrvm({ nodes: 3, replicas: 2 });
 
   test(
     'a replica that has missed an acknowledged write is used only on request',
