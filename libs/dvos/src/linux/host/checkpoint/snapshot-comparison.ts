@@ -6,6 +6,7 @@
  *     NOTIFICATIONS                    the restore itself raises them, and they only ask a program to check again
  *     a foreground group               if it had no members, which a terminal cannot be given
  *     a controlling terminal           if the process had lost that of its session, as in a move by release 0.3.0
+ *     IN_EXCL_UNLINK of a watch        without it, a watch only reports more events (task-snapshot.ts leaves it out)
  *
  * docs/internals/linux-migration.md lists what a snapshot does not contain.
  */
