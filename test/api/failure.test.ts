@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NODE_DOWN_AFTER_MS, type NodeFailureView, type NodeView } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { nodeRepository } from '../../apps/api/src/cluster/nodes/node.repository.js';
 import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
 import { Witnesses } from '../../apps/api/src/orchestration/failure/witnesses.js';
 import type { Database } from '../../apps/api/src/platform/database/database.js';
@@ -160,9 +161,13 @@ test('nodes stay up while a node is locked, a call to an agent hangs, or request
     }
   };
   let requests = [];
+  let marking: Promise<void> | undefined;
   try {
+    await database.unrestricted.node.updateMany({ data: { coldSince: null } });
     await locker.query('BEGIN');
     await locker.query('SELECT FROM node WHERE id = $1 FOR UPDATE', [locked.nodeId]);
+    // The planner's round finds all nodes newly cold, and waits for the locked one.
+    marking = nodeRepository.markLoad(database.unrestricted, 1, 1);
     await database.unrestricted.drvm.update({ where: { id }, data: { outbound: ['internet'] } });
     await expectHeardFor(NODE_DOWN_AFTER_MS + 3_000);
     expect(hanging.calls).toContainEqual({ method: 'drvm.update', drvmId: id });
@@ -174,7 +179,7 @@ test('nodes stay up while a node is locked, a call to an agent hangs, or request
     hang.resolve();
     await locker.query('ROLLBACK');
     locker.release();
-    await Promise.all(requests);
+    await Promise.all([marking, ...requests]);
   }
   await watch.now();
   expect(agents.map(({ isConnected }) => isConnected)).toEqual([true, true, true]);

@@ -91,9 +91,12 @@ export const nodeRepository = {
     return new Set(rows.map(({ id }) => id));
   },
 
-  /** Records since when each node has been above or below these CPU utilisations. */
-  async markLoad(tx: Writer, hotUtilisation: number, coldUtilisation: number): Promise<void> {
-    await tx.$executeRaw`
+  /**
+   * Records since when each node has been above or below these CPU utilisations. It writes one row at a time: a
+   * statement that waited for one locked node would hold the others, and their heartbeats would not be recorded.
+   */
+  async markLoad(writer: Writer, hotUtilisation: number, coldUtilisation: number): Promise<void> {
+    const changed = await writer.$queryRaw<{ id: string; hot: boolean; cold: boolean }[]>`
       WITH load AS (
         SELECT n.id, n.hot_since, n.cold_since,
           coalesce(sum(s.used_cpu_milli), 0)
@@ -103,14 +106,14 @@ export const nodeRepository = {
         LEFT JOIN slice s ON s.node_id = n.id
         GROUP BY n.id, i.total, i.reserved, i.allocation_ratio
       ), marks AS (
-        SELECT id,
-          CASE WHEN utilisation > ${hotUtilisation} THEN coalesce(hot_since, now()) END AS hot_since,
-          CASE WHEN utilisation < ${coldUtilisation} THEN coalesce(cold_since, now()) END AS cold_since
-        FROM load
+        SELECT *, utilisation > ${hotUtilisation} AS hot, utilisation < ${coldUtilisation} AS cold FROM load
       )
-      UPDATE node SET hot_since = marks.hot_since, cold_since = marks.cold_since FROM marks
-      WHERE node.id = marks.id
-        AND (node.hot_since, node.cold_since) IS DISTINCT FROM (marks.hot_since, marks.cold_since)`;
+      SELECT id::text, hot, cold FROM marks WHERE (hot, cold) <> (hot_since IS NOT NULL, cold_since IS NOT NULL)`;
+    for (const { id, hot, cold } of changed)
+      await writer.$executeRaw`
+        UPDATE node SET hot_since = CASE WHEN ${hot} THEN coalesce(hot_since, now()) END,
+          cold_since = CASE WHEN ${cold} THEN coalesce(cold_since, now()) END
+        WHERE id = ${id}::uuid`;
   },
 
   async remove(tx: Transaction, id: string): Promise<void> {
