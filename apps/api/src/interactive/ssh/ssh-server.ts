@@ -133,7 +133,11 @@ export class SshServer implements OnApplicationBootstrap, BeforeApplicationShutd
   }
 
   #authenticate(client: Connection, peer: Peer | undefined): void {
-    client.on('error', () => peer?.socket.destroy());
+    client.on('error', () => {
+      // The writes that are still batched tell the client why it is disconnected.
+      peer?.socket.uncork();
+      peer?.socket.destroy();
+    });
     if (peer === undefined) return void client.end();
     const { socket } = peer;
     const end = new AbortController();
