@@ -29,19 +29,10 @@ const SEEDS = { quick: 10, all: 10, lab: 200 };
 const SLOWEST_SHOWN = 15;
 const FAILURE_LINES = 12;
 /**
- * Both at once. Tests often wait (for a database, for processes that start, for a node to be missed), so that there are
- * more workers than processors; with twice as many, all of them take longer, and some too long.
- * Each run has two spare workers for times when processors are idle (test/runner/admission.mjs).
+ * Tests often wait (for a database, for processes that start, for a node to be missed), so there are more workers than
+ * processors. With twice as many, all tests take longer, and some too long.
  */
-const RUNS = [
-  {
-    name: 'packages',
-    workersPerProcessor: 0.5,
-    pattern: /^(apps|libs|test\/(api|native|packages|portal|runner|sim))\//,
-  },
-  // These start whole DRVMs or clusters.
-  { name: 'whole', workersPerProcessor: 1, pattern: /^test\/(chaos|compatibility|conformance|e2e)\// },
-];
+const WORKERS_PER_PROCESSOR = 1.5;
 /** Afterwards, one at a time: emulated nodes miss their heartbeats unless they have the processors to themselves. */
 const GUEST_FILES = /^test\/vm\//;
 
@@ -137,7 +128,6 @@ async function jest(name, args, folder) {
     {
       env: {
         NODE_OPTIONS: '--disable-warning=ExperimentalWarning',
-        TEST_SPARE_WORKERS: '2',
         NODE_COMPILE_CACHE: join(folder, 'compiled'),
       },
     },
@@ -248,22 +238,14 @@ try {
   await installation;
   if (isBuilt && !interrupted) {
     const simulation = covers('webassembly') && !nameFilter ? simulate() : null;
-    const groups = await (paths.length > 0
-      ? Promise.all([jest('paths', [`--maxWorkers=${workersFor(1)}`, ...paths], folder)])
-      : Promise.all(
-          RUNS.filter(({ pattern }) => files.some((file) => pattern.test(file))).map(
-            ({ name, workersPerProcessor, pattern }) =>
-              jest(
-                name,
-                [
-                  `--maxWorkers=${workersFor(workersPerProcessor)}`,
-                  '--runTestsByPath',
-                  ...files.filter((file) => pattern.test(file)),
-                ],
-                folder,
-              ),
-          ),
-        ));
+    const together = files.filter((file) => !GUEST_FILES.test(file));
+    const groups = [];
+    if (paths.length > 0)
+      groups.push(await jest('paths', [`--maxWorkers=${workersFor(1)}`, ...paths], folder));
+    if (together.length > 0) {
+      const workers = workersFor(options.lab ? 1 : WORKERS_PER_PROCESSOR);
+      groups.push(await jest('all', [`--maxWorkers=${workers}`, '--runTestsByPath', ...together], folder));
+    }
     await simulation;
     for (const file of files.filter((file) => GUEST_FILES.test(file)))
       groups.push(await jest(basename(file), ['--runTestsByPath', file], folder));
@@ -279,7 +261,7 @@ try {
     for (const failure of failures) console.log(`FAILED ${failure}`);
     const ran = new Set(all.map(({ name }) => relative(root, name)));
     for (const file of files.filter((file) => !interrupted && !ran.has(file))) {
-      console.log(`FAILED ${file}: not run; see RUNS in scripts/test.mjs and testMatch in jest.config.mjs`);
+      console.log(`FAILED ${file}: not run; see testMatch in jest.config.mjs`);
       failed++;
     }
     for (const { name, assertionResults } of all) {

@@ -1,8 +1,8 @@
 // Runs each batch of test files in a child process of its own: a crash then fails its file, not the whole run.
 import { createRunner } from 'jest-light-runner';
-import { Admission } from './admission.mjs';
 import { batchesOf } from './batches.mjs';
 import { secondsOf } from './longest-first.mjs';
+import { runOnWorkers } from './workers.mjs';
 
 const LightRunner = createRunner({ runtime: 'child_process' });
 
@@ -14,17 +14,10 @@ export default class ChildProcesses {
   }
 
   async runTests(tests, ...listeners) {
-    const { maxWorkers } = this.#config;
-    const admission = new Admission(maxWorkers, maxWorkers + Number(process.env.TEST_SPARE_WORKERS ?? 0));
-    await Promise.all(
-      batchesOf(tests, ({ path }) => secondsOf(path)).map(async (batch) => {
-        await admission.enter(batch);
-        try {
-          await this.#singleWorker().runTests(batch, ...listeners);
-        } finally {
-          admission.leave(batch);
-        }
-      }),
+    await runOnWorkers(
+      batchesOf(tests, ({ path }) => secondsOf(path)),
+      this.#config.maxWorkers,
+      (batch) => this.#singleWorker().runTests(batch, ...listeners),
     );
   }
 

@@ -2,16 +2,8 @@
 import { globSync, readFileSync } from 'node:fs';
 import { matchesGlob } from 'node:path';
 
-/** With these, CI comes too close to its time limit on a slow machine. They still run without `--lab` when they are named. */
-const TOO_SLOW_FOR_CI = [
-  'test/conformance/upstream.test.ts',
-  'test/e2e/cluster-guide.test.ts',
-  'test/e2e/tasks.test.ts',
-];
-
 /** @type {(path: string) => boolean} */
-export const isLabOnly = (path) =>
-  ['.lab.test.ts', ...TOO_SLOW_FOR_CI].some((ending) => path.endsWith(ending));
+export const isLabOnly = (path) => path.endsWith('.lab.test.ts');
 
 /** @type {(path: string) => boolean} */
 const usesLab = (path) => /\/support\/lab\.js';$/m.test(readFileSync(path, 'utf8'));
