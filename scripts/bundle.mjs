@@ -4,6 +4,7 @@
 // Nothing is renamed or shortened, so that stack traces read well; with `node --enable-source-maps` they name the lines of
 // the sources.
 import { mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises';
+import { isBuiltin } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -68,6 +69,29 @@ const placed = (target) => ({
   },
 });
 
+const IMPORT = /^import (?:(?:\* as )?(?<whole>[\w$]+),? )?(?<names>\{.*\})? ?from "(?<module>[^"]+)";$/gm;
+const REQUIRE_BUILTIN =
+  'import { createRequire as createBuiltinRequire } from "node:module"; const requireBuiltinModule = createBuiltinRequire(import.meta.url); ';
+
+/**
+ * Loads Node's own modules with `require`. An `import` evaluates all their lazy exports: that of `node:http` compiles
+ * the whole of `fetch`, which doubles the time that a process takes to start. Each import stays on its line.
+ */
+const requiredBuiltins = {
+  name: 'required-builtins',
+  generateBundle(_options, files) {
+    for (const chunk of Object.values(files).filter(({ type }) => type === 'chunk')) {
+      let count = 0;
+      chunk.code = chunk.code.replace(IMPORT, (line, whole, names, module) => {
+        if (!isBuiltin(module)) return line;
+        const targets = [whole, names?.replaceAll(' as ', ': ')].filter(Boolean);
+        const declarations = targets.map((target) => `const ${target} = requireBuiltinModule("${module}");`);
+        return (count++ === 0 ? REQUIRE_BUILTIN : '') + declarations.join(' ');
+      });
+    }
+  },
+};
+
 /** @param {keyof typeof apps} app */
 export async function bundle(app) {
   const { rolldown } = await import('rolldown');
@@ -84,7 +108,7 @@ export async function bundle(app) {
       platform: 'node',
       external,
       ...(syntax && { transform: { target: syntax } }),
-      plugins: [placed(target)],
+      plugins: [placed(target), requiredBuiltins],
       // A schema that nobody asks is not made.
       treeshake: { manualPureFunctions: ['z'] },
       // V8 reads a module's constant from memory at each use; system calls use dozens.

@@ -1,5 +1,11 @@
 /** One HTTP request by Node's own client: it is there already, a library for it takes longer to load than most commands run. */
-import { Agent, type ClientRequest, type IncomingMessage, type RequestOptions } from 'node:http';
+import {
+  Agent,
+  type ClientRequest,
+  request as httpRequest,
+  type IncomingMessage,
+  type RequestOptions,
+} from 'node:http';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Trust } from '@drvs/client/node';
@@ -57,10 +63,10 @@ export class HttpConnections {
     { method, headers, body, signal, silenceMs, livenessUrl }: HttpRequest,
   ): Promise<IncomingMessage> {
     const isSecure = url.protocol === 'https:';
-    const http = isSecure ? await import('node:https') : await import('node:http');
+    const send = isSecure ? (await import('node:https')).request : httpRequest;
     const options: RequestOptions = { method, headers, signal, agent: await this.#agentFor(url) };
     return new Promise((resolve, reject) => {
-      const request = http.request(url, options);
+      const request = send(url, options);
       const giveUp = (what: string): void => {
         request.destroy(Object.assign(new Error(what), { code: 'ETIMEDOUT' }));
       };
