@@ -188,7 +188,7 @@ export class OperationsService {
   /** Returns when it has ended, or as it is when `timeoutMs` have passed. */
   async wait(actor: Actor, id: string, timeoutMs: number, signal: AbortSignal): Promise<OperationView> {
     const deadline = new Deadline(timeoutMs);
-    for (;;) {
+    for (let isAuthorized = false; ; isAuthorized = true) {
       const changed = this.notices.next(
         'drvs_operation',
         id,
@@ -196,10 +196,21 @@ export class OperationsService {
         signal,
       );
       changed.catch(() => undefined);
-      const view = await this.show(actor, id);
-      if (hasEnded(view.state) || deadline.hasPassed) return view;
+      if (!isAuthorized || deadline.hasPassed || !(await this.#isUnderWay(id))) {
+        const view = await this.show(actor, id);
+        if (hasEnded(view.state) || deadline.hasPassed) return view;
+      }
       await changed;
     }
+  }
+
+  /** One query, where `show` needs five: each step and each log line of an operation wakes those who wait for it. */
+  async #isUnderWay(id: string): Promise<boolean> {
+    const row = await this.database.unrestricted.operation.findUnique({
+      where: { id },
+      select: { state: true },
+    });
+    return row !== null && !hasEnded(row.state);
   }
 
   /** Every state of it that is seen, until it has ended. */
