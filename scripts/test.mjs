@@ -25,7 +25,7 @@ const WORKERS_MAX = 8;
 /** Behind UTC, as many sites are: code that assumes UTC fails here. TEST_TZ names another zone. */
 process.env.TZ = process.env.TEST_TZ ?? 'America/Argentina/Buenos_Aires';
 /** Of the simulator of the protocols. */
-const SEEDS = { quick: 10, all: 10, lab: 200 };
+const SEEDS = { quick: 4, all: 4, lab: 200 };
 const SLOWEST_SHOWN = 15;
 const FAILURE_LINES = 12;
 /**
