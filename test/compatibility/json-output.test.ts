@@ -14,7 +14,6 @@ import { tarOf } from '../support/image-archives.js';
 import { testWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/stack.js';
 import { WebhookReceiver } from '../support/webhook-receiver.js';
-import { runInProcess } from './in-process-command.js';
 import { commandLineOf } from './interfaces.js';
 import { breaksOf, shapeOf } from './json-shape.js';
 import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout, VERSIONS } from './release.js';
@@ -41,9 +40,6 @@ const NOT_IN_SCRIPT = [
   // They run on the API's host, without the API.
   ...['user recover', 'secret rekey'],
 ];
-
-/** These commands need a process of their own: they work on the host, or start other programs of the build. */
-const LOCAL_COMMANDS = /^(up|status|down|doctor|sim)\b/;
 
 /** Only a node that runs as root takes images, and the `linux` DRVM `native`. */
 const canRun = (command) => process.getuid() === 0 || !/^image | native\b/.test(command);
@@ -83,8 +79,7 @@ async function switchNode(node, power) {
   expect(await json(socket)).not.toHaveProperty('error');
 }
 
-async function outputOf(checkout, line) {
-  if (!LOCAL_COMMANDS.test(line)) return runInProcess(checkout, stack, ['--json', ...words(line)]);
+async function outputOf(line) {
   const { code, stdout, stderr } = await stack.drvs('--json', ...words(line));
   // `doctor` exits with 1 for what it finds wrong with this host.
   if (code !== 0 && !(line.startsWith('doctor') && stdout))
@@ -93,7 +88,7 @@ async function outputOf(checkout, line) {
 }
 
 /** @returns each command with the shape of its result */
-async function runScript(checkout) {
+async function runScript() {
   const variables = { stack, receiver, tomorrow: new Date(Date.now() + 86_400_000).toISOString() };
   const shapes = [];
   for (const { name, until, command } of SCRIPT.filter(({ command }) => canRun(command))) {
@@ -106,7 +101,7 @@ async function runScript(checkout) {
       path.split('.').reduce((value, field) => value[field], variables),
     );
     const run = async () => {
-      const stdout = await outputOf(checkout, line);
+      const stdout = await outputOf(line);
       return JSON.parse(line.startsWith('op logs') ? stdout.split('\n')[0] : stdout);
     };
     const result = await (until
@@ -143,7 +138,7 @@ testWith('restic')(
   async () => {
     const checkout = process.env.RECORD_RELEASE ? await releaseCheckout(RELEASE) : ROOT;
     await start(checkout);
-    const current = await runScript(checkout);
+    const current = await runScript();
     if (process.env.RECORD_RELEASE)
       await writeFile(RECORDED, current.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
     const released = linesOf(RECORDED)

@@ -66,7 +66,7 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     expect(drvm).toMatchObject({ name: 'aula', state: 'running' });
     expect(drvm?.nodes.map((slice) => slice.node).sort()).toEqual(['node1', 'node2', 'node3']);
     const [demo] = await processes('aula');
-    const before = (await stack.drvs('logs', 'aula', String(demo?.pid))).stdout;
+    const before = (await stack.drvsProcess('logs', 'aula', String(demo?.pid))).stdout;
     await eventually('the demo prints more', async () => {
       const now = await stack.printed('aula', demo!.pid);
       return now.length > before.length && now.startsWith(before);
@@ -97,10 +97,10 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
 
   it("gives a program's output and exit code as the command's own", async () => {
     const hello = join(ROOT, 'libs/dvos/dist/guest/hello.wasm');
-    const ours = await stack.drvs('run', 'aula', '--node', 'node2', hello);
+    const ours = await stack.drvsProcess('run', 'aula', '--node', 'node2', hello);
     expect(ours).toMatchObject({ code: 0 });
     expect(ours.stdout).toMatch(/^Hello, world! This is process \d+ on node2\.\n$/);
-    const refused = await stack.drvs('run', 'aula', '/bin/cat', '/no/such/file');
+    const refused = await stack.drvsProcess('run', 'aula', '/bin/cat', '/no/such/file');
     expect(refused.code).not.toBe(0);
     expect(refused.stderr).toMatch(/No such file or directory/);
   }, 30_000);
@@ -114,9 +114,9 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     typed.stdin!.end('hello\nworld');
     expect(await new Promise((resolve) => typed.on('close', resolve))).toBe(0);
     expect(shown).toBe('hello\nworld');
-    const short = await stack.drvs('console', 'aula', '/bin/printenv', 'HOME');
+    const short = await stack.drvsProcess('console', 'aula', '/bin/printenv', 'HOME');
     expect(short).toMatchObject({ code: 0, stdout: '/home/admin\n' });
-    const refused = await stack.drvs('console', 'aula', '/bin/nothing');
+    const refused = await stack.drvsProcess('console', 'aula', '/bin/nothing');
     expect(refused).toMatchObject({ code: 1, stdout: '' });
     expect(refused.stderr).toContain('/bin/nothing does not exist');
     expect(await stack.json('console', 'aula', '--list')).toEqual([]);
@@ -163,7 +163,7 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
       expect(stdout).toBe(plain.stdout.toString());
       expect(stderr).toBe(plain.stderr.toString());
       expect(await ended).toBe(plain.code);
-      expect((await stack.drvs('drvm', 'delete', 'fondo', '--yes')).code).toBe(0);
+      expect((await stack.drvsProcess('drvm', 'delete', 'fondo', '--yes')).code).toBe(0);
     },
     400_000,
   );
@@ -189,9 +189,9 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     const file = join(folder, 'notes.txt');
     const bytes = Buffer.from(Array.from({ length: 300_000 }, (_, i) => (i * 31 + (i >> 8)) & 255));
     await writeFile(file, bytes);
-    expect((await stack.drvs('cp', file, 'aula:/home/notes.txt')).code).toBe(0);
+    expect((await stack.drvsProcess('cp', file, 'aula:/home/notes.txt')).code).toBe(0);
     for (const node of ['node1', 'node2', 'node3']) {
-      const seen = await stack.drvs(
+      const seen = await stack.drvsProcess(
         'run',
         'aula',
         '--node',
@@ -203,30 +203,32 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
       );
       expect(seen).toMatchObject({ code: 0 });
       const back = join(folder, `from-${node}`);
-      expect((await stack.drvs('cp', `aula:/home/from-${node}`, back)).code).toBe(0);
+      expect((await stack.drvsProcess('cp', `aula:/home/from-${node}`, back)).code).toBe(0);
       expect((await readFile(back)).equals(bytes)).toBe(true);
     }
   }, 60_000);
 
   it('makes its files what they were in a snapshot', async () => {
-    expect((await stack.drvs('drvm', 'snapshot', 'aula', '--name', 'before')).stdout).toBe('before\n');
+    expect((await stack.drvsProcess('drvm', 'snapshot', 'aula', '--name', 'before')).stdout).toBe('before\n');
     const changed = join(folder, 'changed');
     await writeFile(changed, 'changed');
-    expect((await stack.drvs('cp', changed, 'aula:/home/notes.txt')).code).toBe(0);
+    expect((await stack.drvsProcess('cp', changed, 'aula:/home/notes.txt')).code).toBe(0);
     expect(await stack.json('drvm', 'snapshots', 'aula')).toEqual([{ name: 'before' }]);
-    expect((await stack.drvs('drvm', 'restore', 'aula', 'after')).stderr).toMatch(/has no snapshot after/);
-    expect((await stack.drvs('drvm', 'restore', 'aula', 'before', '--yes')).code).toBe(0);
-    expect((await stack.drvs('cp', 'aula:/home/notes.txt', changed)).code).toBe(0);
+    expect((await stack.drvsProcess('drvm', 'restore', 'aula', 'after')).stderr).toMatch(
+      /has no snapshot after/,
+    );
+    expect((await stack.drvsProcess('drvm', 'restore', 'aula', 'before', '--yes')).code).toBe(0);
+    expect((await stack.drvsProcess('cp', 'aula:/home/notes.txt', changed)).code).toBe(0);
     expect((await readFile(changed)).equals(await readFile(join(folder, 'notes.txt')))).toBe(true);
   }, 60_000);
 
   it('reads a folder of one node’s host on another node, once it has been given that', async () => {
     const text = '/dev/host/node1/shared/text';
-    const read = () => stack.drvs('run', 'aula', '--dir', '/', '--node', 'node2', '/bin/cat', text);
+    const read = () => stack.drvsProcess('run', 'aula', '--dir', '/', '--node', 'node2', '/bin/cat', text);
     expect((await read()).stderr).toMatch(/No such file/);
-    expect((await stack.drvs('drvm', 'attach', 'aula', 'node1/folder:shared')).code).toBe(0);
+    expect((await stack.drvsProcess('drvm', 'attach', 'aula', 'node1/folder:shared')).code).toBe(0);
     await eventually('it is there', async () => (await read()).stdout === 'of the host\n');
-    expect((await stack.drvs('drvm', 'detach', 'aula', 'node1/folder:shared')).code).toBe(0);
+    expect((await stack.drvsProcess('drvm', 'detach', 'aula', 'node1/folder:shared')).code).toBe(0);
   }, 60_000);
 
   it('refuses what cannot be, and says why and what to do', async () => {
@@ -246,13 +248,13 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
       ],
     ];
     for (const [words, wanted] of cases) {
-      const answer = await stack.drvs(...words, '--json');
+      const answer = await stack.drvsProcess(...words, '--json');
       expect({ words, code: answer.code, stdout: answer.stdout }).toEqual({ words, code: 1, stdout: '' });
       const error = JSON.parse(answer.stderr) as { code: string; message: string; hint: string };
       expect(JSON.stringify(error)).toMatch(wanted);
       expect(error.message.length).toBeGreaterThan(10);
     }
-    expect((await stack.drvs('drvm', 'create')).code).toBe(2);
+    expect((await stack.drvsProcess('drvm', 'create')).code).toBe(2);
   }, 60_000);
 
   it('lets a DRVM be created, stopped, started and deleted, and gives back what it held', async () => {
@@ -267,13 +269,13 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     const { pid } = await stack.json<{ pid: number }>('run', 'fisica', '--detach', '/bin/primes', '100');
     await eventually('it prints', async () => (await stack.printed('fisica', pid)).length > 0);
     await writeFile(join(folder, 'kept'), 'kept over a restart');
-    expect((await stack.drvs('cp', join(folder, 'kept'), 'fisica:/home/kept')).code).toBe(0);
-    expect((await stack.drvs('drvm', 'stop', 'fisica')).code).toBe(0);
-    expect((await stack.drvs('run', 'fisica', '/bin/hello')).stderr).toMatch(/stopped/);
-    expect((await stack.drvs('drvm', 'start', 'fisica')).code).toBe(0);
-    expect((await stack.drvs('cp', 'fisica:/home/kept', join(folder, 'back'))).code).toBe(0);
+    expect((await stack.drvsProcess('cp', join(folder, 'kept'), 'fisica:/home/kept')).code).toBe(0);
+    expect((await stack.drvsProcess('drvm', 'stop', 'fisica')).code).toBe(0);
+    expect((await stack.drvsProcess('run', 'fisica', '/bin/hello')).stderr).toMatch(/stopped/);
+    expect((await stack.drvsProcess('drvm', 'start', 'fisica')).code).toBe(0);
+    expect((await stack.drvsProcess('cp', 'fisica:/home/kept', join(folder, 'back'))).code).toBe(0);
     expect(await readFile(join(folder, 'back'), 'utf8')).toBe('kept over a restart');
-    expect((await stack.drvs('drvm', 'delete', 'fisica', '--yes')).code).toBe(0);
+    expect((await stack.drvsProcess('drvm', 'delete', 'fisica', '--yes')).code).toBe(0);
     expect(await allocated()).toBe(before);
   }, 120_000);
 
@@ -284,13 +286,13 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     const run = words('run aula --detach --node node1 --env PATH=/bin /bin/sh -c');
     const { pid } = await stack.json<{ pid: number }>(...run, script);
     await eventually('the pipeline is half way', async () =>
-      (await stack.drvs('run', 'aula', '/bin/tail', '-n', '1', path)).stdout.startsWith('20000'),
+      (await stack.drvsProcess('run', 'aula', '/bin/tail', '-n', '1', path)).stdout.startsWith('20000'),
     );
     return {
       async expectWhole() {
         await putFile(stack, 'aula', `${path}.go`, '');
         const all = Array.from({ length: 40_000 }, (_, index) => `${index + 1}\n`).join('');
-        const { stdout } = await stack.drvs('logs', 'aula', String(pid), '--follow');
+        const { stdout } = await stack.drvsProcess('logs', 'aula', String(pid), '--follow');
         expect(stdout).toBe(`${hash('sha256', all)}  -\n`);
       },
     };
@@ -303,7 +305,7 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     const before = await allocated();
     expect(await stack.json('drvm', 'suspend', 'aula')).toMatchObject({ state: 'stopped', suspended: true });
     expect(await allocated()).toBeLessThan(before);
-    expect((await stack.drvs('ps', 'aula')).stderr).toContain('drvs drvm resume aula');
+    expect((await stack.drvsProcess('ps', 'aula')).stderr).toContain('drvs drvm resume aula');
     expect(await stack.json('drvm', 'resume', 'aula')).toMatchObject({ state: 'running', suspended: false });
     await pipeline.expectWhole();
   }, 120_000);
@@ -311,21 +313,21 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
   it('finds everything as it was at a second up', async () => {
     const before = await stack.json<DrvmView[]>('drvm', 'list');
     const pipeline = await startPipeline('/home/up');
-    const down = await stack.drvs('down', '--data', stack.data);
+    const down = await stack.drvsProcess('down', '--data', stack.data);
     expect(down).toMatchObject({
       code: 0,
       stderr: expect.stringMatching(/aula suspended with \d+ processes/),
     });
     const downAtMs = Date.now();
     const port = new URL(stack.url).port;
-    const again = await stack.drvs('up', '--detach', '--port', port, '--data', stack.data);
+    const again = await stack.drvsProcess('up', '--detach', '--port', port, '--data', stack.data);
     expect(again).toMatchObject({ code: 0 });
     for (const { lastSeenAt } of await stack.list<NodeView>('nodes'))
       expect(Date.parse(lastSeenAt!)).toBeGreaterThan(downAtMs);
     const after = await stack.json<DrvmView[]>('drvm', 'list');
     expect(after.map(({ id, name }) => ({ id, name }))).toEqual(before.map(({ id, name }) => ({ id, name })));
     await untilRunning(stack, 'aula');
-    expect((await stack.drvs('cp', 'aula:/home/notes.txt', join(folder, 'after'))).code).toBe(0);
+    expect((await stack.drvsProcess('cp', 'aula:/home/notes.txt', join(folder, 'after'))).code).toBe(0);
     await pipeline.expectWhole();
   }, 120_000);
 });

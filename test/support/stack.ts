@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { dataFolder } from '../../apps/cli/src/stack/data-folder.js';
 import { statusOf } from '../../apps/cli/src/stack/status.js';
+import { canRunInProcess, runInProcess } from './in-process-command.js';
 import { freePort } from './ports.js';
 
 /** The whole of DRVS as `./drvs up` starts it, on a port and in a data folder of its own, driven as a user would. */
@@ -28,8 +29,10 @@ export interface Stack {
   readonly url: string;
   readonly token: string;
   readonly data: string;
-  /** Runs `./drvs …` to its end. */
+  /** Runs `./drvs …` to its end; in this process, where that makes no difference. */
   drvs(...args: string[]): Promise<CommandResult>;
+  /** As `drvs`, but always the built program in a process of its own. */
+  drvsProcess(...args: string[]): Promise<CommandResult>;
   /** Runs `./drvs … --json`, fails the test unless it exits 0, and gives its value. */
   json<T>(...args: string[]): Promise<T>;
   /** Starts `./drvs …` and leaves it running. */
@@ -93,7 +96,11 @@ export async function startStackFrom(checkout: string, args: string[], variables
   }
   const start = (words: string[], env: Record<string, string> = {}): ChildProcess =>
     spawn(command, words, { cwd: folder, env: { ...environment, ...env }, stdio: ['pipe', 'pipe', 'pipe'] });
-  const drvs = (...words: string[]) => collect(start(words));
+  const drvsProcess = (...words: string[]) => collect(start(words));
+  const drvs = (...words: string[]) =>
+    command === join(ROOT, 'drvs') && canRunInProcess(words, folder)
+      ? runInProcess(words, folder, environment)
+      : drvsProcess(...words);
   const down = async () => {
     await collect(start(['down', '--data', data, '--purge', '--yes']));
     await rm(folder, { recursive: true, force: true });
@@ -142,6 +149,7 @@ export async function startStackFrom(checkout: string, args: string[], variables
     token: config.token,
     data,
     drvs,
+    drvsProcess,
     async json(...words) {
       // What follows the program of `run` is the program's own.
       const answer = await (words[0] === 'run'

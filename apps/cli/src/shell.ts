@@ -35,6 +35,10 @@ export class Shell {
     return this.#api;
   }
 
+  [Symbol.dispose](): void {
+    this.#api?.[Symbol.dispose]();
+  }
+
   exit(code: number): never {
     process.exit(code);
   }
