@@ -1,6 +1,8 @@
 import { rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, expect, jest, test } from '@jest/globals';
+import { poolHangs } from '../../libs/dvos/src/host/pool/pool-command.js';
+import { CriuSupport } from '../../libs/dvos/src/linux/host/checkpoint/criu-support.js';
 import { describeAsRoot } from '../support/requirements.js';
 import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
 
@@ -35,5 +37,15 @@ describeAsRoot('a suspension of a linux DRVM that fails after its tasks have end
     await drvm.call('process.kill', { pid: holder, signal: 'KILL' });
     for (const pid of waiters)
       expect(await drvm.outputOf(pid)).toMatchObject({ stdout: 'free', exit: { exitCode: 0, reason: null } });
+  });
+});
+
+describeAsRoot('a node’s first trial of CRIU', () => {
+  test('that meets a pool that hangs names the pool, and is made again at once', async () => {
+    const [support, { signal }] = [new CriuSupport(() => undefined), new AbortController()];
+    const outage = poolHangs('/srv/pool');
+    await expect(support.require(() => Promise.reject(outage), signal)).rejects.toBe(outage);
+    expect(support.notes).toEqual([]);
+    await expect(support.require(async () => undefined, signal)).resolves.toBeDefined();
   });
 });

@@ -34,7 +34,11 @@ export async function diagnoseCriu(trial: Promise<void> | undefined): Promise<Ve
   }
   const verdict = trial.then(
     (): Verdict => ({ status: 'ok', detail: 'a process in the pool was saved and restored', remedy: null }),
-    (error: Error): Verdict => ({ status: 'failed', detail: error.message, remedy: REMEDY }),
+    (error: DrvsError): Verdict => ({
+      status: 'failed',
+      detail: error.message,
+      remedy: error.hint ?? REMEDY,
+    }),
   );
   const detail = 'CRIU is still being fetched or tried';
   return (
@@ -111,9 +115,10 @@ export class CriuSupport {
         this.#record(undefined);
         return environment;
       } catch (error) {
-        if (signal.aborted) {
+        // A pool that hangs says nothing about CRIU either.
+        if (signal.aborted || (error instanceof DrvsError && error.code === 'Timeout')) {
           this.#found = undefined;
-          throw signal.reason;
+          throw signal.reason ?? error;
         }
         reasons.push(`${name}: ${reasonOf(error)}`);
       }
