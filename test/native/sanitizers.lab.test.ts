@@ -2,14 +2,17 @@
 import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, expect } from '@jest/globals';
 import { InitTask } from '../conformance/init-task.js';
+import { isInstalled } from '../support/installed-programs.js';
+import { testWith } from '../support/requirements.js';
 import { compile, NATIVE, SANITIZERS } from './compile.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'drvs-sanitized-'));
 const { programs } = InitTask;
 
 beforeAll(async () => {
+  if (!isInstalled('cc')) return;
   const bin = join(folder, 'bin');
   cpSync(await programs(), bin, { recursive: true, verbatimSymlinks: true });
   // Tasks get no variables from here. Init keeps its memory until it ends, and as pid 1 it must have no signal handlers.
@@ -39,6 +42,6 @@ afterAll(() => {
 await import('../conformance/linux-init.test.js');
 await import('../conformance/linux-on.test.js');
 
-test('the sanitizers have reported nothing', () => {
+testWith('cc')('the sanitizers have reported nothing', () => {
   expect(globSync(`${folder}/report*`).map((path) => readFileSync(path, 'utf8'))).toEqual([]);
 });
