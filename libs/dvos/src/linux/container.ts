@@ -25,7 +25,7 @@ function linuxKind({ peers, slice, role }: SupervisorParts<LinuxPrimary>): Super
       resumeRefusal: role.primary?.suspension.refusal ?? undefined,
       resumeLoss: role.primary?.suspension.loss,
       failingCheckpoints: role.primary?.checkpoints.failing,
-      jobs: role.primary?.jobs.counts,
+      jobs: role.primary?.scheduling.counts,
     }),
     receive(from, frame) {
       const message = decodeLinkFrame(frame);

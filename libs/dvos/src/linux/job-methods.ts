@@ -35,7 +35,7 @@ export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
       const local = ['wait', 'test-only'].find((name) => options.has(name));
       if (local) throw new JobError(`--${local} works only with sbatch in a task`);
       if (params.script !== undefined) request.submission.command = undefined;
-      return jobRow(jobs, { job: await jobs.submit(request) });
+      return jobRow(deps, { job: await jobs.submit(request) });
     },
     'job.list': ({ phase, user, before, limit }) =>
       (phase === 'active' ? table.active() : table.all())
@@ -45,20 +45,20 @@ export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
         .filter((job) => user === undefined || table.submissionOf(job).user === user)
         .sort((a, b) => b.id - a.id)
         .slice(0, limit)
-        .map((job) => jobRow(jobs, { job })),
-    'job.show': ({ job }) => jobRow(jobs, one(job)),
+        .map((job) => jobRow(deps, { job })),
+    'job.show': ({ job }) => jobRow(deps, one(job)),
     'job.output': ({ job, stream }) => outputOf(deps, one(job).job, stream),
     async 'job.control'({ job, action, user }) {
       one(job);
       await controlJobs(deps, table.select(job), action, user);
-      return jobRow(jobs, one(job));
+      return jobRow(deps, one(job));
     },
     'job.usage': () =>
       [...table.accounts.values()]
         .flatMap(({ user, months }) => months.map((month) => ({ ...month, user })))
         .sort((a, b) => b.month.localeCompare(a.month) || b.cpuHours - a.cpuHours),
     'job.pause'({ durationMs }) {
-      jobs.scheduling.pause(durationMs);
+      deps.scheduling.pause(durationMs);
       return {};
     },
   };

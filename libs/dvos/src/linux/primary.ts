@@ -3,13 +3,17 @@
 import { taskAddress } from '@drvs/contracts';
 import type { DrvmMethod } from '../driver/methods.js';
 import { GUEST_ENVIRONMENT } from '../supervisor/init/settings.js';
+import type { Task } from '../supervisor/primary/task.js';
 import { type PrimaryMethods, TaskSystem } from '../supervisor/primary/task-system.js';
 import type { Handover } from '../supervisor/primary/task-table.js';
 import type { Primary, PrimaryOptions } from '../supervisor/role.js';
 import { holdJobsForRestore, jobMethods } from './job-methods.js';
+import { Callers } from './jobs/callers.js';
 import type { JobTable } from './jobs/job-table.js';
 import { Jobs } from './jobs/jobs.js';
 import { queueRun } from './jobs/queued-run.js';
+import { Runs } from './jobs/runs.js';
+import { Scheduling } from './jobs/scheduling.js';
 import { Checkpoints } from './migration/checkpoints.js';
 import { Freeze } from './migration/freeze.js';
 import { Migrations } from './migration/migrations.js';
@@ -23,6 +27,8 @@ export class LinuxPrimary implements Primary {
   readonly checkpoints: Checkpoints;
   readonly suspension: Suspension;
   readonly jobs: Jobs;
+  readonly runs: Runs;
+  readonly scheduling: Scheduling;
   readonly methods: PrimaryMethods;
 
   constructor(options: PrimaryOptions, handover: Handover, jobTable: JobTable) {
@@ -48,25 +54,38 @@ export class LinuxPrimary implements Primary {
         if (record.queued?.checkpoint || record.suspended) this.checkpoints.collectGarbage();
         if (record.job !== undefined) this.jobs.wake();
       },
-      flush: () => this.jobs.flush(),
+      // The time until the next primary starts does not count for suspended jobs.
+      flush: () => {
+        this.runs.measureAll();
+        return jobTable.flush();
+      },
     });
     const { parts } = this.system;
     const freeze = new Freeze(parts);
     const turns = new Turns(parts.signal);
     const migrations = new Migrations({ ...parts, freeze }, turns);
-    this.jobs = new Jobs(
-      {
-        ...parts,
-        migrate: (pid, to, requestKey) => migrations.migrate(pid, to, requestKey),
-        saveTask: (task) => saveTask(withCheckpoints, task),
-        resumeSaved: (task) => resumeSaved(withCheckpoints, task),
-      },
-      jobTable,
-    );
     this.checkpoints = new Checkpoints({ ...parts, freeze }, turns);
     const withCheckpoints = { ...parts, freeze, turns, checkpoints: this.checkpoints };
     this.suspension = new Suspension(withCheckpoints);
-    const withJobs = { ...parts, jobs: this.jobs };
+    this.jobs = new Jobs(parts, jobTable, () => {
+      this.runs.measureAll();
+      if (!parts.acceptsWork()) return;
+      this.runs.superviseAll();
+      callers.check();
+      this.scheduling.run();
+      jobTable.prune();
+    });
+    const jobDeps = {
+      ...parts,
+      jobs: this.jobs,
+      migrate: migrations.migrate.bind(migrations),
+      saveTask: (task: Task) => saveTask(withCheckpoints, task),
+      resumeSaved: (task: Task) => resumeSaved(withCheckpoints, task),
+    };
+    this.runs = new Runs(jobDeps, jobTable);
+    this.scheduling = new Scheduling({ ...jobDeps, runs: this.runs }, jobTable);
+    const callers = new Callers(jobDeps, this.runs);
+    const withJobs = { ...jobDeps, runs: this.runs, scheduling: this.scheduling, callers };
     const slurm = new SlurmRequests(withJobs);
     this.methods = {
       ...this.system.methods,

@@ -1,7 +1,7 @@
 /** Notices an `srun` or `salloc` that was killed, and frees what it held. While it lives, it always has a request waiting. */
 import { SIGKILL } from '../../processes/signals.js';
 import type { JobDeps } from './job-deps.js';
-import { endStep } from './steps.js';
+import type { Runs } from './runs.js';
 
 /** How long a command has for its next request: after it has closed one, and after a response. */
 const AFTER_CLOSE_MS = 3_000;
@@ -13,7 +13,10 @@ export class Callers {
   /** By the token of the command. */
   readonly #known = new Map<string, { requests: number; dueMs: number }>();
 
-  constructor(private readonly deps: Pick<JobDeps, 'jobs' | 'table' | 'links' | 'signal' | 'isFrozen'>) {}
+  constructor(
+    private readonly deps: JobDeps<'table' | 'links' | 'signal' | 'isFrozen'>,
+    private readonly runs: Pick<Runs, 'stop' | 'endStep'>,
+  ) {}
 
   /** Holds a command's request until `isMet`. */
   async wait(token: string, isMet: () => boolean, signal: AbortSignal): Promise<void> {
@@ -28,7 +31,7 @@ export class Callers {
   }
 
   check(): void {
-    const { table, runs } = this.deps.jobs;
+    const { table } = this.deps.jobs;
     const needed = new Set<string>();
     const isGone = (token: string, pid: number): boolean => {
       needed.add(token);
@@ -37,10 +40,10 @@ export class Callers {
     for (const job of table.active()) {
       const { callerPid, requestKey } = table.submissionOf(job);
       if (callerPid !== undefined && isGone(requestKey!, callerPid))
-        runs.stop(job, 'CANCELLED', 'the command that asked for it has ended');
+        this.runs.stop(job, 'CANCELLED', 'the command that asked for it has ended');
       for (const step of job.run?.steps ?? [])
         if (!step.exit && isGone(step.token, step.callerPid))
-          endStep(this.deps, job, step, { code: 0, signal: SIGKILL });
+          this.runs.endStep(job, step, { code: 0, signal: SIGKILL });
     }
     for (const [token, { requests }] of this.#known)
       if (requests === 0 && !needed.has(token)) this.#known.delete(token);

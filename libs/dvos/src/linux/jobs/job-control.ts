@@ -1,13 +1,15 @@
 import type { JobAction } from '@drvs/contracts';
+import type { JobDeps } from './job-deps.js';
 import { requeue } from './job-end.js';
 import { JobError } from './job-error.js';
 import type { MailDeps } from './job-mail.js';
 import { countOf, hasEnded, isRunning, type Job } from './job-record.js';
 import type { Selection } from './job-table.js';
+import type { Runs } from './runs.js';
 
 /** Applies `change` to the selected jobs. Resolves when that is durable. */
 export async function changeJobs(
-  { jobs }: Pick<MailDeps, 'jobs'>,
+  { jobs }: JobDeps,
   selections: readonly Selection[],
   change: (job: Job) => void,
 ): Promise<void> {
@@ -22,12 +24,13 @@ export async function changeJobs(
 
 /** It passes over the jobs that have ended, except to requeue them. @throws JobError */
 export function controlJobs(
-  deps: MailDeps,
+  deps: MailDeps & { runs: Pick<Runs, 'stop'> },
   all: readonly Selection[],
   action: JobAction,
   user: string,
 ): Promise<void> {
-  const { runs, table } = deps.jobs;
+  const { runs } = deps;
+  const { table } = deps.jobs;
   const selections = all.filter(({ job }) =>
     action === 'requeue' ? job.state !== 'PENDING' : !hasEnded(job),
   );

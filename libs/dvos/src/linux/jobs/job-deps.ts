@@ -1,31 +1,13 @@
-import type { JobState } from '@drvs/contracts';
-import type { Changes } from '../../driver/changes.js';
-import type { Basics } from '../../supervisor/primary/kind.js';
-import type { Parts } from '../../supervisor/primary/parts.js';
+import type { TaskParts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
-import type { Job } from './job-record.js';
-import type { JobTable } from './job-table.js';
+import type { Jobs } from './jobs.js';
 
-/** What the stages of a job's life use of their queue (jobs.ts). */
-export interface JobQueue {
-  readonly table: JobTable;
-  readonly changes: Changes;
-  readonly runs: {
-    tasksOf(job: Job): (Task | undefined)[];
-    measure(job: Job): void;
-    stop(job: Job, state: JobState | undefined, detail?: string): void;
-  };
-  readonly scheduling: { avoid(node: string, until: number): void };
-  wake(): void;
-  isBusy(job: Job): boolean;
-  whileBusy(jobs: readonly Job[], work: () => Promise<void>): Promise<void>;
-}
-
-export interface JobDeps
-  extends Parts<'table' | 'links' | 'nodes' | 'tasks' | 'launcher'>,
-    Basics<'peers' | 'files' | 'signal' | 'spec' | 'emit' | 'track' | 'acceptsWork' | 'isFrozen'> {
-  readonly jobs: JobQueue;
+interface JobParts extends TaskParts {
+  readonly jobs: Jobs;
   migrate(pid: number, to: string, requestKey: string): Promise<unknown>;
   saveTask(task: Task): Promise<void>;
   resumeSaved(task: Task): Promise<void>;
 }
+
+/** The queue, and what else a stage of a job's life uses of the primary. */
+export type JobDeps<Name extends keyof JobParts = never> = Pick<JobParts, 'jobs' | Name>;

@@ -4,12 +4,13 @@ import { within } from '@drvs/drvmm-core/async';
 import { shareOf } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
 import { SIGTERM } from '../../processes/signals.js';
-import { jobSlices } from './capacity.js';
+import { type CapacityDeps, jobSlices } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import { filesOf } from './job-environment.js';
 import { type MailDeps, mailAbout } from './job-mail.js';
 import { taskOutputOf } from './job-output.js';
 import { elapsedMsOf, hostOf, type Job, sizeOf } from './job-record.js';
+import { measure, tasksOf } from './job-tasks.js';
 import { addUsage } from './job-usage.js';
 import { formatInstant } from './times.js';
 
@@ -24,14 +25,16 @@ const CAUSES: Partial<Record<JobState, string>> = {
   PENDING: ' DUE TO JOB REQUEUE',
 };
 
+export type EndDeps = MailDeps & CapacityDeps & JobDeps<'files' | 'signal'>;
+
 /** For a job whose tasks have all ended. */
-export async function finishRun(deps: JobDeps, job: Job): Promise<void> {
-  const { runs, table } = deps.jobs;
+export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
+  const { table } = deps.jobs;
   const run = job.run!;
-  const tasks = runs.tasksOf(job).filter((task) => task !== undefined);
+  const tasks = tasksOf(deps.table, job).filter((task) => task !== undefined);
   const endedAt = Math.max(run.startedAt, ...tasks.map(({ record }) => record.endedAt ?? 0));
   await within(REMOVAL_WAIT_MS, Promise.all(tasks.map(({ removed }) => removed)));
-  runs.measure(job);
+  measure(deps, job);
   if (run.stop!.state === undefined || run.stop!.state === 'FAILED') {
     const hasSucceeded = !run.stop!.state && run.exit?.code === 0 && run.exit.signal === 0;
     run.stop!.state = tasks.some(({ record }) => record.hasMemoryKills)
@@ -92,7 +95,7 @@ export function requeue(deps: MailDeps, job: Job): void {
 }
 
 /** Adds the time since the last charge of this run to its person's account. */
-export function charge(deps: JobDeps, job: Job, { isLast }: { isLast: boolean }): void {
+export function charge(deps: EndDeps, job: Job, { isLast }: { isLast: boolean }): void {
   const { table } = deps.jobs;
   const [run, submission] = [job.run!, table.submissionOf(job)];
   const { user } = submission;

@@ -18,7 +18,7 @@ export const definedOf = (
 
 /** Its nodes are the host names of its tasks, which stay valid when those move. */
 export function jobEnvironment(
-  { jobs, table, spec }: Pick<JobDeps, 'jobs' | 'table' | 'spec'>,
+  { jobs, table, spec }: JobDeps<'table' | 'spec'>,
   job: Job,
 ): Record<string, string> {
   const { array, request, partition = PARTITION, account } = jobs.table.submissionOf(job);

@@ -2,7 +2,7 @@ import type { JobDeps } from './job-deps.js';
 import { elapsedMsOf, hasEnded, type Job } from './job-record.js';
 import { formatDuration } from './times.js';
 
-export type MailDeps = Pick<JobDeps, 'jobs' | 'spec' | 'emit' | 'peers'>;
+export type MailDeps = JobDeps<'spec' | 'emit' | 'peers'>;
 
 /** Asks the API to mail the job's person, if `--mail-type` says so. An array counts as one job unless that has ARRAY_TASKS. */
 export function mailAbout(

@@ -3,18 +3,19 @@ import type { Task } from '../../supervisor/primary/task.js';
 import type { JobDeps } from './job-deps.js';
 import { filesOf } from './job-environment.js';
 import type { Job } from './job-record.js';
+import { tasksOf } from './job-tasks.js';
 
 const MAX_BYTES = 256 * 1024;
 const NOTHING = { text: '', bytes: 0 };
 
 /** The end of a job's output. That of an interactive job went to its terminal. */
 export async function outputOf(
-  { jobs, files }: Pick<JobDeps, 'jobs' | 'files'>,
+  { jobs, files, table }: JobDeps<'files' | 'table'>,
   job: Job,
   stream: 'stdout' | 'stderr',
 ): Promise<JobOutput> {
   const path = filesOf(job, jobs.table.submissionOf(job))?.[stream];
-  const [head] = jobs.runs.tasksOf(job);
+  const [head] = tasksOf(table, job);
   if (path === undefined) return head ? taskOutputOf(head) : NOTHING;
   if (!path.startsWith('/home/') || !(job.run || job.restarts)) return NOTHING;
   try {

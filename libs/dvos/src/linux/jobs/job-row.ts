@@ -1,9 +1,10 @@
 import type { JobRow } from '@drvs/contracts';
 import { signalByNumber } from '../../processes/signals.js';
+import type { JobDeps } from './job-deps.js';
 import { filesOf } from './job-environment.js';
 import { countOf, elapsedMsOf, type Job, sizeOf } from './job-record.js';
 import type { Selection } from './job-table.js';
-import type { Jobs } from './jobs.js';
+import type { Scheduling } from './scheduling.js';
 
 const instant = (at: number | undefined): string | null =>
   at === undefined ? null : new Date(at).toISOString();
@@ -12,7 +13,9 @@ const instant = (at: number | undefined): string | null =>
 export const nodesOf = ({ state, run }: Job): string[] =>
   state === 'PENDING' ? [] : [...new Set(run?.parts.map(({ node }) => node))].sort();
 
-export function jobRow({ table, scheduling }: Jobs, { job, indexes }: Selection): JobRow {
+export type RowDeps = JobDeps & { scheduling: Pick<Scheduling, 'reasonOf' | 'expectedStartOf'> };
+
+export function jobRow({ jobs: { table }, scheduling }: RowDeps, { job, indexes }: Selection): JobRow {
   const submission = table.submissionOf(job);
   const { run, state } = job;
   const { cpus, memoryMiB, gpus } = sizeOf(job, submission);

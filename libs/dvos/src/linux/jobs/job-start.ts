@@ -7,10 +7,10 @@ import type { Command } from '../../supervisor/init/command.js';
 import { jobLauncherEnvironment } from '../../supervisor/init/settings.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { ACTIONS_PROGRAM, createFile } from './actions.js';
-import { jobSlices } from './capacity.js';
+import { type CapacityDeps, jobSlices } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import { definedOf, filesOf, jobEnvironment, partEnvironment } from './job-environment.js';
-import { mailAbout } from './job-mail.js';
+import { type MailDeps, mailAbout } from './job-mail.js';
 import type { Payload } from './job-payloads.js';
 import { hostOf, type Job } from './job-record.js';
 
@@ -20,7 +20,13 @@ const HOST_FILE = '/dev/shm/slurm_hosts';
 /** After a start has failed. */
 const RETRY_MS = 10_000;
 
-export function startJob(deps: JobDeps, job: Job, parts: readonly JobPart[]): void {
+export type StartDeps = MailDeps &
+  CapacityDeps &
+  JobDeps<'tasks' | 'launcher' | 'files' | 'signal' | 'resumeSaved'>;
+/** Keeps jobs off a node until that time. */
+type Avoid = (node: string, until: number) => void;
+
+export function startJob(deps: StartDeps, job: Job, parts: readonly JobPart[], avoid: Avoid): void {
   const tasks = parts.map((part) => taskFor(deps, job, part));
   const placed = parts.map((part, position) => ({ ...part, pid: tasks[position]!.pid }));
   job.run = {
@@ -37,11 +43,11 @@ export function startJob(deps: JobDeps, job: Job, parts: readonly JobPart[]): vo
   job.state = 'RUNNING';
   if (job.notBefore !== undefined) Object.assign(job, { notBefore: undefined, detail: undefined });
   const starting = (): Promise<void> =>
-    launch(deps, job, tasks).catch((error: unknown) => putBack(deps, job, tasks, error));
+    launch(deps, job, tasks).catch((error: unknown) => putBack(deps, job, tasks, error, avoid));
   deps.jobs.whileBusy([job], starting).catch(logFailure(`starting job ${job.id}`));
 }
 
-function taskFor(deps: JobDeps, job: Job, { node, cpus, memoryMiB, gpus }: JobPart): Task {
+function taskFor(deps: StartDeps, job: Job, { node, cpus, memoryMiB, gpus }: JobPart): Task {
   const { table, jobs, peers } = deps;
   const index = peers.indexOf(node);
   const free = gpus > 0 ? jobSlices(deps).find((slice) => slice.index === index)!.freeGpus : [];
@@ -64,7 +70,7 @@ function taskFor(deps: JobDeps, job: Job, { node, cpus, memoryMiB, gpus }: JobPa
   return task;
 }
 
-async function launch(deps: JobDeps, job: Job, tasks: readonly Task[]): Promise<void> {
+async function launch(deps: StartDeps, job: Job, tasks: readonly Task[]): Promise<void> {
   const { jobs, launcher, files } = deps;
   const [head, ...others] = tasks as [Task, ...Task[]];
   const { kind, id } = jobs.table.submissionOf(job);
@@ -87,7 +93,7 @@ async function launch(deps: JobDeps, job: Job, tasks: readonly Task[]): Promise<
   mailAbout(deps, job, 'BEGIN');
 }
 
-function commandOf(deps: JobDeps, job: Job, { script, umask = 0o022, ...command }: Payload): Command {
+function commandOf(deps: StartDeps, job: Job, { script, umask = 0o022, ...command }: Payload): Command {
   if (script === undefined) return command;
   const submission = deps.jobs.table.submissionOf(job);
   const { stdin, stdout, stderr } = filesOf(job, submission)!;
@@ -117,7 +123,13 @@ function commandOf(deps: JobDeps, job: Job, { script, umask = 0o022, ...command 
 }
 
 /** Its command has not run, so this is no restart. */
-async function putBack(deps: JobDeps, job: Job, tasks: readonly Task[], error: unknown): Promise<void> {
+async function putBack(
+  deps: StartDeps,
+  job: Job,
+  tasks: readonly Task[],
+  error: unknown,
+  avoid: Avoid,
+): Promise<void> {
   deps.signal.throwIfAborted();
   const { code, message } = DrvsError.from(error);
   const detail = `it could not be started: ${message}`;
@@ -134,9 +146,9 @@ async function putBack(deps: JobDeps, job: Job, tasks: readonly Task[], error: u
     'PayloadTooLarge',
     'InvalidInput',
   ].includes(code);
-  const { table, scheduling } = deps.jobs;
+  const { table } = deps.jobs;
   const notBefore = Date.now() + RETRY_MS;
-  if (!isLasting) for (const { node } of job.run!.parts) scheduling.avoid(node, notBefore);
+  if (!isLasting) for (const { node } of job.run!.parts) avoid(node, notBefore);
   Object.assign(job, { state: 'PENDING', detail, notBefore });
   if (!tasks[0]!.record.queued?.checkpoint) job.run = undefined;
   const alike = job.run ? [job] : table.membersOf(job.submission).filter(({ state }) => state === 'PENDING');

@@ -6,6 +6,7 @@ import { readTable } from '../../supervisor/primary/task-table.js';
 import { LinuxPrimary } from '../primary.js';
 import type { Job } from './job-record.js';
 import { JobTable } from './job-table.js';
+import { tasksOf } from './job-tasks.js';
 
 const MEMORY_BYTES = 1_024 * 2 ** 20;
 const REPORT = {
@@ -87,7 +88,7 @@ async function until(isMet: () => boolean): Promise<void> {
 }
 const reaches = (job: Job, state: Job['state']): Promise<void> =>
   until(() => job.state === state && !primary.jobs.isBusy(job));
-const headOf = (job: Job) => primary.jobs.runs.tasksOf(job)[0]!;
+const headOf = (job: Job) => tasksOf(primary.system.parts.table, job)[0]!;
 const exit = (job: Job, exitCode: number): void =>
   primary.system.parts.tasks.exited(headOf(job), { exitCode, signal: null, reason: null });
 
@@ -105,7 +106,7 @@ test.each([
 test('a job waits until an earlier one frees the CPUs', async () => {
   const [first, second] = [await submit(2), await submit(1)];
   await reaches(first, 'RUNNING');
-  await until(() => primary.jobs.scheduling.reasonOf(second) === 'Resources');
+  await until(() => primary.scheduling.reasonOf(second) === 'Resources');
   exit(first, 0);
   await reaches(second, 'RUNNING');
 });
@@ -125,14 +126,14 @@ test('a job whose afterok dependency has failed never starts', async () => {
   const second = await submit(1, {}, { dependency });
   await reaches(first, 'RUNNING');
   exit(first, 1);
-  await until(() => primary.jobs.scheduling.reasonOf(second) === 'DependencyNeverSatisfied');
+  await until(() => primary.scheduling.reasonOf(second) === 'DependencyNeverSatisfied');
   expect(started).toHaveLength(1);
 });
 
 test('a cancelled job is COMPLETING until its task has ended', async () => {
   const job = await submit(1);
   await reaches(job, 'RUNNING');
-  primary.jobs.runs.stop(job, 'CANCELLED');
+  primary.runs.stop(job, 'CANCELLED');
   expect(job.state).toBe('COMPLETING');
   exit(job, 0);
   await reaches(job, 'CANCELLED');

@@ -1,19 +1,15 @@
 /**
- * The job queue of a primary (docs/internals/jobs.md). Each pass compares the jobs with their tasks and asks the scheduler
- * what to start, so a new primary needs only the two journals.
+ * The job queue of a primary (docs/internals/jobs.md): it accepts jobs, and times the passes over them. Each pass compares
+ * the jobs with their tasks and asks the scheduler what to start, so a new primary needs only the two journals.
  */
-import type { JobCounts } from '@drvs/contracts';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
-import { Callers } from './callers.js';
-import { requireFit } from './capacity.js';
+import type { Parts } from '../../supervisor/primary/parts.js';
+import { type CapacityDeps, requireFit } from './capacity.js';
 import { Dependencies } from './dependencies.js';
-import type { JobDeps } from './job-deps.js';
 import type { Payload } from './job-payloads.js';
 import { type Job, type Submission } from './job-record.js';
 import type { JobTable } from './job-table.js';
-import { Runs } from './runs.js';
-import { Scheduling } from './scheduling.js';
 
 const PASS_EVERY_MS = 1_000;
 /** With a long queue, the next pass waits this many times as long as the last one took. */
@@ -28,9 +24,6 @@ export interface NewJob {
 }
 
 export class Jobs {
-  readonly runs: Runs;
-  readonly scheduling: Scheduling;
-  readonly callers: Callers;
   /** Notified after each pass. */
   readonly changes = new Changes();
   /** Those that are being stored, started, saved or finished. Passes leave them alone. */
@@ -40,19 +33,12 @@ export class Jobs {
   #restUntilMs = 0;
 
   constructor(
-    private readonly deps: Omit<JobDeps, 'jobs'>,
+    private readonly deps: CapacityDeps & Parts<'files' | 'signal' | 'track'>,
     readonly table: JobTable,
+    private readonly pass: () => void,
   ) {
-    const own: JobDeps = { ...deps, jobs: this };
-    this.runs = new Runs(own, table);
-    this.scheduling = new Scheduling(own, table);
-    this.callers = new Callers(own);
     const timer = setInterval(() => this.wake(), PASS_EVERY_MS).unref();
     deps.signal.addEventListener('abort', () => clearInterval(timer));
-  }
-
-  get counts(): JobCounts {
-    return this.scheduling.counts;
   }
 
   /** Resolves when it is durable. The same `requestKey` twice submits once. @throws JobError */
@@ -130,24 +116,12 @@ export class Jobs {
     ).unref();
   }
 
-  /** When the primary stops. The time until the next one starts does not count for suspended jobs. */
-  flush(): Promise<void> {
-    this.runs.measureAll();
-    return this.table.flush();
-  }
-
   #pass(): void {
     this.#timer = undefined;
     if (this.deps.signal.aborted) return;
     const beganMs = performance.now();
     try {
-      this.runs.measureAll();
-      if (this.deps.acceptsWork()) {
-        this.runs.superviseAll();
-        this.callers.check();
-        this.scheduling.run();
-        this.table.prune();
-      }
+      this.pass();
     } catch (error) {
       logFailure('scheduling jobs')(error);
     }

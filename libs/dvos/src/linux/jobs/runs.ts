@@ -12,9 +12,10 @@ import { logFailure } from '../../driver/log-failure.js';
 import { SIGCONT, SIGTERM } from '../../processes/signals.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import type { JobDeps } from './job-deps.js';
-import { charge, endJob, finishRun } from './job-end.js';
-import { elapsedMsOf, hasEnded, isRunning, type Job, leftMsOf } from './job-record.js';
+import { charge, type EndDeps, endJob, finishRun } from './job-end.js';
+import { type Exit, elapsedMsOf, hasEnded, isRunning, type Job, leftMsOf, type Step } from './job-record.js';
 import type { JobTable } from './job-table.js';
+import { measure, tasksOf } from './job-tasks.js';
 import { enforceStepLimits, runningSteps, signalStep } from './steps.js';
 
 /** From SIGTERM to SIGKILL, as in Slurm's default. */
@@ -23,20 +24,13 @@ export const KILL_WAIT_MS = 30_000;
 const SAVE_WITHIN_MS = 60_000;
 /** A job that is lost more often is held, as it may be the cause. */
 const MAX_RESTARTS = 10;
+const MAX_ENDED_STEPS = 100;
 
 export class Runs {
   constructor(
-    private readonly deps: JobDeps,
+    private readonly deps: EndDeps & JobDeps<'tasks' | 'saveTask'>,
     private readonly table: JobTable,
   ) {}
-
-  /** By part. A failover may have lost a task that had not started. */
-  tasksOf({ id, run }: Job): (Task | undefined)[] {
-    return (run?.parts ?? []).map(({ pid }) => {
-      const task = this.deps.table.find(pid);
-      return task?.record.job === id ? task : undefined;
-    });
-  }
 
   /** Ends a job. @param state what follows; PENDING requeues it, and undefined leaves it to the exit code */
   stop(job: Job, state: JobState | undefined, detail = job.detail): void {
@@ -59,15 +53,29 @@ export class Runs {
     this.deps.jobs.wake();
   }
 
+  /** An interactive job ends with the command that asked for it. */
+  endStep(job: Job, step: Step, exit: Exit): void {
+    const run = job.run!;
+    Object.assign(step, { exit, endedAt: Date.now(), signals: [] });
+    const forgotten = run.steps.filter((each) => each.exit).slice(0, -MAX_ENDED_STEPS);
+    run.steps = run.steps.filter((each) => !forgotten.includes(each));
+    if (step.token === this.table.submissionOf(job).requestKey) {
+      run.exit = exit;
+      this.stop(job, undefined);
+    }
+    this.table.saveLater(job);
+    this.deps.jobs.wake();
+  }
+
   #terminate(job: Job): void {
-    for (const task of this.tasksOf(job)) if (task?.state === 'starting') this.#kill(task);
+    for (const task of tasksOf(this.deps.table, job)) if (task?.state === 'starting') this.#kill(task);
     this.signal(job, SIGTERM, 'all');
     this.signal(job, SIGCONT, 'all');
   }
 
   signal(job: Job, signal: number, target: 'script' | 'steps' | 'all'): void {
     const { kind } = this.table.submissionOf(job);
-    const [head] = this.tasksOf(job);
+    const [head] = tasksOf(this.deps.table, job);
     if (kind === 'interactive' || (kind === 'batch' && target === 'steps')) {
       for (const step of runningSteps(job)) signalStep(this.deps, job, step, signal);
     } else if (head?.state === 'running' || head?.state === 'migrating')
@@ -75,31 +83,7 @@ export class Runs {
   }
 
   measureAll(): void {
-    for (const job of this.table.active()) if (isRunning(job)) this.measure(job);
-  }
-
-  /** Notes where a job is and what it uses, and stops its clock while it cannot run. */
-  measure(job: Job): void {
-    const run = job.run!;
-    const tasks = this.tasksOf(job).filter((task) => task !== undefined);
-    const sum = (of: (task: Task) => number): number => tasks.reduce((all, task) => all + of(task), 0);
-    for (const part of run.parts)
-      part.node = tasks.find(({ pid }) => pid === part.pid)?.record.node ?? part.node;
-    run.cpuMs = Math.max(
-      run.cpuMs,
-      Math.round(sum(({ record, usage }) => record.cpuMs + (usage?.cpuMs ?? 0))),
-    );
-    run.peakBytes = Math.max(
-      run.peakBytes,
-      sum(({ memoryBytes }) => memoryBytes),
-    );
-    const isPaused = tasks.some(
-      ({ state, record }) => state === 'migrating' || record.suspended || record.queued?.checkpoint,
-    );
-    if (isPaused === (run.pausedAt !== undefined)) return;
-    run.pausedMs += Date.now() - (run.pausedAt ?? Date.now());
-    run.pausedAt = isPaused ? Date.now() : undefined;
-    this.table.saveLater(job);
+    for (const job of this.table.active()) if (isRunning(job)) measure(this.deps, job);
   }
 
   superviseAll(): void {
@@ -123,7 +107,7 @@ export class Runs {
 
   #supervise(job: Job): void {
     const run = job.run!;
-    const tasks = this.tasksOf(job);
+    const tasks = tasksOf(this.deps.table, job);
     const [head] = tasks;
     this.#noticeEnd(job, tasks);
     if (run.stop) this.#windDown(job, tasks);

@@ -15,9 +15,10 @@ import { jobSlices } from './capacity.js';
 import { Dependencies } from './dependencies.js';
 import type { JobDeps } from './job-deps.js';
 import { countOf, isRunning, type Job, leftMsOf } from './job-record.js';
-import { startJob } from './job-start.js';
+import { type StartDeps, startJob } from './job-start.js';
 import type { JobTable } from './job-table.js';
 import { chargeOf } from './job-usage.js';
+import type { Runs } from './runs.js';
 
 /** A task is moved for another job at most this often. */
 const MOVE_COOL_DOWN_MS = 600_000;
@@ -31,7 +32,7 @@ export class Scheduling {
   /** As of the last pass. The jobs that only wait for their turn are not listed. */
   readonly #reasons = new Map<number, string>();
   readonly #movedAtMs = new WeakMap<Task, number>();
-  /** By node on which a start has failed. */
+  /** By node on which a start has failed. Otherwise the whole queue would fail there, one job after another. */
   readonly #avoidedUntil = new Map<string, number>();
   /** Computed on demand, at most once between two passes. */
   #forecast: { at: number; waits: Map<number, number> } | undefined;
@@ -40,17 +41,12 @@ export class Scheduling {
   #isMoving = false;
 
   constructor(
-    private readonly deps: JobDeps,
+    private readonly deps: StartDeps & JobDeps<'track' | 'migrate'> & { runs: Pick<Runs, 'stop'> },
     private readonly table: JobTable,
   ) {}
 
   pause(durationMs: number): void {
     this.#pausedUntilMs = performance.now() + durationMs;
-  }
-
-  /** Otherwise the whole queue would fail there, one job after another. */
-  avoid(node: string, until: number): void {
-    this.#avoidedUntil.set(node, until);
   }
 
   /** For a job that waits. */
@@ -88,7 +84,9 @@ export class Scheduling {
     for (const { id, parts } of starts) {
       const job = table.find(id)!;
       if (deps.table.freeSlots >= parts.length || job.pid !== undefined)
-        startJob(deps, table.split({ job, indexes: job.indexes?.slice(-1) }), parts);
+        startJob(deps, table.split({ job, indexes: job.indexes?.slice(-1) }), parts, (node, until) =>
+          this.#avoidedUntil.set(node, until),
+        );
     }
     if (moves.length > 0) void deps.track(this.#move(moves));
   }
@@ -129,7 +127,7 @@ export class Scheduling {
   #isEligible(job: Job, dependencies: Dependencies): boolean {
     const isMet = dependencies.isMet(job);
     if (isMet === false && this.table.submissionOf(job).endsOnFailedDependency)
-      this.deps.jobs.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
+      this.deps.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
     if (!isMet) this.#reasons.set(job.id, isMet === false ? 'DependencyNeverSatisfied' : 'Dependency');
     return isMet === true && ownReasonOf(job) === undefined;
   }

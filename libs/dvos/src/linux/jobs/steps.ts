@@ -1,9 +1,8 @@
 /** The steps of a job. `srun` starts their processes itself; the primary shares out the job's CPUs, and passes signals. */
 import { SIGKILL, SIGTERM } from '../../processes/signals.js';
 import type { JobDeps } from './job-deps.js';
-import { type Exit, elapsedMsOf, type Job, type Step } from './job-record.js';
+import { elapsedMsOf, type Job, type Step } from './job-record.js';
 
-const MAX_ENDED_STEPS = 100;
 const MAX_KEPT_SIGNALS = 16;
 const STEP_KILL_WAIT_MS = 30_000;
 
@@ -16,8 +15,6 @@ export interface StepRequest {
   maxParts: number;
   maxRanksPerPart: number;
 }
-
-type StepDeps = Pick<JobDeps, 'jobs'>;
 
 export const runningSteps = ({ run }: Job): Step[] =>
   run?.steps.filter(({ number, exit }) => number !== undefined && !exit) ?? [];
@@ -50,7 +47,7 @@ export function placeStep(request: StepRequest, freeCpus: readonly number[]): nu
   return ranks;
 }
 
-export function signalStep({ jobs }: StepDeps, job: Job, step: Step, signal: number): void {
+export function signalStep({ jobs }: JobDeps, job: Job, step: Step, signal: number): void {
   step.signals = [...step.signals, { position: (step.signals.at(-1)?.position ?? 0) + 1, signal }].slice(
     -MAX_KEPT_SIGNALS,
   );
@@ -58,24 +55,10 @@ export function signalStep({ jobs }: StepDeps, job: Job, step: Step, signal: num
   jobs.wake();
 }
 
-export function enforceStepLimits(deps: StepDeps, job: Job): void {
+export function enforceStepLimits(deps: JobDeps, job: Job): void {
   for (const step of runningSteps(job)) {
     const overMs = elapsedMsOf(job) - (step.deadlineMs ?? Number.POSITIVE_INFINITY);
     const due = overMs > STEP_KILL_WAIT_MS ? SIGKILL : SIGTERM;
     if (overMs > 0 && !step.signals.some(({ signal }) => signal === due)) signalStep(deps, job, step, due);
   }
-}
-
-/** An interactive job ends with the command that asked for it. */
-export function endStep({ jobs }: StepDeps, job: Job, step: Step, exit: Exit): void {
-  const run = job.run!;
-  Object.assign(step, { exit, endedAt: Date.now(), signals: [] });
-  const forgotten = run.steps.filter((each) => each.exit).slice(0, -MAX_ENDED_STEPS);
-  run.steps = run.steps.filter((each) => !forgotten.includes(each));
-  if (step.token === jobs.table.submissionOf(job).requestKey) {
-    run.exit = exit;
-    jobs.runs.stop(job, undefined);
-  }
-  jobs.table.saveLater(job);
-  jobs.wake();
 }

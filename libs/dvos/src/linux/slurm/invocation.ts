@@ -1,10 +1,13 @@
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Actions } from '../jobs/actions.js';
+import type { Callers } from '../jobs/callers.js';
 import type { Jobs } from '../jobs/jobs.js';
+import type { Runs } from '../jobs/runs.js';
+import type { Scheduling } from '../jobs/scheduling.js';
 
 export type SlurmDeps = Parts<
   'table' | 'nodes' | 'launcher' | 'peers' | 'signal' | 'spec' | 'emit' | 'whileUnderWay'
-> & { jobs: Jobs };
+> & { jobs: Jobs; runs: Runs; scheduling: Scheduling; callers: Callers };
 
 /** One run of a command, in a task or for the API. */
 export interface Invocation {

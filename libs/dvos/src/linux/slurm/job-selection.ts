@@ -3,7 +3,7 @@ import type { JobState } from '@drvs/contracts';
 import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import type { Job, Submission } from '../jobs/job-record.js';
-import { nodesOf } from '../jobs/job-row.js';
+import { nodesOf, type RowDeps } from '../jobs/job-row.js';
 import type { Selection } from '../jobs/job-table.js';
 import type { Jobs } from '../jobs/jobs.js';
 import { parseHosts, splitList } from '../jobs/ranges.js';
@@ -27,14 +27,13 @@ const OTHER_STATES =
 const MAX_NAMED_JOBS = 20_000;
 
 /** What a listing needs of a job, also after that has left the history. */
-export interface Listed extends Selection {
-  readonly jobs: Jobs;
+export interface Listed extends Selection, RowDeps {
   readonly submission: Submission;
 }
 
 /** @param names of jobs; all if undefined. In tasks, `$USER` is `user`, which stands for the person who asks. */
 export function selectJobs(
-  jobs: Jobs,
+  { jobs, scheduling }: RowDeps,
   names: readonly string[] | undefined,
   options: Options,
   asker: string,
@@ -59,6 +58,7 @@ export function selectJobs(
   return (names ? named(jobs, names) : jobs.table.all().map((job): Selection => ({ job })))
     .map(({ job, indexes = job.indexes }) => ({
       jobs,
+      scheduling,
       job,
       indexes: indexes && [...indexes],
       submission: jobs.table.submissionOf(job),
@@ -99,11 +99,11 @@ const END_REASONS: Partial<Record<JobState, string>> = {
   NODE_FAIL: 'NodeDown',
 };
 
-export const reasonOf = ({ jobs, job }: Listed): string =>
-  job.state === 'PENDING' ? jobs.scheduling.reasonOf(job) : (END_REASONS[job.state] ?? 'None');
+export const reasonOf = ({ scheduling, job }: Listed): string =>
+  job.state === 'PENDING' ? scheduling.reasonOf(job) : (END_REASONS[job.state] ?? 'None');
 
-export const startOf = ({ jobs, job }: Listed): number | undefined =>
-  jobs.scheduling.expectedStartOf(job) ?? job.run?.startedAt;
+export const startOf = ({ scheduling, job }: Listed): number | undefined =>
+  scheduling.expectedStartOf(job) ?? job.run?.startedAt;
 
 /** Slurm reports a kill for lack of memory as signal 125. */
 export const exitTextOf = ({ state, run }: Job): string =>

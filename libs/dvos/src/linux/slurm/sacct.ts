@@ -143,7 +143,7 @@ const FIELDS: readonly (readonly [name: string, width: number, value: (row: Row)
   ].map((name) => [name, 10, () => ''] as const),
 ];
 
-export const sacct: SlurmCommand = ({ jobs }, { args, env, user }) => {
+export const sacct: SlurmCommand = (deps, { args, env, user }) => {
   const { options, operands } = READER.read(args);
   if (operands.length > 0) throw new JobError(`Unknown arguments: ${operands[0]}`);
   const allFields = FIELDS.map(([name]) => name);
@@ -162,7 +162,7 @@ export const sacct: SlurmCommand = ({ jobs }, { args, env, user }) => {
     (name) => parsed(options, name, (text) => parseInstant(text, Date.now(), false)),
   );
   const listed = selectJobs(
-    jobs,
+    deps,
     names?.map((name) => name.split('.')[0]!),
     options,
     user,

@@ -18,7 +18,7 @@ const READER = new OptionReader(
 );
 
 export const scancel: SlurmCommand = (primary, { args, user }) => {
-  const { jobs } = primary;
+  const { runs } = primary;
   const { options, operands } = READER.read(args);
   const { steps = [], whole = [] } = Object.groupBy(operands.flatMap(splitList), (name) =>
     name.includes('.') ? 'steps' : 'whole',
@@ -30,18 +30,19 @@ export const scancel: SlurmCommand = (primary, { args, user }) => {
   const signal = parsed(options, 'signal', (text) => signalNamed(text)?.number ?? null) ?? SIGKILL;
   const target = options.has('full') ? 'all' : options.has('batch') ? 'script' : 'steps';
   return primary.whileUnderWay(async () => {
-    const selected = selectJobs(jobs, operands.length > 0 ? whole : undefined, options, user);
+    const selected = selectJobs(primary, operands.length > 0 ? whole : undefined, options, user);
     for (const [name, number] of steps.map((each) => each.split('.'))) {
-      for (const { job } of selectJobs(jobs, [name!], options, user).filter((each) => isRunning(each.job))) {
+      for (const { job } of selectJobs(primary, [name!], options, user).filter((each) =>
+        isRunning(each.job),
+      )) {
         const step = runningSteps(job).find((each) => String(each.number) === number);
         if (step) signalStep(primary, job, step, signal);
-        else if (number === 'batch') jobs.runs.signal(job, signal, 'script');
+        else if (number === 'batch') runs.signal(job, signal, 'script');
       }
     }
     if (signal === SIGKILL) await controlJobs(primary, selected, 'cancel', user);
     else
-      for (const { job } of selected.filter((each) => isRunning(each.job)))
-        jobs.runs.signal(job, signal, target);
+      for (const { job } of selected.filter((each) => isRunning(each.job))) runs.signal(job, signal, target);
     return SUCCESS;
   });
 };

@@ -54,7 +54,7 @@ export function show(
     return nodes.map((node) => textOf(nodeOf(node)));
   }
   if (!is('jobs', 'jobid')) throw new JobError(`show ${given} is not supported by DRVS`);
-  const listed = selectJobs(deps.jobs, subject ? [subject] : undefined, new Map(), user).filter(
+  const listed = selectJobs(deps, subject ? [subject] : undefined, new Map(), user).filter(
     ({ job }) => subject || !hasEnded(job),
   );
   if (listed.length === 0 && subject) throw unknownJob();

@@ -41,7 +41,7 @@ export const scontrol: SlurmCommand = async (deps, invocation) => {
     );
   const [names, settings] = [words.filter((word) => !isSetting(word)), words.filter(isSetting)];
   const selected = selectJobs(
-    deps.jobs,
+    deps,
     names.map((name) => name.replace(/^job(id)?(=|$)/i, '')),
     new Map(),
     invocation.user,

@@ -96,10 +96,10 @@ const FIELDS: readonly Field<Listed>[] = [
   ['', 'StdErr', 'STDERR', ({ job, submission }) => filesOf(job, submission)?.stderr ?? 'N/A'],
 ];
 
-export const squeue: SlurmCommand = ({ jobs }, { args, env, user }) => {
+export const squeue: SlurmCommand = (deps, { args, env, user }) => {
   const { options, operands } = READER.read(args);
   const names = [options.get('jobs') || [], operands].flat();
-  if (names.length === 1 && /^\d+$/.test(names[0]!) && jobs.table.select(names[0]!).length === 0)
+  if (names.length === 1 && /^\d+$/.test(names[0]!) && deps.jobs.table.select(names[0]!).length === 0)
     throw unknownJob();
   if (!options.has('states')) options.set('states', options.has('start') ? 'PD' : 'PD,R,CG');
   const format = options.has('start')
@@ -108,7 +108,7 @@ export const squeue: SlurmCommand = ({ jobs }, { args, env, user }) => {
       ? FORMATS.long
       : (env.SQUEUE_FORMAT ?? FORMATS.plain);
   const isPending = ({ job }: Listed): number => Number(job.state === 'PENDING');
-  const rows = selectJobs(jobs, names.length > 0 ? names : undefined, options, user)
+  const rows = selectJobs(deps, names.length > 0 ? names : undefined, options, user)
     .filter(({ job }) => names.length > 0 || Date.now() - (job.endedAt ?? Date.now()) < LISTED_AFTER_END_MS)
     .sort((a, b) => isPending(b) - isPending(a) || inOrder(a, b));
   if (options.has('sort')) rows.sort(comparing(FIELDS, options.get('sort')!));

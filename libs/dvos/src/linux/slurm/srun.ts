@@ -71,7 +71,7 @@ export const srun: SlurmCommand = async (deps, invocation) => {
   } catch (error) {
     if (!(error instanceof JobError)) throw error;
     if (job.run) job.run.steps = job.run.steps.filter(({ token }) => token !== invocation.token);
-    if (id === undefined) deps.jobs.runs.stop(job, 'FAILED', error.message);
+    if (id === undefined) deps.runs.stop(job, 'FAILED', error.message);
     throw error;
   }
 };
@@ -140,14 +140,14 @@ async function allocate(
   say('notices', noticeLines(invocation.name, request.submission));
   const job = await deps.whileUnderWay(() => jobs.submit(request));
   const waitsSinceMs = performance.now();
-  await jobs.callers.wait(
+  await deps.callers.wait(
     token,
     () => job.state !== 'PENDING' || performance.now() - waitsSinceMs > ANNOUNCE_WAIT_MS,
     signal,
   );
   if (job.state === 'PENDING')
     say('queued', `${invocation.name}: job ${job.id} queued and waiting for resources\n`);
-  await jobs.callers.wait(token, () => job.state !== 'PENDING' && !jobs.isBusy(job), signal);
+  await deps.callers.wait(token, () => job.state !== 'PENDING' && !jobs.isBusy(job), signal);
   if (job.state !== 'RUNNING')
     throw new JobError(`Job allocation ${job.id} has been revoked${job.detail ? `: ${job.detail}` : ''}`);
   return {
@@ -201,7 +201,7 @@ async function stepOf(
       ? placeStep(request, isOverlapping ? all : freeCpusOf(job))
       : null;
   while (!isOver() && place() === null)
-    await deps.jobs.callers.wait(token, () => isOver() || place() !== null, signal);
+    await deps.callers.wait(token, () => isOver() || place() !== null, signal);
   if (isOver()) throw refuse('Job/step already completing or completed');
   const deadlineMs = limitSeconds ? elapsedMsOf(job) + limitSeconds * 1_000 : undefined;
   const step = {
@@ -220,7 +220,7 @@ async function stepOf(
 async function storeStep(deps: SlurmDeps, job: Job, step: Step, { signal }: GuestInvocation): Promise<void> {
   const { steps } = job.run!;
   if (!steps.some(({ token }) => token === step.token)) steps.push(step);
-  await deps.jobs.callers.wait(step.token, () => true, signal);
+  await deps.callers.wait(step.token, () => true, signal);
   // A full pool must not fail a job that runs.
   await deps.whileUnderWay(() => deps.jobs.table.save(job).catch(logFailure('storing a job step')));
 }

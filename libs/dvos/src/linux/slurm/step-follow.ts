@@ -3,7 +3,6 @@ import { SIGKILL, signalByNumber } from '../../processes/signals.js';
 import { type Actions, ask } from '../jobs/actions.js';
 import type { Exit, Step } from '../jobs/job-record.js';
 import { formatIndexes } from '../jobs/ranges.js';
-import { endStep } from '../jobs/steps.js';
 import type { SlurmDeps } from './invocation.js';
 
 /** @param seen the position of the last signal that it has passed on */
@@ -23,7 +22,7 @@ export async function followStep(
       .split(' ')
       .map((status): Exit => ({ code: (Number(status) >> 8) & 0xff, signal: Number(status) & 0x7f }));
     const worst = exits.reduce((a, b) => (shellCodeOf(b) > shellCodeOf(a) ? b : a));
-    if (job?.run && step) await deps.whileUnderWay(async () => endStep(deps, job, step, worst));
+    if (job?.run && step) await deps.whileUnderWay(async () => deps.runs.endStep(job, step, worst));
     const text =
       command === 'salloc' ? `salloc: Relinquishing job allocation ${id}\n` : failuresOf(exits, step);
     return ['err', text, 'exit', `${shellCodeOf(worst)}`];
@@ -31,7 +30,7 @@ export async function followStep(
   const isOver = (): boolean => job?.run === undefined || job.endedAt !== undefined;
   const next = (): Step['signals'][number] | undefined =>
     step?.signals.find(({ position }) => position > Number(seen));
-  await deps.jobs.callers.wait(token, () => isOver() || next() !== undefined, signal);
+  await deps.callers.wait(token, () => isOver() || next() !== undefined, signal);
   if (!isOver())
     return [
       step!.isMpi ? 'signal-launcher' : 'signal',

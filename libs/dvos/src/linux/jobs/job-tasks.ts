@@ -1,0 +1,32 @@
+import type { Task } from '../../supervisor/primary/task.js';
+import type { TaskTable } from '../../supervisor/primary/task-table.js';
+import type { JobDeps } from './job-deps.js';
+import type { Job } from './job-record.js';
+
+/** By part. A failover may have lost a task that had not started. */
+export const tasksOf = (table: TaskTable, { id, run }: Job): (Task | undefined)[] =>
+  (run?.parts ?? []).map(({ pid }) => {
+    const task = table.find(pid);
+    return task?.record.job === id ? task : undefined;
+  });
+
+/** Notes where a job is and what it uses, and stops its clock while it cannot run. */
+export function measure({ jobs, table }: JobDeps<'table'>, job: Job): void {
+  const run = job.run!;
+  const tasks = tasksOf(table, job).filter((task) => task !== undefined);
+  const sum = (of: (task: Task) => number): number => tasks.reduce((all, task) => all + of(task), 0);
+  for (const part of run.parts)
+    part.node = tasks.find(({ pid }) => pid === part.pid)?.record.node ?? part.node;
+  run.cpuMs = Math.max(run.cpuMs, Math.round(sum(({ record, usage }) => record.cpuMs + (usage?.cpuMs ?? 0))));
+  run.peakBytes = Math.max(
+    run.peakBytes,
+    sum(({ memoryBytes }) => memoryBytes),
+  );
+  const isPaused = tasks.some(
+    ({ state, record }) => state === 'migrating' || record.suspended || record.queued?.checkpoint,
+  );
+  if (isPaused === (run.pausedAt !== undefined)) return;
+  run.pausedMs += Date.now() - (run.pausedAt ?? Date.now());
+  run.pausedAt = isPaused ? Date.now() : undefined;
+  jobs.table.saveLater(job);
+}
