@@ -1,21 +1,43 @@
 import { randomInt, randomUUID } from 'node:crypto';
-import { chmod, mkdtemp, rm } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { MAX_LINUX_DRVMS } from '@drvs/contracts';
+import { MAX_LINUX_DRVMS, VmSpec } from '@drvs/contracts';
 import { initPool } from '@drvs/drvmm-core/storage';
 import { AgentWorld } from '../../apps/node-agent/src/testing/agent-process.js';
+import { useTinyImage } from '../e2e/vm/tiny-image.js';
 import { Drvm } from './drvm.js';
 
 /** The first start and the first checkpoint may fetch programs. */
 export const SLOW_MS = 600_000;
 const LIMITS = { cpuMilli: 1000, memoryMiB: 512, diskGiB: 1, networkMbps: 0 };
 
+/** Its number is far from those that a stack on this host gives out. */
+const linuxSpec = (homeGiB: number) => ({
+  number: randomInt(MAX_LINUX_DRVMS / 2, MAX_LINUX_DRVMS),
+  image: null,
+  homeGiB,
+});
+
+/** Gives a pool that belongs to no stack the guest image that boots fastest. */
+async function addTinyImage(pool: string): Promise<void> {
+  const folder = await mkdtemp(join(tmpdir(), 'drvs-image-'));
+  const data = join(folder, 'data');
+  try {
+    await mkdir(data);
+    await symlink(pool, join(data, 'pool'));
+    await useTinyImage({ data });
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}
+
 /** A DRVM on real agents that share a storage pool, with the calls of `Drvm`. It needs root. node1 is the primary. */
 export class AgentDrvm {
   readonly id = randomUUID();
   readonly #nodes: AgentWorld[] = [];
   #spec = {};
+  readonly #containerSpecs = [];
   #generation = 0;
   pool = '';
   upload = Drvm.prototype.upload;
@@ -34,16 +56,20 @@ export class AgentDrvm {
     }
   }
 
-  /** Its number is far from those that a stack on this host gives out. */
   static linux(nodes: number): Promise<AgentDrvm> {
-    const linux = { number: randomInt(MAX_LINUX_DRVMS / 2, MAX_LINUX_DRVMS), image: null, homeGiB: 1 };
-    return AgentDrvm.start(nodes, { dvos: 'linux', linux });
+    return AgentDrvm.start(nodes, { dvos: 'linux', linux: linuxSpec(1) });
+  }
+
+  /** It has one guest on node1, which may still be booting, and which has remote memory on the other nodes. */
+  static vm(nodes: number): Promise<AgentDrvm> {
+    return AgentDrvm.start(nodes, { dvos: 'vm', linux: linuxSpec(4), vm: VmSpec.parse({}) });
   }
 
   async #start(count, spec) {
     this.pool = await mkdtemp(join(tmpdir(), 'drvs-pool-'));
     await chmod(this.pool, 0o711);
     initPool(this.pool);
+    if (spec.vm) await addTinyImage(this.pool);
     while (this.#nodes.length < count) {
       const node = await AgentWorld.create();
       node.spawn({ DRVS_NODE_NAME: `node${this.#nodes.push(node)}`, DRVS_POOL: this.pool });
@@ -54,9 +80,20 @@ export class AgentDrvm {
 
   /** Stops and starts its containers, which resumes a suspended DRVM. */
   async restart(): Promise<void> {
+    await this.#stopContainers();
+    await this.#startContainers();
+  }
+
+  /** Sets the memory of every slice. */
+  async resize(memoryMiB: number): Promise<void> {
+    const change = { generation: ++this.#generation, limits: { ...LIMITS, memoryMiB } };
+    for (const [index, { api }] of this.#nodes.entries())
+      await api.call('drvm.update', { ...this.#containerSpecs[index], ...change }, { timeoutMs: SLOW_MS });
+  }
+
+  async #stopContainers(): Promise<void> {
     const stop = { drvmId: this.id, graceMs: 0 };
     await Promise.all(this.#nodes.map(({ api }) => api.call('drvm.stop', stop, { timeoutMs: SLOW_MS })));
-    await this.#startContainers();
   }
 
   async #startContainers() {
@@ -74,6 +111,7 @@ export class AgentDrvm {
       this.#nodes.map(async ({ api }, index) => {
         const { certificate } = await authority.sign(requests[index]);
         const own = { ...common, index, certificate, authorityCertificate: authority.pem };
+        this.#containerSpecs[index] = own;
         await api.call('drvm.start', own, { timeoutMs: SLOW_MS });
       }),
     );
@@ -105,6 +143,8 @@ export class AgentDrvm {
   }
 
   async stop(): Promise<void> {
+    // Guests outlive their containers, and only an agent removes them.
+    if ('vm' in this.#spec) await Promise.all(this.#nodes.map((node) => node.shutDown()));
     await Promise.all(this.#nodes.map((node) => node[Symbol.asyncDispose]()));
     await rm(this.pool, { recursive: true, force: true });
   }

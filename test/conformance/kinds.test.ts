@@ -6,7 +6,8 @@ import { posix } from 'node:path';
 import { capabilitiesOf, DvosKind } from '@drvs/contracts';
 import { DVOS_DRIVERS, fingerprintHost } from '@drvs/dvos';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { describeAsRoot } from '../support/requirements.js';
+import { labDescribe } from '../support/lab.js';
+import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
 import { Drvm } from './drvm.js';
 import { assemble } from './programs.js';
@@ -14,6 +15,7 @@ import { assemble } from './programs.js';
 jest.setTimeout(SLOW_MS);
 
 const WASM = {
+  describeKind: describe,
   start: (dvos) => Drvm.start({ nodes: 2, dvos, lostAfterMs: 60_000 }),
   programs: () => ({
     echo: assemble(`(module
@@ -30,6 +32,15 @@ const WASM = {
   }),
 };
 
+const NATIVE = {
+  programs: () => ({ echo: readFileSync('/bin/sh'), spin: Buffer.from('#!/bin/sh\nexec sleep 3000\n') }),
+  args: ['-c', 'head -c 4; exit 7'],
+};
+
+/** An emulated guest's boot and the export of its disk take too long for CI. */
+const describeGuests = (title, define) =>
+  labDescribe(title, () => describeWith('qemu')('with QEMU', () => describeAsRoot('as root', define)));
+
 /**
  * How each kind gets a DRVM of two nodes, and its two programs: `echo` copies four bytes from its input to its output and exits
  * with 7; `spin` never ends. `echo` is run with `args`.
@@ -37,26 +48,22 @@ const WASM = {
 const KINDS = {
   mol: WASM,
   batch: WASM,
-  linux: {
-    needsRoot: true,
-    start: () => AgentDrvm.linux(2),
-    programs: () => ({ echo: readFileSync('/bin/sh'), spin: Buffer.from('#!/bin/sh\nexec sleep 3000\n') }),
-    args: ['-c', 'head -c 4; exit 7'],
-  },
+  linux: { ...NATIVE, describeKind: describeAsRoot, start: () => AgentDrvm.linux(2) },
+  vm: { ...NATIVE, describeKind: describeGuests, start: () => AgentDrvm.vm(2) },
 };
 
-// With guests, programs are on no node, and backups and snapshots are of disks: test/e2e/vm.test.ts.
-test('every kind without guests is tested here', () => {
-  expect(Object.keys(KINDS).sort()).toEqual(
-    DvosKind.options.filter((kind) => !capabilitiesOf(kind).guests).sort(),
-  );
+test('every kind is tested here', () => {
+  expect(Object.keys(KINDS).sort()).toEqual(DvosKind.options.toSorted());
 });
 
 for (const [dvos, kind] of Object.entries(KINDS))
-  (kind.needsRoot ? describeAsRoot : describe)(`the ${dvos} DVOS`, () => conformanceTests(dvos, kind));
+  kind.describeKind(`the ${dvos} DVOS`, () => conformanceTests(dvos, kind));
 
 function conformanceTests(dvos, { start: startDrvm, programs: programsOf, args }) {
   const capabilities = capabilitiesOf(dvos);
+  const { guests } = capabilities;
+  /** Where programs start. With guests, they are on no node of their own. */
+  const place = guests ? 'guest1' : 'node2';
   const pathOf = (path) => posix.join(capabilities.filesRoot, path);
   const programs = programsOf();
   const unsupported = { code: 'StateConflict', hint: expect.stringContaining('--dvos') };
@@ -71,17 +78,21 @@ function conformanceTests(dvos, { start: startDrvm, programs: programsOf, args }
   afterAll(async () => drvm?.stop());
 
   const processesOn = async (index) => (await drvm.call('container.status', {}, { at: index })).processes;
+  /** Slices count a guest and its remote memory instead of its programs, and `ps` lists these two first. */
+  const guestParts = guests ? 2 : 0;
+  const listPrograms = async () => (await drvm.call('process.list', {})).slice(guestParts);
 
   async function spin(): Promise<number> {
-    const { pid } = await drvm.call('process.start', { program: pathOf('spin'), node: 'node2' });
-    await drvm.until(async () => (await processesOn(1)) === 1);
+    const { pid } = await drvm.call('process.start', { program: pathOf('spin'), node: place });
+    if (!guests) await drvm.until(async () => (await processesOn(1)) === 1);
     return pid;
   }
 
   async function kill(pid: number): Promise<void> {
     await drvm.call('process.kill', { pid, signal: 'KILL' });
     expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: 137, signal: 'SIGKILL' });
-    await drvm.until(async () => (await processesOn(0)) + (await processesOn(1)) === 0);
+    await drvm.until(async () => (await processesOn(0)) + (await processesOn(1)) === guestParts);
+    expect(await listPrograms()).toEqual([]);
   }
 
   test('finds this host usable, and is launched with a heap within its slice', () => {
@@ -117,16 +128,20 @@ function conformanceTests(dvos, { start: startDrvm, programs: programsOf, args }
     await expect(drvm.call('file.stat', { path: pathOf('a') })).rejects.toMatchObject({ code: 'NotFound' });
   });
 
-  test('exports its files', async () => {
+  test('exports its files, or the disks of its guests', async () => {
     const session = randomUUID();
-    const { files, isEstimate } = await drvm.call('archive.beginExport', { session }, { at: 1 });
+    const begin = () => drvm.call('archive.beginExport', { session }, { at: 1 });
+    let begun = await begin();
+    while (begun.isPreparing) begun = await begin();
+    const { files, isEstimate } = begun;
     if (!isEstimate) expect(files).toBeGreaterThanOrEqual(3);
     const batches = [];
     for (let sequence = 0; batches.at(-1)?.length !== 0; sequence++) {
       const reply = await drvm.call('archive.read', { session, sequence });
       batches.push((reply.result ?? reply).pieces);
     }
-    for (const name of ['echo', 'spin', 'input']) expect(JSON.stringify(batches)).toContain(`${name}"`);
+    for (const name of guests ? ['guest1.qcow2'] : ['echo', 'spin', 'input'])
+      expect(JSON.stringify(batches)).toContain(`${name}"`);
     await drvm.call('archive.endExport', { session });
   });
 
@@ -138,7 +153,7 @@ function conformanceTests(dvos, { start: startDrvm, programs: programsOf, args }
       program: pathOf('echo'),
       args,
       stdinPath: pathOf('input'),
-      node: 'node2',
+      node: place,
       requestKey: 'once',
     };
     const { pid } = await drvm.call('process.start', start);
@@ -147,14 +162,29 @@ function conformanceTests(dvos, { start: startDrvm, programs: programsOf, args }
     expect(await drvm.call('process.listEnded', { limit: 1 })).toMatchObject([{ pid, exitCode: 7 }]);
   });
 
-  test('lists and kills a program, and migrates it if it declares migration', async () => {
-    const pid = await spin();
-    expect(await drvm.call('process.list', {})).toMatchObject([{ pid, node: 'node2' }]);
-    const moving = drvm.call('process.migrate', { pid, to: 'node1', requestKey: 'move' });
-    if (capabilities.migration) expect(await moving).toMatchObject({ from: 'node2', to: 'node1' });
-    else await expect(moving).rejects.toMatchObject(unsupported);
-    await kill(pid);
-  });
+  if (guests)
+    test('lists and kills a program, and migrates it only with its guest', async () => {
+      const pid = await spin();
+      expect(await listPrograms()).toMatchObject([{ pid, node: 'node1/guest1' }]);
+      const move = (pid) => drvm.call('process.migrate', { pid, to: 'node2', requestKey: `move ${pid}` });
+      await expect(move(pid)).rejects.toMatchObject({ code: 'InvalidInput' });
+      const [guest] = await drvm.call('process.list', {});
+      // The guest and its remote memory fill both slices.
+      await expect(move(guest.pid)).rejects.toMatchObject({ code: 'MigrationFailed' });
+      await drvm.resize(1024);
+      expect(await move(guest.pid)).toMatchObject({ from: 'node1', to: 'node2' });
+      expect(await listPrograms()).toMatchObject([{ pid, node: 'node2/guest1' }]);
+      await kill(pid);
+    });
+  else
+    test('lists and kills a program, and migrates it if it declares migration', async () => {
+      const pid = await spin();
+      expect(await drvm.call('process.list', {})).toMatchObject([{ pid, node: 'node2' }]);
+      const moving = drvm.call('process.migrate', { pid, to: 'node1', requestKey: 'move' });
+      if (capabilities.migration) expect(await moving).toMatchObject({ from: 'node2', to: 'node1' });
+      else await expect(moving).rejects.toMatchObject(unsupported);
+      await kill(pid);
+    });
 
   test('streams input if it declares that', async () => {
     const { streamedInput } = capabilities;
@@ -173,7 +203,8 @@ function conformanceTests(dvos, { start: startDrvm, programs: programsOf, args }
     const opening = drvm.call('console.open', { command: [pathOf('spin')] });
     if (!capabilities.consoles) return expect(opening).rejects.toMatchObject(unsupported);
     const { pid } = await opening;
-    expect(await drvm.call('console.list', {})).toMatchObject([{ pid }]);
+    const serial = guests ? [{ command: 'serial console (guest1)' }] : [];
+    expect(await drvm.call('console.list', {})).toMatchObject([{ pid }, ...serial]);
     await kill(pid);
   });
 
@@ -200,13 +231,21 @@ function conformanceTests(dvos, { start: startDrvm, programs: programsOf, args }
       });
     });
 
-  test('takes snapshots if it declares them', async () => {
-    const taking = drvm.call('file.makeDirectory', { path: '/.snapshots/first', parents: true });
-    if (!capabilities.snapshots) return expect(taking).rejects.toThrow();
-    await taking;
-    await drvm.upload(pathOf('input'), Buffer.from('later'));
-    expect(String(await drvm.read('/.snapshots/first/input'))).toBe('ping');
-  });
+  if (guests)
+    test('takes and deletes snapshots of its disks', async () => {
+      await drvm.call('guest.snapshot', { name: 'first', action: 'create' });
+      expect(await drvm.call('guest.listSnapshots', {}, { at: 1 })).toEqual(['first']);
+      await drvm.call('guest.snapshot', { name: 'first', action: 'delete' });
+      expect(await drvm.call('guest.listSnapshots', {})).toEqual([]);
+    });
+  else
+    test('takes snapshots if it declares them', async () => {
+      const taking = drvm.call('file.makeDirectory', { path: '/.snapshots/first', parents: true });
+      if (!capabilities.snapshots) return expect(taking).rejects.toThrow();
+      await taking;
+      await drvm.upload(pathOf('input'), Buffer.from('later'));
+      expect(String(await drvm.read('/.snapshots/first/input'))).toBe('ping');
+    });
 
   test('moves its primary while it runs if it declares switchover', async () => {
     const moving = drvm.call('home.move', { to: 1, requestKey: 'switchover' });
