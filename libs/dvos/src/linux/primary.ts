@@ -3,10 +3,12 @@
 import { taskAddress } from '@drvs/contracts';
 import type { DrvmMethod } from '../driver/methods.js';
 import { GUEST_ENVIRONMENT } from '../supervisor/init/settings.js';
+import { slicePlaces } from '../supervisor/primary/places.js';
 import type { Task } from '../supervisor/primary/task.js';
 import { type PrimaryMethods, TaskSystem } from '../supervisor/primary/task-system.js';
 import type { Handover } from '../supervisor/primary/task-table.js';
-import type { Primary, PrimaryOptions } from '../supervisor/role.js';
+import type { TermOptions } from '../supervisor/primary/term.js';
+import type { Primary } from '../supervisor/role.js';
 import { holdJobsForRestore, jobMethods } from './job-methods.js';
 import { Callers } from './jobs/callers.js';
 import type { JobTable } from './jobs/job-table.js';
@@ -31,9 +33,10 @@ export class LinuxPrimary implements Primary {
   readonly scheduling: Scheduling;
   readonly methods: PrimaryMethods;
 
-  constructor(options: PrimaryOptions, handover: Handover, jobTable: JobTable) {
+  constructor(options: TermOptions, handover: Handover, jobTable: JobTable) {
     const { slice, files } = options;
     this.system = new TaskSystem(options, handover, {
+      places: slicePlaces(options.peers),
       uploads: files,
       launcherEnvironment: GUEST_ENVIRONMENT,
       addressOf: ({ slot }) => taskAddress(slot),

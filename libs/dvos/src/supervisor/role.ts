@@ -14,7 +14,6 @@ import type { StateFolder } from '../processes/state-folder.js';
 import type { PrimaryMethods, TaskSystem } from './primary/task-system.js';
 import { Handover, readTable } from './primary/task-table.js';
 import type { TermOptions } from './primary/term.js';
-import type { Peers } from './slice/peers.js';
 import { type Claim, callPeer, servePeers } from './slice/protocol.js';
 import type { Slice } from './slice/slice.js';
 import { latestClaim, stakeClaim, successorOf } from './state/claims.js';
@@ -39,12 +38,10 @@ export interface Primary extends Pick<TaskSystem, 'open' | 'handOver' | 'stop'> 
   requireSuccessor?(index: number): void;
 }
 
-export type PrimaryOptions = TermOptions & { readonly peers: Peers };
-
-interface RoleOptions<P> extends Pick<PrimaryOptions, 'peers' | 'spec' | 'emit' | 'isStorageOnly'> {
+interface RoleOptions<P> extends Pick<TermOptions, 'peers' | 'spec' | 'emit' | 'isStorageOnly'> {
   readonly slice: Slice;
   /** Reads what else a primary needs of the state folder. */
-  preparePrimary(state: StateFolder): Promise<(options: PrimaryOptions, table: Handover) => P>;
+  preparePrimary(state: StateFolder): Promise<(options: TermOptions, table: Handover) => P>;
 }
 
 export class Role<P extends Primary = Primary> {

@@ -20,9 +20,10 @@ import { commonStatus, type LifecycleState } from '../driver/status.js';
 import type { StateFolder } from '../processes/state-folder.js';
 import { servePublished } from './network/published.js';
 import type { Handover } from './primary/task-table.js';
+import type { TermOptions } from './primary/term.js';
 import { applyReport } from './primary/usage.js';
 import { Requests } from './requests.js';
-import { type Primary, type PrimaryOptions, Role } from './role.js';
+import { type Primary, Role } from './role.js';
 import { typedAgent } from './slice/agent.js';
 import { Peers } from './slice/peers.js';
 import { servePeers } from './slice/protocol.js';
@@ -39,7 +40,7 @@ export interface SupervisorParts<P extends Primary> {
 /** What a kind adds to the supervisor on every node. */
 export interface SupervisorKind<P extends Primary> {
   /** Reads what else a primary needs of the state folder. */
-  preparePrimary(state: StateFolder): Promise<(options: PrimaryOptions, table: Handover) => P>;
+  preparePrimary(state: StateFolder): Promise<(options: TermOptions, table: Handover) => P>;
   status(shared: ContainerStatus): ContainerStatus;
   receive(from: number, frame: Uint8Array): void;
   peerLost?(index: number): void;

@@ -1,6 +1,6 @@
 /** One attempt to move, save or resume a task, as the primary runs it. */
 import { randomUUID } from 'node:crypto';
-import { DrvsError, msg, type TaskIdentity } from '@drvs/contracts';
+import { DrvsError, msg, type RpcCallOptions, type TaskIdentity } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
@@ -75,14 +75,23 @@ export class Attempt implements Disposable {
   /** CRIU cannot save a task that is connected to anything outside it. */
   async disconnect(): Promise<void> {
     this.requireCurrent();
-    const detached = this.deps.tasks.disconnect(this.task).then(() => true);
+    const { session } = this.task;
+    const detached = this.#listen(false)
+      .then(() => session.detach())
+      .then(() => true);
     if (await within(DETACH_TIMEOUT_MS, detached)) return;
     throw new DrvsError('Timeout', msg`its init did not respond within ${DETACH_TIMEOUT_MS / 1_000} s`);
   }
 
+  /** Lets the init connect again, on the node where the table has the task. */
   async connect(): Promise<void> {
     this.requireCurrent();
-    await this.deps.tasks.connect(this.task);
+    await this.#listen(true, NO_TIMEOUT);
+  }
+
+  #listen(isOpen: boolean, options?: RpcCallOptions): Promise<unknown> {
+    const { index, pid } = this.task;
+    return callPeer(this.deps.peers, index, 'task.listen', { pid, isOpen }, options);
   }
 
   /** Never throws: a node that cannot be reached does the same when it joins again. */

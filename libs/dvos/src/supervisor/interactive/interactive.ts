@@ -168,7 +168,7 @@ export class Interactive {
   }
 
   async #routesTo(target: StreamTarget, signal: AbortSignal): Promise<Route[]> {
-    const { table, peers } = this.deps;
+    const { table, places } = this.deps;
     if (target.kind === 'application') {
       const task = this.#applications.find(target.name, target.user);
       return task ? [{ task, addresses: LOOPBACK, port: APPLICATIONS[target.name].port }] : [];
@@ -178,7 +178,7 @@ export class Interactive {
       const rank = (task: Task): number => (task === own ? 0 : task.record.user === target.user ? 1 : 2);
       return table
         .alive()
-        .filter((task) => isReachable(task) && peers.isUp(task.index))
+        .filter((task) => isReachable(task) && places.isUp(task.index))
         .filter((task) => !servesAnotherPerson(task, target.port, target.user))
         .sort((a, b) => rank(a) - rank(b))
         .map((task) => ({

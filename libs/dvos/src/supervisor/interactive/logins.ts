@@ -16,7 +16,7 @@ const RETRY_MS = 10;
 const CHECKED_FOR_MS = 60_000;
 
 export type LoginDeps = Parts<
-  'table' | 'nodes' | 'launcher' | 'peers' | 'signal' | 'whileUnderWay' | 'addressOf'
+  'table' | 'nodes' | 'launcher' | 'places' | 'signal' | 'whileUnderWay' | 'addressOf'
 >;
 
 export class Logins {
@@ -26,7 +26,7 @@ export class Logins {
 
   /** One on a node that does not respond is passed over, so that its person can still log in. */
   find(user: string): Task | undefined {
-    const { table, peers } = this.deps;
+    const { table, places } = this.deps;
     return table
       .alive()
       .find(
@@ -35,7 +35,7 @@ export class Logins {
           record.user === user &&
           !isTerminating &&
           !isPostponed &&
-          (record.suspended || peers.isUp(index)),
+          (record.suspended || places.isUp(index)),
       );
   }
 

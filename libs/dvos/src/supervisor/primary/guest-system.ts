@@ -3,12 +3,12 @@ import type { GuestSystem } from '../guest-commands.js';
 import type { Parts } from './parts.js';
 
 export const guestSystem = (
-  deps: Parts<'table' | 'nodes' | 'tasks' | 'launcher' | 'peers' | 'whileUnderWay'>,
+  deps: Parts<'table' | 'nodes' | 'tasks' | 'launcher' | 'places' | 'whileUnderWay'>,
   rows: () => ProcessRow[],
 ): GuestSystem => ({
   nodes() {
     const usable = deps.nodes.usable();
-    return deps.peers.all().map(({ index, nodeName }) => {
+    return deps.places.all().map(({ index, nodeName }) => {
       const node = usable.find((each) => each.index === index);
       return {
         name: nodeName,

@@ -2,11 +2,13 @@ import type { ApplicationName, ProcessRow } from '@drvs/contracts';
 import type { PoolFiles } from '../files/pool-files.js';
 import type { Command } from '../init/command.js';
 import type { NodeLoad } from './placement.js';
+import type { Places } from './places.js';
 import type { Task, TaskRequest } from './task.js';
 import type { Term, TermOptions } from './term.js';
 
 /** What the shared parts of a primary ask of its kind. They call none of it while they are being assembled. */
 export interface TaskKind {
+  readonly places: Places;
   /** Where the programs and input files of tasks are. */
   readonly uploads: Pick<PoolFiles, 'openInput' | 'removeTemporary' | 'requireRoom' | 'reserveUpload'>;
   /** For Open MPI and GNU parallel. */

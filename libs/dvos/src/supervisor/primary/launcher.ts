@@ -5,7 +5,6 @@ import { getSystemErrorMessage } from 'node:util';
 import { DrvsError, msg } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { type Command, encodeCommand } from '../init/command.js';
-import { callPeer } from '../slice/protocol.js';
 import { imageEnvironment } from './image-environment.js';
 import type { Basics, TaskKind } from './kind.js';
 import type { Nodes } from './nodes.js';
@@ -18,7 +17,6 @@ import type { Tasks } from './tasks.js';
 
 /** After this, a program that cannot be executed ends with 126 or 127, as in a shell. */
 const EXEC_TIMEOUT_MS = 15_000;
-const START_TIMEOUT_MS = 120_000;
 /** Of a command line in `ps`. */
 const MAX_SHOWN_CHARACTERS = 1_024;
 /** The commands of all tasks that restart stay in the primary's memory. */
@@ -34,7 +32,7 @@ const DEFAULT_ENVIRONMENT = {
 };
 
 interface LauncherDeps
-  extends Basics<'peers' | 'slice' | 'spec' | 'signal' | 'announce' | 'isStopping'>,
+  extends Basics<'claim' | 'places' | 'slice' | 'spec' | 'signal' | 'announce' | 'isStopping'>,
     Pick<TaskKind, 'uploads' | 'launcherEnvironment' | 'queueRun' | 'outsideFreeze'> {
   readonly table: TaskTable;
   readonly nodes: Nodes;
@@ -122,15 +120,15 @@ export class Launcher {
   }
 
   #add(request: TaskRequest, { argv, env, cwd, stdin, terminals }: Command): Task {
-    const { nodes, peers, table, streams, isStopping } = this.deps;
+    const { nodes, places, claim, table, streams, isStopping } = this.deps;
     const { requestKey, stdinPath, temporaryFiles, console, ppid = 0, name = argv[0], attach } = request;
     if (isStopping()) throw new DrvsError('StateConflict', 'the DRVM is stopping and accepts no tasks');
     const node =
       request.node === null
         ? isQueued(request)
-          ? { index: peers.self, name: '' }
-          : leastLoaded(withOneOpen(nodes.usable(), peers.self), request.avoid)
-        : nodes.require(peers.indexOf(request.node));
+          ? { index: claim.index, name: '' }
+          : leastLoaded(withOneOpen(nodes.usable(), claim.index), request.avoid)
+        : nodes.require(places.indexOf(request.node));
     const task = table.add({
       ppid,
       user: request.user,
@@ -161,12 +159,12 @@ export class Launcher {
 
   /** Starts the container of a task in the state `starting`, and gives it the command. */
   async launch(task: Task, command: Command): Promise<void> {
-    const { peers, table, nodes, outsideFreeze } = this.deps;
+    const { places, table, nodes, outsideFreeze } = this.deps;
     const { session, identity, index, record } = task;
     record.outputBase = task.log.end;
     const starting = outsideFreeze(async () => {
       if (task.session !== session) return undefined;
-      return callPeer(peers, index, 'task.start', identity, { timeoutMs: START_TIMEOUT_MS });
+      return places.startTask(index, identity);
     });
     const [started] = await Promise.all([starting, table.save(task)]);
     if (task.session !== session || task.state !== 'starting') return;

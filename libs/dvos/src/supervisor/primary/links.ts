@@ -1,7 +1,7 @@
 /** Passes each init's relayed connection to the session of its task. */
 import type { InitSession } from '../init/session.js';
-import type { PeerLinks } from '../slice/peers.js';
-import { encodeLinkFrame, LinkFrame, type LinkMessage } from '../slice/protocol.js';
+import { LinkFrame, type LinkMessage } from '../slice/protocol.js';
+import type { Places } from './places.js';
 import type { Task } from './task.js';
 import type { TaskTable } from './task-table.js';
 
@@ -11,7 +11,7 @@ export class Links {
   readonly #connections = new WeakMap<InitSession, { from: number; connection: number }>();
 
   constructor(
-    private readonly peers: PeerLinks,
+    private readonly places: Pick<Places, 'sendToInit'>,
     private readonly table: TaskTable,
   ) {}
 
@@ -43,7 +43,7 @@ export class Links {
   #send(to: number, pid: number, connection: number, data: Uint8Array): void {
     for (let at = 0; at < data.length; at += MAX_FRAME_BYTES) {
       const bytes = data.subarray(at, at + MAX_FRAME_BYTES);
-      this.peers.send(to, encodeLinkFrame({ kind: LinkFrame.toInit, pid, connection, bytes }));
+      this.places.sendToInit(to, { kind: LinkFrame.toInit, pid, connection, bytes });
     }
   }
 }

@@ -24,7 +24,7 @@ export const processMethods = (
       .ended()
       .slice(-limit)
       .reverse()
-      .map((task) => task.row(deps.peers)),
+      .map((task) => task.row(deps.places)),
   'process.kill': ({ pid, signal }) => deps.tasks.kill(pid, signal),
   async 'process.wait'({ pid }, { signal }) {
     const task = deps.table.known(pid);

@@ -1,10 +1,10 @@
-/** The primary's view of the slices. A slice gets tasks once it has joined and has proved that it sees the same pool. */
+/** The primary's view of the slices and guests. Each gets tasks once it has joined; a slice must also prove that it sees the same pool. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { redirectTargetOf } from '../../driver/forwarded-call.js';
 import { logFailure } from '../../driver/log-failure.js';
-import { callPeer, NO_TIMEOUT, type SliceReport } from '../slice/protocol.js';
+import { callPeer, type SliceReport } from '../slice/protocol.js';
 import type { Basics } from './kind.js';
 import type { NodeLoad } from './placement.js';
 import type { Task } from './task.js';
@@ -26,7 +26,8 @@ interface Member {
   hosts?: string;
 }
 
-interface NodesDeps extends Basics<'claim' | 'peers' | 'files' | 'signal' | 'superseded' | 'isFrozen'> {
+interface NodesDeps
+  extends Basics<'claim' | 'peers' | 'places' | 'files' | 'signal' | 'superseded' | 'isFrozen'> {
   readonly table: TaskTable;
   lose(task: Task, reason: string): void;
   onAdmitted(): void;
@@ -54,7 +55,7 @@ export class Nodes {
   /** The nodes that can run a task now, those being drained included. */
   usable(): NodeLoad[] {
     const tasks = Map.groupBy(this.deps.table.alive(), ({ index }) => index);
-    return this.deps.peers.all().flatMap(({ index, nodeName, isClosed }) => {
+    return this.deps.places.all().flatMap(({ index, nodeName, isClosed }) => {
       const { report, isAdmitted } = this.#members.get(index) ?? {};
       if (!report || !isAdmitted || report.isStopping) return [];
       const { cpuMilli, memoryLimitBytes } = report;
@@ -69,13 +70,13 @@ export class Nodes {
   require(index: number): NodeLoad {
     const node = this.usable().find((each) => each.index === index);
     if (node !== undefined) return node;
-    throw this.#members.get(index)?.failure ?? this.deps.peers.unreachable(index);
+    throw this.#members.get(index)?.failure ?? this.deps.places.unreachable(index);
   }
 
   /** @throws DrvsError if its release would drop what it does not know of jobs */
   requireJobs(index: number): void {
     if (this.reportOf(index)?.jobs) return;
-    throw new DrvsError('StateConflict', msg`${this.deps.peers.nameOf(index)} runs a release without jobs`, {
+    throw new DrvsError('StateConflict', msg`${this.deps.places.nameOf(index)} runs a release without jobs`, {
       hint: 'Finish the upgrade: drvs upgrade',
     });
   }
@@ -102,7 +103,7 @@ export class Nodes {
   }
 
   async #join(index: number, member: Member, isCurrent: () => boolean): Promise<void> {
-    const { peers, table, lose, claim, files, isFrozen, signal } = this.deps;
+    const { places, table, lose, claim, files, isFrozen, signal } = this.deps;
     const kept = table.alive().filter((task) => task.index === index && task.state !== 'lost');
     const moving = kept.filter(({ state, record }) => state === 'running' && record.target !== undefined);
     const params = {
@@ -111,19 +112,16 @@ export class Nodes {
       resume: moving.map(({ pid }) => pid),
       staysFrozen: isFrozen(),
     };
-    const { pids, proof, report } = await callPeer(peers, index, 'slice.join', params, {
-      ...NO_TIMEOUT,
-      signal,
-    });
+    const { pids, proof, report } = await places.join(index, params, signal);
     if (!isCurrent()) return;
     member.report = report;
     for (const task of kept.filter((each) => each.index === index && !pids.includes(each.pid)))
-      lose(task, `node lost: the slice on ${peers.nameOf(index)} has failed or was restarted`);
+      lose(task, `node lost: the slice on ${places.nameOf(index)} has failed or was restarted`);
     for (const task of moving.filter(({ state }) => state === 'running')) {
       task.record.target = undefined;
       table.saveLater(task);
     }
-    if (proof !== null) await files.verifyProof(proof, peers.nameOf(index));
+    if (proof !== null) await files.verifyProof(proof, places.nameOf(index));
     member.isAdmitted = true;
     await within(HOSTS_WAIT_MS, this.#sendHosts());
     await this.#admit(index, null);
@@ -131,8 +129,10 @@ export class Nodes {
     this.deps.onAdmitted();
   }
 
+  /** A slice shows the decision in its status. */
   async #admit(index: number, refusal: string | null): Promise<void> {
-    await callPeer(this.deps.peers, index, 'slice.admit', { refusal });
+    const { peers } = this.deps;
+    if (peers.has(index)) await callPeer(peers, index, 'slice.admit', { refusal });
   }
 
   left(index: number): void {
@@ -148,16 +148,16 @@ export class Nodes {
 
   /** Updates the host lists of Open MPI and GNU parallel, and what df shows, where they are out of date. A failure is retried at the next report. */
   async #sendHosts(): Promise<void> {
-    const { peers, signal } = this.deps;
+    const { places, signal } = this.deps;
     const nodes = this.usable().map(({ name, cpuMilli, isOpen }) => ({ name, cpuMilli, isOpen }));
     const settings = { nodes, disk: this.deps.files.disk };
     const hosts = JSON.stringify(settings);
     const sends = [...this.#members].map(async ([index, member]) => {
       if (!member.isAdmitted || member.hosts === hosts || signal.aborted) return;
       member.hosts = hosts;
-      await callPeer(peers, index, 'slice.hosts', settings).catch((error: unknown) => {
+      await places.sendHosts?.(index, settings).catch((error: unknown) => {
         member.hosts = undefined;
-        logFailure(`writing the host lists on ${peers.nameOf(index)}`)(error);
+        logFailure(`writing the host lists on ${places.nameOf(index)}`)(error);
       });
     });
     await Promise.all(sends);
@@ -167,15 +167,15 @@ export class Nodes {
   async route(): Promise<void> {
     clearTimeout(this.#routeTimer);
     this.#routeTimer = undefined;
-    const { peers, table, signal } = this.deps;
+    const { places, table, signal } = this.deps;
     if (signal.aborted) return;
     const placed = table.alive().filter(({ state }) => state !== 'lost');
     const tasks = placed.map(({ pid, slot, index }) => ({ pid, slot, index }));
     const joined = [...this.#members.keys()].filter((index) => this.hasJoined(index));
     await Promise.all(
       joined.map((index) =>
-        callPeer(peers, index, 'slice.route', { tasks }).catch((error: unknown) => {
-          logFailure(`routing on ${peers.nameOf(index)}`)(error);
+        places.sendRoutes?.(index, { tasks }).catch((error: unknown) => {
+          logFailure(`routing on ${places.nameOf(index)}`)(error);
           this.routeLater(JOIN_RETRY_MS);
         }),
       ),

@@ -14,7 +14,7 @@ import type { Task } from './task.js';
 const CHECK_EVERY_MS = 1_000;
 
 type RecoveryDeps = Parts<'table' | 'nodes' | 'tasks' | 'launcher'> &
-  Basics<'peers' | 'signal' | 'track' | 'announce' | 'acceptsWork' | 'placesToRestart' | 'resume'>;
+  Basics<'places' | 'signal' | 'track' | 'announce' | 'acceptsWork' | 'placesToRestart' | 'resume'>;
 
 export class Recovery {
   readonly #confirming = new Set<Task>();
@@ -25,14 +25,14 @@ export class Recovery {
   }
 
   check(): void {
-    const { table, tasks, peers, acceptsWork } = this.deps;
-    const fenced = table.alive().filter(({ state, index }) => state === 'running' && !peers.has(index));
+    const { table, tasks, places, acceptsWork } = this.deps;
+    const fenced = table.alive().filter(({ state, index }) => state === 'running' && !places.has(index));
     for (const task of fenced) tasks.lose(task, `node lost: ${task.record.node} was fenced or removed`);
     if (!acceptsWork()) return;
     for (const task of table.alive()) {
       if (task.state !== 'lost' || task.record.queued || task.isPostponed || this.#confirming.has(task))
         continue;
-      for (const index of task.suspects.keys()) if (!peers.has(index)) task.suspects.delete(index);
+      for (const index of task.suspects.keys()) if (!places.has(index)) task.suspects.delete(index);
       if (task.suspects.size > 0) this.#confirmRemoval(task);
       else if (task.record.checkpoints?.last) this.deps.resume?.(task);
       else this.#place(task);
@@ -40,11 +40,11 @@ export class Recovery {
   }
 
   #confirmRemoval(task: Task): void {
-    const { nodes, tasks } = this.deps;
+    const { nodes, places } = this.deps;
     const index = [...task.suspects.keys()].find((each) => nodes.hasJoined(each));
     if (index === undefined) return;
     this.#confirming.add(task);
-    void Promise.all(task.suspects.get(index)!.map((pid) => tasks.removeFrom(index, pid))).then(
+    void Promise.all(task.suspects.get(index)!.map((pid) => places.removeTask(index, pid))).then(
       () => {
         this.#confirming.delete(task);
         task.suspects.delete(index);

@@ -8,7 +8,7 @@ import type { TaskTable } from './task-table.js';
 import type { Tasks } from './tasks.js';
 
 export class TaskStreams extends AttachedStreams {
-  constructor(private readonly deps: Basics<'peers' | 'signal'> & { table: TaskTable; tasks: Tasks }) {
+  constructor(private readonly deps: Basics<'places' | 'signal'> & { table: TaskTable; tasks: Tasks }) {
     super(deps.signal);
     for (const { pid } of deps.table.alive()) this.expectClient(pid);
   }
@@ -57,7 +57,7 @@ export class TaskStreams extends AttachedStreams {
     if (state === 'ended') return { nextOffset: offset, closed: true };
     // A session without an init does not pass to the next primary.
     if (record.queued && bytes.length > 0) return { nextOffset: 0, closed: false };
-    if (streams.isOrphaned) throw this.deps.peers.unreachable(task.index);
+    if (streams.isOrphaned) throw this.deps.places.unreachable(task.index);
     if (!streams.isInputStreamed || session.isInputClosed) return { nextOffset: received, closed: true };
     if (offset > received) {
       throw new DrvsError('InvalidInput', msg`offset ${offset} leaves a gap in the input of process ${pid}`, {

@@ -40,12 +40,12 @@ export class TaskSystem {
   readonly methods: PrimaryMethods;
 
   constructor(options: TermOptions, handover: Handover, kind: TaskKind) {
-    const { peers, files, stateFolder } = options;
+    const { files, stateFolder } = options;
     this.term = new Term(options, kind.isHolding);
     const basics = { ...options, ...this.term, ...kind };
     const recover = (): void => this.recovery.check();
     const table = new TaskTable(stateFolder, (task) => this.#handlersOf(task), handover);
-    const links = new Links(peers, table);
+    const links = new Links(kind.places, table);
     const lose = (task: Task, reason: string): void => tasks.lose(task, reason);
     const nodes = new Nodes({ ...basics, table, lose, onAdmitted: recover });
     const tasks = new Tasks({ ...basics, table, links, nodes, onLost: recover });
@@ -81,8 +81,8 @@ export class TaskSystem {
 
   /** Its running tasks may live on, so they are kept until it joins again or is fenced. */
   nodeLost(index: number): void {
-    const { table, peers, nodes, tasks } = this.parts;
-    const reason = `node lost: ${peers.nameOf(index)} is not responding`;
+    const { table, places, nodes, tasks } = this.parts;
+    const reason = `node lost: ${places.nameOf(index)} is not responding`;
     const hasStopped = nodes.isStopping(index);
     nodes.left(index);
     for (const task of table.alive().filter((each) => each.index === index)) {
@@ -131,11 +131,11 @@ export class TaskSystem {
   }
 
   readonly #rows = (): ProcessRow[] => {
-    const { table, peers, rows } = this.parts;
+    const { table, places, rows } = this.parts;
     const own = table
       .alive()
       .filter(({ record, isPostponed }) => isPostponed || (!record.suspended && !record.queued))
-      .map((task) => task.row(peers));
+      .map((task) => task.row(places));
     return rows?.(own) ?? own;
   };
 

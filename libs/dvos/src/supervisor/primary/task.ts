@@ -11,8 +11,8 @@ import { Changes } from '../../driver/changes.js';
 import type { OutputLog } from '../../processes/output-log.js';
 import type { Command } from '../init/command.js';
 import { type InitHandlers, InitSession, InitSessionState } from '../init/session.js';
-import type { Peers } from '../slice/peers.js';
 import type { TaskRecord } from '../state/task-record.js';
+import type { Places } from './places.js';
 import { ScreenState, TaskScreen } from './task-screen.js';
 
 /** `lost`: it waits until no copy of it can be running, and then starts again; or it is suspended, or waits in the job queue. */
@@ -209,7 +209,7 @@ export class Task {
     return { session: session.save(), streams, screen: screen?.save(), isStopped: this.#isStopped };
   }
 
-  row(peers: Pick<Peers, 'nameOf' | 'isUp'>): ProcessRow {
+  row(places: Pick<Places, 'nameOf' | 'isUp'>): ProcessRow {
     const { pid, ppid, node, command, startedAt, ending, cpuMs, pinned, checkpoints, job } = this.record;
     const states = {
       starting: 'starting',
@@ -217,10 +217,10 @@ export class Task {
       lost: 'waiting',
       ended: 'zombie',
     } as const;
-    const isUnreachable = this.state === 'running' && !peers.isUp(this.index);
+    const isUnreachable = this.state === 'running' && !places.isUp(this.index);
     const state = isUnreachable ? 'lost' : this.state;
     const awaited = (isUnreachable ? [this.index] : [...this.suspects.keys()])
-      .map((index) => peers.nameOf(index))
+      .map((index) => places.nameOf(index))
       .join(' and ');
     const place = this.isPostponed
       ? `a node that can resume it: ${this.record.suspended!.postponed}`

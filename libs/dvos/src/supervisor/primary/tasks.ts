@@ -5,12 +5,11 @@
  *         ▲          │
  *         └─ lost ◀──┴──▶ ended
  */
-import { DrvsError, type ExitStatus, msg, type TaskUsage } from '@drvs/contracts';
+import { DrvsError, type ExitStatus, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import { type Ending, endingOfSignal } from '../../processes/ending.js';
 import { exitCodeOfSignal, SIGCONT, SIGHUP, SIGKILL, SIGTERM, signalNamed } from '../../processes/signals.js';
-import { callPeer, NO_TIMEOUT } from '../slice/protocol.js';
 import type { Basics } from './kind.js';
 import type { Links } from './links.js';
 import type { Nodes } from './nodes.js';
@@ -34,7 +33,7 @@ const GIVE_UP_GRACE_MS = 5_000;
 const NODE_LOST = 'node lost';
 export const DRVM_STOPPED = 'the DRVM was stopped';
 
-interface TasksDeps extends Basics<'peers' | 'signal' | 'track' | 'announce' | 'uploads' | 'onEnd'> {
+interface TasksDeps extends Basics<'places' | 'signal' | 'track' | 'announce' | 'uploads' | 'onEnd'> {
   readonly table: TaskTable;
   readonly links: Links;
   readonly nodes: Nodes;
@@ -60,7 +59,7 @@ export class Tasks {
       task.isTerminating = true;
       // On a node that is cut off it still runs, and gets the signal when that returns.
       setTimeout(
-        () => this.deps.peers.isUp(task.index) && this.end(task, endingOfSignal(SIGKILL)),
+        () => this.deps.places.isUp(task.index) && this.end(task, endingOfSignal(SIGKILL)),
         KILL_TIMEOUT_MS,
       ).unref();
     }
@@ -118,7 +117,7 @@ export class Tasks {
       await within(GIVE_UP_GRACE_MS, this.wait(task.pid, this.deps.signal));
     }
     this.lose(task, reason);
-    if (this.deps.peers.isUp(task.index)) await this.removeFrom(task.index, task.pid);
+    if (this.deps.places.isUp(task.index)) await this.deps.places.removeTask(task.index, task.pid);
   }
 
   /** The command has exited, or its init has vanished. Only the agent knows whether a SIGKILL was for lack of memory. */
@@ -129,9 +128,10 @@ export class Tasks {
     }
     task.isTerminating = true;
     const diagnose = async (): Promise<void> => {
-      const last = await within(DIAGNOSIS_TIMEOUT_MS, this.removeFrom(task.index, task.pid)).catch(
-        logFailure('removing a task'),
-      );
+      const last = await within(
+        DIAGNOSIS_TIMEOUT_MS,
+        this.deps.places.removeTask(task.index, task.pid),
+      ).catch(logFailure('removing a task'));
       task.usage = last ?? task.usage;
       if (!task.usage?.memoryKills) return this.end(task, ending);
       task.record.hasMemoryKills = true;
@@ -191,7 +191,7 @@ export class Tasks {
     const { temporaryFiles = [] } = record;
     const reason = status.reason ?? lost ?? (record.hasMemoryKills ? memoryKillOf(task) : null);
     const ending = { ...status, reason };
-    const places = placesOf(task);
+    const indexes = placesOf(task);
     const countedMs = task.usage?.cpuMs ?? 0;
     const { hasExited } = task.session;
     this.deps.onEnd?.(task);
@@ -216,7 +216,7 @@ export class Tasks {
     task.changes.notify();
     // Until then, its init can give the last output and the status to a later primary.
     const isSafe = hasExited ? within(STORE_WAIT_MS, stored) : Promise.resolve();
-    task.removed = isSafe.then(() => this.#cleanUp(task, places, countedMs));
+    task.removed = isSafe.then(() => this.#cleanUp(task, indexes, countedMs));
     const inUse = new Set(table.filesInUse());
     const unused = temporaryFiles.filter((path) => !inUse.has(path));
     if (unused.length > 0) void uploads.removeTemporary(unused);
@@ -237,11 +237,11 @@ export class Tasks {
   }
 
   /** A node that cannot be reached removes the task when it joins again. */
-  async #cleanUp(task: Task, places: number[], countedMs: number): Promise<void> {
-    const { table, nodes, peers, signal } = this.deps;
-    const removals = places
-      .filter((index) => peers.isUp(index))
-      .map((index) => this.removeFrom(index, task.pid));
+  async #cleanUp(task: Task, indexes: number[], countedMs: number): Promise<void> {
+    const { table, nodes, places, signal } = this.deps;
+    const removals = indexes
+      .filter((index) => places.isUp(index))
+      .map((index) => places.removeTask(index, task.pid));
     const [last] = await Promise.all(
       removals.map((removal) => removal.catch(logFailure(`removing task ${task.pid}`))),
     );
@@ -254,22 +254,6 @@ export class Tasks {
     table.saveLater(task);
   }
 
-  /** Resolves when nothing of the task runs on that node. @returns its last usage there */
-  removeFrom(index: number, pid: number): Promise<TaskUsage | null> {
-    return callPeer(this.deps.peers, index, 'task.remove', { pid }, NO_TIMEOUT);
-  }
-
-  /** Resolves when the init has closed its link and cannot open another. The caller sets the time limit. */
-  async disconnect({ index, pid, session }: Task): Promise<void> {
-    await callPeer(this.deps.peers, index, 'task.listen', { pid, isOpen: false });
-    await session.detach();
-  }
-
-  /** Lets the init connect again, on the node where the table has the task. */
-  async connect({ index, pid }: Task): Promise<void> {
-    await callPeer(this.deps.peers, index, 'task.listen', { pid, isOpen: true }, NO_TIMEOUT);
-  }
-
   /** From now on a copy may exist on `target`. Call `finishMove` in the end, also after a failure. */
   async beginMove(task: Task, target: number): Promise<void> {
     task.state = 'migrating';
@@ -280,11 +264,11 @@ export class Tasks {
   /** Makes it a task of the target. Store that before it runs there. */
   commitMove(task: Task): void {
     const { record, index: source } = task;
-    const { peers, nodes } = this.deps;
+    const { places, nodes } = this.deps;
     if (task.state !== 'migrating' || record.target === undefined)
       throw new DrvsError('StateConflict', msg`process ${task.pid} has ended or was lost while it migrated`);
     // The source stays on record until `finishMove`: the stopped original may still be there.
-    Object.assign(record, { index: record.target, node: peers.nameOf(record.target), target: source });
+    Object.assign(record, { index: record.target, node: places.nameOf(record.target), target: source });
     task.settleUsage();
     void nodes.route();
   }

@@ -5,14 +5,14 @@ import { Changes } from '../../driver/changes.js';
 import { redirectTo } from '../../driver/forwarded-call.js';
 import type { StateFolder } from '../../processes/state-folder.js';
 import type { PoolFiles } from '../files/pool-files.js';
-import type { PeerLinks } from '../slice/peers.js';
+import type { Peers } from '../slice/peers.js';
 import type { Claim } from '../slice/protocol.js';
 import type { Slice } from '../slice/slice.js';
 import type { Task } from './task.js';
 
 export interface TermOptions {
   readonly claim: Claim;
-  readonly peers: PeerLinks;
+  readonly peers: Peers;
   readonly slice: Pick<Slice, 'layout' | 'agent'>;
   readonly files: PoolFiles;
   readonly stateFolder: StateFolder;

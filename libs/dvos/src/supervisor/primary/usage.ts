@@ -2,16 +2,14 @@
 import type { TaskUsage } from '@drvs/contracts';
 import { endingOfSignal } from '../../processes/ending.js';
 import { SIGKILL } from '../../processes/signals.js';
-import { callPeer, type SliceReport } from '../slice/protocol.js';
+import { type SliceReport } from '../slice/protocol.js';
 import type { Parts } from './parts.js';
 import type { Task } from './task.js';
 
-/** A node that takes longer is shown as it was last seen. */
-const MEASURE_TIMEOUT_MS = 2_000;
 /** A single report may have been taken before the task started or arrived. */
 const MAX_MISSED_REPORTS = 3;
 
-export type UsageDeps = Parts<'table' | 'links' | 'nodes' | 'tasks' | 'peers' | 'announce'>;
+export type UsageDeps = Parts<'table' | 'links' | 'nodes' | 'tasks' | 'places' | 'announce'>;
 
 export function applyReport(deps: UsageDeps, index: number, report: SliceReport): void {
   const { nodes, table, tasks, links } = deps;
@@ -30,14 +28,13 @@ export function applyReport(deps: UsageDeps, index: number, report: SliceReport)
 
 /** Asks the nodes that have tasks for their present usage. */
 export async function measure(deps: UsageDeps): Promise<void> {
-  const { table, nodes, peers } = deps;
+  const { table, nodes, places } = deps;
   const indexes = [...new Set(table.alive().map(({ index }) => index))].filter((index) =>
     nodes.hasJoined(index),
   );
   await Promise.allSettled(
     indexes.map(async (index) => {
-      const { tasks } = await callPeer(peers, index, 'slice.measure', {}, { timeoutMs: MEASURE_TIMEOUT_MS });
-      applyUsage(deps, index, tasks ?? []);
+      applyUsage(deps, index, (await places.measure(index)) ?? []);
     }),
   );
 }

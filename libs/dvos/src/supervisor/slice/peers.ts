@@ -14,12 +14,6 @@ import type { Transport } from '@drvs/drvmm-core';
 
 type PeerHandler = (params: unknown, context: RpcContext, from: number) => unknown;
 
-/** What a primary needs of the places of its tasks. */
-export interface PeerLinks
-  extends Pick<Peers, 'self' | 'has' | 'nameOf' | 'indexOf' | 'isUp' | 'unreachable' | 'send' | 'call'> {
-  all(): readonly Pick<ContainerPeer, 'index' | 'nodeName' | 'isClosed'>[];
-}
-
 export class Peers {
   readonly self: number;
   /** Receives the frames that `send` sends. */

@@ -1,7 +1,7 @@
 /** What the supervisors of one DRVM send to each other, besides forwarded ContainerMethods. */
 import { HomePlace, LinuxServices, type RpcCallOptions, type RpcContext, TaskUsage } from '@drvs/contracts';
 import { z } from 'zod';
-import type { PeerLinks, Peers } from './peers.js';
+import type { Peers } from './peers.js';
 
 /** `term` grows each time that a supervisor opens the state folder as the primary (state/claims.ts). */
 export const Claim = HomePlace.extend({ term: z.int().min(0) });
@@ -67,6 +67,9 @@ export const PeerMethods = {
   'primary.takeOver': { params: Claim, result: Done },
 } as const;
 
+export type PeerParams<M extends keyof typeof PeerMethods> = z.output<(typeof PeerMethods)[M]['params']>;
+export type PeerResult<M extends keyof typeof PeerMethods> = z.output<(typeof PeerMethods)[M]['result']>;
+
 export const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY };
 
 type MethodTable = Record<string, { params: z.ZodType; result: z.ZodType }>;
@@ -74,7 +77,7 @@ type MethodTable = Record<string, { params: z.ZodType; result: z.ZodType }>;
 /** Typed calls and handlers for a table of methods. */
 export interface PeerProtocol<T extends MethodTable> {
   callPeer<M extends keyof T & string>(
-    peers: PeerLinks,
+    peers: Peers,
     index: number,
     method: M,
     params: z.output<T[M]['params']>,

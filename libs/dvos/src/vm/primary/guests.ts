@@ -98,6 +98,10 @@ export class Guests {
     );
   }
 
+  at(index: number): Guest | undefined {
+    return this.all.find((guest) => guest.index === index);
+  }
+
   /** @throws DrvsError NotFound */
   named(name: string): Guest {
     const guest = this.all.find((each) => each.name === name);

@@ -16,10 +16,12 @@ import { SerialQueue } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { DrvmMethod, FileMethods } from '../../driver/methods.js';
 import { suspendedError } from '../../driver/suspension.js';
+import { slicePlaces } from '../../supervisor/primary/places.js';
 import { type PrimaryMethods, TaskSystem } from '../../supervisor/primary/task-system.js';
 import type { Handover } from '../../supervisor/primary/task-table.js';
+import type { TermOptions } from '../../supervisor/primary/term.js';
 import { applyReport } from '../../supervisor/primary/usage.js';
-import type { Primary, PrimaryOptions } from '../../supervisor/role.js';
+import type { Primary } from '../../supervisor/role.js';
 import { guestFileMethods, guestUploads } from '../agent/file-methods.js';
 import { GuestFiles } from '../agent/guest-files.js';
 import { applicationDisk } from '../qemu/command-line.js';
@@ -27,7 +29,7 @@ import { type GuestRecord, partsOf } from '../record.js';
 import type { Tunnels } from '../tunnels.js';
 import { DiskReader } from './disk-reader.js';
 import type { Guest } from './guest.js';
-import { GuestPeers } from './guest-peers.js';
+import { guestPlaces, reportOf } from './guest-places.js';
 import { Guests } from './guests.js';
 import { isShell, vmMethods } from './methods.js';
 import { reconcile } from './reconcile.js';
@@ -64,23 +66,22 @@ export class VmPrimary implements Primary {
   readonly system: TaskSystem;
   readonly guests: Guests;
   readonly methods: PrimaryMethods;
-  readonly #peers: GuestPeers;
   /** Only when a suspended DRVM is started for its files. */
   readonly #diskReader: DiskReader | null;
 
-  constructor(options: PrimaryOptions, table: Handover, records: GuestRecord[], tunnels: Tunnels) {
-    const peers = new GuestPeers(options.peers);
+  constructor(options: TermOptions, table: Handover, records: GuestRecord[], tunnels: Tunnels) {
     const files = new GuestFiles({
       ask: (...request) => (this.#reader ?? this.guests.all[0]!).agent.ask(...request),
     });
     const sftpCopies = new SerialQueue();
     this.system = new TaskSystem(
       // The tasks of a suspended guest outlast a start for its storage alone.
-      { ...options, peers, isStorageOnly: false },
+      { ...options, isStorageOnly: false },
       { ...table, lastPid: Math.max(table.lastPid, LAST_RESERVED_PID) },
       {
+        places: guestPlaces(slicePlaces(options.peers), () => this.guests),
         uploads: guestUploads(files),
-        addressOf: ({ index }) => taskAddress(peers.guestAt(index)!.record.number),
+        addressOf: ({ index }) => taskAddress(this.guests.at(index)!.record.number),
         placesToRestart: (task) =>
           parts.nodes
             .usable()
@@ -106,8 +107,6 @@ export class VmPrimary implements Primary {
     const isReadable = isStorageOnly && records[0]?.saved && records[0].isSynced;
     this.#diskReader = isReadable ? new DiskReader(guests, guests.all[0]!) : null;
     this.guests = guests;
-    this.#peers = peers;
-    peers.guests = guests;
     this.methods = { ...vmMethods(guests, this.system), ...guestFileMethods(files) };
   }
 
@@ -197,7 +196,7 @@ export class VmPrimary implements Primary {
     this.system.term.beginStop();
     this.#diskReader?.close();
     const isAffected = ({ instance }: Guest): boolean =>
-      !isAlone || partsOf(instance).some(({ jail }) => jail.index === this.#peers.self);
+      !isAlone || partsOf(instance).some(({ jail }) => jail.index === guests.slices.peers.self);
     await stopGuests(guests, isAffected, graceMs > 0);
     await this.system.stop(0, isAlone || isSuspended(guests));
   }
@@ -207,7 +206,7 @@ export class VmPrimary implements Primary {
     const { parts } = this.system;
     for (; !parts.signal.aborted; await delay(MEASURE_EVERY_MS, undefined, { ref: false })) {
       const report =
-        guest.isUsable && (await this.#peers.report(guest).catch(logFailure(`measuring ${guest.name}`)));
+        guest.isUsable && (await reportOf(this.guests, guest).catch(logFailure(`measuring ${guest.name}`)));
       if (!report || parts.signal.aborted) continue;
       for (const task of guest.tasks)
         if (report.tasks.some(({ pid, isRunning }) => pid === task.pid && !isRunning))
