@@ -79,23 +79,33 @@ export async function list(home: HomeFolder, path: string): Promise<FileStat[]> 
   await using directory = await found.directory.enter(found.name, 'read');
   const prefix = path.replace(/\/+$/, '');
   const names = await directory.names();
-  const entries: FileStat[] = [];
-  let bytes = 0;
+  const listing = new Listing(path, names.length);
   for (const name of names) {
     const stats = await directory.stat(name);
-    if (stats === null) continue;
-    entries.push(await describe(directory, name, stats, `${prefix}/${name}`));
-    bytes += Buffer.byteLength(JSON.stringify(entries.at(-1))) + 1;
-    if (bytes <= MAX_LISTING_BYTES) continue;
-    throw new DrvsError(
-      'PayloadTooLarge',
-      msg`${path} has ${names.length} entries, too many to list at once`,
-      {
-        hint: 'Run `ls` in the DRVM, or copy the directory with `drvs cp -r`.',
-      },
-    );
+    if (stats !== null) listing.add(await describe(directory, name, stats, `${prefix}/${name}`));
   }
-  return entries;
+  return listing.entries;
+}
+
+/** The entries of a directory, which must fit in one response. */
+export class Listing {
+  readonly entries: FileStat[] = [];
+  #bytes = 0;
+
+  constructor(
+    private readonly path: string,
+    private readonly total?: number,
+  ) {}
+
+  add(entry: FileStat): void {
+    this.entries.push(entry);
+    this.#bytes += Buffer.byteLength(JSON.stringify(entry)) + 1;
+    if (this.#bytes <= MAX_LISTING_BYTES) return;
+    const count = this.total ?? `${this.entries.length}+`;
+    throw new DrvsError('PayloadTooLarge', msg`${this.path} has ${count} entries, too many to list at once`, {
+      hint: 'Run `ls` in the DRVM, or copy the directory with `drvs cp -r`.',
+    });
+  }
 }
 
 export async function makeDirectory(home: HomeFolder, path: string, parents: boolean): Promise<void> {

@@ -80,9 +80,7 @@ export async function writeTree(
   body: Uint8Array,
   explain: (error: unknown, path: string) => DrvsError,
 ): Promise<void> {
-  const pairs = splitContents(entries, body);
-  if (pairs === null)
-    throw new DrvsError('InvalidInput', msg`the inline files do not add up to the ${body.length} bytes sent`);
+  const pairs = withContents(entries, body);
   await using found = await Lookup.of(home, root, 'read', { follow: true });
   await using top = await found.directory.enter(found.name, 'write');
   await using stack = new DirectoryStack(top);
@@ -100,6 +98,21 @@ export async function writeTree(
   }
 }
 
+/** Pairs each entry with its inline content. @throws DrvsError InvalidInput */
+export function withContents(
+  entries: readonly TreeEntry[],
+  body: Uint8Array,
+): [TreeEntry, Uint8Array | null][] {
+  const pairs = splitContents(entries, body);
+  if (pairs !== null) return pairs;
+  throw new DrvsError('InvalidInput', msg`the inline files do not add up to the ${body.length} bytes sent`);
+}
+
+export function requireWritable(path: string, { kind, target }: Pick<TreeEntry, 'kind' | 'target'>): void {
+  if (kind === 'special' || (kind === 'symlink') !== (target !== undefined))
+    throw new DrvsError('InvalidInput', msg`${path} must be a file, a directory, or a link with a target`);
+}
+
 async function writeEntry(
   directory: Directory,
   name: string,
@@ -107,8 +120,7 @@ async function writeEntry(
   { kind, target, mode }: TreeEntry,
   content: Uint8Array | null,
 ): Promise<void> {
-  if (kind === 'special' || (kind === 'symlink') !== (target !== undefined))
-    throw new DrvsError('InvalidInput', msg`${path} must be a file, a directory, or a link with a target`);
+  requireWritable(path, { kind, target });
   const stats = await directory.stat(name);
   const existing = stats && (kindOf(stats) ?? 'special file');
   if (kind === 'directory' || (kind === 'file' && content === null)) {

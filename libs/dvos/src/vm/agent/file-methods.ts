@@ -6,10 +6,8 @@ import { Readable } from 'node:stream';
 import {
   DrvsError,
   type FileStat,
-  MAX_HEADER_BYTES,
   msg,
   RelativePath,
-  splitContents,
   TreeBatchBuilder,
   type TreeEntry,
   withBody,
@@ -18,12 +16,11 @@ import { logFailure } from '../../driver/log-failure.js';
 import type { FileMethods, Params } from '../../driver/methods.js';
 import { codeOf, systemError, unless } from '../../supervisor/files/directory.js';
 import { fileError, MORE_DISK_HINT } from '../../supervisor/files/file-errors.js';
-import { MAX_READ_BYTES } from '../../supervisor/files/file-operations.js';
+import { Listing, MAX_READ_BYTES } from '../../supervisor/files/file-operations.js';
+import { requireWritable, withContents } from '../../supervisor/files/tree-batches.js';
 import type { TaskKind } from '../../supervisor/primary/kind.js';
 import { GUEST_DATA_BYTES } from './guest-agent.js';
 import { type GuestFile, type GuestFiles, UNCHANGED } from './guest-files.js';
-
-const MAX_LISTING_BYTES = MAX_HEADER_BYTES - 65_536;
 
 async function explained<T>(path: string, done: string, work: () => Promise<T>): Promise<T> {
   try {
@@ -76,13 +73,7 @@ export function guestFileMethods(files: GuestFiles): FileMethods {
         return withBody({ entries, next: isFull ? entries.at(-1)!.path : null }, Buffer.concat(contents));
       }),
     async 'file.writeTree'({ path, entries }, { body }) {
-      const pairs = splitContents(entries, body);
-      if (pairs === null)
-        throw new DrvsError(
-          'InvalidInput',
-          msg`the inline files do not add up to the ${body.length} bytes sent`,
-        );
-      for (const [entry, content] of pairs) {
+      for (const [entry, content] of withContents(entries, body)) {
         const target = posix.join(path, entry.path);
         await explained(target, 'written', () => writeEntry(files, target, entry, content));
       }
@@ -129,21 +120,9 @@ async function write(
 async function list(files: GuestFiles, path: string): Promise<FileStat[]> {
   const found = await files.stat(path);
   if (found.kind !== 'directory') return [statOf(path, found)];
-  const entries: FileStat[] = [];
-  let bytes = 0;
-  for await (const file of files.list(path)) {
-    entries.push(statOf(posix.join(path, file.name), file));
-    bytes += Buffer.byteLength(JSON.stringify(entries.at(-1))) + 1;
-    if (bytes <= MAX_LISTING_BYTES) continue;
-    throw new DrvsError(
-      'PayloadTooLarge',
-      msg`${path} has ${`${entries.length}+`} entries, too many to list at once`,
-      {
-        hint: 'Run `ls` in the DRVM, or copy the directory with `drvs cp -r`.',
-      },
-    );
-  }
-  return entries;
+  const listing = new Listing(path);
+  for await (const file of files.list(path)) listing.add(statOf(posix.join(path, file.name), file));
+  return listing.entries;
 }
 
 async function fill(
@@ -188,8 +167,7 @@ async function writeEntry(
   { kind, target, mode, modifiedMs }: TreeEntry,
   content: Uint8Array | null,
 ): Promise<void> {
-  if (kind === 'special' || (kind === 'symlink') !== (target !== undefined))
-    throw new DrvsError('InvalidInput', msg`${path} must be a file, a directory, or a link with a target`);
+  requireWritable(path, { kind, target });
   if (kind === 'directory') await files.call('mkdir', path).catch(unless('EEXIST'));
   if (kind === 'directory' || (kind === 'file' && content === null)) {
     if ((await files.stat(path, false)).kind !== kind) throw systemError('EEXIST');
