@@ -2,11 +2,11 @@
  * The jobs that wait or run and the latest that have ended, with their journal `state/jobs.jsonl`: a header, then one line per
  * change of a submission, a job or an account. The waiting jobs of an array are one record, from which each is split to start.
  */
-import { DrvsError, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { logFailure } from '../../driver/log-failure.js';
 import { PoolJournal } from '../../processes/journal.js';
 import type { StateFolder } from '../../processes/state-folder.js';
+import { requireReadable } from '../../supervisor/state/task-journal.js';
 import { JobError } from './job-error.js';
 import { JobPayloads } from './job-payloads.js';
 import { countOf, hasEnded, Job, Submission } from './job-record.js';
@@ -56,7 +56,7 @@ export class JobTable {
     const jobs = new Map<number, Job>();
     await PoolJournal.replay(state, FILE, (line) => {
       const entry = line as { id: number; user: string };
-      if ('version' in entry) table.#lastId = lastIdIn(entry);
+      if ('version' in entry) table.#lastId = requireReadable(FILE, Header.parse(entry), VERSION).lastId;
       else if ('charge' in entry) table.accounts.set(entry.user, Account.parse(entry));
       else if ('request' in entry) submissions.set(entry.id, Submission.parse(entry));
       else jobs.set(entry.id, Job.parse(entry));
@@ -227,12 +227,4 @@ export class JobTable {
     this.#keys.delete(submission.requestKey ?? '');
     this.payloads.remove(submission.id).catch(logFailure('removing the script of a job'));
   }
-}
-
-function lastIdIn(entry: unknown): number {
-  const { version, lastId } = Header.parse(entry);
-  if (version <= VERSION) return lastId;
-  throw new DrvsError('StateConflict', msg`${FILE} has format ${version}; this node reads ${VERSION}`, {
-    hint: 'Upgrade DRVS on this node.',
-  });
 }

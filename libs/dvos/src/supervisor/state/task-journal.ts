@@ -21,7 +21,7 @@ export async function readTaskJournal(state: StateFolder): Promise<StoredTable> 
   const records = new Map<number, TaskRecord>();
   await PoolJournal.replay(state, FILE, (entry, position) => {
     if (position === 0) {
-      lastPid = parseHeader(join(state.path, FILE), entry).lastPid;
+      lastPid = requireReadable(join(state.path, FILE), Header.parse(entry), VERSION).lastPid;
       return;
     }
     const record = TaskRecord.parse(entry);
@@ -32,15 +32,13 @@ export async function readTaskJournal(state: StateFolder): Promise<StoredTable> 
   return { lastPid, records: [...records.values()] };
 }
 
-function parseHeader(path: string, entry: unknown): z.infer<typeof Header> {
-  const header = Header.parse(entry);
-  if (header.version <= VERSION) return header;
+/** @throws DrvsError if the journal with this header has a format later than `version` */
+export function requireReadable<T extends { version: number }>(path: string, header: T, version: number): T {
+  if (header.version <= version) return header;
   throw new DrvsError(
     'StateConflict',
-    msg`${path} has format ${header.version}; this node reads ${VERSION}`,
-    {
-      hint: 'Upgrade DRVS on this node.',
-    },
+    msg`${path} has format ${header.version}; this node reads ${version}`,
+    { hint: 'Upgrade DRVS on this node.' },
   );
 }
 
