@@ -198,10 +198,7 @@ export class Checkpoints {
     const { deps } = this;
     const { record, command } = task;
     const [lost, last, schedule] = [record.lost!, record.checkpoints!.last!, this.#scheduleOf(task)];
-    Object.assign(record, { index, node: name, target: undefined, pinned: undefined });
-    task.state = 'starting';
-    task.cpus = null;
-    task.renewSession();
+    task.startAgainOn({ index, name });
     using attempt = new Attempt(deps, task);
     let wasTried = false;
     try {

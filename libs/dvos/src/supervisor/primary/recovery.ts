@@ -72,17 +72,8 @@ export class Recovery {
     const { launcher, tasks } = this.deps;
     const { record, command } = task;
     const lost = record.lost!;
-    task.state = 'starting';
-    task.cpus = null;
-    Object.assign(record, {
-      index: node.index,
-      node: node.name,
-      target: undefined,
-      lost: undefined,
-      pinned: undefined,
-      hasMemoryKills: undefined,
-    });
-    task.renewSession();
+    Object.assign(record, { lost: undefined, hasMemoryKills: undefined });
+    task.startAgainOn(node);
     const { session } = task;
     try {
       await launcher.launch(task, record.restart!);

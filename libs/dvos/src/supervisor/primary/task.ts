@@ -209,6 +209,14 @@ export class Task {
     return { session: session.save(), streams, screen: screen?.save(), isStopped: this.#isStopped };
   }
 
+  /** For a lost task that runs again, from its beginning or from a checkpoint. */
+  startAgainOn({ index, name }: { index: number; name: string }): void {
+    Object.assign(this.record, { index, node: name, target: undefined, pinned: undefined });
+    this.state = 'starting';
+    this.cpus = null;
+    this.renewSession();
+  }
+
   row(places: Pick<Places, 'nameOf' | 'isUp'>): ProcessRow {
     const { pid, ppid, node, command, startedAt, ending, cpuMs, pinned, checkpoints, job } = this.record;
     const states = {
