@@ -22,10 +22,14 @@ let primary: LinuxPrimary;
 /** The pids of the containers that the node has started. */
 let started: number[];
 let canStart: boolean;
+let nodes: string[];
+/** Stands for a slice's response to `slice.measure`. */
+let measure: () => unknown;
 
-/** The only node has two CPUs. Its containers run nothing, so a test says when a task exits. */
+/** A node has two CPUs. Its containers run nothing, so a test says when a task exits. */
 function serve(method: string, params: { pid: number; keep: number[] }): unknown {
   if (method === 'slice.join') return { pids: params.keep, proof: null, report: REPORT };
+  if (method === 'slice.measure') return measure();
   if (method === 'task.start' && !canStart) throw new Error('runc has failed');
   if (method === 'task.start') started.push(params.pid);
   return method === 'task.remove' ? null : {};
@@ -35,11 +39,11 @@ async function openPrimary(): Promise<void> {
   const stateFolder = { path, guard: (work) => work() };
   const peers = {
     self: 0,
-    all: () => [{ index: 0, nodeName: 'n1' }],
+    all: () => nodes.map((nodeName, index) => ({ index, nodeName })),
     has: () => true,
     isUp: () => true,
-    nameOf: () => 'n1',
-    indexOf: () => 0,
+    nameOf: (index) => nodes[index],
+    indexOf: (name) => nodes.indexOf(name),
     call: async (_index, method, params) => ({ result: serve(method, params) }),
   };
   const options = {
@@ -63,6 +67,8 @@ beforeEach(async () => {
   path = mkdtempSync(`${tmpdir()}/drvs-jobs-`);
   started = [];
   canStart = true;
+  nodes = ['n1'];
+  measure = () => REPORT;
   await openPrimary();
 });
 afterEach(async () => {
@@ -145,6 +151,35 @@ test('a job that loses its task starts again only if it may be requeued', async 
   for (const job of [requeued, failed]) primary.system.parts.tasks.lose(headOf(job), 'node lost: n1');
   await reaches(failed, 'NODE_FAIL');
   await until(() => requeued.restarts === 1 && requeued.state === 'RUNNING');
+});
+
+test.each([
+  ['responds', 'COMPLETED'],
+  ['turns out to be lost', 'NODE_FAIL'],
+] as const)('a job whose script has succeeded while its second node %s is %s', async (_, state) => {
+  nodes.push('n2');
+  await primary.system.parts.nodes.join(1);
+  const job = await submit(2, {
+    request: { ranks: 2, cpusPerRank: 2, minParts: 2, maxParts: 2, memoryMiB: 64 },
+  });
+  await reaches(job, 'RUNNING');
+  const { table, tasks } = primary.system.parts;
+  const second = tasksOf(table, job)[1]!;
+  let asked = 0;
+  measure = () => {
+    asked++;
+    throw new Error('the connection is closed');
+  };
+  exit(job, 0);
+  await until(() => asked === 2);
+  expect(job.state).toBe('RUNNING');
+  if (state === 'NODE_FAIL') tasks.lose(second, 'node lost: n2');
+  else {
+    measure = () => REPORT;
+    await until(() => second.isTerminating);
+    tasks.exited(second, { exitCode: 137, signal: 'SIGKILL', reason: null });
+  }
+  await reaches(job, state);
 });
 
 test('a job whose container cannot start is held, with the reason', async () => {

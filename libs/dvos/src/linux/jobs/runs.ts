@@ -27,8 +27,11 @@ const MAX_RESTARTS = 10;
 const MAX_ENDED_STEPS = 100;
 
 export class Runs {
+  /** By run whose script has ended: whether its other nodes have responded since, or are being asked. */
+  readonly #nodeChecks = new WeakMap<object, 'asking' | 'passed'>();
+
   constructor(
-    private readonly deps: EndDeps & JobDeps<'tasks' | 'saveTask'>,
+    private readonly deps: EndDeps & JobDeps<'tasks' | 'places' | 'saveTask'>,
     private readonly table: JobTable,
   ) {}
 
@@ -151,10 +154,27 @@ export class Runs {
       );
     } else if (ending) {
       // Whether a silent node has lost its task, and so cut the script short, shows when it returns or is fenced.
-      if (tasks.every((task) => task!.state === 'ended' || this.deps.nodes.hasJoined(task!.index)))
+      const others = tasks.flatMap((task) => (task!.state === 'ended' ? [] : [task!.index]));
+      if (others.every((index) => this.deps.nodes.hasJoined(index)) && this.#haveResponded(run, others))
         this.stop(job, undefined);
     } else if (tasks.some((task) => task!.state === 'ended'))
       this.stop(job, 'FAILED', 'one of its tasks was killed');
+  }
+
+  /** A script can notice the loss of a node, and end, before the primary does. After a failure, the next pass asks again. */
+  #haveResponded(run: object, indexes: readonly number[]): boolean {
+    const { places, jobs } = this.deps;
+    if (indexes.length === 0) return true;
+    if (this.#nodeChecks.has(run)) return this.#nodeChecks.get(run) === 'passed';
+    this.#nodeChecks.set(run, 'asking');
+    Promise.all(indexes.map((index) => places.measure(index))).then(
+      () => {
+        this.#nodeChecks.set(run, 'passed');
+        jobs.wake();
+      },
+      () => this.#nodeChecks.delete(run),
+    );
+    return false;
   }
 
   #enforceLimit(job: Job, head: Task): void {
