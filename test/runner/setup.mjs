@@ -1,17 +1,30 @@
 // Runs in each worker of Jest before its first test file: from here on Node itself loads the TypeScript sources.
-import { createHash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { registerHooks, setSourceMapsSupport } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { transformSync, version } from '@swc/core';
 import fc from 'fast-check';
+import { removeDom } from '../portal/support/dom.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const cache = join(root, '.cache/test-modules');
-const settings = version + readFileSync(join(root, '.swcrc'), 'utf8');
+const TSX = {
+  jsc: { parser: { syntax: 'typescript', tsx: true }, transform: { react: { runtime: 'automatic' } } },
+};
+const settings = version + JSON.stringify(TSX) + readFileSync(join(root, '.swcrc'), 'utf8');
 const globals = new URL('globals.mjs', import.meta.url).href;
-const isSource = (url) => url !== undefined && /\.ts(\?|$)/.test(url) && !url.includes('/node_modules/');
+const portal = pathToFileURL(join(root, 'apps/portal/src/')).href;
+const componentSetup = new URL('../portal/support/each-file.ts', import.meta.url).href;
+const isSource = (url) => url !== undefined && /\.tsx?(\?|$)/.test(url) && !url.includes('/node_modules/');
+
+/** Next.js has no `exports`, and its bundler chooses the App Router's `dynamic`. */
+const NEXT_MODULES = {
+  'next/dynamic': 'next/dist/shared/lib/app-dynamic.js',
+  'next/link': 'next/link.js',
+  'next/navigation': 'next/navigation.js',
+};
 
 /** Subpaths whose folder in src/ has another name. */
 const FOLDERS = { '@drvs/dvos/loader': 'webassembly/loader' };
@@ -33,12 +46,36 @@ function compiled(url) {
   try {
     return readFileSync(kept, 'utf8');
   } catch {
-    const { code } = transformSync(source, { filename: path, configFile: join(root, '.swcrc') });
+    const options = { filename: path, configFile: join(root, '.swcrc'), ...(path.endsWith('x') && TSX) };
+    const { code } = transformSync(source, options);
     mkdirSync(cache, { recursive: true });
     writeFileSync(`${kept}.${process.pid}`, code);
     renameSync(`${kept}.${process.pid}`, kept);
     return code;
   }
+}
+
+/** The source file that a relative import or the portal's `@/` names. The portal's bundler wants no ending. */
+function sourceOfPath(specifier, parent) {
+  const path = specifier.replace(/^@\//, portal).replace(/\.js$/, '');
+  const urls = ['.ts', '.tsx'].map((ending) => new URL(path + ending, parent));
+  return urls.find((url) => existsSync(url))?.href ?? null;
+}
+
+/** What the portal's bundler makes of a file that is no script. Each class of a style sheet keeps its name. */
+function assetModule(url) {
+  if (url.endsWith('.css')) return 'export default new Proxy({}, { get: (_, name) => name });';
+  if (url.startsWith(portal) && url.endsWith('.json'))
+    return `export default ${readFileSync(new URL(url), 'utf8')}`;
+  return null;
+}
+
+/** A `.test.tsx` file has a DOM before its first import. A `.test.ts` file has none, also after one in the same process. */
+function sourceModule(url) {
+  const { pathname } = new URL(url);
+  if (pathname.endsWith('.test.ts')) removeDom();
+  if (!pathname.endsWith('.test.tsx')) return compiled(url);
+  return `import "${componentSetup}?for=${hash('sha1', url)}";${compiled(url)}`;
 }
 
 // Property tests try the same cases in every run, unless another seed is given.
@@ -55,18 +92,16 @@ registerHooks({
           shortCircuit: true,
         };
       }
-      const library = sourceOfLibrary(specifier);
-      if (library !== null) return { url: library, format: 'module', shortCircuit: true };
-      if (specifier.startsWith('.')) {
-        // The portal's bundler wants no ending.
-        const url = new URL(specifier.replace(/(\.js)?$/, '.ts'), context.parentURL);
-        if (existsSync(fileURLToPath(url))) return { url: url.href, format: 'module', shortCircuit: true };
-      }
+      if (specifier in NEXT_MODULES) return next(NEXT_MODULES[specifier], context);
+      const url = /^(\.|@\/)/.test(specifier)
+        ? sourceOfPath(specifier, context.parentURL)
+        : sourceOfLibrary(specifier);
+      if (url !== null) return { url, format: 'module', shortCircuit: true };
     }
     return next(specifier, context);
   },
   load(url, context, next) {
-    if (!isSource(url)) return next(url, context);
-    return { format: 'module', source: compiled(url), shortCircuit: true };
+    const source = isSource(url) ? sourceModule(url) : assetModule(url);
+    return source === null ? next(url, context) : { format: 'module', source, shortCircuit: true };
   },
 });

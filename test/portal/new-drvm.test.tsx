@@ -1,0 +1,61 @@
+import { describe, expect, it } from '@jest/globals';
+import { NewDrvmScreen } from '../../apps/portal/src/app/(portal)/drvms/new/new-drvm-screen.js';
+import { PENDING } from './support/fixture-api.js';
+import { aDepartment, aDrvm, dvosKinds, pageOf } from './support/fixtures.js';
+import { fill, screen, show, user, waitFor, within } from './support/show.js';
+
+const field = (name: string) => screen.getByLabelText<HTMLInputElement>(new RegExp(`^${name}( \\*)?$`));
+const createButton = () => screen.getByRole<HTMLButtonElement>('button', { name: 'Create' });
+
+const showForm = (address = '/drvms/new') =>
+  show(<NewDrvmScreen />, {
+    role: 'tenant-admin',
+    address,
+    api: {
+      dvosKinds,
+      tenants: pageOf([aDepartment({ quota: { cpu: 5 } })]),
+      planDrvm: PENDING,
+      createDrvm: ({ input }) => ({ drvm: aDrvm({ name: input.name }), operation: { id: 'creation' } }),
+    },
+  });
+
+describe('the form for a new DRVM', () => {
+  it('shows how it reads an amount, and cannot be sent with too little memory', async () => {
+    await showForm();
+    await fill(field('Name'), 'lab');
+    await fill(field('Memory'), '4 GiB');
+    await screen.findByText('= 4096 MiB');
+    expect(createButton().disabled).toBe(false);
+
+    await fill(field('Memory'), '4');
+    await screen.findByText('The minimum is 192 MiB.');
+    expect(createButton().disabled).toBe(true);
+  });
+
+  it('shows the share of the quota and the equivalent command', async () => {
+    await showForm();
+    await fill(field('Name'), 'lab');
+    await fill(field('CPU'), '100m');
+    await fill(field('Memory'), '192');
+    await fill(field('Disk'), '500 MB');
+    await within(await screen.findByLabelText('Department quota')).findByText(/0\.1 \/ 5 vCPU/);
+    await user.click(screen.getByText('Equivalent CLI, REST and GraphQL requests'));
+    await screen.findByText(/^drvs drvm create lab --tenant quimica --cpu 0\.1 --memory 192Mi --disk 1Gi/);
+  });
+
+  it('offers only what the chosen kind of DVOS supports', async () => {
+    const api = await showForm('/drvms/new?cpu=0.3&memory=256');
+    await screen.findByText('Supports: consoles, live migration, replicas, snapshots');
+    await user.selectOptions(field('Replicas'), '3');
+    await user.selectOptions(screen.getByLabelText('Operating system (DVOS)'), 'batch');
+    await screen.findByText('Supports: snapshots');
+    expect(field('Replicas')).toMatchObject({ disabled: true, value: '1' });
+
+    await fill(field('Name'), 'jobs');
+    await user.click(createButton());
+    await waitFor(() => expect(location.pathname).toBe('/drvms/jobs'));
+    expect(api.callsOf('createDrvm')).toMatchObject([
+      { input: { dvos: 'batch', replicas: 1, cpu: 0.3, memoryMiB: 256 } },
+    ]);
+  });
+});
