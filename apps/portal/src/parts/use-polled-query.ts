@@ -15,7 +15,8 @@ export function usePolledQuery<Data, Variables extends AnyVariables>(
   if (response !== undefined && (response !== last.response || about !== last.about))
     setLast({ about, response });
   const isRefused = error !== undefined && error.networkError === undefined;
-  const data = response ?? (isRefused || last.about !== about ? undefined : last.response);
+  // The data of a refused query is null, which its type does not say.
+  const data = response ?? (isRefused || last.about !== about ? undefined : (last.response ?? undefined));
   const isPaused = question.pause === true;
   const refresh = useCallback(() => {
     if (!isPaused) ask({ requestPolicy: 'network-only' });
