@@ -21,13 +21,17 @@ export const setCsrfToken = (token: string | null): void => {
   csrfToken = token;
 };
 
-/** With a new id, under which the API and the agents log the request. Plain HTTP has no `crypto.randomUUID`. */
+/** Plain HTTP has no `crypto.randomUUID`. */
+export const randomId = (): string =>
+  Array.from(crypto.getRandomValues(new Uint32Array(3)), (part) => part.toString(16).padStart(8, '0')).join(
+    '',
+  );
+
+/** With a new id, under which the API and the agents log the request. */
 export const requestHeaders = (): Record<string, string> => ({
   // A change must bring it along: a page of another site does not know it.
   ...(csrfToken !== null && { 'x-csrf-token': csrfToken }),
-  'x-request-id': Array.from(crypto.getRandomValues(new Uint32Array(3)), (part) =>
-    part.toString(16).padStart(8, '0'),
-  ).join(''),
+  'x-request-id': randomId(),
 });
 
 let state: LiveState = 'connecting';

@@ -3,7 +3,7 @@ import { Button, Select, Switch, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useEffect, useRef, useState } from 'react';
 import { useMutation } from 'urql';
-import { fetchWithin } from '@/graphql/connection';
+import { fetchWithin, randomId } from '@/graphql/connection';
 import { RunProgramMutation } from '@/graphql/drvm';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
@@ -59,7 +59,7 @@ export function RunDialog({
   const submit = async () => {
     // A retry after a lost response is the same request: the program starts once.
     const text = JSON.stringify([program, words, node, replicate]);
-    if (asked.current.text !== text) asked.current = { text, requestKey: crypto.randomUUID() };
+    if (asked.current.text !== text) asked.current = { text, requestKey: randomId() };
     const { requestKey } = asked.current;
     const command = isNative ? commandOf(program) : { program, args: splitWords(words) };
     const { data } = await run(

@@ -3,6 +3,7 @@ import { Button, SimpleGrid, Textarea, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useRef, useState } from 'react';
 import { useMutation } from 'urql';
+import { randomId } from '@/graphql/connection';
 import { SubmitJobMutation } from '@/graphql/jobs';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
@@ -39,7 +40,7 @@ export function SubmitDialog({
     );
     // A retry after a lost response submits no second job.
     const text = JSON.stringify([script, options]);
-    if (last.current.text !== text) last.current = { text, requestKey: crypto.randomUUID() };
+    if (last.current.text !== text) last.current = { text, requestKey: randomId() };
     const { data } = await submitJob({
       drvm,
       input: { script, options, requestKey: last.current.requestKey },
