@@ -1,4 +1,4 @@
-import { scaled } from '../support/lab.js';
+import { describe } from '@jest/globals';
 import { describeWith } from '../support/requirements.js';
 import { administrationTests } from './portal/administration.js';
 import { backupTests } from './portal/backups.js';
@@ -15,26 +15,23 @@ import { screenTests } from './portal/screens.js';
 import { signInTests } from './portal/sign-in.js';
 import { setUpSite } from './portal/site.js';
 
-// One stack serves all groups, in this order.
+// One stack serves all groups. Each prepares the DRVMs that it needs, so `-t 'backups:'` runs one alone.
+// Checks that need no cluster are component tests, in test/portal.
 describeWith('chromium')('the portal, in a real browser on the real stack', () => {
   setUpSite();
-  signInTests();
-  clusterTests();
-  programTests();
+  describe('sign-in:', signInTests);
+  describe('cluster:', clusterTests);
+  describe('programs:', programTests);
   // The rest needs `./drvs test --all`, or this file's path.
   if (process.env.TEST_QUICK) return;
-  resultTests();
-  operationTests();
-  monitoringTests();
-  departmentTests();
-  // The rest needs `--lab`.
-  if (scaled({ ci: true, lab: false })) return;
-  screenTests();
-  // From here on the demo DRVM is deleted.
-  dvosKindTests();
-  backupTests();
-  administrationTests();
-  courseTests();
-  // Last, since it kills nodes.
-  failoverTests();
+  describe('results:', resultTests);
+  describe('monitoring:', monitoringTests);
+  describe('departments:', departmentTests);
+  describe('screens:', screenTests);
+  describe('kinds:', dvosKindTests);
+  describe('operations:', operationTests);
+  describe('backups:', backupTests);
+  describe('administration:', administrationTests);
+  describe('courses:', courseTests);
+  describe('failover:', failoverTests);
 });

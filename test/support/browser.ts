@@ -49,6 +49,12 @@ export async function visit(page: Page, url: string): Promise<void> {
   await untilHydrated(page);
 }
 
+/** Goes to another screen as the portal's links do, for a third of the CPU time of a load. The page keeps its cache. */
+export async function navigate(page: Page, url: string): Promise<void> {
+  await page.evaluate(`next.router.push(${JSON.stringify(url)})`);
+  await page.waitForURL((address) => address.href === url);
+}
+
 /** With TEST_SCREENSHOTS=1 keeps what the page looks like, for a person to look at: `test/artifacts/<name>.png`. */
 export async function keepScreenshot(page: Page, name: string): Promise<void> {
   if (!process.env.TEST_SCREENSHOTS) return;
@@ -82,6 +88,8 @@ export async function axeViolations(page: Page, only: readonly string[] = []): P
     }
     const { violations } = await (globalThis as unknown as { axe: Axe }).axe.run({
       runOnly: rules.length > 0 ? rules : ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa'],
+      // Otherwise axe describes every element that passes, too.
+      resultTypes: ['violations'],
     });
     return violations.map(({ id, help, nodes }) => ({
       id,

@@ -2,7 +2,7 @@ import { text } from 'node:stream/consumers';
 import { expect, it } from '@jest/globals';
 import { axeViolations, keepScreenshot, visit } from '../../support/browser.js';
 import { eventually } from '../../support/stack.js';
-import { create, deleteDrvms, open, stack } from './site.js';
+import { create, createUser, deleteDrvms, open, stack } from './site.js';
 
 const csv = (name: string, lines: string[], encoding: BufferEncoding = 'utf8') => ({
   name,
@@ -14,12 +14,7 @@ export function administrationTests() {
   it('imports people and DRVMs from files, and acts on several at once', async () => {
     await deleteDrvms();
     await create('tenants', { name: 'letras' });
-    const { password } = await create<{ password: string }>('users', {
-      name: 'luis',
-      role: 'tenant-admin',
-      tenant: 'letras',
-    });
-    const page = await open({ name: 'luis', password }, '/departments');
+    const page = await open(await createUser('luis', 'tenant-admin', 'letras'), '/departments');
     const dialog = page.getByRole('dialog');
     const press = (name: string) => dialog.getByRole('button', { name, exact: true }).click();
     const forSelected = (name: string) =>

@@ -10,10 +10,10 @@ export function backupTests() {
     'makes, restores and schedules backups, and rolls back to a snapshot',
     async () => {
       await deleteDrvms();
-      await succeed(stack, 'drvms', { name: 'aula', tenant: 'demo', cpu: 0.6, memoryMiB: 256 });
-      await putFile(stack, 'aula', '/home/notes', 'first');
-      const files = await describeFiles(stack, 'aula');
-      const page = await open(supra, '/drvms/aula');
+      await succeed(stack, 'drvms', { name: 'notas', tenant: 'demo', cpu: 0.6, memoryMiB: 256 });
+      await putFile(stack, 'notas', '/home/notes', 'first');
+      const files = await describeFiles(stack, 'notas');
+      const page = await open(supra, '/drvms/notas');
       const click = (name) => page.getByRole('button', { name }).click();
       const choose = async (row, name) => {
         await click(row);
@@ -24,14 +24,14 @@ export function backupTests() {
       await page.getByText('Not verified').waitFor();
       await click('Take a snapshot');
       await choose(/Actions for \d/, 'Roll back');
-      await putFile(stack, 'aula', '/home/notes', 'second');
+      await putFile(stack, 'notas', '/home/notes', 'second');
       await click('Roll back');
       await page.getByText(/^Rolled back to/).waitFor();
-      expect(await describeFiles(stack, 'aula')).toEqual(files);
+      expect(await describeFiles(stack, 'notas')).toEqual(files);
       await keepScreenshot(page, 'backups-of-drvm');
 
       await visit(page, `${stack.url}/backups`);
-      await choose(/Actions for aula/, 'Restore as a new DRVM');
+      await choose(/Actions for notas/, 'Restore as a new DRVM');
       await page.getByRole('dialog').getByLabel('Name').fill('copia');
       await click('Restore as a new DRVM');
       await page.locator('[role=status][data-state=succeeded]').waitFor();

@@ -1,13 +1,14 @@
 import { expect, it } from '@jest/globals';
 import { axeViolations, keepScreenshot } from '../../support/browser.js';
 import { eventually } from '../../support/stack.js';
-import { open, stack, supra } from './site.js';
+import { NODES, open, stack, supra, withAula } from './site.js';
 
 export function clusterTests() {
+  withAula();
+
   it('shows the cluster: nodes, what they have, which DRVM holds what', async () => {
     const page = await open(supra);
-    for (const node of ['node1', 'node2', 'node3'])
-      await page.getByRole('link', { name: node, exact: true }).waitFor();
+    for (const node of NODES) await page.getByRole('link', { name: node, exact: true }).waitFor();
     await page.getByRole('link', { name: /aula on node2: 0.2 vCPU/ }).waitFor();
     await page.getByText('live', { exact: true }).waitFor();
     await keepScreenshot(page, 'cluster-light-en');

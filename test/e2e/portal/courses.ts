@@ -4,10 +4,10 @@ import { expect, it } from '@jest/globals';
 import { strFromU8, unzipSync } from 'fflate';
 import type { Locator, Page } from 'playwright-core';
 import { databaseUrl } from '../../../apps/cli/src/stack/postgres.js';
-import { axeViolations, keepScreenshot, signIn, visit } from '../../support/browser.js';
+import { axeViolations, keepScreenshot, visit } from '../../support/browser.js';
 import { sql } from '../../support/sql.js';
 import { eventually } from '../../support/stack.js';
-import { browser, create, deleteDrvms, stack } from './site.js';
+import { contextOf, create, createUser, deleteDrvms, newContext, stack } from './site.js';
 
 const MOODLE = [
   '\u{feff}Nombre,Apellido(s),"Dirección de correo",Grupos',
@@ -17,7 +17,7 @@ const MOODLE = [
 ].join('\r\n');
 
 const roster = (text: string) => ({ name: 'Redes.csv', mimeType: 'text/csv', buffer: Buffer.from(text) });
-const laptop = () => browser.newContext({ locale: 'es-AR', viewport: { width: 1366, height: 768 } });
+const LAPTOP = { locale: 'es-AR', viewport: { width: 1366, height: 768 } };
 const button = (within: Page | Locator, name: string) => within.getByRole('button', { name, exact: true });
 const dayIn = (days: number): string => new Date(Date.now() + days * 86_400_000).toISOString().slice(0, 10);
 
@@ -56,10 +56,12 @@ export function courseTests() {
   it('takes a course from a Moodle export to the collected results, in Spanish on a laptop', async () => {
     await deleteDrvms();
     await create('tenants', { name: 'informatica' });
-    const teacher = { name: 'docente', role: 'tenant-admin', tenant: 'informatica' };
-    const { password } = await create<{ password: string }>('users', teacher);
-    await using teachers = await laptop();
-    const page = await signIn(teachers, stack.url, teacher.name, password, '/courses');
+    await using teachers = await contextOf(
+      await createUser('docente', 'tenant-admin', 'informatica'),
+      LAPTOP,
+    );
+    const page = await teachers.newPage();
+    await visit(page, `${stack.url}/courses`);
     const dialog = page.getByRole('dialog');
 
     // The administrator sets the course up without leaving the screen, or scrolling it.
@@ -89,7 +91,7 @@ export function courseTests() {
     await page.getByText('entregado a 2 de 2').waitFor();
 
     // A student accepts the invitation, uploads a folder and runs a program.
-    await using students = await laptop();
+    await using students = await newContext(LAPTOP);
     const hers = await students.newPage();
     const card = hers.getByRole('region', { name: 'redes-mnunez', exact: true });
     await visit(hers, /mnunez@example\.edu.*?(http[^",;]+)/.exec(links)![1]!);

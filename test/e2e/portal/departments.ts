@@ -1,9 +1,11 @@
 import { expect, it } from '@jest/globals';
 import { axeViolations, keepScreenshot, untilHydrated, visit } from '../../support/browser.js';
 import { eventually } from '../../support/stack.js';
-import { create, member, open, stack, stranger, supra } from './site.js';
+import { create, createUser, deleteDrvms, member, open, stack, stranger, supra, withAula } from './site.js';
 
 export function departmentTests() {
+  withAula();
+
   it("shows a department's user nothing of another department", async () => {
     const page = await open(stranger, '/drvms');
     await page.getByText('No DRVMs yet').waitFor();
@@ -172,14 +174,10 @@ export function departmentTests() {
   }, 60_000);
 
   it("keeps an owner's DRVM from a classmate until it is shared", async () => {
-    const { password } = await create<{ password: string }>('users', {
-      name: 'olga',
-      role: 'member',
-      tenant: 'demo',
-    });
+    const olga = await createUser('olga', 'member', 'demo');
     await create('templates', { name: 'small', tenant: 'demo', body: { cpu: 0.1, memoryMiB: 192 } });
     await stack.rest('PUT', 'tenants/demo/self-service', { drvms: 1 });
-    const page = await open({ name: 'olga', password });
+    const page = await open(olga);
     const card = page.getByRole('region', { name: 'tesis', exact: true });
     const dialog = page.getByRole('dialog');
     await page.getByRole('button', { name: 'Create DRVM' }).click();
@@ -207,19 +205,12 @@ export function departmentTests() {
     await shared.getByText('Owned by olga; you can view it').waitFor();
     await shared.getByRole('link', { name: 'History' }).waitFor();
     expect(await shared.getByRole('link').allTextContents()).toEqual(['tesis', 'Files', 'History']);
-
-    const created = () =>
-      stack.rest<{ items: { state: string }[] }>('GET', 'operations?drvm=tesis&kind=drvm.create');
-    await eventually(
-      'its creation has ended',
-      async () => (await created()).body.items[0]?.state === 'succeeded',
-    );
-    await stack.rest('DELETE', 'drvms/tesis');
-    await eventually('tesis is gone', async () => (await stack.rest('GET', 'drvms/tesis')).status === 404);
   }, 120_000);
 
   it('leads a department from nothing to a program of its own', async () => {
-    const page = await open(stranger);
+    await deleteDrvms('aula');
+    await create('tenants', { name: 'fisica', quota: { cpu: 5, memoryMiB: 4096, diskGiB: 20 } });
+    const page = await open(await createUser('fabio', 'tenant-admin', 'fisica'));
     const steps = page.getByRole('region', { name: 'Getting started' });
     await steps.waitFor();
     await keepScreenshot(page, 'first-steps-light-en');
@@ -227,21 +218,11 @@ export function departmentTests() {
     await steps.getByRole('link', { name: 'Create a DRVM' }).click();
     await page.getByRole('textbox', { name: 'Name' }).fill('lab');
     await page.getByRole('textbox', { name: 'CPU' }).fill('100m');
-    const memory = page.getByRole('textbox', { name: 'Memory' });
-    await memory.fill('4 GiB');
-    await page.getByText('= 4096 MiB').waitFor();
-    await memory.fill('4');
-    await page.getByText('The minimum is 192 MiB.').waitFor();
-    expect(await page.getByRole('button', { name: 'Create', exact: true }).isDisabled()).toBe(true);
-    await memory.fill('192');
+    await page.getByRole('textbox', { name: 'Memory' }).fill('192');
     await page.getByRole('textbox', { name: 'Disk' }).fill('500 MB');
     await page.getByRole('textbox', { name: 'Number of nodes' }).fill('1');
     const quota = page.getByRole('region', { name: 'Department quota' });
     await quota.getByText(/0.1 \/ 5 vCPU/).waitFor();
-    await page.getByText('Equivalent CLI, REST and GraphQL requests').click();
-    await page
-      .getByText('drvs drvm create lab --tenant quimica --cpu 0.1 --memory 192Mi --disk 1Gi')
-      .waitFor();
     await page.getByRole('row', { name: /^node\d 0\.1 vCPU/ }).waitFor();
     await keepScreenshot(page, 'new-drvm-light-en');
     await page.getByRole('button', { name: 'Create', exact: true }).click();

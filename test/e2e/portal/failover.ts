@@ -6,16 +6,15 @@ import { keepScreenshot } from '../../support/browser.js';
 import { succeed } from '../../support/drvm-files.js';
 import { labTest } from '../../support/lab.js';
 import { eventually } from '../../support/stack.js';
-import { create, deleteDrvms, member, open, stack } from './site.js';
+import { create, deleteDrvms, member, NODES, open, stack } from './site.js';
 
 export function failoverTests() {
   labTest(
     'keeps a console at work while the nodes under its pipeline lose power',
     async () => {
-      const nodes = ['node1', 'node2', 'node3'];
       const size = { cpu: 0.6, memoryMiB: 960, diskGiB: 3 };
       await deleteDrvms();
-      await succeed(stack, 'drvms', { name: 'taller', tenant: 'demo', nodes, replicas: 2, ...size });
+      await succeed(stack, 'drvms', { name: 'taller', tenant: 'demo', nodes: NODES, replicas: 2, ...size });
       const protectedHome = (former = '') =>
         eventually(
           'all nodes are up and the files are on two',
@@ -30,7 +29,7 @@ export function failoverTests() {
           90_000,
         );
       const home = await protectedHome();
-      const [near, far] = nodes.filter((name) => name !== home);
+      const [near, far] = NODES.filter((name) => name !== home);
       const { console } = await create<{ console: number }>('drvms/taller/consoles', { node: near });
       const overview = await open(member, '/drvms/taller');
       await overview.getByText('Protected: it survives the loss of any one node.').waitFor();

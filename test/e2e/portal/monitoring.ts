@@ -1,13 +1,23 @@
 import { readFile } from 'node:fs/promises';
+import type { AlertView } from '@drvs/contracts';
 import { expect, it } from '@jest/globals';
 import { axeViolations, keepScreenshot, visit } from '../../support/browser.js';
-import { open, stack, supra } from './site.js';
+import { eventually } from '../../support/stack.js';
+import { open, stack, supra, withAula } from './site.js';
 
 export function monitoringTests() {
+  withAula();
+
   it('tells of an alert in the header, and keeps it quiet when told', async () => {
+    // The header asks only every 15 seconds.
+    await eventually('the rule fires for node1', async () =>
+      (await stack.list<AlertView>('alerts?state=firing')).some(
+        ({ rule, subject }) => rule === 'always' && subject === 'node/node1',
+      ),
+    );
     const page = await open(supra);
     const bell = page.getByRole('link', { name: /^[1-9]\d* alerts? (is|are) firing$/ });
-    await bell.waitFor({ timeout: 60_000 });
+    await bell.waitFor();
     await bell.click();
     await page
       .getByRole('row', { name: /always/ })
@@ -20,6 +30,9 @@ export function monitoringTests() {
   }, 120_000);
 
   it('shows usage, which may be taken along as CSV', async () => {
+    await eventually('usage is recorded', async () =>
+      /demo/.test((await stack.rest<string>('GET', 'usage?format=csv')).body),
+    );
     const page = await open(supra, '/usage');
     await page.getByRole('row', { name: /^demo/ }).waitFor();
     const [download] = await Promise.all([
@@ -56,6 +69,8 @@ export function monitoringTests() {
     await dialog.getByLabel('Name').fill('night');
     await dialog.getByRole('button', { name: 'New schedule' }).click();
     await page.getByRole('row', { name: /^night Consolidate 0 2 \* \* \*/ }).waitFor();
+    // Or it could fall due during a later test.
+    expect((await stack.rest('DELETE', 'schedules/night')).status).toBeLessThan(300);
 
     await visit(page, `${stack.url}/settings`);
     await page.getByRole('button', { name: 'Edit: Finished operation retention (days)' }).click();

@@ -1,27 +1,31 @@
-import { expect, it } from '@jest/globals';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { axeViolations, keepScreenshot } from '../../support/browser.js';
 import { operate } from '../../support/drvm-files.js';
 import { eventually } from '../../support/stack.js';
-import { aula, open, processes, stack, supra } from './site.js';
+import { aula, deleteDrvms, open, processes, stack, startSleeper, supra, withAula } from './site.js';
 
 export function operationTests() {
+  withAula();
+  // Drains then have a process to move.
+  beforeAll(() => startSleeper('node1'));
+  afterAll(() => deleteDrvms());
+
   it('plans the draining of a node, carries it out, and tells of it', async () => {
     const page = await open(supra, '/plans');
-    const [demo] = await processes();
-    const node = demo!.node;
+    const [{ pid, node }] = await processes();
     await page.getByText('Drain', { exact: true }).click();
     await page.getByRole('combobox', { name: 'Node' }).selectOption(node);
     await page.getByRole('button', { name: 'Create plan' }).click();
     const plan = page.getByRole('region', { name: 'Plan', exact: true });
     await plan.getByText(`Cordon ${node}`).waitFor();
     await plan
-      .getByText(new RegExp(`Move process ${demo?.pid} of aula|Move the slice of aula`))
+      .getByText(new RegExp(`Move process ${pid} of aula|Move the slice of aula`))
       .first()
       .waitFor();
     await keepScreenshot(page, 'plan-light-en');
     expect(await axeViolations(page)).toEqual([]);
     await plan.getByRole('button', { name: /^Apply/ }).click();
-    await plan.locator('[role=status][data-state=succeeded]').waitFor({ timeout: 60_000 });
+    await plan.locator('[role=status][data-state=succeeded]').waitFor();
     await plan.getByRole('button', { name: 'Plan a rollback' }).click();
     await plan.getByText('Undo', { exact: false }).first().waitFor();
     await page.getByRole('button', { name: /^(Operations|\d+ operations? in progress)$/ }).click();
@@ -65,7 +69,7 @@ export function operationTests() {
     await dialog.getByRole('radio', { name: 'Restore immediately' }).check();
     expect(await axeViolations(page)).toEqual([]);
     await begin.click();
-    await dialog.locator('[role=status][data-state=succeeded]').waitFor({ timeout: 90_000 });
+    await dialog.locator('[role=status][data-state=succeeded]').waitFor();
   }, 120_000);
 
   it('drains a node by its button, and brings back what left it', async () => {
@@ -75,13 +79,13 @@ export function operationTests() {
     await page.getByRole('button', { name: 'Drain' }).click();
     await dialog.getByText('node2 is cordoned').waitFor();
     await dialog.getByRole('button', { name: 'Drain' }).click();
-    await done.waitFor({ timeout: 90_000 });
+    await done.waitFor();
     await keepScreenshot(page, 'node-drained-light-en');
     await dialog.getByRole('button', { name: 'Close' }).last().click();
     await page.getByRole('button', { name: 'Restore' }).click();
     await dialog.getByRole('radio', { name: 'Move back' }).check();
     await dialog.getByRole('button', { name: 'Restore' }).click();
-    await done.waitFor({ timeout: 90_000 });
+    await done.waitFor();
     await dialog.getByRole('button', { name: 'Close' }).last().click();
     await page.getByRole('button', { name: 'Drain' }).waitFor();
     await page.getByRole('button', { name: 'Power off' }).click();
@@ -102,14 +106,11 @@ export function operationTests() {
     await keepScreenshot(page, 'resize-light-en');
     expect(await axeViolations(page)).toEqual([]);
     await resize.click();
-    await dialog.locator('[role=status][data-state=succeeded]').waitFor({ timeout: 90_000 });
+    await dialog.locator('[role=status][data-state=succeeded]').waitFor();
     await dialog.getByRole('button', { name: 'Close' }).last().click();
-    const { nodes } = await stack.json<{ nodes: { cpu: number }[] }>('drvm', 'show', 'aula');
+    const { nodes } = await aula();
     expect(nodes.reduce((sum, { cpu }) => sum + cpu, 0)).toBeCloseTo(0.75);
     await page.getByRole('img', { name: /^CPU used.* over the last hour/ }).waitFor();
-    // The remaining tests need its row, but not its load.
-    const stopped = await stack.rest('POST', 'drvms/aula/processes/1/kill', { signal: 'SIGSTOP' });
-    expect(stopped.status).toBeLessThan(300);
   }, 150_000);
 
   it('says where a DRVM may be and until when, and brings it where it may be', async () => {

@@ -1,51 +1,63 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, it } from '@jest/globals';
-import { type ProcessSearch, processPage } from '../../../apps/api/src/drvms/processes/process-page.js';
+import type { ProcessRow } from '@drvs/contracts';
+import { afterEach, expect, it } from '@jest/globals';
 import { dataFolder } from '../../../apps/cli/src/stack/data-folder.js';
 import { readRunFile } from '../../../apps/cli/src/stack/run-file.js';
-import { axeViolations, keepScreenshot } from '../../support/browser.js';
+import { axeViolations, keepScreenshot, untilHydrated } from '../../support/browser.js';
 import { cCompiler, compileC } from '../../support/c-program.js';
 import { testWith } from '../../support/requirements.js';
 import { eventually, ROOT, untilNodesReport } from '../../support/stack.js';
-import { browser, create, member, open, processes, stack, supra } from './site.js';
+import {
+  create,
+  killProcesses,
+  member,
+  NODES,
+  open,
+  processes,
+  stack,
+  startSleeper,
+  supra,
+  withAula,
+} from './site.js';
 
-/** Of the protocol graphql-transport-ws, what the browser sends. */
-interface ClientMessage {
-  id?: string;
-  type: string;
-  payload?: { query: string; variables: Omit<ProcessSearch, 'pid'> };
-}
+/** A process in `aula` that prints a few lines each second, all of them different. */
+const startPrimes = () =>
+  create<ProcessRow>('drvms/aula/processes', { program: '/bin/primes', args: ['0', '10000000'] });
 
 export function programTests() {
-  it("shows the demo program's output growing, and migrates it by its button", async () => {
+  withAula();
+  afterEach(killProcesses);
+
+  it("shows a program's output growing, and migrates the program by its button", async () => {
+    const primes = await startPrimes();
     const page = await open(supra);
     await page.getByRole('link', { name: 'aula', exact: true }).click();
     const output = page.getByTestId('output');
-    await eventually('the output grows', async () => {
-      const first = (await output.textContent()) ?? '';
-      await page.waitForTimeout(500);
-      const second = (await output.textContent()) ?? '';
-      return first.length > 60 && second.length > first.length && second.startsWith(first.slice(0, 40));
-    });
+    const printedBeyond = (length: number) =>
+      eventually('the output grows', async () => {
+        const text = (await output.textContent()) ?? '';
+        return text.length > length && text;
+      });
+    const first = await printedBeyond(60);
+    expect((await printedBeyond(first.length)).slice(0, first.length)).toBe(first);
     await keepScreenshot(page, 'drvm-light-en');
     expect(await axeViolations(page)).toEqual([]);
 
-    const [demo] = await processes();
-    const target = ['node1', 'node2', 'node3'].find((name) => name !== demo?.node)!;
-    await page.getByRole('button', { name: `Migrate process ${demo?.pid}` }).click();
+    const target = NODES.find((name) => name !== primes.node)!;
+    await page.getByRole('button', { name: `Migrate process ${primes.pid}` }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByRole('radio', { name: target }).click();
     await dialog.getByRole('button', { name: 'Migrate', exact: true }).click();
     await dialog
-      .getByText(new RegExp(`Moved from ${demo?.node} to ${target}: .* sent, paused for`))
+      .getByText(new RegExp(`Moved from ${primes.node} to ${target}: .* sent, paused for`))
       .waitFor();
     await keepScreenshot(page, 'migrated-light-en');
-    const row = page.locator(`tr[data-pid="${demo?.pid}"]`);
+    const row = page.locator(`tr[data-pid="${primes.pid}"]`);
     await row.getByText(target, { exact: true }).waitFor();
-    await dialog.getByRole('button', { name: `Move back to ${demo?.node}` }).click();
-    await row.getByText(demo!.node, { exact: true }).waitFor();
-    await dialog.getByText(new RegExp(`Moved from ${target} to ${demo?.node}`)).waitFor();
+    await dialog.getByRole('button', { name: `Move back to ${primes.node}` }).click();
+    await row.getByText(primes.node, { exact: true }).waitFor();
+    await dialog.getByText(new RegExp(`Moved from ${target} to ${primes.node}`)).waitFor();
     await dialog.getByRole('button', { name: 'Close' }).last().click();
 
     // Dragged, it is asked about in the same dialog; and so by its key.
@@ -56,64 +68,16 @@ export function programTests() {
     await dialog.waitFor({ state: 'hidden' });
     await row.getByRole('button', { name: /primes/ }).focus();
     await page.keyboard.press('m');
-    await dialog.getByText(`Migrate process ${demo?.pid} from ${demo?.node}`).waitFor();
+    await dialog.getByText(`Migrate process ${primes.pid} from ${primes.node}`).waitFor();
     await page.keyboard.press('Escape');
-    const after = ((await output.textContent()) ?? '').length;
-    await eventually('it prints on', async () => ((await output.textContent()) ?? '').length > after);
+    await printedBeyond((await output.textContent())!.length);
   }, 90_000);
 
-  it('finds its way among ten thousand processes', async () => {
-    const rows = Array.from({ length: 10_001 }, (_, at) => ({
-      pid: at + 1,
-      node: `node${(at % 3) + 1}`,
-      state: 'waiting',
-      cpuMs: at === 7_776 ? 90_000 : 4,
-      memoryBytes: 65_536,
-      command: at === 0 ? '/bin/crowd' : `worker ${at}`,
-    }));
-    const context = await browser.newContext({
-      locale: 'en-GB',
-      viewport: { width: 1360, height: 900 },
-      storageState: await (await open(supra)).context().storageState(),
-    });
-    const page = await context.newPage();
-    // All is as ever but for the processes, which the API's own function looks up among these.
-    await page.routeWebSocket(/\/graphql$/, (socket) => {
-      const server = socket.connectToServer();
-      socket.onMessage((message) => {
-        const { id, type, payload } = JSON.parse(String(message)) as ClientMessage;
-        if (type !== 'subscribe' || !payload?.query.includes('processPage')) return server.send(message);
-        const data = { processPage: processPage(rows, { ...payload.variables, pid: null }) };
-        socket.send(JSON.stringify({ id, type: 'next', payload: { data } }));
-      });
-    });
-    await page.goto(`${stack.url}/drvms/aula`);
-    const shown = page.locator('tr[data-pid]');
-    await page.getByText('1–25 of 10,001').waitFor();
-    expect(await shown.count()).toBe(25);
-    expect(await axeViolations(page)).toEqual([]);
-    await keepScreenshot(page, 'crowd-light-en');
-
-    await page.getByRole('button', { name: 'Next' }).click();
-    await page.getByText('26–50 of 10,001').waitFor();
-    expect(await shown.first().getAttribute('data-pid')).toBe('26');
-    await page.getByRole('combobox', { name: 'Sort by' }).selectOption('CPU time');
-    await page.locator('tr[data-pid="7777"]').waitFor();
-    expect(await shown.first().getAttribute('data-pid')).toBe('7777');
-    await page.getByRole('searchbox').fill('worker 999');
-    await page.getByText('1–11 of 11').waitFor();
-    await page.getByRole('searchbox').fill('nothing like it');
-    await page.getByText('No matching processes.').waitFor();
-    await context.close();
-  }, 60_000);
-
   it('moves several processes at once, after a look at what it takes, and back', async () => {
-    const { pid } = await create<{ pid: number }>('drvms/aula/processes', {
-      program: '/bin/primes',
-      node: 'node2',
-    });
+    await startSleeper('node1');
+    const { pid } = await startSleeper('node2');
     const page = await open(member, '/drvms/aula');
-    const here = (await processes()).filter(({ state }) => state !== 'zombie');
+    const here = await processes();
     for (const each of here) await page.getByLabel(`Select process ${each.pid}`, { exact: true }).check();
     await page.getByRole('button', { name: `Migrate ${here.length} processes` }).click();
     const dialog = page.getByRole('dialog');
@@ -134,35 +98,7 @@ export function programTests() {
     await dialog.getByRole('button', { name: 'Move all back' }).click();
     await untilAllReport(/Moved from node3 to/);
     await eventually('they are apart again', async () => (await nodes()).size === 2);
-    await stack.rest('POST', `drvms/aula/processes/${pid}/kill`, { signal: 'SIGKILL' });
   }, 90_000);
-
-  it('runs a program and shows its end', async () => {
-    const page = await open(member, '/drvms/aula');
-    await page.getByRole('button', { name: 'Run a program' }).click();
-    const dialog = page.getByRole('dialog');
-    await dialog.getByLabel('Program').fill('/bin/hello');
-    await dialog.getByRole('button', { name: 'Run a program' }).click();
-    await page.getByText('exit code 0').waitFor();
-  }, 60_000);
-
-  it('shows progress while a program loads', async () => {
-    const page = await open(member, '/drvms/aula');
-    const loaded = Promise.withResolvers<void>();
-    await page.route('**/graphql', async (route) => {
-      if (route.request().postData()?.includes('runProgram')) await loaded.promise;
-      await route.continue();
-    });
-    await page.getByRole('button', { name: 'Run a program' }).click();
-    const dialog = page.getByRole('dialog');
-    await dialog.getByLabel('Program').fill('/bin/hello');
-    await dialog.getByRole('button', { name: 'Run a program' }).click();
-    expect(await dialog.getByRole('timer').textContent()).toMatch(/Loading the program: \d+ s/);
-    await keepScreenshot(page, 'run-loading');
-    loaded.resolve();
-    await page.getByText('exit code 0').waitFor();
-    await page.unrouteAll({ behavior: 'wait' });
-  }, 60_000);
 
   it('takes files in, shows them, gives them out, and runs a program that came so', async () => {
     const page = await open(member, '/drvms/aula');
@@ -214,17 +150,22 @@ export function programTests() {
     await page.getByRole('button', { name: 'día 1', exact: true }).waitFor({ state: 'detached' });
   }, 90_000);
 
-  it('keeps the output of a program that has ended, also after a reload', async () => {
+  it('runs a program, and shows its output and its end, also after a reload', async () => {
     const page = await open(member, '/drvms/aula');
     await page.getByRole('button', { name: 'Run a program' }).click();
-    await page.getByRole('dialog').getByLabel('Program').fill('/bin/hello');
-    await page.getByRole('dialog').getByRole('button', { name: 'Run a program' }).click();
-    for (const _load of [1, 2]) {
+    const dialog = page.getByRole('dialog');
+    await dialog.getByLabel('Program').fill('/bin/hello');
+    await dialog.getByRole('button', { name: 'Run a program' }).click();
+    // Until then, the page may show the end of an earlier program.
+    await dialog.waitFor({ state: 'detached' });
+    const expectItsEnd = async () => {
       await page.getByText('exit code 0').waitFor();
       await page.getByRole('group').getByRole('button', { name: /hello/, pressed: true }).waitFor();
       expect((await page.getByTestId('output').textContent())!.match(/Hello/g)).toHaveLength(1);
-      await page.reload();
-    }
+    };
+    await expectItsEnd();
+    await page.reload();
+    await expectItsEnd();
   }, 90_000);
 
   testWith('clang')(
@@ -246,12 +187,13 @@ export function programTests() {
   );
 
   it('says that the API is away, keeps what was typed, and goes on when it is back', async () => {
+    await startPrimes();
     const page = await open(member, '/drvms/aula');
     await page.getByRole('button', { name: 'Run a program' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('Program').fill('/bin/hello');
     const lines = async () => (await page.getByTestId('output').textContent())!.split('\n');
-    await eventually('the demo program has printed', async () => (await lines()).length > 3);
+    await eventually('the program has printed', async () => (await lines()).length > 3);
     const api = (await stack.parts()).find(({ name }) => name === 'api');
     const run = dialog.getByRole('button', { name: 'Run a program' });
     // The API stays away for as long as its supervisor is paused.
@@ -294,6 +236,7 @@ export function programTests() {
     await keepScreenshot(page, 'console-light-en');
 
     await page.reload();
+    await untilHydrated(page);
     await join();
     await shows('buen día');
     const paste = () =>

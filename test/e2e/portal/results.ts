@@ -5,7 +5,7 @@ import { unzipSync } from 'fflate';
 import type { Locator } from 'playwright-core';
 import { axeViolations, keepScreenshot } from '../../support/browser.js';
 import { putFile } from '../../support/drvm-files.js';
-import { member, open, stack } from './site.js';
+import { member, open, stack, withAula } from './site.js';
 
 const SVG =
   '<svg xmlns="http://www.w3.org/2000/svg" width="90" height="40"><script>top.hasRun=1</script></svg>';
@@ -24,6 +24,8 @@ const widthOf = (image: Locator) =>
   });
 
 export function resultTests() {
+  withAula();
+
   it('uploads a picked and a dropped folder, shows and edits their files, and downloads them', async () => {
     const local = join(stack.data, '../práctica');
     await mkdir(join(local, 'datos/vacía'), { recursive: true });

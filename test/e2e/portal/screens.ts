@@ -1,9 +1,10 @@
 import { gzipSync } from 'node:zlib';
-import { expect, it } from '@jest/globals';
+import { beforeAll, expect, it } from '@jest/globals';
 import { lighthouse } from '../../bench/support/lighthouse.mjs';
-import { axeViolations, keepScreenshot } from '../../support/browser.js';
-import { labTest, scaled } from '../../support/lab.js';
-import { browser, hasArrived, open, pages, stack, supra } from './site.js';
+import { aProcess } from '../../portal/support/fixtures.js';
+import { axeViolations, keepScreenshot, navigate, visit } from '../../support/browser.js';
+import { labTest } from '../../support/lab.js';
+import { contextOf, hasArrived, open, stack, startSleeper, supra, withAula } from './site.js';
 
 /**
  * The scripts that a page names, packed. React and the framework are 131 KiB of it; what is loaded when it is wanted
@@ -12,35 +13,36 @@ import { browser, hasArrived, open, pages, stack, supra } from './site.js';
 const FIRST_LOAD_JS_MAX = 230 * 1024;
 
 export function screenTests() {
-  it('shows a refusal in Spanish under its field, until the field is edited', async () => {
-    await using context = await browser.newContext({
-      locale: 'es-AR',
-      viewport: { width: 1366, height: 768 },
-      storageState: await (await open(supra, '/departments')).context().storageState(),
-    });
+  withAula();
+  beforeAll(() => startSleeper('node1'));
+
+  it('has no fault of accessibility in a list of processes that needs several pages', async () => {
+    const processes = Array.from({ length: 25 }, (_, at) =>
+      aProcess({ pid: at + 1, pinned: null, checkpoints: null }),
+    );
+    const data = { processPage: { all: 10_001, found: 10_001, processes, chosen: null } };
+    await using context = await contextOf(supra);
     const page = await context.newPage();
-    await page.goto(`${stack.url}/departments`);
-    await hasArrived(page);
-    await page.getByRole('button', { name: 'Crear un departamento' }).click();
-    const dialog = page.getByRole('dialog');
-    const name = dialog.getByRole('textbox', { name: 'Nombre' });
-    await name.fill('demo');
-    await dialog.getByRole('button', { name: 'Crear un departamento' }).click();
-    const refusal = dialog.getByText('ya existe un departamento llamado demo.');
-    await refusal.waitFor();
-    expect(await name.getAttribute('aria-errormessage')).toBe(await refusal.getAttribute('id'));
-    await keepScreenshot(page, 'refusal-light-es');
-    await name.fill('demo-2');
-    await refusal.waitFor({ state: 'detached' });
+    await page.routeWebSocket(/\/graphql$/, (socket) => {
+      const server = socket.connectToServer();
+      socket.onMessage((message) => {
+        const { id, type, payload } = JSON.parse(String(message));
+        if (type !== 'subscribe' || !payload.query.includes('processPage')) return server.send(message);
+        socket.send(JSON.stringify({ id, type: 'next', payload: { data } }));
+      });
+    });
+    await page.goto(`${stack.url}/drvms/aula`);
+    await page.getByText('1–25 of 10,001').waitFor();
+    expect(await axeViolations(page)).toEqual([]);
+    await keepScreenshot(page, 'crowd-light-en');
   }, 60_000);
 
   it('speaks Spanish, on a phone, in the dark', async () => {
-    const context = await browser.newContext({
+    await using context = await contextOf(supra, {
       locale: 'es-AR',
       colorScheme: 'dark',
       viewport: { width: 390, height: 844 },
       isMobile: true,
-      storageState: await pages.get(supra.name)?.context().storageState(),
     });
     const page = await context.newPage();
     await page.goto(stack.url);
@@ -48,13 +50,12 @@ export function screenTests() {
     await page.getByText('en vivo', { exact: true }).waitFor();
     await keepScreenshot(page, 'cluster-dark-es-phone');
     expect(await axeViolations(page)).toEqual([]);
-    await page.goto(`${stack.url}/drvms/aula`);
+    await navigate(page, `${stack.url}/drvms/aula`);
     await page.getByRole('heading', { name: 'Procesos' }).waitFor();
     await page.locator('tr[data-pid]').first().waitFor();
     await hasArrived(page);
     await keepScreenshot(page, 'drvm-dark-es-phone');
     expect(await axeViolations(page)).toEqual([]);
-    await context.close();
   }, 60_000);
 
   it('is walked through by keys alone', async () => {
@@ -110,36 +111,26 @@ export function screenTests() {
     '/account',
     '/nodes/node1',
   ];
-  const auditedScreens = scaled({ ci: screens.filter((_, at) => at % 3 === 0), lab: screens });
   it('has no fault of accessibility on any screen, in both languages and themes, and asks nothing of any other host', async () => {
     const hosts = new Set<string>();
     const faults: object[] = [];
     // The flows above are looked at in English. Of a theme only the contrast depends.
-    const context = await browser.newContext({
-      locale: 'es-AR',
-      colorScheme: 'light',
-      // Colours are judged as they are in the end, not on their way from one theme to the other.
-      reducedMotion: 'reduce',
-      viewport: { width: 1360, height: 900 },
-      storageState: await pages.get(supra.name)?.context().storageState(),
-    });
-    const walk = async (paths: readonly string[]) => {
-      const page = await context.newPage();
-      page.on('request', (request) => hosts.add(new URL(request.url()).host));
-      for (const path of paths) {
-        await page.goto(`${stack.url}${path}`);
-        await page.getByRole('heading', { level: 1 }).waitFor();
-        await hasArrived(page);
-        for (const violation of await axeViolations(page)) faults.push({ path, ...violation });
-        await page.emulateMedia({ colorScheme: 'dark' });
-        for (const violation of await axeViolations(page, ['color-contrast']))
-          faults.push({ path, theme: 'dark', ...violation });
-        await page.emulateMedia({ colorScheme: 'light' });
-      }
-    };
-    const half = auditedScreens.length / 2;
-    await Promise.all([walk(auditedScreens.slice(0, half)), walk(auditedScreens.slice(half))]);
-    await context.close();
+    await using context = await contextOf(supra, { locale: 'es-AR', colorScheme: 'light' });
+    const page = await context.newPage();
+    page.on('request', (request) => hosts.add(new URL(request.url()).host));
+    await visit(page, stack.url);
+    for (const path of screens) {
+      await navigate(page, `${stack.url}${path}`);
+      await page.getByRole('heading', { level: 1 }).waitFor();
+      await hasArrived(page);
+      for (const violation of await axeViolations(page)) faults.push({ path, ...violation });
+      await page.emulateMedia({ colorScheme: 'dark' });
+      await page.locator('html[data-mantine-color-scheme=dark]').waitFor();
+      for (const violation of await axeViolations(page, ['color-contrast']))
+        faults.push({ path, theme: 'dark', ...violation });
+      await page.emulateMedia({ colorScheme: 'light' });
+      await page.locator('html[data-mantine-color-scheme=light]').waitFor();
+    }
     expect(faults).toEqual([]);
     expect([...hosts]).toEqual([new URL(stack.url).host]);
   }, 240_000);
@@ -147,7 +138,8 @@ export function screenTests() {
   labTest(
     'is found good by Lighthouse',
     async () => {
-      const [session] = await pages.get(supra.name)!.context().cookies();
+      await using context = await contextOf(supra);
+      const [session] = await context.cookies();
       for (const path of ['/', '/drvms/new']) {
         const cookie = `${session?.name}=${session?.value}`;
         const { scores } = await lighthouse(`${stack.url}${path}`, cookie, [

@@ -2,11 +2,14 @@ import { expect, it } from '@jest/globals';
 import { axeViolations, untilHydrated, visit } from '../../support/browser.js';
 import { startIdentityProvider } from '../../support/identity-provider.js';
 import { totpCode } from '../../support/totp.js';
-import { browser, create, member, open, pages, stack, supra } from './site.js';
+import { create, createUser, member, newContext, open, stack, supra, withAula } from './site.js';
 
 export function signInTests() {
+  withAula();
+
   it('asks who one is, and says so when it is wrong', async () => {
-    const page = await browser.newPage({ locale: 'en-GB' });
+    await using context = await newContext();
+    const page = await context.newPage();
     await page.goto(`${stack.url}/drvms`);
     await page.waitForURL(/\/login\?next=/);
     await untilHydrated(page);
@@ -17,17 +20,11 @@ export function signInTests() {
     await page.locator('input[autocomplete=current-password]').fill(supra.password);
     await page.locator('button[type=submit]').click();
     await page.waitForURL(/\/drvms$/);
-    pages.set(supra.name, page);
-    await page.setViewportSize({ width: 1360, height: 900 });
   }, 60_000);
 
   it('gives a person tokens for programs, and another password', async () => {
-    const { password } = await create<{ password: string }>('users', {
-      name: 'paula',
-      role: 'member',
-      tenant: 'demo',
-    });
-    const page = await open({ name: 'paula', password });
+    const paula = await createUser('paula', 'member', 'demo');
+    const page = await open(paula);
     await page.getByRole('button', { name: 'paula' }).click();
     await page.getByRole('menuitem', { name: 'Your account' }).click();
     await page.getByRole('button', { name: 'New token' }).click();
@@ -53,29 +50,27 @@ export function signInTests() {
     };
     await change('not it');
     await page.getByRole('main').getByRole('alert').waitFor();
-    await change(password);
+    await change(paula.password);
     await page.waitForURL(/\/login/);
     await untilHydrated(page);
     await page.locator('input[autocomplete=username]').fill('paula');
     await page.locator('input[autocomplete=current-password]').fill('another one of mine');
     await page.locator('button[type=submit]').click();
     await page.getByRole('heading', { name: 'My DRVMs' }).waitFor();
-    await page.context().close();
-    pages.delete('paula');
   }, 90_000);
 
   it('takes an invited person from the link to a password and a second factor, without inline scripts', async () => {
     await create('users', { name: 'lia@uni.edu', role: 'member', tenant: 'demo', withoutPassword: true });
     const { url } = await create<{ url: string }>('users/lia@uni.edu/links', { purpose: 'invitation' });
     const password = 'elegida por mí misma';
-    await using context = await browser.newContext({ locale: 'es-AR' });
+    await using context = await newContext({ locale: 'es-AR' });
     const page = await context.newPage();
     const violations: string[] = [];
     page.on(
       'console',
       (message) => /Content.Security.Policy/i.test(message.text()) && violations.push(message.text()),
     );
-    await page.goto(url);
+    await visit(page, url);
     await page.getByLabel('Contraseña nueva').fill(password);
     await page.getByRole('button', { name: 'Guardar e ingresar' }).click();
     await page.getByRole('button', { name: 'lia@uni.edu' }).waitFor();
@@ -123,7 +118,7 @@ export function signInTests() {
       await create('users', { name: 'ines', role: 'member', tenant: 'demo' });
 
       const signInAs = async (name: string) => {
-        const context = await browser.newContext({ locale: 'en-GB' });
+        const context = await newContext();
         const hers = await context.newPage();
         await hers.goto(`${stack.url}/login?next=%2Fdrvms`);
         await hers.getByRole('link', { name: 'Sign in with Campus' }).click();
@@ -152,7 +147,7 @@ export function signInTests() {
   }, 120_000);
 
   it('stays on the site after a sign-in whose return path names another host', async () => {
-    await using context = await browser.newContext();
+    await using context = await newContext();
     const page = await context.newPage();
     await visit(page, `${stack.url}/login?next=/%09/localhost:${new URL(stack.url).port}/drvms`);
     await page.locator('input[autocomplete=username]').fill(member.name);
