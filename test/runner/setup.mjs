@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { transformSync, version } from '@swc/core';
 import fc from 'fast-check';
-import { removeDom } from '../portal/support/dom.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const cache = join(root, '.cache/test-modules');
@@ -70,11 +69,9 @@ function assetModule(url) {
   return null;
 }
 
-/** A `.test.tsx` file has a DOM before its first import. A `.test.ts` file has none, also after one in the same process. */
+/** A `.test.tsx` file has a DOM before its first import. */
 function sourceModule(url) {
-  const { pathname } = new URL(url);
-  if (pathname.endsWith('.test.ts')) removeDom();
-  if (!pathname.endsWith('.test.tsx')) return compiled(url);
+  if (!new URL(url).pathname.endsWith('.test.tsx')) return compiled(url);
   return `import "${componentSetup}?for=${hash('sha1', url)}";${compiled(url)}`;
 }
 

@@ -1,7 +1,6 @@
 // test/runner/setup.mjs runs this module anew before the imports of each `.test.tsx` file.
+import './dom.js';
 import { afterEach } from '@jest/globals';
-import { installDom } from './dom.mjs';
+import { cleanUp } from './show.js';
 
-installDom();
-// A static import would load React before the DOM is there.
-afterEach(async () => (await import('./show.js')).cleanUp());
+afterEach(cleanUp);
