@@ -14,8 +14,10 @@ export default class ChildProcesses {
   }
 
   async runTests(tests, ...listeners) {
+    // Component tests share no process with other files: libraries look for a DOM once, when they are loaded.
+    const kinds = Map.groupBy(tests, ({ path }) => path.endsWith('.tsx'));
     await runOnWorkers(
-      batchesOf(tests, ({ path }) => secondsOf(path)),
+      [...kinds.values()].flatMap((files) => batchesOf(files, ({ path }) => secondsOf(path))),
       this.#config.maxWorkers,
       (batch) => this.#singleWorker().runTests(batch, ...listeners),
     );
