@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { MAX_LINUX_DRVMS, VmSpec } from '@drvs/contracts';
 import { initPool } from '@drvs/drvmm-core/storage';
 import { AgentWorld } from '../../apps/node-agent/src/testing/agent-process.js';
-import { useTinyImage } from '../e2e/vm/tiny-image.js';
+import { installTinyImage } from '../e2e/vm/tiny-image.js';
 import { Drvm } from './drvm.js';
 
 /** The first start and the first checkpoint may fetch programs. */
@@ -26,7 +26,7 @@ async function addTinyImage(pool: string): Promise<void> {
   try {
     await mkdir(data);
     await symlink(pool, join(data, 'pool'));
-    await useTinyImage({ data });
+    await installTinyImage({ data });
   } finally {
     await rm(folder, { recursive: true });
   }

@@ -25,7 +25,7 @@ import {
   until,
   untilRunning,
 } from './vm/site.js';
-import { useTinyImage } from './vm/tiny-image.js';
+import { installTinyImage } from './vm/tiny-image.js';
 
 jest.setTimeout(SLOW_MS);
 
@@ -42,7 +42,7 @@ async function drainAndReopen() {
 
 describeOnNodes('A guest', 3, () => {
   beforeAll(async () => {
-    await useTinyImage();
+    await installTinyImage();
     await create('--cpu 1 --memory 512Mi --nodes node1');
   });
 

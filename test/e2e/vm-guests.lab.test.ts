@@ -17,7 +17,7 @@ import {
   until,
   untilRunning,
 } from './vm/site.js';
-import { useTinyImage } from './vm/tiny-image.js';
+import { installTinyImage } from './vm/tiny-image.js';
 
 jest.setTimeout(SLOW_MS);
 
@@ -27,7 +27,7 @@ describeOnNodes('Three guests', 3, () => {
   const onHome = async (program, options) =>
     execFileSync(program, [...words(options), `${stack.data}/pool/drvms/${(await show()).id}/home`]);
   beforeAll(async () => {
-    await useTinyImage();
+    await installTinyImage();
     await create('--guests 3 --cpu 3 --memory 1536Mi --nodes node1,node2,node3 --on-demand');
     await onHome('mount', '-t tmpfs -o size=100M disks');
     await drvs('drvm start lab');

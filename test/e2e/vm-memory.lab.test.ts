@@ -22,7 +22,7 @@ import {
   until,
   untilRunning,
 } from './vm/site.js';
-import { useTinyImage } from './vm/tiny-image.js';
+import { installTinyImage } from './vm/tiny-image.js';
 
 jest.setTimeout(SLOW_MS);
 
@@ -30,7 +30,7 @@ jest.setTimeout(SLOW_MS);
 const LINES = `perl -e 'print sprintf("%08x", $_ * 2654435761 % 2**32) x 32768, "\\n" for 1 .. 2560'`;
 
 describeOnNodes('A guest with remote memory', 4, () => {
-  beforeAll(useTinyImage);
+  beforeAll(installTinyImage);
 
   test('sorts in a buffer larger than any slice while each of its nodes is drained', async () => {
     await create('--cpu 3 --memory 1800Mi --nodes node1,node2,node3');

@@ -24,12 +24,12 @@ import {
   until,
   warningOf,
 } from './vm/site.js';
-import { useTinyImage } from './vm/tiny-image.js';
+import { installTinyImage } from './vm/tiny-image.js';
 
 jest.setTimeout(SLOW_MS);
 
 describeOnNodes('A vm DRVM', 2, () => {
-  beforeAll(useTinyImage);
+  beforeAll(installTinyImage);
 
   test('boots a tiny guest with sudo, whose program runs on through a drain', async () => {
     await create('--cpu 1 --memory 512Mi --nodes node1');

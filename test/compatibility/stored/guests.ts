@@ -1,7 +1,7 @@
 // A guest's disk, snapshot and saved state. The saved state has the release's guest agent in it.
 import { randomBytes } from 'node:crypto';
 import { beforeAll, expect, jest, test } from '@jest/globals';
-import { useTinyImage } from '../../e2e/vm/tiny-image.js';
+import { installTinyImage } from '../../e2e/vm/tiny-image.js';
 import { putFile } from '../../support/drvm-files.js';
 import { breaksOf, shapeOf } from '../json-shape.js';
 import type { ReleaseStack } from '../release-stack.js';
@@ -33,7 +33,7 @@ export function guestTests(site: ReleaseStack) {
   }
 
   beforeAll(async () => {
-    await useTinyImage(site.stack);
+    await installTinyImage(site.stack);
     storing = Promise.allSettled([store()]);
   }, IMAGE_TIMEOUT_MS);
 

@@ -18,7 +18,7 @@ const BUILD = `"$0" convert -O raw "$1" tiny; debugfs -w -f edits 'tiny?offset=1
 mkdir -p -m 700 "$2"; "$0" convert -O qcow2 tiny "$2/default.qcow2"; rm tiny`;
 
 /** Makes the pool's default image one whose init is a script. At ACPI's power button it runs `/home/at-shutdown`. */
-export async function useTinyImage({ data } = stack) {
+export async function installTinyImage({ data } = stack) {
   const cwd = dirname(data);
   for (const [name, text] of Object.entries(FILES)) writeFileSync(join(cwd, name), text);
   const args = [await program('qemu-img'), await buildDebianImage(), `${data}/pool/images`];
