@@ -95,7 +95,11 @@ export const nodeRepository = {
    * Records since when each node has been above or below these CPU utilisations. It writes one row at a time: a
    * statement that waited for one locked node would hold the others, and their heartbeats would not be recorded.
    */
-  async markLoad(writer: Writer, hotUtilisation: number, coldUtilisation: number): Promise<void> {
+  async markLoad(
+    writer: Pick<Transaction, '$queryRaw' | '$executeRaw'>,
+    hotUtilisation: number,
+    coldUtilisation: number,
+  ): Promise<void> {
     const changed = await writer.$queryRaw<{ id: string; hot: boolean; cold: boolean }[]>`
       WITH load AS (
         SELECT n.id, n.hot_since, n.cold_since,
