@@ -78,6 +78,19 @@ test('a cookie that a page has set for the parent domain signs nobody in', async
   expect(await me({ host: PORTAL.host, cookie: planted })).toBe('student');
 });
 
+test('an SSH client without a common algorithm is told so, also when its offer arrives with its version', async () => {
+  const { port } = (await api.admin.get('/ssh')).expect(200);
+  const string = (bytes) => Buffer.concat([Buffer.from([0, 0, 0, bytes.length]), Buffer.from(bytes)]);
+  // RFC 4253, sections 6 and 7.1: a KEXINIT with a cookie, ten lists of algorithms, and five more bytes.
+  const offer = Buffer.concat([Buffer.alloc(17, 20), ...Array(10).fill(string('none')), Buffer.alloc(5)]);
+  const padding = 16 - ((offer.length + 5) % 8);
+  const packet = string(Buffer.concat([Buffer.from([padding]), offer, Buffer.alloc(padding)]));
+  const socket = connect(port, '127.0.0.1');
+  socket.write(Buffer.concat([Buffer.from('SSH-2.0-old\r\n'), packet]));
+  expect(await text(socket)).toContain('curve25519-sha256');
+});
+
+// Last, since it locks this address out.
 test('an SSH key is registered once, and knowing it without its private half is no login', async () => {
   const [own, other] = [1, 2].map((seed) => hostKeyOf(Buffer.alloc(32, seed)));
   const key = `ssh-ed25519 ${own.blob.toString('base64')}`;
@@ -110,16 +123,4 @@ test('an SSH key is registered once, and knowing it without its private half is 
     return greeting.includes('too many failed logins');
   });
   expect((await api.admin.get('/audit?action=ssh.login.failed')).expect(200).items).not.toEqual([]);
-});
-
-test('an SSH client without a common algorithm is told so, also when its offer arrives with its version', async () => {
-  const { port } = (await api.admin.get('/ssh')).expect(200);
-  const string = (bytes) => Buffer.concat([Buffer.from([0, 0, 0, bytes.length]), Buffer.from(bytes)]);
-  // RFC 4253, sections 6 and 7.1: a KEXINIT with a cookie, ten lists of algorithms, and five more bytes.
-  const offer = Buffer.concat([Buffer.alloc(17, 20), ...Array(10).fill(string('none')), Buffer.alloc(5)]);
-  const padding = 16 - ((offer.length + 5) % 8);
-  const packet = string(Buffer.concat([Buffer.from([padding]), offer, Buffer.alloc(padding)]));
-  const socket = connect(port, '127.0.0.1');
-  socket.write(Buffer.concat([Buffer.from('SSH-2.0-old\r\n'), packet]));
-  expect(await text(socket)).toContain('curve25519-sha256');
 });
