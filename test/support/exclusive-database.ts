@@ -17,13 +17,10 @@ export async function exclusively(
 ): Promise<void> {
   for (;;) {
     try {
-      return await database.unrestricted.$transaction(
-        async (tx) => {
-          await tx.$executeRawUnsafe(LOCK_ALL);
-          await work(tx);
-        },
-        { maxWait: 60_000, timeout: 60_000 },
-      );
+      return await database.system(async (tx) => {
+        await tx.$executeRawUnsafe(LOCK_ALL);
+        await work(tx);
+      });
     } catch (error) {
       if (sqlState(error) !== LOCK_NOT_AVAILABLE) throw error;
       await new Promise((resolve) => setTimeout(resolve, 10));

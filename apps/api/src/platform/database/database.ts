@@ -27,7 +27,7 @@ const FLUSH = { name: 'flush', text: `SELECT pg_logical_emit_message(true, 'drvs
  * - `as(actor, work)`: a transaction bound by row-level security to what the actor may see and change.
  * - `system(work)`: a transaction of the system itself (jobs, agents, placement, sign-in), bound by nothing but the
  *   constraints; whoever calls it has checked the actor before.
- * - `unrestricted`: single statements of the system itself.
+ * - `unrestricted`: single statements of the system itself, each done again after a deadlock.
  * - `read(actor, statement)`, `readSystem(statement)`: single reads that are asked often, prepared once.
  * - `change(actor, statement)`, `systemChange(statement)`: a change that is one statement, and so a transaction by itself.
  * `work` may be run again after a deadlock: it must not do anything but talk to the database; what is to follow a
@@ -35,10 +35,11 @@ const FLUSH = { name: 'flush', text: `SELECT pg_logical_emit_message(true, 'drvs
  */
 @Injectable()
 export class Database implements OnApplicationShutdown {
-  readonly unrestricted: PrismaClient;
+  readonly unrestricted: Transaction;
   readonly pool: pg.Pool;
   /** Only for the nodes' heartbeats, which must not queue behind requests. */
   readonly heartbeatPool: pg.Pool;
+  readonly #client: PrismaClient;
   readonly #reads: ActorStatements;
   readonly #changes: ActorStatements;
   readonly #systemChanges: pg.Pool;
@@ -53,7 +54,11 @@ export class Database implements OnApplicationShutdown {
   constructor(@Inject(CONFIG) config: Config) {
     const connectionString = config.databaseUrl;
     this.pool = openPool({ connectionString, max: config.databasePool, application_name: 'drvs-api' });
-    this.unrestricted = new PrismaClient({ adapter: new PrismaPg(this.pool) });
+    this.#client = new PrismaClient({ adapter: new PrismaPg(this.pool) });
+    // Triggers make one statement lock rows of several tables, in another order than the heartbeats do.
+    this.unrestricted = this.#client.$extends({
+      query: { $allOperations: ({ args, query }) => retried(() => query(args)) },
+    }) as unknown as Transaction;
     this.#reads = new ActorStatements(connectionString, 'read-only');
     this.#changes = new ActorStatements(connectionString, 'read-write');
     this.#systemChanges = openPool({
@@ -130,7 +135,7 @@ export class Database implements OnApplicationShutdown {
   async #transaction<T>(work: (tx: Transaction) => Promise<T>): Promise<T> {
     return retried(async () => {
       const followUps: (() => void | Promise<void>)[] = [];
-      const result = await this.unrestricted.$transaction(
+      const result = await this.#client.$transaction(
         (tx) => {
           this.#followUps.set(tx, followUps);
           return work(tx);
@@ -147,7 +152,7 @@ export class Database implements OnApplicationShutdown {
   }
 
   async onApplicationShutdown(): Promise<void> {
-    await this.unrestricted.$disconnect();
+    await this.#client.$disconnect();
     await this.#reads.end();
     await this.#changes.end();
     if (!this.#systemChanges.ended) await this.#systemChanges.end();
