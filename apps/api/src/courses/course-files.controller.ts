@@ -1,5 +1,5 @@
 import { DrvsError, HandOutView, MAX_HAND_OUT_BYTES, msg, splitContents } from '@drvs/contracts';
-import { Controller, Get, HttpCode, Param, Post, Query, Req, Res } from '@nestjs/common';
+import { Controller, Get, Param, Post, Req, Res } from '@nestjs/common';
 import { ApiConsumes, ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -8,7 +8,7 @@ import { Path } from '../drvms/files/file-requests.js';
 import type { Actor } from '../platform/access/actor.js';
 import { CurrentActor } from '../platform/access/current-actor.js';
 import { OCTET_STREAM } from '../platform/http/binary-body.js';
-import { ZodPipe } from '../platform/http/zod.pipe.js';
+import { ParsedQuery } from '../platform/http/zod.pipe.js';
 import { Endpoint, listResponse } from '../platform/openapi/endpoint.js';
 import { CollectionService } from './collection.service.js';
 import { type HandOutRequest, HandOutsService } from './hand-outs.service.js';
@@ -43,7 +43,6 @@ export class CourseFilesController {
   @Endpoint({
     summary: 'Hand files out to every DRVM of a course',
     description: `${BATCH_FORMAT} Every file is inline, with 32 MiB in all. They are delivered in the background.`,
-    query: HandOutQuery,
     status: 201,
     response: HandOutView,
     problems: ['StateConflict', 'OperationUnderWay', 'PayloadTooLarge'],
@@ -51,7 +50,7 @@ export class CourseFilesController {
   handOut(
     @CurrentActor() actor: Actor,
     @Param('course') course: string,
-    @Query(new ZodPipe(HandOutQuery)) query: z.infer<typeof HandOutQuery>,
+    @ParsedQuery(HandOutQuery) query: z.infer<typeof HandOutQuery>,
     @Req() request: FastifyRequest,
   ): Promise<HandOutView> {
     return this.service.create(actor, course, async () => ({ ...query, files: await filesOf(request) }));
@@ -68,7 +67,6 @@ export class CourseFilesController {
   }
 
   @Post('hand-outs/:handOut/retry')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Retry the deliveries that failed or are waiting',
     response: HandOutView,
@@ -87,13 +85,12 @@ export class CourseFilesController {
     summary: 'Collect a folder from every DRVM of a course',
     description:
       'A zip archive with a folder for each person or team. Its last entry, report.csv, says whose files are missing.',
-    query: Folder,
     media: { type: ZIP },
   })
   async collect(
     @CurrentActor() actor: Actor,
     @Param('course') course: string,
-    @Query(new ZodPipe(Folder)) { path }: z.infer<typeof Folder>,
+    @ParsedQuery(Folder) { path }: z.infer<typeof Folder>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
     const { name, stream } = await this.collection.collect(actor, course, path);

@@ -5,14 +5,14 @@ import {
   CourseView,
   type Page,
 } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Post, Query, Req } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Post, Req } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyRequest } from 'fastify';
 import type { Actor } from '../platform/access/actor.js';
 import { CurrentActor } from '../platform/access/current-actor.js';
 import { portalUrlOf } from '../platform/http/base-path.js';
 import { IfMatch } from '../platform/http/etag.js';
-import { ZodPipe } from '../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../platform/http/zod.pipe.js';
 import { Endpoint, listResponse, pageResponse } from '../platform/openapi/endpoint.js';
 import {
   CourseEnd,
@@ -44,20 +44,19 @@ export class CoursesController {
   ) {}
 
   @Get()
-  @Endpoint({ summary: 'List courses', query: CourseQuery, response: pageResponse(CourseView) })
+  @Endpoint({ summary: 'List courses', response: pageResponse(CourseView) })
   list(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(CourseQuery)) query: CourseQuery,
+    @ParsedQuery(CourseQuery) query: CourseQuery,
   ): Promise<Page<CourseView>> {
     return this.courses.list(actor, query);
   }
 
   @Post()
-  @HttpCode(200)
-  @Endpoint({ summary: 'Create a course from a roster, or preview it', body: NewCourse, ...IMPORT })
+  @Endpoint({ summary: 'Create a course from a roster, or preview it', ...IMPORT })
   create(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(NewCourse)) input: NewCourse,
+    @ParsedBody(NewCourse) input: NewCourse,
     @Req() request: FastifyRequest,
   ): Promise<CourseImportView> {
     return this.enrolment.create(actor, input, portalUrlOf(request));
@@ -70,7 +69,6 @@ export class CoursesController {
   }
 
   @Delete(':course')
-  @HttpCode(204)
   @Endpoint({
     summary: 'Delete a course that has no DRVMs left',
     ...CHANGE,
@@ -95,22 +93,19 @@ export class CoursesController {
   }
 
   @Post(':course/sync')
-  @HttpCode(200)
-  @Endpoint({ summary: 'Add the new people of a roster to a course', body: CourseSync, ...IMPORT })
+  @Endpoint({ summary: 'Add the new people of a roster to a course', ...IMPORT })
   sync(
     @CurrentActor() actor: Actor,
     @Param('course') course: string,
-    @Body(new ZodPipe(CourseSync)) input: CourseSync,
+    @ParsedBody(CourseSync) input: CourseSync,
     @Req() request: FastifyRequest,
   ): Promise<CourseImportView> {
     return this.enrolment.sync(actor, course, input, portalUrlOf(request));
   }
 
   @Post(':course/invitations')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Issue new invitations to people who have not accepted one',
-    body: CourseInvitation,
     response: CourseInvitationsView,
     problems: CONFLICTS,
     idempotent: true,
@@ -118,35 +113,29 @@ export class CoursesController {
   invite(
     @CurrentActor() actor: Actor,
     @Param('course') course: string,
-    @Body(new ZodPipe(CourseInvitation)) input: CourseInvitation,
+    @ParsedBody(CourseInvitation) input: CourseInvitation,
     @Req() request: FastifyRequest,
   ): Promise<CourseInvitationsView> {
     return this.courses.invite(actor, course, input, portalUrlOf(request));
   }
 
   @Post(':course/extend')
-  @HttpCode(200)
-  @Endpoint({ summary: 'Extend a course and the leases of its DRVMs', body: CourseExtension, ...CHANGE })
+  @Endpoint({ summary: 'Extend a course and the leases of its DRVMs', ...CHANGE })
   extend(
     @CurrentActor() actor: Actor,
     @Param('course') course: string,
-    @Body(new ZodPipe(CourseExtension)) input: CourseExtension,
+    @ParsedBody(CourseExtension) input: CourseExtension,
     @IfMatch() generation: number | null,
   ): Promise<CourseView> {
     return this.courses.extend(actor, course, input, generation);
   }
 
   @Post(':course/end')
-  @HttpCode(200)
-  @Endpoint({
-    summary: 'End a course: its DRVMs are stopped, and deleted after the keep period',
-    body: CourseEnd,
-    ...CHANGE,
-  })
+  @Endpoint({ summary: 'End a course: its DRVMs are stopped, and deleted after the keep period', ...CHANGE })
   end(
     @CurrentActor() actor: Actor,
     @Param('course') course: string,
-    @Body(new ZodPipe(CourseEnd)) input: CourseEnd,
+    @ParsedBody(CourseEnd) input: CourseEnd,
     @IfMatch() generation: number | null,
   ): Promise<CourseView> {
     return this.courses.end(actor, course, input, generation);

@@ -1,11 +1,11 @@
 import { AssignmentView, CourseStaffView, SubmissionView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Post, Put, Res } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Post, Put, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../platform/access/actor.js';
 import { CurrentActor } from '../platform/access/current-actor.js';
-import { ZodPipe } from '../platform/http/zod.pipe.js';
+import { ParsedBody } from '../platform/http/zod.pipe.js';
 import { Endpoint, listResponse } from '../platform/openapi/endpoint.js';
 import { AssignmentsService } from './assignments.service.js';
 import { CoursePeopleService } from './course-people.service.js';
@@ -37,7 +37,6 @@ export class TeachingController {
   @Endpoint({
     summary: 'Make a user of the department a teacher or an assistant',
     problems: ['StateConflict', 'OperationUnderWay'],
-    body: StaffChoice,
     response: listResponse(CourseStaffView),
     idempotent: true,
   })
@@ -45,13 +44,12 @@ export class TeachingController {
     @CurrentActor() actor: Actor,
     @Param('course') course: string,
     @Param('user') user: string,
-    @Body(new ZodPipe(StaffChoice)) { role }: z.infer<typeof StaffChoice>,
+    @ParsedBody(StaffChoice) { role }: z.infer<typeof StaffChoice>,
   ): Promise<{ items: CourseStaffView[] }> {
     return { items: await this.people.appoint(actor, course, user, role) };
   }
 
   @Delete('members/:user')
-  @HttpCode(204)
   @Endpoint({
     summary: 'Remove a student, a teacher or an assistant from a course; no file is deleted',
     problems: ['StateConflict', 'OperationUnderWay'],
@@ -79,7 +77,6 @@ export class TeachingController {
   @Endpoint({
     summary: 'Create an assignment, whose folder is copied at the deadline',
     problems: ['StateConflict', 'AlreadyExists'],
-    body: NewAssignment,
     response: AssignmentView,
     status: 201,
     idempotent: true,
@@ -87,7 +84,7 @@ export class TeachingController {
   create(
     @CurrentActor() actor: Actor,
     @Param('course') course: string,
-    @Body(new ZodPipe(NewAssignment)) body: NewAssignment,
+    @ParsedBody(NewAssignment) body: NewAssignment,
   ): Promise<AssignmentView> {
     return this.assignments.create(actor, course, body);
   }
@@ -95,7 +92,6 @@ export class TeachingController {
   @Put('assignments/:assignment/deadline')
   @Endpoint({
     summary: 'Move the deadline of an assignment, for all or for one person',
-    body: AssignmentExtension,
     response: AssignmentView,
     idempotent: true,
   })
@@ -103,13 +99,12 @@ export class TeachingController {
     @CurrentActor() actor: Actor,
     @Param('course') course: string,
     @Param('assignment') name: string,
-    @Body(new ZodPipe(AssignmentExtension)) body: AssignmentExtension,
+    @ParsedBody(AssignmentExtension) body: AssignmentExtension,
   ): Promise<AssignmentView> {
     return this.assignments.extend(actor, course, name, body);
   }
 
   @Delete('assignments/:assignment')
-  @HttpCode(204)
   @Endpoint({ summary: 'Delete an assignment with its copies', status: 204, idempotent: true })
   remove(
     @CurrentActor() actor: Actor,

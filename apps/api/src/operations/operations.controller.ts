@@ -5,7 +5,7 @@ import {
   OperationView,
   type Page,
 } from '@drvs/contracts';
-import { Controller, Get, HttpCode, Param, Post, Query, Res } from '@nestjs/common';
+import { Controller, Get, Param, Post, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
@@ -14,7 +14,7 @@ import { CurrentActor } from '../platform/access/current-actor.js';
 import { hangUpSignal } from '../platform/http/hang-up.js';
 import { Instant } from '../platform/http/instant.js';
 import { PageQuery } from '../platform/http/paging.js';
-import { ZodPipe } from '../platform/http/zod.pipe.js';
+import { ParsedQuery } from '../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse, STARTS_OPERATION } from '../platform/openapi/endpoint.js';
 import { OperationLogs } from './operation-logs.js';
 import { OperationsService } from './operations.service.js';
@@ -45,14 +45,10 @@ export class OperationsController {
   ) {}
 
   @Get()
-  @Endpoint({
-    summary: 'List operations, newest first',
-    query: ListQuery,
-    response: pageResponse(OperationView),
-  })
+  @Endpoint({ summary: 'List operations, newest first', response: pageResponse(OperationView) })
   list(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(ListQuery)) query: z.infer<typeof ListQuery>,
+    @ParsedQuery(ListQuery) query: z.infer<typeof ListQuery>,
   ): Promise<Page<OperationView>> {
     return this.operations.list(actor, query);
   }
@@ -68,13 +64,12 @@ export class OperationsController {
     summary: 'Read the log of an operation, oldest line first',
     description:
       'With `waitSeconds`, an empty page is returned only after that time or when the operation has ended.',
-    query: LogQuery,
     response: OperationLogPage,
   })
   readLogs(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
-    @Query(new ZodPipe(LogQuery)) { waitSeconds, ...page }: z.infer<typeof LogQuery>,
+    @ParsedQuery(LogQuery) { waitSeconds, ...page }: z.infer<typeof LogQuery>,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<OperationLogPage> {
     return this.logs.read(actor, id, { ...page, waitMs: waitSeconds * 1_000 }, hangUpSignal(reply));
@@ -83,34 +78,25 @@ export class OperationsController {
   @Get(':id/wait')
   @Endpoint({
     summary: 'Wait for an operation to end; on timeout, returns its current state',
-    query: WaitQuery,
     response: OperationView,
   })
   wait(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
-    @Query(new ZodPipe(WaitQuery)) { timeoutSeconds }: z.infer<typeof WaitQuery>,
+    @ParsedQuery(WaitQuery) { timeoutSeconds }: z.infer<typeof WaitQuery>,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<OperationView> {
     return this.operations.wait(actor, id, timeoutSeconds * 1_000, hangUpSignal(reply));
   }
 
   @Post(':id/cancel')
-  @HttpCode(202)
-  @Endpoint({
-    summary: 'Cancel an operation; its changes are rolled back',
-    ...STARTS_OPERATION,
-  })
+  @Endpoint({ summary: 'Cancel an operation; its changes are rolled back', ...STARTS_OPERATION })
   cancel(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {
     return this.operations.cancel(actor, id);
   }
 
   @Post(':id/retry')
-  @HttpCode(202)
-  @Endpoint({
-    summary: 'Retry a failed operation',
-    ...STARTS_OPERATION,
-  })
+  @Endpoint({ summary: 'Retry a failed operation', ...STARTS_OPERATION })
   retry(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {
     return this.operations.retry(actor, id);
   }

@@ -1,9 +1,9 @@
 import { type Page, SnapshotView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Post } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { NewSnapshot, SnapshotsService } from './snapshots.service.js';
@@ -29,18 +29,16 @@ export class SnapshotsController {
   }
 
   @Post()
-  @HttpCode(201)
-  @Endpoint({ summary: 'Take a snapshot', body: NewSnapshot, response: SnapshotView, status: 201, ...CHANGE })
+  @Endpoint({ summary: 'Take a snapshot', response: SnapshotView, status: 201, ...CHANGE })
   create(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Body(new ZodPipe(NewSnapshot)) request: NewSnapshot,
+    @ParsedBody(NewSnapshot) request: NewSnapshot,
   ): Promise<SnapshotView> {
     return this.snapshots.create(actor, drvm, request);
   }
 
   @Post(':name/restore')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Roll all files back to a snapshot; programs keep running',
     response: SnapshotView,
@@ -55,7 +53,6 @@ export class SnapshotsController {
   }
 
   @Delete(':name')
-  @HttpCode(204)
   @Endpoint({ summary: 'Delete a snapshot', status: 204, ...CHANGE })
   remove(
     @CurrentActor() actor: Actor,

@@ -1,11 +1,11 @@
 import { NodeInventoryView, NodeRulesView } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Param, Patch, Post } from '@nestjs/common';
+import { Controller, Get, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { InventoryService } from './inventory.service.js';
 import { InventoryChange, TaintChange, TraitChange } from './inventory-request.js';
@@ -27,7 +27,6 @@ export class InventoryController {
   @Patch(':node/inventory')
   @Endpoint({
     summary: 'Set the reserved amount, allocation ratio and step of resource classes',
-    body: InventoryChange,
     response: NodeInventoryView,
     problems: ['StateConflict'],
     ifMatch: true,
@@ -36,7 +35,7 @@ export class InventoryController {
   set(
     @CurrentActor() actor: Actor,
     @Param('node') reference: string,
-    @Body(new ZodPipe(InventoryChange)) change: InventoryChange,
+    @ParsedBody(InventoryChange) change: InventoryChange,
     @IfMatch() generation: number | null,
   ): Promise<NodeInventoryView> {
     return this.inventory.set(actor, reference, change, generation);
@@ -54,7 +53,6 @@ export class InventoryController {
   @Patch(':node/traits')
   @Endpoint({
     summary: "Add and remove a node's manual traits; rack=… and site=… set its location",
-    body: TraitChange,
     response: NodeRulesView,
     problems: ['StateConflict'],
     ifMatch: true,
@@ -63,7 +61,7 @@ export class InventoryController {
   traits(
     @CurrentActor() actor: Actor,
     @Param('node') reference: string,
-    @Body(new ZodPipe(TraitChange)) change: z.infer<typeof TraitChange>,
+    @ParsedBody(TraitChange) change: z.infer<typeof TraitChange>,
     @IfMatch() generation: number | null,
   ): Promise<NodeRulesView> {
     return this.inventory.setTraits(actor, reference, change, generation);
@@ -72,7 +70,6 @@ export class InventoryController {
   @Patch(':node/taints')
   @Endpoint({
     summary: 'Add and remove taints, key=value:NoSchedule',
-    body: TaintChange,
     response: NodeRulesView,
     ifMatch: true,
     idempotent: true,
@@ -80,14 +77,13 @@ export class InventoryController {
   taints(
     @CurrentActor() actor: Actor,
     @Param('node') reference: string,
-    @Body(new ZodPipe(TaintChange)) change: z.infer<typeof TaintChange>,
+    @ParsedBody(TaintChange) change: z.infer<typeof TaintChange>,
     @IfMatch() generation: number | null,
   ): Promise<NodeRulesView> {
     return this.inventory.setTaints(actor, reference, change, generation);
   }
 
   @Post(':node/cordon')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Cordon a node: it gets no new slices and keeps those it has',
     response: NodeRulesView,
@@ -99,7 +95,6 @@ export class InventoryController {
   }
 
   @Post(':node/uncordon')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Uncordon a node',
     response: NodeRulesView,
@@ -111,7 +106,6 @@ export class InventoryController {
   }
 
   @Post(':node/accept')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Accept a node whose burn-in check failed or did not run',
     response: NodeRulesView,
@@ -128,7 +122,6 @@ export class InventoryController {
   }
 
   @Post(':node/check')
-  @HttpCode(202)
   @Endpoint({
     summary: "Repeat a node's burn-in check; it gets no new slices until it passes",
     response: NodeRulesView,

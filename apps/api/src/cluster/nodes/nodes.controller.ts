@@ -1,12 +1,12 @@
 import { EnrolmentTokenView, NeighboursView, NodeDetailView, NodeView, type Page } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, Header, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
+import { Controller, Delete, Get, Header, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { NodeRemoval } from './lost-node.js';
 import { NeighboursService } from './neighbours.service.js';
@@ -23,29 +23,23 @@ export class NodesController {
   @Get()
   @Endpoint({
     summary: 'List nodes; a tenant sees those that hold its DRVMs, and only its own share of them',
-    query: PageQuery,
     response: pageResponse(NodeView),
   })
-  list(
-    @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(PageQuery)) page: PageQuery,
-  ): Promise<Page<NodeView>> {
+  list(@CurrentActor() actor: Actor, @ParsedQuery(PageQuery) page: PageQuery): Promise<Page<NodeView>> {
     return this.nodes.list(actor, page);
   }
 
   @Post('enroll-tokens')
-  @HttpCode(201)
   @Header('cache-control', 'no-store')
   @Endpoint({
     summary: 'Create an enrolment token for one agent; it is shown only once',
-    body: EnrolmentRequest,
     response: EnrolmentTokenView,
     status: 201,
     idempotent: true,
   })
   enrol(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(EnrolmentRequest)) request: z.infer<typeof EnrolmentRequest>,
+    @ParsedBody(EnrolmentRequest) request: z.infer<typeof EnrolmentRequest>,
   ): Promise<{ token: string; expiresAt: string }> {
     return this.nodes.createEnrolmentToken(actor, request);
   }
@@ -69,7 +63,6 @@ export class NodesController {
   @Patch(':node')
   @Endpoint({
     summary: 'Set labels (null removes one)',
-    body: NodeChange,
     response: NodeDetailView,
     ifMatch: true,
     idempotent: true,
@@ -77,17 +70,15 @@ export class NodesController {
   change(
     @CurrentActor() actor: Actor,
     @Param('node') reference: string,
-    @Body(new ZodPipe(NodeChange)) change: z.infer<typeof NodeChange>,
+    @ParsedBody(NodeChange) change: z.infer<typeof NodeChange>,
     @IfMatch() generation: number | null,
   ): Promise<NodeDetailView> {
     return this.nodes.change(actor, reference, change, generation);
   }
 
   @Delete(':node')
-  @HttpCode(204)
   @Endpoint({
     summary: 'Remove a node permanently: an empty one, or a lost one with force',
-    query: NodeRemoval,
     status: 204,
     problems: ['StateConflict'],
     ifMatch: true,
@@ -96,7 +87,7 @@ export class NodesController {
   remove(
     @CurrentActor() actor: Actor,
     @Param('node') reference: string,
-    @Query(new ZodPipe(NodeRemoval)) { force, confirm }: z.infer<typeof NodeRemoval>,
+    @ParsedQuery(NodeRemoval) { force, confirm }: z.infer<typeof NodeRemoval>,
     @IfMatch() generation: number | null,
   ): Promise<void> {
     return this.nodes.remove(actor, reference, generation, {

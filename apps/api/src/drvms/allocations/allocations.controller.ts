@@ -1,10 +1,10 @@
 import { AllocationView, type Page } from '@drvs/contracts';
-import { Controller, Get, Query } from '@nestjs/common';
+import { Controller, Get } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { AllocationQuery, AllocationsService } from './allocations.service.js';
 
@@ -14,14 +14,10 @@ export class AllocationsController {
   constructor(private readonly allocations: AllocationsService) {}
 
   @Get()
-  @Endpoint({
-    summary: 'List what each DRVM holds on each node',
-    query: AllocationQuery,
-    response: pageResponse(AllocationView),
-  })
+  @Endpoint({ summary: 'List what each DRVM holds on each node', response: pageResponse(AllocationView) })
   list(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(AllocationQuery)) query: z.infer<typeof AllocationQuery>,
+    @ParsedQuery(AllocationQuery) query: z.infer<typeof AllocationQuery>,
   ): Promise<Page<AllocationView>> {
     return this.allocations.list(actor, query);
   }

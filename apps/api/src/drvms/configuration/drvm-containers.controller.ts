@@ -1,10 +1,10 @@
 import { DrvmLimitsView } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Param, Patch, Post } from '@nestjs/common';
+import { Controller, Get, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { DrvmKeys, RotatedKeys } from './drvm-keys.service.js';
 import { DrvmLimits, DrvmLimitsChange } from './drvm-limits.service.js';
@@ -32,7 +32,6 @@ export class DrvmContainersController {
     summary: "Change a DRVM's CPU weight, pinning or disk rate while it runs; supra-administrators only",
     description:
       'The limits apply on each of its nodes. An omitted field is unchanged; null restores the default.',
-    body: DrvmLimitsChange,
     response: DrvmLimitsView,
     ifMatch: true,
     idempotent: true,
@@ -40,14 +39,13 @@ export class DrvmContainersController {
   changeLimits(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
-    @Body(new ZodPipe(DrvmLimitsChange)) change: DrvmLimitsChange,
+    @ParsedBody(DrvmLimitsChange) change: DrvmLimitsChange,
     @IfMatch() generation: number | null,
   ): Promise<DrvmLimitsView> {
     return this.limits.change(actor, reference, change, generation);
   }
 
   @Post('rotate-keys')
-  @HttpCode(200)
   @Endpoint({
     summary:
       "Rotate a DRVM's certificate authority and container keys while it runs; supra-administrators only",

@@ -1,10 +1,10 @@
 import { DrvmNetworkView } from '@drvs/contracts';
-import { Body, Controller, Get, Param, Patch } from '@nestjs/common';
+import { Controller, Get, Param, Patch } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { DrvmNetwork, DrvmNetworkChange } from './drvm-network.service.js';
 
@@ -14,10 +14,7 @@ export class DrvmNetworkController {
   constructor(private readonly network: DrvmNetwork) {}
 
   @Get()
-  @Endpoint({
-    summary: "Show a DRVM's outbound access and published ports",
-    response: DrvmNetworkView,
-  })
+  @Endpoint({ summary: "Show a DRVM's outbound access and published ports", response: DrvmNetworkView })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmNetworkView> {
     return this.network.show(actor, reference);
   }
@@ -28,7 +25,6 @@ export class DrvmNetworkController {
     description:
       'Each list that is given replaces the current one. `internet` means every public address except those ' +
       'of the cluster; private ranges must be listed explicitly.',
-    body: DrvmNetworkChange,
     response: DrvmNetworkView,
     problems: ['StateConflict'],
     ifMatch: true,
@@ -37,7 +33,7 @@ export class DrvmNetworkController {
   change(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
-    @Body(new ZodPipe(DrvmNetworkChange)) change: DrvmNetworkChange,
+    @ParsedBody(DrvmNetworkChange) change: DrvmNetworkChange,
     @IfMatch() generation: number | null,
   ): Promise<DrvmNetworkView> {
     return this.network.change(actor, reference, change, generation);

@@ -1,10 +1,10 @@
 import { DrvmRulesView } from '@drvs/contracts';
-import { Body, Controller, Get, Param, Patch } from '@nestjs/common';
+import { Controller, Get, Param, Patch } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { DrvmRulesChange } from './drvm-rules.js';
 import { DrvmRules } from './drvm-rules.service.js';
@@ -28,7 +28,6 @@ export class DrvmRulesController {
     summary: "Change a DRVM's placement rules; nothing moves, and the response lists the violations",
     description:
       'Each list that is given replaces the current one. New slices follow the rules; a balance moves those that violate them.',
-    body: DrvmRulesChange,
     response: DrvmRulesView,
     ifMatch: true,
     idempotent: true,
@@ -36,7 +35,7 @@ export class DrvmRulesController {
   change(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
-    @Body(new ZodPipe(DrvmRulesChange)) change: DrvmRulesChange,
+    @ParsedBody(DrvmRulesChange) change: DrvmRulesChange,
     @IfMatch() generation: number | null,
   ): Promise<DrvmRulesView> {
     return this.rules.change(actor, reference, change, generation);

@@ -1,10 +1,10 @@
 import { SiteAccessView } from '@drvs/contracts';
-import { Body, Controller, Get, Param, Patch } from '@nestjs/common';
+import { Controller, Get, Param, Patch } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { SiteAccessChange, SiteAccessService } from './site-access.service.js';
 
@@ -28,7 +28,6 @@ export class SiteAccessController {
       "Change the folders, outbound access and proxy of a tenant's linux DRVMs; supra-administrators only",
     description:
       'Each field that is given replaces the current one. Folders and the proxy apply to tasks that start afterwards.',
-    body: SiteAccessChange,
     response: SiteAccessView,
     problems: ['StateConflict'],
     ifMatch: true,
@@ -37,7 +36,7 @@ export class SiteAccessController {
   change(
     @CurrentActor() actor: Actor,
     @Param('tenant') tenant: string,
-    @Body(new ZodPipe(SiteAccessChange)) change: SiteAccessChange,
+    @ParsedBody(SiteAccessChange) change: SiteAccessChange,
     @IfMatch() generation: number | null,
   ): Promise<SiteAccessView> {
     return this.access.change(actor, tenant, change, generation);

@@ -1,10 +1,10 @@
 import { ConsoleRow, ConsoleTicket, OpenConsole } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Post } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE, THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { ConsolesService } from './consoles.service.js';
@@ -35,7 +35,6 @@ export class ConsolesController {
   @Endpoint({
     summary: 'Open a console: a terminal that runs a shell or another program',
     description: 'It stays open when nobody is attached, until its program ends.',
-    body: Open,
     response: ConsoleRow,
     status: 201,
     problems: [
@@ -50,7 +49,7 @@ export class ConsolesController {
   open(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Body(new ZodPipe(Open)) request: z.infer<typeof Open>,
+    @ParsedBody(Open) request: z.infer<typeof Open>,
   ): Promise<ConsoleRow> {
     return this.consoles.open(actor, drvm, request);
   }
@@ -77,7 +76,6 @@ export class ConsolesController {
   }
 
   @Delete(':console')
-  @HttpCode(204)
   @Endpoint({
     summary: 'Hang up a console; its programs get SIGHUP',
     status: 204,

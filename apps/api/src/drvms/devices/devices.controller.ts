@@ -1,5 +1,5 @@
 import { DeviceMoveView, DeviceView, TopologyView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import { InventoryService } from '../../cluster/nodes/inventory.service.js';
@@ -7,7 +7,7 @@ import { DeviceChange, DeviceQuery } from '../../cluster/nodes/inventory-request
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
 import { DevicesService } from './devices.service.js';
 
@@ -37,12 +37,11 @@ export class DevicesController {
   @Get('devices')
   @Endpoint({
     summary: 'List the devices of all nodes and the DRVMs they are attached to; a tenant sees its own',
-    query: DeviceQuery,
     response: listResponse(DeviceView),
   })
   async list(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(DeviceQuery)) query: z.infer<typeof DeviceQuery>,
+    @ParsedQuery(DeviceQuery) query: z.infer<typeof DeviceQuery>,
   ): Promise<{ items: DeviceView[] }> {
     return { items: await this.devices.list(actor, query) };
   }
@@ -50,7 +49,6 @@ export class DevicesController {
   @Patch('devices/:device')
   @Endpoint({
     summary: 'Take a device out of service (reserved 1) or return it to service (0)',
-    body: DeviceChange,
     response: DeviceView,
     ifMatch: true,
     idempotent: true,
@@ -58,17 +56,15 @@ export class DevicesController {
   change(
     @CurrentActor() actor: Actor,
     @Param('device') reference: string,
-    @Body(new ZodPipe(DeviceChange)) change: z.infer<typeof DeviceChange>,
+    @ParsedBody(DeviceChange) change: z.infer<typeof DeviceChange>,
     @IfMatch() generation: number | null,
   ): Promise<DeviceView> {
     return this.devices.change(actor, reference, change, generation);
   }
 
   @Post('drvms/:drvm/devices')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Attach a device from a node on which the DRVM has a slice',
-    body: DeviceReference,
     response: DeviceView,
     problems: ['StateConflict', 'QuotaExceeded'],
     idempotent: true,
@@ -76,17 +72,15 @@ export class DevicesController {
   attach(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
-    @Body(new ZodPipe(DeviceReference)) { device }: z.infer<typeof DeviceReference>,
+    @ParsedBody(DeviceReference) { device }: z.infer<typeof DeviceReference>,
   ): Promise<DeviceView> {
     return this.devices.attach(actor, reference, device);
   }
 
   @Post('drvms/:drvm/devices/:device/move')
-  @HttpCode(200)
   @Endpoint({
     summary:
       "Move a DRVM's disk or character device to one on another node while it is in use; repeat until isDone",
-    body: DeviceDestination,
     response: DeviceMoveView,
     problems: ['StateConflict', 'QuotaExceeded'],
   })
@@ -94,7 +88,7 @@ export class DevicesController {
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
     @Param('device') device: string,
-    @Body(new ZodPipe(DeviceDestination)) { to }: z.infer<typeof DeviceDestination>,
+    @ParsedBody(DeviceDestination) { to }: z.infer<typeof DeviceDestination>,
   ): Promise<DeviceMoveView> {
     return this.devices.move(actor, reference, device, to);
   }

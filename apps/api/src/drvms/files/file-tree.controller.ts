@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { encodeFrame, RelativePath, TREE_BATCH_BYTES } from '@drvs/contracts';
-import { Controller, Get, HttpCode, Param, Put, Query, Req, Res } from '@nestjs/common';
+import { Controller, Get, Param, Put, Req, Res } from '@nestjs/common';
 import { ApiConsumes, ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -9,7 +9,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { attachmentHeaders } from '../../platform/http/attachment.js';
 import { OCTET_STREAM } from '../../platform/http/binary-body.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE } from '../../platform/openapi/problems.js';
 import { BATCH_FORMAT, readBatch } from './batch-body.js';
@@ -45,14 +45,13 @@ export class FileTreeController {
   @Endpoint({
     summary: 'Read a directory tree in batches',
     description: `${FORMAT} Its field \`next\` is the \`after\` of the next batch, or null. Files up to 1 MiB are inline.`,
-    query: PageQuery,
     media: { type: OCTET_STREAM },
     problems: ON_FIRST_USE,
   })
   async read(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(PageQuery)) { path, after }: z.infer<typeof PageQuery>,
+    @ParsedQuery(PageQuery) { path, after }: z.infer<typeof PageQuery>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
     const { result, body } = await this.trees.read(actor, drvm, path, after ?? null);
@@ -66,14 +65,13 @@ export class FileTreeController {
   @Endpoint({
     summary: 'Download a directory as a ZIP archive',
     description: 'Links are stored as links. If a file cannot be read, the response breaks off.',
-    query: ArchiveQuery,
     media: { type: ZIP },
     problems: ON_FIRST_USE,
   })
   async archive(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(ArchiveQuery)) { path, check }: z.infer<typeof ArchiveQuery>,
+    @ParsedQuery(ArchiveQuery) { path, check }: z.infer<typeof ArchiveQuery>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
     const name = posix.basename(posix.normalize(path)) || 'files';
@@ -85,19 +83,17 @@ export class FileTreeController {
   }
 
   @Put('tree')
-  @HttpCode(204)
   @ApiConsumes(OCTET_STREAM)
   @Endpoint({
     summary: 'Write a batch of files, directories and links',
     description: `${FORMAT} The body has at most 3 MiB. A file that is not inline must exist, and gets the mode and time.`,
-    query: WriteQuery,
     status: 204,
     problems: [...ON_FIRST_USE, 'AlreadyExists', 'InsufficientResources', 'PayloadTooLarge'],
   })
   async write(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(WriteQuery)) { path, keepModes }: z.infer<typeof WriteQuery>,
+    @ParsedQuery(WriteQuery) { path, keepModes }: z.infer<typeof WriteQuery>,
     @Req() request: FastifyRequest,
   ): Promise<void> {
     const { entries, body } = await readBatch(request, MAX_BODY_BYTES);

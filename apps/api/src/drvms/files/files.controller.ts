@@ -1,20 +1,7 @@
 import { posix } from 'node:path';
 import { Readable } from 'node:stream';
 import { DrvsError, FileStat, msg, TextFileView } from '@drvs/contracts';
-import {
-  Body,
-  Controller,
-  Delete,
-  Get,
-  HttpCode,
-  type OnModuleInit,
-  Param,
-  Post,
-  Put,
-  Query,
-  Req,
-  Res,
-} from '@nestjs/common';
+import { Controller, Delete, Get, type OnModuleInit, Param, Post, Put, Req, Res } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
 import { ApiConsumes, ApiTags } from '@nestjs/swagger';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -23,7 +10,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { attachmentHeaders } from '../../platform/http/attachment.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE } from '../../platform/openapi/problems.js';
 import { MakeDirectory, Path, Rename, SaveText } from './file-requests.js';
@@ -81,7 +68,6 @@ export class FilesController implements OnModuleInit {
   @Get()
   @Endpoint({
     summary: 'List a directory (list=true), or show one file (stat=true)',
-    query: StatQuery,
     response: z.union([FileList, FileStat]),
     problems: PROBLEMS,
     description: "Returns a page of files with list=true, otherwise the file's own entry.",
@@ -89,23 +75,18 @@ export class FilesController implements OnModuleInit {
   async look(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(StatQuery)) { path, list }: z.infer<typeof StatQuery>,
+    @ParsedQuery(StatQuery) { path, list }: z.infer<typeof StatQuery>,
   ): Promise<FileStat | z.infer<typeof FileList>> {
     if (!list) return this.files.stat(actor, drvm, path);
     return { items: await this.files.list(actor, drvm, path), nextCursor: null };
   }
 
   @Get('content')
-  @Endpoint({
-    summary: 'Download a file',
-    query: DownloadQuery,
-    media: { type: STREAM },
-    problems: PROBLEMS,
-  })
+  @Endpoint({ summary: 'Download a file', media: { type: STREAM }, problems: PROBLEMS })
   async read(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(DownloadQuery)) { path, checkFrom }: z.infer<typeof DownloadQuery>,
+    @ParsedQuery(DownloadQuery) { path, checkFrom }: z.infer<typeof DownloadQuery>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
     const pieces = await this.files.read(actor, drvm, path, hangUpSignal(reply), checkFrom);
@@ -117,18 +98,16 @@ export class FilesController implements OnModuleInit {
   }
 
   @Put('content')
-  @HttpCode(200)
   @ApiConsumes(STREAM)
   @Endpoint({
     summary: 'Write a file atomically',
-    query: WriteQuery,
     response: FileStat,
     problems: [...PROBLEMS, 'PayloadTooLarge'],
   })
   async write(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(WriteQuery)) query: z.infer<typeof WriteQuery>,
+    @ParsedQuery(WriteQuery) query: z.infer<typeof WriteQuery>,
     @Req() request: FastifyRequest,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<FileStat> {
@@ -157,41 +136,32 @@ export class FilesController implements OnModuleInit {
   }
 
   @Get('text')
-  @Endpoint({
-    summary: 'Read the first 1 MiB of a file as text',
-    query: ReadQuery,
-    response: TextFileView,
-    problems: PROBLEMS,
-  })
+  @Endpoint({ summary: 'Read the first 1 MiB of a file as text', response: TextFileView, problems: PROBLEMS })
   readText(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(ReadQuery)) { path }: z.infer<typeof ReadQuery>,
+    @ParsedQuery(ReadQuery) { path }: z.infer<typeof ReadQuery>,
   ): Promise<TextFileView> {
     return this.texts.read(actor, drvm, path);
   }
 
   @Put('text')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Save an edited text file, unless it has changed since it was read',
-    body: SaveText,
     response: TextFileView,
     problems: [...PROBLEMS, 'StaleGeneration'],
   })
   saveText(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Body(new ZodPipe(SaveText)) request: SaveText,
+    @ParsedBody(SaveText) request: SaveText,
   ): Promise<TextFileView> {
     return this.texts.save(actor, drvm, request);
   }
 
   @Post('directories')
-  @HttpCode(201)
   @Endpoint({
     summary: 'Create a directory',
-    body: MakeDirectory,
     response: FileStat,
     status: 201,
     problems: PROBLEMS,
@@ -200,33 +170,24 @@ export class FilesController implements OnModuleInit {
   makeDirectory(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Body(new ZodPipe(MakeDirectory)) { path, parents }: z.infer<typeof MakeDirectory>,
+    @ParsedBody(MakeDirectory) { path, parents }: z.infer<typeof MakeDirectory>,
   ): Promise<FileStat> {
     return this.files.makeDirectory(actor, drvm, path, parents);
   }
 
   @Post('rename')
-  @HttpCode(200)
-  @Endpoint({
-    summary: 'Rename a file',
-    body: Rename,
-    response: FileStat,
-    problems: PROBLEMS,
-    idempotent: true,
-  })
+  @Endpoint({ summary: 'Rename a file', response: FileStat, problems: PROBLEMS, idempotent: true })
   rename(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Body(new ZodPipe(Rename)) { from, to }: z.infer<typeof Rename>,
+    @ParsedBody(Rename) { from, to }: z.infer<typeof Rename>,
   ): Promise<FileStat> {
     return this.files.rename(actor, drvm, from, to);
   }
 
   @Delete()
-  @HttpCode(204)
   @Endpoint({
     summary: 'Remove a file, or with recursive a directory',
-    query: RemoveQuery,
     status: 204,
     problems: PROBLEMS,
     idempotent: true,
@@ -234,7 +195,7 @@ export class FilesController implements OnModuleInit {
   remove(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(RemoveQuery)) { path, recursive }: z.infer<typeof RemoveQuery>,
+    @ParsedQuery(RemoveQuery) { path, recursive }: z.infer<typeof RemoveQuery>,
   ): Promise<void> {
     return this.files.remove(actor, drvm, path, recursive);
   }

@@ -1,10 +1,10 @@
 import { GuestAction, GuestRow, GuestSettings, Page } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Param, Patch, Post } from '@nestjs/common';
+import { Controller, Get, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { GuestsService } from './guests.service.js';
 
@@ -31,25 +31,22 @@ export class GuestsController {
   @Patch()
   @Endpoint({
     summary: 'Set how long the guests of a vm DRVM may take to shut down',
-    body: GuestSettings,
     response: GuestSettings,
     problems: ['OperationUnderWay'],
   })
   configure(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Body(new ZodPipe(GuestSettings)) settings: GuestSettings,
+    @ParsedBody(GuestSettings) settings: GuestSettings,
   ): Promise<GuestSettings> {
     return this.guests.configure(actor, drvm, settings);
   }
 
   @Post(':guest/control')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Restart a guest, or reset it to its image',
     description:
       'A reset deletes all its files and snapshots. A guest that is still shutting down after 45 seconds is returned as `stopping`, and its restart continues.',
-    body: Control,
     response: GuestRow,
     problems: ['StateConflict', 'OperationUnderWay', 'ContainerUnreachable'],
   })
@@ -57,7 +54,7 @@ export class GuestsController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('guest') guest: string,
-    @Body(new ZodPipe(Control)) { action, force }: z.infer<typeof Control>,
+    @ParsedBody(Control) { action, force }: z.infer<typeof Control>,
   ): Promise<GuestRow> {
     return this.guests.control(actor, drvm, guest, action, force);
   }

@@ -1,12 +1,12 @@
 import { ImageView, type OperationView, type Page } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Post, Query, Req, Res } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Post, Req, Res } from '@nestjs/common';
 import { ApiConsumes, ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { OCTET_STREAM, requireOctetStream } from '../../platform/http/binary-body.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { BuildImage, ImageQuery, NewImage, PullImage } from './image-requests.js';
 import { ImagesService } from './images.service.js';
@@ -19,33 +19,23 @@ export class ImagesController {
   constructor(private readonly images: ImagesService) {}
 
   @Get()
-  @Endpoint({
-    summary: 'List images',
-    query: ImageQuery,
-    response: pageResponse(ImageView),
-    problems: ['NotFound'],
-  })
-  list(
-    @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(ImageQuery)) query: ImageQuery,
-  ): Promise<Page<ImageView>> {
+  @Endpoint({ summary: 'List images', response: pageResponse(ImageView), problems: ['NotFound'] })
+  list(@CurrentActor() actor: Actor, @ParsedQuery(ImageQuery) query: ImageQuery): Promise<Page<ImageView>> {
     return this.images.list(actor, query);
   }
 
   @Post('import')
-  @HttpCode(202)
   @ApiConsumes(OCTET_STREAM)
   @Endpoint({
     summary: 'Import an image',
     description: `The body (${OCTET_STREAM}) is a tar archive of an OCI layout, of \`docker save\`, or of a root: plain, gzip, xz or zstd.`,
-    query: NewImage,
     ...STARTS_OPERATION,
     idempotent: false,
     problems: [...problems, 'PayloadTooLarge', 'QuotaExceeded', 'InsufficientResources', 'Timeout'],
   })
   async import(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(NewImage)) image: NewImage,
+    @ParsedQuery(NewImage) image: NewImage,
     @Req() request: FastifyRequest,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<OperationView> {
@@ -67,33 +57,19 @@ export class ImagesController {
   }
 
   @Post('pull')
-  @HttpCode(202)
-  @Endpoint({
-    summary: 'Pull an image from an allowed registry',
-    body: PullImage,
-    ...STARTS_OPERATION,
-    problems,
-  })
-  pull(
-    @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(PullImage)) request: PullImage,
-  ): Promise<OperationView> {
+  @Endpoint({ summary: 'Pull an image from an allowed registry', ...STARTS_OPERATION, problems })
+  pull(@CurrentActor() actor: Actor, @ParsedBody(PullImage) request: PullImage): Promise<OperationView> {
     return this.images.pull(actor, request);
   }
 
   @Post('build')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Build an image by running commands on another',
     description: "The commands' output is in the operation's log.",
-    body: BuildImage,
     ...STARTS_OPERATION,
     problems,
   })
-  build(
-    @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(BuildImage)) request: BuildImage,
-  ): Promise<OperationView> {
+  build(@CurrentActor() actor: Actor, @ParsedBody(BuildImage) request: BuildImage): Promise<OperationView> {
     return this.images.build(actor, request);
   }
 
@@ -104,7 +80,6 @@ export class ImagesController {
   }
 
   @Delete(':image')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Delete an image that no DRVM uses',
     ...STARTS_OPERATION,

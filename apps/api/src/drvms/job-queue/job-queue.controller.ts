@@ -1,10 +1,10 @@
 import { JobAction, JobOutput, JobRow, JobUsage, type Page, SubmitJob } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Param, Post, Query } from '@nestjs/common';
+import { Controller, Get, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { JobOutputQuery, JobQuery, JobQueueService } from './job-queue.service.js';
 
@@ -18,14 +18,13 @@ export class JobQueueController {
   @Get('jobs')
   @Endpoint({
     summary: 'List the jobs of a linux DRVM, newest first',
-    query: JobQuery,
     response: pageResponse(JobRow),
     problems: ['StateConflict', 'ContainerUnreachable'],
   })
   list(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(JobQuery)) query: JobQuery,
+    @ParsedQuery(JobQuery) query: JobQuery,
   ): Promise<Page<JobRow>> {
     return this.jobs.list(actor, drvm, query);
   }
@@ -34,7 +33,6 @@ export class JobQueueController {
   @Endpoint({
     summary: 'Submit a job',
     description: 'As `sbatch` would in `/home`, with the default environment of tasks.',
-    body: SubmitJob,
     status: 201,
     response: JobRow,
     problems: ['StateConflict', 'InsufficientResources', 'ContainerUnreachable'],
@@ -43,7 +41,7 @@ export class JobQueueController {
   submit(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Body(new ZodPipe(SubmitJob)) request: SubmitJob,
+    @ParsedBody(SubmitJob) request: SubmitJob,
   ): Promise<JobRow> {
     return this.jobs.submit(actor, drvm, request);
   }
@@ -66,7 +64,6 @@ export class JobQueueController {
   @Get('jobs/:job/output')
   @Endpoint({
     summary: "Show the end of a job's output",
-    query: JobOutputQuery,
     response: JobOutput,
     problems: ['StateConflict', 'ContainerUnreachable'],
   })
@@ -74,16 +71,14 @@ export class JobQueueController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('job') job: string,
-    @Query(new ZodPipe(JobOutputQuery)) query: JobOutputQuery,
+    @ParsedQuery(JobOutputQuery) query: JobOutputQuery,
   ): Promise<JobOutput> {
     return this.jobs.output(actor, drvm, job, query);
   }
 
   @Post('jobs/:job/control')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Cancel, hold, release or requeue a job, or all of an array',
-    body: Control,
     response: JobRow,
     problems: ['StateConflict', 'ContainerUnreachable'],
     idempotent: true,
@@ -92,7 +87,7 @@ export class JobQueueController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('job') job: string,
-    @Body(new ZodPipe(Control)) { action }: z.infer<typeof Control>,
+    @ParsedBody(Control) { action }: z.infer<typeof Control>,
   ): Promise<JobRow> {
     return this.jobs.control(actor, drvm, job, action);
   }

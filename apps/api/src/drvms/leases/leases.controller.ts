@@ -1,11 +1,11 @@
 import { LeaseView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Post, Put } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Post, Put } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { LeaseExtension, LeaseTerms } from '../placement/lease-request.js';
 import { LeasesService } from './leases.service.js';
@@ -24,7 +24,6 @@ export class LeasesController {
   @Put()
   @Endpoint({
     summary: "Set or change a DRVM's lease; terms that are left out stay",
-    body: LeaseTerms,
     response: LeaseView,
     ifMatch: true,
     idempotent: true,
@@ -32,17 +31,15 @@ export class LeasesController {
   set(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
-    @Body(new ZodPipe(LeaseTerms)) terms: LeaseTerms,
+    @ParsedBody(LeaseTerms) terms: LeaseTerms,
     @IfMatch() generation: number | null,
   ): Promise<LeaseView> {
     return this.leases.set(actor, reference, terms, generation);
   }
 
   @Post('extend')
-  @HttpCode(200)
   @Endpoint({
     summary: "Extend a DRVM's lease",
-    body: LeaseExtension,
     response: LeaseView,
     problems: ['StateConflict'],
     ifMatch: true,
@@ -51,14 +48,13 @@ export class LeasesController {
   extend(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
-    @Body(new ZodPipe(LeaseExtension)) extension: z.infer<typeof LeaseExtension>,
+    @ParsedBody(LeaseExtension) extension: z.infer<typeof LeaseExtension>,
     @IfMatch() generation: number | null,
   ): Promise<LeaseView> {
     return this.leases.extend(actor, reference, extension, generation);
   }
 
   @Delete()
-  @HttpCode(204)
   @Endpoint({
     summary: "Remove a DRVM's lease, so that it does not expire",
     status: 204,

@@ -1,10 +1,10 @@
 import { CandidatesView, CandidateView, ExplanationView, WaitingView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Post } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import { CandidateQuery, CandidatesService, HypotheticalDrvm } from '../placement/candidates.service.js';
@@ -19,17 +19,15 @@ export class CandidatesController {
   ) {}
 
   @Post('allocation-candidates')
-  @HttpCode(200)
   @Endpoint({
     summary: 'List allocation candidates for a DRVM: scored sets of slices over several nodes, best first',
     description: 'A candidate is kept for 15 minutes. Claim it with `candidate` when creating the DRVM.',
-    body: CandidateQuery,
     response: CandidatesView,
     problems: FROM_LEDGER,
   })
   list(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(CandidateQuery)) query: z.infer<typeof CandidateQuery>,
+    @ParsedBody(CandidateQuery) query: z.infer<typeof CandidateQuery>,
   ): Promise<CandidatesView> {
     return this.candidates.list(actor, query);
   }
@@ -47,24 +45,19 @@ export class CandidatesController {
   }
 
   @Post('allocation-explanations')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Explain whether a DRVM would fit (now, not now or never), why, and what would change that',
-    body: HypotheticalDrvm,
     response: ExplanationView,
   })
   explain(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(HypotheticalDrvm)) request: z.infer<typeof HypotheticalDrvm>,
+    @ParsedBody(HypotheticalDrvm) request: z.infer<typeof HypotheticalDrvm>,
   ): Promise<ExplanationView> {
     return this.candidates.explain(actor, request);
   }
 
   @Get('queue')
-  @Endpoint({
-    summary: 'List queued creations in admission order',
-    response: listResponse(WaitingView),
-  })
+  @Endpoint({ summary: 'List queued creations in admission order', response: listResponse(WaitingView) })
   async waiting(@CurrentActor() actor: Actor): Promise<{ items: WaitingView[] }> {
     return { items: await this.queue.list(actor) };
   }

@@ -1,12 +1,12 @@
 import { DrvmView, OperationView, type Page } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Post, Query, Res } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Post, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, listResponse, pageResponse, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import { NewDrvm } from '../placement/drvm-request.js';
@@ -32,36 +32,29 @@ export class DrvmsController {
   ) {}
 
   @Get()
-  @Endpoint({ summary: 'List DRVMs', query: DrvmQuery, response: pageResponse(DrvmView) })
-  list(
-    @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(DrvmQuery)) query: DrvmQuery,
-  ): Promise<Page<DrvmView>> {
+  @Endpoint({ summary: 'List DRVMs', response: pageResponse(DrvmView) })
+  list(@CurrentActor() actor: Actor, @ParsedQuery(DrvmQuery) query: DrvmQuery): Promise<Page<DrvmView>> {
     return this.drvms.list(actor, query);
   }
 
   @Post()
-  @HttpCode(202)
   @Endpoint({
     summary: 'Create a DRVM over one or more nodes, or with dryRun only plan it',
     description:
       'With whenFull `wait`, or a lease that starts later, the request may be queued; the response is then 201 with its position.',
-    body: NewDrvm,
     ...CREATION_RESPONSES,
   })
   create(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(NewDrvm)) input: NewDrvm,
+    @ParsedBody(NewDrvm) input: NewDrvm,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<CreationResponse> {
     return respondToCreation(actor, input, { creation: this.creation, queue: this.queue }, reply);
   }
 
   @Post('batch')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Create several DRVMs of a tenant, all or none; each has its own operation',
-    body: NewDrvms,
     status: 202,
     response: listResponse(z.object({ operationId: z.string(), drvm: DrvmView })),
     problems: ['AlreadyExists', ...FROM_LEDGER],
@@ -69,7 +62,7 @@ export class DrvmsController {
   })
   async createMany(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(NewDrvms)) input: NewDrvms,
+    @ParsedBody(NewDrvms) input: NewDrvms,
   ): Promise<{ items: CreatedDrvm[] }> {
     return { items: await this.creation.createMany(actor, input) };
   }
@@ -81,12 +74,10 @@ export class DrvmsController {
   }
 
   @Post(':drvm/start')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Start a DRVM',
     problems: FROM_LEDGER,
     description: 'The operation fails with `StorageLost` when no node has a current copy of its files.',
-    body: StartDrvm,
     ...STARTS_OPERATION,
     ifMatch: true,
   })
@@ -94,17 +85,15 @@ export class DrvmsController {
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
     @IfMatch() generation: number | null,
-    @Body(new ZodPipe(StartDrvm)) request: StartDrvm,
+    @ParsedBody(StartDrvm) request: StartDrvm,
   ): Promise<OperationView> {
     return this.commands.start(actor, reference, generation, request);
   }
 
   @Post(':drvm/stop')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Stop a DRVM; its files are kept',
     description: "The `warnings` of the operation's result name each guest whose power was cut.",
-    body: StopDrvm,
     ...STARTS_OPERATION,
     ifMatch: true,
   })
@@ -112,13 +101,12 @@ export class DrvmsController {
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
     @IfMatch() generation: number | null,
-    @Body(new ZodPipe(StopDrvm)) request: StopDrvm,
+    @ParsedBody(StopDrvm) request: StopDrvm,
   ): Promise<OperationView> {
     return this.commands.stop(actor, reference, generation, request);
   }
 
   @Post(':drvm/suspend')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Save the programs of a DRVM, stop it, and release its CPU and memory',
     description: 'It is then `stopped` and `suspended`. If the operation fails, its programs keep running.',
@@ -134,12 +122,10 @@ export class DrvmsController {
   }
 
   @Post(':drvm/resume')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Start a suspended DRVM; its programs continue',
     problems: FROM_LEDGER,
     description: 'The operation is a `drvm.start`. If it fails, the DRVM stays suspended.',
-    body: ResumeDrvm,
     ...STARTS_OPERATION,
     ifMatch: true,
   })
@@ -147,13 +133,12 @@ export class DrvmsController {
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
     @IfMatch() generation: number | null,
-    @Body(new ZodPipe(ResumeDrvm)) request: ResumeDrvm,
+    @ParsedBody(ResumeDrvm) request: ResumeDrvm,
   ): Promise<OperationView> {
     return this.commands.resume(actor, reference, generation, request);
   }
 
   @Delete(':drvm')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Delete a DRVM with its files, and release its resources',
     ...STARTS_OPERATION,

@@ -1,5 +1,5 @@
 import { InputStatus, MAX_INPUT_BYTES } from '@drvs/contracts';
-import { Body, Controller, HttpCode, Param, Post, Put, Query, Req, Res } from '@nestjs/common';
+import { Controller, Param, Post, Put, Req, Res } from '@nestjs/common';
 import { ApiConsumes, ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -7,7 +7,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { binaryBody, OCTET_STREAM } from '../../platform/http/binary-body.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery, ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { AttachmentService } from './attachment.service.js';
@@ -22,11 +22,9 @@ export class AttachmentController {
   constructor(private readonly attachments: AttachmentService) {}
 
   @Post(':pid/acknowledge')
-  @HttpCode(204)
   @Endpoint({
     summary: 'Acknowledge the output of an attached process',
     description: 'The process may write 2 MiB beyond `offset`. After `close`, its writes fail with EPIPE.',
-    body: Acknowledgement,
     status: 204,
     problems: THROUGH_CONTAINER,
   })
@@ -34,19 +32,17 @@ export class AttachmentController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('pid', new ZodPipe(Pid)) pid: number,
-    @Body(new ZodPipe(Acknowledgement)) body: z.infer<typeof Acknowledgement>,
+    @ParsedBody(Acknowledgement) body: z.infer<typeof Acknowledgement>,
   ): Promise<void> {
     return this.attachments.acknowledge(actor, drvm, { pid, ...body });
   }
 
   @Put(':pid/input')
-  @HttpCode(200)
   @ApiConsumes(OCTET_STREAM)
   @Endpoint({
     summary: 'Send standard input to an attached process',
     description:
       'The body is up to 256 KiB of input from `offset` on; `end` closes the input after it. Bytes sent twice are read once.',
-    query: InputQuery,
     response: InputStatus,
     problems: [...THROUGH_CONTAINER, 'PayloadTooLarge'],
   })
@@ -54,7 +50,7 @@ export class AttachmentController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('pid', new ZodPipe(Pid)) pid: number,
-    @Query(new ZodPipe(InputQuery)) query: z.infer<typeof InputQuery>,
+    @ParsedQuery(InputQuery) query: z.infer<typeof InputQuery>,
     @Req() request: FastifyRequest,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<InputStatus> {

@@ -6,7 +6,7 @@ import {
   ProcessRow,
   StartProcess,
 } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Param, Post, Query, Req, Res } from '@nestjs/common';
+import { Controller, Get, Param, Post, Req, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -14,7 +14,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { StreamedResponse } from '../../platform/http/streamed-response.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery, ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE, THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { AttachmentService } from './attachment.service.js';
@@ -65,14 +65,13 @@ export class ProcessesController {
   @Endpoint({
     summary: 'List the processes of a DRVM on all its nodes',
     description: 'With `ended`, the last 20 programs that have ended instead, newest first.',
-    query: ListQuery,
     response: ProcessList,
     problems: THROUGH_CONTAINER,
   })
   async list(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(ListQuery)) { ended }: z.infer<typeof ListQuery>,
+    @ParsedQuery(ListQuery) { ended }: z.infer<typeof ListQuery>,
   ): Promise<z.infer<typeof ProcessList>> {
     if (ended) return { items: await this.processes.listEnded(actor, drvm), nextCursor: null };
     return { items: await this.processes.list(actor, drvm), nextCursor: null };
@@ -81,7 +80,6 @@ export class ProcessesController {
   @Post()
   @Endpoint({
     summary: 'Start a program from the files of the DRVM',
-    body: StartProcess,
     response: Started,
     status: 201,
     problems: [...ON_FIRST_USE, 'NotWebAssembly', 'UnsupportedModule', 'ProgramTooLarge'],
@@ -90,7 +88,7 @@ export class ProcessesController {
   start(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Body(new ZodPipe(StartProcess)) request: z.infer<typeof StartProcess>,
+    @ParsedBody(StartProcess) request: z.infer<typeof StartProcess>,
     @Req() { headers }: FastifyRequest,
   ): Promise<z.infer<typeof Started>> {
     const key = headers['idempotency-key'];
@@ -101,14 +99,13 @@ export class ProcessesController {
   @Get('migration-preview')
   @Endpoint({
     summary: 'Preview a migration of processes to a node: its cost, warnings and blockers',
-    query: Preview,
     response: MigrationPreview,
     problems: THROUGH_CONTAINER,
   })
   previewMigration(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(Preview)) { pids, to }: z.infer<typeof Preview>,
+    @ParsedQuery(Preview) { pids, to }: z.infer<typeof Preview>,
   ): Promise<MigrationPreview> {
     return this.processes.previewMigration(actor, drvm, pids, to);
   }
@@ -124,10 +121,8 @@ export class ProcessesController {
   }
 
   @Post(':pid/kill')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Send a signal to a process',
-    body: Kill,
     response: Killed,
     problems: THROUGH_CONTAINER,
     idempotent: true,
@@ -136,16 +131,14 @@ export class ProcessesController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('pid', new ZodPipe(Pid)) pid: number,
-    @Body(new ZodPipe(Kill)) { signal }: z.infer<typeof Kill>,
+    @ParsedBody(Kill) { signal }: z.infer<typeof Kill>,
   ): Promise<z.infer<typeof Killed>> {
     return this.processes.kill(actor, drvm, pid, signal);
   }
 
   @Post(':pid/migrate')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Move a process to another node while it runs',
-    body: Migrate,
     ...STARTS_OPERATION,
     problems: [...THROUGH_CONTAINER, 'MigrationUnderWay'],
   })
@@ -153,7 +146,7 @@ export class ProcessesController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('pid', new ZodPipe(Pid)) pid: number,
-    @Body(new ZodPipe(Migrate)) { to, mode }: z.infer<typeof Migrate>,
+    @ParsedBody(Migrate) { to, mode }: z.infer<typeof Migrate>,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<OperationView> {
     const operation = await this.processes.migrate(actor, drvm, pid, to, mode);
@@ -164,7 +157,6 @@ export class ProcessesController {
   @Get(':pid/wait')
   @Endpoint({
     summary: 'Wait for a process to end; 204 on timeout',
-    query: Wait,
     response: ExitStatus,
     otherResponses: { 204: null },
     problems: THROUGH_CONTAINER,
@@ -173,7 +165,7 @@ export class ProcessesController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('pid', new ZodPipe(Pid)) pid: number,
-    @Query(new ZodPipe(Wait)) { timeoutSeconds }: z.infer<typeof Wait>,
+    @ParsedQuery(Wait) { timeoutSeconds }: z.infer<typeof Wait>,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<ExitStatus | undefined> {
     const signal = hangUpSignal(reply);
@@ -189,7 +181,6 @@ export class ProcessesController {
       'JSON lines: `{stream, offset, base64}` for each chunk, then `{exit, nextOffset, lost}`. With ' +
       '`follow` the response ends when the process does. The client that started it with `attach` sets ' +
       '`attached`, and skips empty lines.',
-    query: OutputQuery,
     media: { type: NDJSON, schema: OutputLine },
     problems: THROUGH_CONTAINER,
   })
@@ -197,7 +188,7 @@ export class ProcessesController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('pid', new ZodPipe(Pid)) pid: number,
-    @Query(new ZodPipe(OutputQuery)) { offset, follow, attached }: z.infer<typeof OutputQuery>,
+    @ParsedQuery(OutputQuery) { offset, follow, attached }: z.infer<typeof OutputQuery>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
     const signal = hangUpSignal(reply);

@@ -1,10 +1,10 @@
 import { AdoptedDrvm, QuarantinedCopy } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Param, Post } from '@nestjs/common';
+import { Controller, Get, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { AdoptionRequest, AdoptionService } from './adoption.service.js';
 import { PurgeRequest, QuarantineService } from './quarantine.service.js';
@@ -27,10 +27,8 @@ export class QuarantineController {
   }
 
   @Post(':drvm/adopt')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Record a quarantined DRVM as its nodes have it',
-    body: AdoptionRequest,
     response: AdoptedDrvm,
     idempotent: true,
     problems: [
@@ -44,16 +42,14 @@ export class QuarantineController {
   adopt(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
-    @Body(new ZodPipe(AdoptionRequest)) request: AdoptionRequest,
+    @ParsedBody(AdoptionRequest) request: AdoptionRequest,
   ): Promise<AdoptedDrvm> {
     return this.adoption.adopt(actor, reference, request);
   }
 
   @Post(':drvm/purge')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Erase the quarantined copies of a DRVM',
-    body: PurgeRequest,
     response: z.array(QuarantinedCopy),
     idempotent: true,
     problems: ['StateConflict', 'NodeUnreachable'],
@@ -61,7 +57,7 @@ export class QuarantineController {
   purge(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
-    @Body(new ZodPipe(PurgeRequest)) request: PurgeRequest,
+    @ParsedBody(PurgeRequest) request: PurgeRequest,
   ): Promise<QuarantinedCopy[]> {
     return this.quarantine.purge(actor, reference, request);
   }

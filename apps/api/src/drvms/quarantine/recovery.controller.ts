@@ -1,5 +1,5 @@
 import { RecoveryView } from '@drvs/contracts';
-import { Controller, Get, HttpCode, Post } from '@nestjs/common';
+import { Controller, Get, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
@@ -18,7 +18,6 @@ export class RecoveryController {
   }
 
   @Post('confirm')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Confirm a restored database, and return what was on hold',
     response: RecoveryView,

@@ -1,11 +1,11 @@
 import { OperationView, PlanView } from '@drvs/contracts';
-import { Body, Controller, HttpCode, Param, Patch, Res } from '@nestjs/common';
+import { Controller, Param, Patch, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import { ResizeService } from './resize.service.js';
@@ -17,10 +17,8 @@ export class ResizeController {
   constructor(private readonly resizes: ResizeService) {}
 
   @Patch(':drvm')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Resize a DRVM or change its nodes while it runs; with dryRun only plan it',
-    body: ResizeDrvm,
     ...STARTS_OPERATION,
     otherResponses: { 200: PlanView },
     problems: ['StateConflict', 'OperationUnderWay', ...FROM_LEDGER],
@@ -29,7 +27,7 @@ export class ResizeController {
   async resize(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
-    @Body(new ZodPipe(ResizeDrvm)) input: ResizeDrvm,
+    @ParsedBody(ResizeDrvm) input: ResizeDrvm,
     @IfMatch() generation: number | null,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<PlanView | OperationView> {

@@ -1,5 +1,5 @@
 import { type Page, RunView } from '@drvs/contracts';
-import { Controller, Get, Param, Query, Res } from '@nestjs/common';
+import { Controller, Get, Param, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
 import type { Actor } from '../../platform/access/actor.js';
@@ -7,7 +7,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { attachmentHeaders } from '../../platform/http/attachment.js';
 import { OCTET_STREAM } from '../../platform/http/binary-body.js';
 import { PageQuery } from '../../platform/http/paging.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedQuery, ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { RunNumber, RunsService } from './runs.service.js';
 
@@ -19,13 +19,12 @@ export class RunsController {
   @Get()
   @Endpoint({
     summary: 'List the runs of a DRVM, newest first, also while it is stopped',
-    query: PageQuery,
     response: pageResponse(RunView),
   })
   list(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(PageQuery)) query: PageQuery,
+    @ParsedQuery(PageQuery) query: PageQuery,
   ): Promise<Page<RunView>> {
     return this.runs.list(actor, drvm, query);
   }

@@ -1,10 +1,10 @@
 import { HomeView, SelfServiceView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, Param, Put } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Put } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { PersonalQuota, SelfServiceService } from './self-service.service.js';
 
@@ -28,14 +28,13 @@ export class SelfServiceController {
   @Put('tenants/:tenant/self-service')
   @Endpoint({
     summary: "Let members create DRVMs from the tenant's templates, within a personal quota",
-    body: PersonalQuota,
     response: SelfServiceView,
     idempotent: true,
   })
   enable(
     @CurrentActor() actor: Actor,
     @Param('tenant') tenant: string,
-    @Body(new ZodPipe(PersonalQuota)) quota: z.infer<typeof PersonalQuota>,
+    @ParsedBody(PersonalQuota) quota: z.infer<typeof PersonalQuota>,
   ): Promise<SelfServiceView> {
     return this.selfService.set(actor, tenant, quota);
   }

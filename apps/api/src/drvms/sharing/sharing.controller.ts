@@ -1,11 +1,11 @@
 import { SharingView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, Param, Put } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Put } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { NewShare, OwnerChange, SharingService } from './sharing.service.js';
 
@@ -23,15 +23,11 @@ export class SharingController {
   }
 
   @Put('owner')
-  @Endpoint({
-    summary: 'Give a DRVM to a user, or open it to its tenant',
-    body: OwnerChange,
-    ...CHANGES_SHARING,
-  })
+  @Endpoint({ summary: 'Give a DRVM to a user, or open it to its tenant', ...CHANGES_SHARING })
   setOwner(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Body(new ZodPipe(OwnerChange)) { owner }: z.infer<typeof OwnerChange>,
+    @ParsedBody(OwnerChange) { owner }: z.infer<typeof OwnerChange>,
     @IfMatch() generation: number | null,
   ): Promise<SharingView> {
     return this.sharing.setOwner(actor, drvm, owner, generation);
@@ -40,14 +36,13 @@ export class SharingController {
   @Put('shares/:grantee')
   @Endpoint({
     summary: 'Share a private DRVM with a user, or with a group as group:NAME',
-    body: NewShare,
     ...CHANGES_SHARING,
   })
   share(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('grantee') grantee: string,
-    @Body(new ZodPipe(NewShare)) { access }: z.infer<typeof NewShare>,
+    @ParsedBody(NewShare) { access }: z.infer<typeof NewShare>,
     @IfMatch() generation: number | null,
   ): Promise<SharingView> {
     return this.sharing.share(actor, drvm, grantee, access, generation);

@@ -1,12 +1,12 @@
 import { ImportView, TemplateView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Res } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Patch, Post, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import {
@@ -37,10 +37,8 @@ export class TemplatesController {
   }
 
   @Post()
-  @HttpCode(201)
   @Endpoint({
     summary: 'Create a template: a request to create a DRVM, without name and tenant',
-    body: NewTemplate,
     response: TemplateView,
     status: 201,
     problems: ['AlreadyExists'],
@@ -48,7 +46,7 @@ export class TemplatesController {
   })
   create(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(NewTemplate)) template: z.infer<typeof NewTemplate>,
+    @ParsedBody(NewTemplate) template: z.infer<typeof NewTemplate>,
   ): Promise<TemplateView> {
     return this.templates.create(actor, template);
   }
@@ -62,7 +60,6 @@ export class TemplatesController {
   @Patch(':template')
   @Endpoint({
     summary: 'Change a template; DRVMs created from it stay as they are',
-    body: TemplateChange,
     response: TemplateView,
     ifMatch: true,
     idempotent: true,
@@ -70,14 +67,13 @@ export class TemplatesController {
   change(
     @CurrentActor() actor: Actor,
     @Param('template') reference: string,
-    @Body(new ZodPipe(TemplateChange)) change: TemplateChange,
+    @ParsedBody(TemplateChange) change: TemplateChange,
     @IfMatch() generation: number | null,
   ): Promise<TemplateView> {
     return this.templates.change(actor, reference, change, generation);
   }
 
   @Delete(':template')
-  @HttpCode(204)
   @Endpoint({
     summary: 'Delete a template; DRVMs created from it are kept',
     status: 204,
@@ -93,7 +89,6 @@ export class TemplatesController {
   }
 
   @Post(':template/drvms')
-  @HttpCode(202)
   @Endpoint({
     summary: "Create a DRVM from a template; fields in the request override the template's",
     description: 'A member gives only the name, owns the DRVM, and is held to the personal quota.',
@@ -103,7 +98,7 @@ export class TemplatesController {
   async use(
     @CurrentActor() actor: Actor,
     @Param('template') reference: string,
-    @Body(new ZodPipe(Use)) over: Record<string, unknown>,
+    @ParsedBody(Use) over: Record<string, unknown>,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<CreationResponse> {
     if (actor.role === 'member') {
@@ -117,11 +112,9 @@ export class TemplatesController {
   }
 
   @Post(':template/import')
-  @HttpCode(200)
   @Endpoint({
     summary:
       'Create one DRVM per row, of JSON or of a file, from a template; with dryRun only plan them, each on the capacity that the others leave',
-    body: Import,
     response: ImportView,
     problems: ['AlreadyExists', ...FROM_LEDGER],
     idempotent: true,
@@ -129,7 +122,7 @@ export class TemplatesController {
   import(
     @CurrentActor() actor: Actor,
     @Param('template') reference: string,
-    @Body(new ZodPipe(Import)) lines: Import,
+    @ParsedBody(Import) lines: Import,
   ): Promise<ImportView> {
     return this.templates.import(actor, reference, lines);
   }

@@ -1,11 +1,11 @@
 import { DrvsError, LoginView, ViewerView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Post, Req, Res } from '@nestjs/common';
+import { Controller, Delete, Get, Post, Req, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { Public } from '../../platform/access/public.js';
 import { cookiePath } from '../../platform/http/base-path.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { AuthService, clientOf, SESSION_COOKIE } from './auth.service.js';
 import { MAX_PASSWORD_LENGTH } from './password.js';
@@ -26,10 +26,8 @@ export class AuthController {
 
   @Public()
   @Post('login')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Sign in with a password; returns a session cookie and its CSRF token',
-    body: Login,
     response: LoginView,
     problems: [
       'NotAuthenticated',
@@ -42,7 +40,7 @@ export class AuthController {
     isPublic: true,
   })
   async login(
-    @Body(new ZodPipe(Login)) login: z.infer<typeof Login>,
+    @ParsedBody(Login) login: z.infer<typeof Login>,
     @Req() request: FastifyRequest,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<LoginView> {
@@ -53,7 +51,6 @@ export class AuthController {
   }
 
   @Post('logout')
-  @HttpCode(204)
   @Endpoint({ summary: 'End the session', status: 204 })
   async logout(
     @Req() request: FastifyRequest,
@@ -72,24 +69,21 @@ export class AuthController {
   }
 
   @Post('view-as')
-  @HttpCode(200)
   @Endpoint({
     summary: 'View the cluster as a tenant or user, read-only, for 15 minutes',
     description: "Needs the session of a supra-administrator. It is recorded in the tenant's audit log.",
-    body: ViewAs,
     response: ViewerView,
     problems: ['StateConflict'],
   })
   viewAs(
     @Req() request: FastifyRequest,
-    @Body(new ZodPipe(ViewAs)) as: z.infer<typeof ViewAs>,
+    @ParsedBody(ViewAs) as: z.infer<typeof ViewAs>,
   ): Promise<ViewerView> {
     if (!request.authenticated) throw new DrvsError('NotAuthenticated', 'you are not signed in');
     return this.auth.viewAs(request.authenticated, as);
   }
 
   @Delete('view-as')
-  @HttpCode(204)
   @Endpoint({ summary: 'Stop viewing as a tenant or user', status: 204 })
   async endViewAs(@Req() request: FastifyRequest): Promise<void> {
     if (!request.authenticated) throw new DrvsError('NotAuthenticated', 'you are not signed in');

@@ -1,9 +1,9 @@
 import { DepartmentView } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Post, Put, Req } from '@nestjs/common';
+import { Controller, Get, Post, Put, Req } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
 import { LinkToken } from '../links/links.service.js';
 import { DepartmentChoice, DepartmentsService } from './departments.service.js';
@@ -23,16 +23,14 @@ export class DepartmentsController {
   }
 
   @Post()
-  @HttpCode(200)
   @Endpoint({
     summary: "Accept another department's invitation with this account",
     problems: ['StateConflict', 'LinkNotValid', 'AccountInactive'],
-    body: LinkToken,
     response: DepartmentView,
   })
   join(
     @Req() { authenticated }: FastifyRequest,
-    @Body(new ZodPipe(LinkToken)) { token }: z.infer<typeof LinkToken>,
+    @ParsedBody(LinkToken) { token }: z.infer<typeof LinkToken>,
   ): Promise<DepartmentView> {
     return this.departments.join(authenticated!, token);
   }
@@ -41,12 +39,11 @@ export class DepartmentsController {
   @Endpoint({
     summary: 'Switch the session to another of its departments',
     problems: ['StateConflict', 'NotFound'],
-    body: DepartmentChoice,
     response: DepartmentView,
   })
   switch(
     @Req() { authenticated }: FastifyRequest,
-    @Body(new ZodPipe(DepartmentChoice)) { user }: z.infer<typeof DepartmentChoice>,
+    @ParsedBody(DepartmentChoice) { user }: z.infer<typeof DepartmentChoice>,
   ): Promise<DepartmentView> {
     return this.departments.switch(authenticated!, user);
   }

@@ -1,11 +1,11 @@
 import { GroupView, type Page } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { GroupChange, GroupQuery, GroupsService, NewGroup } from './groups.service.js';
 
@@ -15,10 +15,10 @@ export class GroupsController {
   constructor(private readonly groups: GroupsService) {}
 
   @Get()
-  @Endpoint({ summary: 'List groups', query: GroupQuery, response: pageResponse(GroupView) })
+  @Endpoint({ summary: 'List groups', response: pageResponse(GroupView) })
   list(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(GroupQuery)) query: z.infer<typeof GroupQuery>,
+    @ParsedQuery(GroupQuery) query: z.infer<typeof GroupQuery>,
   ): Promise<Page<GroupView>> {
     return this.groups.list(actor, query);
   }
@@ -26,13 +26,12 @@ export class GroupsController {
   @Post()
   @Endpoint({
     summary: 'Create a group of people within a tenant',
-    body: NewGroup,
     status: 201,
     response: GroupView,
     problems: ['AlreadyExists'],
     idempotent: true,
   })
-  create(@CurrentActor() actor: Actor, @Body(new ZodPipe(NewGroup)) input: NewGroup): Promise<GroupView> {
+  create(@CurrentActor() actor: Actor, @ParsedBody(NewGroup) input: NewGroup): Promise<GroupView> {
     return this.groups.create(actor, input);
   }
 
@@ -45,7 +44,6 @@ export class GroupsController {
   @Patch(':group')
   @Endpoint({
     summary: 'Add people to a group, or remove them',
-    body: GroupChange,
     response: GroupView,
     ifMatch: true,
     idempotent: true,
@@ -53,14 +51,13 @@ export class GroupsController {
   change(
     @CurrentActor() actor: Actor,
     @Param('group') reference: string,
-    @Body(new ZodPipe(GroupChange)) change: GroupChange,
+    @ParsedBody(GroupChange) change: GroupChange,
     @IfMatch() generation: number | null,
   ): Promise<GroupView> {
     return this.groups.change(actor, reference, change, generation);
   }
 
   @Delete(':group')
-  @HttpCode(204)
   @Endpoint({
     summary: 'Delete a group and withdraw its shares',
     status: 204,

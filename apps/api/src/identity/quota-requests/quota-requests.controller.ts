@@ -1,9 +1,9 @@
 import { type Page, QuotaRequestView } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Param, Post, Query } from '@nestjs/common';
+import { Controller, Get, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import {
   NewQuotaRequest,
@@ -19,23 +19,17 @@ export class QuotaRequestsController {
   constructor(private readonly requests: QuotaRequestsService) {}
 
   @Get()
-  @Endpoint({
-    summary: 'List quota requests, newest first',
-    query: QuotaRequestQuery,
-    response: pageResponse(QuotaRequestView),
-  })
+  @Endpoint({ summary: 'List quota requests, newest first', response: pageResponse(QuotaRequestView) })
   list(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(QuotaRequestQuery)) query: QuotaRequestQuery,
+    @ParsedQuery(QuotaRequestQuery) query: QuotaRequestQuery,
   ): Promise<Page<QuotaRequestView>> {
     return this.requests.list(actor, query);
   }
 
   @Post()
-  @HttpCode(201)
   @Endpoint({
     summary: 'Request a larger quota for a tenant',
-    body: NewQuotaRequest,
     response: QuotaRequestView,
     status: 201,
     problems: ['StateConflict'],
@@ -43,7 +37,7 @@ export class QuotaRequestsController {
   })
   ask(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(NewQuotaRequest)) request: NewQuotaRequest,
+    @ParsedBody(NewQuotaRequest) request: NewQuotaRequest,
   ): Promise<QuotaRequestView> {
     return this.requests.ask(actor, request);
   }
@@ -55,10 +49,8 @@ export class QuotaRequestsController {
   }
 
   @Post(':id/approve')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Approve a quota request in full or in part',
-    body: QuotaApproval,
     response: QuotaRequestView,
     problems: ['StateConflict'],
     idempotent: true,
@@ -66,16 +58,14 @@ export class QuotaRequestsController {
   approve(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
-    @Body(new ZodPipe(QuotaApproval)) approval: QuotaApproval,
+    @ParsedBody(QuotaApproval) approval: QuotaApproval,
   ): Promise<QuotaRequestView> {
     return this.requests.approve(actor, id, approval);
   }
 
   @Post(':id/refuse')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Refuse a quota request, with a reason',
-    body: QuotaRefusal,
     response: QuotaRequestView,
     problems: ['StateConflict'],
     idempotent: true,
@@ -83,13 +73,12 @@ export class QuotaRequestsController {
   refuse(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
-    @Body(new ZodPipe(QuotaRefusal)) refusal: QuotaRefusal,
+    @ParsedBody(QuotaRefusal) refusal: QuotaRefusal,
   ): Promise<QuotaRequestView> {
     return this.requests.refuse(actor, id, refusal);
   }
 
   @Post(':id/withdraw')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Withdraw a quota request',
     response: QuotaRequestView,

@@ -1,5 +1,5 @@
 import { SessionView } from '@drvs/contracts';
-import { Controller, Delete, Get, HttpCode, Param, Req } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Req } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -38,7 +38,6 @@ export class SessionsController {
   }
 
   @Delete(':id')
-  @HttpCode(204)
   @Endpoint({ summary: 'End one session', status: 204, idempotent: true })
   end(@CurrentActor() actor: Actor, @Param('user') user: string, @Param('id') id: string): Promise<void> {
     return this.sessions.end(actor, user, id);

@@ -1,11 +1,11 @@
 import { DrvsError } from '@drvs/contracts';
-import { Controller, Get, Logger, Query, Req, Res } from '@nestjs/common';
+import { Controller, Get, Logger, Req, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { Public } from '../../platform/access/public.js';
 import { cookiePath, portalUrlOf } from '../../platform/http/base-path.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { setSessionCookie } from '../auth/auth.controller.js';
 import { clientOf } from '../auth/auth.service.js';
@@ -41,12 +41,11 @@ export class SingleSignOnController {
   @Get()
   @Endpoint({
     summary: 'Redirect a browser to the identity provider to sign in',
-    query: Next,
     status: 302,
     isPublic: true,
   })
   async begin(
-    @Query(new ZodPipe(Next)) { next }: z.infer<typeof Next>,
+    @ParsedQuery(Next) { next }: z.infer<typeof Next>,
     @Req() request: FastifyRequest,
     @Res() reply: FastifyReply,
   ): Promise<void> {

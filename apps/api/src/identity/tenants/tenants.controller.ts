@@ -1,12 +1,12 @@
 import { type Page, TenantView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { NewTenant, TenantChange, TenantsService } from './tenants.service.js';
 
@@ -16,19 +16,14 @@ export class TenantsController {
   constructor(private readonly tenants: TenantsService) {}
 
   @Get()
-  @Endpoint({ summary: 'List tenants', query: PageQuery, response: pageResponse(TenantView) })
-  list(
-    @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(PageQuery)) page: PageQuery,
-  ): Promise<Page<TenantView>> {
+  @Endpoint({ summary: 'List tenants', response: pageResponse(TenantView) })
+  list(@CurrentActor() actor: Actor, @ParsedQuery(PageQuery) page: PageQuery): Promise<Page<TenantView>> {
     return this.tenants.list(actor, page);
   }
 
   @Post()
-  @HttpCode(201)
   @Endpoint({
     summary: 'Create a tenant',
-    body: NewTenant,
     response: TenantView,
     status: 201,
     problems: ['AlreadyExists'],
@@ -36,7 +31,7 @@ export class TenantsController {
   })
   create(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(NewTenant)) tenant: z.infer<typeof NewTenant>,
+    @ParsedBody(NewTenant) tenant: z.infer<typeof NewTenant>,
   ): Promise<TenantView> {
     return this.tenants.create(actor, tenant);
   }
@@ -48,30 +43,18 @@ export class TenantsController {
   }
 
   @Patch(':tenant')
-  @Endpoint({
-    summary: "Change a tenant's quota",
-    body: TenantChange,
-    response: TenantView,
-    ifMatch: true,
-    idempotent: true,
-  })
+  @Endpoint({ summary: "Change a tenant's quota", response: TenantView, ifMatch: true, idempotent: true })
   change(
     @CurrentActor() actor: Actor,
     @Param('tenant') reference: string,
-    @Body(new ZodPipe(TenantChange)) change: z.infer<typeof TenantChange>,
+    @ParsedBody(TenantChange) change: z.infer<typeof TenantChange>,
     @IfMatch() generation: number | null,
   ): Promise<TenantView> {
     return this.tenants.change(actor, reference, change, generation);
   }
 
   @Delete(':tenant')
-  @HttpCode(204)
-  @Endpoint({
-    summary: 'Remove a tenant that owns nothing',
-    status: 204,
-    ifMatch: true,
-    idempotent: true,
-  })
+  @Endpoint({ summary: 'Remove a tenant that owns nothing', status: 204, ifMatch: true, idempotent: true })
   remove(
     @CurrentActor() actor: Actor,
     @Param('tenant') reference: string,

@@ -1,12 +1,12 @@
 import { RecoveryCodesView, TotpSetupView } from '@drvs/contracts';
-import { Body, Controller, Delete, HttpCode, Param, Post, Req } from '@nestjs/common';
+import { Controller, Delete, Param, Post, Req } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { Public } from '../../platform/access/public.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { Code, Login } from '../auth/auth.controller.js';
 import { TotpService } from './totp.service.js';
@@ -22,16 +22,14 @@ export class TotpController {
 
   @Public()
   @Post('auth/totp/setup')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Start setting up two-factor authentication; returns the secret',
-    body: TotpSetup,
     response: TotpSetupView,
     problems: ['NotAuthenticated', 'AccountInactive', 'StateConflict'],
     isPublic: true,
   })
   setUp(
-    @Body(new ZodPipe(TotpSetup)) body: z.infer<typeof TotpSetup>,
+    @ParsedBody(TotpSetup) body: z.infer<typeof TotpSetup>,
     @Req() request: FastifyRequest,
   ): Promise<TotpSetupView> {
     return this.totp.setUp(body, request.ip);
@@ -39,53 +37,46 @@ export class TotpController {
 
   @Public()
   @Post('auth/totp/enable')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Turn two-factor authentication on with a first code; returns the recovery codes',
-    body: TotpConfirmation,
     response: RecoveryCodesView,
     problems: ['NotAuthenticated', 'AccountInactive', 'StateConflict', 'CodeRejected'],
     isPublic: true,
   })
   enable(
-    @Body(new ZodPipe(TotpConfirmation)) body: z.infer<typeof TotpConfirmation>,
+    @ParsedBody(TotpConfirmation) body: z.infer<typeof TotpConfirmation>,
     @Req() request: FastifyRequest,
   ): Promise<RecoveryCodesView> {
     return this.totp.enable(body, request.ip);
   }
 
   @Post('auth/totp/recovery-codes')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Replace your recovery codes',
-    body: WithCode,
     response: RecoveryCodesView,
     problems: ['StateConflict', 'CodeRejected'],
   })
   renew(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(WithCode)) { code }: z.infer<typeof WithCode>,
+    @ParsedBody(WithCode) { code }: z.infer<typeof WithCode>,
   ): Promise<RecoveryCodesView> {
     return this.totp.renewRecoveryCodes(actor, code);
   }
 
   @Post('auth/totp/disable')
-  @HttpCode(204)
   @Endpoint({
     summary: 'Turn your two-factor authentication off',
-    body: WithCode,
     status: 204,
     problems: ['StateConflict', 'CodeRejected'],
   })
   disable(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(WithCode)) { code }: z.infer<typeof WithCode>,
+    @ParsedBody(WithCode) { code }: z.infer<typeof WithCode>,
   ): Promise<void> {
     return this.totp.disable(actor, code);
   }
 
   @Delete('users/:user/totp')
-  @HttpCode(204)
   @Endpoint({
     summary: "Turn another user's two-factor authentication off, and end their sessions",
     status: 204,

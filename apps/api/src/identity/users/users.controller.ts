@@ -1,12 +1,12 @@
 import { type Page, RestrictionView, RosterView, UserView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { CourseAccountsService, RestrictionRequest } from './course-accounts.service.js';
 import { RosterImport, RosterService } from './roster.service.js';
@@ -23,23 +23,14 @@ export class UsersController {
   ) {}
 
   @Get()
-  @Endpoint({
-    summary: 'List all users, or those of your tenant',
-    query: PageQuery,
-    response: pageResponse(UserView),
-  })
-  list(
-    @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(PageQuery)) page: PageQuery,
-  ): Promise<Page<UserView>> {
+  @Endpoint({ summary: 'List all users, or those of your tenant', response: pageResponse(UserView) })
+  list(@CurrentActor() actor: Actor, @ParsedQuery(PageQuery) page: PageQuery): Promise<Page<UserView>> {
     return this.users.list(actor, page);
   }
 
   @Post()
-  @HttpCode(201)
   @Endpoint({
     summary: 'Create a user',
-    body: NewUser,
     response: UserView,
     status: 201,
     problems: ['AlreadyExists', 'CommonPassword'],
@@ -47,37 +38,30 @@ export class UsersController {
   })
   create(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(NewUser)) user: z.infer<typeof NewUser>,
+    @ParsedBody(NewUser) user: z.infer<typeof NewUser>,
   ): Promise<UserView> {
     return this.users.create(actor, user);
   }
 
   @Post('import')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Create the users of a CSV or xlsx roster who do not exist yet; with dryRun only show them',
-    body: RosterImport,
     response: RosterView,
     idempotent: true,
   })
-  import(
-    @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(RosterImport)) roster: RosterImport,
-  ): Promise<RosterView> {
+  import(@CurrentActor() actor: Actor, @ParsedBody(RosterImport) roster: RosterImport): Promise<RosterView> {
     return this.rosters.import(actor, roster);
   }
 
   @Post('restrict-course-accounts')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Restrict the accounts that courses created unrestricted; with dryRun only name them',
-    body: RestrictionRequest,
     response: RestrictionView,
     idempotent: true,
   })
   restrictCourseAccounts(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(RestrictionRequest)) request: RestrictionRequest,
+    @ParsedBody(RestrictionRequest) request: RestrictionRequest,
   ): Promise<RestrictionView> {
     return this.courseAccounts.restrict(actor, request);
   }
@@ -91,7 +75,6 @@ export class UsersController {
   @Patch(':user')
   @Endpoint({
     summary: "Change a user's role, tenant, password, profile or expiry, or disable the user",
-    body: UserChange,
     response: UserView,
     problems: ['AlreadyExists', 'CommonPassword'],
     ifMatch: true,
@@ -100,14 +83,13 @@ export class UsersController {
   change(
     @CurrentActor() actor: Actor,
     @Param('user') reference: string,
-    @Body(new ZodPipe(UserChange)) change: z.infer<typeof UserChange>,
+    @ParsedBody(UserChange) change: z.infer<typeof UserChange>,
     @IfMatch() generation: number | null,
   ): Promise<UserView> {
     return this.users.change(actor, reference, change, generation);
   }
 
   @Delete(':user')
-  @HttpCode(204)
   @Endpoint({
     summary: 'Remove a user, with all sessions and tokens',
     status: 204,

@@ -1,5 +1,5 @@
 import { type ErrorCode, StartProgressView } from '@drvs/contracts';
-import { Controller, Delete, HttpCode, Param, Post, Req } from '@nestjs/common';
+import { Controller, Delete, Param, Post, Req } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyRequest } from 'fastify';
 import type { Actor } from '../../platform/access/actor.js';
@@ -24,7 +24,6 @@ export class ApplicationsController {
   constructor(private readonly applications: ApplicationsService) {}
 
   @Post('wake')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Start or resume a DRVM, in line if there is no room; repeat until it is ready',
     problems: START_PROBLEMS,
@@ -35,7 +34,6 @@ export class ApplicationsController {
   }
 
   @Post('applications/:application')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Get a link to jupyterlab, vscode or a port; repeat until it is ready',
     problems: START_PROBLEMS,
@@ -57,7 +55,6 @@ export class ApplicationsController {
   }
 
   @Delete('applications/:application')
-  @HttpCode(204)
   @Endpoint({
     summary: 'Stop your instance of an application',
     problems: ['StateConflict', 'NodeUnreachable', 'ContainerUnreachable'],

@@ -1,10 +1,10 @@
 import { SshKeyView, SshServerView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Post, Query } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
 import { NewSshKey, SshKeysService } from './ssh-keys.service.js';
 import { SshServer } from './ssh-server.js';
@@ -29,15 +29,10 @@ export class SshController {
   }
 
   @Get('keys')
-  @Endpoint({
-    summary: 'List SSH keys',
-    problems: ['NotFound'],
-    query: OwnerQuery,
-    response: listResponse(SshKeyView),
-  })
+  @Endpoint({ summary: 'List SSH keys', problems: ['NotFound'], response: listResponse(SshKeyView) })
   async list(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(OwnerQuery)) { user }: OwnerQuery,
+    @ParsedQuery(OwnerQuery) { user }: OwnerQuery,
   ): Promise<{ items: SshKeyView[] }> {
     return { items: await this.keys.list(actor, user) };
   }
@@ -46,27 +41,20 @@ export class SshController {
   @Endpoint({
     summary: "Add an SSH key to the caller's account",
     problems: ['StateConflict', 'AlreadyExists'],
-    body: NewSshKey,
     response: SshKeyView,
     status: 201,
     idempotent: true,
   })
-  add(@CurrentActor() actor: Actor, @Body(new ZodPipe(NewSshKey)) body: NewSshKey): Promise<SshKeyView> {
+  add(@CurrentActor() actor: Actor, @ParsedBody(NewSshKey) body: NewSshKey): Promise<SshKeyView> {
     return this.keys.add(actor, body);
   }
 
   @Delete('keys/:id')
-  @HttpCode(204)
-  @Endpoint({
-    summary: 'Remove an SSH key, and end its connections',
-    query: OwnerQuery,
-    status: 204,
-    idempotent: true,
-  })
+  @Endpoint({ summary: 'Remove an SSH key, and end its connections', status: 204, idempotent: true })
   remove(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
-    @Query(new ZodPipe(OwnerQuery)) { user }: OwnerQuery,
+    @ParsedQuery(OwnerQuery) { user }: OwnerQuery,
   ): Promise<void> {
     return this.keys.remove(actor, id, user);
   }

@@ -1,11 +1,11 @@
 import { AlertRuleView, AlertView, type Page } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { ALERT_STATES, AlertRuleChange, AlertsService, NewAlertRule, Silence } from './alerts.service.js';
 import { METRIC_MEANING } from './measurements.js';
@@ -23,21 +23,18 @@ export class AlertsController {
   @Get('alerts')
   @Endpoint({
     summary: 'List alerts, newest first; without `state`, the unresolved ones',
-    query: ListQuery,
     response: pageResponse(AlertView),
   })
   list(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(ListQuery)) query: z.infer<typeof ListQuery>,
+    @ParsedQuery(ListQuery) query: z.infer<typeof ListQuery>,
   ): Promise<Page<AlertView>> {
     return this.alerts.list(actor, query);
   }
 
   @Post('alerts/:id/silence')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Silence an alert for a time; 0 seconds ends the silence',
-    body: Silence,
     response: AlertView,
     problems: ['StateConflict'],
     idempotent: true,
@@ -45,55 +42,41 @@ export class AlertsController {
   silence(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
-    @Body(new ZodPipe(Silence)) { seconds }: z.infer<typeof Silence>,
+    @ParsedBody(Silence) { seconds }: z.infer<typeof Silence>,
   ): Promise<AlertView> {
     return this.alerts.silence(actor, id, seconds);
   }
 
   @Get('alert-rules')
-  @Endpoint({ summary: 'List alert rules', query: PageQuery, response: pageResponse(AlertRuleView) })
-  rules(
-    @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(PageQuery)) page: PageQuery,
-  ): Promise<Page<AlertRuleView>> {
+  @Endpoint({ summary: 'List alert rules', response: pageResponse(AlertRuleView) })
+  rules(@CurrentActor() actor: Actor, @ParsedQuery(PageQuery) page: PageQuery): Promise<Page<AlertRuleView>> {
     return this.alerts.rules(actor, page);
   }
 
   @Post('alert-rules')
-  @HttpCode(201)
   @Endpoint({
     summary: 'Create an alert rule',
     description: METRICS,
-    body: NewAlertRule,
     response: AlertRuleView,
     status: 201,
     problems: ['NotFound', 'AlreadyExists', 'StateConflict'],
     idempotent: true,
   })
-  create(
-    @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(NewAlertRule)) rule: NewAlertRule,
-  ): Promise<AlertRuleView> {
+  create(@CurrentActor() actor: Actor, @ParsedBody(NewAlertRule) rule: NewAlertRule): Promise<AlertRuleView> {
     return this.alerts.create(actor, rule);
   }
 
   @Patch('alert-rules/:rule')
-  @Endpoint({
-    summary: 'Change or disable an alert rule',
-    body: AlertRuleChange,
-    response: AlertRuleView,
-    idempotent: true,
-  })
+  @Endpoint({ summary: 'Change or disable an alert rule', response: AlertRuleView, idempotent: true })
   change(
     @CurrentActor() actor: Actor,
     @Param('rule') rule: string,
-    @Body(new ZodPipe(AlertRuleChange)) change: AlertRuleChange,
+    @ParsedBody(AlertRuleChange) change: AlertRuleChange,
   ): Promise<AlertRuleView> {
     return this.alerts.change(actor, rule, change);
   }
 
   @Delete('alert-rules/:rule')
-  @HttpCode(204)
   @Endpoint({ summary: 'Delete an alert rule', status: 204, problems: ['StateConflict'], idempotent: true })
   remove(@CurrentActor() actor: Actor, @Param('rule') rule: string): Promise<void> {
     return this.alerts.remove(actor, rule);

@@ -1,5 +1,5 @@
 import { DiagnosisView } from '@drvs/contracts';
-import { Controller, HttpCode, Post } from '@nestjs/common';
+import { Controller, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
@@ -12,7 +12,6 @@ export class DiagnosisController {
   constructor(private readonly diagnosis: DiagnosisService) {}
 
   @Post()
-  @HttpCode(200)
   @Endpoint({
     summary: 'Check the set-up of the nodes and the control plane; nothing is changed',
     response: DiagnosisView,

@@ -1,5 +1,5 @@
 import { DrvsError, EventView, type Page } from '@drvs/contracts';
-import { Controller, Get, Headers, Query, Req, Res } from '@nestjs/common';
+import { Controller, Get, Headers, Req, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -9,7 +9,7 @@ import { EventsService } from '../../platform/events/events.service.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
 import { StreamedResponse } from '../../platform/http/streamed-response.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { RateLimits } from '../../platform/rate-limits/rate-limits.js';
 import { EventStream } from './event-stream.service.js';
@@ -39,13 +39,12 @@ export class EventStreamController {
       'Oldest first, or newest first with `order=newest`. To poll, pass the id of the last event as ' +
       '`since`. With `Accept: text/event-stream` the response is a stream of server-sent events, which ' +
       'resumes after `Last-Event-ID`.',
-    query: EventQuery,
     response: pageResponse(EventView),
     media: { type: 'text/event-stream' },
   })
   async list(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(EventQuery)) query: z.infer<typeof EventQuery>,
+    @ParsedQuery(EventQuery) query: z.infer<typeof EventQuery>,
     @Headers('accept') accept: string | undefined,
     @Headers('last-event-id') lastEventId: string | undefined,
     @Req() request: FastifyRequest,

@@ -1,9 +1,9 @@
 import { TelemetryView } from '@drvs/contracts';
-import { Controller, Get, Query } from '@nestjs/common';
+import { Controller, Get } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { TelemetryQuery, TelemetryService } from './telemetry.service.js';
 
@@ -17,13 +17,12 @@ export class TelemetryController {
     summary: 'Show the telemetry history of nodes, or of a DRVM on its nodes',
     description:
       'Without `step`, about 240 points. The step is lengthened where the range is kept only at a coarser resolution.',
-    query: TelemetryQuery,
     response: TelemetryView,
     problems: ['NotFound'],
   })
   history(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(TelemetryQuery)) query: TelemetryQuery,
+    @ParsedQuery(TelemetryQuery) query: TelemetryQuery,
   ): Promise<TelemetryView> {
     return this.telemetry.history(actor, query);
   }

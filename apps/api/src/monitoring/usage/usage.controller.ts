@@ -1,11 +1,11 @@
 import { UsageView } from '@drvs/contracts';
-import { Controller, Get, Header, Query, Res } from '@nestjs/common';
+import { Controller, Get, Header, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { usageCsv } from './csv.js';
 import { UsageQuery, UsageService } from './usage.service.js';
@@ -19,14 +19,13 @@ export class UsageController {
   @Endpoint({
     summary: 'Show the allocated and used resources of tenants or DRVMs',
     description: '`from` defaults to the first of this month. `format=csv` returns text/csv.',
-    query: UsageQuery,
     response: UsageView,
     media: { type: 'text/csv' },
     problems: ['NotFound'],
   })
   async usage(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(UsageQuery)) { format, ...query }: z.infer<typeof UsageQuery>,
+    @ParsedQuery(UsageQuery) { format, ...query }: z.infer<typeof UsageQuery>,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<UsageView | string> {
     const view = await this.accounting.usage(actor, query);

@@ -5,13 +5,13 @@ import {
   WebhookTestView,
   WebhookView,
 } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, Header, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
+import { Controller, Delete, Get, Header, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { DELIVERY_STATES, NewWebhook, WebhookChange, WebhooksService } from './webhooks.service.js';
 
@@ -23,33 +23,21 @@ export class WebhooksController {
   constructor(private readonly webhooks: WebhooksService) {}
 
   @Get()
-  @Endpoint({
-    summary: 'List webhooks',
-    query: PageQuery,
-    response: pageResponse(WebhookView),
-  })
-  list(
-    @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(PageQuery)) page: PageQuery,
-  ): Promise<Page<WebhookView>> {
+  @Endpoint({ summary: 'List webhooks', response: pageResponse(WebhookView) })
+  list(@CurrentActor() actor: Actor, @ParsedQuery(PageQuery) page: PageQuery): Promise<Page<WebhookView>> {
     return this.webhooks.list(actor, page);
   }
 
   @Post()
-  @HttpCode(201)
   @Header('cache-control', 'no-store')
   @Endpoint({
     summary: 'Create a webhook; its signing secret is shown only once',
-    body: NewWebhook,
     response: NewWebhookView,
     status: 201,
     problems: ['NotFound', 'StateConflict'],
     idempotent: true,
   })
-  create(
-    @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(NewWebhook)) webhook: NewWebhook,
-  ): Promise<NewWebhookView> {
+  create(@CurrentActor() actor: Actor, @ParsedBody(NewWebhook) webhook: NewWebhook): Promise<NewWebhookView> {
     return this.webhooks.create(actor, webhook);
   }
 
@@ -60,24 +48,22 @@ export class WebhooksController {
   }
 
   @Patch(':id')
-  @Endpoint({ summary: 'Change a webhook', body: WebhookChange, response: WebhookView, idempotent: true })
+  @Endpoint({ summary: 'Change a webhook', response: WebhookView, idempotent: true })
   change(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
-    @Body(new ZodPipe(WebhookChange)) change: WebhookChange,
+    @ParsedBody(WebhookChange) change: WebhookChange,
   ): Promise<WebhookView> {
     return this.webhooks.change(actor, id, change);
   }
 
   @Delete(':id')
-  @HttpCode(204)
   @Endpoint({ summary: 'Delete a webhook', status: 204, idempotent: true })
   remove(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<void> {
     return this.webhooks.remove(actor, id);
   }
 
   @Post(':id/test')
-  @HttpCode(200)
   @Endpoint({ summary: 'Send a test event at once', response: WebhookTestView })
   test(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<WebhookTestView> {
     return this.webhooks.test(actor, id);
@@ -86,19 +72,17 @@ export class WebhooksController {
   @Get(':id/deliveries')
   @Endpoint({
     summary: "List a webhook's past and pending deliveries, newest first",
-    query: DeliveriesQuery,
     response: pageResponse(WebhookDeliveryView),
   })
   deliveries(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
-    @Query(new ZodPipe(DeliveriesQuery)) query: z.infer<typeof DeliveriesQuery>,
+    @ParsedQuery(DeliveriesQuery) query: z.infer<typeof DeliveriesQuery>,
   ): Promise<Page<WebhookDeliveryView>> {
     return this.webhooks.deliveries(actor, id, query);
   }
 
   @Post(':id/deliveries/:delivery/redeliver')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Send a delivery again; `all-dead` selects all that were given up',
     response: z.object({ queued: z.int() }),

@@ -1,10 +1,10 @@
 import { NodeFailureView } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Param, Post, Put } from '@nestjs/common';
+import { Controller, Get, Param, Post, Put } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { FailureSettings, FailureSettingsInput } from './failure-settings.js';
 import { FailuresService, FenceRequest } from './failures.service.js';
@@ -35,13 +35,12 @@ export class FailuresController {
   @Put('failures/settings')
   @Endpoint({
     summary: 'Set how unresponsive nodes are handled: off, manual or automatic',
-    body: FailureSettingsInput,
     response: FailureSettingsInput,
     idempotent: true,
   })
   set(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(FailureSettingsInput)) value: FailureSettingsInput,
+    @ParsedBody(FailureSettingsInput) value: FailureSettingsInput,
   ): Promise<FailureSettingsInput> {
     return this.settings.set(actor, value);
   }
@@ -53,11 +52,9 @@ export class FailuresController {
   }
 
   @Post('nodes/:node/fence')
-  @HttpCode(200)
   @Endpoint({
     summary:
       'Fence an unresponsive node, or confirm that it is off, so that its slices can be rebuilt elsewhere',
-    body: FenceRequest,
     response: NodeFailureView,
     idempotent: true,
     problems: ['StateConflict', 'StaleGeneration'],
@@ -65,13 +62,12 @@ export class FailuresController {
   fence(
     @CurrentActor() actor: Actor,
     @Param('node') reference: string,
-    @Body(new ZodPipe(FenceRequest)) request: FenceRequest,
+    @ParsedBody(FenceRequest) request: FenceRequest,
   ): Promise<NodeFailureView> {
     return this.failures.fence(actor, reference, request);
   }
 
   @Post('nodes/:node/release')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Readmit a node that is held out or quarantined',
     response: NodeFailureView,

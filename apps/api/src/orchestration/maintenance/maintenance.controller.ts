@@ -1,9 +1,9 @@
 import { OperationView } from '@drvs/contracts';
-import { Body, Controller, HttpCode, Param, Post } from '@nestjs/common';
+import { Controller, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
@@ -14,34 +14,30 @@ export class MaintenanceController {
   constructor(private readonly maintenance: NodeMaintenance) {}
 
   @Post('maintenances')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Run rolling maintenance: drain, service and restore nodes, a given number at a time',
     description:
       'With the work `wait`, the operation lists the nodes that are ready for manual work in `awaits`, and ' +
       'resumes on `operations/{id}/continue`.',
-    body: MaintenanceRequest,
     ...STARTS_OPERATION,
     problems: ['NotFound', 'StateConflict', 'OperationUnderWay'],
   })
   begin(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(MaintenanceRequest)) request: MaintenanceRequest,
+    @ParsedBody(MaintenanceRequest) request: MaintenanceRequest,
   ): Promise<OperationView> {
     return this.maintenance.begin(actor, request);
   }
 
   @Post('operations/:id/continue')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Report to a waiting operation that the work on nodes is done, or why it failed',
-    body: ContinueRequest,
     ...STARTS_OPERATION,
   })
   proceed(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
-    @Body(new ZodPipe(ContinueRequest)) request: ContinueRequest,
+    @ParsedBody(ContinueRequest) request: ContinueRequest,
   ): Promise<OperationView> {
     return this.maintenance.proceed(actor, id, request);
   }

@@ -1,11 +1,11 @@
 import { NodeDetailView, OperationView, RESTORE_MODES } from '@drvs/contracts';
-import { Body, Controller, HttpCode, Param, Post, Res } from '@nestjs/common';
+import { Controller, Param, Post, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { AllowUnprotected } from './plan-request.js';
 import { PlansService } from './plans.service.js';
@@ -25,23 +25,20 @@ export class DrainsController {
   constructor(private readonly plans: PlansService) {}
 
   @Post(':node/drain')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Drain a node: cordon it and move everything on it elsewhere',
-    body: DrainRequest,
     ...STARTS_OPERATION,
     problems: ['StaleGeneration'],
   })
   drain(
     @CurrentActor() actor: Actor,
     @Param('node') reference: string,
-    @Body(new ZodPipe(DrainRequest.optional())) request?: z.infer<typeof DrainRequest>,
+    @ParsedBody(DrainRequest) request: z.infer<typeof DrainRequest>,
   ): Promise<OperationView> {
-    return this.plans.drain(actor, reference, false, undefined, request?.allowUnprotected);
+    return this.plans.drain(actor, reference, false, undefined, request.allowUnprotected);
   }
 
   @Post(':node/retire')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Drain a node, and remove it permanently once it is empty',
     ...STARTS_OPERATION,
@@ -52,10 +49,8 @@ export class DrainsController {
   }
 
   @Post(':node/restore')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Uncordon a drained node; the mode moves its slices back, leaves them, or rebalances',
-    body: RestoreRequest,
     response: NodeDetailView,
     otherResponses: { [ACCEPTED]: OperationView },
     idempotent: true,
@@ -64,11 +59,11 @@ export class DrainsController {
   async restore(
     @CurrentActor() actor: Actor,
     @Param('node') reference: string,
-    @Body(new ZodPipe(RestoreRequest.optional())) request: RestoreRequest | undefined,
+    @ParsedBody(RestoreRequest) request: RestoreRequest,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<NodeDetailView | OperationView> {
-    reply.code(request?.mode === undefined ? OK : ACCEPTED);
-    return request?.mode === undefined
+    reply.code(request.mode === undefined ? OK : ACCEPTED);
+    return request.mode === undefined
       ? this.plans.open(actor, reference)
       : this.plans.restore(actor, reference, request.mode);
   }

@@ -1,5 +1,5 @@
 import { OperationView } from '@drvs/contracts';
-import { Controller, HttpCode, Param, Post } from '@nestjs/common';
+import { Controller, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
@@ -12,7 +12,6 @@ export class MendingController {
   constructor(private readonly plans: PlansService) {}
 
   @Post()
-  @HttpCode(202)
   @Endpoint({
     summary: "Move a DRVM's slices that violate its placement rules; other DRVMs do not move",
     ...STARTS_OPERATION,

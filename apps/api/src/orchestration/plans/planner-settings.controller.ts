@@ -1,10 +1,10 @@
 import { PlannerSettingsView } from '@drvs/contracts';
-import { Body, Controller, Get, Patch } from '@nestjs/common';
+import { Controller, Get, Patch } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { PlannerChange } from './planner-settings.js';
 import { PlannerSettings } from './planner-settings.service.js';
@@ -26,14 +26,13 @@ export class PlannerSettingsController {
   @Patch()
   @Endpoint({
     summary: 'Change planner settings; null restores a default, and contradictory settings are rejected',
-    body: PlannerChange,
     response: PlannerSettingsView,
     ifMatch: true,
     idempotent: true,
   })
   change(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(PlannerChange)) change: PlannerChange,
+    @ParsedBody(PlannerChange) change: PlannerChange,
     @IfMatch() generation: number | null,
   ): Promise<PlannerSettingsView> {
     return this.settings.change(actor, change, generation);

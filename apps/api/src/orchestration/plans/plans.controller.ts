@@ -1,10 +1,10 @@
 import { ClusterPlanView, OperationView, type Page } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Param, Post, Query } from '@nestjs/common';
+import { Controller, Get, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { PlanRequest } from './plan-request.js';
 import { PlansService } from './plans.service.js';
@@ -18,27 +18,22 @@ export class PlansController {
   @Endpoint({
     summary:
       'Plan how to balance, consolidate, reallocate or wake, or how to drain, restore or evacuate a node; nothing is changed',
-    body: PlanRequest,
     response: ClusterPlanView,
     status: 201,
     idempotent: true,
   })
   make(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(PlanRequest)) request: PlanRequest,
+    @ParsedBody(PlanRequest) request: PlanRequest,
   ): Promise<ClusterPlanView> {
     return this.plans.make(actor, request);
   }
 
   @Get()
-  @Endpoint({
-    summary: 'List plans, newest first',
-    query: PageQuery,
-    response: pageResponse(ClusterPlanView),
-  })
+  @Endpoint({ summary: 'List plans, newest first', response: pageResponse(ClusterPlanView) })
   list(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(PageQuery)) page: PageQuery,
+    @ParsedQuery(PageQuery) page: PageQuery,
   ): Promise<Page<ClusterPlanView>> {
     return this.plans.list(actor, page);
   }
@@ -50,7 +45,6 @@ export class PlansController {
   }
 
   @Post(':id/apply')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Apply a plan, unless it is older than ten minutes or its preconditions have changed',
     ...STARTS_OPERATION,
@@ -61,7 +55,6 @@ export class PlansController {
   }
 
   @Post(':id/undo')
-  @HttpCode(201)
   @Endpoint({
     summary: 'Plan how to undo the applied steps of a plan; nothing is changed',
     response: ClusterPlanView,

@@ -1,9 +1,9 @@
 import { WhatIfView } from '@drvs/contracts';
-import { Body, Controller, HttpCode, Post } from '@nestjs/common';
+import { Controller, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { WhatIfService } from './what-if.service.js';
 import { WhatIfRequest } from './what-if-request.js';
@@ -14,16 +14,11 @@ export class WhatIfController {
   constructor(private readonly whatIf: WhatIfService) {}
 
   @Post()
-  @HttpCode(200)
   @Endpoint({
     summary: 'Simulate the cluster with other nodes, DRVMs or load; nothing is changed',
-    body: WhatIfRequest,
     response: WhatIfView,
   })
-  ask(
-    @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(WhatIfRequest)) request: WhatIfRequest,
-  ): Promise<WhatIfView> {
+  ask(@CurrentActor() actor: Actor, @ParsedBody(WhatIfRequest) request: WhatIfRequest): Promise<WhatIfView> {
     return this.whatIf.ask(actor, request);
   }
 }

@@ -1,11 +1,11 @@
 import { NodePowerView, OperationView, PowerReadingView } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Param, Patch, Post } from '@nestjs/common';
+import { Controller, Get, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { PowerAdmin } from './power-admin.service.js';
 import { PowerChange, PowerSwitch } from './power-requests.js';
@@ -25,10 +25,7 @@ export class PowerController {
   }
 
   @Get('nodes/:node/power')
-  @Endpoint({
-    summary: 'Show the power state, driver and draw of a node',
-    response: NodePowerView,
-  })
+  @Endpoint({ summary: 'Show the power state, driver and draw of a node', response: NodePowerView })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodePowerView> {
     return this.power.show(actor, reference);
   }
@@ -36,7 +33,6 @@ export class PowerController {
   @Patch('nodes/:node/power')
   @Endpoint({
     summary: "Set a node's power driver and power model; secrets are stored encrypted and never shown",
-    body: PowerChange,
     response: NodePowerView,
     ifMatch: true,
     idempotent: true,
@@ -44,14 +40,13 @@ export class PowerController {
   set(
     @CurrentActor() actor: Actor,
     @Param('node') reference: string,
-    @Body(new ZodPipe(PowerChange)) change: PowerChange,
+    @ParsedBody(PowerChange) change: PowerChange,
     @IfMatch() generation: number | null,
   ): Promise<NodePowerView> {
     return this.power.set(actor, reference, change, generation);
   }
 
   @Post('nodes/:node/power/test')
-  @HttpCode(200)
   @Endpoint({
     summary: "Read a node's power state through its driver, without changing it",
     response: PowerReadingView,
@@ -62,18 +57,16 @@ export class PowerController {
   }
 
   @Post('nodes/:node/power')
-  @HttpCode(202)
   @Endpoint({
     summary: 'Power a node on, or a drained node off',
     description: "With `force` set to the node's name, also a node that still holds slices.",
-    body: PowerSwitch,
     ...STARTS_OPERATION,
     problems: ['StateConflict', 'OperationUnderWay'],
   })
   switch(
     @CurrentActor() actor: Actor,
     @Param('node') reference: string,
-    @Body(new ZodPipe(PowerSwitch)) request: PowerSwitch,
+    @ParsedBody(PowerSwitch) request: PowerSwitch,
   ): Promise<OperationView> {
     return this.power.switch(actor, reference, request);
   }

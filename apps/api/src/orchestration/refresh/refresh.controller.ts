@@ -1,9 +1,9 @@
 import type { OperationView } from '@drvs/contracts';
-import { Body, Controller, HttpCode, Post } from '@nestjs/common';
+import { Controller, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { RefreshRequest, RefreshService } from './refresh.service.js';
 
@@ -13,17 +13,15 @@ export class RefreshController {
   constructor(private readonly refreshes: RefreshService) {}
 
   @Post()
-  @HttpCode(202)
   @Endpoint({
     summary: 'Update the runc, CRIU and QEMU that nodes have fetched, and the default guest image',
     description: 'Running and suspended tasks and guests are not affected.',
-    body: RefreshRequest,
     problems: ['NotFound'],
     ...STARTS_OPERATION,
   })
   start(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(RefreshRequest)) request: RefreshRequest,
+    @ParsedBody(RefreshRequest) request: RefreshRequest,
   ): Promise<OperationView> {
     return this.refreshes.start(actor, request);
   }

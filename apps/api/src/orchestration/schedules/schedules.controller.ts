@@ -1,11 +1,11 @@
 import { type Page, ScheduleView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
-import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { NewSchedule, ScheduleChange, SchedulesService } from './schedules.service.js';
 
@@ -15,31 +15,20 @@ export class SchedulesController {
   constructor(private readonly schedules: SchedulesService) {}
 
   @Get()
-  @Endpoint({
-    summary: 'List schedules with their next run times',
-    query: PageQuery,
-    response: pageResponse(ScheduleView),
-  })
-  list(
-    @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(PageQuery)) page: PageQuery,
-  ): Promise<Page<ScheduleView>> {
+  @Endpoint({ summary: 'List schedules with their next run times', response: pageResponse(ScheduleView) })
+  list(@CurrentActor() actor: Actor, @ParsedQuery(PageQuery) page: PageQuery): Promise<Page<ScheduleView>> {
     return this.schedules.list(actor, page);
   }
 
   @Post()
   @Endpoint({
     summary: 'Create a schedule that makes and applies a plan at the times of a cron expression',
-    body: NewSchedule,
     response: ScheduleView,
     status: 201,
     idempotent: true,
     problems: ['AlreadyExists'],
   })
-  create(
-    @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(NewSchedule)) input: NewSchedule,
-  ): Promise<ScheduleView> {
+  create(@CurrentActor() actor: Actor, @ParsedBody(NewSchedule) input: NewSchedule): Promise<ScheduleView> {
     return this.schedules.create(actor, input);
   }
 
@@ -52,7 +41,6 @@ export class SchedulesController {
   @Patch(':schedule')
   @Endpoint({
     summary: 'Change or pause a schedule',
-    body: ScheduleChange,
     response: ScheduleView,
     ifMatch: true,
     idempotent: true,
@@ -60,14 +48,13 @@ export class SchedulesController {
   change(
     @CurrentActor() actor: Actor,
     @Param('schedule') reference: string,
-    @Body(new ZodPipe(ScheduleChange)) change: ScheduleChange,
+    @ParsedBody(ScheduleChange) change: ScheduleChange,
     @IfMatch() generation: number | null,
   ): Promise<ScheduleView> {
     return this.schedules.change(actor, reference, change, generation);
   }
 
   @Delete(':schedule')
-  @HttpCode(204)
   @Endpoint({ summary: 'Delete a schedule', status: 204, ifMatch: true, idempotent: true })
   remove(
     @CurrentActor() actor: Actor,
@@ -78,7 +65,6 @@ export class SchedulesController {
   }
 
   @Post(':schedule/run')
-  @HttpCode(200)
   @Endpoint({
     summary: 'Run a schedule now, in addition to its regular times',
     response: ScheduleView,

@@ -1,11 +1,11 @@
 import { AuditArchiveView, AuditVerification, AuditView, type Page } from '@drvs/contracts';
-import { Body, Controller, Get, HttpCode, Post, Query } from '@nestjs/common';
+import { Controller, Get, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
 import type { Actor } from '../access/actor.js';
 import { CurrentActor } from '../access/current-actor.js';
 import { PageQuery } from '../http/paging.js';
-import { ZodPipe } from '../http/zod.pipe.js';
+import { ParsedBody, ParsedQuery } from '../http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../openapi/endpoint.js';
 import { AuditService } from './audit.service.js';
 import { ArchiveRequest, AuditArchive } from './audit-archive.js';
@@ -19,30 +19,21 @@ export class AuditController {
   ) {}
 
   @Get()
-  @Endpoint({
-    summary: 'List audit log entries, newest first',
-    query: PageQuery,
-    response: pageResponse(AuditView),
-  })
-  list(
-    @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(PageQuery)) page: PageQuery,
-  ): Promise<Page<AuditView>> {
+  @Endpoint({ summary: 'List audit log entries, newest first', response: pageResponse(AuditView) })
+  list(@CurrentActor() actor: Actor, @ParsedQuery(PageQuery) page: PageQuery): Promise<Page<AuditView>> {
     return this.audit.list(actor, page);
   }
 
   @Post('archives')
-  @HttpCode(200)
   @Endpoint({
     summary: "Move the entries before a time to a file on the API's host; repeat while hasMore",
-    body: ArchiveRequest,
     response: AuditArchiveView,
     problems: ['StateConflict'],
     idempotent: true,
   })
   archive(
     @CurrentActor() actor: Actor,
-    @Body(new ZodPipe(ArchiveRequest)) request: z.infer<typeof ArchiveRequest>,
+    @ParsedBody(ArchiveRequest) request: z.infer<typeof ArchiveRequest>,
   ): Promise<AuditArchiveView> {
     return this.archives.create(actor, request);
   }

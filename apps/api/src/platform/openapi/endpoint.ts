@@ -1,6 +1,6 @@
 import { type ErrorCode, OperationView, Problem } from '@drvs/contracts';
 import 'reflect-metadata';
-import { applyDecorators, UseInterceptors } from '@nestjs/common';
+import { applyDecorators, Body, HttpCode, Query, UseInterceptors } from '@nestjs/common';
 import {
   ApiBody,
   ApiExtension,
@@ -17,8 +17,8 @@ import type { JsonSchema } from './examples.js';
 export interface EndpointDescription {
   summary: string;
   description?: string;
+  /** Only where the method parses the body itself, and its `ParsedBody` accepts more than this. */
   body?: z.ZodType;
-  query?: z.ZodObject;
   /** The body of a successful response. */
   response?: z.ZodType;
   status?: number;
@@ -55,12 +55,10 @@ export const listResponse = (item: z.ZodType) => z.object({ items: z.array(item)
 export const pageResponse = (item: z.ZodType) =>
   listResponse(item).extend({ nextCursor: z.string().nullable() });
 
-/** Describes a controller's method for OpenAPI. */
+/** Sets the status of a controller's method, and describes it for OpenAPI. */
 export function Endpoint(description: EndpointDescription): MethodDecorator {
   const {
     summary,
-    body,
-    query,
     response,
     status = 200,
     otherResponses = {},
@@ -71,6 +69,8 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
     idempotent,
   } = description;
   const decorators: MethodDecorator[] = [
+    HttpCode(status),
+    inputsOf(description),
     ApiOperation({ summary, description: description.description }),
     ApiExtension(OWN_PROBLEMS, problems),
     ApiResponse({ status, description: 'Success', ...contentOf(response, media) }),
@@ -83,17 +83,6 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
   for (const [code, schema] of Object.entries(otherResponses)) {
     decorators.push(
       ApiResponse({ status: Number(code), description: 'Success', ...contentOf(schema ?? undefined) }),
-    );
-  }
-  if (body) {
-    // A body that is left out is read as {} (ZodPipe).
-    const required = !z.safeParse(body, {}).success;
-    decorators.push(ApiBody({ required, schema: written(openApiSchema(body)) }));
-  }
-  for (const [name, schema] of Object.entries(query?.shape ?? {})) {
-    const isRequired = !z.safeParse(schema, undefined).success;
-    decorators.push(
-      ApiQuery({ name, required: isRequired, schema: written(openApiSchema(schema as z.ZodType)) }),
     );
   }
   if (!isPublic) decorators.push(ApiSecurity('token'), ApiSecurity('session'));
@@ -124,6 +113,23 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
   }
   return applyDecorators(plainParameterTypes, ...decorators);
 }
+
+/** Describes the body and the query from the schemas of the method's parameters. */
+const inputsOf =
+  (description: EndpointDescription): MethodDecorator =>
+  (prototype, method, descriptor) => {
+    const body: z.ZodType | undefined = description.body ?? Reflect.getMetadata(Body, prototype, method);
+    const query: z.ZodObject | undefined = Reflect.getMetadata(Query, prototype, method);
+    if (body) {
+      // A body that is left out is read as {} (ZodPipe).
+      const required = !z.safeParse(body, {}).success;
+      ApiBody({ required, schema: written(openApiSchema(body)) })(prototype, method, descriptor);
+    }
+    for (const [name, schema] of Object.entries<z.ZodType>(query?.shape ?? {})) {
+      const required = !z.safeParse(schema, undefined).success;
+      ApiQuery({ name, required, schema: written(openApiSchema(schema)) })(prototype, method, descriptor);
+    }
+  };
 
 /** Nest's types know OpenAPI 3.0 only. */
 const written = (schema: JsonSchema): Record<string, unknown> => schema as Record<string, unknown>;

@@ -1,10 +1,10 @@
 import { SettingView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, Param, Put } from '@nestjs/common';
+import { Controller, Delete, Get, Param, Put } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../access/actor.js';
 import { CurrentActor } from '../access/current-actor.js';
-import { ZodPipe } from '../http/zod.pipe.js';
+import { ParsedBody } from '../http/zod.pipe.js';
 import { Endpoint, listResponse } from '../openapi/endpoint.js';
 import { SettingsService } from './settings.service.js';
 
@@ -17,20 +17,17 @@ export class SettingsController {
   constructor(private readonly settings: SettingsService) {}
 
   @Get()
-  @Endpoint({
-    summary: 'List the settings and their current values',
-    response: listResponse(SettingView),
-  })
+  @Endpoint({ summary: 'List the settings and their current values', response: listResponse(SettingView) })
   async list(@CurrentActor() actor: Actor): Promise<{ items: SettingView[] }> {
     return { items: await this.settings.list(actor) };
   }
 
   @Put(':key')
-  @Endpoint({ summary: 'Change a setting', body: NewValue, response: SettingView, idempotent: true })
+  @Endpoint({ summary: 'Change a setting', response: SettingView, idempotent: true })
   set(
     @CurrentActor() actor: Actor,
     @Param('key') key: string,
-    @Body(new ZodPipe(NewValue)) { value }: NewValue,
+    @ParsedBody(NewValue) { value }: NewValue,
   ): Promise<SettingView> {
     return this.settings.set(actor, key, value);
   }
