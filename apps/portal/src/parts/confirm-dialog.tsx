@@ -21,7 +21,8 @@ export function ConfirmDialog({
   does: string;
   act: () => Promise<{ error?: CombinedError | undefined }>;
   onClose: () => void;
-  onDone: () => void;
+  /** Follows `onClose` if the action succeeded. */
+  onDone?: () => void;
 }) {
   const t = useTranslations('confirm');
   const [isUnderWay, setUnderWay] = useState(false);
@@ -31,7 +32,9 @@ export function ConfirmDialog({
     const response = await act();
     setUnderWay(false);
     setError(response.error);
-    if (!response.error) onDone();
+    if (response.error) return;
+    onClose();
+    onDone?.();
   };
   return (
     <Dialog title={title} onClose={onClose}>

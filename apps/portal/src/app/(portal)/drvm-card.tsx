@@ -95,7 +95,6 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
             does={t('stop')}
             act={() => stop({ id })}
             onClose={() => setAsked(null)}
-            onDone={() => setAsked(null)}
           />
         )}
         <Group gap="xs" mt="auto">

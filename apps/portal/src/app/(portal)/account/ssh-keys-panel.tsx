@@ -85,10 +85,7 @@ export function SshKeysPanel() {
           does={t('remove')}
           act={() => remove({ id: removed.id })}
           onClose={() => setRemoved(null)}
-          onDone={() => {
-            setRemoved(null);
-            refresh();
-          }}
+          onDone={refresh}
         />
       )}
     </Section>

@@ -85,10 +85,7 @@ export function TokensPanel() {
           does={t('revoke')}
           act={() => revoke({ id: revoked.id })}
           onClose={() => setRevoked(null)}
-          onDone={() => {
-            setRevoked(null);
-            refresh();
-          }}
+          onDone={refresh}
         />
       )}
     </Section>

@@ -42,10 +42,7 @@ export function RecoveryHold() {
           does={t('confirm')}
           act={() => confirm({})}
           onClose={() => setConfirming(false)}
-          onDone={() => {
-            setConfirming(false);
-            refresh();
-          }}
+          onDone={refresh}
         />
       )}
     </Alert>

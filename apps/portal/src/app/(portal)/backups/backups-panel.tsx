@@ -126,7 +126,6 @@ export function BackupsPanel({ drvm }: { drvm?: string }) {
             does={t(asked.action)}
             act={async () => follow(await (asked.action === 'delete' ? remove : restore)({ id: asked.id }))}
             onClose={close}
-            onDone={close}
           />
         )
       )}

@@ -30,10 +30,7 @@ export function CourseAccountsAlert({ people, onDone }: { people: readonly Perso
           does={t('restrict')}
           act={() => restrict({})}
           onClose={() => setConfirming(false)}
-          onDone={() => {
-            setConfirming(false);
-            onDone();
-          }}
+          onDone={onDone}
         />
       )}
     </Alert>

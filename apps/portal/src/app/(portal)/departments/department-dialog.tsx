@@ -1,5 +1,5 @@
 'use client';
-import { Text, TextInput } from '@mantine/core';
+import { Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -7,6 +7,7 @@ import type { DepartmentFieldsFragment } from '@/gen/graphql';
 import { CreateDepartmentMutation, SetQuotaMutation } from '@/graphql/departments';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
+import { NameInput } from '@/parts/name-input';
 import { notifyDone } from '@/parts/notify';
 import { AmountFields, type TypedAmounts } from './amount-fields';
 
@@ -47,17 +48,7 @@ export function DepartmentDialog({
   return (
     <Dialog onClose={onClose} title={department ? t('quotaOf', { name }) : t('create')}>
       <Form onSubmit={submit}>
-        {!department && (
-          <TextInput
-            label={t('name')}
-            name="name"
-            description={t('nameHint')}
-            required
-            value={name}
-            onChange={(change) => setName(change.currentTarget.value)}
-            data-autofocus
-          />
-        )}
+        {!department && <NameInput description={t('nameHint')} value={name} onChange={setName} />}
         <Text size="sm">{t('quotaHint')}</Text>
         <AmountFields typed={typed} onType={setTyped} />
         <FormEnd

@@ -1,5 +1,5 @@
 'use client';
-import { Textarea, TextInput } from '@mantine/core';
+import { Textarea } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -7,6 +7,7 @@ import type { GroupsQuery } from '@/gen/graphql';
 import { ChangeGroupMutation, CreateGroupMutation } from '@/graphql/groups';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
+import { NameInput } from '@/parts/name-input';
 
 export type Group = GroupsQuery['groups']['nodes'][number];
 
@@ -23,7 +24,6 @@ export function GroupDialog({
   onDone: () => void;
 }) {
   const t = useTranslations('groups');
-  const tNew = useTranslations('newDrvm');
   const [name, setName] = useState('');
   const [people, setPeople] = useState(group?.members.join('\n') ?? '');
   const [created, create] = useMutation(CreateGroupMutation);
@@ -44,17 +44,7 @@ export function GroupDialog({
   return (
     <Dialog title={group?.name ?? t('create')} onClose={onClose}>
       <Form onSubmit={submit}>
-        {group === null && (
-          <TextInput
-            label={t('name')}
-            name="name"
-            description={tNew('nameHint')}
-            value={name}
-            onChange={(event) => setName(event.currentTarget.value)}
-            required
-            data-autofocus
-          />
-        )}
+        {group === null && <NameInput value={name} onChange={setName} />}
         <Textarea
           label={t('people')}
           name="users"

@@ -62,10 +62,7 @@ export function ImagesScreen() {
           does={t('delete')}
           act={() => remove({ image: asked.id })}
           onClose={() => setAsked(undefined)}
-          onDone={() => {
-            setAsked(undefined);
-            refresh();
-          }}
+          onDone={refresh}
         />
       )}
     </Stack>

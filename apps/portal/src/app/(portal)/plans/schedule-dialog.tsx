@@ -5,6 +5,7 @@ import { useMutation } from 'urql';
 import { CreateScheduleMutation } from '@/graphql/schedules';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
+import { NameInput } from '@/parts/name-input';
 
 const KINDS = ['consolidate', 'balance', 'reallocate', 'drain', 'restore'] as const;
 const OF_A_NODE: readonly string[] = ['drain', 'restore'];
@@ -45,15 +46,7 @@ export function ScheduleDialog({
   return (
     <Dialog onClose={onClose} title={t('create')} size="lg">
       <Form onSubmit={submit}>
-        <TextInput
-          label={t('name')}
-          name="name"
-          description={t('nameHint')}
-          required
-          value={name}
-          onChange={(event) => setName(event.currentTarget.value)}
-          data-autofocus
-        />
+        <NameInput description={t('nameHint')} value={name} onChange={setName} />
         <SimpleGrid cols={{ base: 1, xs: 2 }}>
           <NativeSelect
             label={t('plan')}

@@ -46,7 +46,6 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
   const schedules = data?.schedules.nodes;
   const done = () => {
     setMaking(false);
-    setRemoved(null);
     refresh();
   };
   const report = async (asked: Promise<{ error?: CombinedError }>, notice: string) => {

@@ -9,6 +9,7 @@ import { UseTemplateMutation } from '@/graphql/templates';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
 import { drvmHref } from '@/parts/links';
+import { NameInput } from '@/parts/name-input';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import type { Template } from './template-dialog';
@@ -40,15 +41,7 @@ export function FromTemplateDialog({ template, onClose }: { template: Template; 
   return (
     <Dialog title={t('useOf', { name: template.name })} onClose={onClose}>
       <Form onSubmit={submit}>
-        <TextInput
-          name="name"
-          label={tNew('name')}
-          description={tNew('nameHint')}
-          value={name}
-          onChange={(event) => setName(event.currentTarget.value)}
-          required
-          data-autofocus
-        />
+        <NameInput value={name} onChange={setName} />
         {!fixedTenant && (
           <NativeSelect
             label={tNew('department')}

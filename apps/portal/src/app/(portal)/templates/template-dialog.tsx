@@ -9,6 +9,7 @@ import { ImagesQuery } from '@/graphql/images';
 import { ChangeTemplateMutation, CreateTemplateMutation } from '@/graphql/templates';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
+import { NameInput } from '@/parts/name-input';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useMoment } from '@/parts/use-moment';
@@ -90,15 +91,7 @@ export function TemplateDialog({
       <Form onSubmit={submit} gap="sm">
         {template === null && (
           <SimpleGrid cols={{ base: 1, sm: 2 }} className="fields">
-            <TextInput
-              name="name"
-              label={tNew('name')}
-              description={tNew('nameHint')}
-              value={name}
-              onChange={(event) => setName(event.currentTarget.value)}
-              required
-              data-autofocus
-            />
+            <NameInput value={name} onChange={setName} />
             {asksDepartment && (
               <NativeSelect
                 label={tNew('department')}

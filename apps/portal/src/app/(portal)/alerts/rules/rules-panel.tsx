@@ -38,7 +38,6 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
   const [, remove] = useMutation(DeleteAlertRuleMutation);
   const done = () => {
     setChanged(null);
-    setRemoved(null);
     refresh();
   };
   const turn = async ({ id, name, enabled }: Rule) => {

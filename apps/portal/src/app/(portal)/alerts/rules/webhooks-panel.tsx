@@ -134,10 +134,7 @@ export function WebhooksPanel({
           does={t('remove')}
           act={() => remove({ id: removed.id })}
           onClose={() => setRemoved(null)}
-          onDone={() => {
-            setRemoved(null);
-            onChanged();
-          }}
+          onDone={onChanged}
         />
       )}
     </>

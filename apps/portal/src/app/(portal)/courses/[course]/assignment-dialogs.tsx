@@ -4,6 +4,7 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
+import { NameInput } from '@/parts/name-input';
 import { Refusal } from '@/parts/refusal';
 import { Table } from '@/parts/table';
 import { Tag } from '@/parts/tag';
@@ -35,7 +36,6 @@ export function NewAssignmentDialog({
   onHandOut: (path: string) => void;
 }) {
   const t = useTranslations('courses.assignments');
-  const tNew = useTranslations('newDrvm');
   const [name, setName] = useState('');
   const [typedPath, setPath] = useState<string>();
   const [hasFiles, setHasFiles] = useState(true);
@@ -50,14 +50,7 @@ export function NewAssignmentDialog({
     <Dialog title={t('new')} onClose={onClose}>
       <Form onSubmit={submit}>
         <Text size="sm">{t('what')}</Text>
-        <TextInput
-          label={t('name')}
-          description={tNew('nameHint')}
-          value={name}
-          onChange={(event) => setName(event.currentTarget.value)}
-          required
-          data-autofocus
-        />
+        <NameInput value={name} onChange={setName} />
         <FolderField value={path} onChange={setPath} />
         <DeadlineField label={t('due')} />
         <Checkbox

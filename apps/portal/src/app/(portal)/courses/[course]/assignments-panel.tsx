@@ -121,7 +121,6 @@ export function AssignmentsPanel({
           does={t('delete')}
           act={() => remove({ course: course.id, assignment: asked.name })}
           onClose={close}
-          onDone={close}
         />
       )}
     </Section>

@@ -53,7 +53,6 @@ export function CourseDialog({
           does={tRemove('does')}
           act={() => removePerson({ course: id, user: users![0]! })}
           onClose={props.onClose}
-          onDone={props.onClose}
         />
       );
     case 'delete':

@@ -36,7 +36,6 @@ export function ApplicationsDialog({
         does={t('stop')}
         act={() => stop({ drvm, application: stopping })}
         onClose={() => setStopping(null)}
-        onDone={() => setStopping(null)}
       />
     );
   return (

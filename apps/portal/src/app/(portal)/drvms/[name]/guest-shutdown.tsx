@@ -57,7 +57,6 @@ export function GuestShutdown({
           does={t('forceStop.does')}
           act={forceStop}
           onClose={() => setAsked(false)}
-          onDone={() => setAsked(false)}
         />
       )}
     </Group>

@@ -94,10 +94,7 @@ export function GuestsPanel({
             control({ drvm, ...asked, ...(asked.action === 'force' && { action: 'restart', force: true }) })
           }
           onClose={() => setAsked(null)}
-          onDone={() => {
-            setAsked(null);
-            refresh();
-          }}
+          onDone={refresh}
         />
       )}
     </Paper>

@@ -21,6 +21,7 @@ import { CreateDrvmMutation } from '@/graphql/drvm';
 import { ImagesQuery } from '@/graphql/images';
 import { Form } from '@/parts/form';
 import { drvmHref } from '@/parts/links';
+import { NameInput } from '@/parts/name-input';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
@@ -109,15 +110,10 @@ export function NewDrvmScreen() {
       <Form onSubmit={submit} gap="lg">
         <Paper className="card" p="lg" radius="md">
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            <TextInput
-              label={t('name')}
-              name="name"
-              description={t('nameHint')}
+            <NameInput
               value={name}
-              onChange={(event) => setName(event.currentTarget.value)}
+              onChange={setName}
               error={name !== '' && !NAME.test(name) ? t('nameWrong') : null}
-              required
-              data-autofocus
             />
             {viewer.tenant ? (
               <TextInput

@@ -73,10 +73,7 @@ export function FailurePanel({ node, mayAct }: { node: string; mayAct: boolean }
           does={t('confirm')}
           act={() => confirmOff({ node })}
           onClose={() => setConfirming(false)}
-          onDone={() => {
-            setConfirming(false);
-            refresh();
-          }}
+          onDone={refresh}
         />
       )}
     </Section>

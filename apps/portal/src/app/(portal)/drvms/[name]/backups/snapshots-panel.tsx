@@ -83,7 +83,6 @@ export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) 
           onClose={() => setAsked(undefined)}
           onDone={() => {
             if (asked.action === 'restore') notifyDone(t('snapshots.restored', { name: asked.name }));
-            setAsked(undefined);
             refresh();
           }}
         />

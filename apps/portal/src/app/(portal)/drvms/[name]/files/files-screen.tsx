@@ -288,7 +288,6 @@ function Files({
           act={async () => ({})}
           onClose={() => setAsked(null)}
           onDone={() => {
-            setAsked(null);
             uploads.send(asked.files);
           }}
         />

@@ -76,7 +76,6 @@ export function JobPanel({
           does={t('cancel')}
           act={() => act('cancel')}
           onClose={() => setCancelling(false)}
-          onDone={() => setCancelling(false)}
         />
       )}
     </Paper>
