@@ -4,6 +4,7 @@ import { isInSkippedBlock } from './skipped-blocks.mjs';
 
 const { describe, expect } = globalThis;
 const SECOND_MS = 1000;
+const SLOW_SECONDS = 10;
 /** Limits are written for an idle machine. The whole suite runs several clusters at once, even on two processors. */
 const LOAD_FACTOR = 3;
 /** A test waits for what it wants to see: this only ends what hangs, on a machine that does much else, too. */
@@ -25,7 +26,21 @@ function limited(run, ownLimitMs) {
   };
 }
 
-const limitedTest = (define) => (name, run, ms) => define(name, limited(run, ms));
+/** Jest reports a file when it ends, which in the lab can take half an hour. So each slow or failed test says so at once. */
+function reported(run) {
+  if (!process.env.TEST_LAB) return run;
+  return async (...values) => {
+    const [name, start] = [expect.getState().currentTestName, performance.now()];
+    const seconds = () => Math.round((performance.now() - start) / SECOND_MS);
+    await run(...values).catch((error) => {
+      console.error(`failed after ${seconds()} s: ${name}\n${error?.stack}`);
+      throw error;
+    });
+    if (seconds() >= SLOW_SECONDS) console.error(`passed in ${seconds()} s: ${name}`);
+  };
+}
+
+const limitedTest = (define) => (name, run, ms) => define(name, reported(limited(run, ms)));
 const limitedHook = (define) => (run, ms) => {
   if (!isInSkippedBlock()) define(limited(run, ms));
 };
