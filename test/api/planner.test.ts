@@ -8,6 +8,7 @@ import type {
   ScheduleView,
 } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { sliceRepository } from '../../apps/api/src/cluster/slices/slice.repository.js';
 import { Lending } from '../../apps/api/src/drvms/resize/lending.js';
 import { PlannerLoop } from '../../apps/api/src/orchestration/plans/planner-loop.js';
 import { ScheduleClock } from '../../apps/api/src/orchestration/schedules/schedule-clock.js';
@@ -188,6 +189,38 @@ describe('reallocation', () => {
     expect(await given()).toEqual({ aula: { node1: 1 } });
     await rest('DELETE', 'settings/lending.enabled');
   });
+});
+
+test('marking idle slices waits for no locked slice, and keeps the time of an earlier mark', async () => {
+  const drvmId = await drvm('lab', 3, 1536, ['node1', 'node2', 'node3']);
+  const { slice } = database.unrestricted;
+  const slices = () => slice.findMany({ where: { drvmId }, orderBy: { id: 'asc' } });
+  const mark = async (tx) => {
+    await sliceRepository.markIdle(tx, { margin: 0.2, cpuStepMilli: 100 });
+    return (await tx.slice.findMany({ where: { drvmId }, orderBy: { id: 'asc' } })).map(
+      (row) => row.idleSince,
+    );
+  };
+  const [locked, idle, busy] = await slices();
+  const earlier = new Date('2020-01-01Z');
+  // In one transaction, because each report of an agent overwrites the use.
+  const markWith = (idleSince) =>
+    database.system(async (tx) => {
+      await tx.slice.update({ where: { id: idle.id }, data: { usedCpuMilli: 0, idleSince } });
+      await tx.slice.update({ where: { id: busy.id }, data: { usedCpuMilli: 1000, idleSince: earlier } });
+      return mark(tx);
+    });
+  const locker = await database.pool.connect();
+  try {
+    await slice.update({ where: { id: locked.id }, data: { usedCpuMilli: 0, idleSince: null } });
+    await locker.query('BEGIN');
+    await locker.query('SELECT FROM slice WHERE id = $1 FOR UPDATE', [locked.id]);
+    expect(await markWith(null)).toEqual([null, expect.any(Date), null]);
+  } finally {
+    await locker.query('ROLLBACK');
+    locker.release();
+  }
+  expect(await markWith(earlier)).toEqual([expect.any(Date), earlier, null]);
 });
 
 describe('the planner by itself', () => {

@@ -116,17 +116,13 @@ export const sliceRepository = {
     WHERE node_id = ${nodeId}::uuid AND (held_cpu_milli > cpu_milli OR held_network_mbps > network_mbps)`;
   },
 
-  /** Records since when each slice has used less CPU than it holds. */
+  /** Records since when each slice has used less CPU than it holds. A locked slice is left for the next round. */
   async markIdle(tx: Writer, reallocate: { margin: number; cpuStepMilli: number }): Promise<void> {
     await tx.$executeRaw`
-      WITH marks AS (
-        SELECT id, CASE
-          WHEN used_cpu_milli * (1 + ${reallocate.margin}::float8) + ${reallocate.cpuStepMilli}::float8 < held_cpu_milli
-          THEN coalesce(idle_since, now()) END AS idle_since
-        FROM slice
-      )
-      UPDATE slice SET idle_since = marks.idle_since FROM marks
-      WHERE slice.id = marks.id AND slice.idle_since IS DISTINCT FROM marks.idle_since`;
+      UPDATE slice SET idle_since = CASE WHEN idle_since IS NULL THEN now() END WHERE id IN (
+        SELECT id FROM slice WHERE (idle_since IS NOT NULL) <> coalesce(
+          used_cpu_milli * (1 + ${reallocate.margin}::float8) + ${reallocate.cpuStepMilli}::float8 < held_cpu_milli, false)
+        FOR NO KEY UPDATE SKIP LOCKED)`;
   },
 
   async setDeparture(tx: Writer, where: Where, data: Pick<Data, 'leaving' | 'retiring'>): Promise<void> {
