@@ -35,6 +35,7 @@ export class ApiProcess {
     const port = await freePort();
     return new ApiProcess(`http://127.0.0.1:${port}`, folder, {
       PATH: process.env.PATH ?? '',
+      NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE ?? '',
       DATABASE_URL: databaseUrl,
       PORT: String(port),
       DRVS_DATA: folder,

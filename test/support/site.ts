@@ -91,6 +91,7 @@ export class Site {
   #environment(node: string) {
     return {
       PATH: process.env.PATH,
+      NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE,
       DRVS_API_URL: this.api.url,
       DRVS_NODE_NAME: node,
       DRVS_DATA: join(this.folder, node),

@@ -87,7 +87,7 @@ export function partsOf(settings: StackSettings): Part[] {
 
 /** Node programs get no variables of ours but those that are meant for them. */
 function environment(settings: StackSettings, more: Record<string, string | undefined>): NodeJS.ProcessEnv {
-  const kept = ['PATH', 'HOME', 'LANG', 'TZ', 'TMPDIR', 'NODE_EXTRA_CA_CERTS', 'LOG_LEVEL'];
+  const kept = ['PATH', 'HOME', 'LANG', 'TZ', 'TMPDIR', 'NODE_EXTRA_CA_CERTS', 'NODE_COMPILE_CACHE', 'LOG_LEVEL'];
   const all: Record<string, string | undefined> = {
     ...Object.fromEntries(kept.map((name) => [name, settings.env[name]])),
     NODE_ENV: 'production',

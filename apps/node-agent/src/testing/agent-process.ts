@@ -45,6 +45,7 @@ export class AgentWorld implements AsyncDisposable {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: {
         PATH: process.env.PATH,
+        NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE,
         DRVS_API_URL: this.api.url,
         DRVS_NODE_NAME: 'node1',
         DRVS_DATA: this.data,
