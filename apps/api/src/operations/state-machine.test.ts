@@ -1,15 +1,6 @@
 import { OPERATION_STATES, type OperationState } from '@drvs/contracts';
 import { describe, expect, test } from '@jest/globals';
-import {
-  hasEnded,
-  mayBecome,
-  OPERATION_TRANSITIONS,
-  progressOf,
-  STEP_TRANSITIONS,
-  type StepState,
-  statesBefore,
-  stepMayBecome,
-} from './state-machine.js';
+import { hasEnded, mayBecome, OPERATION_TRANSITIONS, progressOf, statesBefore } from './state-machine.js';
 
 const allowed: [OperationState, OperationState][] = [
   ['queued', 'running'],
@@ -45,21 +36,8 @@ describe('the state machine of operations', () => {
   });
 });
 
-describe('the state machine of steps', () => {
-  const states = Object.keys(STEP_TRANSITIONS) as StepState[];
-
-  test('nothing leaves compensated, and nothing stays in place', () => {
-    expect(STEP_TRANSITIONS.compensated).toEqual([]);
-    for (const state of states) expect(stepMayBecome(state, state)).toBe(false);
-  });
-
-  test('only what was done, or tried, can be undone', () => {
-    expect(states.filter((state) => stepMayBecome(state, 'compensated'))).toEqual(['succeeded', 'failed']);
-  });
-
-  test('progress is the share of steps that are behind', () => {
-    expect(progressOf([])).toBe(0);
-    expect(progressOf(['succeeded', 'skipped', 'running', 'pending'])).toBe(0.5);
-    expect(progressOf(['succeeded'])).toBe(1);
-  });
+test('progress is the share of steps that are behind', () => {
+  expect(progressOf([])).toBe(0);
+  expect(progressOf(['succeeded', 'skipped', 'running', 'pending'])).toBe(0.5);
+  expect(progressOf(['succeeded'])).toBe(1);
 });

@@ -24,25 +24,8 @@ export const OPERATION_TRANSITIONS: Readonly<Record<OperationState, readonly Ope
 
 export type StepState = OperationView['steps'][number]['state'];
 
-/**
- * A step may begin again after a crash (`running` → `running` is no transition: its attempt counter grows), and a
- * retry of the operation puts failed steps back to `pending`.
- */
-export const STEP_TRANSITIONS: Readonly<Record<StepState, readonly StepState[]>> = {
-  pending: ['running', 'skipped'],
-  running: ['succeeded', 'failed', 'skipped'],
-  succeeded: ['compensated'],
-  failed: ['pending', 'compensated'],
-  skipped: ['pending'],
-  compensated: [],
-};
-
 export function mayBecome(from: OperationState, to: OperationState): boolean {
   return OPERATION_TRANSITIONS[from].includes(to);
-}
-
-export function stepMayBecome(from: StepState, to: StepState): boolean {
-  return STEP_TRANSITIONS[from].includes(to);
 }
 
 /** An ended operation moves by itself no more (a failed one only when somebody retries it). */
