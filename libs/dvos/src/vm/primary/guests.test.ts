@@ -5,6 +5,7 @@ import { type Duplex, duplexPair } from 'node:stream';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { readGuestRecords } from '../record.js';
 import type { Guest } from './guest.js';
+import { guestPlaces } from './guest-places.js';
 import { VmPrimary } from './primary.js';
 import { controlGuest } from './shutdown.js';
 
@@ -168,4 +169,10 @@ test('a DRVM that is started for its storage boots its guest only for a file req
   expect(qemus.size).toBe(1);
   caller.abort();
   await expect(admission).rejects.toThrow();
+});
+
+test('a task that placement gives to a slice, for want of a usable guest, fails with the cause', async () => {
+  await reconcile();
+  const places = guestPlaces({} as never, () => primary.guests);
+  await expect(places.startTask(0, { pid: 2 })).rejects.toThrow('the agent in guest1 does not respond');
 });
