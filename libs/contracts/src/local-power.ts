@@ -5,7 +5,8 @@ import { z } from 'zod';
  * one JSON object a line over a Unix socket that only its owner may open, one line back, then the connection ends.
  */
 export const LocalPowerRequest = z.object({
-  do: z.enum(['list', 'status', 'on', 'off']),
+  /** `off` lets the agent and its containers shut down; `cut` kills them. */
+  do: z.enum(['list', 'status', 'on', 'off', 'cut']),
   /** The node; not for `list`. */
   node: z.string().max(63).optional(),
 });

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Failure } from '../failure.js';
 import { type DataFolder, readStack, type StackFile } from './data-folder.js';
-import { longestGuestStopMs } from './guest-stop.js';
+import { longestGuestStopMs } from './node-containers.js';
 import { partsOf, STACK_MARK } from './parts.js';
 import {
   endProcess,

@@ -44,7 +44,7 @@ export interface LocalNodes {
   names(): string[];
   /** @throws Error when there is no such node, or it cannot be done */
   status(node: string): { power: 'on' | 'off'; detail: string };
-  switch(node: string, power: 'on' | 'off'): Promise<void>;
+  switch(node: string, power: 'on' | 'off' | 'cut'): Promise<void>;
 }
 
 export class LocalPowerServer {

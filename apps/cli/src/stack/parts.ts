@@ -1,6 +1,6 @@
 /** The parts of a stack on one machine: how each is started, asked for its health, and ended. */
 
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeView } from '@drvs/contracts';
@@ -9,8 +9,8 @@ import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { backupPrograms } from './backup-programs.js';
 import type { DataFolder, StackFile } from './data-folder.js';
 import { exposureVariables } from './exposure.js';
-import { longestGuestStopMs } from './guest-stop.js';
 import { localPowerSocket } from './local-power.js';
+import { longestGuestStopMs, startedDrvmFolders } from './node-containers.js';
 import {
   asUser,
   databaseUrl,
@@ -87,7 +87,16 @@ export function partsOf(settings: StackSettings): Part[] {
 
 /** Node programs get no variables of ours but those that are meant for them. */
 function environment(settings: StackSettings, more: Record<string, string | undefined>): NodeJS.ProcessEnv {
-  const kept = ['PATH', 'HOME', 'LANG', 'TZ', 'TMPDIR', 'NODE_EXTRA_CA_CERTS', 'NODE_COMPILE_CACHE', 'LOG_LEVEL'];
+  const kept = [
+    'PATH',
+    'HOME',
+    'LANG',
+    'TZ',
+    'TMPDIR',
+    'NODE_EXTRA_CA_CERTS',
+    'NODE_COMPILE_CACHE',
+    'LOG_LEVEL',
+  ];
   const all: Record<string, string | undefined> = {
     ...Object.fromEntries(kept.map((name) => [name, settings.env[name]])),
     NODE_ENV: 'production',
@@ -254,18 +263,10 @@ function agentPart(
     },
     // An agent that was killed, or asked to end before it listened, leaves its containers running.
     afterStop: () =>
-      leftContainers(data)
+      startedDrvmFolders(data).length > 0
         ? { command: serverNode(root), args: [programs(root).agent, 'stop-containers'], env: env() }
         : null,
   };
-}
-
-/** A container that runs, or died unseen, has a runtime.json; stopping removes it. */
-function leftContainers(agentData: string): boolean {
-  const drvms = join(agentData, 'drvms');
-  return (
-    existsSync(drvms) && readdirSync(drvms).some((drvm) => existsSync(join(drvms, drvm, 'runtime.json')))
-  );
 }
 
 /** What the API says of the nodes, asked once for all agents. */

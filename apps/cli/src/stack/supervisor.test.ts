@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -119,6 +119,29 @@ describe('the supervisor', () => {
     });
     expect(await ask(path, '{"do":"on","node":"node2"}')).toMatchObject({ power: 'on' });
     await until(() => partOf('node2')?.state === 'healthy');
+    await server.close();
+    await supervisor.stop();
+  });
+
+  test('cuts the power of a node that hangs: its agent and its containers get no time to stop', async () => {
+    const node = { ...shellPart('node1', LIVES, ['api']), stopGraceMs: 3_600_000 };
+    const supervisor = supervise([shellPart('api', LIVES), node]);
+    const server = await LocalPowerServer.listen(localPowerSocket(folder), supervisor, () => undefined);
+    await until(() => readRunFile(folder)?.state === 'running');
+    const agent = partOf('node1').process;
+    const container = identify(spawn('sleep', ['300']).pid);
+    for (const [drvm, runtime] of [
+      ['damaged', '{'],
+      ['whole', JSON.stringify({ process: { pid: container.pid, startTicks: Number(container.startTime) } })],
+    ]) {
+      await mkdir(join(folder.node('node1'), 'drvms', drvm), { recursive: true });
+      await writeFile(join(folder.node('node1'), 'drvms', drvm, 'runtime.json'), runtime);
+    }
+    process.kill(agent.pid, 'SIGSTOP');
+    expect(await ask(localPowerSocket(folder), '{"do":"cut","node":"node1"}')).toMatchObject({
+      power: 'off',
+    });
+    expect([isAlive(agent), isAlive(container)]).toEqual([false, false]);
     await server.close();
     await supervisor.stop();
   });

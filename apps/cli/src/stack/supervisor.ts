@@ -10,11 +10,11 @@ import { spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { DataFolder } from './data-folder.js';
-import { longestGuestStopMs } from './guest-stop.js';
 import { type LocalNodes, readSwitchedOff, writeSwitchedOff } from './local-power.js';
 import { openLog, rotate, sizeOf, tail } from './log-file.js';
+import { containersOf, longestGuestStopMs } from './node-containers.js';
 import { AFTER_STOP_MS, type Part } from './parts.js';
-import { endProcess, identify, isAlive, type ProcessIdentity } from './process-identity.js';
+import { endProcess, identify, isAlive, type ProcessIdentity, signalProcess } from './process-identity.js';
 import { liveProcessOf, type PartStatus, type RunFile, removeRunFile, writeRunFile } from './run-file.js';
 
 const WATCH_MS = 200;
@@ -174,13 +174,17 @@ class Keeper {
   }
 
   /** Returns when its process, and what it left, is gone; or when it is no longer held off. */
-  async switch(power: 'on' | 'off'): Promise<void> {
+  async switch(power: 'on' | 'off' | 'cut'): Promise<void> {
     if (this.status.state === 'failed') {
       throw new Error(
         `${this.part.name} could not be started and will not be retried: ${this.status.detail}; restart the stack`,
       );
     }
-    this.isOff = power === 'off';
+    this.isOff = power !== 'on';
+    if (power === 'cut') {
+      for (const each of [this.status.process, ...containersOf(this.folder.node(this.part.name))])
+        if (each) signalProcess(each, 'SIGKILL');
+    }
     this.#wake?.();
     if (!this.isOff) return;
     while (this.status.state !== 'off' && this.isOff && !this.isStopping) await sleep(WATCH_MS);
@@ -297,18 +301,18 @@ export class Supervisor implements LocalNodes {
     };
   }
 
-  async switch(node: string, power: 'on' | 'off'): Promise<void> {
+  async switch(node: string, power: 'on' | 'off' | 'cut'): Promise<void> {
     const keeper = this.#keeperOf(node);
     const off = new Set(
       this.#nodeKeepers()
         .filter(({ isOff }) => isOff)
         .map(({ part }) => part.name),
     );
-    if (power === 'off') off.add(node);
-    else off.delete(node);
+    if (power === 'on') off.delete(node);
+    else off.add(node);
     // Written first: a supervisor that is killed in between comes back to what was asked for.
     await writeSwitchedOff(this.folder, off);
-    this.report(`${node} is switched ${power}`);
+    this.report(power === 'cut' ? `the power of ${node} is cut` : `${node} is switched ${power}`);
     await keeper.switch(power);
   }
 

@@ -39,7 +39,7 @@ export function askSupervisor(
 
 /** Switches an agent that stands for a node on this machine: its process and its containers end, and start again. */
 export function localSupervisor(path: string | null, node: string): PowerDriver {
-  const ask = async (what: 'status' | 'on' | 'off', signal: AbortSignal) => {
+  const ask = async (what: LocalPowerRequest['do'], signal: AbortSignal) => {
     if (path === null)
       throw driverFailed(
         'local',
@@ -75,11 +75,11 @@ export function localSupervisor(path: string | null, node: string): PowerDriver 
     on: async (signal) => {
       await ask('on', signal);
     },
-    off: async (_how, signal) => {
-      await ask('off', signal);
+    off: async (how, signal) => {
+      await ask(how === 'gently' ? 'off' : 'cut', signal);
     },
     async cycle(signal) {
-      await ask('off', signal);
+      await ask('cut', signal);
       await ask('on', signal);
     },
   };

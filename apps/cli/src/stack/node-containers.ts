@@ -1,0 +1,46 @@
+/** What the data folder of an agent says about its containers. */
+
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { guestStopMs, VmSpec } from '@drvs/contracts';
+import { z } from 'zod';
+import type { ProcessIdentity } from './process-identity.js';
+
+const Runtime = z
+  .object({ process: z.object({ pid: z.int().min(1), startTicks: z.number() }) })
+  .transform(({ process }): ProcessIdentity => ({ pid: process.pid, startTime: String(process.startTicks) }));
+const Spec = z.object({ vm: VmSpec.optional() });
+
+/** A container that runs, or died unseen, has a runtime.json; stopping removes it. */
+export const startedDrvmFolders = (agentFolder: string): string[] =>
+  drvmFoldersOf(agentFolder).filter((folder) => existsSync(join(folder, 'runtime.json')));
+
+export const containersOf = (agentFolder: string): (ProcessIdentity | undefined)[] =>
+  startedDrvmFolders(agentFolder).map((folder) => read(Runtime, join(folder, 'runtime.json')));
+
+/** The time that the slowest guest may add to a stop of the agents that have these data folders. */
+export function longestGuestStopMs(...agentFolders: string[]): number {
+  const specs = agentFolders
+    .flatMap(startedDrvmFolders)
+    .map((folder) => read(Spec, join(folder, 'spec.json')));
+  return Math.max(0, ...specs.map((spec) => guestStopMs(spec?.vm)));
+}
+
+/** The packaged command line also runs on Node 20, which has no `globSync`. */
+function drvmFoldersOf(agentFolder: string): string[] {
+  try {
+    return readdirSync(join(agentFolder, 'drvms')).map((name) => join(agentFolder, 'drvms', name));
+  } catch {
+    // The agent has had no DRVM, or its folder is damaged.
+    return [];
+  }
+}
+
+function read<T>(schema: z.ZodType<T>, path: string): T | undefined {
+  try {
+    return schema.parse(JSON.parse(readFileSync(path, 'utf8')));
+  } catch {
+    // A stack with a damaged folder must still stop.
+    return undefined;
+  }
+}
