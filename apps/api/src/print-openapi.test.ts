@@ -59,7 +59,7 @@ describe('the description of REST', () => {
         faults.push(`${route}: ${text}`);
       };
       if (!operation.summary) fault('no summary: is it decorated with @Endpoint?');
-      if (!operation.tags?.length) fault('no tag: is the controller decorated with @ApiTags?');
+      if (!operation.tags?.length) fault('no tag: is the controller decorated with @RestController?');
       const successes = Object.entries(operation.responses).filter(([status]) => /^[23]/.test(status));
       if (successes.length === 0) fault('no success');
       for (const [status, { content }] of successes) {

@@ -1,6 +1,6 @@
 import { DrvsError, HandOutView, MAX_HAND_OUT_BYTES, msg, splitContents } from '@drvs/contracts';
-import { Controller, Get, Param, Post, Req, Res } from '@nestjs/common';
-import { ApiConsumes, ApiTags } from '@nestjs/swagger';
+import { Get, Param, Post, Req, Res } from '@nestjs/common';
+import { ApiConsumes } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { BATCH_FORMAT, readBatch } from '../drvms/files/batch-body.js';
@@ -9,7 +9,7 @@ import type { Actor } from '../platform/access/actor.js';
 import { CurrentActor } from '../platform/access/current-actor.js';
 import { OCTET_STREAM } from '../platform/http/binary-body.js';
 import { ParsedQuery } from '../platform/http/zod.pipe.js';
-import { Endpoint, listResponse } from '../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, RestController } from '../platform/openapi/endpoint.js';
 import { CollectionService } from './collection.service.js';
 import { type HandOutRequest, HandOutsService } from './hand-outs.service.js';
 
@@ -21,8 +21,7 @@ const HandOutQuery = Folder.extend({
   replace: z.stringbool().default(false).describe('Also replace changed files, after renaming them'),
 });
 
-@ApiTags('courses')
-@Controller('api/v1/courses/:course')
+@RestController('api/v1/courses/:course', 'courses')
 export class CourseFilesController {
   constructor(
     private readonly service: HandOutsService,

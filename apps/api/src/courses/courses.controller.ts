@@ -5,15 +5,14 @@ import {
   CourseView,
   type Page,
 } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Post, Req } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Post, Req } from '@nestjs/common';
 import type { FastifyRequest } from 'fastify';
 import type { Actor } from '../platform/access/actor.js';
 import { CurrentActor } from '../platform/access/current-actor.js';
 import { portalUrlOf } from '../platform/http/base-path.js';
 import { IfMatch } from '../platform/http/etag.js';
 import { ParsedBody, ParsedQuery } from '../platform/http/zod.pipe.js';
-import { Endpoint, listResponse, pageResponse } from '../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, pageResponse, RestController } from '../platform/openapi/endpoint.js';
 import {
   CourseEnd,
   CourseExtension,
@@ -33,10 +32,9 @@ const IMPORT = {
   problems: [...CONFLICTS, 'AlreadyExists', 'NotFound'],
   idempotent: true,
 } as const;
-const CHANGE = { response: CourseView, problems: CONFLICTS, ifMatch: true, idempotent: true };
+const CHANGE = { response: CourseView, problems: CONFLICTS, idempotent: true };
 
-@ApiTags('courses')
-@Controller('api/v1/courses')
+@RestController('api/v1/courses', 'courses')
 export class CoursesController {
   constructor(
     private readonly courses: CoursesService,

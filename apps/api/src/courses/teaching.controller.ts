@@ -1,20 +1,18 @@
 import { AssignmentView, CourseStaffView, SubmissionView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Post, Put, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Post, Put, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../platform/access/actor.js';
 import { CurrentActor } from '../platform/access/current-actor.js';
 import { ParsedBody } from '../platform/http/zod.pipe.js';
-import { Endpoint, listResponse } from '../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, RestController } from '../platform/openapi/endpoint.js';
 import { AssignmentsService } from './assignments.service.js';
 import { CoursePeopleService } from './course-people.service.js';
 import { AssignmentExtension, NewAssignment, StaffChoice } from './course-requests.js';
 
 const ZIP = 'application/zip';
 
-@ApiTags('courses')
-@Controller('api/v1/courses/:course')
+@RestController('api/v1/courses/:course', 'courses')
 export class TeachingController {
   constructor(
     private readonly people: CoursePeopleService,

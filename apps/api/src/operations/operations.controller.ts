@@ -5,8 +5,7 @@ import {
   OperationView,
   type Page,
 } from '@drvs/contracts';
-import { Controller, Get, Param, Post, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Post, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../platform/access/actor.js';
@@ -15,7 +14,7 @@ import { hangUpSignal } from '../platform/http/hang-up.js';
 import { Instant } from '../platform/http/instant.js';
 import { PageQuery } from '../platform/http/paging.js';
 import { ParsedQuery } from '../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse, STARTS_OPERATION } from '../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController, STARTS_OPERATION } from '../platform/openapi/endpoint.js';
 import { OperationLogs } from './operation-logs.js';
 import { OperationsService } from './operations.service.js';
 
@@ -36,8 +35,7 @@ const LogQuery = PageQuery.extend({
 });
 const WaitQuery = z.object({ timeoutSeconds: z.coerce.number().min(0).max(MAX_WAIT_SECONDS).default(30) });
 
-@ApiTags('operations')
-@Controller('api/v1/operations')
+@RestController('api/v1/operations', 'operations')
 export class OperationsController {
   constructor(
     private readonly operations: OperationsService,

@@ -1,10 +1,9 @@
 import { BackupRepositoryView, BackupView, OperationView, type Page } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Post, Put } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Post, Put } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { BackupRepositoryService } from './backup-repository.service.js';
 import { BackupQuery, NewBackup, RestoreRequest } from './backup-requests.js';
@@ -13,8 +12,7 @@ import { BackupsService } from './backups.service.js';
 const problems = ['BackupFailed', 'NotFound', 'OperationUnderWay', 'StateConflict'] as const;
 const OPERATION = { ...STARTS_OPERATION, problems };
 
-@ApiTags('backups')
-@Controller('api/v1/backups')
+@RestController('api/v1/backups', 'backups')
 export class BackupsController {
   constructor(
     private readonly backups: BackupsService,

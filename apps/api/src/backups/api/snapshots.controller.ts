@@ -1,10 +1,9 @@
 import { type Page, SnapshotView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { NewSnapshot, SnapshotsService } from './snapshots.service.js';
 
@@ -13,8 +12,7 @@ const CHANGE = {
   idempotent: true,
 } as const;
 
-@ApiTags('backups')
-@Controller('api/v1/drvms/:drvm/snapshots')
+@RestController('api/v1/drvms/:drvm/snapshots', 'backups')
 export class SnapshotsController {
   constructor(private readonly snapshots: SnapshotsService) {}
 

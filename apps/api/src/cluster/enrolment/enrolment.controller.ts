@@ -1,14 +1,12 @@
 import { Enrolment, EnrolmentAnswer, EnrolmentQuery, EnrolmentStatus } from '@drvs/contracts';
-import { Controller, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Post } from '@nestjs/common';
 import { z } from 'zod';
 import { Public } from '../../platform/access/public.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { EnrolmentService } from './enrolment.service.js';
 
-@ApiTags('agents')
-@Controller('agent/v1/enrol')
+@RestController('agent/v1/enrol', 'agents')
 export class EnrolmentController {
   constructor(private readonly enrolment: EnrolmentService) {}
 

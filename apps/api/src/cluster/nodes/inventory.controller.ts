@@ -1,17 +1,15 @@
 import { NodeInventoryView, NodeRulesView } from '@drvs/contracts';
-import { Controller, Get, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Patch, Post } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { InventoryService } from './inventory.service.js';
 import { InventoryChange, TaintChange, TraitChange } from './inventory-request.js';
 
-@ApiTags('nodes')
-@Controller('api/v1/nodes')
+@RestController('api/v1/nodes', 'nodes')
 export class InventoryController {
   constructor(private readonly inventory: InventoryService) {}
 
@@ -29,7 +27,6 @@ export class InventoryController {
     summary: 'Set the reserved amount, allocation ratio and step of resource classes',
     response: NodeInventoryView,
     problems: ['StateConflict'],
-    ifMatch: true,
     idempotent: true,
   })
   set(
@@ -55,7 +52,6 @@ export class InventoryController {
     summary: "Add and remove a node's manual traits; rack=… and site=… set its location",
     response: NodeRulesView,
     problems: ['StateConflict'],
-    ifMatch: true,
     idempotent: true,
   })
   traits(
@@ -71,7 +67,6 @@ export class InventoryController {
   @Endpoint({
     summary: 'Add and remove taints, key=value:NoSchedule',
     response: NodeRulesView,
-    ifMatch: true,
     idempotent: true,
   })
   taints(
@@ -110,7 +105,6 @@ export class InventoryController {
     summary: 'Accept a node whose burn-in check failed or did not run',
     response: NodeRulesView,
     problems: ['StateConflict'],
-    ifMatch: true,
     idempotent: true,
   })
   accept(
@@ -126,7 +120,6 @@ export class InventoryController {
     summary: "Repeat a node's burn-in check; it gets no new slices until it passes",
     response: NodeRulesView,
     status: 202,
-    ifMatch: true,
     idempotent: true,
   })
   check(

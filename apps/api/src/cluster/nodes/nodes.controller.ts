@@ -1,19 +1,17 @@
 import { EnrolmentTokenView, NeighboursView, NodeDetailView, NodeView, type Page } from '@drvs/contracts';
-import { Controller, Delete, Get, Header, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Header, Param, Patch, Post } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { NodeRemoval } from './lost-node.js';
 import { NeighboursService } from './neighbours.service.js';
 import { EnrolmentRequest, NodeChange, NodesService } from './nodes.service.js';
 
-@ApiTags('nodes')
-@Controller('api/v1/nodes')
+@RestController('api/v1/nodes', 'nodes')
 export class NodesController {
   constructor(
     private readonly nodes: NodesService,
@@ -61,12 +59,7 @@ export class NodesController {
   }
 
   @Patch(':node')
-  @Endpoint({
-    summary: 'Set labels (null removes one)',
-    response: NodeDetailView,
-    ifMatch: true,
-    idempotent: true,
-  })
+  @Endpoint({ summary: 'Set labels (null removes one)', response: NodeDetailView, idempotent: true })
   change(
     @CurrentActor() actor: Actor,
     @Param('node') reference: string,
@@ -81,7 +74,6 @@ export class NodesController {
     summary: 'Remove a node permanently: an empty one, or a lost one with force',
     status: 204,
     problems: ['StateConflict'],
-    ifMatch: true,
     idempotent: true,
   })
   remove(

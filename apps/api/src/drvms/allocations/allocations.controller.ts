@@ -1,15 +1,13 @@
 import { AllocationView, type Page } from '@drvs/contracts';
-import { Controller, Get } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { AllocationQuery, AllocationsService } from './allocations.service.js';
 
-@ApiTags('allocations')
-@Controller('api/v1/allocations')
+@RestController('api/v1/allocations', 'allocations')
 export class AllocationsController {
   constructor(private readonly allocations: AllocationsService) {}
 

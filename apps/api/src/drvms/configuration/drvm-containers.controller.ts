@@ -1,17 +1,15 @@
 import { DrvmLimitsView } from '@drvs/contracts';
-import { Controller, Get, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Patch, Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { DrvmKeys, RotatedKeys } from './drvm-keys.service.js';
 import { DrvmLimits, DrvmLimitsChange } from './drvm-limits.service.js';
 
 /** What the containers of a DRVM run under, besides their allocations. */
-@ApiTags('drvms')
-@Controller('api/v1/drvms/:drvm')
+@RestController('api/v1/drvms/:drvm', 'drvms')
 export class DrvmContainersController {
   constructor(
     private readonly limits: DrvmLimits,
@@ -33,7 +31,6 @@ export class DrvmContainersController {
     description:
       'The limits apply on each of its nodes. An omitted field is unchanged; null restores the default.',
     response: DrvmLimitsView,
-    ifMatch: true,
     idempotent: true,
   })
   changeLimits(

@@ -1,15 +1,13 @@
 import { DrvmNetworkView } from '@drvs/contracts';
-import { Controller, Get, Param, Patch } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Patch } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { DrvmNetwork, DrvmNetworkChange } from './drvm-network.service.js';
 
-@ApiTags('drvms')
-@Controller('api/v1/drvms/:drvm/network')
+@RestController('api/v1/drvms/:drvm/network', 'drvms')
 export class DrvmNetworkController {
   constructor(private readonly network: DrvmNetwork) {}
 
@@ -27,7 +25,6 @@ export class DrvmNetworkController {
       'of the cluster; private ranges must be listed explicitly.',
     response: DrvmNetworkView,
     problems: ['StateConflict'],
-    ifMatch: true,
     idempotent: true,
   })
   change(

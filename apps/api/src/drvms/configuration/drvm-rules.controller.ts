@@ -1,16 +1,14 @@
 import { DrvmRulesView } from '@drvs/contracts';
-import { Controller, Get, Param, Patch } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Patch } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { DrvmRulesChange } from './drvm-rules.js';
 import { DrvmRules } from './drvm-rules.service.js';
 
-@ApiTags('drvms')
-@Controller('api/v1/drvms/:drvm/rules')
+@RestController('api/v1/drvms/:drvm/rules', 'drvms')
 export class DrvmRulesController {
   constructor(private readonly rules: DrvmRules) {}
 
@@ -29,7 +27,6 @@ export class DrvmRulesController {
     description:
       'Each list that is given replaces the current one. New slices follow the rules; a balance moves those that violate them.',
     response: DrvmRulesView,
-    ifMatch: true,
     idempotent: true,
   })
   change(

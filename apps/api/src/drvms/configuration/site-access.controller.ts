@@ -1,15 +1,13 @@
 import { SiteAccessView } from '@drvs/contracts';
-import { Controller, Get, Param, Patch } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Patch } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { SiteAccessChange, SiteAccessService } from './site-access.service.js';
 
-@ApiTags('tenants')
-@Controller('api/v1/tenants/:tenant/site-access')
+@RestController('api/v1/tenants/:tenant/site-access', 'tenants')
 export class SiteAccessController {
   constructor(private readonly access: SiteAccessService) {}
 
@@ -30,7 +28,6 @@ export class SiteAccessController {
       'Each field that is given replaces the current one. Folders and the proxy apply to tasks that start afterwards.',
     response: SiteAccessView,
     problems: ['StateConflict'],
-    ifMatch: true,
     idempotent: true,
   })
   change(

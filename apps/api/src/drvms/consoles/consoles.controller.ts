@@ -1,11 +1,10 @@
 import { ConsoleRow, ConsoleTicket, OpenConsole } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Post } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody, ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE, THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { ConsolesService } from './consoles.service.js';
 
@@ -13,8 +12,7 @@ const Console = z.coerce.number().int().min(1).max(999);
 const Open = OpenConsole.omit({ user: true, avoid: true });
 const ConsoleList = z.object({ items: z.array(ConsoleRow), nextCursor: z.null() });
 
-@ApiTags('consoles')
-@Controller('api/v1/drvms/:drvm/consoles')
+@RestController('api/v1/drvms/:drvm/consoles', 'consoles')
 export class ConsolesController {
   constructor(private readonly consoles: ConsolesService) {}
 

@@ -1,6 +1,5 @@
 import { DeviceMoveView, DeviceView, TopologyView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import { z } from 'zod';
 import { InventoryService } from '../../cluster/nodes/inventory.service.js';
 import { DeviceChange, DeviceQuery } from '../../cluster/nodes/inventory-request.js';
@@ -8,7 +7,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { DevicesService } from './devices.service.js';
 
 const DeviceDestination = z.strictObject({
@@ -20,8 +19,7 @@ const DeviceReference = z.strictObject({
   device: z.string().min(1).max(300),
 });
 
-@ApiTags('devices')
-@Controller('api/v1')
+@RestController('api/v1', 'devices')
 export class DevicesController {
   constructor(
     private readonly devices: DevicesService,
@@ -50,7 +48,6 @@ export class DevicesController {
   @Endpoint({
     summary: 'Take a device out of service (reserved 1) or return it to service (0)',
     response: DeviceView,
-    ifMatch: true,
     idempotent: true,
   })
   change(

@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import { encodeFrame, RelativePath, TREE_BATCH_BYTES } from '@drvs/contracts';
-import { Controller, Get, Param, Put, Req, Res } from '@nestjs/common';
-import { ApiConsumes, ApiTags } from '@nestjs/swagger';
+import { Get, Param, Put, Req, Res } from '@nestjs/common';
+import { ApiConsumes } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -10,7 +10,7 @@ import { attachmentHeaders } from '../../platform/http/attachment.js';
 import { OCTET_STREAM } from '../../platform/http/binary-body.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE } from '../../platform/openapi/problems.js';
 import { BATCH_FORMAT, readBatch } from './batch-body.js';
 import { FileTreeService } from './file-tree.service.js';
@@ -36,8 +36,7 @@ const ArchiveQuery = Root.extend({
 });
 const PageQuery = Root.extend({ after: RelativePath.optional() });
 
-@ApiTags('files')
-@Controller('api/v1/drvms/:drvm/files')
+@RestController('api/v1/drvms/:drvm/files', 'files')
 export class FileTreeController {
   constructor(private readonly trees: FileTreeService) {}
 

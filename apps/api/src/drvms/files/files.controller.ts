@@ -1,9 +1,9 @@
 import { posix } from 'node:path';
 import { Readable } from 'node:stream';
 import { DrvsError, FileStat, msg, TextFileView } from '@drvs/contracts';
-import { Controller, Delete, Get, type OnModuleInit, Param, Post, Put, Req, Res } from '@nestjs/common';
+import { Delete, Get, type OnModuleInit, Param, Post, Put, Req, Res } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
-import { ApiConsumes, ApiTags } from '@nestjs/swagger';
+import { ApiConsumes } from '@nestjs/swagger';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -11,7 +11,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { attachmentHeaders } from '../../platform/http/attachment.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE } from '../../platform/openapi/problems.js';
 import { MakeDirectory, Path, Rename, SaveText } from './file-requests.js';
 import { FilesService } from './files.service.js';
@@ -48,8 +48,7 @@ const RemoveQuery = z.object({ path: Path, recursive: z.stringbool().default(fal
 const FileList = z.object({ items: z.array(FileStat), nextCursor: z.null() });
 const PROBLEMS = [...ON_FIRST_USE, 'AlreadyExists', 'InsufficientResources'] as const;
 
-@ApiTags('files')
-@Controller('api/v1/drvms/:drvm/files')
+@RestController('api/v1/drvms/:drvm/files', 'files')
 export class FilesController implements OnModuleInit {
   constructor(
     private readonly files: FilesService,

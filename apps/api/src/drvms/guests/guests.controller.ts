@@ -1,11 +1,10 @@
 import { GuestAction, GuestRow, GuestSettings, Page } from '@drvs/contracts';
-import { Controller, Get, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Patch, Post } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { GuestsService } from './guests.service.js';
 
 const Control = z.object({
@@ -13,8 +12,7 @@ const Control = z.object({
   force: z.boolean().optional().describe('Cut the power instead of shutting the guest down'),
 });
 
-@ApiTags('processes')
-@Controller('api/v1/drvms/:drvm/guests')
+@RestController('api/v1/drvms/:drvm/guests', 'processes')
 export class GuestsController {
   constructor(private readonly guests: GuestsService) {}
 

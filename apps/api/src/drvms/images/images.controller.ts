@@ -1,20 +1,19 @@
 import { ImageView, type OperationView, type Page } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Post, Req, Res } from '@nestjs/common';
-import { ApiConsumes, ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Post, Req, Res } from '@nestjs/common';
+import { ApiConsumes } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { OCTET_STREAM, requireOctetStream } from '../../platform/http/binary-body.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { BuildImage, ImageQuery, NewImage, PullImage } from './image-requests.js';
 import { ImagesService } from './images.service.js';
 
 const problems = ['AlreadyExists', 'NodeUnreachable', 'NotFound', 'OperationUnderWay'] as const;
 
-@ApiTags('images')
-@Controller('api/v1/images')
+@RestController('api/v1/images', 'images')
 export class ImagesController {
   constructor(private readonly images: ImagesService) {}
 

@@ -1,17 +1,15 @@
 import { JobAction, JobOutput, JobRow, JobUsage, type Page, SubmitJob } from '@drvs/contracts';
-import { Controller, Get, Param, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Post } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { JobOutputQuery, JobQuery, JobQueueService } from './job-queue.service.js';
 
 const Control = z.object({ action: JobAction });
 
-@ApiTags('processes')
-@Controller('api/v1/drvms/:drvm')
+@RestController('api/v1/drvms/:drvm', 'processes')
 export class JobQueueController {
   constructor(private readonly jobs: JobQueueService) {}
 

@@ -1,17 +1,15 @@
 import { LeaseView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Post, Put } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Post, Put } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { LeaseExtension, LeaseTerms } from '../placement/lease-request.js';
 import { LeasesService } from './leases.service.js';
 
-@ApiTags('drvms')
-@Controller('api/v1/drvms/:drvm/lease')
+@RestController('api/v1/drvms/:drvm/lease', 'drvms')
 export class LeasesController {
   constructor(private readonly leases: LeasesService) {}
 
@@ -25,7 +23,6 @@ export class LeasesController {
   @Endpoint({
     summary: "Set or change a DRVM's lease; terms that are left out stay",
     response: LeaseView,
-    ifMatch: true,
     idempotent: true,
   })
   set(
@@ -42,7 +39,6 @@ export class LeasesController {
     summary: "Extend a DRVM's lease",
     response: LeaseView,
     problems: ['StateConflict'],
-    ifMatch: true,
     idempotent: true,
   })
   extend(
@@ -55,12 +51,7 @@ export class LeasesController {
   }
 
   @Delete()
-  @Endpoint({
-    summary: "Remove a DRVM's lease, so that it does not expire",
-    status: 204,
-    ifMatch: true,
-    idempotent: true,
-  })
+  @Endpoint({ summary: "Remove a DRVM's lease, so that it does not expire", status: 204, idempotent: true })
   remove(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,

@@ -1,17 +1,15 @@
 import { CandidatesView, CandidateView, ExplanationView, WaitingView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Post } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import { CandidateQuery, CandidatesService, HypotheticalDrvm } from '../placement/candidates.service.js';
 import { QueueService } from './queue.service.js';
 
-@ApiTags('allocations')
-@Controller('api/v1')
+@RestController('api/v1', 'allocations')
 export class CandidatesController {
   constructor(
     private readonly candidates: CandidatesService,

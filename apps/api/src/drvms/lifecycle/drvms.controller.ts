@@ -1,13 +1,18 @@
 import { DrvmView, OperationView, type Page } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Post, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Post, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, listResponse, pageResponse, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import {
+  Endpoint,
+  listResponse,
+  pageResponse,
+  RestController,
+  STARTS_OPERATION,
+} from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 import { CREATION_RESPONSES, type CreationResponse, respondToCreation } from './creation-response.js';
@@ -21,8 +26,7 @@ import { QueueService } from './queue.service.js';
 import { ResumeDrvm } from './resume-without.js';
 import { StartDrvm } from './start-request.js';
 
-@ApiTags('drvms')
-@Controller('api/v1/drvms')
+@RestController('api/v1/drvms', 'drvms')
 export class DrvmsController {
   constructor(
     private readonly drvms: DrvmsService,
@@ -79,7 +83,6 @@ export class DrvmsController {
     problems: FROM_LEDGER,
     description: 'The operation fails with `StorageLost` when no node has a current copy of its files.',
     ...STARTS_OPERATION,
-    ifMatch: true,
   })
   start(
     @CurrentActor() actor: Actor,
@@ -95,7 +98,6 @@ export class DrvmsController {
     summary: 'Stop a DRVM; its files are kept',
     description: "The `warnings` of the operation's result name each guest whose power was cut.",
     ...STARTS_OPERATION,
-    ifMatch: true,
   })
   stop(
     @CurrentActor() actor: Actor,
@@ -111,7 +113,6 @@ export class DrvmsController {
     summary: 'Save the programs of a DRVM, stop it, and release its CPU and memory',
     description: 'It is then `stopped` and `suspended`. If the operation fails, its programs keep running.',
     ...STARTS_OPERATION,
-    ifMatch: true,
   })
   suspend(
     @CurrentActor() actor: Actor,
@@ -127,7 +128,6 @@ export class DrvmsController {
     problems: FROM_LEDGER,
     description: 'The operation is a `drvm.start`. If it fails, the DRVM stays suspended.',
     ...STARTS_OPERATION,
-    ifMatch: true,
   })
   resume(
     @CurrentActor() actor: Actor,
@@ -139,11 +139,7 @@ export class DrvmsController {
   }
 
   @Delete(':drvm')
-  @Endpoint({
-    summary: 'Delete a DRVM with its files, and release its resources',
-    ...STARTS_OPERATION,
-    ifMatch: true,
-  })
+  @Endpoint({ summary: 'Delete a DRVM with its files, and release its resources', ...STARTS_OPERATION })
   remove(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,

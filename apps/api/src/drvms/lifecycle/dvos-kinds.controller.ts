@@ -1,11 +1,9 @@
 import { DvosKindView } from '@drvs/contracts';
-import { Controller, Get } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
-import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
+import { Get } from '@nestjs/common';
+import { Endpoint, listResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { DVOS_KINDS } from './dvos-kinds.js';
 
-@ApiTags('drvms')
-@Controller('api/v1/dvos-kinds')
+@RestController('api/v1/dvos-kinds', 'drvms')
 export class DvosKindsController {
   @Get()
   @Endpoint({

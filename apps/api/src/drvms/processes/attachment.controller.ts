@@ -1,6 +1,6 @@
 import { InputStatus, MAX_INPUT_BYTES } from '@drvs/contracts';
-import { Controller, Param, Post, Put, Req, Res } from '@nestjs/common';
-import { ApiConsumes, ApiTags } from '@nestjs/swagger';
+import { Param, Post, Put, Req, Res } from '@nestjs/common';
+import { ApiConsumes } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -8,7 +8,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { binaryBody, OCTET_STREAM } from '../../platform/http/binary-body.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { ParsedBody, ParsedQuery, ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { AttachmentService } from './attachment.service.js';
 
@@ -16,8 +16,7 @@ const Pid = z.coerce.number().int().min(0);
 const Acknowledgement = z.object({ offset: z.int().min(0), close: z.boolean().default(false) });
 const InputQuery = z.object({ offset: z.coerce.number().int().min(0), end: z.stringbool().default(false) });
 
-@ApiTags('processes')
-@Controller('api/v1/drvms/:drvm/processes')
+@RestController('api/v1/drvms/:drvm/processes', 'processes')
 export class AttachmentController {
   constructor(private readonly attachments: AttachmentService) {}
 

@@ -6,8 +6,7 @@ import {
   ProcessRow,
   StartProcess,
 } from '@drvs/contracts';
-import { Controller, Get, Param, Post, Req, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Post, Req, Res } from '@nestjs/common';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -15,7 +14,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { StreamedResponse } from '../../platform/http/streamed-response.js';
 import { ParsedBody, ParsedQuery, ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE, THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { AttachmentService } from './attachment.service.js';
 import { ProcessesService } from './processes.service.js';
@@ -53,8 +52,7 @@ const OutputLine = z.union([
   z.object({ exit: ExitStatus.nullable(), nextOffset: z.int(), lost: z.int() }),
 ]);
 
-@ApiTags('processes')
-@Controller('api/v1/drvms/:drvm/processes')
+@RestController('api/v1/drvms/:drvm/processes', 'processes')
 export class ProcessesController {
   constructor(
     private readonly processes: ProcessesService,

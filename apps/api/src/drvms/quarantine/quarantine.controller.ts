@@ -1,16 +1,14 @@
 import { AdoptedDrvm, QuarantinedCopy } from '@drvs/contracts';
-import { Controller, Get, Param, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Post } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { AdoptionRequest, AdoptionService } from './adoption.service.js';
 import { PurgeRequest, QuarantineService } from './quarantine.service.js';
 
-@ApiTags('quarantine')
-@Controller('api/v1/quarantine')
+@RestController('api/v1/quarantine', 'quarantine')
 export class QuarantineController {
   constructor(
     private readonly quarantine: QuarantineService,

@@ -1,13 +1,11 @@
 import { RecoveryView } from '@drvs/contracts';
-import { Controller, Get, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { RecoveryService } from './recovery.service.js';
 
-@ApiTags('recovery')
-@Controller('api/v1/recovery')
+@RestController('api/v1/recovery', 'recovery')
 export class RecoveryController {
   constructor(private readonly recovery: RecoveryService) {}
 

@@ -1,14 +1,12 @@
 import { LoanView } from '@drvs/contracts';
-import { Controller, Get } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { LoanQuery, LoansService } from './loans.service.js';
 
-@ApiTags('loans')
-@Controller('api/v1/loans')
+@RestController('api/v1/loans', 'loans')
 export class LoansController {
   constructor(private readonly loans: LoansService) {}
 

@@ -1,18 +1,16 @@
 import { OperationView, PlanView } from '@drvs/contracts';
-import { Controller, Param, Patch, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Param, Patch, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import { ResizeService } from './resize.service.js';
 import { ResizeDrvm } from './resize-request.js';
 
-@ApiTags('drvms')
-@Controller('api/v1/drvms')
+@RestController('api/v1/drvms', 'drvms')
 export class ResizeController {
   constructor(private readonly resizes: ResizeService) {}
 
@@ -22,7 +20,6 @@ export class ResizeController {
     ...STARTS_OPERATION,
     otherResponses: { 200: PlanView },
     problems: ['StateConflict', 'OperationUnderWay', ...FROM_LEDGER],
-    ifMatch: true,
   })
   async resize(
     @CurrentActor() actor: Actor,

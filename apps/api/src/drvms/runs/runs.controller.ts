@@ -1,6 +1,5 @@
 import { type Page, RunView } from '@drvs/contracts';
-import { Controller, Get, Param, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
@@ -8,11 +7,10 @@ import { attachmentHeaders } from '../../platform/http/attachment.js';
 import { OCTET_STREAM } from '../../platform/http/binary-body.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedQuery, ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { RunNumber, RunsService } from './runs.service.js';
 
-@ApiTags('processes')
-@Controller('api/v1/drvms/:drvm/runs')
+@RestController('api/v1/drvms/:drvm/runs', 'processes')
 export class RunsController {
   constructor(private readonly runs: RunsService) {}
 

@@ -1,15 +1,13 @@
 import { HomeView, SelfServiceView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Put } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Put } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { PersonalQuota, SelfServiceService } from './self-service.service.js';
 
-@ApiTags('self-service')
-@Controller('api/v1')
+@RestController('api/v1', 'self-service')
 export class SelfServiceController {
   constructor(private readonly selfService: SelfServiceService) {}
 

@@ -1,18 +1,16 @@
 import { SharingView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Put } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Put } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { NewShare, OwnerChange, SharingService } from './sharing.service.js';
 
-const CHANGES_SHARING = { response: SharingView, ifMatch: true, idempotent: true };
+const CHANGES_SHARING = { response: SharingView, idempotent: true };
 
-@ApiTags('drvms')
-@Controller('api/v1/drvms/:drvm')
+@RestController('api/v1/drvms/:drvm', 'drvms')
 export class SharingController {
   constructor(private readonly sharing: SharingService) {}
 

@@ -1,13 +1,12 @@
 import { ImportView, TemplateView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Patch, Post, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Patch, Post, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import {
   CREATION_RESPONSES,
@@ -21,8 +20,7 @@ import { TemplatesService } from './templates.service.js';
 
 const Use = z.record(z.string(), z.unknown());
 
-@ApiTags('templates')
-@Controller('api/v1/templates')
+@RestController('api/v1/templates', 'templates')
 export class TemplatesController {
   constructor(
     private readonly templates: TemplatesService,
@@ -61,7 +59,6 @@ export class TemplatesController {
   @Endpoint({
     summary: 'Change a template; DRVMs created from it stay as they are',
     response: TemplateView,
-    ifMatch: true,
     idempotent: true,
   })
   change(
@@ -74,12 +71,7 @@ export class TemplatesController {
   }
 
   @Delete(':template')
-  @Endpoint({
-    summary: 'Delete a template; DRVMs created from it are kept',
-    status: 204,
-    ifMatch: true,
-    idempotent: true,
-  })
+  @Endpoint({ summary: 'Delete a template; DRVMs created from it are kept', status: 204, idempotent: true })
   remove(
     @CurrentActor() actor: Actor,
     @Param('template') reference: string,

@@ -1,12 +1,11 @@
 import { DrvsError, LoginView, ViewerView } from '@drvs/contracts';
-import { Controller, Delete, Get, Post, Req, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Post, Req, Res } from '@nestjs/common';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { Public } from '../../platform/access/public.js';
 import { cookiePath } from '../../platform/http/base-path.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { AuthService, clientOf, SESSION_COOKIE } from './auth.service.js';
 import { MAX_PASSWORD_LENGTH } from './password.js';
 
@@ -19,8 +18,7 @@ export const Login = z.object({
   code: Code.optional(),
 });
 
-@ApiTags('auth')
-@Controller('api/v1/auth')
+@RestController('api/v1/auth', 'auth')
 export class AuthController {
   constructor(private readonly auth: AuthService) {}
 

@@ -1,15 +1,13 @@
 import { DepartmentView } from '@drvs/contracts';
-import { Controller, Get, Post, Put, Req } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Post, Put, Req } from '@nestjs/common';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { LinkToken } from '../links/links.service.js';
 import { DepartmentChoice, DepartmentsService } from './departments.service.js';
 
-@ApiTags('auth')
-@Controller('api/v1/auth/departments')
+@RestController('api/v1/auth/departments', 'auth')
 export class DepartmentsController {
   constructor(private readonly departments: DepartmentsService) {}
 

@@ -1,16 +1,14 @@
 import { GroupView, type Page } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { GroupChange, GroupQuery, GroupsService, NewGroup } from './groups.service.js';
 
-@ApiTags('groups')
-@Controller('api/v1/groups')
+@RestController('api/v1/groups', 'groups')
 export class GroupsController {
   constructor(private readonly groups: GroupsService) {}
 
@@ -42,12 +40,7 @@ export class GroupsController {
   }
 
   @Patch(':group')
-  @Endpoint({
-    summary: 'Add people to a group, or remove them',
-    response: GroupView,
-    ifMatch: true,
-    idempotent: true,
-  })
+  @Endpoint({ summary: 'Add people to a group, or remove them', response: GroupView, idempotent: true })
   change(
     @CurrentActor() actor: Actor,
     @Param('group') reference: string,
@@ -58,12 +51,7 @@ export class GroupsController {
   }
 
   @Delete(':group')
-  @Endpoint({
-    summary: 'Delete a group and withdraw its shares',
-    status: 204,
-    ifMatch: true,
-    idempotent: true,
-  })
+  @Endpoint({ summary: 'Delete a group and withdraw its shares', status: 204, idempotent: true })
   remove(
     @CurrentActor() actor: Actor,
     @Param('group') reference: string,

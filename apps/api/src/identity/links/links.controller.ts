@@ -1,6 +1,5 @@
 import { AccountLinkView, NewAccountLinkView } from '@drvs/contracts';
-import { Controller, Param, Post, Req } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Param, Post, Req } from '@nestjs/common';
 import type { FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -8,11 +7,10 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { Public } from '../../platform/access/public.js';
 import { portalUrlOf } from '../../platform/http/base-path.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { LinksService, LinkToken, LinkUse, NewLink, ResetRequest } from './links.service.js';
 
-@ApiTags('users')
-@Controller('api/v1')
+@RestController('api/v1', 'users')
 export class LinksController {
   constructor(private readonly links: LinksService) {}
 

@@ -1,10 +1,9 @@
 import { type Page, QuotaRequestView } from '@drvs/contracts';
-import { Controller, Get, Param, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import {
   NewQuotaRequest,
   QuotaApproval,
@@ -13,8 +12,7 @@ import {
   QuotaRequestsService,
 } from './quota-requests.service.js';
 
-@ApiTags('quota-requests')
-@Controller('api/v1/quota-requests')
+@RestController('api/v1/quota-requests', 'quota-requests')
 export class QuotaRequestsController {
   constructor(private readonly requests: QuotaRequestsService) {}
 

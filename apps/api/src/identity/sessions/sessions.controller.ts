@@ -1,15 +1,13 @@
 import { SessionView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Req } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Req } from '@nestjs/common';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { SessionsService } from './sessions.service.js';
 
-@ApiTags('users')
-@Controller('api/v1/users/:user/sessions')
+@RestController('api/v1/users/:user/sessions', 'users')
 export class SessionsController {
   constructor(private readonly sessions: SessionsService) {}
 

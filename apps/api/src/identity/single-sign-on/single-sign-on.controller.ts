@@ -1,12 +1,11 @@
 import { DrvsError } from '@drvs/contracts';
-import { Controller, Get, Logger, Req, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Logger, Req, Res } from '@nestjs/common';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { Public } from '../../platform/access/public.js';
 import { cookiePath, portalUrlOf } from '../../platform/http/base-path.js';
 import { ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { setSessionCookie } from '../auth/auth.controller.js';
 import { clientOf } from '../auth/auth.service.js';
 import { BEGUN_FOR_MS, SingleSignOn } from './single-sign-on.service.js';
@@ -30,8 +29,7 @@ const Next = z.object({
 });
 
 /** The two addresses of a sign-in by the identity provider. A browser comes here, no program. */
-@ApiTags('auth')
-@Controller('api/v1/auth/oidc')
+@RestController('api/v1/auth/oidc', 'auth')
 export class SingleSignOnController {
   readonly #logger = new Logger('SingleSignOn');
 

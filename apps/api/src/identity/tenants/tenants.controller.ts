@@ -1,17 +1,15 @@
 import { type Page, TenantView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { NewTenant, TenantChange, TenantsService } from './tenants.service.js';
 
-@ApiTags('tenants')
-@Controller('api/v1/tenants')
+@RestController('api/v1/tenants', 'tenants')
 export class TenantsController {
   constructor(private readonly tenants: TenantsService) {}
 
@@ -43,7 +41,7 @@ export class TenantsController {
   }
 
   @Patch(':tenant')
-  @Endpoint({ summary: "Change a tenant's quota", response: TenantView, ifMatch: true, idempotent: true })
+  @Endpoint({ summary: "Change a tenant's quota", response: TenantView, idempotent: true })
   change(
     @CurrentActor() actor: Actor,
     @Param('tenant') reference: string,
@@ -54,7 +52,7 @@ export class TenantsController {
   }
 
   @Delete(':tenant')
-  @Endpoint({ summary: 'Remove a tenant that owns nothing', status: 204, ifMatch: true, idempotent: true })
+  @Endpoint({ summary: 'Remove a tenant that owns nothing', status: 204, idempotent: true })
   remove(
     @CurrentActor() actor: Actor,
     @Param('tenant') reference: string,

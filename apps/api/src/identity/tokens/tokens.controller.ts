@@ -1,16 +1,14 @@
 import { NewTokenView, type Page, TokenView } from '@drvs/contracts';
-import { Controller, Delete, Get, Header, Param, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Header, Param, Post } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { NewToken, TokensService } from './tokens.service.js';
 
-@ApiTags('tokens')
-@Controller('api/v1/tokens')
+@RestController('api/v1/tokens', 'tokens')
 export class TokensController {
   constructor(private readonly tokens: TokensService) {}
 

@@ -1,13 +1,12 @@
 import { RecoveryCodesView, TotpSetupView } from '@drvs/contracts';
-import { Controller, Delete, Param, Post, Req } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Param, Post, Req } from '@nestjs/common';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { Public } from '../../platform/access/public.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { Code, Login } from '../auth/auth.controller.js';
 import { TotpService } from './totp.service.js';
 
@@ -15,8 +14,7 @@ export const TotpSetup = Login.omit({ code: true });
 export const TotpConfirmation = Login.extend({ code: Code });
 export const WithCode = z.strictObject({ code: Code });
 
-@ApiTags('auth')
-@Controller('api/v1')
+@RestController('api/v1', 'auth')
 export class TotpController {
   constructor(private readonly totp: TotpService) {}
 

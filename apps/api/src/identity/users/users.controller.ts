@@ -1,20 +1,18 @@
 import { type Page, RestrictionView, RosterView, UserView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { CourseAccountsService, RestrictionRequest } from './course-accounts.service.js';
 import { RosterImport, RosterService } from './roster.service.js';
 import { NewUser, UserChange } from './user-input.js';
 import { UsersService } from './users.service.js';
 
-@ApiTags('users')
-@Controller('api/v1/users')
+@RestController('api/v1/users', 'users')
 export class UsersController {
   constructor(
     private readonly users: UsersService,
@@ -77,7 +75,6 @@ export class UsersController {
     summary: "Change a user's role, tenant, password, profile or expiry, or disable the user",
     response: UserView,
     problems: ['AlreadyExists', 'CommonPassword'],
-    ifMatch: true,
     idempotent: true,
   })
   change(
@@ -90,12 +87,7 @@ export class UsersController {
   }
 
   @Delete(':user')
-  @Endpoint({
-    summary: 'Remove a user, with all sessions and tokens',
-    status: 204,
-    ifMatch: true,
-    idempotent: true,
-  })
+  @Endpoint({ summary: 'Remove a user, with all sessions and tokens', status: 204, idempotent: true })
   remove(
     @CurrentActor() actor: Actor,
     @Param('user') reference: string,

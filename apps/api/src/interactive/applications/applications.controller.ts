@@ -1,11 +1,10 @@
 import { type ErrorCode, StartProgressView } from '@drvs/contracts';
-import { Controller, Delete, Param, Post, Req } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Param, Post, Req } from '@nestjs/common';
 import type { FastifyRequest } from 'fastify';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { portalUrlOf } from '../../platform/http/base-path.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { ApplicationsService } from './applications.service.js';
 
 const START_PROBLEMS: ErrorCode[] = [
@@ -18,8 +17,7 @@ const START_PROBLEMS: ErrorCode[] = [
   'StorageLost',
 ];
 
-@ApiTags('drvms')
-@Controller('api/v1/drvms/:drvm')
+@RestController('api/v1/drvms/:drvm', 'drvms')
 export class ApplicationsController {
   constructor(private readonly applications: ApplicationsService) {}
 

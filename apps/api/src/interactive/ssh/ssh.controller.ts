@@ -1,11 +1,10 @@
 import { SshKeyView, SshServerView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Post } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { NewSshKey, SshKeysService } from './ssh-keys.service.js';
 import { SshServer } from './ssh-server.js';
 
@@ -14,8 +13,7 @@ const OwnerQuery = z.object({
 });
 type OwnerQuery = z.infer<typeof OwnerQuery>;
 
-@ApiTags('users')
-@Controller('api/v1/ssh')
+@RestController('api/v1/ssh', 'users')
 export class SshController {
   constructor(
     private readonly keys: SshKeysService,

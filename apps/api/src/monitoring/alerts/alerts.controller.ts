@@ -1,12 +1,11 @@
 import { AlertRuleView, AlertView, type Page } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { ALERT_STATES, AlertRuleChange, AlertsService, NewAlertRule, Silence } from './alerts.service.js';
 import { METRIC_MEANING } from './measurements.js';
 
@@ -15,8 +14,7 @@ const METRICS = `The metrics: ${Object.entries(METRIC_MEANING)
   .join('; ')}.`;
 const ListQuery = PageQuery.extend({ state: z.enum(ALERT_STATES).optional() });
 
-@ApiTags('alerts')
-@Controller('api/v1')
+@RestController('api/v1', 'alerts')
 export class AlertsController {
   constructor(private readonly alerts: AlertsService) {}
 

@@ -1,13 +1,11 @@
 import { DiagnosisView } from '@drvs/contracts';
-import { Controller, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { DiagnosisService } from './diagnosis.service.js';
 
-@ApiTags('nodes')
-@Controller('api/v1/diagnosis')
+@RestController('api/v1/diagnosis', 'nodes')
 export class DiagnosisController {
   constructor(private readonly diagnosis: DiagnosisService) {}
 

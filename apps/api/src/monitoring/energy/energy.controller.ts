@@ -1,13 +1,11 @@
 import { EnergyRecommendationsView, EnergyReportView } from '@drvs/contracts';
-import { Controller, Get } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { EnergyService } from './energy.service.js';
 
-@ApiTags('energy')
-@Controller('api/v1/energy')
+@RestController('api/v1/energy', 'energy')
 export class EnergyController {
   constructor(private readonly energy: EnergyService) {}
 

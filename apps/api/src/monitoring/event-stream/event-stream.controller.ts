@@ -1,6 +1,5 @@
 import { DrvsError, EventView, type Page } from '@drvs/contracts';
-import { Controller, Get, Headers, Req, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Headers, Req, Res } from '@nestjs/common';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -10,7 +9,7 @@ import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
 import { StreamedResponse } from '../../platform/http/streamed-response.js';
 import { ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { RateLimits } from '../../platform/rate-limits/rate-limits.js';
 import { EventStream } from './event-stream.service.js';
 
@@ -23,8 +22,7 @@ const EventQuery = PageQuery.extend({
 /** A comment is sent this often, so that neither end nor what is between takes the silence for an end. */
 const COMMENT_EVERY_MS = 15_000;
 
-@ApiTags('events')
-@Controller('api/v1/events')
+@RestController('api/v1/events', 'events')
 export class EventStreamController {
   constructor(
     private readonly events: EventsService,

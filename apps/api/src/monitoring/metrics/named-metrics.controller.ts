@@ -1,12 +1,10 @@
-import { Controller, Get, Header } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Header } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { MetricsService } from './metrics.service.js';
 
-@ApiTags('telemetry')
-@Controller('api/v1/metrics')
+@RestController('api/v1/metrics', 'telemetry')
 export class NamedMetricsController {
   constructor(private readonly metrics: MetricsService) {}
 

@@ -1,14 +1,12 @@
 import { TelemetryView } from '@drvs/contracts';
-import { Controller, Get } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { TelemetryQuery, TelemetryService } from './telemetry.service.js';
 
-@ApiTags('telemetry')
-@Controller('api/v1/telemetry')
+@RestController('api/v1/telemetry', 'telemetry')
 export class TelemetryController {
   constructor(private readonly telemetry: TelemetryService) {}
 

@@ -1,17 +1,15 @@
 import { UsageView } from '@drvs/contracts';
-import { Controller, Get, Header, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Header, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { usageCsv } from './csv.js';
 import { UsageQuery, UsageService } from './usage.service.js';
 
-@ApiTags('usage')
-@Controller('api/v1/usage')
+@RestController('api/v1/usage', 'usage')
 export class UsageController {
   constructor(private readonly accounting: UsageService) {}
 

@@ -5,20 +5,18 @@ import {
   WebhookTestView,
   WebhookView,
 } from '@drvs/contracts';
-import { Controller, Delete, Get, Header, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Header, Param, Patch, Post } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { DELIVERY_STATES, NewWebhook, WebhookChange, WebhooksService } from './webhooks.service.js';
 
 const DeliveriesQuery = PageQuery.extend({ state: z.enum(DELIVERY_STATES).optional() });
 
-@ApiTags('webhooks')
-@Controller('api/v1/webhooks')
+@RestController('api/v1/webhooks', 'webhooks')
 export class WebhooksController {
   constructor(private readonly webhooks: WebhooksService) {}
 

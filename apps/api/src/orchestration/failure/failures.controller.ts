@@ -1,16 +1,14 @@
 import { NodeFailureView } from '@drvs/contracts';
-import { Controller, Get, Param, Post, Put } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Post, Put } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { FailureSettings, FailureSettingsInput } from './failure-settings.js';
 import { FailuresService, FenceRequest } from './failures.service.js';
 
-@ApiTags('failures')
-@Controller('api/v1')
+@RestController('api/v1', 'failures')
 export class FailuresController {
   constructor(
     private readonly failures: FailuresService,

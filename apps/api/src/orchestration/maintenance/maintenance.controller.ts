@@ -1,15 +1,13 @@
 import { OperationView } from '@drvs/contracts';
-import { Controller, Param, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Param, Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
 
-@ApiTags('nodes')
-@Controller('api/v1')
+@RestController('api/v1', 'nodes')
 export class MaintenanceController {
   constructor(private readonly maintenance: NodeMaintenance) {}
 

@@ -1,15 +1,13 @@
 import { OperationView, UpgradePlanView } from '@drvs/contracts';
-import { Controller, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { UpgradePlanRequest, UpgradeRequest } from './maintenance-request.js';
 import { Upgrades } from './upgrade.service.js';
 
-@ApiTags('nodes')
-@Controller('api/v1/upgrade')
+@RestController('api/v1/upgrade', 'nodes')
 export class UpgradeController {
   constructor(private readonly upgrades: Upgrades) {}
 

@@ -1,12 +1,11 @@
 import { NodeDetailView, OperationView, RESTORE_MODES } from '@drvs/contracts';
-import { Controller, Param, Post, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Param, Post, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { AllowUnprotected } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 
@@ -19,8 +18,7 @@ const DrainRequest = z.strictObject({ allowUnprotected: AllowUnprotected });
 const OK = 200;
 const ACCEPTED = 202;
 
-@ApiTags('nodes')
-@Controller('api/v1/nodes')
+@RestController('api/v1/nodes', 'nodes')
 export class DrainsController {
   constructor(private readonly plans: PlansService) {}
 

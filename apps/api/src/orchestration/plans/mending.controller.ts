@@ -1,13 +1,11 @@
 import { OperationView } from '@drvs/contracts';
-import { Controller, Param, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Param, Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { PlansService } from './plans.service.js';
 
-@ApiTags('drvms')
-@Controller('api/v1/drvms/:drvm/rules/mend')
+@RestController('api/v1/drvms/:drvm/rules/mend', 'drvms')
 export class MendingController {
   constructor(private readonly plans: PlansService) {}
 

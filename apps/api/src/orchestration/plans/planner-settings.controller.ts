@@ -1,16 +1,14 @@
 import { PlannerSettingsView } from '@drvs/contracts';
-import { Controller, Get, Patch } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Patch } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { PlannerChange } from './planner-settings.js';
 import { PlannerSettings } from './planner-settings.service.js';
 
-@ApiTags('plans')
-@Controller('api/v1/planner')
+@RestController('api/v1/planner', 'plans')
 export class PlannerSettingsController {
   constructor(private readonly settings: PlannerSettings) {}
 
@@ -27,7 +25,6 @@ export class PlannerSettingsController {
   @Endpoint({
     summary: 'Change planner settings; null restores a default, and contradictory settings are rejected',
     response: PlannerSettingsView,
-    ifMatch: true,
     idempotent: true,
   })
   change(

@@ -1,16 +1,14 @@
 import { ClusterPlanView, OperationView, type Page } from '@drvs/contracts';
-import { Controller, Get, Param, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { PlanRequest } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 
-@ApiTags('plans')
-@Controller('api/v1/plans')
+@RestController('api/v1/plans', 'plans')
 export class PlansController {
   constructor(private readonly plans: PlansService) {}
 

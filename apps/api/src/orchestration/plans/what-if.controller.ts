@@ -1,15 +1,13 @@
 import { WhatIfView } from '@drvs/contracts';
-import { Controller, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { WhatIfService } from './what-if.service.js';
 import { WhatIfRequest } from './what-if-request.js';
 
-@ApiTags('plans')
-@Controller('api/v1/what-if')
+@RestController('api/v1/what-if', 'plans')
 export class WhatIfController {
   constructor(private readonly whatIf: WhatIfService) {}
 

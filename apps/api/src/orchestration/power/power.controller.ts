@@ -1,17 +1,15 @@
 import { NodePowerView, OperationView, PowerReadingView } from '@drvs/contracts';
-import { Controller, Get, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Param, Patch, Post } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { PowerAdmin } from './power-admin.service.js';
 import { PowerChange, PowerSwitch } from './power-requests.js';
 
-@ApiTags('power')
-@Controller('api/v1')
+@RestController('api/v1', 'power')
 export class PowerController {
   constructor(private readonly power: PowerAdmin) {}
 
@@ -34,7 +32,6 @@ export class PowerController {
   @Endpoint({
     summary: "Set a node's power driver and power model; secrets are stored encrypted and never shown",
     response: NodePowerView,
-    ifMatch: true,
     idempotent: true,
   })
   set(

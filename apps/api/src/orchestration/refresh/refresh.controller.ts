@@ -1,14 +1,12 @@
 import type { OperationView } from '@drvs/contracts';
-import { Controller, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
-import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { RefreshRequest, RefreshService } from './refresh.service.js';
 
-@ApiTags('nodes')
-@Controller('api/v1/node-refreshes')
+@RestController('api/v1/node-refreshes', 'nodes')
 export class RefreshController {
   constructor(private readonly refreshes: RefreshService) {}
 

@@ -1,16 +1,14 @@
 import { type Page, ScheduleView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Patch, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Patch, Post } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../../platform/openapi/endpoint.js';
 import { NewSchedule, ScheduleChange, SchedulesService } from './schedules.service.js';
 
-@ApiTags('schedules')
-@Controller('api/v1/schedules')
+@RestController('api/v1/schedules', 'schedules')
 export class SchedulesController {
   constructor(private readonly schedules: SchedulesService) {}
 
@@ -39,12 +37,7 @@ export class SchedulesController {
   }
 
   @Patch(':schedule')
-  @Endpoint({
-    summary: 'Change or pause a schedule',
-    response: ScheduleView,
-    ifMatch: true,
-    idempotent: true,
-  })
+  @Endpoint({ summary: 'Change or pause a schedule', response: ScheduleView, idempotent: true })
   change(
     @CurrentActor() actor: Actor,
     @Param('schedule') reference: string,
@@ -55,7 +48,7 @@ export class SchedulesController {
   }
 
   @Delete(':schedule')
-  @Endpoint({ summary: 'Delete a schedule', status: 204, ifMatch: true, idempotent: true })
+  @Endpoint({ summary: 'Delete a schedule', status: 204, idempotent: true })
   remove(
     @CurrentActor() actor: Actor,
     @Param('schedule') reference: string,

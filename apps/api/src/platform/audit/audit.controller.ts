@@ -1,17 +1,15 @@
 import { AuditArchiveView, AuditVerification, AuditView, type Page } from '@drvs/contracts';
-import { Controller, Get, Post } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Post } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Actor } from '../access/actor.js';
 import { CurrentActor } from '../access/current-actor.js';
 import { PageQuery } from '../http/paging.js';
 import { ParsedBody, ParsedQuery } from '../http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../openapi/endpoint.js';
+import { Endpoint, pageResponse, RestController } from '../openapi/endpoint.js';
 import { AuditService } from './audit.service.js';
 import { ArchiveRequest, AuditArchive } from './audit-archive.js';
 
-@ApiTags('audit')
-@Controller('api/v1/audit')
+@RestController('api/v1/audit', 'audit')
 export class AuditController {
   constructor(
     private readonly audit: AuditService,

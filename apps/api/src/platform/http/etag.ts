@@ -2,8 +2,7 @@ import { DrvsError, msg } from '@drvs/contracts';
 import { createParamDecorator, type ExecutionContext } from '@nestjs/common';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 
-/** The generation named by If-Match; null when the caller does not mind (no header, or `*`). */
-export const IfMatch = createParamDecorator((_: unknown, context: ExecutionContext): number | null => {
+const generationParameter = createParamDecorator((_: unknown, context: ExecutionContext): number | null => {
   const header = context.switchToHttp().getRequest<FastifyRequest>().headers['if-match'];
   if (header === undefined || header === '*') return null;
   const generation = /^(?:W\/)?"(\d+)"$/.exec(header)?.[1];
@@ -15,6 +14,12 @@ export const IfMatch = createParamDecorator((_: unknown, context: ExecutionConte
   }
   return Number(generation);
 });
+
+/** The generation named by If-Match; null when the caller does not mind (no header, or `*`). `Endpoint` documents it. */
+export const IfMatch = (): ParameterDecorator => (prototype, method, index) => {
+  Reflect.defineMetadata(IfMatch, true, prototype, method as string);
+  generationParameter()(prototype, method, index);
+};
 
 /** @throws DrvsError StaleGeneration when the caller read another generation than there is now. */
 export function requireGeneration(object: string, expected: number | null, actual: number): void {

@@ -1,6 +1,6 @@
 import { type ErrorCode, OperationView, Problem } from '@drvs/contracts';
 import 'reflect-metadata';
-import { applyDecorators, Body, HttpCode, Query, UseInterceptors } from '@nestjs/common';
+import { applyDecorators, Body, Controller, HttpCode, Query, UseInterceptors } from '@nestjs/common';
 import {
   ApiBody,
   ApiExtension,
@@ -9,8 +9,10 @@ import {
   ApiQuery,
   ApiResponse,
   ApiSecurity,
+  ApiTags,
 } from '@nestjs/swagger';
 import { z } from 'zod';
+import { IfMatch } from '../http/etag.js';
 import { IdempotencyInterceptor } from '../http/idempotency.interceptor.js';
 import type { JsonSchema } from './examples.js';
 
@@ -32,8 +34,6 @@ export interface EndpointDescription {
    */
   problems?: readonly ErrorCode[];
   isPublic?: boolean;
-  /** The change honours If-Match. */
-  ifMatch?: boolean;
   /** A change that honours Idempotency-Key. */
   idempotent?: boolean;
 }
@@ -55,6 +55,10 @@ export const listResponse = (item: z.ZodType) => z.object({ items: z.array(item)
 export const pageResponse = (item: z.ZodType) =>
   listResponse(item).extend({ nextCursor: z.string().nullable() });
 
+/** A controller whose routes begin with `path`, and are listed under `tag` in OpenAPI. */
+export const RestController = (path: string, tag: string): ClassDecorator =>
+  applyDecorators(Controller(path), ApiTags(tag));
+
 /** Sets the status of a controller's method, and describes it for OpenAPI. */
 export function Endpoint(description: EndpointDescription): MethodDecorator {
   const {
@@ -65,7 +69,6 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
     media,
     problems = [],
     isPublic,
-    ifMatch,
     idempotent,
   } = description;
   const decorators: MethodDecorator[] = [
@@ -86,11 +89,6 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
     );
   }
   if (!isPublic) decorators.push(ApiSecurity('token'), ApiSecurity('session'));
-  if (ifMatch) {
-    decorators.push(
-      ApiHeader({ name: 'If-Match', required: false, description: 'ETag that you read; 412 if stale' }),
-    );
-  }
   // What is accepted and goes on in the background.
   if (status === 202) {
     decorators.push(
@@ -114,7 +112,13 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
   return applyDecorators(plainParameterTypes, ...decorators);
 }
 
-/** Describes the body and the query from the schemas of the method's parameters. */
+const IF_MATCH_HEADER = ApiHeader({
+  name: 'If-Match',
+  required: false,
+  description: 'ETag that you read; 412 if stale',
+});
+
+/** Describes the body, the query and If-Match from the method's parameters. */
 const inputsOf =
   (description: EndpointDescription): MethodDecorator =>
   (prototype, method, descriptor) => {
@@ -129,6 +133,7 @@ const inputsOf =
       const required = !z.safeParse(schema, undefined).success;
       ApiQuery({ name, required, schema: written(openApiSchema(schema)) })(prototype, method, descriptor);
     }
+    if (Reflect.hasMetadata(IfMatch, prototype, method)) IF_MATCH_HEADER(prototype, method, descriptor);
   };
 
 /** Nest's types know OpenAPI 3.0 only. */

@@ -1,18 +1,16 @@
 import { SettingView } from '@drvs/contracts';
-import { Controller, Delete, Get, Param, Put } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Delete, Get, Param, Put } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../access/actor.js';
 import { CurrentActor } from '../access/current-actor.js';
 import { ParsedBody } from '../http/zod.pipe.js';
-import { Endpoint, listResponse } from '../openapi/endpoint.js';
+import { Endpoint, listResponse, RestController } from '../openapi/endpoint.js';
 import { SettingsService } from './settings.service.js';
 
 const NewValue = z.strictObject({ value: z.unknown() });
 type NewValue = z.infer<typeof NewValue>;
 
-@ApiTags('settings')
-@Controller('api/v1/settings')
+@RestController('api/v1/settings', 'settings')
 export class SettingsController {
   constructor(private readonly settings: SettingsService) {}
 

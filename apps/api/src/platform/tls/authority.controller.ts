@@ -1,15 +1,13 @@
 import { AuthorityView, DrvsError } from '@drvs/contracts';
-import { Controller, Get, Res } from '@nestjs/common';
-import { ApiTags } from '@nestjs/swagger';
+import { Get, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { Public } from '../access/public.js';
-import { Endpoint } from '../openapi/endpoint.js';
+import { Endpoint, RestController } from '../openapi/endpoint.js';
 import { ApiAuthority } from './api-authority.js';
 
 const CERTIFICATE_TYPE = 'application/x-x509-ca-cert';
 
-@ApiTags('auth')
-@Controller('api/v1')
+@RestController('api/v1', 'auth')
 export class AuthorityController {
   constructor(private readonly authority: ApiAuthority) {}
 
