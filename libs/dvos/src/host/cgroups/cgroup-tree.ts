@@ -74,11 +74,38 @@ function lowerQuotasBelow(folder: string, quotaUs: number): void {
     const file = join(folder, entry.name, 'cpu.cfs_quota_us');
     try {
       lowerQuotasBelow(dirname(file), quotaUs);
-      if (Number(read(file)) > quotaUs) writeFileSync(file, String(quotaUs));
+      if (Number(read(file)) > quotaUs) writeQuota(file, quotaUs);
     } catch (error) {
       if (!isMissing(error)) throw error;
     }
   }
+}
+
+/**
+ * A descendant still counts for some tens of milliseconds after its removal, when its quota can no longer be lowered.
+ * runc removes groups too, so this waits for the kernel, and blocks meanwhile.
+ */
+function writeQuota(file: string, quotaUs: number): void {
+  for (let tries = 1; ; tries++) {
+    try {
+      writeFileSync(file, String(quotaUs));
+      return;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EINVAL' || tries === REMOVE_TRIES) throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, REMOVE_PAUSE_MS);
+    }
+  }
+}
+
+function setQuota1(folder: string, quotaUs: number): void {
+  const [quota, period] = [join(folder, 'cpu.cfs_quota_us'), join(folder, 'cpu.cfs_period_us')];
+  if (Number(read(period)) !== CPU_PERIOD_US) {
+    // The quota goes first to "none": a new period alone could ask for more than the parent has.
+    writeFileSync(quota, '-1');
+    writeFileSync(period, String(CPU_PERIOD_US));
+  }
+  lowerQuotasBelow(folder, quotaUs);
+  writeQuota(quota, Math.min(quotaUs, inheritedQuotaUs(folder)));
 }
 
 /** The number after `key` in a flat keyed file such as cpu.stat. */
@@ -152,13 +179,7 @@ export class Cgroup {
       if (controller === 'cpu' && limits.cpuMilli !== undefined) {
         const quota = Math.max(MIN_QUOTA_US, Math.round((limits.cpuMilli * CPU_PERIOD_US) / 1_000));
         if (version === 2) put('cpu.max', `${quota} ${CPU_PERIOD_US}`);
-        else {
-          // The quota goes first to "none": a new period alone could ask for more than the parent has.
-          put('cpu.cfs_quota_us', -1);
-          put('cpu.cfs_period_us', CPU_PERIOD_US);
-          lowerQuotasBelow(folder, quota);
-          put('cpu.cfs_quota_us', Math.min(quota, inheritedQuotaUs(folder)));
-        }
+        else setQuota1(folder, quota);
       }
       if (controller === 'cpu' && limits.cpuWeight !== undefined) {
         if (version === 2) put('cpu.weight', limits.cpuWeight);

@@ -16,6 +16,12 @@ afterAll(async () => {
 const testOf = (controller: 'cpu' | 'memory') =>
   findings.tree.versionOf(controller) === null ? test.skip : test;
 
+/** The first number in the control file of cgroup v1 or v2. */
+function kernelValue(group, ...names) {
+  const path = group.folders.flatMap((folder) => names.map((name) => join(folder, name))).find(existsSync);
+  return Number.parseInt(readFileSync(path, 'utf8'), 10);
+}
+
 async function runIn(
   name: string,
   limits: object,
@@ -57,11 +63,6 @@ testOf('memory')('a memory limit ends the process that goes over it, and the gro
 testOf('cpu')('limits can be raised and lowered again', async () => {
   const group = findings.tree.group('changing');
   group.create();
-  /** The first number in the control file of cgroup v1 or v2. */
-  const kernelValue = (...names: string[]) => {
-    const path = group.folders.flatMap((folder) => names.map((name) => join(folder, name))).find(existsSync);
-    return Number.parseInt(readFileSync(path!, 'utf8'), 10);
-  };
   try {
     for (const [limit, quotaUs] of [
       [50, 1_000],
@@ -69,12 +70,27 @@ testOf('cpu')('limits can be raised and lowered again', async () => {
       [100, 2_000],
     ] as const) {
       group.set({ cpuMilli: limit, memoryMiB: limit, pids: 10 });
-      expect(kernelValue('cpu.cfs_quota_us', 'cpu.max')).toBe(quotaUs);
+      expect(kernelValue(group, 'cpu.cfs_quota_us', 'cpu.max')).toBe(quotaUs);
       if (findings.tree.versionOf('memory') !== null)
-        expect(kernelValue('memory.limit_in_bytes', 'memory.max')).toBe(limit * 2 ** 20);
+        expect(kernelValue(group, 'memory.limit_in_bytes', 'memory.max')).toBe(limit * 2 ** 20);
     }
   } finally {
     await group.remove();
+  }
+});
+
+testOf('cpu')('a quota can be lowered just after a group below it, which had more, was removed', async () => {
+  const [slice, job] = [findings.tree.group('slice'), findings.tree.group('slice', 'job')];
+  job.create();
+  try {
+    slice.set({ cpuMilli: 2_000 });
+    job.set({ cpuMilli: 1_000 });
+    await job.remove();
+    slice.set({ cpuMilli: 300 });
+    expect(kernelValue(slice, 'cpu.cfs_quota_us', 'cpu.max')).toBe(6_000);
+  } finally {
+    await job.remove();
+    await slice.remove();
   }
 });
 
