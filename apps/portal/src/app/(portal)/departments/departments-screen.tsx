@@ -177,7 +177,7 @@ export function DepartmentsScreen() {
           does={t('remove')}
           act={() => removeDepartment({ name: asked.department.name })}
           onClose={close}
-          onDone={done}
+          onDone={refresh}
         />
       )}
       {asked?.about === 'user' && <UserDialog departments={names} onClose={close} onDone={refresh} />}

@@ -119,7 +119,7 @@ export function GroupsScreen() {
           does={t('delete')}
           act={() => remove({ group: asked.group.id })}
           onClose={close}
-          onDone={done}
+          onDone={refresh}
         />
       )}
     </Stack>

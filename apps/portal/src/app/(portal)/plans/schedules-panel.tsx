@@ -141,7 +141,7 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
           does={t('remove')}
           act={() => remove({ name: removed.name })}
           onClose={() => setRemoved(null)}
-          onDone={done}
+          onDone={refresh}
         />
       )}
     </>

@@ -158,7 +158,7 @@ export function TemplatesScreen() {
           does={t('delete')}
           act={() => remove({ template: asked.template.id })}
           onClose={close}
-          onDone={done}
+          onDone={refresh}
         />
       )}
     </Stack>

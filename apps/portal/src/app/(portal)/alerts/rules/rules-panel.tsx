@@ -128,7 +128,7 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
           does={t('remove')}
           act={() => remove({ rule: removed.id })}
           onClose={() => setRemoved(null)}
-          onDone={done}
+          onDone={refresh}
         />
       )}
     </>

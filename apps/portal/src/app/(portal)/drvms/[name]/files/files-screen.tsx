@@ -273,7 +273,7 @@ function Files({
           does={t('remove')}
           act={async () => ({ error: (await remove(drvm, asked.file.path)) ?? undefined })}
           onClose={() => setAsked(null)}
-          onDone={done}
+          onDone={refresh}
         />
       )}
       {asked?.about === 'replace' && (
