@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { guestStopMs, VmSpec } from '@drvs/contracts';
 import { z } from 'zod';
-import type { ProcessIdentity } from './process-identity.js';
+import { isAlive, type ProcessIdentity } from './process-identity.js';
 
 const Runtime = z
   .object({ process: z.object({ pid: z.int().min(1), startTicks: z.number() }) })
@@ -15,8 +15,10 @@ const Spec = z.object({ vm: VmSpec.optional() });
 export const startedDrvmFolders = (agentFolder: string): string[] =>
   drvmFoldersOf(agentFolder).filter((folder) => existsSync(join(folder, 'runtime.json')));
 
-export const containersOf = (agentFolder: string): (ProcessIdentity | undefined)[] =>
-  startedDrvmFolders(agentFolder).map((folder) => read(Runtime, join(folder, 'runtime.json')));
+export const runningContainersOf = (agentFolder: string): ProcessIdentity[] =>
+  startedDrvmFolders(agentFolder)
+    .flatMap((folder) => read(Runtime, join(folder, 'runtime.json')) ?? [])
+    .filter(isAlive);
 
 /** The time that the slowest guest may add to a stop of the agents that have these data folders. */
 export function longestGuestStopMs(...agentFolders: string[]): number {

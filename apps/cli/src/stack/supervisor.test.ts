@@ -72,6 +72,18 @@ async function ask(path: string, line: string): Promise<unknown> {
   for await (const chunk of socket) text += String(chunk);
   return JSON.parse(text);
 }
+/** Starts a stand-in for a container, beside a DRVM whose record is damaged. */
+async function startContainer(node: string) {
+  const container = identify(spawn('sleep', ['300']).pid);
+  for (const [drvm, runtime] of [
+    ['damaged', '{'],
+    ['whole', JSON.stringify({ process: { pid: container.pid, startTicks: Number(container.startTime) } })],
+  ]) {
+    await mkdir(join(folder.node(node), 'drvms', drvm), { recursive: true });
+    await writeFile(join(folder.node(node), 'drvms', drvm, 'runtime.json'), runtime);
+  }
+  return container;
+}
 const partOf = (name: string) => readRunFile(folder)?.parts.find((part) => part.name === name);
 
 describe('the supervisor', () => {
@@ -129,20 +141,28 @@ describe('the supervisor', () => {
     const server = await LocalPowerServer.listen(localPowerSocket(folder), supervisor, () => undefined);
     await until(() => readRunFile(folder)?.state === 'running');
     const agent = partOf('node1').process;
-    const container = identify(spawn('sleep', ['300']).pid);
-    for (const [drvm, runtime] of [
-      ['damaged', '{'],
-      ['whole', JSON.stringify({ process: { pid: container.pid, startTicks: Number(container.startTime) } })],
-    ]) {
-      await mkdir(join(folder.node('node1'), 'drvms', drvm), { recursive: true });
-      await writeFile(join(folder.node('node1'), 'drvms', drvm, 'runtime.json'), runtime);
-    }
+    const container = await startContainer('node1');
     process.kill(agent.pid, 'SIGSTOP');
     expect(await ask(localPowerSocket(folder), '{"do":"cut","node":"node1"}')).toMatchObject({
       power: 'off',
     });
     expect([isAlive(agent), isAlive(container)]).toEqual([false, false]);
     await server.close();
+    await supervisor.stop();
+  });
+
+  test('reports a node as on while a container has outlived its shutdown', async () => {
+    const supervisor = supervise([shellPart('api', LIVES), shellPart('node1', LIVES, ['api'])]);
+    await until(() => readRunFile(folder)?.state === 'running');
+    const container = await startContainer('node1');
+    await supervisor.switch('node1', 'off');
+    expect(supervisor.status('node1')).toEqual({
+      power: 'on',
+      detail: `its agent has stopped, but containers still run: ${container.pid}`,
+    });
+    await supervisor.switch('node1', 'cut');
+    await until(() => supervisor.status('node1').power === 'off');
+    expect(isAlive(container)).toBe(false);
     await supervisor.stop();
   });
 

@@ -12,7 +12,7 @@ import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { DataFolder } from './data-folder.js';
 import { type LocalNodes, readSwitchedOff, writeSwitchedOff } from './local-power.js';
 import { openLog, rotate, sizeOf, tail } from './log-file.js';
-import { containersOf, longestGuestStopMs } from './node-containers.js';
+import { longestGuestStopMs, runningContainersOf } from './node-containers.js';
 import { AFTER_STOP_MS, type Part } from './parts.js';
 import { endProcess, identify, isAlive, type ProcessIdentity, signalProcess } from './process-identity.js';
 import { liveProcessOf, type PartStatus, type RunFile, removeRunFile, writeRunFile } from './run-file.js';
@@ -182,7 +182,7 @@ class Keeper {
     }
     this.isOff = power !== 'on';
     if (power === 'cut') {
-      for (const each of [this.status.process, ...containersOf(this.folder.node(this.part.name))])
+      for (const each of [this.status.process, ...runningContainersOf(this.folder.node(this.part.name))])
         if (each) signalProcess(each, 'SIGKILL');
     }
     this.#wake?.();
@@ -294,7 +294,11 @@ export class Supervisor implements LocalNodes {
 
   status(node: string): { power: 'on' | 'off'; detail: string } {
     const { state, process, detail } = this.#keeperOf(node).status;
-    if (state === 'off') return { power: 'off', detail: 'none of its processes is running' };
+    if (state === 'off') {
+      const pids = runningContainersOf(this.folder.node(node)).map(({ pid }) => pid);
+      if (pids.length === 0) return { power: 'off', detail: 'none of its processes is running' };
+      return { power: 'on', detail: `its agent has stopped, but containers still run: ${pids.join(', ')}` };
+    }
     return {
       power: 'on',
       detail: `${state}${process ? `, process ${process.pid}` : ''}${detail ? `: ${detail}` : ''}`,
