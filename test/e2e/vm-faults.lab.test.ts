@@ -47,14 +47,18 @@ describeOnNodes('A guest', 3, () => {
   ])('runs in one place when the %s fails %i ms into its move', async (which, ms) => {
     const finish = await startWriter(40, which === 'target' ? 0 : 0.2);
     const to = (await nodeOf()) === 'node2' ? 'node3' : 'node2';
-    const move = stack.drvs(...words(`migrate lab 1 --to ${to}`));
-    await until('it moves', async () => (await guests())[0].state === 'migrating');
+    let ended = null;
+    const move = stack.drvs(...words(`migrate lab 1 --to ${to}`)).then((result) => (ended = result));
+    await until('it moves', async () => ended || (await guests())[0].state === 'migrating');
+    expect(ended).toBeNull();
     await delay(ms);
     await killSupervisor(which === 'target' ? to : 'node1');
     await move;
     await untilRunning();
     await finish();
     expect(Object.keys(await jails())).toEqual([(await instance()).qemu.name]);
+    // The API may not have noticed the failure yet. Only a move shows that the target has joined again.
+    if (which === 'target') await until('the target takes the guest', () => drvs(`migrate lab 1 --to ${to}`));
   });
 
   test('on a silent node boots elsewhere only after that is fenced', async () => {
