@@ -92,6 +92,10 @@ test('with cgroup v2, each task may use what the older ones leave, and a shrink 
   expect(['all', 'all/1', 'all/2', 'all/3'].map(limit)).toEqual([512, 512, 308, 208]);
   expect(() => limits.set(256)).toThrow('use 300 MiB');
   expect(limit('all')).toBe(512);
+  // The kernel has not yet added the tasks' memory to their parent's figure.
+  use('all', 0);
+  expect(limits.usedBytes).toBe(300 * 2 ** 20);
+  expect(() => limits.set(256)).toThrow('use 300 MiB');
   use('all', 505);
   expect(() => limits.admit(task('4'), true)).toThrow('use all of their 512 MiB');
   expect(existsSync(at('all/4'))).toBe(false);

@@ -37,8 +37,13 @@ export class TaskLimits {
     return this.#memoryMiB;
   }
 
+  /**
+   * The kernel's figure for a parent group can miss all that a child has taken in the last two seconds, so the tasks' own
+   * figures count too. Only the parent's includes memory that ended tasks have left.
+   */
   get usedBytes(): number {
-    return this.all.memoryBytes();
+    const ofTasks = this.oldestFirst().reduce((sum, { group }) => sum + group.memoryBytes(), 0);
+    return Math.max(ofTasks, this.all.memoryBytes());
   }
 
   /** The limit that a former agent has set. */
