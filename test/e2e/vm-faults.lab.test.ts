@@ -58,7 +58,12 @@ describeOnNodes('A guest', 3, () => {
     await finish();
     expect(Object.keys(await jails())).toEqual([(await instance()).qemu.name]);
     // The API may not have noticed the failure yet. Only a move shows that the target has joined again.
-    if (which === 'target') await until('the target takes the guest', () => drvs(`migrate lab 1 --to ${to}`));
+    if (which !== 'target') return;
+    const again = await until('the target responds', async () => {
+      const result = await stack.drvs(...words(`migrate lab 1 --to ${to}`));
+      return !result.stderr.includes(`${to} is not responding`) && result;
+    });
+    expect(again).toEqual({ ...again, code: 0 });
   });
 
   test('on a silent node boots elsewhere only after that is fenced', async () => {
