@@ -162,6 +162,7 @@ export class Agent {
     await this.parts.supervisor.measureDisk();
     this.#refreshInventory();
     await this.parts.imageJobs.sweep(() => this.parts.supervisor.images());
+    await this.parts.environmentJobs.sweep();
   }
 
   #refreshInventory(): void {

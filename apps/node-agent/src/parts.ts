@@ -9,6 +9,7 @@ import {
   type CgroupFindings,
   detectCgroups,
   detectPrivileges,
+  EnvironmentJobs,
   enterContainerScope,
   Hierarchies,
   ImageJobs,
@@ -139,6 +140,7 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     networkKey,
     drivers,
     imageJobs,
+    environmentJobs: new EnvironmentJobs(join(data.path, 'environment-work'), pool, hierarchies),
     membership,
     supervisor,
   };

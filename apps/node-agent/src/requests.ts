@@ -23,7 +23,7 @@ const CONFIRM_MS = 5_000;
 
 /** Serves AgentMethods on a new connection to the API. */
 export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
-  const { config, data, log, supervisor, membership, pool, imageJobs, drivers } = parts;
+  const { config, data, log, supervisor, membership, pool, imageJobs, environmentJobs, drivers } = parts;
   const serve = <M extends AgentMethod>(
     method: M,
     work: (params: z.output<(typeof AgentMethods)[M]['params']>, context: RpcContext) => unknown,
@@ -54,6 +54,7 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
     return {};
   });
   serve('pool.deleteFolder', async ({ drvmId }) => ({ wasFound: await pool.deleteFolder(drvmId) }));
+  serve('pool.measure', () => pool.measure());
   serve('drvm.provision', async (spec, { signal }) => {
     await drivers.admit(spec, signal);
     await supervisor.get(spec.drvmId).provision(spec);
@@ -71,6 +72,11 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
   }));
   serve('image.read', ({ digest }, context) => imageJobs.read(digest, context).then(() => ({})));
   serve('image.restore', (request, { signal }) => imageJobs.restore(request, signal).then(() => ({})));
+  serve('environment.install', (installation, context) => environmentJobs.install(installation, context));
+  serve('environment.check', async ({ version }) => ({
+    isInstalled: await environmentJobs.isInstalled(version),
+  }));
+  serve('environment.delete', ({ version }) => environmentJobs.delete(version).then(() => ({})));
   serve('node.check', () => checkNode(data.path));
   serve('node.diagnose', async () => {
     const [ofPool, checkpoints, versions] = await Promise.all([

@@ -9,6 +9,7 @@ import {
   Refused,
   SiteAccess,
 } from './container-control.js';
+import { EnvironmentMethods } from './environments.js';
 import { ImageMethods } from './images.js';
 import { JobCounts } from './job-queue.js';
 import { NodeCheck } from './node-check.js';
@@ -96,6 +97,7 @@ export const ContainerState = z.object({
   /** As in `container.status`. */
   failingCheckpoints: z.int32().min(0).optional(),
   jobs: JobCounts.optional(),
+  poolUsedMiB: z.int32().min(0).optional(),
 });
 export type ContainerState = z.infer<typeof ContainerState>;
 
@@ -221,6 +223,11 @@ export const AgentMethods = {
     params: z.object({ drvmId: z.string() }),
     result: z.object({ wasFound: z.boolean() }),
   },
+  /** What the file system of the node's storage pool reports. */
+  'pool.measure': {
+    params: z.object({}),
+    result: z.object({ usedBytes: z.number(), freeBytes: z.number() }),
+  },
   /** For a new DRVM that stays stopped: stores its spec and creates its folder in the storage pool, without a container. */
   'drvm.provision': { params: ContainerSpec, result: z.object({}) },
   /** A `file.…` method of ContainerMethods on the folder of a stopped DRVM. Any node of its storage pool serves it. */
@@ -325,6 +332,7 @@ export const AgentMethods = {
     result: z.array(WitnessMark),
   },
   ...ImageMethods,
+  ...EnvironmentMethods,
 } as const;
 export type AgentMethod = keyof typeof AgentMethods;
 

@@ -4,12 +4,16 @@ import { z } from 'zod';
 export interface Application {
   readonly title: string;
   readonly port: number;
+  /** Of a DRVM in which it works well. With less, it may be killed for lack of memory. */
+  readonly memoryMiB: number;
   /** It listens on localhost, which only the DRVM's users reach, so it needs no password. */
   readonly argv: readonly string[];
   /** Environment variables that name a folder of state, each with the parent of every person's own. People share /home. */
   readonly personalFolders?: Readonly<Record<string, string>>;
   /** Of conda-forge, for an image that lacks the program. */
   readonly packages: readonly string[];
+  /** It is a Python program, which imports what the user has installed in `~/.local`. */
+  readonly isPython?: boolean;
   /** The URLs that its page polls while nobody is there. */
   readonly polls?: RegExp;
   /** Those that it also writes to meanwhile. */
@@ -27,6 +31,7 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
   jupyterlab: {
     title: 'JupyterLab',
     port: 61_888,
+    memoryMiB: 512,
     argv: [
       'jupyter-lab',
       '--no-browser',
@@ -47,6 +52,7 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
       JUPYTER_RUNTIME_DIR: '/home/.local/share/jupyter/people',
     },
     packages: ['jupyterlab', 'pip'],
+    isPython: true,
     // Any reading of its API, but for opening or saving a file, or a kernel's channel.
     polls: /^\/(api|lab\/api|lsp)\/(?!contents\/.*[?&](type=|content=0)|kernels\/[^/]+\/channels)/,
     pages: /^\/(lab|doc)(\/tree|\/workspaces|\/?(\?|$))/,
@@ -55,6 +61,7 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
   vscode: {
     title: 'VS Code',
     port: 61_808,
+    memoryMiB: 1_024,
     argv: [
       'code-server',
       '--auth=none',

@@ -5,6 +5,7 @@ import { DvosKind } from './dvos.js';
 import { FileTreeMethods } from './file-tree.js';
 import { JobCounts, JobMethods } from './job-queue.js';
 import { LinuxSpec } from './linux.js';
+import { MoveCheck } from './linux-checkpoint.js';
 import { PortMethods } from './port-forward.js';
 import { ResourceAmounts, WireGuardKey } from './resources.js';
 import { MAX_SITE_FOLDERS, SiteFolder } from './site-folder.js';
@@ -431,6 +432,8 @@ export const ContainerMethods = {
       /** From the primary: the tasks whose periodic checkpoints have never succeeded, or keep failing. */
       failingCheckpoints: z.int().optional(),
       jobs: JobCounts.optional(),
+      /** From the primary: what its files in a storage pool take, as last measured. */
+      poolUsedMiB: z.int().optional(),
       /** Why this primary has started without the programs of its image. */
       resumeLoss: z.string().optional(),
       /** Reported by the primary of a DRVM whose files may use the disk of all slices. */
@@ -564,6 +567,11 @@ export const ContainerMethods = {
   'home.move': {
     params: z.object({ to: z.int().min(0).max(1023), requestKey: z.string().max(200) }),
     result: HomeMoveResult,
+  },
+  /** (primary) Checks, without a pause, whether the tasks on a node could leave it. A task that cannot be checked is left out. */
+  'task.checkMoves': {
+    params: z.object({ node: z.string() }),
+    result: z.array(MoveCheck.extend({ pid: z.int(), user: z.string().optional() })),
   },
   /** (primary) What the files of a DRVM in a storage pool take, measured anew unless that takes long. */
   'pool.usage': { params: z.object({}), result: z.object({ usedBytes: z.number() }) },

@@ -7,6 +7,7 @@ export * from './backups.js';
 export * from './certificate-names.js';
 export * from './container-control.js';
 export * from './dvos.js';
+export * from './environments.js';
 export * from './errors.js';
 export * from './event-data.js';
 export * from './file-tree.js';

@@ -35,6 +35,8 @@ export const OPERATION_KINDS = [
   'image.pull',
   'image.build',
   'image.delete',
+  'environment.build',
+  'environment.delete',
 ] as const;
 export type OperationKind = (typeof OPERATION_KINDS)[number];
 

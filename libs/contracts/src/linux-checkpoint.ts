@@ -1,8 +1,10 @@
 /** The requests with which a `linux` supervisor has its agent save and restore a task. */
+
 import { z } from 'zod';
 import { TaskIdentity } from './linux.js';
 import { CpuProfile } from './linux-cpu.js';
 import { MAX_SITE_FOLDERS, SiteFolder } from './site-folder.js';
+import { LocalizableView } from './views/common.js';
 
 /** Files of a task that are compared before a move. */
 export const MAX_COMPARED_FILES = 8_192;
@@ -54,8 +56,14 @@ const Checkpoint = z.object({ id: z.uuid() });
 const OfTask = Checkpoint.extend({ task: TaskIdentity });
 const Done = z.object({});
 
+/** Why a task cannot leave its node now; null if nothing is known to keep it. */
+export const MoveCheck = z.object({ obstacle: LocalizableView.nullable() });
+export type MoveCheck = z.infer<typeof MoveCheck>;
+
 /** Each is idempotent, and continues where it was if the agent restarts. `folder` is a path on the host. */
 export const CheckpointServices = {
+  /** Source: makes those checks of a move that need no pause, and changes nothing. */
+  'checkpoint.check': { params: z.object({ task: TaskIdentity }), result: MoveCheck },
   /** Source: checks that the task can be saved here. The files will appear in `folder`. */
   'checkpoint.prepare': { params: OfTask, result: z.object({ folder: z.string(), profile: TaskProfile }) },
   /** Source: saves only the memory, as checkpoint `id`, while the task runs on. Files of pages can be read while they grow. */

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { ApplicationName } from './applications.js';
+import { EnvironmentSpec } from './environments.js';
 
 /** Each DRVM has this many host uids and gids, mapped to 0 and up in its tasks. */
 export const LINUX_UIDS_PER_DRVM = 65_536;
@@ -33,6 +34,7 @@ export const LinuxSpec = z.object({
   image: ImageDigest.nullable(),
   /** The limit of `/home`: the disk of all slices together. */
   homeGiB: z.int().min(0),
+  environment: EnvironmentSpec.optional(),
 });
 export type LinuxSpec = z.infer<typeof LinuxSpec>;
 

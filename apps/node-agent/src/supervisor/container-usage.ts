@@ -52,6 +52,7 @@ export class ContainerUsage {
       replicaError: running?.status?.followers?.detail,
       failingCheckpoints: running?.status?.failingCheckpoints,
       jobs: running?.status?.jobs,
+      poolUsedMiB: running?.status?.poolUsedMiB,
     };
   }
 

@@ -12,6 +12,8 @@ export const CourseView = z.object({
   tenant: z.string(),
   template: z.string(),
   group: z.string().nullable().describe('The group of its people; null if that was deleted'),
+  owner: z.string().nullable().describe('The teacher who has created it within a course quota'),
+  dvos: z.string().describe('The kind of its DRVMs'),
   perTeam: z.boolean(),
   state: z.enum(['active', 'ended']),
   endsAt: Timestamp.nullable().describe('When its DRVMs are stopped; null if it has no end'),
@@ -146,11 +148,39 @@ export const AssignmentView = z.object({
 });
 export type AssignmentView = z.infer<typeof AssignmentView>;
 
+export const FeedbackView = z.object({
+  comment: z.string(),
+  folder: z.string().describe('The folder of the DRVM that holds the returned files'),
+  files: z.array(z.string()).describe('Their paths below that folder'),
+  by: z.string(),
+  at: Timestamp,
+});
+export type FeedbackView = z.infer<typeof FeedbackView>;
+
+export const ReceiptView = z.object({
+  course: z.string(),
+  assignment: z.string(),
+  drvmId: z.string().nullable(),
+  dueAt: Timestamp,
+  copy: CollectionView.nullable().describe('The copy that was taken at the deadline; null until then'),
+  feedback: FeedbackView.nullable(),
+});
+export type ReceiptView = z.infer<typeof ReceiptView>;
+
+export const CourseQuotaView = z.object({
+  user: z.string(),
+  tenant: z.string(),
+  drvms: z.int().describe("The number of DRVMs that the teacher's courses may have together"),
+  used: z.int(),
+});
+export type CourseQuotaView = z.infer<typeof CourseQuotaView>;
+
 export const SubmissionView = z.object({
   folder: z.string().describe('In the archive'),
   users: z.array(z.string()),
   dueAt: Timestamp.describe('With any extension'),
   isPending: z.boolean().describe('The copy for this deadline is still to be taken'),
   copy: CollectionView.nullable(),
+  feedback: FeedbackView.nullable(),
 });
 export type SubmissionView = z.infer<typeof SubmissionView>;

@@ -43,6 +43,7 @@ export const DrvmView = z.object({
     .string()
     .nullable()
     .describe('name@digest; null for the built-in image, and for kinds without images'),
+  environment: z.string().optional().describe('The name of its software environment, if it has one'),
   state: z.enum(DRVM_STATES),
   detail: z.string().describe('Why it is not in its desired state'),
   nodes: z.array(DrvmSlice),

@@ -146,6 +146,7 @@ export const ClusterPlanView = z.object({
   createdAt: Timestamp,
   expiresAt: Timestamp.describe('After this the plan can no longer be applied'),
   operation: z.string().nullable().describe('The operation that applies it'),
+  operationState: z.string().optional().describe('The state of that operation'),
 });
 export type ClusterPlanView = z.infer<typeof ClusterPlanView>;
 

@@ -61,9 +61,13 @@ export const HomeView = z.object({
         state: true,
         owner: true,
         onDemand: true,
+        detail: true,
       }).extend({
         suspended: DrvmView.shape.suspended,
         access: Access,
+        memoryMiB: z.int(),
+        diskGiB: z.int(),
+        usedDiskMiB: z.int().nullable().describe('In its storage pool, as last measured'),
         expiresAt: Timestamp.nullable().describe('When its lease ends and it is stopped'),
         deletesAt: Timestamp.nullable().describe('When it is deleted with its files'),
         applications: z.array(ApplicationName),

@@ -34,6 +34,7 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'device.move',
   'memory.answer',
   'pool.usage',
+  'task.checkMoves',
   'guest.list',
   'guest.listSnapshots',
   'job.list',

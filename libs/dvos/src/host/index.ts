@@ -7,6 +7,7 @@ export { Hierarchies } from './cgroups/hierarchies.js';
 export { enterContainerScope } from './cgroups/systemd-scope.js';
 export { cpuFlags, listedCpu } from './cpu.js';
 export { checkDrvmId } from './drvm-id.js';
+export { EnvironmentJobs } from './environments/environment-jobs.js';
 export { CDI_PREFIX, type Gpu, type GpuFindings } from './gpu.js';
 export type { ImageBuilder } from './images/image-job.js';
 export { ImageJobs } from './images/image-jobs.js';

@@ -3,6 +3,7 @@
 import type { ContainerOptions } from '../driver/container.js';
 import { decodeLinkFrame, LinkFrame } from '../supervisor/slice/protocol.js';
 import { Supervisor, type SupervisorKind, type SupervisorParts } from '../supervisor/supervisor.js';
+import { writeEnvironmentSettings } from './environment-settings.js';
 import { JobTable } from './jobs/job-table.js';
 import { SliceMigration } from './migration/slice-migration.js';
 import { LinuxPrimary } from './primary.js';
@@ -13,8 +14,14 @@ export class LinuxContainer extends Supervisor<LinuxPrimary> {
   }
 }
 
-function linuxKind({ peers, slice, role }: SupervisorParts<LinuxPrimary>): SupervisorKind<LinuxPrimary> {
+function linuxKind({
+  peers,
+  slice,
+  role,
+  spec,
+}: SupervisorParts<LinuxPrimary>): SupervisorKind<LinuxPrimary> {
   new SliceMigration(peers, slice.agent, slice).serve();
+  slice.onSpec = ({ settingsFolder }) => writeEnvironmentSettings(settingsFolder, spec().linux?.environment);
   return {
     async preparePrimary(state) {
       const jobs = await JobTable.read(state);

@@ -19,6 +19,7 @@ import { Scheduling } from './jobs/scheduling.js';
 import { Checkpoints } from './migration/checkpoints.js';
 import { Freeze } from './migration/freeze.js';
 import { Migrations } from './migration/migrations.js';
+import { checkMoves } from './migration/move-checks.js';
 import { resumeSaved, saveTask } from './migration/saved-tasks.js';
 import { Suspension } from './migration/suspension.js';
 import { Turns } from './migration/turns.js';
@@ -97,6 +98,7 @@ export class LinuxPrimary implements Primary {
         await holdJobsForRestore(withJobs);
         return files.methods['archive.commitImport'](params, context);
       },
+      'task.checkMoves': ({ node }) => checkMoves(parts, node),
       'system.suspend': (params) => this.suspension.suspend(params),
       'process.migrate': ({ pid, to, requestKey, mode }) => migrations.migrate(pid, to, requestKey, mode),
     };

@@ -149,6 +149,7 @@ export class Supervisor<P extends Primary> implements DvosContainer {
       refused: { ...this.options.transport.refused, frames: 0 },
       disk: slice.isOpen ? slice.files.counters : { readBytes: 0, writtenBytes: 0, operations: 0 },
       home: { index: place.index, epoch: place.epoch },
+      poolUsedMiB: this.role.primary ? slice.files.measuredMiB : undefined,
     });
   }
 

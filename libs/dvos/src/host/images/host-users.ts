@@ -8,3 +8,5 @@ const uid = (offset: number): number | undefined => (isRoot ? hostUidOf({ number
 export const UNPACKER_UID = uid(0);
 export const CONVERTER_UID = uid(1);
 export const PULLER_UID = uid(2);
+/** Installs software environments, and owns their files. */
+export const INSTALLER_UID = uid(3);

@@ -4,7 +4,7 @@
  *     drvs-pool.json       the marker
  *     drvms/<id>/          root's, so that no supervisor can replace the folder that the agent mounts
  *         home/  state/    the DRVM's own
- *     applications/        JupyterLab and the like, for all DRVMs
+ *     applications/        JupyterLab and the like, and software environments
  *     trash/               folders of deleted DRVMs, until they are removed
  */
 import { randomUUID } from 'node:crypto';
@@ -53,6 +53,7 @@ pwd -P`;
 const SET_QUOTA = `${ENTER}${IS_MOOSEFS} || exit ${MISSING}; mfssetquota -L "$3" "drvms/$2/home"`;
 const DISCARD = `${ENTER}${REFRESH} && mv -T "drvms/$2" "trash/$2.$3" && exit
 ${REFRESH} && [ ! -e "drvms/$2" ] && exit ${MISSING}`;
+const MEASURE = `${ENTER}stat -f -c '%b %f %a %S' .`;
 const EMPTY_TRASH = `${ENTER}rm -rf --one-file-system trash/*`;
 
 /** Kept with the slice: this node has seen the DRVM's folder in that pool, and has used `--fresh` up to `lineage`. */
@@ -175,6 +176,20 @@ export class Pool {
   async imagesFolder(): Promise<string> {
     await this.ensureUsable();
     return join(this.path!, 'images');
+  }
+
+  async applicationsFolder(): Promise<string> {
+    await this.check();
+    return join(this.path!, 'applications');
+  }
+
+  /** Of its whole file system. */
+  async measure(): Promise<{ usedBytes: number; freeBytes: number }> {
+    await this.ensureUsable();
+    const { code, output, error } = await this.#run(MEASURE);
+    if (code !== 0) throw this.#failed('the used space cannot be read', error);
+    const [blocks = 0, unused = 0, available = 0, blockBytes = 0] = output.split(' ').map(Number);
+    return { usedBytes: (blocks - unused) * blockBytes, freeBytes: available * blockBytes };
   }
 
   /** Sets the directory quota, where the pool has one. Otherwise the supervisor measures. */

@@ -51,6 +51,7 @@ const HANDLERS: Handlers = {
   'sftp.install': async ({ resources: { node, drvmId } }) =>
     installSftpServer(applicationsFolderOf(await node.pool.pathOf(drvmId))),
   'task.usage': ({ tasks }) => tasks.usage(),
+  'checkpoint.check': ({ checkpoints }, { task }) => checkpoints.check(task),
   'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),
   'checkpoint.preDump': ({ checkpoints }, { id, task }) => checkpoints.preDump(id, task),
   'checkpoint.dump': ({ checkpoints }, { id, task, ...options }) => checkpoints.dump(id, task, options),

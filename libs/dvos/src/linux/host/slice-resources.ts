@@ -13,6 +13,7 @@ import { dirname, join } from 'node:path';
 import { type ContainerSpec, DrvsError, type GivenDevice, type SliceLayout } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import { EnvironmentStore } from '../../host/environments/environment-store.js';
 import { SliceNetwork } from '../../host/network/slice-network.js';
 import {
   makeFolder,
@@ -45,6 +46,8 @@ export class SliceResources {
   #networkSpec: ContainerSpec | null = null;
   #attached: readonly GivenDevice[] | null = null;
   #opened: Opened | null = null;
+  /** The version of its environment that was found in the pool. */
+  #foundVersion: string | null | undefined;
   #closing = new AbortController();
 
   constructor(
@@ -155,6 +158,14 @@ export class SliceResources {
     });
   }
 
+  /** @throws DrvsError if the DRVM has a software environment that the pool lacks */
+  async requireEnvironment(): Promise<void> {
+    const environment = this.spec.linux?.environment;
+    if (environment === undefined || environment.version === this.#foundVersion) return;
+    await new EnvironmentStore(await this.node.pool.applicationsFolder()).require(environment);
+    this.#foundVersion = environment.version;
+  }
+
   /** A restarted agent adopts the network when it is first needed. */
   ensureNetwork(): Promise<void> {
     return this.#enqueue(() => this.#openNetwork());
@@ -169,6 +180,7 @@ export class SliceResources {
       this.#opened = null;
       await tasks.removeAll();
       this.#networkSpec = null;
+      this.#foundVersion = undefined;
       await this.network.close();
       await this.#mounts.remove();
       // What a killed restore has left, which can include /home.

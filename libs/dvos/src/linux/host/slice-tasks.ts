@@ -83,6 +83,7 @@ export class SliceTasks {
   start(identity: TaskIdentity): Promise<void> {
     return this.enqueue(identity.pid, async () => {
       if (this.#tasks.get(identity.pid)?.wasStarted) return;
+      await this.slice.requireEnvironment();
       try {
         const task = await this.prepare(identity, this.slice.spec.site?.folders ?? [], { isNew: true });
         const options = ['--detach', '--no-new-keyring', '--bundle', task.bundle, '--pid-file', task.pidFile];

@@ -1,4 +1,5 @@
 /** The generated part of a task's root: mount points and /etc. With the host's /usr it is the whole `host` image. */
+
 import {
   chmodSync,
   existsSync,
@@ -19,6 +20,7 @@ import { TASK_UID } from '@drvs/contracts';
 import { hostMounts } from '../../host/mount-table.js';
 import { RESOLV_CONF } from '../../host/network/slice-network.js';
 import { PROGRAM_FOLDERS } from '../../supervisor/host/support.js';
+import { ACTIVATION_SCRIPT } from '../../supervisor/init/settings.js';
 
 /** All that tasks see of /sys. MPI and numerical libraries read it. */
 export const CPU_TOPOLOGY = '/sys/devices/system/cpu';
@@ -61,9 +63,15 @@ const ACCOUNTS = {
 };
 
 const SHELL_SETUP = `PS1='\\u@\\h:\\w\\$ '\n. ${MODULE_SETUP}\n`;
+/** The end of /etc/profile. A home without a profile of its own gets what Debian's would do. */
+const LOGIN_SETUP = `[ ! -r ${ACTIVATION_SCRIPT} ] || . ${ACTIVATION_SCRIPT}
+if [ -n "\${BASH_VERSION-}" ] && [ -r ~/.bashrc ] && [ ! -e ~/.bash_profile ] && [ ! -e ~/.bash_login ] && [ ! -e ~/.profile ]; then
+  . ~/.bashrc
+fi
+`;
 const HOST_SETTINGS = {
   'nsswitch.conf': 'passwd: files\ngroup: files\nhosts: files dns\n',
-  profile: SHELL_SETUP,
+  profile: SHELL_SETUP + LOGIN_SETUP,
   'bash.bashrc': SHELL_SETUP,
   // A script may have been started with -e or -u, which these files do not expect.
   [basename(MODULE_SETUP)]: `drvs_flags=$-; set +eu
@@ -102,6 +110,7 @@ export async function generateRoot(root: string, image: string | null): Promise<
   // An image's /etc/profile usually resets PATH.
   makePublicFolder(join(root, 'etc/profile.d'));
   etc('profile.d/drvs.sh', 'PATH=/.drvs/bin/slurm:/.drvs/bin:$PATH\n');
+  etc('profile.d/zz-drvs.sh', LOGIN_SETUP);
 }
 
 async function addHostFiles(root: string): Promise<void> {

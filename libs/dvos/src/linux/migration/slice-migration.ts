@@ -110,6 +110,7 @@ export class SliceMigration {
 
   #serveMoves(): void {
     const { peers, agent } = this;
+    servePeers(peers, 'migration.check', (params) => agent('checkpoint.check', params));
     servePeers(peers, 'migration.prepare', async ({ id, task }) => {
       const attempt = this.#begin(id, task);
       const { folder, profile } = await this.#track(attempt, () => agent('checkpoint.prepare', { id, task }));

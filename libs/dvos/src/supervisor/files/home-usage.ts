@@ -43,6 +43,11 @@ export class HomeUsage {
     return `${this.#describe()}: ${this.hasQuota ? 'writes fail' : 'uploads and new tasks are refused'}`;
   }
 
+  /** Undefined until it has been measured. */
+  get measuredMiB(): number | undefined {
+    return this.#isKnown ? Math.ceil(this.usedBytes / MIB) : undefined;
+  }
+
   /** Measures now, and from now on periodically. */
   watch(): Promise<void> {
     this.#isWatching = true;

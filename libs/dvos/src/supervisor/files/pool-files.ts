@@ -112,6 +112,10 @@ export class PoolFiles {
     return { limitBytes: this.#usage.limitBytes, usedBytes: this.#usage.usedBytes };
   }
 
+  get measuredMiB(): number | undefined {
+    return this.#usage.measuredMiB;
+  }
+
   /** Of /home. @throws DrvsError Timeout while that is unknown */
   usedBytes(): Promise<number> {
     return this.#usage.latest();

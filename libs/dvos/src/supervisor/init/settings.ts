@@ -3,6 +3,8 @@ import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from '
 import { join } from 'node:path';
 
 const FOLDER = '/etc/drvs';
+/** Login shells and kernels source it to get the current version of the DRVM's software environment. */
+export const ACTIVATION_SCRIPT = `${FOLDER}/environment.sh`;
 const REMOTE_SHELL = '/.drvs/bin/on-ssh';
 
 /** Open MPI 5 leaves the launch to PRRTE, which has its own names for the settings of OPEN_MPI below. */
@@ -83,11 +85,12 @@ export function writeGuestSettings(
     hostfile: listed.map((node) => `${node.name} slots=${slotsOf(node)}\n`).join(''),
     sshloginfile: listed.map((node) => `${slotsOf(node)}/${node.name}\n`).join(''),
   };
-  for (const [name, text] of Object.entries(files)) {
-    const path = join(folder, name);
-    if (existsSync(path) && readFileSync(path, 'utf8') === text) continue;
-    writeFileSync(`${path}.part`, text);
-    chmodSync(`${path}.part`, 0o644);
-    renameSync(`${path}.part`, path);
-  }
+  for (const [name, text] of Object.entries(files)) replaceSetting(join(folder, name), text);
+}
+
+export function replaceSetting(path: string, text: string): void {
+  if (existsSync(path) && readFileSync(path, 'utf8') === text) return;
+  writeFileSync(`${path}.part`, text);
+  chmodSync(`${path}.part`, 0o644);
+  renameSync(`${path}.part`, path);
 }

@@ -1,9 +1,11 @@
 /** Each person has their own task of an application, so that what they do in it is done in their name. */
+
 import { createHash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { APPLICATIONS, APPLICATIONS_FOLDER, type ApplicationName, DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import type { Parts } from '../primary/parts.js';
+import { jupyterPath } from '../primary/software-environment.js';
 import type { Task } from '../primary/task.js';
 import { isListening } from './listening.js';
 
@@ -13,6 +15,7 @@ const RETRY_MS = 50;
 /** A failure that nobody has asked for within this time is dropped. */
 const KEEP_FAILURE_MS = 30_000;
 const STOP_GRACE_MS = 10_000;
+const STOPPED = 'it was stopped';
 
 interface Start {
   state: 'installing' | 'launching' | 'ready';
@@ -33,6 +36,12 @@ function personalEnvironment(name: ApplicationName, user: string): Record<string
   const folder = /^\w[\w.+@-]*$/.test(user) ? user : createHash('sha256').update(user).digest('hex');
   const parents = Object.entries(APPLICATIONS[name].personalFolders ?? {});
   return Object.fromEntries(parents.map(([variable, parent]) => [variable, `${parent}/${folder}`]));
+}
+
+function withoutUserPackages(name: ApplicationName): string[] {
+  const [program, ...args] = APPLICATIONS[name].argv;
+  const folder = `${APPLICATIONS_FOLDER}/${name}/bin`;
+  return [`${folder}/python`, '-s', `${folder}/${program}`, ...args];
 }
 
 export class Applications {
@@ -80,9 +89,9 @@ export class Applications {
 
   async #end(task: Task): Promise<void> {
     const { tasks, signal } = this.deps;
-    tasks.terminate(task, 'it was stopped');
+    tasks.terminate(task, STOPPED);
     await within(STOP_GRACE_MS, tasks.wait(task.pid, signal));
-    tasks.abort(task, 'it was stopped');
+    tasks.abort(task, STOPPED);
   }
 
   /** Somebody who means to stop another person's instance must not be told that it has stopped. */
@@ -96,9 +105,38 @@ export class Applications {
     );
   }
 
+  /** Says why a person's instance is gone, unless it has exited or was stopped. @throws DrvsError NotFound */
+  requireNotKilled(name: ApplicationName, user: string | undefined): void {
+    const last = this.deps.table
+      .all()
+      .findLast(({ record }) => record.application === name && record.user === user);
+    const reason = last?.record.ending?.reason;
+    if (!reason || reason === STOPPED) return;
+    const { title, memoryMiB } = APPLICATIONS[name];
+    throw new DrvsError('NotFound', msg`${title} has ended: ${reason}`, {
+      hint: msg`Open it again from the portal. It needs a DRVM with at least ${memoryMiB} MiB of memory.`,
+      details: { reason: 'refused' },
+    });
+  }
+
   async #run(name: ApplicationName, user: string, start: Start): Promise<void> {
+    const task = this.find(name, user) ?? (await this.#launch(name, user, start, APPLICATIONS[name].argv));
+    try {
+      await this.#awaitListening(name, task);
+    } catch (error) {
+      const { ending } = task.record;
+      if (!APPLICATIONS[name].isPython || !ending || ending.reason) throw error;
+      // A broken package in ~/.local must not lock its user out. The pool's copy runs without those; its kernels keep them.
+      const isolated = await this.#launch(name, user, start, withoutUserPackages(name)).catch(() =>
+        Promise.reject(error),
+      );
+      await this.#awaitListening(name, isolated);
+    }
+    start.state = 'ready';
+  }
+
+  async #awaitListening(name: ApplicationName, task: Task): Promise<void> {
     const { title, port } = APPLICATIONS[name];
-    const task = this.find(name, user) ?? (await this.#launch(name, user, start));
     const hint = msg`See its output: \`drvs logs ${this.deps.spec().drvmName} ${task.pid}\`.`;
     for (let waitedMs = 0; !(await isListening(task, port)); waitedMs += RETRY_MS) {
       this.deps.signal.throwIfAborted();
@@ -117,15 +155,20 @@ export class Applications {
         );
       await delay(RETRY_MS);
     }
-    start.state = 'ready';
   }
 
   /** The user's or the image's own program comes first in the PATH. */
-  async #launch(name: ApplicationName, user: string, start: Start): Promise<Task> {
+  async #launch(name: ApplicationName, user: string, start: Start, argv: readonly string[]): Promise<Task> {
     const { deps } = this;
-    const { argv, title } = APPLICATIONS[name];
+    const { title } = APPLICATIONS[name];
     const env = {
       ...personalEnvironment(name, user),
+      JUPYTER_PATH: [
+        jupyterPath(deps.spec().linux?.environment),
+        deps.launcher.defaultEnvironment.JUPYTER_PATH,
+      ]
+        .filter(Boolean)
+        .join(':'),
       PATH: `${deps.launcher.defaultEnvironment.PATH}:${APPLICATIONS_FOLDER}/${name}/bin`,
     };
     const launch = (): Promise<Task> =>

@@ -128,8 +128,13 @@ export class Interactive {
     // A repeated call must not run a command twice.
     const earlier = this.#find(name);
     if (earlier && (await this.#connects(earlier, signal))) return;
+    // The login task may be older than the current version of the software environment.
     const command =
-      target.kind === 'session' && (await sessionCommand(() => this.#installSftpServer(), target));
+      target.kind === 'session' &&
+      (await sessionCommand(() => this.#installSftpServer(), {
+        ...target,
+        env: { ...this.deps.launcher.softwareEnvironment, ...target.env },
+      }));
     for (const { task, addresses, port } of await this.#routesTo(target, signal)) {
       for (const address of addresses) {
         const greeting = command && sessionGreeting(task, command);
@@ -140,6 +145,7 @@ export class Interactive {
         if (await this.#connects(channel, signal)) return;
       }
     }
+    if (target.kind === 'application') this.#applications.requireNotKilled(target.name, target.user);
     throw refusalOf(target);
   }
 

@@ -10,6 +10,7 @@ import type { Basics, TaskKind } from './kind.js';
 import type { Nodes } from './nodes.js';
 import { leastLoaded, withOneOpen } from './placement.js';
 import { proxyEnvironment, shareEnvironment, withDeviceEnvironment } from './site-environment.js';
+import { softwareEnvironment } from './software-environment.js';
 import type { Task, TaskRequest } from './task.js';
 import type { TaskStreams } from './task-streams.js';
 import type { TaskTable } from './task-table.js';
@@ -50,7 +51,15 @@ export class Launcher {
       ...this.deps.launcherEnvironment,
       ...DEFAULT_ENVIRONMENT,
       ...imageEnvironment(this.deps.slice.layout.environment),
+      ...this.softwareEnvironment,
     };
+  }
+
+  /** The variables of the current version of the DRVM's software environment. */
+  get softwareEnvironment(): Record<string, string> {
+    const { slice, spec } = this.deps;
+    const { PATH = DEFAULT_ENVIRONMENT.PATH } = imageEnvironment(slice.layout.environment);
+    return softwareEnvironment(spec().linux?.environment, PATH);
   }
 
   /** Resolves when its container runs, or it waits in the job queue. The same `requestKey` twice starts one task. */

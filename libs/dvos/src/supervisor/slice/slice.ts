@@ -43,6 +43,8 @@ export class Slice {
   refusal: string | null | undefined;
   /** Ends the work that an earlier session with a primary has left unfinished. */
   onJoin: (staysFrozen: boolean, resume: readonly number[]) => Promise<void> = async () => {};
+  /** Applies the spec to an open slice: when it opens, and after each change. */
+  onSpec: (layout: SliceLayout) => void = () => {};
   #usage: readonly TaskUsage[] = [];
   #opened: { layout: SliceLayout; files: PoolFiles } | null = null;
   #measuring: Promise<TaskUsage[] | null> | null = null;
@@ -95,6 +97,7 @@ export class Slice {
     while (!this.#stopping.signal.aborted) {
       try {
         const layout = await agent('slice.open', { incarnation });
+        this.onSpec(layout);
         this.#opened = {
           layout,
           files: new PoolFiles({ folder: layout.poolFolder, linux: spec().linux!, restart }),
@@ -111,6 +114,7 @@ export class Slice {
 
   update(): void {
     this.#opened?.files.update(this.o.spec().linux!);
+    if (this.#opened) this.onSpec(this.#opened.layout);
     this.#report();
   }
 

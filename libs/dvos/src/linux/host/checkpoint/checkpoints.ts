@@ -6,6 +6,7 @@ import {
   type CheckpointProgress,
   type CheckpointServices,
   DrvsError,
+  type MoveCheck,
   type TaskIdentity,
   type TaskProfile,
   writablePathsOf,
@@ -24,12 +25,13 @@ import {
 } from './checkpoint-folder.js';
 import type { CheckpointHost } from './checkpoint-host.js';
 import { mib } from './checkpoint-store.js';
+import { requireSavableRegisters } from './cpu-profile.js';
 import { explainRefusal, pinnedError } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
 import { RestoredFiles } from './restored-files.js';
 import type { Purpose } from './saved-files.js';
 import { SavedProcesses } from './saved-processes.js';
-import { SourceFiles } from './source-files.js';
+import { requireSavableFiles, SourceFiles } from './source-files.js';
 import { packState, unpackState } from './state-archive.js';
 import { type NodeProfile, nodeProfile, requireCompatible, taskProfile } from './task-profile.js';
 
@@ -66,6 +68,22 @@ export class Checkpoints {
   #key: string | undefined;
 
   constructor(private readonly host: CheckpointHost) {}
+
+  /** CRIU can still refuse a task that passes, and the target is not asked. */
+  async check({ pid }: TaskIdentity): Promise<MoveCheck> {
+    const pids = this.host.processesOf(pid);
+    if (pids.length === 0) throw new DrvsError('StateConflict', 'it has ended');
+    try {
+      await this.host.requireMovable(pid);
+      await this.host.runtime();
+      await requireSavableRegisters(await this.#nodeProfile(), pids);
+      await requireSavableFiles(pids, 'move', this.host.siteFoldersOf(pid));
+      return { obstacle: null };
+    } catch (error) {
+      if (!(error instanceof DrvsError)) throw error;
+      return { obstacle: error.texts.message };
+    }
+  }
 
   prepare(id: string, { pid }: TaskIdentity): Promise<{ folder: string; profile: TaskProfile }> {
     return this.#queue.run(id, async () => {
@@ -105,7 +123,7 @@ export class Checkpoints {
       const parent = parentId === undefined ? undefined : this.host.store.existing(parentId);
       const siteFolders = this.host.siteFoldersOf(task.pid);
       if (!folder.hasBegun('dump')) {
-        await files.check(this.host.processesOf(task.pid), purpose, siteFolders);
+        await requireSavableFiles(this.host.processesOf(task.pid), purpose, siteFolders);
         await this.host.prepareDump(task);
       }
       await this.#withinRoom(id, folder, () =>

@@ -38,6 +38,26 @@ import { reopenedNames, socketPaths } from './shared-files.js';
 /** The kernel stamps files with a clock that lags by up to a tick. */
 const CLOCK_TICK_MS = 10;
 
+/** Spares the task a pause that would be in vain. @throws DrvsError with `details.pinned` */
+export async function requireSavableFiles(
+  pids: readonly number[],
+  purpose: Purpose,
+  siteFolders: string[],
+): Promise<OpenFile[]> {
+  const paths = siteFolders.map(siteFolderPath);
+  const files = await openFilesOf(pids, paths);
+  const shared = files.filter((file) => file.isLocked || (file.isSharedMapping && file.isWritable));
+  const obstacle =
+    directoryObstacle(files) ??
+    walkObstacle((await walkedFiles(files.filter(({ path }) => isPrivate(path))))[0]?.path) ??
+    leaseObstacle(files) ??
+    siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
+    sharedUseObstacle(shared.find(({ path }) => isInAny(writablePathsOf(siteFolders), `${path}/`))?.path) ??
+    (purpose === 'checkpoint' ? undefined : await connectionObstacle(pids[0]!));
+  if (obstacle !== undefined) throw pinnedError(obstacle);
+  return files;
+}
+
 export class SourceFiles {
   private readonly saved: SavedFiles;
 
@@ -48,22 +68,6 @@ export class SourceFiles {
     this.saved = new SavedFiles(home, folder);
   }
 
-  /** Spares the task a pause that would be in vain. @throws DrvsError with `details.pinned` */
-  async check(pids: readonly number[], purpose: Purpose, siteFolders: string[]): Promise<OpenFile[]> {
-    const paths = siteFolders.map(siteFolderPath);
-    const files = await openFilesOf(pids, paths);
-    const shared = files.filter((file) => file.isLocked || (file.isSharedMapping && file.isWritable));
-    const obstacle =
-      directoryObstacle(files) ??
-      walkObstacle((await walkedFiles(files.filter(({ path }) => isPrivate(path))))[0]?.path) ??
-      leaseObstacle(files) ??
-      siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
-      sharedUseObstacle(shared.find(({ path }) => isInAny(writablePathsOf(siteFolders), `${path}/`))?.path) ??
-      (purpose === 'checkpoint' ? undefined : await connectionObstacle(pids[0]!));
-    if (obstacle !== undefined) throw pinnedError(obstacle);
-    return files;
-  }
-
   /** While the saved task is held. A repeated call gives the same result. @throws DrvsError with `details.pinned` */
   async record(
     pids: readonly number[],
@@ -72,7 +76,7 @@ export class SourceFiles {
   ): Promise<{ holdsLocks: boolean }> {
     const known = this.saved.findings;
     if (known !== undefined) return known;
-    const files = await this.check(pids, purpose, siteFolders);
+    const files = await requireSavableFiles(pids, purpose, siteFolders);
     const hidden = await mappedLockObstacle(pids, files, this.home.uid, writablePathsOf(siteFolders));
     if (hidden !== undefined) throw pinnedError(hidden);
     const findings = await this.#examine(pids, files, purpose);

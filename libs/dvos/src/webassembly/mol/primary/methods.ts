@@ -11,7 +11,9 @@ export const molMethods = (
 ): Required<
   Omit<
     DrvmMethods,
-    `${'port' | 'job' | 'guest' | 'stream' | 'application'}.${string}` | 'pool.usage' | 'system.suspend'
+    | `${'port' | 'job' | 'guest' | 'stream' | 'application' | 'task'}.${string}`
+    | 'pool.usage'
+    | 'system.suspend'
   >
 > => ({
   ...processMethods(primary),

@@ -1,0 +1,65 @@
+/**
+ * The files in `/etc/drvs` through which new shells and kernels of a running task get the current version of the
+ * DRVM's software environment.
+ */
+import { chmodSync, mkdirSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { type EnvironmentSpec, KernelName } from '@drvs/contracts';
+import { ACTIVATION_SCRIPT, replaceSetting } from '../supervisor/init/settings.js';
+import {
+  JUPYTER_FOLDER,
+  PATH_ANCHOR,
+  softwareVariables,
+} from '../supervisor/primary/software-environment.js';
+
+const KERNELS: Record<KernelName, { title: string; language: string; command: string }> = {
+  python3: { title: 'Python 3', language: 'python', command: 'python" -m ipykernel_launcher -f' },
+  ir: { title: 'R', language: 'R', command: 'R" --slave -e "IRkernel::main()" --args' },
+};
+
+const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
+
+/** For any POSIX shell, also under `set -eu`. It replaces an earlier version, and keeps what precedes that in the PATH. */
+export function activationScript(environment: EnvironmentSpec | undefined): string {
+  const variables = softwareVariables(environment);
+  const leave = `drvs_bin=\${DRVS_ENVIRONMENT:-/nonexistent}/bin:
+case $PATH in *"$drvs_bin"*) PATH=\${PATH%%"$drvs_bin"*}\${PATH#*"$drvs_bin"} ;; esac
+unset drvs_bin
+`;
+  const prefix = variables.DRVS_ENVIRONMENT;
+  if (prefix === undefined)
+    return `${leave}[ "\${CONDA_PREFIX-}" != "\${DRVS_ENVIRONMENT-}" ] || unset CONDA_PREFIX\nunset DRVS_ENVIRONMENT\n`;
+  const exports = Object.entries(variables).map(([name, value]) => `  export ${name}=${quoted(value)}\n`);
+  return `${leave}case $PATH in
+  *${PATH_ANCHOR}*) PATH=\${PATH%%${PATH_ANCHOR}*}${PATH_ANCHOR}${prefix}/bin:\${PATH#*${PATH_ANCHOR}} ;;
+  *) PATH=${prefix}/bin:$PATH ;;
+esac
+if [ "\${DRVS_ENVIRONMENT-}" != ${prefix} ]; then
+${exports.join('')}fi
+`;
+}
+
+/** @param folder the tasks' `/etc/drvs` */
+export function writeEnvironmentSettings(folder: string, environment: EnvironmentSpec | undefined): void {
+  replaceSetting(join(folder, basename(ACTIVATION_SCRIPT)), activationScript(environment));
+  const kernels = join(folder, basename(JUPYTER_FOLDER), 'kernels');
+  for (const name of KernelName.options) {
+    const own = join(kernels, name);
+    if (!environment?.kernels.includes(name)) {
+      rmSync(own, { recursive: true, force: true });
+      continue;
+    }
+    mkdirSync(own, { recursive: true });
+    for (const path of [join(kernels, '..'), kernels, own]) chmodSync(path, 0o755);
+    const { title, language, command } = KERNELS[name];
+    // Jupyter keeps a kernel's command, so a restart of the kernel finds the current version only through the script.
+    const script = `. ${ACTIVATION_SCRIPT}; exec "$DRVS_ENVIRONMENT/bin/${command} "$0"`;
+    const kernel = {
+      argv: ['/bin/sh', '-c', script, '{connection_file}'],
+      display_name: title,
+      language,
+      metadata: { debugger: name === 'python3' },
+    };
+    replaceSetting(join(own, 'kernel.json'), JSON.stringify(kernel));
+  }
+}
