@@ -475,6 +475,64 @@ describe('a collection', () => {
   });
 });
 
+describe('feedback', () => {
+  const give = (user, comment, contents = {}) =>
+    teacher.send('PUT', `/courses/marked/assignments/tp/feedback/${user}`, {
+      comment,
+      files: Object.entries(contents).map(([path, text]) => ({ path, content: btoa(String(text)) })),
+    });
+  const receiptsOf = async (name) => (await (await clientOf(name)).get('/receipts')).expect(200).items;
+
+  test("reaches only its student, and replaces the teacher's file but never the student's", async () => {
+    await create('marked', people('f1', 'f2'));
+    const dueAt = new Date(Date.now() + 3_600_000);
+    await teacher.post('/courses/marked/assignments', { name: 'tp', path: '/home/tp', dueAt });
+    const home = files.of(await idOf('marked-f1'));
+    (await give('f1', 'good', { 'notes.txt': '8' })).expect(200);
+    (await give('f1', '<b>better</b>', { 'notes.txt': '9' })).expect(200);
+    expect(String(home.get('/home/feedback/tp/notes.txt'))).toBe('9');
+
+    home.set('/home/feedback/tp/notes.txt', Buffer.from('my answer'));
+    expect((await give('f1', 'again', { 'notes.txt': '10' })).body.code).toBe('AlreadyExists');
+    expect(String(home.get('/home/feedback/tp/notes.txt'))).toBe('my answer');
+    expect((await give('f1', '', { '../../.bashrc': 'x' })).body.code).toBe('InvalidInput');
+    expect(await receiptsOf('f1')).toMatchObject([
+      { feedback: { comment: '<b>better</b>', files: ['notes.txt'] } },
+    ]);
+    expect(await receiptsOf('f2')).toEqual([]);
+  });
+});
+
+describe('a course quota', () => {
+  test('lets a member create and manage own courses up to it, and gives no other right', async () => {
+    await create('theirs', people('owner', 'pupil'));
+    const [owner, pupil] = [await clientOf('owner'), await clientOf('pupil')];
+    const course = (name, file) => ({ name, template: 'small', file });
+    expect((await owner.post('/courses', course('hers', people('q1')))).body.code).toBe('NotAllowed');
+    expect((await owner.send('PUT', '/course-quotas/owner', { drvms: 9 })).body.code).toBe('NotAllowed');
+    (await teacher.send('PUT', '/course-quotas/owner', { drvms: 2 })).expect(200);
+
+    const { rows, invitations } = (
+      await owner.post('/courses', course('hers', people('q1', 'pupil', 'q3')))
+    ).expect(200);
+    await settled();
+    expect(rows.map(({ drvm }) => drvm)).toEqual(['hers-q1', 'hers-pupil', null]);
+    // An invitation would let the teacher set the password of another course's student.
+    expect(invitations.items.map(({ user }) => user)).toEqual(['q1']);
+    expect((await owner.get('/course-quotas')).expect(200).items).toMatchObject([{ drvms: 2, used: 2 }]);
+    expect((await pupil.get('/course-quotas')).expect(200).items).toEqual([]);
+    for (const refused of [
+      await owner.post('/courses/theirs/end'),
+      await owner.post('/courses', course('theirs', people('q1'))),
+      await owner.post('/drvms', { name: 'mine', ...SMALL }),
+      await pupil.post('/courses/hers/end'),
+    ])
+      expect(refused.body.code).toMatch(/NotAllowed|AlreadyExists|NotFound/);
+    expect(await seenBy('owner')).not.toContain('theirs-pupil');
+    (await owner.post('/courses/hers/end')).expect(200);
+  });
+});
+
 describe('the end of a course', () => {
   test('stops its DRVMs and keeps their files, and an extension undoes it', async () => {
     await create('term', people('n1', 'n2'));
@@ -537,19 +595,23 @@ test('every route and field of a course refuses members and other departments, a
   const samples = {
     ...{ course: 'physics~closed', handOut: handOutId, path: '/home', file: people('m2') },
     ...{ assignment: 'absent', user: 'nobody', role: 'teacher', dueAt: '2020-01-01T00:00:00Z' },
+    SoftwareInput: { packages: ['numpy'] },
+    FeedbackInput: { comment: 'good' },
     CourseExtensionInput: { bySeconds: DAY_S },
   };
   const bodies = {
     'courses.sync': { file: samples.file },
     'courses.extend': samples.CourseExtensionInput,
     'courses.end': {},
+    'courseSetup.buildEnvironment': samples.SoftwareInput,
+    'feedback.give': samples.FeedbackInput,
     'courses.invite': {},
     'teaching.create': { name: 'tp', path: '/home', dueAt: samples.dueAt },
   };
   const calls = [...restCalls(bodies), ...graphqlCalls()].filter(({ required }) =>
     required.includes('course'),
   );
-  expect(calls).toHaveLength(40);
+  expect(calls).toHaveLength(47);
   const [member, auditor] = [await clientOf('m1'), await site.api.clientFor('auditor', 'physics')];
   const outsider = await site.api.clientFor('tenant-admin', 'geology');
   for (const { name, isRead, send } of calls) {
@@ -565,9 +627,10 @@ test('every route and field of a course refuses members and other departments, a
   await create('beside', csv('username,role', 'peer,Teacher'));
   const staff = await Promise.all(['aide', 'prof', 'peer'].map(clientOf));
   for (const { name, isRead, send } of calls) {
-    const isTeaching = /handOut|retry|assignment|^teaching\.(create|extend|remove)|removeFromCourse/i.test(
-      name,
-    );
+    const isTeaching =
+      /handOut|retry|feedback|environment|assignment|^teaching\.(create|extend|remove)|removeFromCourse/i.test(
+        name,
+      );
     const refused = [];
     for (const { token } of staff) {
       const { code, text } = await send(site.api.url, token, samples);

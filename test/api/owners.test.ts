@@ -197,6 +197,7 @@ describe('the permission matrix', () => {
         startDrvm stopDrvm suspendDrvm resumeDrvm shareDrvm unshareDrvm guests.configure configureGuests`,
       admin: `drvms.remove resize.resize devices.attach devices.detach devices.move leases.set leases.remove leases.extend
         drvmContainers.changeLimits drvmContainers.rotateKeys drvmNetwork.change drvmRules.change mending.mend
+        environments.assign setDrvmEnvironment
         sharing.setOwner quarantine.adopt quarantine.purge deleteDrvm resizeDrvm planResize attachDevice detachDevice
         moveDevice setLease removeLease extendLease setDrvmLimits rotateDrvmKeys setDrvmNetwork setDrvmRules
         mendDrvmRules setDrvmOwner adoptQuarantined purgeQuarantined`,
@@ -213,6 +214,7 @@ describe('the permission matrix', () => {
       'leases.set': { forSeconds: 3_600 },
       'resize.resize': { cpu: 0.2 },
       'drvmNetwork.change': { outbound: [] },
+      'environments.assign': { environment: null },
     }),
     ...graphqlCalls(),
     ...subscriptionFields().map((field) => ({

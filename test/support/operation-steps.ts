@@ -1,6 +1,10 @@
 import type { OperationKind } from '@drvs/contracts';
 import { BACKUP_OPERATIONS, backupSteps } from '../../apps/api/src/backups/steps/backup-steps.js';
 import { OpenExecutor } from '../../apps/api/src/courses/open-executor.js';
+import {
+  ENVIRONMENT_OPERATIONS,
+  environmentSteps,
+} from '../../apps/api/src/drvms/environments/environment-steps.js';
 import { IMAGE_OPERATIONS, imageSteps } from '../../apps/api/src/drvms/images/image-steps.js';
 import { LIFECYCLE_OPERATIONS, lifecycleSteps } from '../../apps/api/src/drvms/lifecycle/lifecycle-steps.js';
 import { resizeSteps } from '../../apps/api/src/drvms/resize/resize-steps.js';
@@ -14,6 +18,7 @@ export function planOperation(kind: OperationKind, slices: readonly PlannedSlice
   if (LIFECYCLE_OPERATIONS.includes(kind)) return lifecycleSteps(kind, slices);
   if (BACKUP_OPERATIONS.includes(kind)) return backupSteps(kind);
   if (IMAGE_OPERATIONS.includes(kind)) return imageSteps(kind);
+  if (ENVIRONMENT_OPERATIONS.includes(kind)) return environmentSteps(kind);
   if (POWER_OPERATIONS.includes(kind)) return powerSteps(kind);
   if (kind === 'drvm.resize' || kind === 'drvm.reconfigure') return resizeSteps([]);
   if (kind === 'drvm.open') return OpenExecutor.prototype.plan();

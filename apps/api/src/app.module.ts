@@ -6,6 +6,7 @@ import { AgentsModule } from './drvms/agent-channel/agents.module.js';
 import { AllocationsModule } from './drvms/allocations/allocations.module.js';
 import { ConsolesModule } from './drvms/consoles/consoles.module.js';
 import { DevicesModule } from './drvms/devices/devices.module.js';
+import { EnvironmentsModule } from './drvms/environments/environments.module.js';
 import { FilesModule } from './drvms/files/files.module.js';
 import { GuestsModule } from './drvms/guests/guests.module.js';
 import { ImagesModule } from './drvms/images/images.module.js';
@@ -37,6 +38,7 @@ import { EnergyModule } from './monitoring/energy/energy.module.js';
 import { EventStreamModule } from './monitoring/event-stream/event-stream.module.js';
 import { HealthModule } from './monitoring/health/health.module.js';
 import { MetricsModule } from './monitoring/metrics/metrics.module.js';
+import { PoolsModule } from './monitoring/pools/pools.module.js';
 import { TelemetryModule } from './monitoring/telemetry/telemetry.module.js';
 import { UsageModule } from './monitoring/usage/usage.module.js';
 import { WebhooksModule } from './monitoring/webhooks/webhooks.module.js';
@@ -116,6 +118,8 @@ export class AppModule {
         RefreshModule,
         BackupsModule,
         ImagesModule,
+        EnvironmentsModule,
+        PoolsModule,
         PlansModule,
         MaintenanceModule,
         EnergyModule,

@@ -21,6 +21,7 @@ import { AssignmentExtension, NewAssignment } from './course-requests.js';
 import { drvmRequestOf } from './course-terms.js';
 import { CoursesService } from './courses.service.js';
 import type { SubmittedEntry } from './deadline-loop.js';
+import { feedbackViewOf, storedFeedback } from './feedback.js';
 import { folderEntry, reportEntry, type SeatFolder, seatFolders } from './seat-folders.js';
 
 const MAX_ASSIGNMENTS = 100;
@@ -71,7 +72,7 @@ export class AssignmentsService {
     name: string,
     { dueAt, user }: AssignmentExtension,
   ): Promise<AssignmentView> {
-    const { course, assignment } = await this.#find(actor, reference, name, 'teach');
+    const { course, assignment } = await this.find(actor, reference, name, 'teach');
     const extendedTo = deadlineIn(course, dueAt);
     return this.#change(actor, course, 'extend', { name: assignment.name, dueAt, user }, async (tx) => {
       if (user === undefined) return assignmentRepository.setDeadline(tx, assignment.id, extendedTo);
@@ -94,19 +95,19 @@ export class AssignmentsService {
 
   /** With its copies. */
   async remove(actor: Actor, reference: string, name: string): Promise<void> {
-    const { course, assignment } = await this.#find(actor, reference, name, 'teach');
+    const { course, assignment } = await this.find(actor, reference, name, 'teach');
     await this.#change(actor, course, 'delete', { name: assignment.name }, (tx) =>
       assignmentRepository.remove(tx, assignment.id),
     );
   }
 
   async submissions(actor: Actor, reference: string, name: string): Promise<SubmissionView[]> {
-    const { course, assignment } = await this.#find(actor, reference, name, 'collect');
+    const { course, assignment } = await this.find(actor, reference, name, 'collect');
     return (await this.#seats(course, assignment)).map(({ view }) => view);
   }
 
   async archive(actor: Actor, reference: string, name: string): Promise<{ name: string; stream: Readable }> {
-    const { course, assignment } = await this.#find(actor, reference, name, 'collect');
+    const { course, assignment } = await this.find(actor, reference, name, 'collect');
     const root = `${course.name}-${assignment.name}`;
     await this.audit.record(actor, 'course.collect', `course/${course.name}`, course.tenantId, {
       assignment: assignment.name,
@@ -152,7 +153,7 @@ export class AssignmentsService {
     });
     const bySeat = new Map(rows.map((row) => [row.seatId, row]));
     return (await seatFolders(tx, course)).map((seat) => {
-      const { extendedTo, takenFor, result = null } = bySeat.get(seat.id) ?? {};
+      const { extendedTo, takenFor, result = null, feedback } = bySeat.get(seat.id) ?? {};
       const dueAt = extendedTo && extendedTo > assignment.dueAt ? extendedTo : assignment.dueAt;
       const isPending = seat.drvmId !== null && !(takenFor && takenFor >= dueAt);
       const users = seat.people.map(({ user }) => user);
@@ -164,12 +165,13 @@ export class AssignmentsService {
           dueAt: dueAt.toISOString(),
           isPending,
           copy: result as CollectionView | null,
+          feedback: feedbackViewOf(storedFeedback(feedback)),
         },
       };
     });
   }
 
-  async #find(
+  async find(
     actor: Actor,
     reference: string,
     name: string,

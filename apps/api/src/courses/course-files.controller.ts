@@ -102,7 +102,7 @@ export class CourseFilesController {
 }
 
 /** Directories are made as their files need them. */
-async function filesOf(request: FastifyRequest): Promise<HandOutRequest['files']> {
+export async function filesOf(request: FastifyRequest): Promise<HandOutRequest['files']> {
   const { entries, body } = await readBatch(request, MAX_BODY_BYTES);
   const contents = splitContents(entries, body);
   if (contents === null)

@@ -6,7 +6,6 @@ import { leaveGroup } from '../identity/groups/groups.service.js';
 import { findUsersOf } from '../identity/users/department-users.js';
 import { requireNotQuarantined } from '../operations/quarantine-guard.js';
 import type { Actor } from '../platform/access/actor.js';
-import { requirePermission } from '../platform/access/permissions.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { type CourseRow, courseRepository } from './course.repository.js';
@@ -53,7 +52,7 @@ export class CoursePeopleService {
     const course = await this.courses.find(actor, reference, 'teach');
     await this.#change(actor, course, user, 'course.remove', {}, async (tx, userId) => {
       const where = { courseId: course.id, userId };
-      if ((await tx.courseStaff.count({ where })) > 0) requirePermission(actor, 'course:write');
+      if ((await tx.courseStaff.count({ where })) > 0) await this.courses.find(actor, course.id, 'write');
       else if ((await tx.courseMember.count({ where })) === 0)
         throw new DrvsError('NotFound', msg`the course ${course.name} has no member ${user}`, {
           hint: msg`See \`drvs course show ${course.name}\`.`,

@@ -14,6 +14,8 @@ export const MIN_KEEP_SECONDS = 86_400;
 /** Leaves room for a person's name in the name of a DRVM. */
 const MAX_NAME_LENGTH = 40;
 
+const MAX_COMMENT_LENGTH = 10_000;
+
 const KeepSeconds = LeaseTerms.shape.keepSeconds
   .unwrap()
   .min(MIN_KEEP_SECONDS, 'the files of a course are kept for at least a day')
@@ -88,6 +90,29 @@ export const NewHandOut = z.strictObject({
     .max(MAX_HAND_OUT_FILES),
 });
 
+export const Feedback = z
+  .strictObject({
+    comment: z
+      .string()
+      .max(MAX_COMMENT_LENGTH)
+      .optional()
+      .describe('Plain text. It replaces the earlier comment'),
+    files: NewHandOut.shape.files
+      .optional()
+      .describe('Small files; they are added to those returned earlier'),
+  })
+  .meta({ example: { comment: 'Good work. See the note on the second exercise.' } });
+export type Feedback = z.infer<typeof Feedback>;
+
+export const CourseQuota = z.strictObject({
+  drvms: z
+    .int()
+    .min(1)
+    .max(100_000)
+    .describe("The number of DRVMs that the teacher's courses may have together"),
+});
+export type CourseQuota = z.infer<typeof CourseQuota>;
+
 export const StaffChoice = z.strictObject({ role: StaffRole });
 
 export const Due = z.strictObject({ dueAt: z.iso.datetime({ offset: true }) });
@@ -103,3 +128,8 @@ export const AssignmentExtension = Due.extend({
   user: z.string().max(100).optional().describe('Only for this person and their team'),
 });
 export type AssignmentExtension = z.infer<typeof AssignmentExtension>;
+
+export const decoded = <File extends { content: string }>(
+  files: readonly File[] = [],
+): (Omit<File, 'content'> & { content: Buffer })[] =>
+  files.map((file) => ({ ...file, content: Buffer.from(file.content, 'base64') }));

@@ -13,7 +13,8 @@ import { MIN_KEEP_SECONDS, type NewCourse } from './course-requests.js';
 export type CourseTerms = Pick<
   Course,
   'tenantId' | 'name' | 'template' | 'request' | 'perTeam' | 'endsAt' | 'keepSeconds'
->;
+> &
+  Partial<Pick<Course, 'ownerId'>>;
 
 /** These bind a DRVM to hardware or to another DRVM, which a batch cannot do. */
 const UNSUPPORTED = ['devices', 'affinity', 'antiAffinity'] as const;

@@ -2,6 +2,7 @@ import {
   type CollectionView,
   type CourseMemberView,
   type CourseView,
+  DEFAULT_DVOS,
   DrvsError,
   msg,
   StaffRole,
@@ -13,6 +14,7 @@ import { byReference } from '../platform/http/reference.js';
 export const WITH_NAMES = {
   tenant: { select: { id: true, name: true } },
   group: { select: { name: true } },
+  owner: { select: { name: true } },
 } as const;
 export type CourseRow = Prisma.CourseGetPayload<{ include: typeof WITH_NAMES }>;
 
@@ -98,6 +100,8 @@ export async function courseViewOf(tx: Transaction, row: CourseRow): Promise<Cou
     tenant: tenant.name,
     template,
     group: group?.name ?? null,
+    owner: row.owner?.name ?? null,
+    dvos: (row.request as { dvos?: string }).dvos ?? DEFAULT_DVOS,
     perTeam,
     state: isOver(row) ? 'ended' : 'active',
     endsAt: endsAt?.toISOString() ?? null,

@@ -25,6 +25,7 @@ import {
   CourseExtension,
   CourseInvitation,
   CourseSync,
+  decoded,
   NewCourse,
   NewHandOut,
 } from './course-requests.js';
@@ -166,10 +167,7 @@ export class CoursesResolver {
         ...withoutNulls(input),
         files: input.files.map(withoutNulls),
       });
-      return {
-        ...rest,
-        files: files.map((file) => ({ ...file, content: Buffer.from(file.content, 'base64') })),
-      };
+      return { ...rest, files: decoded(files) };
     });
   }
 

@@ -13,7 +13,7 @@ import { credentialRepository } from '../identity/auth/credential.repository.js'
 import { LinksService, type NewLink } from '../identity/links/links.service.js';
 import { findTenant } from '../identity/tenants/tenants.service.js';
 import type { Actor } from '../platform/access/actor.js';
-import { type Permission, requirePermission } from '../platform/access/permissions.js';
+import { mayDo, type Permission, requirePermission } from '../platform/access/permissions.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { requireGeneration } from '../platform/http/etag.js';
@@ -29,6 +29,7 @@ import {
   WITH_NAMES,
 } from './course.repository.js';
 import { drvmIdsOf, endLeases, extendLeases } from './course-leases.js';
+import { invitableByTeacher, teacherOf } from './course-quota.js';
 import type { CourseEnd, CourseExtension, CourseInvitation, CourseQuery } from './course-requests.js';
 import { toCsv } from './spreadsheet.js';
 
@@ -43,7 +44,8 @@ export class CoursesService {
   ) {}
 
   async list(actor: Actor, query: CourseQuery): Promise<Page<CourseView>> {
-    await this.#requireRoleOrStaff(actor, 'course:read');
+    if (actor.role !== 'member' || (await this.database.as(actor, (tx) => tx.courseQuota.count())) === 0)
+      await this.#requireRoleOrStaff(actor, 'course:read');
     const page = keyset(query, 'id', 'asc', z.uuid());
     const rows = await this.database.as(actor, async (tx) => {
       const tenantId = query.tenant === undefined ? undefined : (await findTenant(tx, query.tenant)).id;
@@ -55,7 +57,7 @@ export class CoursesService {
     return { items: views, nextCursor };
   }
 
-  /** @param need an assistant may `read` and `collect`, a teacher also `teach`, and an administrator also `write` */
+  /** @param need an assistant may `read` and `collect`, a teacher also `teach`, and an administrator also `write`, as may the teacher who owns it */
   async find(
     actor: Actor,
     reference: string,
@@ -65,7 +67,9 @@ export class CoursesService {
     const roles = await this.#requireRoleOrStaff(actor, permission);
     const course = await this.database.as(actor, (tx) => findCourse(tx, reference));
     const role = roles.get(course.id);
-    if (role === undefined || need === 'write' || (need === 'teach' && role !== 'teacher'))
+    if (role === undefined || (['teach', 'write'].includes(need) && role !== 'teacher'))
+      requirePermission(actor, permission);
+    if (need === 'write' && (await teacherOf(this.database, actor))?.userId !== course.ownerId)
       requirePermission(actor, permission);
     return course;
   }
@@ -129,9 +133,10 @@ export class CoursesService {
       await tx.$executeRaw`SELECT FROM app_user
         WHERE id IN (SELECT user_id FROM course_member WHERE course_id = ${id}::uuid
           UNION SELECT user_id FROM course_staff WHERE course_id = ${id}::uuid) AND password_hash = '' ORDER BY id FOR SHARE`;
+      const allowed = mayDo(actor, 'course:write') ? null : await invitableByTeacher(tx, id);
       const invited = choose(await membersOf(tx, id, true)).filter(
         ({ invitation, isActive, userId }) =>
-          invitation !== 'accepted' && isActive && userId !== actor.userId,
+          invitation !== 'accepted' && isActive && userId !== actor.userId && allowed?.has(userId) !== false,
       );
       if (invited.length === 0) return { items: [], csv: null };
       const replaced = invited.filter(({ invitation }) => invitation !== 'none');
@@ -228,9 +233,10 @@ export class CoursesService {
   async exclusively<T>(
     { tenantId, name }: Pick<CourseRow, 'tenantId' | 'name'>,
     work: () => Promise<T>,
+    lock = `course/${tenantId}/${name}`,
   ): Promise<T> {
     let result!: T;
-    const isDone = await this.session.alone(`course/${tenantId}/${name}`, async () => {
+    const isDone = await this.session.alone(lock, async () => {
       result = await work();
     });
     if (isDone) return result;

@@ -5,12 +5,15 @@
  *
  * The plan is made from what exists, so an import that was cut off anywhere is finished by repeating it.
  */
+
 import { type CourseImportView, type CourseRowView, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import { environmentRepository } from '../drvms/environments/environment.repository.js';
 import { MAX_BATCH_SIZE } from '../drvms/lifecycle/drvm-batch.js';
 import { DrvmCreationService } from '../drvms/lifecycle/drvm-creation.service.js';
 import { tenantAsked } from '../drvms/placement/drvm-request.js';
 import { addManagers } from '../drvms/sharing/sharing.service.js';
+import { environmentOf } from '../drvms/state/drvm-environment.js';
 import { TemplatesService } from '../drvms/templates/templates.service.js';
 import type { Prisma } from '../gen/client.js';
 import { userRepository } from '../identity/auth/user.repository.js';
@@ -20,20 +23,29 @@ import { findTenant } from '../identity/tenants/tenants.service.js';
 import { readRoster } from '../identity/users/roster-file.js';
 import { matchWithGuests } from '../identity/users/roster-match.js';
 import type { Actor } from '../platform/access/actor.js';
-import { requirePermission } from '../platform/access/permissions.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
+import { lockTenant } from '../platform/database/lock-tenant.js';
 import { sqlState, UNIQUE_VIOLATION } from '../platform/database/sql-state.js';
 import { errorSummary, noticeFields } from '../platform/http/error-summary.js';
 import {
   type CourseRow,
   courseRepository,
   courseViewOf,
+  findCourse,
   membersOf,
   requireNotOver,
   WITH_NAMES,
 } from './course.repository.js';
 import { addLeases } from './course-leases.js';
+import {
+  asAdministrator,
+  asTeachersEntry,
+  requireMayCreate,
+  type Teacher,
+  teacherOf,
+  withinCourseQuota,
+} from './course-quota.js';
 import { type CourseSync, MAX_COURSE_PEOPLE, type NewCourse } from './course-requests.js';
 import { type CourseTerms, drvmRequestOf, requireSameTerms, termsOf } from './course-terms.js';
 import { CoursesService } from './courses.service.js';
@@ -63,29 +75,47 @@ export class EnrolmentService {
 
   /** For a course that exists with the same terms, this is `sync`. */
   async create(actor: Actor, input: NewCourse, origin: string): Promise<CourseImportView> {
-    requirePermission(actor, 'course:write');
+    const teacher = await teacherOf(this.database, actor);
     const template = await this.templates.show(actor, input.template, input.tenant);
     const asked = tenantAsked(actor, { tenant: input.tenant ?? template.tenant ?? undefined });
     const { id: tenantId } = await this.database.as(actor, (tx) => findTenant(tx, asked));
-    return this.#import(actor, { tenantId, name: input.name }, input, origin, (course) =>
-      course ? requireSameTerms(course, input, template) : termsOf(tenantId, input, template),
-    );
+    return this.#import(actor, teacher, { tenantId, name: input.name }, input, origin, async (course) => {
+      if (course === null) {
+        if (teacher) await requireMayCreate(this.database.unrestricted, teacher, template);
+        return { ...termsOf(tenantId, input, template), ownerId: teacher?.userId ?? null };
+      }
+      if (teacher === null) return requireSameTerms(course, input, template);
+      if (course.ownerId === teacher.userId)
+        return requireSameTerms(await this.courses.find(actor, course.id, 'write'), input, template);
+      throw new DrvsError('AlreadyExists', msg`there is a course named ${input.name}`, {
+        field: 'name',
+        hint: 'Choose another name.',
+      });
+    });
   }
 
   async sync(actor: Actor, reference: string, input: CourseSync, origin: string): Promise<CourseImportView> {
     const found = await this.courses.find(actor, reference, 'write');
-    return this.#import(actor, found, input, origin, (course) => {
-      if (course) return course;
-      throw new DrvsError('NotFound', msg`the course ${found.name} was deleted meanwhile`);
-    });
+    return this.#import(
+      actor,
+      await teacherOf(this.database, actor),
+      found,
+      input,
+      origin,
+      async (course) => {
+        if (course) return course;
+        throw new DrvsError('NotFound', msg`the course ${found.name} was deleted meanwhile`);
+      },
+    );
   }
 
   async #import(
     actor: Actor,
+    teacher: Teacher | null,
     { tenantId, name }: Pick<CourseRow, 'tenantId' | 'name'>,
     { file, columns, invite, language, dryRun }: CourseSync,
     origin: string,
-    termsFor: (course: CourseRow | null) => CourseTerms,
+    termsFor: (course: CourseRow | null) => Promise<CourseTerms>,
   ): Promise<CourseImportView> {
     const { unrestricted } = this.database;
     const mail = invite === 'mail';
@@ -95,12 +125,12 @@ export class EnrolmentService {
         where: { tenantId_name: { tenantId, name } },
         include: WITH_NAMES,
       });
-      const terms = termsFor(course);
-      const plan = await this.#plan(actor, course, terms, { file, columns });
+      const terms = await termsFor(course);
+      const plan = await this.#plan(actor, teacher, course, terms, { file, columns });
       let invitations: CourseImportView['invitations'] = { items: [], csv: null };
       if (!dryRun && plan.rows.some(({ place, post }) => place ?? post)) {
         course = await this.#enrol(actor, course, terms, plan);
-        await this.#createDrvms(actor, course, plan);
+        await this.#createDrvms(asAdministrator(actor), course, plan);
         const listed = new Set(plan.rows.map(({ place, post }) => (place ?? post)?.userId));
         if (invite !== 'none') {
           invitations = await this.courses.inviteMembers(
@@ -126,11 +156,17 @@ export class EnrolmentService {
         invitations,
       };
     };
-    return dryRun ? work() : this.courses.exclusively({ tenantId, name }, work);
+    if (dryRun) return work();
+    const alone = (): Promise<CourseImportView> => this.courses.exclusively({ tenantId, name }, work);
+    // Two imports of one teacher would each see the whole of the quota that is left.
+    return teacher
+      ? this.courses.exclusively({ tenantId, name }, alone, `course-quota/${teacher.userId}`)
+      : alone();
   }
 
   async #plan(
     actor: Actor,
+    teacher: Teacher | null,
     course: CourseRow | null,
     terms: CourseTerms,
     { file, columns }: Pick<CourseSync, 'file' | 'columns'>,
@@ -160,14 +196,16 @@ export class EnrolmentService {
       stateOf(tx, course, terms),
       roomFor(tx, actor, terms.tenantId, drvmRequestOf(terms)),
     ]);
-    const plan = planRoster(state, entries, reserve);
+    const plan = teacher
+      ? planRoster(state, entries.map(asTeachersEntry), await withinCourseQuota(tx, teacher, reserve))
+      : planRoster(state, entries, reserve);
     return {
       ...plan,
       headers: roster.headers,
       notices: [
         ...roster.notices,
         ...plan.notices,
-        ...(await unrestrictedNotices(tx, terms, plan)),
+        ...(teacher ? [] : await unrestrictedNotices(tx, terms, plan)),
         ...(terms.endsAt ? [] : [NO_END]),
       ],
     };
@@ -198,8 +236,10 @@ export class EnrolmentService {
       const course = before
         ? await courseRepository.revise(tx, before.id, { groupId })
         : await courseRepository.create(tx, { ...terms, request, groupId });
-      await userRepository.createInvited(tx, tenantId, users);
+      await userRepository.createInvited(tx, tenantId, users, course.id);
       for (const { userId, role } of staff) await courseRepository.putStaff(tx, course.id, userId, role);
+      if (!before && course.ownerId)
+        await courseRepository.putStaff(tx, course.id, course.ownerId, 'teacher');
       await joinGroup(
         tx,
         groupId,
@@ -280,6 +320,11 @@ async function attach(tx: Transaction, course: CourseRow, seats: readonly Planne
   const drvmIds = seats.map(({ drvmId }) => drvmId!);
   await courseRepository.putSeats(tx, course.id, seats);
   await addLeases(tx, course, drvmIds);
+  // A build may have ended since the import read the course. The lock orders this with the build's last transaction.
+  await lockTenant(tx, course.tenantId);
+  const environment = environmentOf((await findCourse(tx, course.id)).request);
+  if (environment !== environmentOf(course.request))
+    await environmentRepository.assign(tx, drvmIds, environment ?? null);
   await handOutRepository.addDeliveries(tx, course.id, drvmIds);
   if (!course.perTeam) return;
   const teammates = await tx.$queryRaw<{ drvmId: string; userId: string }[]>`
@@ -292,13 +337,20 @@ async function attach(tx: Transaction, course: CourseRow, seats: readonly Planne
 async function stateOf(
   tx: Transaction,
   course: CourseRow | null,
-  { tenantId, name }: CourseTerms,
+  { tenantId, name, ownerId }: CourseTerms,
 ): Promise<CourseState> {
   const drvms = await tx.$queryRaw<CourseState['drvms']>`
     SELECT d.id::text, d.name, d.owner_id::text AS "ownerId", s.id IS NOT NULL AS "hasSeat"
     FROM drvm d LEFT JOIN course_seat s ON s.drvm_id = d.id
     WHERE d.tenant_id = ${tenantId}::uuid AND starts_with(d.name, ${`${name}-`})`;
-  if (course === null) return { name, drvms, seats: [], members: [] };
+  if (course === null)
+    return {
+      name,
+      drvms,
+      seats: [],
+      members: [],
+      staff: ownerId ? [{ userId: ownerId, role: 'teacher' }] : [],
+    };
   const seats = await tx.courseSeat.findMany({ where: { courseId: course.id } });
   const staff = await tx.courseStaff.findMany({ where: { courseId: course.id } });
   return { name, drvms, seats, staff, members: await membersOf(tx, course.id) };

@@ -144,7 +144,7 @@ export class HandOutsService {
   }
 }
 
-function requireDistinctPaths(paths: readonly string[]): void {
+export function requireDistinctPaths(paths: readonly string[]): void {
   if (paths.length === 0)
     throw new DrvsError('InvalidInput', 'there is no file to hand out', {
       field: 'files',

@@ -61,6 +61,12 @@ export async function putFile(
   }
 }
 
+/** Whether something other than a handed-out version is in the file's place. */
+export async function isChangedIn(call: Call, file: HandedOutFile): Promise<boolean> {
+  const found = await statOf(call, file.path);
+  return found !== null && (await versionOf(call, found, file)) === undefined;
+}
+
 async function versionOf(
   call: Call,
   { kind, size }: FileStat,

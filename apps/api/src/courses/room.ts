@@ -2,6 +2,7 @@ import { DrvsError } from '@drvs/contracts';
 import { clusterSnapshot } from '../drvms/placement/cluster-snapshot.js';
 import { type NewDrvm, placementRequestOf, withoutNodes } from '../drvms/placement/drvm-request.js';
 import { chargeOf, placeNew, requireQuotaToStart, takeFrom } from '../drvms/placement/on-demand.js';
+import { requireEnvironment } from '../drvms/state/drvm-environment.js';
 import { withPinnedImage } from '../drvms/state/drvm-image.js';
 import { requireAllowedDvos } from '../identity/tenants/allowed-dvos.js';
 import { requireQuota } from '../identity/tenants/quota.js';
@@ -25,6 +26,7 @@ export async function roomFor(
   const tenant = await tx.tenant.findUniqueOrThrow({ where: { id: tenantId } });
   await requireAllowedDvos(tx, actor, tenant, request.dvos);
   await withPinnedImage(tx, tenant, request);
+  await requireEnvironment(tx, tenant, request);
   const placement = placementRequestOf(request);
   const charge = chargeOf(request, placement.total);
   const quota = quotaOf(tenant);

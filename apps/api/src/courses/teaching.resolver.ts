@@ -1,6 +1,6 @@
 // Its types name the collection that a submission contains.
 import './courses.resolver.js';
-import { AssignmentView, CourseStaffView, SubmissionView } from '@drvs/contracts';
+import { AssignmentView, CourseStaffView, FeedbackView, ReceiptView, SubmissionView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../platform/access/actor.js';
 import { Changer, Reader } from '../platform/graphql/current-actor.js';
@@ -9,10 +9,14 @@ import { IdArg } from '../platform/graphql/id-argument.js';
 import { withoutNulls } from '../platform/graphql/without-nulls.js';
 import { AssignmentsService } from './assignments.service.js';
 import { CoursePeopleService } from './course-people.service.js';
-import { AssignmentExtension, NewAssignment, StaffChoice } from './course-requests.js';
+import { AssignmentExtension, decoded, Feedback, NewAssignment, StaffChoice } from './course-requests.js';
+import { FeedbackService } from './feedback.service.js';
 
 const Staff = objectType('CourseStaff', CourseStaffView);
 const Assignment = objectType('Assignment', AssignmentView);
+const FeedbackObject = objectType('Feedback', FeedbackView);
+const Receipt = objectType('Receipt', ReceiptView);
+const FeedbackInput = inputType('FeedbackInput', Feedback);
 const Submission = objectType('Submission', SubmissionView);
 const AssignmentInput = inputType('AssignmentInput', NewAssignment);
 const ExtensionInput = inputType('AssignmentExtensionInput', AssignmentExtension);
@@ -22,7 +26,31 @@ export class TeachingResolver {
   constructor(
     private readonly people: CoursePeopleService,
     private readonly service: AssignmentsService,
+    private readonly feedback: FeedbackService,
   ) {}
+
+  @Query(() => [Receipt], { description: "The caller's own submissions with their feedback, newest first" })
+  receipts(@Reader() actor: Actor): Promise<ReceiptView[]> {
+    return this.feedback.receipts(actor);
+  }
+
+  @Mutation(() => FeedbackObject, {
+    description: 'Returns a comment and small files; REST takes up to 32 MiB',
+  })
+  giveFeedback(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @IdArg('assignment') name: string,
+    @Args('user', { description: "A user's name, or the folder of a person or team" }) user: string,
+    @Args('input', { type: () => FeedbackInput }) input: { files?: object[] | null },
+  ): Promise<FeedbackView> {
+    return this.feedback.give(actor, course, name, user, async () => {
+      const { comment, files } = Feedback.parse(
+        withoutNulls({ ...input, files: input.files?.map(withoutNulls) }),
+      );
+      return { comment, files: decoded(files) };
+    });
+  }
 
   @Query(() => [Staff])
   courseStaff(@Reader() actor: Actor, @IdArg('course') course: string): Promise<CourseStaffView[]> {

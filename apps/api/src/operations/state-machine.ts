@@ -82,4 +82,6 @@ export const ROLLBACK_MODES: Readonly<Record<OperationKind, RollbackMode>> = {
   'image.pull': 'by-steps',
   'image.build': 'by-steps',
   'image.delete': 'none',
+  'environment.build': 'by-steps',
+  'environment.delete': 'none',
 };

@@ -1,11 +1,13 @@
 import { Module } from '@nestjs/common';
 import { LinksModule } from '../../cluster/agents/links.module.js';
+import { EnvironmentsModule } from '../../drvms/environments/environments.module.js';
 import { FilesModule } from '../../drvms/files/files.module.js';
 import { GuestsModule } from '../../drvms/guests/guests.module.js';
 import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
 import { BackupCatalog } from '../repository/backup-catalog.js';
 import { BackupExecutor } from '../steps/backup-executor.js';
+import { EnvironmentBackups } from '../steps/environment-backups.js';
 import { ImageBackups } from '../steps/image-backups.js';
 import { BackupRepositoryService } from './backup-repository.service.js';
 import { BackupScheduler } from './backup-scheduler.js';
@@ -16,7 +18,7 @@ import { SnapshotsController } from './snapshots.controller.js';
 import { SnapshotsService } from './snapshots.service.js';
 
 @Module({
-  imports: [GuestsModule, DrvmsModule, FilesModule, LinksModule, OperationsModule],
+  imports: [EnvironmentsModule, GuestsModule, DrvmsModule, FilesModule, LinksModule, OperationsModule],
   controllers: [BackupsController, SnapshotsController],
   providers: [
     BackupCatalog,
@@ -24,6 +26,7 @@ import { SnapshotsService } from './snapshots.service.js';
     BackupsService,
     BackupRepositoryService,
     BackupScheduler,
+    EnvironmentBackups,
     ImageBackups,
     RestoreAsNew,
     SnapshotsService,

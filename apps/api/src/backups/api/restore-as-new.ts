@@ -4,6 +4,7 @@ import { DrvmCreationService } from '../../drvms/lifecycle/drvm-creation.service
 import { NewDrvm, tenantAsked } from '../../drvms/placement/drvm-request.js';
 import type { BackupWork } from '../../drvms/state/backup-work.js';
 import { recordedOwnerId } from '../../drvms/state/drvm-owner.js';
+import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { readTenant } from '../../identity/tenants/tenants.service.js';
 import type { Named } from '../../identity/users/department-users.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -11,6 +12,7 @@ import { mayDo } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import type { Manifest } from '../repository/stored-backup.js';
 import { type Overrides, requestFrom } from '../steps/drvm-definition.js';
+import { EnvironmentBackups } from '../steps/environment-backups.js';
 import { ImageBackups } from '../steps/image-backups.js';
 
 type Definition = NonNullable<Manifest['drvm']>;
@@ -28,6 +30,7 @@ export class RestoreAsNew {
     private readonly database: Database,
     private readonly creation: DrvmCreationService,
     private readonly images: ImageBackups,
+    private readonly environments: EnvironmentBackups,
   ) {}
 
   async start(
@@ -56,6 +59,10 @@ export class RestoreAsNew {
     ];
     const bindings = await this.#bindingsOf(actor, original);
     const tenant = await readTenant(this.database, actor, tenantAsked(actor, request));
+    if (original.environment) {
+      await requireAllowedDvos(this.database.unrestricted, actor, tenant, request.dvos);
+      warnings.push(...(await this.environments.restore(actor, tenant, original.environment)));
+    }
     const newImage =
       overrides.image === undefined ? await this.images.record(actor, tenant, manifest) : undefined;
     const create = async (input: NewDrvm, more: string[]): Promise<OperationView> => {

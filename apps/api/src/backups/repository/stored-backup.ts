@@ -4,7 +4,14 @@
  * The manifest is a tag as well, so that one `restic snapshots` lists all backups. It may name a third snapshot, of the DRVM's
  * image, which backups share (stored-image.ts).
  */
-import { type ArchiveBatch, type ArchiveTotals, DrvsError, ImageFacts, msg } from '@drvs/contracts';
+import {
+  type ArchiveBatch,
+  type ArchiveTotals,
+  DrvsError,
+  ImageFacts,
+  msg,
+  PackageSpec,
+} from '@drvs/contracts';
 import { z } from 'zod';
 import type { Listing, Restic, ResticSnapshot } from './restic.js';
 import { fromTar, toTar } from './tar.js';
@@ -23,6 +30,13 @@ export const StoredImage = ImageFacts.extend({
   commands: z.array(z.string()),
 });
 export type StoredImage = z.infer<typeof StoredImage>;
+
+export const StoredEnvironment = z.object({
+  name: z.string(),
+  requested: z.array(PackageSpec),
+  packages: z.array(PackageSpec),
+});
+export type StoredEnvironment = z.infer<typeof StoredEnvironment>;
 
 export const Manifest = z.object({
   format: z.literal(1),
@@ -58,6 +72,7 @@ export const Manifest = z.object({
       manual: z.record(z.string(), z.string()).optional(),
       /** Absent with the built-in image, and in backups of 0.2.0. */
       image: StoredImage.optional(),
+      environment: StoredEnvironment.optional(),
     })
     .nullable(),
 });

@@ -27,6 +27,7 @@ import { BACKUP_OPERATIONS, type BackupPlannedStep, backupSteps, DEADLINE_MS } f
 import { exportFiles } from './drvm-archive.js';
 import { definitionOf, relatedSettingsOf } from './drvm-definition.js';
 import { finishRestore, loadBackup } from './drvm-restore.js';
+import { EnvironmentBackups } from './environment-backups.js';
 import { ImageBackups } from './image-backups.js';
 
 /** Executes the steps of backups, verifications, restores and prunes. */
@@ -40,6 +41,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     private readonly lifecycle: LifecycleExecutor,
     private readonly catalog: BackupCatalog,
     private readonly images: ImageBackups,
+    private readonly environments: EnvironmentBackups,
     private readonly settings: SettingsService,
     private readonly secrets: SecretBox,
     @Inject(CONFIG) private readonly config: Config,
@@ -139,6 +141,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
         ...definitionOf(drvm),
         ...(await relatedSettingsOf(this.database.unrestricted, drvm)),
         image,
+        environment: await this.environments.describe(drvm.tenantId, drvm.environment),
       };
       await exportFiles(await step.primary(), write(definition), warn);
     }

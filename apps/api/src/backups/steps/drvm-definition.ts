@@ -50,7 +50,7 @@ export function definitionOf(drvm: DrvmRow): Definition {
       ceiling: { ...toAmounts(sumAmounts(ceilings)) },
       dvos,
       ...(drvm.image !== null && { image: drvm.image }),
-      ...Object.fromEntries(asked.filter(([field]) => field === 'applications')),
+      ...Object.fromEntries(asked.filter(([field]) => ['applications', 'environment'].includes(field))),
       replicas: drvm.replicas,
       ...(vm && { guests: vm.guests, replicas: vm.memoryReplicas, shutdownSeconds: vm.shutdownSeconds }),
       ...(drvm.replicate && { replicate: true }),

@@ -23,6 +23,7 @@ import { RunRecorder } from '../runs/run-recorder.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { DrvmConditions } from '../state/drvm-conditions.js';
 import { MemoryRequests, memoryRequestOf } from '../state/memory-requests.js';
+import { recordDiskUse } from './disk-use.js';
 import { HeartbeatBatch } from './heartbeat-batch.js';
 import { queueJobMail } from './job-mail.js';
 import { recordReplicaReports } from './replica-reports.js';
@@ -138,6 +139,7 @@ export class NodeReports {
       ),
     );
     await this.conditions.refresh(changed);
+    await recordDiskUse(pool, beats);
   }
 
   async #writePrimaries(beats: readonly (readonly [string, Report])[]): Promise<void> {

@@ -1,6 +1,13 @@
 import { DrvmNetworkView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import {
+  type Connection,
+  ConnectionArgs,
+  connection,
+  connectionOf,
+  pageQuery,
+} from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
@@ -9,6 +16,7 @@ import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DrvmNetwork, DrvmNetworkChange } from './drvm-network.service.js';
 
 const DrvmNetworkObject = objectType('DrvmNetwork', DrvmNetworkView, { publish: 'PublishedPort' });
+const DrvmNetworkConnection = connectionOf(DrvmNetworkObject);
 
 const DrvmNetworkInput = inputType(
   'DrvmNetworkInput',
@@ -22,6 +30,16 @@ type DrvmNetworkInput = InstanceType<typeof DrvmNetworkInput>;
 @Resolver()
 export class DrvmNetworkResolver {
   constructor(private readonly network: DrvmNetwork) {}
+
+  @Query(() => DrvmNetworkConnection, {
+    description: 'The DRVMs that have outbound access of their own, or published ports',
+  })
+  async drvmGrants(
+    @Reader() actor: Actor,
+    @Args() args: ConnectionArgs,
+  ): Promise<Connection<DrvmNetworkView>> {
+    return connection(await this.network.list(actor, pageQuery(args)), 'drvmId');
+  }
 
   @Query(() => DrvmNetworkObject, { description: 'The outbound access and published ports of a DRVM' })
   drvmNetwork(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<DrvmNetworkView> {

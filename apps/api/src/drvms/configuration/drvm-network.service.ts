@@ -1,8 +1,14 @@
-import { type DrvmNetworkView, DrvsError, msg, OutboundRange, PORTS_PER_CONTAINER } from '@drvs/contracts';
+import {
+  type DrvmNetworkView,
+  DrvsError,
+  msg,
+  OutboundRange,
+  type Page,
+  PORTS_PER_CONTAINER,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
-import { findTenant } from '../../identity/tenants/tenants.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -11,6 +17,7 @@ import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
+import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { portRepository } from '../state/port.repository.js';
@@ -42,11 +49,30 @@ export class DrvmNetwork {
     private readonly specs: SpecPush,
   ) {}
 
+  async list(actor: Actor, query: PageQuery): Promise<Page<DrvmNetworkView>> {
+    requirePermission(actor, 'drvm:read');
+    const page = keyset(query, 'id', 'asc', z.uuid());
+    const drvms = await this.database.as(actor, (tx) =>
+      tx.drvm.findMany({
+        ...page.args,
+        where: { ...page.where, OR: [{ outbound: { isEmpty: false } }, { ports: { some: {} } }] },
+        include: { tenant: true, slices: { select: { nodeId: true } } },
+      }),
+    );
+    const ports = await portsOf(this.database.unrestricted, ...drvms.map(({ id }) => id));
+    return page.of(drvms, (drvm) =>
+      viewOf(
+        drvm,
+        ports.filter(({ drvmId }) => drvmId === drvm.id),
+      ),
+    );
+  }
+
   async show(actor: Actor, reference: string): Promise<DrvmNetworkView> {
     requirePermission(actor, 'drvm:read');
     const drvm = await this.database.as(actor, (tx) => findDrvm(tx, reference));
     // A tenant cannot read the name of a node that it has left.
-    return this.database.system((tx) => viewOf(tx, drvm));
+    return viewOf(drvm, await portsOf(this.database.unrestricted, drvm.id));
   }
 
   /** Programs go on; connections that are open stay open. @throws DrvsError StateConflict for a port that is another DRVM's */
@@ -82,7 +108,7 @@ export class DrvmNetwork {
             })),
           );
         }
-        const after = await viewOf(tx, await findDrvm(tx, id));
+        const after = viewOf(await findDrvm(tx, id), await portsOf(tx, id));
         await recordEvent(tx, {
           kind: 'drvm.network-changed',
           ...aboutDrvm(drvm),
@@ -108,8 +134,11 @@ export class DrvmNetwork {
   }
 }
 
-const portsOf = (tx: Transaction, drvmId: string) =>
-  tx.publishedPort.findMany({ where: { drvmId }, include: { node: { select: { name: true } } } });
+const portsOf = (tx: Transaction, ...drvmIds: string[]) =>
+  tx.publishedPort.findMany({
+    where: { drvmId: { in: drvmIds } },
+    include: { node: { select: { name: true } } },
+  });
 
 /** A new port needs a slice on its node. A closed one may stay in the list. */
 function nodeOf(
@@ -127,15 +156,17 @@ function nodeOf(
   });
 }
 
-async function viewOf(tx: Transaction, drvm: DrvmRow): Promise<DrvmNetworkView> {
-  const ports = await portsOf(tx, drvm.id);
+function viewOf(
+  drvm: Omit<DrvmRow, 'slices' | 'owner'> & { slices: { nodeId: string }[] },
+  ports: Awaited<ReturnType<typeof portsOf>>,
+): DrvmNetworkView {
   const publish = ports.map(({ node, port, target }) => ({ node: node.name, port, to: target }));
   const closed = ports.filter(({ nodeId }) => !drvm.slices.some((slice) => slice.nodeId === nodeId));
   return {
     drvm: drvm.name,
     drvmId: drvm.id,
     outbound: drvm.outbound,
-    tenantOutbound: drvm.linuxNumber === null ? [] : (await findTenant(tx, drvm.tenantId)).outbound,
+    tenantOutbound: drvm.linuxNumber === null ? [] : drvm.tenant.outbound,
     publish: publish.sort((a, b) => a.node.localeCompare(b.node) || a.port - b.port),
     closedOn: [...new Set(closed.map(({ node }) => node.name))].sort(),
     generation: drvm.generation,

@@ -1,6 +1,13 @@
 import { SiteAccessView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
+import {
+  type Connection,
+  ConnectionArgs,
+  connection,
+  connectionOf,
+  pageQuery,
+} from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
@@ -9,6 +16,7 @@ import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { SiteAccessChange, SiteAccessService } from './site-access.service.js';
 
 const SiteAccessObject = objectType('SiteAccess', SiteAccessView);
+const SiteAccessConnection = connectionOf(SiteAccessObject);
 
 const SiteAccessInput = inputType(
   'SiteAccessInput',
@@ -21,6 +29,14 @@ type SiteAccessInput = InstanceType<typeof SiteAccessInput>;
 @Resolver()
 export class SiteAccessResolver {
   constructor(private readonly access: SiteAccessService) {}
+
+  @Query(() => SiteAccessConnection, { description: "Each tenant's folders, outbound access and proxy" })
+  async tenantGrants(
+    @Reader() actor: Actor,
+    @Args() args: ConnectionArgs,
+  ): Promise<Connection<SiteAccessView>> {
+    return connection(await this.access.list(actor, pageQuery(args)), 'tenant');
+  }
 
   @Query(() => SiteAccessObject, {
     description: "The folders, outbound access and proxy of a tenant's linux DRVMs",

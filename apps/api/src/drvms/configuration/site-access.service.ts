@@ -1,3 +1,4 @@
+import type { Page } from '@drvs/contracts';
 import {
   DrvsError,
   msg,
@@ -18,6 +19,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { requireGeneration } from '../../platform/http/etag.js';
+import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { SpecPush } from '../state/spec-push.js';
 import { addsRange, requireOutboundOn } from './outbound-check.js';
@@ -42,6 +44,12 @@ export class SiteAccessService {
     private readonly links: AgentLinks,
     private readonly specs: SpecPush,
   ) {}
+
+  async list(actor: Actor, query: PageQuery): Promise<Page<SiteAccessView>> {
+    requirePermission(actor, 'tenant:read');
+    const page = keyset(query, 'name', 'asc');
+    return page.of(await this.database.as(actor, (tx) => tx.tenant.findMany(page.args)), viewOf);
+  }
 
   async show(actor: Actor, reference: string): Promise<SiteAccessView> {
     requirePermission(actor, 'tenant:read');

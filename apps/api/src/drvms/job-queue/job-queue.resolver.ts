@@ -1,4 +1,4 @@
-import { JobAction, JobFilter, JobOutput, JobRow, JobUsage, SubmitJob } from '@drvs/contracts';
+import { JobAction, JobFilter, JobOutput, JobQueueView, JobRow, JobUsage, SubmitJob } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
@@ -12,10 +12,12 @@ import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { JobOverviewService } from './job-overview.service.js';
 import { JobOutputQuery, JobQueueService } from './job-queue.service.js';
 
 const Job = objectType('Job', JobRow);
 const JobConnection = connectionOf(Job);
+const JobQueueConnection = connectionOf(objectType('JobQueue', JobQueueView, { error: 'ErrorSummary' }));
 const JobOutputObject = objectType('JobOutput', JobOutput);
 const JobUsageObject = objectType('JobUsage', JobUsage);
 const JobFilterInput = inputType('JobFilter', JobFilter);
@@ -23,7 +25,18 @@ const SubmitJobInput = inputType('SubmitJobInput', SubmitJob);
 
 @Resolver()
 export class JobQueueResolver {
-  constructor(private readonly service: JobQueueService) {}
+  constructor(
+    private readonly service: JobQueueService,
+    private readonly overview: JobOverviewService,
+  ) {}
+
+  @Query(() => JobQueueConnection, { description: 'The DRVMs whose jobs run or wait, at most 25 to a page' })
+  async jobQueues(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<JobQueueView>> {
+    const page = await this.overview.list(actor, pageQuery(args));
+    const { pageInfo, ...rest } = connection(page, 'drvmId');
+    // The last DRVMs of a page may be hidden from the caller.
+    return { ...rest, pageInfo: { ...pageInfo, endCursor: page.nextCursor ?? pageInfo.endCursor } };
+  }
 
   @Query(() => JobConnection, { description: 'The jobs of a linux DRVM, newest first' })
   async jobs(

@@ -109,6 +109,7 @@ export class Creation {
           image,
           vm,
           applications: input.applications,
+          environment: input.environment,
           ownerId: owner?.id,
           ...(onDemand && { onDemand }),
           ...(replicate && { replicate }),

@@ -46,6 +46,7 @@ import { chargeOf, placeNew, requireQuotaToStart, withoutLoad } from '../placeme
 import { type Affinities, devicesAsked, NO_AFFINITIES } from '../placement/placement-terms.js';
 import { resolveAffinities, writeDevices } from '../placement/placement-writes.js';
 import type { BackupWork } from '../state/backup-work.js';
+import { requireEnvironment } from '../state/drvm-environment.js';
 import { withPinnedImage } from '../state/drvm-image.js';
 import { leaseRepository } from '../state/lease.repository.js';
 import {
@@ -134,6 +135,7 @@ export class DrvmCreationService {
     const tenant = await this.#tenantFor(actor, input);
     const [owner] = await this.#ownersOf(tenant, [input]);
     await withPinnedImage(this.database.unrestricted, tenant, input);
+    await requireEnvironment(this.database.unrestricted, tenant, input);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
     return this.database
@@ -186,6 +188,8 @@ export class DrvmCreationService {
     const tenant = await this.#tenantFor(actor, asked);
     const [owner = restore?.owner] = await this.#ownersOf(tenant, [asked]);
     const input = await withPinnedImage(this.database.unrestricted, tenant, asked);
+    // That of a backup may still be being rebuilt.
+    if (!restore) await requireEnvironment(this.database.unrestricted, tenant, input);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
     if (input.lease) leaseColumns(input.lease, new Date());
@@ -314,6 +318,7 @@ export class DrvmCreationService {
     for (const [index, member] of members.entries()) {
       member.owner = owners[index];
       member.input = await withPinnedImage(this.database.unrestricted, tenant, member.input);
+      await requireEnvironment(this.database.unrestricted, tenant, member.input);
     }
     for (let attempt = 0; ; attempt++) {
       const isLast = attempt >= OPTIMISTIC_PLANS;

@@ -7,6 +7,7 @@ import { DrvmNetworkController } from '../configuration/drvm-network.controller.
 import { DrvmNetwork } from '../configuration/drvm-network.service.js';
 import { DrvmRulesController } from '../configuration/drvm-rules.controller.js';
 import { DrvmRules } from '../configuration/drvm-rules.service.js';
+import { GrantsController } from '../configuration/grants.controller.js';
 import { SiteAccessController } from '../configuration/site-access.controller.js';
 import { SiteAccessService } from '../configuration/site-access.service.js';
 import { SliceChangesModule } from '../containers/slice-changes.module.js';
@@ -45,6 +46,7 @@ const SERVICES = [
     DrvmRulesController,
     DrvmNetworkController,
     SiteAccessController,
+    GrantsController,
     DrvmContainersController,
     CandidatesController,
     DvosKindsController,

@@ -46,6 +46,7 @@ export const NewDrvm = z.strictObject({
     .describe(
       "One of the tenant's images, NAME or NAME@DIGEST; by default `host` for linux, and Debian for vm",
     ),
+  environment: Name.optional().describe("For linux: one of the tenant's software environments"),
   guests: z
     .int()
     .min(1)

@@ -40,6 +40,8 @@ export class CreateDrvmInput {
   @Field(() => String, { nullable: true, defaultValue: 'mol' }) dvos!: string;
   @Field(() => String, { nullable: true, description: 'For linux and vm: NAME or NAME@DIGEST' })
   image?: string;
+  @Field(() => String, { nullable: true, description: 'For linux: a software environment' })
+  environment?: string;
   @Field(() => Int, { nullable: true, description: 'For vm' }) guests?: number;
   @Field(() => Int, { nullable: true, description: 'For vm: how long a guest may take to shut down' })
   shutdownSeconds?: number;

@@ -83,6 +83,7 @@ export class SelfServiceService {
       };
     });
     await addCourses(this.database.unrestricted, home.drvms);
+    await addDiskUse(this.database.unrestricted, home.drvms);
     return home;
   }
 }
@@ -100,33 +101,44 @@ async function homeDrvms(
   const ids = first.map(({ id }) => id);
   const rows = await tx.drvm.findMany({
     where: { id: { in: ids } },
-    include: { tenant: { select: { name: true } }, owner: { select: { name: true } }, lease: true },
+    include: {
+      tenant: { select: { name: true } },
+      owner: { select: { name: true } },
+      lease: true,
+      slices: { where: { leaving: false }, select: { memoryMiB: true, diskGiB: true } },
+    },
   });
   const access = await accessTo(tx, actor, ids);
   const drvms = rows
     .sort((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id))
-    .map(({ id, name, tenant, dvos, state, suspendedAt, owner, onDemand, lease, request }) => ({
-      id,
-      name,
-      tenant: tenant.name,
-      dvos,
-      state,
-      suspended: state === 'stopped' && suspendedAt !== null,
-      owner: owner?.name ?? null,
-      onDemand,
-      access: access(id),
-      expiresAt: lease?.endsAt.toISOString() ?? null,
-      deletesAt: lease && !lease.isHeld ? deletionOf(lease) : null,
-      applications: capabilitiesOf(dvos).logins
-        ? ((request as { applications?: ApplicationName[] }).applications ?? ApplicationName.options)
-        : [],
-      idle:
-        lease?.idleAction && lease.idleAfterSeconds
-          ? { action: lease.idleAction, afterSeconds: lease.idleAfterSeconds }
-          : null,
-      course: null,
-      assignments: [],
-    }));
+    .map(
+      ({ id, name, tenant, dvos, state, suspendedAt, owner, onDemand, lease, request, detail, slices }) => ({
+        id,
+        name,
+        tenant: tenant.name,
+        dvos,
+        state,
+        suspended: state === 'stopped' && suspendedAt !== null,
+        owner: owner?.name ?? null,
+        onDemand,
+        detail,
+        access: access(id),
+        memoryMiB: slices.reduce((sum, { memoryMiB }) => sum + memoryMiB, 0),
+        diskGiB: slices.reduce((sum, { diskGiB }) => sum + diskGiB, 0),
+        usedDiskMiB: null,
+        expiresAt: lease?.endsAt.toISOString() ?? null,
+        deletesAt: lease && !lease.isHeld ? deletionOf(lease) : null,
+        applications: capabilitiesOf(dvos).logins
+          ? ((request as { applications?: ApplicationName[] }).applications ?? ApplicationName.options)
+          : [],
+        idle:
+          lease?.idleAction && lease.idleAfterSeconds
+            ? { action: lease.idleAction, afterSeconds: lease.idleAfterSeconds }
+            : null,
+        course: null,
+        assignments: [],
+      }),
+    );
   return { drvms, total: first[0]?.total ?? 0 };
 }
 
@@ -148,4 +160,10 @@ async function addCourses(tx: Transaction, drvms: HomeView['drvms']): Promise<vo
     if (dueAt !== null && dueAt > new Date())
       drvm.assignments.push({ name, path, dueAt: dueAt.toISOString() });
   }
+}
+
+async function addDiskUse(tx: Transaction, drvms: HomeView['drvms']): Promise<void> {
+  const rows = await tx.drvmDiskUse.findMany({ where: { drvmId: { in: drvms.map(({ id }) => id) } } });
+  const used = new Map(rows.map(({ drvmId, usedMiB }) => [drvmId, usedMiB]));
+  for (const drvm of drvms) drvm.usedDiskMiB = used.get(drvm.id) ?? null;
 }

@@ -15,6 +15,7 @@ import { isFenced } from '../../cluster/nodes/fenced.js';
 import { isOldContainer } from '../../cluster/nodes/mixed-releases.js';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { environmentSpecOf, WITH_CURRENT_VERSION } from './drvm-environment.js';
 import { digestOf } from './drvm-image.js';
 import { recordedOwnerId } from './drvm-owner.js';
 import { recordedShareOf, WITH_GROUP } from './recorded-shares.js';
@@ -46,6 +47,7 @@ export const WITH_SPEC = {
   shares: WITH_GROUP,
   owner: { select: { role: true, restricted: true } },
   seat: { select: { id: true } },
+  environmentRow: WITH_CURRENT_VERSION,
 } satisfies Prisma.DrvmInclude;
 
 export type SpecifiedDrvm = Prisma.DrvmGetPayload<{ include: typeof WITH_SPEC }>;
@@ -90,7 +92,14 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     limits: limits ?? heldOf(own),
     tuning: tuningOf(drvm),
     ...(drvm.linuxNumber !== null && {
-      linux: { number: drvm.linuxNumber, image: digestOf(drvm.image), homeGiB: pooledDiskGiB(drvm) },
+      linux: {
+        number: drvm.linuxNumber,
+        image: digestOf(drvm.image),
+        homeGiB: pooledDiskGiB(drvm),
+        ...(drvm.environment !== null && {
+          environment: environmentSpecOf(drvm.environment, drvm.environmentRow),
+        }),
+      },
       ...(capabilitiesOf(drvm.dvos).guests && { vm: vmSpecOf(drvm) }),
       site: { folders: siteFoldersOf(drvm), outbound, proxy },
     }),

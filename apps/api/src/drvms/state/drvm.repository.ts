@@ -2,6 +2,7 @@ import { type DrvmView, usableDiskGiB } from '@drvs/contracts';
 import type pg from 'pg';
 import type { Drvm, DrvmState, DrvmWantedState, Node, Prisma, Slice, Tenant } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { environmentOf } from './drvm-environment.js';
 import { protectionOf } from './protection.js';
 import type { sealedAuthority } from './sealed-authority.js';
 import { vmSpecOf } from './vm-spec.js';
@@ -74,6 +75,7 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
     replicate: row.replicate,
     dvos: row.dvos,
     image: row.image,
+    environment: environmentOf(row.request),
     state: row.state,
     detail: row.detail,
     nodes: row.slices.map((slice) => ({
@@ -154,6 +156,13 @@ export const drvmRepository = {
   /** It stays private, also without an owner. */
   async passOn(tx: Transaction, id: string, ownerId: string | null): Promise<void> {
     await tx.drvm.update({ where: { id }, data: { ownerId } });
+  },
+
+  /** Raises the generation. Null takes the environment away. */
+  async setEnvironment(tx: Transaction, ids: readonly string[], name: string | null): Promise<void> {
+    await tx.$executeRaw`UPDATE drvm SET generation = generation + 1,
+        request = (request - 'environment') || jsonb_strip_nulls(jsonb_build_object('environment', ${name}::text))
+      WHERE id = ANY(${ids}::uuid[]) AND environment IS DISTINCT FROM ${name}::text`;
   },
 
   /** A change that clients and containers must notice: it raises the generation. */

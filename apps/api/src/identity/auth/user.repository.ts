@@ -32,10 +32,11 @@ export const userRepository = {
     tx: Transaction,
     tenantId: string,
     users: readonly Pick<User, 'id' | 'name' | 'role' | 'displayName' | 'email'>[],
+    courseId: string,
   ): Promise<void> {
     await tx.$executeRaw`
-      INSERT INTO app_user (id, name, role, display_name, email, tenant_id, password_hash, restricted)
-      SELECT *, ${tenantId}::uuid, ${NO_PASSWORD}::text, true FROM json_to_recordset(${JSON.stringify(users)}::json)
+      INSERT INTO app_user (id, name, role, display_name, email, tenant_id, password_hash, restricted, created_by_course_id)
+      SELECT *, ${tenantId}::uuid, ${NO_PASSWORD}::text, true, ${courseId}::uuid FROM json_to_recordset(${JSON.stringify(users)}::json)
         AS person (id uuid, name text, role text, "displayName" text, email text)`;
   },
 

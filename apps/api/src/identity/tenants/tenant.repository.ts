@@ -47,13 +47,17 @@ export const CHANGE_QUOTA = {
     )
     SELECT ${columnsOf('tenant', 'now', Object.keys(Prisma.TenantScalarFieldEnum))},
       before.generation AS "generationBefore",
-      used.cpu AS "usedCpuMilli", used.memory AS "usedMemoryMiB", used.disk AS "usedDiskGiB",
+      used.cpu AS "usedCpuMilli", used.memory AS "usedMemoryMiB", used.disk + software.disk AS "usedDiskGiB",
       used.network AS "usedNetworkMbps", held.devices AS "usedDevices", (SELECT count(*) FROM written)::int AS "entries"
     FROM now, before, LATERAL (
       SELECT coalesce(sum(charged_cpu_milli), 0)::float8 AS cpu, coalesce(sum(charged_memory_mib), 0)::float8 AS memory,
         coalesce(sum(disk_gib), 0)::float8 AS disk, coalesce(sum(network_mbps), 0)::float8 AS network
       FROM slice WHERE tenant_id = now.id
     ) AS used, LATERAL (
+      SELECT ceil(coalesce(sum(size_bytes), 0) / 1073741824)::float8 AS disk
+      FROM (SELECT tenant_id, size_bytes FROM image UNION ALL SELECT tenant_id, size_bytes FROM environment) AS stored
+      WHERE tenant_id = now.id
+    ) AS software, LATERAL (
       SELECT coalesce(jsonb_object_agg(type, many), '{}') AS devices FROM (
         SELECT d.type, count(*)::int AS many FROM device_allocation a JOIN device d ON d.id = a.device_id
         WHERE a.tenant_id = now.id GROUP BY d.type

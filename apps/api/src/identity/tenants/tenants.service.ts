@@ -25,6 +25,7 @@ import { cpuToMilli, toAmounts } from '../../platform/resources/amounts.js';
 import { AllowedDvos } from './allowed-dvos.js';
 import { clusterTotals } from './cluster-totals.js';
 import { DeviceQuota, deviceQuotaOf, devicesByTenant, MAX_DEVICE_TYPES } from './device-quota.js';
+import { storedSoftware } from './stored-software.js';
 import { CHANGE_QUOTA, type ChangedTenant, tenantRepository } from './tenant.repository.js';
 
 const NAME_PATTERN = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -234,6 +235,11 @@ export class TenantsService {
           hint: msg`Delete them first; see \`drvs image list --tenant ${row.name}\`.`,
         });
       }
+      if (await tx.environment.count({ where: { tenantId: row.id } })) {
+        throw new DrvsError('StateConflict', msg`the tenant ${row.name} still has software environments`, {
+          hint: 'Delete them first.',
+        });
+      }
       await tenantRepository.remove(tx, row.id);
       await this.audit.append(tx, actor, 'tenant.delete', `tenant/${row.name}`, null, {});
     });
@@ -268,7 +274,7 @@ const noTenant = (reference: string): DrvsError =>
     hint: 'See `drvs tenant list`.',
   });
 
-/** What the DRVMs of each tenant hold, and its images, which are rounded up to whole GiB together. */
+/** What the DRVMs of each tenant hold, and its images and environments, which are rounded up to whole GiB together. */
 export async function usedByTenant(tx: Transaction, ids: string[]): Promise<Map<string, ResourceAmounts>> {
   const rows = await tx.slice.groupBy({
     by: ['tenantId'],
@@ -286,14 +292,9 @@ export async function usedByTenant(tx: Transaction, ids: string[]): Promise<Map<
       },
     ]),
   );
-  const where = { tenantId: { in: ids } };
-  for (const { tenantId, _sum } of await tx.image.groupBy({
-    by: ['tenantId'],
-    where,
-    _sum: { sizeBytes: true },
-  })) {
+  for (const [tenantId, bytes] of await storedSoftware(tx, ids)) {
     const held = used.get(tenantId) ?? NO_RESOURCES;
-    used.set(tenantId, { ...held, diskGiB: held.diskGiB + Math.ceil(Number(_sum.sizeBytes) / 2 ** 30) });
+    used.set(tenantId, { ...held, diskGiB: held.diskGiB + Math.ceil(bytes / 2 ** 30) });
   }
   return used;
 }

@@ -50,7 +50,9 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificat
       100.0 * coalesce(sum(s.charged_cpu_milli), 0) / nullif(t.quota_cpu_milli, 0),
       100.0 * coalesce(sum(s.charged_memory_mib), 0) / nullif(t.quota_memory_mib, 0),
       100.0 * (coalesce(sum(s.disk_gib), 0)
-        + (SELECT ceil(coalesce(sum(size_bytes), 0) / 1073741824) FROM image WHERE tenant_id = t.id))
+        + (SELECT ceil(coalesce(sum(size_bytes), 0) / 1073741824)
+          FROM (SELECT tenant_id, size_bytes FROM image UNION ALL SELECT tenant_id, size_bytes FROM environment) AS stored
+          WHERE tenant_id = t.id))
         / nullif(t.quota_disk_gib, 0),
       100.0 * coalesce(sum(s.network_mbps), 0) / nullif(t.quota_network_mbps, 0), 0)::float8 AS value
     FROM tenant t LEFT JOIN slice s ON s.tenant_id = t.id GROUP BY t.id`,

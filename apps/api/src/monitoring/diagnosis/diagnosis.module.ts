@@ -3,5 +3,10 @@ import { LinksModule } from '../../cluster/agents/links.module.js';
 import { DiagnosisController } from './diagnosis.controller.js';
 import { DiagnosisService } from './diagnosis.service.js';
 
-@Module({ imports: [LinksModule], controllers: [DiagnosisController], providers: [DiagnosisService] })
+@Module({
+  imports: [LinksModule],
+  controllers: [DiagnosisController],
+  providers: [DiagnosisService],
+  exports: [DiagnosisService],
+})
 export class DiagnosisModule {}

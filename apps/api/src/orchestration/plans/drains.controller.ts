@@ -1,4 +1,4 @@
-import { NodeDetailView, OperationView, RESTORE_MODES } from '@drvs/contracts';
+import { DrainPreviewView, NodeDetailView, OperationView, RESTORE_MODES } from '@drvs/contracts';
 import { Param, Post, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
@@ -6,6 +6,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
+import { DrainPreviewService } from './drain-preview.service.js';
 import { AllowUnprotected } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 
@@ -20,7 +21,21 @@ const ACCEPTED = 202;
 
 @RestController('api/v1/nodes', 'nodes')
 export class DrainsController {
-  constructor(private readonly plans: PlansService) {}
+  constructor(
+    private readonly plans: PlansService,
+    private readonly previews: DrainPreviewService,
+  ) {}
+
+  @Post(':node/drain-preview')
+  @Endpoint({
+    summary: 'Show what a drain would move where, with each pause, and what would stay',
+    description: 'The tasks of linux DRVMs are checked for obstacles. Nothing is paused or changed.',
+    response: DrainPreviewView,
+    problems: ['StateConflict'],
+  })
+  preview(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<DrainPreviewView> {
+    return this.previews.preview(actor, reference);
+  }
 
   @Post(':node/drain')
   @Endpoint({

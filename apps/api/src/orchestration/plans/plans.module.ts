@@ -4,6 +4,7 @@ import { PowerCoreModule } from '../../cluster/power/power-core.module.js';
 import { AgentsModule } from '../../drvms/agent-channel/agents.module.js';
 import { SliceChangesModule } from '../../drvms/containers/slice-changes.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
+import { DrainPreviewService } from './drain-preview.service.js';
 import { DrainsController } from './drains.controller.js';
 import { LiveStates } from './live-state.service.js';
 import { LoadMarks } from './load-marks.js';
@@ -30,6 +31,7 @@ import { WhatIfService } from './what-if.service.js';
     WhatIfController,
   ],
   providers: [
+    DrainPreviewService,
     LiveStates,
     LoadMarks,
     PlannerSettings,
@@ -40,6 +42,6 @@ import { WhatIfService } from './what-if.service.js';
     TaskMoves,
     WhatIfService,
   ],
-  exports: [LiveStates, PlansService, PlannerSettings, WhatIfService],
+  exports: [DrainPreviewService, LiveStates, PlansService, PlannerSettings, WhatIfService],
 })
 export class PlansModule {}

@@ -1,4 +1,4 @@
-import { DrvsError, msg, RESTORE_MODES } from '@drvs/contracts';
+import { type DrainPreviewView, DrvsError, msg, RESTORE_MODES } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { NodeObjects } from '../../cluster/nodes/node-objects.js';
 import { Node } from '../../cluster/nodes/nodes.types.js';
@@ -14,9 +14,10 @@ import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { orNull } from '../../platform/graphql/or-null.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { DrainPreviewService } from './drain-preview.service.js';
 import { PlanRequest } from './plan-request.js';
 import { PlansService } from './plans.service.js';
-import { ClusterPlan, ClusterPlanConnection } from './plans.types.js';
+import { ClusterPlan, ClusterPlanConnection, DrainPreview } from './plans.types.js';
 
 /** Plans of the running cluster, and nodes that are drained by them. */
 @Resolver(() => ClusterPlan)
@@ -24,7 +25,15 @@ export class PlansResolver {
   constructor(
     private readonly plans: PlansService,
     private readonly reads: NodeObjects,
+    private readonly previews: DrainPreviewService,
   ) {}
+
+  @Mutation(() => DrainPreview, {
+    description: "Checks a node's tasks, and shows what a drain would do; nothing is changed",
+  })
+  previewDrain(@Changer() actor: Actor, @Args('name') name: string): Promise<DrainPreviewView> {
+    return this.previews.preview(actor, name);
+  }
 
   @Query(() => ClusterPlanConnection, { name: 'plans', description: 'Newest first' })
   async planList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<ClusterPlan>> {

@@ -59,6 +59,9 @@ const Terms = z.object({
   networkMbps: z.number(),
 });
 
+const WITH_STATE = { operation: { select: { state: true } } } as const;
+type PlanRow = Plan & { operation?: { state: string } | null };
+
 /** What is asked for, with what was found for it. */
 interface Question {
   /** Whose it is; null: the cluster's. */
@@ -198,7 +201,9 @@ export class PlansService {
   async list(actor: Actor, query: PageQuery): Promise<Page<ClusterPlanView>> {
     requirePermission(actor, 'plan:read');
     const page = keyset(query, 'id', 'desc', z.uuid());
-    const rows = await this.database.as(actor, (tx) => tx.plan.findMany(page.args));
+    const rows = await this.database.as(actor, (tx) =>
+      tx.plan.findMany({ ...page.args, include: WITH_STATE }),
+    );
     return page.of(rows, planView);
   }
 
@@ -445,10 +450,10 @@ export class PlansService {
     return planView(row);
   }
 
-  async #find(actor: Actor, id: string): Promise<Plan> {
+  async #find(actor: Actor, id: string): Promise<PlanRow> {
     requirePermission(actor, 'plan:read');
     const row = isId(id)
-      ? await this.database.as(actor, (tx) => tx.plan.findUnique({ where: { id } }))
+      ? await this.database.as(actor, (tx) => tx.plan.findUnique({ where: { id }, include: WITH_STATE }))
       : null;
     if (!row) throw notFound(id);
     return row;
@@ -609,7 +614,7 @@ async function requireUnclaimed(tx: Transaction, plan: ClusterPlanView): Promise
   });
 }
 
-function planView(row: Plan): ClusterPlanView {
+function planView(row: PlanRow): ClusterPlanView {
   const { id, kind, node, snapshot, steps, gain, cost, rejected, requestedBy, createdAt, operationId } = row;
   return ClusterPlanView.parse({
     id,
@@ -625,6 +630,7 @@ function planView(row: Plan): ClusterPlanView {
     createdAt: createdAt.toISOString(),
     expiresAt: new Date(createdAt.getTime() + PLAN_GOOD_FOR_MS).toISOString(),
     operation: operationId,
+    operationState: row.operation?.state,
   });
 }
 

@@ -1,6 +1,7 @@
 import {
   ClusterPlanStep,
   ClusterPlanView,
+  DrainPreviewView,
   PLANNER_MODES,
   PlannerSettingsView,
   PlannerWindow,
@@ -28,6 +29,11 @@ export const ClusterPlan = objectType('ClusterPlan', ClusterPlanView.extend({ st
   operation: ID,
 });
 export type ClusterPlan = InstanceType<typeof ClusterPlan>;
+
+export const DrainPreview = objectType('DrainPreview', DrainPreviewView, {
+  drvms: 'DrainedDrvm',
+  tasks: 'DrainedTask',
+});
 
 export const PlannerSettings = objectType(
   'PlannerSettings',

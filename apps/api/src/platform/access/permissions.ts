@@ -8,6 +8,7 @@ import type { Actor } from './actor.js';
 const PERMISSIONS = {
   'node:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],
   'node:write': ['supra-admin'],
+  'pool:read': ['supra-admin', 'auditor'],
   'tenant:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],
   'tenant:write': ['supra-admin'],
   'quota:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],

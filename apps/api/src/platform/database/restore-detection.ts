@@ -25,7 +25,7 @@ const CANCEL_OPERATIONS = `
   DELETE FROM drvm_tombstone WHERE node_id IS NULL AND drvm_id IN (SELECT id FROM drvm);
   UPDATE operation SET state = 'cancelled', ended_at = now(),
       error = '{"code": "Cancelled", "message": "The control plane was restored from a backup"}'
-    WHERE ${UNFINISHED} AND (kind LIKE 'backup.%' OR kind LIKE 'image.%' OR params ? 'reset'
+    WHERE ${UNFINISHED} AND (kind LIKE 'backup.%' OR kind LIKE 'image.%' OR kind LIKE 'environment.%' OR params ? 'reset'
       OR kind IN ('drvm.delete', 'drvm.backup', 'drvm.restore', 'drvm.import'));
   UPDATE operation SET cancel_requested_at = coalesce(cancel_requested_at, now())
     WHERE ${UNFINISHED} AND kind IN ('plan.apply', 'node.power-off', 'node.maintain')`;

@@ -92,12 +92,14 @@ const TAGS: Readonly<Record<string, string>> = {
   telemetry: 'Telemetry history',
   templates: 'Templates for DRVMs',
   usage: 'Usage accounting by tenant',
+  environments: 'Software from conda-forge that linux DRVMs share',
   webhooks: 'Events sent to other systems',
 };
 const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: string | number }>> = {
   drvm: { description: 'Id, name, or tenant~name', example: 'aula' },
   group: { description: 'Id, name, or tenant~name', example: 'lab-a' },
   course: { description: 'Id, name, or tenant~name', example: 'redes' },
+  environment: { description: 'Id, name, or tenant~name', example: 'statistics' },
   assignment: { description: 'The name or id of an assignment', example: 'tp1' },
   application: { description: 'jupyterlab, vscode or a port', example: 'jupyterlab' },
   handOut: { description: 'The id of a hand-out', example: '019b5a1e-7c2d-7e41-9a3b-5d6f8c0e2a47' },

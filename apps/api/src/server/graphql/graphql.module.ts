@@ -12,6 +12,7 @@ import { NodesModule } from '../../cluster/nodes/nodes.module.js';
 import { CoursesModule } from '../../courses/courses.module.js';
 import { ConsolesModule } from '../../drvms/consoles/consoles.module.js';
 import { DevicesModule } from '../../drvms/devices/devices.module.js';
+import { EnvironmentsModule } from '../../drvms/environments/environments.module.js';
 import { FilesModule } from '../../drvms/files/files.module.js';
 import { GuestsModule } from '../../drvms/guests/guests.module.js';
 import { ImagesModule } from '../../drvms/images/images.module.js';
@@ -43,8 +44,10 @@ import { SshModule } from '../../interactive/ssh/ssh.module.js';
 import { AlertsModule } from '../../monitoring/alerts/alerts.module.js';
 import { ClusterHistory } from '../../monitoring/cluster-map/cluster-history.service.js';
 import { ClusterMaps } from '../../monitoring/cluster-map/cluster-map.service.js';
+import { DiagnosisModule } from '../../monitoring/diagnosis/diagnosis.module.js';
 import { EnergyModule } from '../../monitoring/energy/energy.module.js';
 import { EventStreamModule } from '../../monitoring/event-stream/event-stream.module.js';
+import { PoolsModule } from '../../monitoring/pools/pools.module.js';
 import { TelemetryModule } from '../../monitoring/telemetry/telemetry.module.js';
 import { UsageModule } from '../../monitoring/usage/usage.module.js';
 import { WebhooksModule } from '../../monitoring/webhooks/webhooks.module.js';
@@ -95,6 +98,9 @@ const MAX_COMPILED_FIELDS = 300;
     GuestsModule,
     RefreshModule,
     ImagesModule,
+    EnvironmentsModule,
+    PoolsModule,
+    DiagnosisModule,
     LeasesModule,
     NodesModule,
     DevicesModule,

@@ -2,6 +2,7 @@ import { BackupsResolver } from '../../backups/api/backups.resolver.js';
 import { EnrolmentTokensResolver } from '../../cluster/nodes/enrolment-tokens.resolver.js';
 import { InventoryResolver } from '../../cluster/nodes/inventory.resolver.js';
 import { NodesResolver } from '../../cluster/nodes/nodes.resolver.js';
+import { CourseSetupResolver } from '../../courses/course-setup.resolver.js';
 import { CoursesResolver } from '../../courses/courses.resolver.js';
 import { TeachingResolver } from '../../courses/teaching.resolver.js';
 import { DrvmContainersResolver } from '../../drvms/configuration/drvm-containers.resolver.js';
@@ -10,6 +11,7 @@ import { DrvmRulesResolver } from '../../drvms/configuration/drvm-rules.resolver
 import { SiteAccessResolver } from '../../drvms/configuration/site-access.resolver.js';
 import { ConsolesResolver } from '../../drvms/consoles/consoles.resolver.js';
 import { DevicesResolver } from '../../drvms/devices/devices.resolver.js';
+import { EnvironmentsResolver } from '../../drvms/environments/environments.resolver.js';
 import { FilesResolver } from '../../drvms/files/files.resolver.js';
 import { GuestsResolver } from '../../drvms/guests/guests.resolver.js';
 import { ImagesResolver } from '../../drvms/images/images.resolver.js';
@@ -40,8 +42,10 @@ import { ApplicationsResolver } from '../../interactive/applications/application
 import { SshResolver } from '../../interactive/ssh/ssh.resolver.js';
 import { AlertsResolver } from '../../monitoring/alerts/alerts.resolver.js';
 import { ClusterMapResolver } from '../../monitoring/cluster-map/cluster-map.resolver.js';
+import { DiagnosisResolver } from '../../monitoring/diagnosis/diagnosis.resolver.js';
 import { EnergyResolver } from '../../monitoring/energy/energy.resolver.js';
 import { EventsResolver } from '../../monitoring/event-stream/events.resolver.js';
+import { PoolsResolver } from '../../monitoring/pools/pools.resolver.js';
 import { TelemetryResolver } from '../../monitoring/telemetry/telemetry.resolver.js';
 import { UsageResolver } from '../../monitoring/usage/usage.resolver.js';
 import { WebhooksResolver } from '../../monitoring/webhooks/webhooks.resolver.js';
@@ -120,4 +124,8 @@ export const RESOLVERS = [
   SiteAccessResolver,
   DvosKindsResolver,
   DrvmContainersResolver,
+  EnvironmentsResolver,
+  CourseSetupResolver,
+  PoolsResolver,
+  DiagnosisResolver,
 ];

@@ -72,9 +72,30 @@ const COUNTERPARTS = {
     move: 'moveDevice',
     topology: 'topology',
   },
-  drains: { drain: 'drainNode', restore: 'restoreNode', retire: 'retireNode' },
+  drains: { drain: 'drainNode', restore: 'restoreNode', retire: 'retireNode', preview: 'previewDrain' },
+  diagnosis: { diagnose: 'diagnose' },
+  pools: { list: 'pools' },
+  jobOverview: { list: 'jobQueues' },
+  feedback: { receipts: 'receipts', give: 'giveFeedback' },
+  courseSetup: {
+    environment: 'courseEnvironment',
+    buildEnvironment: 'buildCourseEnvironment',
+    quotas: 'courseQuotas',
+    setQuota: 'setCourseQuota',
+    removeQuota: 'setCourseQuota',
+  },
+  environments: {
+    list: 'environments',
+    show: 'environment',
+    plan: 'planEnvironment',
+    build: 'buildEnvironment',
+    repair: 'repairEnvironment',
+    remove: 'deleteEnvironment',
+    assign: 'setDrvmEnvironment',
+  },
   drvmContainers: { showLimits: 'drvmLimits', changeLimits: 'setDrvmLimits', rotateKeys: 'rotateDrvmKeys' },
   siteAccess: { show: 'siteAccess', change: 'setSiteAccess' },
+  grants: { tenants: 'tenantGrants', drvms: 'drvmGrants' },
   drvmNetwork: { show: 'drvmNetwork', change: 'setDrvmNetwork' },
   drvmRules: { show: 'drvmRules', change: 'setDrvmRules' },
   drvms: {
@@ -278,14 +299,14 @@ const counterparts = new Map(
   ),
 );
 
-test("GraphQL lacks only byte streams, the operator's diagnosis and metrics, the route of agents, browser redirects and the description of REST", () => {
+test("GraphQL lacks only byte streams, the operator's metrics, the route of agents, browser redirects and the description of REST", () => {
   expect(routes.filter((route) => !counterparts.has(route)).sort()).toEqual([
     'attachment.acknowledge',
     'attachment.input',
     'courseFiles.collect',
-    'diagnosis.diagnose',
     'enrolment.enrol',
     'enrolment.status',
+    'feedback.giveFiles',
     'fileTree.archive',
     'fileTree.read',
     'fileTree.write',

@@ -1,0 +1,60 @@
+import { CourseEnvironmentView, CourseQuotaView } from '@drvs/contracts';
+import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Software } from '../drvms/environments/environment-requests.js';
+import { SoftwareInput } from '../drvms/environments/environments.resolver.js';
+import { Operation, operationObject } from '../operations/operations.types.js';
+import type { Actor } from '../platform/access/actor.js';
+import { Changer, Reader } from '../platform/graphql/current-actor.js';
+import { objectType } from '../platform/graphql/derived-types.js';
+import { IdArg } from '../platform/graphql/id-argument.js';
+import { withoutNulls } from '../platform/graphql/without-nulls.js';
+import { CourseEnvironmentService } from './course-environment.service.js';
+import { CourseQuotasService } from './course-quotas.service.js';
+import { CourseQuota } from './course-requests.js';
+
+const CourseEnvironment = objectType('CourseEnvironment', CourseEnvironmentView, { operation: ID });
+const Quota = objectType('CourseQuota', CourseQuotaView);
+
+@Resolver()
+export class CourseSetupResolver {
+  constructor(
+    private readonly environments: CourseEnvironmentService,
+    private readonly quotas: CourseQuotasService,
+  ) {}
+
+  @Query(() => CourseEnvironment)
+  courseEnvironment(@Reader() actor: Actor, @IdArg('course') course: string): Promise<CourseEnvironmentView> {
+    return this.environments.show(actor, course);
+  }
+
+  @Mutation(() => Operation, { description: 'All DRVMs of the course get it when the build has succeeded' })
+  async buildCourseEnvironment(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @Args('input', { type: () => SoftwareInput }) input: object,
+  ): Promise<Operation> {
+    return operationObject(await this.environments.build(actor, course, Software.parse(withoutNulls(input))));
+  }
+
+  @Query(() => [Quota], {
+    description: 'The members who may create courses; a member sees only their own quota',
+  })
+  courseQuotas(@Reader() actor: Actor): Promise<CourseQuotaView[]> {
+    return this.quotas.list(actor);
+  }
+
+  @Mutation(() => [Quota], {
+    description: 'Without a number of DRVMs, the member can no longer create courses',
+  })
+  setCourseQuota(
+    @Changer() actor: Actor,
+    @Args('user') user: string,
+    @Args('drvms', { type: () => Int, nullable: true }) drvms?: number | null,
+  ): Promise<CourseQuotaView[]> {
+    return this.quotas.set(
+      actor,
+      user,
+      typeof drvms === 'number' ? CourseQuota.parse({ drvms }).drvms : null,
+    );
+  }
+}

@@ -1,0 +1,79 @@
+import { FeedbackView, ReceiptView } from '@drvs/contracts';
+import { Get, Param, Post, Put, Req } from '@nestjs/common';
+import { ApiConsumes } from '@nestjs/swagger';
+import type { FastifyRequest } from 'fastify';
+import { BATCH_FORMAT } from '../drvms/files/batch-body.js';
+import type { Actor } from '../platform/access/actor.js';
+import { CurrentActor } from '../platform/access/current-actor.js';
+import { OCTET_STREAM } from '../platform/http/binary-body.js';
+import { ParsedBody } from '../platform/http/zod.pipe.js';
+import { Endpoint, listResponse, RestController } from '../platform/openapi/endpoint.js';
+import { filesOf } from './course-files.controller.js';
+import { decoded, Feedback } from './course-requests.js';
+import { FeedbackService } from './feedback.service.js';
+
+const FEEDBACK = 'courses/:course/assignments/:assignment/feedback/:user';
+const problems = [
+  'AlreadyExists',
+  'StateConflict',
+  'OperationUnderWay',
+  'PayloadTooLarge',
+  'InsufficientResources',
+  'NodeUnreachable',
+  'ContainerUnreachable',
+] as const;
+
+@RestController('api/v1', 'courses')
+export class FeedbackController {
+  constructor(private readonly feedback: FeedbackService) {}
+
+  @Get('receipts')
+  @Endpoint({
+    summary: "List the caller's own submissions, with their feedback",
+    response: listResponse(ReceiptView),
+  })
+  async receipts(@CurrentActor() actor: Actor): Promise<{ items: ReceiptView[] }> {
+    return { items: await this.feedback.receipts(actor) };
+  }
+
+  @Put(FEEDBACK)
+  @Endpoint({
+    summary: 'Return a comment and files to a student or team',
+    description: 'The files go to /home/feedback/ASSIGNMENT. No linux DRVM is started for that.',
+    response: FeedbackView,
+    problems,
+    idempotent: true,
+  })
+  give(
+    @CurrentActor() actor: Actor,
+    @Param('course') course: string,
+    @Param('assignment') assignment: string,
+    @Param('user') user: string,
+    @ParsedBody(Feedback) { comment, files }: Feedback,
+  ): Promise<FeedbackView> {
+    return this.feedback.give(actor, course, assignment, user, async () => ({
+      comment,
+      files: decoded(files),
+    }));
+  }
+
+  @Post(`${FEEDBACK}/files`)
+  @ApiConsumes(OCTET_STREAM)
+  @Endpoint({
+    summary: 'Return files of up to 32 MiB in all to a student or team',
+    description: `${BATCH_FORMAT} Every file is inline.`,
+    response: FeedbackView,
+    problems,
+  })
+  giveFiles(
+    @CurrentActor() actor: Actor,
+    @Param('course') course: string,
+    @Param('assignment') assignment: string,
+    @Param('user') user: string,
+    @Req() request: FastifyRequest,
+  ): Promise<FeedbackView> {
+    return this.feedback.give(actor, course, assignment, user, async () => ({
+      files: await filesOf(request),
+    }));
+  }
+}

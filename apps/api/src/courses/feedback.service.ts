@@ -1,0 +1,177 @@
+import { createHash } from 'node:crypto';
+import { posix } from 'node:path';
+import {
+  type CollectionView,
+  DrvsError,
+  type FeedbackView,
+  MAX_HAND_OUT_BYTES,
+  MAX_HAND_OUT_FILES,
+  msg,
+  type ReceiptView,
+} from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
+import type { Prisma } from '../gen/client.js';
+import type { Actor } from '../platform/access/actor.js';
+import { AuditService } from '../platform/audit/audit.service.js';
+import { Database } from '../platform/database/database.js';
+import { personOf } from '../platform/grants/drvm-access.js';
+import { assignmentRepository } from './assignment.repository.js';
+import { AssignmentsService } from './assignments.service.js';
+import { CoursesService } from './courses.service.js';
+import { DrvmVisits } from './drvm-visits.js';
+import { feedbackFolderOf, feedbackViewOf, type StoredFeedback, storedFeedback } from './feedback.js';
+import { type HandOutRequest, requireDistinctPaths } from './hand-outs.service.js';
+import { type HandedOutFile, isChangedIn, putFile } from './put-file.js';
+import { seatFolders } from './seat-folders.js';
+
+const MAX_RECEIPTS = 200;
+const DELIVERY_TIMEOUT_MS = 5 * 60_000;
+
+export interface NewFeedback {
+  /** Undefined keeps the earlier one. */
+  comment?: string;
+  files: HandOutRequest['files'];
+}
+
+/** The end of an assignment: the student's receipt, and what the teacher returns. */
+@Injectable()
+export class FeedbackService {
+  constructor(
+    private readonly database: Database,
+    private readonly courses: CoursesService,
+    private readonly assignments: AssignmentsService,
+    private readonly visits: DrvmVisits,
+    private readonly audit: AuditService,
+  ) {}
+
+  /** The caller's own, newest first. Nobody with whom their DRVM is shared sees them. */
+  async receipts(actor: Actor): Promise<ReceiptView[]> {
+    const person = await this.database.as(actor, personOf);
+    const rows = await this.database.unrestricted.$queryRaw<
+      (Pick<ReceiptView, 'course' | 'assignment' | 'drvmId'> & {
+        dueAt: Date;
+        copy: CollectionView | null;
+        feedback: Prisma.JsonValue;
+      })[]
+    >`SELECT c.name AS course, a.name AS assignment, s.drvm_id::text AS "drvmId", due AS "dueAt", u.feedback,
+        CASE WHEN u.taken_for IS NOT NULL AND u.retry_at IS NULL THEN u.result END AS copy
+      FROM course_member m JOIN course c ON c.id = m.course_id JOIN course_seat s ON s.id = m.seat_id
+        JOIN assignment a ON a.course_id = c.id LEFT JOIN submission u ON u.assignment_id = a.id AND u.seat_id = s.id,
+        greatest(a.due_at, u.extended_to) AS due
+      WHERE m.user_id = ${person}::uuid AND (due <= now() OR u.taken_for IS NOT NULL OR u.feedback IS NOT NULL)
+      ORDER BY due DESC, a.name LIMIT ${MAX_RECEIPTS}`;
+    return rows.map((row) => ({
+      ...row,
+      dueAt: row.dueAt.toISOString(),
+      feedback: feedbackViewOf(storedFeedback(row.feedback)),
+    }));
+  }
+
+  /**
+   * @param recipient a user's name, or the folder of a person or team
+   * @param read called once the actor is known to teach the course
+   */
+  async give(
+    actor: Actor,
+    reference: string,
+    name: string,
+    recipient: string,
+    read: () => Promise<NewFeedback>,
+  ): Promise<FeedbackView> {
+    const { course, assignment } = await this.assignments.find(actor, reference, name, 'teach');
+    const { unrestricted: tx } = this.database;
+    const seats = await seatFolders(tx, course);
+    const seat =
+      seats.find(({ folder }) => folder === recipient) ??
+      seats.find(({ people }) => people.some(({ user }) => user === recipient.toLowerCase()));
+    if (!seat)
+      throw new DrvsError('NotFound', msg`the course ${course.name} has no member ${recipient}`, {
+        field: 'user',
+      });
+    const { comment, files } = await read();
+    const where = { assignmentId: assignment.id, seatId: seat.id };
+    const give = async (): Promise<FeedbackView> => {
+      const before = storedFeedback(
+        (await tx.submission.findFirst({ where, select: { feedback: true } }))?.feedback,
+      );
+      const feedback: StoredFeedback = {
+        comment: before?.comment ?? '',
+        folder: feedbackFolderOf(assignment.name),
+        returned: before?.returned ?? [],
+        by: actor.name,
+        at: new Date().toISOString(),
+      };
+      const save = (): Promise<unknown> =>
+        assignmentRepository.putSubmission(tx, assignment.id, seat.id, {
+          feedback: feedback as unknown as Prisma.InputJsonObject,
+        });
+      if (files.length > 0) await this.#deliver(seat.drvmId, feedback, files, save);
+      feedback.comment = comment ?? feedback.comment;
+      await save();
+      await this.audit.record(actor, 'assignment.feedback', `course/${course.name}`, course.tenantId, {
+        assignment: assignment.name,
+        folder: seat.folder,
+        files: files.length,
+      });
+      return feedbackViewOf(feedback)!;
+    };
+    return this.courses.exclusively(course, give, `feedback/${assignment.id}/${seat.id}`);
+  }
+
+  /** Nothing is written if any file is in the way. @param save records `feedback.returned` after each file */
+  async #deliver(
+    drvmId: string | null,
+    { folder, returned }: StoredFeedback,
+    given: NewFeedback['files'],
+    save: () => Promise<unknown>,
+  ): Promise<void> {
+    requireDistinctPaths(given.map(({ path }) => path));
+    requireWithinLimits(returned.length, given);
+    if (drvmId === null) {
+      throw new DrvsError('StateConflict', 'this person has no DRVM that could take the files', {
+        hint: 'Return only a comment, or import the roster again to give them one.',
+      });
+    }
+    const files = given.map(({ path: name, mode, content }): HandedOutFile & { name: string } => {
+      const version = { size: content.length, sha256: createHash('sha256').update(content).digest('hex') };
+      const versions = [version, ...returned.filter(({ path }) => path === name)];
+      return {
+        ...version,
+        name,
+        path: posix.join(folder, name),
+        mode: mode & 0o777,
+        versions,
+        content: async () => content,
+      };
+    });
+    const deliver: Parameters<DrvmVisits['visit']>[2] = async (call, drvm) => {
+      for (const file of files) if (await isChangedIn(call, file)) throw wouldOverwrite(file.path);
+      for (const file of files) {
+        // A suspended program can only continue with the files that it has open.
+        if (await putFile(call, file, false, () => refuseSuspended(drvm))) throw wouldOverwrite(file.path);
+        const { name: path, size, sha256 } = file;
+        if (!returned.some((each) => each.path === path && each.sha256 === sha256))
+          returned.push({ path, size, sha256 });
+        await save();
+      }
+    };
+    await this.visits.visit(drvmId, AbortSignal.timeout(DELIVERY_TIMEOUT_MS), deliver, 'write');
+  }
+}
+
+const wouldOverwrite = (path: string): DrvsError =>
+  new DrvsError('AlreadyExists', msg`${path} is the student's own file, or one that they have changed`, {
+    field: 'files',
+    hint: 'It was not touched. Give your file another name.',
+  });
+
+function requireWithinLimits(earlier: number, files: NewFeedback['files']): void {
+  const bytes = files.reduce((sum, { content }) => sum + content.length, 0);
+  if (earlier + files.length <= MAX_HAND_OUT_FILES && bytes <= MAX_HAND_OUT_BYTES) return;
+  throw new DrvsError(
+    'PayloadTooLarge',
+    msg`the feedback to one person has at most ${MAX_HAND_OUT_FILES} files, and ${MAX_HAND_OUT_BYTES / 2 ** 20} MiB in one request`,
+    { hint: 'Return fewer or smaller files.' },
+  );
+}

@@ -1,0 +1,20 @@
+import type { FeedbackView } from '@drvs/contracts';
+import type { Prisma } from '../gen/client.js';
+import type { Version } from './put-file.js';
+
+/** What the column `submission.feedback` holds. */
+export interface StoredFeedback extends Omit<FeedbackView, 'files'> {
+  /** Every version that was returned. Only these may be replaced by a later one. */
+  returned: (Version & { path: string })[];
+}
+
+export const feedbackFolderOf = (assignment: string): string => `/home/feedback/${assignment}`;
+
+export const storedFeedback = (column: Prisma.JsonValue | undefined): StoredFeedback | null =>
+  (column ?? null) as StoredFeedback | null;
+
+export function feedbackViewOf(stored: StoredFeedback | null): FeedbackView | null {
+  if (stored === null) return null;
+  const { returned, ...rest } = stored;
+  return { ...rest, files: [...new Set(returned.map(({ path }) => path))].sort() };
+}

@@ -1,0 +1,186 @@
+import { DrvsError, type EnvironmentFacts, msg, type OperationKind, packageName } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { OperationHandlers } from '../../operations/operation-handlers.js';
+import type { PlannedStep } from '../../operations/operation-plan.js';
+import type {
+  OperationClosing,
+  OperationContext,
+  StepExecutor,
+  StepOutcome,
+} from '../../operations/step-executor.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { lockTenant } from '../../platform/database/lock-tenant.js';
+import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
+import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import { SettingsService } from '../../platform/settings/settings.service.js';
+import { type ImageNode, imageNodes } from '../images/image-nodes.js';
+import { type Room, roomFor } from '../images/image-room.js';
+import { SpecPush } from '../state/spec-push.js';
+import { environmentRepository } from './environment.repository.js';
+import {
+  ENVIRONMENT_OPERATIONS,
+  EnvironmentBuild,
+  EnvironmentDeletion,
+  environmentSteps,
+} from './environment-steps.js';
+import { kernelsOf, linesOf, withKernels } from './package-list.js';
+
+const LogChunk = z.object({ line: z.string() });
+const Unsolved = z.object({ unsolved: z.array(z.string()), areMissing: z.boolean() });
+/** How long a node that is away is waited for. */
+const RETRY_MS = 60_000;
+/** The agent keeps to the time limit itself; this is for one that hangs. */
+const GRACE_MS = 60_000;
+const DELETE_TIMEOUT_MS = 30 * 60_000;
+const PUSHES_AT_ONCE = 16;
+
+/** A node of each pool does the work. A version gets its row only when all have it, so a failure changes nothing. */
+@Injectable()
+export class EnvironmentExecutor implements StepExecutor {
+  readonly kinds = ENVIRONMENT_OPERATIONS;
+  /** Set by the courses. It runs in the transaction that records a course's version. */
+  onCourseBuilt?: (tx: Transaction, courseId: string, name: string) => Promise<void>;
+
+  constructor(
+    private readonly database: Database,
+    private readonly links: AgentLinks,
+    private readonly settings: SettingsService,
+    private readonly specs: SpecPush,
+    handlers: OperationHandlers,
+  ) {
+    handlers.register(this);
+  }
+
+  plan(kind: OperationKind): PlannedStep[] {
+    return environmentSteps(kind);
+  }
+
+  deadlineMs(): number {
+    return RETRY_MS;
+  }
+
+  async perform(
+    { action }: PlannedStep,
+    context: OperationContext,
+    options: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    if (action === 'delete') {
+      const { name, versions } = EnvironmentDeletion.parse(context.params);
+      for (const node of await imageNodes(this.database.unrestricted))
+        for (const version of versions) await this.#deleteOn(node, version);
+      return { result: { environment: name } };
+    }
+    const build = EnvironmentBuild.parse(context.params);
+    if (action === 'announce') return this.#announce(build);
+    return this.#install(build, context, AbortSignal.any([options.signal, options.cancel ?? options.signal]));
+  }
+
+  async close({ kind, params }: OperationContext): Promise<OperationClosing> {
+    if (kind === 'environment.build') {
+      const { version, nodes, isRepair } = EnvironmentBuild.parse(params);
+      if (
+        !isRepair &&
+        (await this.database.unrestricted.environmentVersion.count({ where: { id: version } })) === 0
+      )
+        await Promise.allSettled(nodes.map((node) => this.#deleteOn(node, version)));
+    }
+    return { result: {}, settle: async () => {} };
+  }
+
+  async #deleteOn(node: ImageNode, version: string): Promise<void> {
+    const agent = await this.links.reach(node.id, node.name);
+    await agent.call('environment.delete', { version }, { timeoutMs: DELETE_TIMEOUT_MS });
+  }
+
+  async #install(
+    build: EnvironmentBuild,
+    context: OperationContext,
+    signal: AbortSignal,
+  ): Promise<StepOutcome> {
+    const { version, name, tenant, isRepair } = build;
+    const requested = build.requested.map(({ spec }) => spec);
+    const maxMiB = await this.settings.get('images.maxMiB');
+    const roomIn = (tx: Transaction): Promise<Room> => roomFor(tx, tenant.id, maxMiB, 'the environment');
+    // A repaired version counts in the quota already.
+    const room = isRepair ? null : await roomIn(this.database.unrestricted);
+    const timeoutMs = (await this.settings.get('images.timeoutMinutes')) * 60_000;
+    const limits = {
+      maxBytes: room?.bytes ?? Number.MAX_SAFE_INTEGER,
+      timeoutMs,
+      cpuMilli: Math.round((await this.settings.get('images.buildCpu')) * 1_000),
+      memoryMiB: await this.settings.get('images.buildMemoryMiB'),
+    };
+    const onChunk = (chunk: unknown): void => context.log(LogChunk.parse(chunk).line);
+    let facts: EnvironmentFacts | undefined;
+    for (const node of build.nodes) {
+      const agent = await this.links.reach(node.id, node.name);
+      if (isRepair && (await agent.call('environment.check', { version }, { signal })).result.isInstalled)
+        continue;
+      const packages = facts?.packages ?? build.exact ?? withKernels(requested);
+      const options = { signal, onChunk, timeoutMs: timeoutMs + GRACE_MS };
+      const reply = await agent
+        .call('environment.install', { version, packages, ...limits }, options)
+        .catch((error: unknown) => Promise.reject(explained(error, build, room)));
+      facts = reply.result;
+    }
+    if (facts === undefined) return { skipped: 'it is installed in every storage pool' };
+    if (isRepair) return {};
+    const installed = facts;
+    const settle = async (tx: Transaction): Promise<void> => {
+      await lockTenant(tx, tenant.id);
+      const left = await roomIn(tx);
+      if (installed.sizeBytes > left.bytes) throw left.exceeded();
+      // The course may have been deleted meanwhile.
+      const course =
+        build.courseId === null ? null : await tx.course.findUnique({ where: { id: build.courseId } });
+      await environmentRepository.addVersion(
+        tx,
+        { tenantId: tenant.id, name, courseId: course?.id ?? null },
+        {
+          ...installed,
+          id: version,
+          requested,
+          kernels: kernelsOf(requested),
+          createdBy: context.requestedBy,
+        },
+      );
+      if (course) await this.onCourseBuilt?.(tx, course.id, name);
+    };
+    return { settle };
+  }
+
+  /** A node that is away gets the spec with its next report. */
+  async #announce({ tenant, name }: EnvironmentBuild): Promise<StepOutcome> {
+    const slices = await this.database.unrestricted.slice.findMany({
+      where: { drvm: { tenantId: tenant.id, environment: name, wantedState: 'running' } },
+      select: { drvmId: true, nodeId: true },
+    });
+    await forEachConcurrently(PUSHES_AT_ONCE, slices, ({ drvmId, nodeId }) =>
+      this.specs.push(drvmId, nodeId),
+    );
+    return { result: { environment: `${tenant.name}~${name}` } };
+  }
+}
+
+/** Adds what only the API knows: the lines of the file, and the limit that was passed. */
+function explained(error: unknown, { requested, exact }: EnvironmentBuild, room: Room | null): unknown {
+  if (!(error instanceof DrvsError)) return error;
+  if (room && error.details?.maxBytes === room.bytes) return room.exceeded();
+  const found = Unsolved.safeParse(error.details).data;
+  if (found === undefined) return error;
+  const names = found.unsolved.map(
+    (name) => (exact ?? requested.map(({ spec }) => spec)).find((spec) => packageName(spec) === name) ?? name,
+  );
+  const cause = found.areMissing
+    ? msg`conda-forge has no ${names.join(', ')} for Linux`
+    : msg`these packages conflict: ${names.join(', ')}`;
+  const lines = linesOf(requested.filter(({ spec }) => names.includes(spec)).map(({ line }) => line));
+  return new DrvsError('InvalidInput', lines === '' ? cause : msg`${cause} (lines: ${lines})`, {
+    hint: found.areMissing
+      ? 'Nothing was changed. Check the names and versions, or remove them. Packages of R begin with r-, as in r-ggplot2.'
+      : "Nothing was changed. Remove or loosen their versions; the build's log has the details.",
+    details: found,
+  });
+}

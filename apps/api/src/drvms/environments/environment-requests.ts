@@ -1,0 +1,54 @@
+import { MAX_ENVIRONMENT_PACKAGES } from '@drvs/contracts';
+import { decodeText } from '@drvs/input';
+import { z } from 'zod';
+import { Name } from '../../identity/tenants/tenants.service.js';
+import { PageQuery } from '../../platform/http/paging.js';
+import { isId } from '../../platform/http/reference.js';
+import { type PackageList, readEnvironmentFile, readPackages } from './package-list.js';
+
+const MAX_FILE_KIB = 128;
+
+const tenant = z.string().max(100).optional().describe("By name or id; by default the caller's own");
+
+export const EnvironmentQuery = PageQuery.extend({ tenant });
+export type EnvironmentQuery = z.infer<typeof EnvironmentQuery>;
+
+const SOFTWARE = {
+  packages: z
+    .array(z.string().max(1_000))
+    .max(MAX_ENVIRONMENT_PACKAGES)
+    .optional()
+    .describe('Packages of conda-forge, such as pandas or numpy=2.1. R stands for r-base'),
+  file: z
+    .base64()
+    .max(Math.ceil((MAX_FILE_KIB * 1024) / 3) * 4, 'an environment file has at most 128 KiB')
+    .optional()
+    .describe('Instead of packages: an environment.yml in base64'),
+};
+const hasOneSource = ({ packages, file }: { packages?: unknown; file?: unknown }): boolean =>
+  (packages === undefined) !== (file === undefined);
+const example = { packages: ['pandas', 'matplotlib', 'R'] };
+
+export const Software = z
+  .strictObject(SOFTWARE)
+  .refine(hasOneSource, { message: 'give either packages or a file', path: ['packages'] })
+  .meta({ example });
+export type Software = z.infer<typeof Software>;
+
+export const BuildEnvironment = z
+  .strictObject({
+    name: Name.refine((name) => !isId(name), 'a name may not have the form of an id'),
+    tenant,
+    ...SOFTWARE,
+  })
+  .refine(hasOneSource, { message: 'give either packages or a file', path: ['packages'] })
+  .meta({ example: { name: 'statistics', ...example } });
+export type BuildEnvironment = z.infer<typeof BuildEnvironment>;
+
+export const EnvironmentChoice = z.strictObject({
+  environment: Name.nullable().describe("One of the tenant's environments; null for none"),
+});
+export type EnvironmentChoice = z.infer<typeof EnvironmentChoice>;
+
+export const readSoftware = async ({ packages = [], file }: Software): Promise<PackageList> =>
+  file === undefined ? readPackages(packages) : readEnvironmentFile(decodeText(Buffer.from(file, 'base64')));

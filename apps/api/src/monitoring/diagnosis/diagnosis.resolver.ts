@@ -1,0 +1,20 @@
+import { DiagnosisView } from '@drvs/contracts';
+import { Mutation, Resolver } from '@nestjs/graphql';
+import type { Actor } from '../../platform/access/actor.js';
+import { Changer } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
+import { DiagnosisService } from './diagnosis.service.js';
+
+const Diagnosis = objectType('Diagnosis', DiagnosisView, { findings: 'Finding' });
+
+@Resolver()
+export class DiagnosisResolver {
+  constructor(private readonly service: DiagnosisService) {}
+
+  @Mutation(() => Diagnosis, {
+    description: 'Checks the set-up of the nodes and the control plane; nothing is changed',
+  })
+  diagnose(@Changer() actor: Actor): Promise<DiagnosisView> {
+    return this.service.diagnose(actor);
+  }
+}
