@@ -1,5 +1,6 @@
 import { AssignmentView } from '@drvs/contracts';
 import { Command } from 'commander';
+import { usage } from '../failure.js';
 import { formatInstant, parseTime } from '../quantities.js';
 import { Shell } from '../shell.js';
 import { batchOf, download, outcomeOf } from './course-files.js';
@@ -55,7 +56,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
         {
           NAME: ({ name }) => name,
           FOLDER: ({ path }) => path,
-          DUE: ({ dueAt }) => dueAt,
+          DUE: ({ dueAt }) => formatInstant(dueAt),
           COPIES: ({ copies }) => String(copies),
           CHANGED: ({ changed }) => String(changed),
         },
@@ -78,6 +79,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
           COPY: ({ isPending, copy }) => (isPending ? 'pending' : outcomeOf(copy)),
           FILES: ({ copy }) => String(copy?.files ?? '-'),
           CHANGED: ({ copy }) => String(copy?.changed ?? '-'),
+          FEEDBACK: ({ feedback }) => feedback?.at ?? '-',
           DETAIL: ({ copy }) => copy?.detail ?? '',
         },
         'the course has no students',
@@ -123,6 +125,54 @@ export function registerAssignment(program: Command, shell: Shell): void {
           `${file}: ${[...new Set(outcomes)].map((outcome) => `${outcomes.filter((each) => each === outcome).length} ${outcome}`).join(', ')}\n`,
       );
     });
+
+  command(
+    'return',
+    'return a comment and files to a student or team; the files go to /home/feedback/ASSIGNMENT',
+  )
+    .argument('<user>', "a user's name, or the folder of a team")
+    .argument('[files...]')
+    .option('-m, --comment <text>', 'replaces the earlier comment')
+    .action(
+      async (
+        course: string,
+        assignment: string,
+        user: string,
+        files: string[],
+        { comment }: { comment?: string },
+      ) => {
+        if (files.length === 0 && comment === undefined) throw usage('give files or --comment');
+        const [route, to] = [
+          '/courses/{course}/assignments/{assignment}/feedback/{user}',
+          { course, assignment, user },
+        ] as const;
+        const batch = batchOf(files);
+        if (files.length > 0) await shell.api.post(`${route}/files`, { ...to, bytes: () => batch });
+        shell.result(
+          await shell.api.put(route, { ...to, body: { comment } }),
+          (feedback) =>
+            `${user} has the feedback${feedback.files.length > 0 ? `, with ${feedback.files.length} files in ${feedback.folder}` : ''}\n`,
+        );
+      },
+    );
+
+  assignments
+    .command('receipts')
+    .description('list your own submissions, with their feedback')
+    .action(async () =>
+      shell.table(
+        (await shell.api.get('/receipts')).items,
+        {
+          COURSE: ({ course }) => course,
+          ASSIGNMENT: ({ assignment }) => assignment,
+          COPIED: ({ copy }) => copy?.at ?? 'pending',
+          FILES: ({ copy }) => String(copy?.files ?? '-'),
+          RETURNED: ({ feedback }) => (feedback?.files.length ? feedback.folder : '-'),
+          COMMENT: ({ feedback }) => feedback?.comment ?? '',
+        },
+        'no deadline of yours has passed',
+      ),
+    );
 
   command('delete', 'delete an assignment with its copies')
     .option('-y, --yes', 'do not ask for confirmation')

@@ -7,7 +7,9 @@ import { formatInstant, formatMs, parseTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { registerCourseFiles } from './course-files.js';
 import { registerCoursePeople } from './course-people.js';
+import { registerCourseQuota } from './course-quota.js';
 import { COURSE, registerCourseRoster } from './course-roster.js';
+import { registerCourseSoftware } from './environment.js';
 
 export function registerCourse(program: Command, shell: Shell): void {
   const course = program
@@ -47,6 +49,8 @@ export function registerCourse(program: Command, shell: Shell): void {
 
   registerCoursePeople(course, shell);
   registerCourseFiles(course, shell);
+  registerCourseSoftware(course, shell);
+  registerCourseQuota(course, shell);
 
   course
     .command('extend')

@@ -23,6 +23,7 @@ interface CreateOptions extends PlacementOptions, LeaseOptions {
   template?: string;
   owner?: string;
   image?: string;
+  environment?: string;
   candidate?: string;
   queue?: boolean;
   dryRun?: boolean;
@@ -38,6 +39,10 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .option(
       '--image <image>',
       'its root file system or disk, from `drvs image list`; --dvos is then linux by default',
+    )
+    .option(
+      '--environment <name>',
+      'its software, from `drvs environment list`; --dvos is then linux by default',
     )
     .option('--owner <user>', 'make it private to this user')
     .option('--template <template>', 'take defaults from this template')
@@ -61,7 +66,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .option('--queue', 'if it does not fit now, queue the request and return')
     .option('--no-wait', "do not wait; print the operation's id")
     .action(async (name: string | undefined, options: CreateOptions) => {
-      if (options.image !== undefined) options.dvos ??= 'linux';
+      if ((options.image ?? options.environment) !== undefined) options.dvos ??= 'linux';
       if (options.from !== undefined || options.count !== undefined)
         return createBatch(shell, await batchOf(shell, name, options), options.wait !== false);
       if (name === undefined) throw usage('a name is required: drvs drvm create NAME');
@@ -77,6 +82,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
         owner: options.owner,
         dvos: options.dvos ?? whole.dvos,
         image: options.image,
+        environment: options.environment,
         candidate: options.candidate,
         whenFull: options.wait === true || options.queue ? 'wait' : undefined,
         lease: options.template === undefined ? wholeLease(options) : leaseBody(options),
@@ -151,6 +157,7 @@ async function batchOf(shell: Shell, name: string | undefined, options: CreateOp
     memoryMiB: options.memory,
     dvos: options.dvos,
     image: options.image,
+    environment: options.environment,
     owner: options.owner,
     diskGiB: defaultDisk(options),
   };

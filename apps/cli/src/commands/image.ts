@@ -3,17 +3,15 @@ import { createReadStream, existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
-import type { ImageView, OperationLogPage, OperationView } from '@drvs/contracts';
+import type { ImageView, OperationView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
-import { FOLLOW_RETRY_MS } from '../api/client.js';
 import { isLocalFile } from '../api/upload.js';
 import { Failure, usage } from '../failure.js';
-import { onOneLine, renderFacts } from '../output/table.js';
+import { renderFacts } from '../output/table.js';
 import { formatAgo, formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
+import { printLog } from './build-log.js';
 import { noWait } from './no-wait.js';
-
-const FOLLOW_SECONDS = 20;
 
 interface CreateOptions {
   tenant?: string;
@@ -159,21 +157,6 @@ async function showCreated(
   if (!outcome.value) return;
   const { imageId } = outcome.value.result as { imageId: string };
   shell.result(await shell.api.get('/images/{image}', { image: imageId }), render);
-}
-
-/** The commands and their output, without the lines about the operation itself. */
-async function printLog(shell: Shell, id: string): Promise<void> {
-  for (let cursor: string | null = null; ; ) {
-    const page: OperationLogPage = await shell.api.get('/operations/{id}/logs', {
-      id,
-      query: { cursor, limit: 500, waitSeconds: FOLLOW_SECONDS },
-      retryMs: FOLLOW_RETRY_MS,
-    });
-    for (const { text, level } of page.items)
-      if (level === 'warn' || /^[$|] /.test(text)) shell.note(onOneLine(text));
-    if (page.ended) return;
-    cursor = page.nextCursor;
-  }
 }
 
 const render = (view: ImageView): string =>

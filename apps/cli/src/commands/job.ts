@@ -9,6 +9,7 @@ import type { Command } from 'commander';
 import { isLocalFile } from '../api/upload.js';
 import { Exit, Failure } from '../failure.js';
 import { JOB_COLUMNS, renderJob, USAGE_COLUMNS } from '../output/job-text.js';
+import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { parseCount } from './runs.js';
 
@@ -76,6 +77,20 @@ export function registerJob(program: Command, shell: Shell): void {
         JOB_COLUMNS,
         'no jobs',
       );
+    });
+
+  jobs
+    .command('queues')
+    .description('list the jobs that wait or run in all DRVMs, the newest 20 of each')
+    .action(async () => {
+      const queues = await shell.api.list('/job-queues');
+      const rows = queues.flatMap(({ tenant, drvm, jobs: some }) =>
+        some.map((job) => [`${tenant}~${drvm}`, ...Object.values(JOB_COLUMNS).map((column) => column(job))]),
+      );
+      shell.result(queues, () =>
+        rows.length > 0 ? renderTable(['DRVM', ...Object.keys(JOB_COLUMNS)], rows) : 'no jobs\n',
+      );
+      for (const { drvm, error } of queues) if (error) shell.note(`drvs: ${drvm}: ${error.message}`);
     });
 
   about('show', 'show a job, with what it has used of its request').action(

@@ -1,8 +1,9 @@
 import type { NeighboursView, NodeDetailView, OperationView, SightView } from '@drvs/contracts';
 import { DrvsError, isLoopback, parseJoinToken } from '@drvs/contracts';
 import { parseDurationSeconds } from '@drvs/input';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
+import { renderDrainPreview } from '../output/drain-preview-text.js';
 import { renderDrained, renderRestored } from '../output/plan-text.js';
 import { renderFacts, renderTable } from '../output/table.js';
 import { versionsOf } from '../output/upgrade-text.js';
@@ -108,7 +109,19 @@ export function registerNode(program: Command, shell: Shell): void {
     .argument('<node>')
     .addOption(noWait())
     .addOption(unprotectedOption())
-    .action(async (name: string, { wait, allowUnprotected }: { wait: boolean; allowUnprotected?: true }) => {
+    .addOption(
+      new Option(
+        '--dry-run',
+        'check its tasks, and show what would move and stay; nothing is changed',
+      ).conflicts('allowUnprotected'),
+    )
+    .action(async (name: string, options: { wait: boolean; allowUnprotected?: true; dryRun?: true }) => {
+      const { wait, allowUnprotected, dryRun } = options;
+      if (dryRun)
+        return shell.result(
+          await shell.api.post('/nodes/{node}/drain-preview', { node: name }),
+          renderDrainPreview,
+        );
       const operation = await shell.api.post('/nodes/{node}/drain', {
         node: name,
         body: allowUnprotected && { allowUnprotected },

@@ -7,11 +7,18 @@ import { type LeaseOptions, leaseBody, noteLease, wholeLease } from './lease.js'
 import { addPlacementOptions, type PlacementOptions, placementBody } from './placement-options.js';
 
 type TemplateOptions = PlacementOptions &
-  LeaseOptions & { description?: string; dvos?: string; image?: string; applications?: string };
+  LeaseOptions & {
+    description?: string;
+    dvos?: string;
+    image?: string;
+    environment?: string;
+    applications?: string;
+  };
 
-const systemOf = ({ dvos, image, applications }: TemplateOptions) => ({
-  dvos: dvos ?? ((image ?? applications) === undefined ? undefined : 'linux'),
+const systemOf = ({ dvos, image, environment, applications }: TemplateOptions) => ({
+  dvos: dvos ?? ((image ?? environment ?? applications) === undefined ? undefined : 'linux'),
   image,
+  environment,
   applications: applications
     ?.split(',')
     .map((name) => name.trim())
@@ -23,6 +30,7 @@ const addTemplateOptions = (command: Command): Command =>
     .option('--description <text>', 'a description of the template')
     .option('--dvos <kind>', 'the operating system: mol (default), batch, linux or vm')
     .option('--image <image>', 'the root file system; implies --dvos linux')
+    .option('--environment <name>', 'the software, from `drvs environment list`; implies --dvos linux')
     .option(
       '--applications <names>',
       'the buttons on its card: jupyterlab,vscode (default) or none; implies --dvos linux',

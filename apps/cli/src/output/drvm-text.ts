@@ -14,6 +14,7 @@ export function renderDrvm(view: DrvmView): string {
       ['Owner', view.owner],
       ['DVOS', view.dvos],
       ['Image', view.image],
+      ['Environment', view.environment ?? null],
       ['State', view.suspended ? 'suspended' : view.state],
       ...(view.onDemand ? [['On demand', 'starts when it is used'] as [string, string]] : []),
       ['Detail', view.detail],

@@ -1,0 +1,30 @@
+import { type DrainPreviewView, describeOutage } from '@drvs/contracts';
+import { formatMs } from '../quantities.js';
+import { onOneLine, renderTable } from './table.js';
+
+const MAX_COMMAND_LENGTH = 40;
+
+export function renderDrainPreview({ node, isComplete, seconds, drvms }: DrainPreviewView): string {
+  const rows = drvms.flatMap(({ name, tenant, owner, to, stays, tasks }) => [
+    [`${tenant}~${name}`, owner ?? '-', '', stays ? 'stays' : to.join(', '), '', ''],
+    ...tasks.map((task) => [
+      '',
+      task.user ?? '',
+      `${task.pid} ${task.command.slice(0, MAX_COMMAND_LENGTH)}`,
+      task.to ?? 'stays',
+      task.pauseMs === null ? '' : formatMs(task.pauseMs),
+      task.obstacle ?? '',
+    ]),
+  ]);
+  const notes = drvms.flatMap(({ reasons, outages }) => [
+    ...reasons.map(({ what, reason, advice }) => `${what}: ${reason}${advice ? `; ${advice}` : ''}`),
+    ...outages.map(describeOutage),
+  ]);
+  return [
+    rows.length > 0 ? renderTable(['DRVM', 'OWNER', 'TASK', 'TO', 'PAUSE', 'OBSTACLE'], rows) : '',
+    ...notes.map((note) => `${onOneLine(note)}\n`),
+    isComplete
+      ? `${node} would be empty in about ${formatMs(seconds * 1_000)}\n`
+      : `${node} would not be empty\n`,
+  ].join('');
+}
