@@ -87,7 +87,7 @@ describeAsRoot('A linux DRVM in the portal', () => {
       'submits jobs, shows why one waits and what another prints, and cancels it',
       async () => {
         await visit(page, `${stack.url}/drvms/lab`);
-        await page.getByRole('link', { name: 'Jobs' }).click();
+        await page.getByRole('main').getByRole('link', { name: 'Jobs' }).click();
         const dialog = page.getByRole('dialog');
         await page.getByRole('button', { name: 'Submit a job' }).click();
         await dialog

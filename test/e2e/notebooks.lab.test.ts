@@ -76,7 +76,7 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
     test('is created from pasted cells whose columns are chosen', async () => {
       await admin.locator('input[name=name]').fill('redes');
       await press(admin, 'Pegar direcciones');
-      await admin.locator('textarea').fill(ROSTER);
+      await admin.locator('textarea:not([name=packages])').fill(ROSTER);
       await admin.getByLabel('Correo', { exact: true }).selectOption('Contacto');
       await admin.getByLabel('Nombre completo').selectOption('Quién');
       await admin.getByRole('row', { name: /Eva Luz.*Ayudante/ }).waitFor();

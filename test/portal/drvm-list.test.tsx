@@ -11,14 +11,14 @@ describe('the list of DRVMs', () => {
     ['member', false],
     ['auditor', false],
   ] as const)('offers creation and selection to the role %s: %s', async (role, isOffered) => {
-    await show(<DrvmsScreen />, { role, api: { drvms: pageOf([aDrvm()]) } });
+    await show(<DrvmsScreen />, { role, api: { queue: [], drvms: pageOf([aDrvm()]) } });
     await screen.findByText('aula');
     const controls = [screen.queryByText('Create a DRVM'), screen.queryByLabelText('Select aula')];
     expect(controls.map((control) => control !== null)).toEqual([isOffered, isOffered]);
   });
 
   it('tells a member, in Spanish, whom to ask for a first DRVM', async () => {
-    await show(<DrvmsScreen />, { role: 'member', locale: 'es', api: { drvms: pageOf([]) } });
+    await show(<DrvmsScreen />, { role: 'member', locale: 'es', api: { queue: [], drvms: pageOf([]) } });
     await screen.findByText('Todavía no hay DRVM');
     expect(document.body.textContent).toContain('Pídale una al administrador de su departamento.');
     expect(screen.queryAllByRole('link')).toEqual([]);
@@ -30,7 +30,7 @@ describe('the list of DRVMs', () => {
       if (isBroken) throw new DrvsError('Internal', 'the database is away');
       return pageOf([aDrvm()]);
     };
-    await show(<DrvmsScreen />, { api: { drvms } });
+    await show(<DrvmsScreen />, { api: { queue: [], drvms } });
     const alert = await screen.findByRole('alert');
     expect(alert.textContent).toContain('the database is away');
 

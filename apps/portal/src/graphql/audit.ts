@@ -21,3 +21,26 @@ export const AuditQuery = graphql(`
     }
   }
 `);
+
+export const VerifyAuditMutation = graphql(`
+  mutation VerifyAudit {
+    verifyAudit {
+      intact
+      entries
+      archived
+      firstBroken
+      headHash
+    }
+  }
+`);
+
+export const ArchiveAuditMutation = graphql(`
+  mutation ArchiveAudit($before: String!) {
+    archiveAudit(before: $before) {
+      entries
+      file
+      host
+      hasMore
+    }
+  }
+`);

@@ -41,7 +41,6 @@ graphql(`
       diskGiB
       exclusive
       state
-      isolation
       usedCpu
       usedMemoryMiB
       processes
@@ -117,14 +116,6 @@ export const NodeQuery = graphql(`
         addresses
         speedMbps
         state
-      }
-      devices {
-        id
-        kind
-        name
-        path
-        sizeBytes
-        traits
       }
     }
   }

@@ -6,6 +6,8 @@ graphql(`
     name
     tenant
     template
+    dvos
+    owner
     perTeam
     state
     endsAt
@@ -33,6 +35,7 @@ graphql(`
 graphql(`
   fragment CourseImportFields on CourseImport {
     course {
+      id
       name
       tenant
     }

@@ -59,3 +59,29 @@ export const RemoveLeaseMutation = graphql(`
     removeLease(drvm: $drvm, generation: $generation)
   }
 `);
+
+export const DrvmLimitsQuery = graphql(`
+  query DrvmLimits($drvm: ID!) {
+    drvmLimits(drvm: $drvm) {
+      cpuWeight
+      cpus
+      diskMiBps
+    }
+  }
+`);
+
+export const SetDrvmLimitsMutation = graphql(`
+  mutation SetDrvmLimits($drvm: ID!, $limits: DrvmLimitsInput!) {
+    setDrvmLimits(drvm: $drvm, limits: $limits) {
+      generation
+    }
+  }
+`);
+
+export const RotateDrvmKeysMutation = graphql(`
+  mutation RotateDrvmKeys($drvm: ID!) {
+    rotateDrvmKeys(drvm: $drvm) {
+      fingerprint
+    }
+  }
+`);

@@ -63,6 +63,7 @@ export const DrvmQuery = graphql(`
       onDemand
       replicate
       dvos
+      environment
       state
       suspended
       detail
@@ -89,7 +90,6 @@ export const DrvmQuery = graphql(`
         diskGiB
         exclusive
         state
-        isolation
         usedCpu
         usedMemoryMiB
         processes
@@ -272,6 +272,47 @@ export const MigrateProcessMutation = graphql(`
     migrateProcess(drvm: $drvm, pid: $pid, to: $to) {
       id
       state
+    }
+  }
+`);
+
+export const DrvmStateQuery = graphql(`
+  query DrvmState($id: ID, $name: String) {
+    drvm(id: $id, name: $name) {
+      id
+      state
+      suspended
+      detail
+      generation
+    }
+  }
+`);
+
+export const QueueQuery = graphql(`
+  query WaitingDrvms {
+    queue {
+      id
+      name
+      tenant
+      position
+      reason
+      requestedBy
+    }
+  }
+`);
+
+export const QueueDrvmMutation = graphql(`
+  mutation QueueDrvm($input: CreateDrvmInput!) {
+    queueDrvm(input: $input) {
+      id
+    }
+  }
+`);
+
+export const CancelQueuedMutation = graphql(`
+  mutation CancelQueued($id: ID!) {
+    cancelQueued(id: $id) {
+      id
     }
   }
 `);

@@ -9,6 +9,10 @@ export const HomeQuery = graphql(`
         dvos
         state
         suspended
+        detail
+        memoryMiB
+        diskGiB
+        usedDiskMiB
         owner
         onDemand
         access

@@ -27,3 +27,19 @@ export const DeleteImageMutation = graphql(`
     }
   }
 `);
+
+export const PullImageMutation = graphql(`
+  mutation PullImage($input: PullImageInput!) {
+    pullImage(input: $input) {
+      id
+    }
+  }
+`);
+
+export const BuildImageMutation = graphql(`
+  mutation BuildImage($input: BuildImageInput!) {
+    buildImage(input: $input) {
+      id
+    }
+  }
+`);

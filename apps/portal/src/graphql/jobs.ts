@@ -68,3 +68,35 @@ export const ControlJobMutation = graphql(`
     }
   }
 `);
+
+export const JobQueuesQuery = graphql(`
+  query JobQueues($after: String) {
+    jobQueues(first: 25, after: $after) {
+      nodes {
+        drvm
+        drvmId
+        tenant
+        active
+        error {
+          code
+          message
+        }
+        jobs {
+          id
+          number
+          name
+          user
+          state
+          reason
+          elapsedSeconds
+          cpus
+          nodes
+        }
+      }
+      pageInfo {
+        hasNextPage
+        endCursor
+      }
+    }
+  }
+`);

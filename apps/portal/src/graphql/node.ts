@@ -37,18 +37,6 @@ export const NodeRulesQuery = graphql(`
   }
 `);
 
-export const NodePortsQuery = graphql(`
-  query NodePorts($name: String!) {
-    node(name: $name) {
-      id
-      ports {
-        port
-        drvm
-      }
-    }
-  }
-`);
-
 export const DrainNodeMutation = graphql(`
   mutation DrainNode($name: String!) {
     drainNode(name: $name) {
@@ -149,6 +137,56 @@ export const EnrolmentMutation = graphql(`
     createEnrolmentToken {
       token
       expiresAt
+    }
+  }
+`);
+
+export const NodePortsQuery = graphql(`
+  query NodePorts($name: String!) {
+    node(name: $name) {
+      id
+      ports {
+        port
+        drvm
+      }
+    }
+  }
+`);
+
+export const PreviewDrainMutation = graphql(`
+  mutation PreviewDrain($name: String!) {
+    previewDrain(name: $name) {
+      isComplete
+      seconds
+      drvms {
+        id
+        name
+        tenant
+        owner
+        stays
+        to
+        reasons {
+          what
+          reason
+          rule
+          advice
+        }
+        outages {
+          kind
+          drvm
+          node
+          name
+        }
+        tasks {
+          pid
+          command
+          user
+          to
+          pauseMs
+          obstacle
+          obstacleText
+        }
+      }
     }
   }
 `);

@@ -88,3 +88,15 @@ export const ContinueOperationMutation = graphql(`
     }
   }
 `);
+
+export const OperationLogQuery = graphql(`
+  query OperationLog($id: ID!, $after: String, $first: Int) {
+    operationLog(id: $id, after: $after, first: $first) {
+      lines {
+        text
+      }
+      nextCursor
+      ended
+    }
+  }
+`);

@@ -9,6 +9,7 @@ graphql(`
     expiresAt
     requestedBy
     operation
+    operationState
     steps {
       action
       drvm

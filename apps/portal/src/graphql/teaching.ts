@@ -20,6 +20,11 @@ export const SubmissionsQuery = graphql(`
       users
       dueAt
       isPending
+      feedback {
+        at
+        comment
+        files
+      }
       copy {
         path
         at
@@ -67,5 +72,60 @@ export const SetCourseStaffMutation = graphql(`
 export const RemoveFromCourseMutation = graphql(`
   mutation RemoveFromCourse($course: ID!, $user: String!) {
     removeFromCourse(course: $course, user: $user)
+  }
+`);
+
+export const GiveFeedbackMutation = graphql(`
+  mutation GiveFeedback($course: ID!, $assignment: ID!, $user: String!, $input: FeedbackInput!) {
+    giveFeedback(course: $course, assignment: $assignment, user: $user, input: $input) {
+      at
+    }
+  }
+`);
+
+export const ReceiptsQuery = graphql(`
+  query Receipts {
+    receipts {
+      course
+      assignment
+      drvmId
+      dueAt
+      copy {
+        path
+        at
+        outcome
+        files
+        changed
+        leftOut
+        detail
+        detailText
+      }
+      feedback {
+        at
+        by
+        comment
+        folder
+        files
+      }
+    }
+  }
+`);
+
+export const CourseQuotasQuery = graphql(`
+  query CourseQuotas {
+    courseQuotas {
+      user
+      tenant
+      drvms
+      used
+    }
+  }
+`);
+
+export const SetCourseQuotaMutation = graphql(`
+  mutation SetCourseQuota($user: String!, $drvms: Int) {
+    setCourseQuota(user: $user, drvms: $drvms) {
+      user
+    }
   }
 `);

@@ -1,13 +1,22 @@
 'use client';
 import { Paper, SimpleGrid, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
+import type { ReactNode } from 'react';
 import { METRICS, type Metric } from './amounts';
 import { Meter } from './meter';
 
 type Sums = Record<Metric, number>;
 
 /** What there is, what of it is allocated and what used: a card for each class. */
-export function MetricMeters(sums: { capacity: Sums; allocated: Sums; used: Sums }) {
+export function MetricMeters({
+  belowDisk,
+  ...sums
+}: {
+  capacity: Sums;
+  allocated: Sums;
+  used: Sums;
+  belowDisk?: ReactNode;
+}) {
   const t = useTranslations('cluster');
   return (
     <SimpleGrid cols={{ base: 1, sm: 3 }}>
@@ -23,6 +32,7 @@ export function MetricMeters(sums: { capacity: Sums; allocated: Sums; used: Sums
             allocated={sums.allocated[metric]}
             used={sums.used[metric]}
           />
+          {metric === 'diskGiB' && belowDisk}
         </Paper>
       ))}
     </SimpleGrid>

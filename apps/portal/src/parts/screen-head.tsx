@@ -5,20 +5,23 @@ import type { ReactNode } from 'react';
 export function ScreenHead({
   title,
   what,
+  isTab = false,
   children,
 }: {
   title: ReactNode;
   what?: ReactNode;
+  /** It stands below the header of its screen. */
+  isTab?: boolean;
   children?: ReactNode;
 }) {
   return (
     <Group justify="space-between" align={what ? 'flex-start' : 'center'}>
       <div>
-        <Title order={1} fz={26}>
+        <Title order={isTab ? 2 : 1} fz={isTab ? 18 : 26}>
           {title}
         </Title>
         {what && (
-          <Text c="dimmed" maw={720} style={{ textWrap: 'pretty' }}>
+          <Text c="dimmed" size={isTab ? 'sm' : undefined} maw={720} style={{ textWrap: 'pretty' }}>
             {what}
           </Text>
         )}

@@ -1,7 +1,9 @@
 import type { Localizable } from '@drvs/contracts/localizable';
 import { useTranslations } from 'next-intl';
+import { useContext } from 'react';
 import type { CombinedError } from 'urql';
 import { useErrorText } from '@/i18n/use-error-text';
+import { ViewerContext } from '@/session/viewer-context';
 import { type Metric, useAmounts } from './amounts';
 import { type ApiError, textsOf, toApiError } from './errors';
 
@@ -33,6 +35,13 @@ interface ErrorWords {
   atField: string;
 }
 
+const COMMAND = /\bdrvs [a-z]|\s--[a-z]|`--[a-z]/;
+const withoutCommands = (hint: string): string =>
+  hint
+    .split(/(?<=\.) /)
+    .filter((part) => !COMMAND.test(part))
+    .join(' ');
+
 const sentence = (text: string): string => (/[.!?`]$/.test(text) ? text : `${text}.`);
 
 /** An error in the reader's language. In English its message is the title; elsewhere, the meaning of its code. */
@@ -41,6 +50,10 @@ export function useErrorWords(): (error: CombinedError | ApiError) => ErrorWords
   const t = useTranslations('apiTexts');
   const general = useTranslations('errors');
   const { amount } = useAmounts();
+  const isMember = useContext(ViewerContext)?.role === 'member';
+  // Students do not have the CLI.
+  const forViewer = (text: string, at: number): string =>
+    at > 0 && isMember && COMMAND.test(text) ? withoutCommands(text) || general('askForHelp') : text;
   const amountOf = (name: string, value: number): string =>
     name === 'cpuMilli' ? amount('cpu', value / 1000) : amount(name as Metric, value);
 
@@ -73,7 +86,7 @@ export function useErrorWords(): (error: CombinedError | ApiError) => ErrorWords
   const inWords = (error: ApiError): ErrorWords => {
     const { code, message } = error;
     const details = (error.details ?? {}) as Details;
-    const texts = textsOf(error).map(translate);
+    const texts = textsOf(error).map(translate).map(forViewer);
     // The hint of a failed validation is for programmers, and its message repeats the name of the field.
     const fault = details.faults?.[0]?.text;
     const inOneLine = (all: string[]): string => (fault ? translate(fault) : all.map(sentence).join(' '));

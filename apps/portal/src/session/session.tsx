@@ -2,7 +2,7 @@
 import { Center, Loader } from '@mantine/core';
 import dynamic from 'next/dynamic';
 import { usePathname, useRouter } from 'next/navigation';
-import { createContext, type ReactNode, useContext, useEffect, useState, useSyncExternalStore } from 'react';
+import { type ReactNode, useContext, useEffect, useState, useSyncExternalStore } from 'react';
 import type { MeQuery as Me } from '@/gen/graphql';
 import { setCsrfToken } from '@/graphql/connection';
 import { MeQuery } from '@/graphql/session';
@@ -10,6 +10,7 @@ import { sessionEnd } from '@/graphql/session-end';
 import { errorCode } from '@/parts/errors';
 import { Trouble } from '@/parts/trouble';
 import { usePolledQuery } from '@/parts/use-polled-query';
+import { ViewerContext } from './viewer-context';
 
 const SignInAgain = dynamic(() => import('./sign-in-again').then((loaded) => loaded.SignInAgain), {
   ssr: false,
@@ -17,11 +18,10 @@ const SignInAgain = dynamic(() => import('./sign-in-again').then((loaded) => loa
 const RightsChanged = dynamic(() => import('./rights-changed').then((loaded) => loaded.RightsChanged), {
   ssr: false,
 });
-const Session = createContext<Me['me'] | null>(null);
 
 /** Who is signed in. Only below SessionGate. */
 export function useViewer(): Me['me'] {
-  const viewer = useContext(Session);
+  const viewer = useContext(ViewerContext);
   if (viewer === null) throw new Error('useViewer outside of SessionGate');
   return viewer;
 }
@@ -80,13 +80,13 @@ export function SessionGate({ children }: { children: ReactNode }) {
 
   if (viewer)
     return (
-      <Session.Provider value={viewer}>
+      <ViewerContext.Provider value={viewer}>
         {children}
         {data && rightsOf(viewer) !== rightsOf(data.me) && (
           <RightsChanged role={data.me.role} tenant={data.me.tenant ?? null} />
         )}
         {isEnded && isSignedOut && <SignInAgain name={viewer.name} onDone={again} />}
-      </Session.Provider>
+      </ViewerContext.Provider>
     );
   if (error && !isSignedOut && !fetching) {
     return (

@@ -4,7 +4,7 @@ import { useDisclosure } from '@mantine/hooks';
 import { IconChevronDown, IconKey, IconLogout, IconUser } from '@tabler/icons-react';
 import { usePathname, useRouter } from 'next/navigation';
 import { useTranslations } from 'next-intl';
-import type { ReactNode } from 'react';
+import { Fragment, type ReactNode } from 'react';
 import { useMutation } from 'urql';
 import { leaveFor } from '@/graphql/addresses';
 import { LogoutMutation } from '@/graphql/session';
@@ -22,7 +22,7 @@ import { ViewAsBanner } from './view-as-banner';
 import { WaitingRequests } from './waiting-requests';
 
 /** Screens that have no entry of their own stand below that from which they are reached. */
-const BELOW: Readonly<Record<string, string>> = { '/nodes': '/', '/what-if': '/plans' };
+const BELOW: Readonly<Record<string, string>> = { '/what-if': '/plans' };
 const isWithin = (path: string, href: string): boolean =>
   Object.entries(BELOW).some(([own, above]) => path.startsWith(own) && above === href) ||
   (href === '/' ? path === '/' : path.startsWith(href));
@@ -109,23 +109,27 @@ export function Shell({ children }: { children: ReactNode }) {
         </Group>
       </AppShell.Header>
       <AppShell.Navbar p="xs" aria-label={t('navigation')} style={{ overflowY: 'auto' }}>
-        {placesFor(viewer).map(({ href, key, icon: Icon }) => (
-          <NavLink
-            key={href}
-            component={Link}
-            href={href}
-            label={t(key)}
-            leftSection={<Icon size={20} stroke={1.6} aria-hidden />}
-            rightSection={key === 'departments' && viewer.role === 'supra-admin' && <WaitingRequests />}
-            active={isWithin(path, href)}
-            aria-current={path === href ? 'page' : undefined}
-            onClick={close}
-            style={{ borderRadius: 'var(--mantine-radius-md)' }}
-          />
+        {placesFor(viewer).map(({ href, key, icon: Icon, group }, at, places) => (
+          <Fragment key={href}>
+            {group && group !== places[at - 1]?.group && (
+              <Text size="xs" fw={600} c="dimmed" px="sm" pt="xs" pb={2}>
+                {t(`sections.${group}`)}
+              </Text>
+            )}
+            <NavLink
+              py={4}
+              component={Link}
+              href={href}
+              label={t(key)}
+              leftSection={<Icon size={18} stroke={1.6} aria-hidden />}
+              rightSection={key === 'departments' && viewer.role === 'supra-admin' && <WaitingRequests />}
+              active={isWithin(path, href)}
+              aria-current={path === href ? 'page' : undefined}
+              onClick={close}
+              style={{ borderRadius: 'var(--mantine-radius-md)', flex: 'none' }}
+            />
+          </Fragment>
         ))}
-        <Text size="xs" c="dimmed" mt="auto" p="xs">
-          {t('motto')}
-        </Text>
       </AppShell.Navbar>
       <AppShell.Main id="content">
         <ViewAsBanner />

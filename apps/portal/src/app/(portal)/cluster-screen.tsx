@@ -35,6 +35,8 @@ const DepartmentHome = dynamic(() => import('./department-home').then((loaded) =
   ssr: false,
   loading: () => <Skeleton h={240} />,
 });
+const PoolTile = dynamic(() => import('./pool-tile').then((loaded) => loaded.PoolTile), { ssr: false });
+const SetupSteps = dynamic(() => import('./setup-steps').then((loaded) => loaded.SetupSteps), { ssr: false });
 const EnrolDialog = dynamic(() => import('./enrol-dialog').then((loaded) => loaded.EnrolDialog), {
   ssr: false,
 });
@@ -66,6 +68,7 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
       {t('addNode')}
     </Button>
   );
+  const setup = addNode && map && <SetupSteps nodes={map.all} />;
   const enrolling = isEnrolling && <EnrolDialog onClose={() => setEnrolling(false)} />;
 
   if (!map) return <Awaited error={error} onRetry={live.refresh} height={320} />;
@@ -74,6 +77,7 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
       <Stack gap="lg">
         <ScreenHead title={t('title')}>{addNode}</ScreenHead>
         {enrolling}
+        {setup}
         {viewer.role === 'supra-admin' ? (
           <Empty title={t('noNodes')} hint={t('noNodesHint')} />
         ) : (
@@ -104,11 +108,19 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
         </Group>
       </ScreenHead>
       {enrolling}
+      {past === null && map.drvms === 0 && setup}
       {past === null && <FirstSteps nodes={map.nodes} areAside={areStepsAside} />}
       {viewer.tenant && past === null ? (
         <DepartmentHome used={map.used} />
       ) : (
-        isKnown && <MetricMeters capacity={seen.capacity} allocated={seen.allocated} used={seen.used} />
+        isKnown && (
+          <MetricMeters
+            capacity={seen.capacity}
+            allocated={seen.allocated}
+            used={seen.used}
+            belowDisk={past === null && <PoolTile />}
+          />
+        )
       )}
       <Group justify="space-between">
         <Title order={2} fz={18}>

@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Paper, Stack, Text, Title } from '@mantine/core';
+import { Button, Code, Group, Paper, Stack, Text, Title } from '@mantine/core';
 import {
   IconFolder,
   IconListCheck,
@@ -14,23 +14,35 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import type { HomeQuery as QueryData } from '@/gen/graphql';
 import { StartDrvmMutation, StopDrvmMutation } from '@/graphql/drvm';
+import { SshQuery } from '@/graphql/interactive';
+import { useAmounts } from '@/parts/amounts';
+import { sshCommand } from '@/parts/application-button';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import Link from '@/parts/link';
 import { DrvmLink } from '@/parts/links';
 import { OperationProgress } from '@/parts/operation-progress';
 import { Refusal } from '@/parts/refusal';
+import { Note } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
+import { usePolledQuery } from '@/parts/use-polled-query';
+import { useWords } from '@/parts/use-words';
 import { allows } from '@/session/drvm-access';
 import { ApplicationButton } from '../../parts/application-button';
 import { Waking } from '../../parts/start-progress';
+
+/** With less, the kernel ends VS Code as it starts. */
+const VSCODE_MIB = 1_024;
 
 type Drvm = QueryData['home']['drvms'][number];
 
 export function DrvmCard({ drvm }: { drvm: Drvm }) {
   const t = useTranslations('home');
   const format = useFormatter();
+  const { amount, bytes } = useAmounts();
+  const { phrase } = useWords();
   const kind = useDvosKind(drvm.dvos);
+  const sshPort = usePolledQuery({ query: SshQuery, pause: !kind?.logins }).data?.sshServer.port;
   const [started, start] = useMutation(StartDrvmMutation);
   const [operation, setOperation] = useState<string | null>(null);
   const [, stop] = useMutation(StopDrvmMutation);
@@ -69,6 +81,16 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
           <Text size="sm">
             {expiresAt ? t(hasExpired ? 'expired' : 'expires', { at: date(expiresAt) }) : t('noExpiry')}
           </Text>
+          {drvm.detail && (state === 'degraded' || state === 'failed') && (
+            <Text size="sm" fw={600}>
+              {phrase(drvm.detail)}
+            </Text>
+          )}
+          {typeof drvm.usedDiskMiB === 'number' && (
+            <Text size="sm">
+              {t('disk', { used: bytes(drvm.usedDiskMiB * 1024 ** 2), all: amount('diskGiB', drvm.diskGiB) })}
+            </Text>
+          )}
           {deletesAt && <Text size="sm">{t('deleted', { at: date(deletesAt) })}</Text>}
           {startsOnUse && <Text size="sm">{t('startsOnUse')}</Text>}
           {drvm.idle && !hasExpired && (
@@ -85,6 +107,18 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
             <Text size="sm">{t(hasExpired ? 'askToExtend' : 'askToStart')}</Text>
           )}
         </div>
+        {sshPort && allows(access, 'use') && !hasExpired && (
+          <Code w="fit-content">{sshCommand(sshPort, name)}</Code>
+        )}
+        {drvm.applications.includes('vscode') && drvm.memoryMiB < VSCODE_MIB && (
+          <Note>
+            {t('tooSmall', {
+              name: 'VS Code',
+              needed: amount('memoryMiB', VSCODE_MIB),
+              memory: amount('memoryMiB', drvm.memoryMiB),
+            })}
+          </Note>
+        )}
         <Refusal error={started.error} />
         {operation && <OperationProgress key={operation} id={operation} onClose={() => setOperation(null)} />}
         {asked === 'wake' && <Waking drvm={id} onReady={() => setAsked(null)} />}
@@ -100,8 +134,8 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
         <Group gap="xs" mt="auto">
           {(isUsable || mayStart) &&
             allows(access, 'use') &&
-            drvm.applications.map((application) => (
-              <ApplicationButton key={application} drvm={id} application={application} />
+            drvm.applications.map((application, at) => (
+              <ApplicationButton key={application} drvm={id} application={application} isMain={at === 0} />
             ))}
           {isUsable &&
             allows(access, 'use') &&
@@ -122,6 +156,7 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
           )}
           {(state === 'stopped' || state === 'failed') && mayStart && (
             <Button
+              variant={drvm.applications.length > 0 ? 'default' : 'filled'}
               leftSection={<IconPower size={16} aria-hidden />}
               loading={started.fetching}
               onClick={async () =>

@@ -1,10 +1,12 @@
 'use client';
-import { Anchor, Button, Group, SimpleGrid, Stack } from '@mantine/core';
+import { Anchor, Button, Group, SimpleGrid, Stack, Text } from '@mantine/core';
 import { useDocumentTitle } from '@mantine/hooks';
 import { IconPlus } from '@tabler/icons-react';
+import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { HomeQuery } from '@/graphql/home';
+import { CourseQuotasQuery } from '@/graphql/teaching';
 import { METRICS, useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
@@ -17,6 +19,10 @@ import { DepartmentSwitch } from '../../session/department-switch';
 import { CreateOwnDialog } from './create-own-dialog';
 import { DrvmCard } from './drvm-card';
 
+const ReceiptsPanel = dynamic(() => import('./receipts-panel').then((loaded) => loaded.ReceiptsPanel), {
+  ssr: false,
+});
+
 const REFRESH_MS = 3_000;
 
 /** A member's DRVMs: their own, those shared with them, and those of the whole department. */
@@ -24,6 +30,8 @@ export function MemberHome() {
   const t = useTranslations('home');
   const { amounts } = useAmounts();
   const { data, error, refresh } = usePolledQuery({ query: HomeQuery }, REFRESH_MS);
+  const tCourses = useTranslations('courses');
+  const [courseQuota] = usePolledQuery({ query: CourseQuotasQuery }).data?.courseQuotas ?? [];
   const [isCreating, setCreating] = useState(false);
   useDocumentTitle(`${t('title')} · DRVS`);
 
@@ -47,8 +55,22 @@ export function MemberHome() {
       </ScreenHead>
       {error && <Trouble error={error} />}
       <DepartmentSwitch />
-      {teaches.length > 0 && (
-        <Section title={t('teaches')}>
+      {(teaches.length > 0 || courseQuota) && (
+        <Section
+          title={t('teaches')}
+          aside={
+            courseQuota && (
+              <Button component={Link} href="/courses/new" size="xs">
+                {tCourses('create')}
+              </Button>
+            )
+          }
+        >
+          {courseQuota && (
+            <Text size="sm" c="dimmed" mb="xs">
+              {t('courseQuota', courseQuota)}
+            </Text>
+          )}
           <Group gap="xs">
             {teaches.map((course) => (
               <Button key={course} variant="light" component={Link} href={`/courses/${course}`}>
@@ -58,7 +80,7 @@ export function MemberHome() {
           </Group>
         </Section>
       )}
-      {drvms.length + teaches.length === 0 && (
+      {drvms.length + teaches.length === 0 && !courseQuota && (
         <Empty title={t('none')} hint={t(templates.length > 0 ? 'noneCreate' : 'noneAsk')} />
       )}
       <SimpleGrid cols={{ base: 1, md: 2 }}>
@@ -66,6 +88,7 @@ export function MemberHome() {
           <DrvmCard key={drvm.id} drvm={drvm} />
         ))}
       </SimpleGrid>
+      {drvms.some(({ course }) => course) && <ReceiptsPanel />}
       {total > drvms.length && (
         <Anchor component={Link} href="/drvms">
           {t('all', { count: total })}

@@ -2,6 +2,7 @@ import { Text } from '@mantine/core';
 import { IconFileSpreadsheet } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
+import { base64Of } from '../base64';
 import classes from './table-drop.module.css';
 
 /** The API's limit, checked here so that a wrong file is not read and sent first. */
@@ -11,14 +12,6 @@ export interface TableFile {
   name: string;
   base64: string;
 }
-
-const base64Of = (file: File): Promise<string> =>
-  new Promise((resolve, reject) => {
-    const reader = new FileReader();
-    reader.onload = () => resolve(String(reader.result).split(',').at(-1) ?? '');
-    reader.onerror = () => reject(reader.error);
-    reader.readAsDataURL(file);
-  });
 
 /** Takes a CSV or xlsx file, dropped or chosen. Its bytes go to the API unchanged, which detects the encoding. */
 export function TableDrop({

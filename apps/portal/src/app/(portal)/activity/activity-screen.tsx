@@ -8,6 +8,9 @@ import { seesAudit, useViewer } from '@/session/session';
 import { EventLog } from './event-log';
 
 const VIEWS = ['events', 'audit'] as const;
+const AuditUpkeep = dynamic(() => import('./audit-upkeep').then((loaded) => loaded.AuditUpkeep), {
+  ssr: false,
+});
 const AuditLog = dynamic(() => import('./audit-log').then((loaded) => loaded.AuditLog), {
   ssr: false,
   loading: () => <Skeleton h={240} />,
@@ -16,7 +19,7 @@ const AuditLog = dynamic(() => import('./audit-log').then((loaded) => loaded.Aud
 /** What happened by itself or was done, and who did it. */
 export function ActivityScreen() {
   const t = useTranslations('activity');
-  const { role } = useViewer();
+  const { role, tenant } = useViewer();
   const { chosen, choose } = useAddress();
   const view = chosen('view', VIEWS);
   return (
@@ -33,6 +36,7 @@ export function ActivityScreen() {
           </Tabs.List>
           {VIEWS.map((each) => (
             <Tabs.Panel key={each} value={each} pt="md">
+              {each === view && each === 'audit' && !tenant && <AuditUpkeep />}
               {each === view && (each === 'audit' ? <AuditLog /> : <EventLog />)}
             </Tabs.Panel>
           ))}

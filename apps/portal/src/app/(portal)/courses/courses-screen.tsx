@@ -1,6 +1,7 @@
 'use client';
 import { Anchor, Button, Stack } from '@mantine/core';
 import { IconPlus } from '@tabler/icons-react';
+import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
 import type { CoursesQuery as QueryData } from '@/gen/graphql';
 import { CoursesQuery } from '@/graphql/courses';
@@ -15,6 +16,11 @@ import { Tag } from '@/parts/tag';
 import { Trouble } from '@/parts/trouble';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { courseHref } from './course-href';
+
+const CourseQuotasPanel = dynamic(
+  () => import('./course-quotas-panel').then((loaded) => loaded.CourseQuotasPanel),
+  { ssr: false },
+);
 
 const REFRESH_MS = 10_000;
 const coursesOf = ({ courses }: QueryData) => courses;
@@ -76,6 +82,7 @@ export function CoursesScreen() {
           ))}
         </ListTable>
       )}
+      {mayManage && <CourseQuotasPanel />}
     </Stack>
   );
 }

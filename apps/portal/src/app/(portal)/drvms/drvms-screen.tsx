@@ -28,6 +28,8 @@ const ImportDrvmsDialog = dynamic(
   { ssr: false },
 );
 
+const QueuePanel = dynamic(() => import('./queue-panel').then((loaded) => loaded.QueuePanel), { ssr: false });
+
 const REFRESH_MS = 3_000;
 type Drvm = QueryData['drvms']['nodes'][number];
 const drvmsOf = ({ drvms }: QueryData) => drvms;
@@ -153,6 +155,7 @@ export function DrvmsScreen() {
           </ListTable>
         </ListControls>
       )}
+      {mayCreate && <QueuePanel />}
       {dialog}
       {isImporting && <ImportDrvmsDialog onClose={() => setImporting(false)} />}
     </Stack>

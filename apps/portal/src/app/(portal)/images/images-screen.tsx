@@ -1,6 +1,7 @@
 'use client';
-import { Stack, Text } from '@mantine/core';
+import { Button, Group, Stack, Text } from '@mantine/core';
 import { IconTrash } from '@tabler/icons-react';
+import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -16,7 +17,13 @@ import { ScreenHead } from '@/parts/screen-head';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
+import type { ImageSource } from './new-image-dialog';
 
+const NewImageDialog = dynamic(() => import('./new-image-dialog').then((loaded) => loaded.NewImageDialog), {
+  ssr: false,
+});
+
+const SOURCES: ImageSource[] = ['import', 'pull', 'build'];
 const REFRESH_MS = 5_000;
 
 type Image = QueryData['images']['nodes'][number];
@@ -26,11 +33,37 @@ export function ImagesScreen() {
   const mayChange = mayManageDrvms(useViewer().role);
   const { data, error, refresh } = usePolledQuery({ query: ImagesQuery, variables: {} }, REFRESH_MS);
   const [asked, setAsked] = useState<Image>();
+  const [source, setSource] = useState<ImageSource>();
   const [, remove] = useMutation(DeleteImageMutation);
   const images = data?.images.nodes;
   return (
     <Stack gap="lg">
-      <ScreenHead title={t('title')} what={t('what')} />
+      <ScreenHead title={t('title')} what={t('what')}>
+        {mayChange && (
+          <Group gap="xs">
+            {SOURCES.map((each) => (
+              <Button
+                key={each}
+                variant={each === 'import' ? 'filled' : 'default'}
+                disabled={each === 'build' && !images?.length}
+                onClick={() => setSource(each)}
+              >
+                {t(`add.${each}`)}
+              </Button>
+            ))}
+          </Group>
+        )}
+      </ScreenHead>
+      {source && (
+        <NewImageDialog
+          source={source}
+          bases={[...new Set(images?.map(({ name }) => name))]}
+          onClose={() => {
+            setSource(undefined);
+            refresh();
+          }}
+        />
+      )}
       {!images ? (
         <Awaited error={error} onRetry={refresh} height={80} />
       ) : images.length === 0 ? (

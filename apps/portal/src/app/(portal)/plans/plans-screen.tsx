@@ -24,6 +24,7 @@ import { ListTable } from '@/parts/list-table';
 import { notifyFailure } from '@/parts/notify';
 import { OperationProgress } from '@/parts/operation-progress';
 import { ScreenHead } from '@/parts/screen-head';
+import { StateBadge } from '@/parts/state-badge';
 import { Trouble } from '@/parts/trouble';
 import { useAddress } from '@/parts/use-address';
 import { useNodeNames } from '@/parts/use-cluster-map';
@@ -217,7 +218,7 @@ export function PlansScreen() {
               <td>{gain(each)}</td>
               <td>{each.requestedBy}</td>
               <td className="numeric">{moment(each.createdAt)}</td>
-              <td>{each.operation ? t('yes') : t('no')}</td>
+              <td>{each.operationState ? <StateBadge state={each.operationState} /> : t('no')}</td>
             </tr>
           ))}
         </ListTable>

@@ -17,6 +17,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import { APPLICATION_TITLES } from '../../../parts/application-button';
 import { DEFAULT_DVOS } from '../drvms/new/request-words';
+import { EnvironmentField } from '../software/environment-field';
 import { changeOf, type Draft, draftOf, otherSettings, type TemplateBody } from './template-draft';
 
 export type Template = TemplatesQuery['templates'][number];
@@ -56,7 +57,10 @@ export function TemplateDialog({
 
   const edit = (fields: Partial<Draft>) => setDraft({ ...draft, ...fields });
   const amount = (
-    field: Exclude<keyof Draft, 'dvos' | 'image' | 'applications' | 'onDemand' | 'idleAction'>,
+    field: Exclude<
+      keyof Draft,
+      'dvos' | 'image' | 'environment' | 'applications' | 'onDemand' | 'idleAction'
+    >,
   ) => ({
     value: draft[field],
     onChange: (value: Quantity) => edit({ [field]: value }),
@@ -129,7 +133,7 @@ export function TemplateDialog({
             label={tNew('dvos')}
             data={[...new Set([draft.dvos || DEFAULT_DVOS, ...kinds.map((kind) => kind.name)])].sort()}
             value={draft.dvos || DEFAULT_DVOS}
-            onChange={(event) => edit({ dvos: event.currentTarget.value, image: '' })}
+            onChange={(event) => edit({ dvos: event.currentTarget.value, image: '', environment: '' })}
           />
           {hasLogins && (
             <NativeSelect
@@ -137,6 +141,13 @@ export function TemplateDialog({
               data={[...new Set(['host', draft.image || 'host', ...images.map((image) => image.name)])]}
               value={draft.image || 'host'}
               onChange={({ currentTarget: { value } }) => edit({ image: value === 'host' ? '' : value })}
+            />
+          )}
+          {draft.dvos === 'linux' && owner && (
+            <EnvironmentField
+              tenant={owner}
+              initial={draft.environment}
+              onChange={(environment) => edit({ environment })}
             />
           )}
           <QuantityInput

@@ -6,6 +6,7 @@ const DAY_S = 86_400;
 export interface TemplateBody {
   dvos?: string;
   image?: string;
+  environment?: string;
   applications?: string[];
   cpu?: number;
   memoryMiB?: number;
@@ -24,6 +25,7 @@ export interface TemplateBody {
 export interface Draft {
   dvos: string;
   image: string;
+  environment: string;
   /** Undefined: all. */
   applications?: string[];
   cpu: Amount;
@@ -37,7 +39,17 @@ export interface Draft {
   idleMinutes: Amount;
 }
 
-const PLAIN = ['dvos', 'image', 'applications', 'cpu', 'memoryMiB', 'diskGiB', 'nodes', 'onDemand'] as const;
+const PLAIN = [
+  'dvos',
+  'image',
+  'environment',
+  'applications',
+  'cpu',
+  'memoryMiB',
+  'diskGiB',
+  'nodes',
+  'onDemand',
+] as const;
 
 const inUnits = (seconds: number | undefined, unit: number): Amount =>
   seconds === undefined ? '' : Number((seconds / unit).toFixed(4));
@@ -47,6 +59,7 @@ const inSeconds = (amount: Amount, unit: number): number | null =>
 export function draftOf({
   dvos,
   image,
+  environment,
   applications,
   cpu,
   memoryMiB,
@@ -58,6 +71,7 @@ export function draftOf({
   return {
     dvos: dvos ?? '',
     image: image ?? '',
+    environment: environment ?? '',
     applications,
     cpu: cpu ?? '',
     memoryMiB: memoryMiB ?? '',

@@ -2,18 +2,23 @@ import { Button, Checkbox, Group, NativeSelect, Text, TextInput } from '@mantine
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
+import type * as Gql from '@/gen/graphql';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
 import { NameInput } from '@/parts/name-input';
 import { Refusal } from '@/parts/refusal';
+import { saveCsv } from '@/parts/save-csv';
+import { SmallButton } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { Tag } from '@/parts/tag';
+import { toCsv } from '@/parts/to-csv';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import {
   CreateAssignmentMutation,
   ExtendAssignmentMutation,
   SubmissionsQuery,
 } from '../../../../graphql/teaching';
+import { FeedbackDialog } from './feedback-dialog';
 import { FolderField } from './file-dialogs';
 import { Collection } from './members-panel';
 
@@ -66,12 +71,14 @@ export function NewAssignmentDialog({
 
 export function SubmissionsDialog({
   mayTeach,
+  mayGiveFeedback,
   onClose,
   ...variables
 }: {
   course: string;
   assignment: string;
   mayTeach: boolean;
+  mayGiveFeedback: boolean;
   onClose: () => void;
 }) {
   const t = useTranslations('courses.assignments');
@@ -79,9 +86,40 @@ export function SubmissionsDialog({
   const { data, error, refresh } = usePolledQuery({ query: SubmissionsQuery, variables }, REFRESH_MS);
   const [user, setUser] = useState('');
   const [extended, extend] = useMutation(ExtendAssignmentMutation);
+  const tFeedback = useTranslations('courses.feedback');
+  const [marked, setMarked] = useState<Gql.SubmissionsQuery['submissions'][number]>();
   const submissions = data?.submissions ?? [];
   const submit = (form: HTMLFormElement) =>
     extend({ ...variables, input: { dueAt: deadlineOf(form), user: user || null } }).then(refresh);
+  const exportList = (): void =>
+    saveCsv(
+      toCsv(
+        submissions.flatMap(({ users, dueAt, copy, feedback }) =>
+          users.map((name) => ({
+            user: name,
+            due: dueAt,
+            collected: copy?.at,
+            outcome: copy?.outcome ?? 'pending',
+            files: copy?.files.toString(),
+            changed: copy?.changed?.toString(),
+            returned: feedback?.at,
+            comment: feedback?.comment,
+          })),
+        ),
+      ),
+      `${variables.assignment}.csv`,
+    );
+  if (marked)
+    return (
+      <FeedbackDialog
+        {...variables}
+        submission={marked}
+        onClose={() => {
+          setMarked(undefined);
+          refresh();
+        }}
+      />
+    );
   return (
     <Dialog title={variables.assignment} size="xl" onClose={onClose}>
       <Form onSubmit={submit}>
@@ -100,9 +138,9 @@ export function SubmissionsDialog({
           </Group>
         )}
         <Refusal error={extended.error ?? error} />
-        <Table heads={[t('who'), t('due'), t('copy')]}>
+        <Table heads={[t('who'), t('due'), t('copy'), tFeedback('column')]}>
           <tbody>
-            {submissions.map(({ folder, users, dueAt, isPending, copy }) => (
+            {submissions.map(({ folder, users, dueAt, isPending, copy, feedback }, at) => (
               <tr key={folder}>
                 <th scope="row" style={{ overflowWrap: 'anywhere' }}>
                   {users.join(', ') || folder}
@@ -111,10 +149,26 @@ export function SubmissionsDialog({
                 <td>
                   {isPending && <Tag color="blue">{t('pending')}</Tag>} {copy && <Collection {...copy} />}
                 </td>
+                <td>
+                  <Text size="sm" lineClamp={2} maw={220} style={{ overflowWrap: 'anywhere' }}>
+                    {feedback && (feedback.comment || feedback.files.join(', '))}
+                  </Text>
+                  {mayGiveFeedback && users.length > 0 && (
+                    <SmallButton
+                      aria-label={`${tFeedback(feedback ? 'change' : 'does')}: ${users.join(', ')}`}
+                      onClick={() => setMarked(submissions[at])}
+                    >
+                      {tFeedback(feedback ? 'change' : 'does')}
+                    </SmallButton>
+                  )}
+                </td>
               </tr>
             ))}
           </tbody>
         </Table>
+        <Button variant="default" ml="auto" disabled={submissions.length === 0} onClick={exportList}>
+          {tFeedback('export')}
+        </Button>
       </Form>
     </Dialog>
   );

@@ -21,10 +21,13 @@ type Asked =
 export function AssignmentsPanel({
   course,
   mayTeach,
+  mayGiveFeedback,
   onHandedOut,
 }: {
   course: Course;
   mayTeach: boolean;
+  /** Also after the course has ended. */
+  mayGiveFeedback: boolean;
   onHandedOut: () => void;
 }) {
   const t = useTranslations('courses.assignments');
@@ -112,7 +115,13 @@ export function AssignmentsPanel({
       )}
       {asked?.about === 'handOut' && <HandOutDialog course={course} into={asked.path} onClose={close} />}
       {asked?.about === 'show' && (
-        <SubmissionsDialog course={course.id} assignment={asked.name} mayTeach={mayTeach} onClose={close} />
+        <SubmissionsDialog
+          course={course.id}
+          assignment={asked.name}
+          mayTeach={mayTeach}
+          mayGiveFeedback={mayGiveFeedback}
+          onClose={close}
+        />
       )}
       {asked?.about === 'delete' && (
         <ConfirmDialog

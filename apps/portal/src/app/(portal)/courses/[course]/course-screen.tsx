@@ -13,6 +13,7 @@ import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { CourseQuery, HandOutsQuery } from '@/graphql/courses';
+import { CourseQuotasQuery } from '@/graphql/teaching';
 import { Awaited } from '@/parts/awaited';
 import { MenuItem } from '@/parts/menu';
 import { RowMenu } from '@/parts/row-menu';
@@ -35,6 +36,9 @@ const AssignmentsPanel = dynamic(
   () => import('./assignments-panel').then((loaded) => loaded.AssignmentsPanel),
   { ssr: false },
 );
+const SoftwarePanel = dynamic(() => import('./software-panel').then((loaded) => loaded.SoftwarePanel), {
+  ssr: false,
+});
 const StaffPanel = dynamic(() => import('./staff-panel').then((loaded) => loaded.StaffPanel), { ssr: false });
 
 const REFRESH_MS = 5_000;
@@ -45,7 +49,9 @@ export function CourseScreen({ reference }: { reference: string }) {
   const tDepartments = useTranslations('departments');
   const format = useFormatter();
   const viewer = useViewer();
-  const mayManage = mayManageDrvms(viewer.role);
+  const isAdmin = mayManageDrvms(viewer.role);
+  const quotas = usePolledQuery({ query: CourseQuotasQuery, pause: viewer.role !== 'member' }).data
+    ?.courseQuotas;
   const variables = { course: reference };
   const { data, error, refresh } = usePolledQuery({ query: CourseQuery, variables }, REFRESH_MS);
   // Each hand-out lists every DRVM, so they are polled only while one is being delivered.
@@ -60,6 +66,7 @@ export function CourseScreen({ reference }: { reference: string }) {
 
   if (!data) return <Awaited error={error} onRetry={refresh} height={240} />;
   const { course, courseMembers, courseStaff } = data;
+  const mayManage = isAdmin || (course.owner === viewer.name && !!quotas?.length);
   const post = viewer.role === 'member' && courseStaff.find(({ user }) => user === viewer.name)?.role;
   const mayTeach = mayManage || post === 'teacher';
   const isActive = course.state === 'active';
@@ -81,7 +88,7 @@ export function CourseScreen({ reference }: { reference: string }) {
   return (
     <Stack gap="md">
       <ScreenHead title={course.name}>
-        {post && (
+        {post && !mayManage && (
           <Group gap="xs">
             {isActive && mayTeach && button('handOut', IconUpload)}
             {button('collect', IconDownload)}
@@ -120,8 +127,14 @@ export function CourseScreen({ reference }: { reference: string }) {
       </div>
       {error && <Trouble error={error} />}
       {(mayManage || post) && (
-        <AssignmentsPanel course={course} mayTeach={mayTeach && isActive} onHandedOut={sent.refresh} />
+        <AssignmentsPanel
+          course={course}
+          mayTeach={mayTeach && isActive}
+          mayGiveFeedback={mayTeach}
+          onHandedOut={sent.refresh}
+        />
       )}
+      {course.dvos === 'linux' && <SoftwarePanel course={course.id} mayTeach={mayTeach && isActive} />}
       {handOuts.length > 0 && (
         <HandOutsPanel course={course.id} handOuts={handOuts} mayManage={mayTeach} onChanged={sent.refresh} />
       )}

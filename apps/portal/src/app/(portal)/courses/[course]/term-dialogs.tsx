@@ -33,6 +33,7 @@ export function ExtendDialog({ course, onClose }: Props) {
         <TextInput
           name="endsAt"
           label={t('lastDay')}
+          description={t('untilEndOfDay')}
           type="date"
           min={earliest}
           max="9999-12-30"

@@ -19,15 +19,18 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import { CreateCourseMutation } from '@/graphql/courses';
 import { QuotasQuery } from '@/graphql/departments';
+import { BuildCourseEnvironmentMutation } from '@/graphql/environments';
 import { TemplatesQuery } from '@/graphql/templates';
 import { dayOf, endOfDay } from '@/parts/days';
 import { Form } from '@/parts/form';
+import { valuesOf } from '@/parts/form-values';
 import { PATIENT, usePreview } from '@/parts/import/use-preview';
 import Link from '@/parts/link';
 import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
+import { softwareOf } from '../../software/software-input';
 import type { TemplateBody } from '../../templates/template-draft';
 import { courseHref } from '../course-href';
 import { Invitations, InviteField } from '../invitations';
@@ -40,6 +43,15 @@ const TemplateDialog = dynamic(
 const RosterPreview = dynamic(() => import('../roster-preview').then((loaded) => loaded.RosterPreview), {
   ssr: false,
 });
+
+const SoftwareFields = dynamic(
+  () => import('../../software/software-fields').then((loaded) => loaded.SoftwareFields),
+  { ssr: false },
+);
+const OperationProgress = dynamic(
+  () => import('@/parts/operation-progress').then((loaded) => loaded.OperationProgress),
+  { ssr: false },
+);
 
 const DAY_MS = 86_400_000;
 const MAX_NAME_LENGTH = 40;
@@ -70,11 +82,15 @@ export function NewCourseScreen() {
   const [isAddingTemplate, setAddingTemplate] = useState(false);
   const [created, create] = useMutation(CreateCourseMutation);
 
+  const [built, build] = useMutation(BuildCourseEnvironmentMutation);
+  const isTeacher = viewer.role === 'member';
+
   const name = typedName ?? nameFrom(file?.name.replace(/\.\w+$/, '') ?? '');
   const tenant = viewer.tenant ?? chosenTenant ?? departments?.[0];
-  const templates = known.data?.templates.filter((each) => (each.tenant ?? tenant) === tenant) ?? [];
+  const templates =
+    known.data?.templates.filter((each) => (each.tenant ?? (isTeacher ? null : tenant)) === tenant) ?? [];
   const template = templates.find(({ id }) => id === chosenTemplate) ?? templates[0];
-  const { lease }: TemplateBody = JSON.parse(template?.body ?? '{}');
+  const { lease, dvos }: TemplateBody = JSON.parse(template?.body ?? '{}');
   // Without an end, the DRVMs would not be stopped when idle, and would never give their resources back.
   const needsEnd = (lease?.endsAt ?? lease?.forSeconds) === undefined;
   const today = dayOf(new Date().toISOString());
@@ -104,6 +120,13 @@ export function NewCourseScreen() {
   const result = created.data?.createCourse.course ? created.data.createCourse : undefined;
   const roster = result ?? preview.data?.createCourse;
   const count = roster?.rows.filter(({ outcome }) => outcome !== 'refused').length ?? 0;
+
+  const submit = async (form: HTMLFormElement): Promise<void> => {
+    const values = valuesOf(form);
+    const course = input && (await create({ input }, PATIENT)).data?.createCourse.course;
+    const software = course && (await softwareOf(values));
+    if (course && software) await build({ course: course.id, input: software });
+  };
 
   const terms = (
     <>
@@ -141,9 +164,11 @@ export function NewCourseScreen() {
           onChange={(event) => setTemplate(event.currentTarget.value)}
           required
         />
-        <Anchor component="button" type="button" size="sm" py={2} onClick={() => setAddingTemplate(true)}>
-          {tTemplates('create')}
-        </Anchor>
+        {!isTeacher && (
+          <Anchor component="button" type="button" size="sm" py={2} onClick={() => setAddingTemplate(true)}>
+            {tTemplates('create')}
+          </Anchor>
+        )}
       </div>
       <TextInput
         label={t('lastDay')}
@@ -155,6 +180,7 @@ export function NewCourseScreen() {
         onChange={(event) => setLastDay(event.currentTarget.value)}
         required={needsEnd}
       />
+      {dvos === 'linux' && <SoftwareFields rows={2} />}
       <InviteField value={invite} onChange={setInvite} />
       <Checkbox
         label={t('perTeam')}
@@ -169,7 +195,7 @@ export function NewCourseScreen() {
   );
   return (
     <>
-      <Form onSubmit={() => input && create({ input }, PATIENT)}>
+      <Form onSubmit={submit}>
         <ScreenHead title={t('create')} />
         <Flex gap="md" direction={{ base: 'column', md: 'row' }} align={{ md: 'flex-start' }}>
           <Paper className="card" p="md" radius="md" w={{ md: 310 }} flex="none">
@@ -181,6 +207,8 @@ export function NewCourseScreen() {
                   </Title>
                   <Invitations course={result.course.name} invitations={result.invitations} />
                   {count < result.rows.length && <Text size="sm">{t('rejectedLater')}</Text>}
+                  <Refusal error={built.error} />
+                  {built.data && <OperationProgress id={built.data.buildCourseEnvironment.id} />}
                   <Button component={Link} href={courseHref(result.course)} variant="default">
                     {t('open')}
                   </Button>

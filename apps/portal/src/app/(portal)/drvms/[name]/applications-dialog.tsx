@@ -9,7 +9,12 @@ import { Form } from '@/parts/form';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { SshQuery, StopApplicationMutation } from '../../../../graphql/interactive';
-import { APPLICATION_TITLES, ApplicationButton, applicationHref } from '../../../../parts/application-button';
+import {
+  APPLICATION_TITLES,
+  ApplicationButton,
+  applicationHref,
+  sshCommand,
+} from '../../../../parts/application-button';
 
 /** The ways into a DRVM besides the portal: its applications, any port, and SSH. */
 export function ApplicationsDialog({
@@ -73,7 +78,7 @@ export function ApplicationsDialog({
         {sshPort && (
           <div>
             <Text size="sm">{t('ssh')}</Text>
-            <Code>{`ssh -p ${sshPort} ${name}@${location.hostname}`}</Code>
+            <Code>{sshCommand(sshPort, name)}</Code>
           </div>
         )}
       </Form>

@@ -1,64 +1,23 @@
 'use client';
-import {
-  Anchor,
-  Breadcrumbs,
-  Button,
-  Group,
-  Paper,
-  SimpleGrid,
-  Skeleton,
-  Stack,
-  Text,
-  Title,
-} from '@mantine/core';
+import { Button, Group, Paper, SimpleGrid, Skeleton, Stack, Text, Title } from '@mantine/core';
 import { useDebouncedValue } from '@mantine/hooks';
-import {
-  IconAdjustmentsHorizontal,
-  IconApps,
-  IconArchive,
-  IconArrowsMaximize,
-  IconChevronDown,
-  IconFolder,
-  IconHistory,
-  IconListCheck,
-  IconPlayerPause,
-  IconPlayerPlay,
-  IconPlayerStop,
-  IconShare,
-  IconStack2,
-  IconTerminal2,
-  IconTrash,
-} from '@tabler/icons-react';
+import { IconApps, IconPlayerPlay } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useEffect, useState } from 'react';
-import { type CombinedError, useMutation, useSubscription } from 'urql';
+import { useSubscription } from 'urql';
 import type { DrvmDetailQuery, ProcessFieldsFragment as Process } from '@/gen/graphql';
-import {
-  DeleteDrvmMutation,
-  EndedProcessesQuery,
-  ProcessesSubscription,
-  StartDrvmMutation,
-  StopDrvmMutation,
-  SuspendDrvmMutation,
-} from '@/graphql/drvm';
-import { HomeQuery } from '@/graphql/home';
-import Link from '@/parts/link';
+import { EndedProcessesQuery, ProcessesSubscription } from '@/graphql/drvm';
 import { LiveBadge } from '@/parts/live-badge';
-import { Menu, MenuItem } from '@/parts/menu';
-import { notifyFailure } from '@/parts/notify';
 import { OperationProgress } from '@/parts/operation-progress';
-import { StateBadge } from '@/parts/state-badge';
 import { useAddress } from '@/parts/use-address';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
 import { usePolledQuery } from '@/parts/use-polled-query';
-import { useWords } from '@/parts/use-words';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { EndedPrograms } from './ended-programs';
 import { FoundDrvm } from './found-drvm';
 import { PROCESSES_SHOWN, WHOLE_LIST } from './process-search';
 import { ProcessesPanel, type ShownProcesses } from './processes-panel';
-import { ProtectionLine } from './protection-line';
 import { SliceCard } from './slice-card';
 
 const REFRESH_MS = 2_000;
@@ -81,33 +40,17 @@ const ApplicationsDialog = dynamic(
   () => import('./applications-dialog').then((loaded) => loaded.ApplicationsDialog),
   { ssr: false },
 );
-const DeleteDialog = dynamic(() => import('./delete-dialog').then((loaded) => loaded.DeleteDialog), {
-  ssr: false,
-});
 const MigrateDialog = dynamic(() => import('./migrate-dialog').then((loaded) => loaded.MigrateDialog), {
   ssr: false,
 });
 const RunDialog = dynamic(() => import('./run-dialog').then((loaded) => loaded.RunDialog), { ssr: false });
-const ResizeDialog = dynamic(() => import('./resize-dialog').then((loaded) => loaded.ResizeDialog), {
-  ssr: false,
-});
-const PartialResumeDialog = dynamic(
-  () => import('./partial-resume-dialog').then((loaded) => loaded.PartialResumeDialog),
-  { ssr: false },
-);
-const SettingsDialog = dynamic(() => import('./settings-dialog').then((loaded) => loaded.SettingsDialog), {
-  ssr: false,
-});
-const SharingDialog = dynamic(() => import('./sharing-dialog').then((loaded) => loaded.SharingDialog), {
-  ssr: false,
-});
 
 /** A guest and its remote memory are listed as processes, but print nothing. */
 const hasOutput = ({ command }: { command: string }): boolean => !/^\[(memory of )?guest\d+\]$/.test(command);
 
 export function DrvmScreen({ name, id }: { name: string; id: string | null }) {
   return (
-    <FoundDrvm name={name} id={id} everyMs={REFRESH_MS}>
+    <FoundDrvm name={name} id={id} tab="overview" everyMs={REFRESH_MS}>
       {(drvm) => <Screen drvm={drvm} />}
     </FoundDrvm>
   );
@@ -117,16 +60,8 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   const t = useTranslations('drvm');
   const tSharing = useTranslations('sharing');
   const access = useDrvmAccess(drvm.id);
-  // An owner deletes only where members create their own DRVMs, and a course keeps its own.
-  const home = usePolledQuery({ query: HomeQuery, pause: access !== 'owner' }).data?.home;
-  const mayDelete =
-    access === 'admin' ||
-    (access === 'owner' &&
-      !!home?.personalQuota &&
-      !home.drvms.some((each) => each.id === drvm.id && each.course));
   const [isOpeningApplication, setOpeningApplication] = useState(false);
   const address = useAddress();
-  const { phrase } = useWords();
   const [updatedAt, setUpdatedAt] = useState<Date | null>(null);
   const linkedPid = address.written('pid') ?? '';
   const [chosenPid, setChosenPid] = useState(/^\d{1,9}$/.test(linkedPid) ? Number(linkedPid) : null);
@@ -155,18 +90,9 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
     variables: { drvm: drvm.id, pid, first: PROCESSES_SHOWN, ...asked },
   });
   const [draggedFrom, setDraggedFrom] = useState<string | null>(null);
-  const [isDeleting, setDeleting] = useState(false);
   const [isRunning, setRunning] = useState(address.written('run') !== null);
   const [startedPid, setStartedPid] = useState<number | null>(null);
-  const [isSharing, setSharing] = useState(false);
-  const [isResizing, setResizing] = useState(false);
-  const [isResumingPart, setResumingPart] = useState(false);
-  const [isSettling, setSettling] = useState(false);
   const [operation, setOperation] = useState<string | null>(null);
-  const [, start] = useMutation(StartDrvmMutation);
-  const [, stop] = useMutation(StopDrvmMutation);
-  const [, suspend] = useMutation(SuspendDrvmMutation);
-  const [, remove] = useMutation(DeleteDrvmMutation);
 
   // The previous page stays until the result of the new search arrives.
   // biome-ignore lint/correctness/useExhaustiveDependencies: what has come is of what was asked for last
@@ -193,98 +119,8 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   const isUsable = drvm.state !== 'stopped' || (drvm.onDemand && mayRun);
   const kind = useDvosKind(drvm.dvos);
 
-  const begun = async (
-    asked: Promise<{ error?: CombinedError; data?: Record<string, { id: string }> }>,
-    failed: string,
-  ) => {
-    const { error, data: response } = await asked;
-    if (error) notifyFailure(failed, error);
-    else setOperation(Object.values(response ?? {})[0]?.id ?? null);
-  };
-  const { id } = drvm;
-  const startDrvm = () => begun(start({ id }), t('startFailed'));
-  const stopDrvm = () => begun(stop({ id }), t('stopFailed'));
-  const suspendDrvm = () => begun(suspend({ id }), t('suspendFailed'));
-  const deleteDrvm = () => {
-    setDeleting(false);
-    return begun(remove({ id }), t('deleteFailed'));
-  };
-
   return (
     <Stack gap="lg">
-      <Breadcrumbs>
-        <Anchor component={Link} href="/drvms">
-          {t('drvms')}
-        </Anchor>
-        <Text>{drvm.name}</Text>
-      </Breadcrumbs>
-      <Group justify="space-between" align="flex-start">
-        <div>
-          <Group gap="sm">
-            <Title order={1} fz={26}>
-              {drvm.name}
-            </Title>
-            <StateBadge state={drvm.suspended ? 'suspended' : drvm.state} size="md" />
-          </Group>
-          <Text c="dimmed" size="sm">
-            {t('summary', { department: drvm.tenant, dvos: drvm.dvos, nodes: drvm.slices.length })}
-            {drvm.owner && ` · ${tSharing('owner', { owner: drvm.owner })}`}
-          </Text>
-          {drvm.detail && <Text size="sm">{phrase(drvm.detail)}</Text>}
-          {drvm.protection && <ProtectionLine protection={drvm.protection} />}
-        </div>
-        <Group>
-          <LiveBadge updatedAt={updatedAt} />
-          {mayManage && (
-            <Menu
-              label={t('actions')}
-              target={(props) => (
-                <Button variant="default" rightSection={<IconChevronDown size={16} aria-hidden />} {...props}>
-                  {t('actions')}
-                </Button>
-              )}
-            >
-              <MenuItem icon={IconPlayerPlay} onClick={startDrvm}>
-                {t(drvm.suspended ? 'resume' : 'start')}
-              </MenuItem>
-              {kind && drvm.suspended && (
-                <MenuItem icon={IconPlayerPlay} onClick={() => setResumingPart(true)}>
-                  {t(kind.pooledFiles ? 'withoutTasks.title' : 'withoutPrograms.title')}…
-                </MenuItem>
-              )}
-              {kind?.suspension && drvm.state !== 'stopped' && (
-                <MenuItem icon={IconPlayerPause} onClick={suspendDrvm}>
-                  {t('suspend')}
-                </MenuItem>
-              )}
-              <MenuItem icon={IconPlayerStop} onClick={stopDrvm}>
-                {t(drvm.suspended ? 'discard' : 'stop')}
-              </MenuItem>
-              <MenuItem icon={IconShare} onClick={() => setSharing(true)}>
-                {tSharing('menu')}
-              </MenuItem>
-              {access === 'admin' && (
-                <>
-                  <MenuItem icon={IconArrowsMaximize} onClick={() => setResizing(true)}>
-                    {t('resize')}
-                  </MenuItem>
-                  <MenuItem icon={IconAdjustmentsHorizontal} onClick={() => setSettling(true)}>
-                    {t('settings')}
-                  </MenuItem>
-                </>
-              )}
-              {mayDelete && (
-                <>
-                  <hr />
-                  <MenuItem isDanger icon={IconTrash} onClick={() => setDeleting(true)}>
-                    {t('delete')}
-                  </MenuItem>
-                </>
-              )}
-            </Menu>
-          )}
-        </Group>
-      </Group>
       {operation && <OperationProgress key={operation} id={operation} onClose={() => setOperation(null)} />}
       {isOpeningApplication && (
         <ApplicationsDialog
@@ -324,27 +160,12 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
             {t('processes')}
           </Title>
           <Group gap="xs">
+            <LiveBadge updatedAt={updatedAt} />
             {marked.length > 0 && (
               <Button onClick={() => setMigrating({ processes: marked, to: null })}>
                 {t('migrateMarked', { count: marked.length })}
               </Button>
             )}
-            <Button
-              variant="light"
-              component={Link}
-              href={`/activity?q=${encodeURIComponent(drvm.name)}`}
-              leftSection={<IconHistory size={16} aria-hidden />}
-            >
-              {t('events')}
-            </Button>
-            <Button
-              variant="light"
-              component={Link}
-              href={`/drvms/${encodeURIComponent(drvm.name)}/backups?id=${drvm.id}`}
-              leftSection={<IconArchive size={16} aria-hidden />}
-            >
-              {t('backups')}
-            </Button>
             {kind?.logins && mayRun && (
               <Button
                 variant="light"
@@ -354,56 +175,14 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
                 {t('applications')}
               </Button>
             )}
-            {kind?.slurmJobs && isUsable && (
-              <Button
-                variant="light"
-                component={Link}
-                href={`/drvms/${encodeURIComponent(drvm.name)}/jobs?id=${drvm.id}`}
-                leftSection={<IconStack2 size={16} aria-hidden />}
-              >
-                {t('jobs')}
-              </Button>
-            )}
-            {kind?.runHistory && access !== 'none' && (
-              <Button
-                variant="light"
-                component={Link}
-                href={`/drvms/${encodeURIComponent(drvm.name)}/runs?id=${drvm.id}`}
-                leftSection={<IconListCheck size={16} aria-hidden />}
-              >
-                {t('runs')}
-              </Button>
-            )}
-            {isUsable && (
-              <Button
-                variant="light"
-                component={Link}
-                href={`/drvms/${encodeURIComponent(drvm.name)}/files?id=${drvm.id}`}
-                leftSection={<IconFolder size={16} aria-hidden />}
-              >
-                {t('files')}
-              </Button>
-            )}
             {mayRun && isUsable && (
-              <>
-                {kind?.consoles !== false && (
-                  <Button
-                    variant="light"
-                    component={Link}
-                    href={`/drvms/${encodeURIComponent(drvm.name)}/console?id=${drvm.id}`}
-                    leftSection={<IconTerminal2 size={16} aria-hidden />}
-                  >
-                    {t('consoles')}
-                  </Button>
-                )}
-                <Button
-                  variant="light"
-                  leftSection={<IconPlayerPlay size={16} aria-hidden />}
-                  onClick={() => setRunning(true)}
-                >
-                  {t('run')}
-                </Button>
-              </>
+              <Button
+                variant="light"
+                leftSection={<IconPlayerPlay size={16} aria-hidden />}
+                onClick={() => setRunning(true)}
+              >
+                {t('run')}
+              </Button>
             )}
           </Group>
         </Group>
@@ -466,20 +245,6 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           }}
           onClose={() => setRunning(false)}
         />
-      )}
-      {isResumingPart && (
-        <PartialResumeDialog
-          id={id}
-          isPerTask={kind?.pooledFiles === true}
-          onStarted={setOperation}
-          onClose={() => setResumingPart(false)}
-        />
-      )}
-      {isSharing && <SharingDialog drvm={drvm} onClose={() => setSharing(false)} />}
-      {isSettling && <SettingsDialog drvm={drvm.id} name={drvm.name} onClose={() => setSettling(false)} />}
-      {isResizing && <ResizeDialog drvm={drvm} onClose={() => setResizing(false)} />}
-      {isDeleting && (
-        <DeleteDialog name={drvm.name} onClose={() => setDeleting(false)} onConfirm={deleteDrvm} />
       )}
     </Stack>
   );

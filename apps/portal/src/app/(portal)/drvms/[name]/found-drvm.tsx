@@ -1,14 +1,16 @@
 'use client';
-import { Anchor, Breadcrumbs, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
+import { useEffect } from 'react';
 import type { DrvmDetailQuery } from '@/gen/graphql';
-import { DrvmQuery } from '@/graphql/drvm';
+import { DrvmQuery, DrvmStateQuery } from '@/graphql/drvm';
 import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
-import Link from '@/parts/link';
-import { drvmHref } from '@/parts/links';
 import { usePolledQuery } from '@/parts/use-polled-query';
+import { useKiosk } from '@/shell/kiosk';
+import { DrvmHeader, type DrvmTab } from './drvm-header';
+
+const STATE_MS = 3_000;
 
 type Drvm = NonNullable<DrvmDetailQuery['drvm']>;
 
@@ -19,37 +21,35 @@ type Drvm = NonNullable<DrvmDetailQuery['drvm']>;
 export function FoundDrvm({
   name,
   id,
+  tab,
   everyMs,
   children,
 }: {
   name: string;
   id: string | null;
+  tab: DrvmTab;
   everyMs?: number;
   children: (drvm: Drvm) => ReactNode;
 }) {
   const t = useTranslations('drvm');
-  const { data, error, refresh } = usePolledQuery(
-    { query: DrvmQuery, variables: id ? { id } : { name } },
-    everyMs,
-  );
+  const isKiosk = useKiosk();
+  const variables = id ? { id } : { name };
+  const { data, error, refresh } = usePolledQuery({ query: DrvmQuery, variables }, everyMs);
+  // Only the header follows this query, so that its failure never takes an open editor or console away.
+  const live = usePolledQuery({ query: DrvmStateQuery, variables, pause: everyMs !== undefined }, STATE_MS)
+    .data?.drvm;
+  const isStale = !!live && !!data?.drvm && live.generation > data.drvm.generation;
+  useEffect(() => {
+    if (isStale) refresh();
+  }, [isStale, refresh]);
   if (!data) return <Awaited error={error} onRetry={refresh} height={420} />;
   if (!data.drvm)
     return <Empty title={t('none', { name })} hint={t('noneHint')} href="/drvms" action={t('toDrvms')} />;
-  return children(data.drvm);
-}
-
-/** The way to a screen below the DRVM's own. */
-export function WayBelowDrvm({ drvm, name, here }: { drvm: string; name: string; here: string }) {
-  const t = useTranslations('drvm');
+  const drvm = live?.id === data.drvm.id ? { ...data.drvm, ...live } : data.drvm;
   return (
-    <Breadcrumbs>
-      <Anchor component={Link} href="/drvms">
-        {t('drvms')}
-      </Anchor>
-      <Anchor component={Link} href={drvmHref(name, drvm)}>
-        {name}
-      </Anchor>
-      <Text>{here}</Text>
-    </Breadcrumbs>
+    <>
+      {!(isKiosk && tab === 'console') && <DrvmHeader drvm={drvm} tab={tab} />}
+      {children(drvm)}
+    </>
   );
 }

@@ -63,7 +63,7 @@ export function SliceCard({
         <Meter metric="cpu" label={t('cpu')} capacity={slice.cpu} used={slice.usedCpu} />
         <LoanNote slice={slice} />
         <Meter metric="memoryMiB" label={t('memory')} capacity={slice.memoryMiB} used={slice.usedMemoryMiB} />
-        <Text size="xs" c="dimmed" title={slice.isolation} lineClamp={1}>
+        <Text size="xs" c="dimmed" lineClamp={1}>
           {t('sliceLine', { disk: amount('diskGiB', slice.diskGiB), processes: slice.processes })}
         </Text>
       </Stack>

@@ -17,8 +17,9 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation, useQuery } from 'urql';
 import { QuotasQuery } from '@/graphql/departments';
-import { CreateDrvmMutation } from '@/graphql/drvm';
+import { CreateDrvmMutation, QueueDrvmMutation } from '@/graphql/drvm';
 import { ImagesQuery } from '@/graphql/images';
+import { errorCode } from '@/parts/errors';
 import { Form } from '@/parts/form';
 import { drvmHref } from '@/parts/links';
 import { NameInput } from '@/parts/name-input';
@@ -28,7 +29,9 @@ import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
 import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useViewer } from '@/session/session';
-import { DEFAULT_DVOS, isWhole } from './request-words';
+import { EnvironmentField } from '../../software/environment-field';
+import { PURPOSES, type Purpose, PurposeField } from './purpose-field';
+import { isWhole } from './request-words';
 
 const NAME = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 /** Comes after the form, which is typed in first. */
@@ -53,26 +56,41 @@ export function NewDrvmScreen() {
   // What is in the address is the proposal of whoever led here.
   const { written } = useAddress();
   const [chosenTenant, setTenant] = useState<string | null>(written('tenant'));
-  const [cpu, setCpu] = useState<Quantity>(Number(written('cpu')) || 0.6);
-  const [memoryMiB, setMemory] = useState<Quantity>(Number(written('memory')) || 768);
-  const [diskGiB, setDisk] = useState<Quantity>(3);
+  const [typedCpu, setCpu] = useState<Quantity | undefined>(Number(written('cpu')) || undefined);
+  const [typedMemory, setMemory] = useState<Quantity | undefined>(Number(written('memory')) || undefined);
+  const [typedDisk, setDisk] = useState<Quantity>();
+  const [chosenPurpose, setPurpose] = useState<Purpose>();
+  const [environment, setEnvironment] = useState({ tenant: '', name: '' });
   const [nodeCount, setNodeCount] = useState<Quantity>('');
-  const [dvos, setDvos] = useState(DEFAULT_DVOS);
+  const [chosenDvos, setDvos] = useState<string>();
   const [chosenImage, setImage] = useState('');
   const [replicas, setReplicas] = useState('1');
   const [policy, setPolicy] = useState('spread');
   const [guests, setGuests] = useState<Quantity>(1);
-  const [onDemand, setOnDemand] = useState(false);
+  const [chosenOnDemand, setOnDemand] = useState<boolean>();
   const [created, create] = useMutation(CreateDrvmMutation);
+  const [queued, queue] = useMutation(QueueDrvmMutation);
 
+  const tenants = data?.tenants.nodes.map((tenant) => tenant.name) ?? [];
+  const tenant = viewer.tenant ?? chosenTenant ?? tenants[0] ?? null;
+  const department = data?.tenants.nodes.find((each) => each.name === tenant);
+  const purpose = chosenPurpose ?? (department?.allowedDvos.includes('linux') ? 'jobs' : 'webassembly');
+  const proposed = PURPOSES[purpose];
+  const dvos = chosenDvos ?? proposed.dvos;
+  const cpu = typedCpu ?? proposed.cpu;
+  const memoryMiB = typedMemory ?? proposed.memoryMiB;
+  const diskGiB = typedDisk ?? proposed.diskGiB;
+  const onDemand = chosenOnDemand ?? proposed.onDemand;
+  const choosePurpose = (chosen: Purpose): void => {
+    setPurpose(chosen);
+    for (const reset of [setDvos, setCpu, setMemory, setDisk, setOnDemand]) reset(undefined);
+  };
   const kinds = useDvosKinds();
   const kind = kinds.find((each) => each.name === dvos);
   const features = FEATURES.filter((feature) => kind?.[feature]).map((feature) =>
     t(`dvosFeatures.${feature}`),
   );
   const canReplicate = kind?.replicas !== false || kind.guests === true;
-  const tenants = data?.tenants.nodes.map((tenant) => tenant.name) ?? [];
-  const tenant = viewer.tenant ?? chosenTenant ?? tenants[0] ?? null;
   const hasImages = kind?.nativePrograms === true && tenant !== null;
   const [{ data: listed }] = useQuery({ query: ImagesQuery, variables: { tenant }, pause: !hasImages });
   const images = listed?.images.nodes.filter((each) => each.tenant === tenant).map((each) => each.name) ?? [];
@@ -89,10 +107,12 @@ export function NewDrvmScreen() {
     dvos,
     ...(kind?.guests && Number(guests) > 1 && { guests: Number(guests) }),
     ...(image !== '' && { image }),
+    ...(dvos === 'linux' &&
+      environment.tenant === tenant &&
+      environment.name !== '' && { environment: environment.name }),
     ...(owner.trim() !== '' && { owner: owner.trim() }),
     ...(onDemand && { onDemand }),
   };
-  const department = data?.tenants.nodes.find((each) => each.name === tenant);
   const isAllowed =
     !kind?.nativePrograms ||
     viewer.role === 'supra-admin' ||
@@ -109,6 +129,7 @@ export function NewDrvmScreen() {
       <ScreenHead title={t('title')} what={t('what')} />
       <Form onSubmit={submit} gap="lg">
         <Paper className="card" p="lg" radius="md">
+          <PurposeField value={dvos === proposed.dvos ? purpose : null} onChange={choosePurpose} />
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <NameInput
               value={name}
@@ -219,6 +240,14 @@ export function NewDrvmScreen() {
                 onChange={(event) => setImage(event.currentTarget.value)}
               />
             )}
+            {dvos === 'linux' && tenant && (
+              <EnvironmentField
+                key={tenant}
+                tenant={tenant}
+                initial={input.environment}
+                onChange={(chosen) => setEnvironment({ tenant, name: chosen })}
+              />
+            )}
             <TextInput
               label={t('owner')}
               name="owner"
@@ -242,11 +271,20 @@ export function NewDrvmScreen() {
             isNamed={NAME.test(name)}
           />
         )}
-        <Refusal error={created.error} />
+        <Refusal error={queued.error ?? created.error} />
         <Group>
           <Button type="submit" loading={created.fetching} disabled={!isComplete || !NAME.test(name)}>
             {t('create')}
           </Button>
+          {created.error && errorCode(created.error) === 'InsufficientResources' && (
+            <Button
+              variant="default"
+              loading={queued.fetching}
+              onClick={async () => (await queue({ input })).data && router.push('/drvms')}
+            >
+              {t('queue')}
+            </Button>
+          )}
           <Button variant="subtle" color="gray" onClick={() => router.back()}>
             {t('back')}
           </Button>

@@ -15,6 +15,7 @@ export interface WishedDrvm {
   policy: string;
   dvos?: string;
   image?: string;
+  environment?: string;
   owner?: string;
   onDemand?: boolean;
 }
@@ -28,6 +29,7 @@ export function asCommand(wished: WishedDrvm): string {
     ...(wished.owner === undefined ? [] : [`--owner ${wished.owner}`]),
     ...(dvos === DEFAULT_DVOS ? [] : [`--dvos ${dvos}`]),
     ...(wished.image === undefined ? [] : [`--image ${wished.image}`]),
+    ...(wished.environment === undefined ? [] : [`--environment ${wished.environment}`]),
     `--cpu ${cpu}`,
     `--memory ${memoryMiB}Mi`,
     ...(diskGiB > 0 ? [`--disk ${diskGiB}Gi`] : []),

@@ -14,6 +14,7 @@ import { Dialog } from '@/parts/dialog';
 import { DialogButtons } from '@/parts/form';
 import { Outages } from '@/parts/outages';
 import { Trouble } from '@/parts/trouble';
+import { DrainPreview } from './drain-preview';
 
 export type Action = 'drain' | 'restore' | 'off' | 'on' | 'remove';
 const RESTORE_MODES = ['return', 'stay', 'rebalance'] as const;
@@ -45,11 +46,11 @@ export function ActionDialog({
   const [published] = useQuery({
     query: NodePortsQuery,
     variables: { name },
-    pause: action !== 'drain' && action !== 'remove',
+    pause: action !== 'remove',
     requestPolicy: 'network-only',
   });
   const outages = (published.data?.node?.ports ?? []).map(({ port, drvm }) => ({
-    kind: action === 'remove' ? 'port.deleted' : 'port.closed',
+    kind: 'port.deleted',
     drvm,
     node: name,
     name: String(port),
@@ -85,7 +86,7 @@ export function ActionDialog({
     <Dialog
       title={t(`${action}.title`, { name })}
       onClose={onClose}
-      size="lg"
+      size={action === 'drain' ? 'xl' : 'lg'}
       operation={operation}
       afterwards={
         <Text size="sm" c="dimmed">
@@ -96,6 +97,7 @@ export function ActionDialog({
       <Stack>
         <Text size="sm">{t(`${action}.what`, { name })}</Text>
         <Outages of={outages} />
+        {action === 'drain' && <DrainPreview node={name} />}
         {action === 'restore' && (
           <Radio.Group value={mode} onChange={setMode} label={t('restore.mode')}>
             <Stack gap="xs" mt="xs">

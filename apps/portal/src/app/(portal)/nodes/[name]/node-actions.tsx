@@ -6,10 +6,15 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import type { Action } from './action-dialog';
 import { NodeMenu } from './node-menu';
+import type { NodeSetting } from './node-settings';
 
 const ActionDialog = dynamic(() => import('./action-dialog').then((loaded) => loaded.ActionDialog), {
   ssr: false,
 });
+const NodeSettingDialog = dynamic(
+  () => import('./node-settings').then((loaded) => loaded.NodeSettingDialog),
+  { ssr: false },
+);
 /** In between the power is on its way; what is quarantined is released first. */
 const SWITCHABLE = ['on', 'off', 'failed', 'joining'];
 
@@ -24,6 +29,7 @@ export function NodeActions({
   power,
   hasDriver,
   probation,
+  onChanged,
 }: {
   name: string;
   state: string;
@@ -31,16 +37,28 @@ export function NodeActions({
   power: string | null;
   hasDriver: boolean;
   probation: string | null;
+  onChanged: () => void;
 }) {
   const t = useTranslations('nodeActions');
   const [action, setAction] = useState<Action | null>(null);
   const [isRefreshing, setRefreshing] = useState(false);
+  const [setting, setSetting] = useState<NodeSetting>();
   const isClosed = state === 'drained' || state === 'draining' || state === 'off';
   const isOff = power === 'off' || power === 'failed';
+  const settings: NodeSetting[] = [
+    isClosed ? 'uncordon' : 'cordon',
+    'labels',
+    'taints',
+    'traits',
+    'inventory',
+    'power',
+  ];
+  if (hasDriver) settings.push('testPower');
+  if (state === 'down') settings.push('lost');
   return (
     <>
       <Group gap="xs">
-        {!isClosed && (
+        {(!isClosed || state === 'draining') && (
           <Button
             variant="default"
             leftSection={<IconDoorExit size={16} aria-hidden />}
@@ -72,10 +90,22 @@ export function NodeActions({
           name={name}
           probation={probation}
           power={power}
+          settings={settings}
+          onSetting={setSetting}
           onRefresh={() => setRefreshing(true)}
           onRemove={() => setAction('remove')}
         />
       </Group>
+      {setting && (
+        <NodeSettingDialog
+          setting={setting}
+          node={name}
+          onClose={() => {
+            setSetting(undefined);
+            onChanged();
+          }}
+        />
+      )}
       {isRefreshing && <RefreshDialog name={name} onClose={() => setRefreshing(false)} />}
       {action && (
         <ActionDialog

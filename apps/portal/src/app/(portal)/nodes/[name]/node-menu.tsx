@@ -1,16 +1,45 @@
 import { Button } from '@mantine/core';
-import { IconChecklist, IconChevronDown, IconCircleCheck, IconRefresh, IconTrash } from '@tabler/icons-react';
+import {
+  IconBan,
+  IconChecklist,
+  IconChevronDown,
+  IconCircleCheck,
+  IconCpu,
+  IconLock,
+  IconLockOpen,
+  IconPlug,
+  IconPlugConnected,
+  IconRefresh,
+  IconTag,
+  IconTags,
+  IconTrash,
+} from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useMutation } from 'urql';
 import { AcceptNodeMutation, CheckNodeMutation, ReleaseNodeMutation } from '@/graphql/node';
 import { Menu, MenuItem } from '@/parts/menu';
 import { notifyDone, notifyFailure } from '@/parts/notify';
+import type { NodeSetting } from './node-settings';
+
+const SETTING_ICONS = {
+  cordon: IconLock,
+  uncordon: IconLockOpen,
+  labels: IconTag,
+  taints: IconBan,
+  traits: IconTags,
+  inventory: IconCpu,
+  power: IconPlug,
+  testPower: IconPlugConnected,
+  lost: IconTrash,
+};
 
 /** What is seldom done with a node. */
 export function NodeMenu({
   name,
   probation,
   power,
+  settings,
+  onSetting,
   onRefresh,
   onRemove,
 }: {
@@ -18,10 +47,13 @@ export function NodeMenu({
   /** How its burn-in check went; null while it is not known. */
   probation: string | null;
   power: string | null;
+  settings: NodeSetting[];
+  onSetting: (setting: NodeSetting) => void;
   onRefresh: () => void;
   onRemove: () => void;
 }) {
   const t = useTranslations('nodeActions');
+  const tSettings = useTranslations('nodeSettings');
   const [, check] = useMutation(CheckNodeMutation);
   const [, accept] = useMutation(AcceptNodeMutation);
   const [, release] = useMutation(ReleaseNodeMutation);
@@ -39,6 +71,16 @@ export function NodeMenu({
         </Button>
       )}
     >
+      {settings.map((setting) => (
+        <MenuItem
+          key={setting}
+          icon={SETTING_ICONS[setting]}
+          isDanger={setting === 'lost'}
+          onClick={() => onSetting(setting)}
+        >
+          {tSettings(`${setting}.does`)}
+        </MenuItem>
+      ))}
       <MenuItem icon={IconChecklist} onClick={() => report(check({ node: name }), t('checking', { name }))}>
         {t('check')}
       </MenuItem>

@@ -2,7 +2,6 @@
 import { Anchor, Breadcrumbs, Group, List, Skeleton, Stack, Text, Title } from '@mantine/core';
 import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
-import type { ReactNode } from 'react';
 import { NodeQuery } from '@/graphql/cluster';
 import { NodePowerQuery, NodeRulesQuery } from '@/graphql/node';
 import { OperationsQuery } from '@/graphql/operations';
@@ -15,6 +14,7 @@ import { LiveBadge } from '@/parts/live-badge';
 import { LoanNote } from '@/parts/loan-note';
 import { MetricMeters } from '@/parts/metric-meters';
 import { Section } from '@/parts/section';
+import { Fact } from '@/parts/small';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import { Tag } from '@/parts/tag';
@@ -28,6 +28,9 @@ import { NodeActions } from './node-actions';
 
 const REFRESH_MS = 3_000;
 const OPERATIONS_LOOKED_AT = 50;
+const DevicesPanel = dynamic(() => import('../devices-panel').then((loaded) => loaded.DevicesPanel), {
+  ssr: false,
+});
 const HistoryPanel = dynamic(() => import('@/parts/history-panel').then((loaded) => loaded.HistoryPanel), {
   ssr: false,
   loading: () => <Skeleton h={300} />,
@@ -36,8 +39,9 @@ const HistoryPanel = dynamic(() => import('@/parts/history-panel').then((loaded)
 export function NodeScreen({ name }: { name: string }) {
   const t = useTranslations('node');
   const tCluster = useTranslations('cluster');
+  const tShell = useTranslations('shell');
   const format = useFormatter();
-  const { amount, bytes } = useAmounts();
+  const { amount } = useAmounts();
   const moment = useMoment();
   const { phrase } = useWords();
   const { data, error, refresh } = usePolledQuery({ query: NodeQuery, variables: { name } });
@@ -66,8 +70,8 @@ export function NodeScreen({ name }: { name: string }) {
   return (
     <Stack gap="lg">
       <Breadcrumbs>
-        <Anchor component={Link} href="/">
-          {tCluster('title')}
+        <Anchor component={Link} href={maySeePower ? '/nodes' : '/'}>
+          {maySeePower ? tShell('nodes') : tCluster('title')}
         </Anchor>
         <Text>{name}</Text>
       </Breadcrumbs>
@@ -87,6 +91,9 @@ export function NodeScreen({ name }: { name: string }) {
               power={power?.state ?? null}
               hasDriver={power !== null && power.driver !== 'none'}
               probation={rules?.probation ?? null}
+              onChanged={() => {
+                for (const query of [{ refresh }, powered, ruled]) query.refresh();
+              }}
             />
           )}
         </Group>
@@ -107,7 +114,7 @@ export function NodeScreen({ name }: { name: string }) {
               tCluster('metrics.memoryMiB'),
               tCluster('metrics.diskGiB'),
               t('processes'),
-              t('isolation'),
+              t('state'),
             ]}
           >
             <tbody>
@@ -125,7 +132,7 @@ export function NodeScreen({ name }: { name: string }) {
                   <td className="figure">{amount('diskGiB', slice.diskGiB)}</td>
                   <td className="figure">{slice.processes}</td>
                   <td>
-                    <Text size="xs">{slice.isolation}</Text>
+                    <StateBadge state={slice.state} />
                   </td>
                 </tr>
               ))}
@@ -144,7 +151,7 @@ export function NodeScreen({ name }: { name: string }) {
           ) : (
             <Table isFacts>
               <tbody>
-                <Row
+                <Fact
                   name={t('state')}
                   value={
                     <Group gap="xs">
@@ -153,7 +160,7 @@ export function NodeScreen({ name }: { name: string }) {
                     </Group>
                   }
                 />
-                <Row
+                <Fact
                   name={t('draw')}
                   value={t('drawWords', {
                     watts: watts(power.watts),
@@ -162,8 +169,8 @@ export function NodeScreen({ name }: { name: string }) {
                     source: t(`sources.${power.source}`),
                   })}
                 />
-                <Row name={t('driver')} value={power.driver === 'none' ? t('noDriver') : power.driver} />
-                <Row name={t('automatic')} value={t(power.automatic ? 'automaticYes' : 'automaticNo')} />
+                <Fact name={t('driver')} value={power.driver === 'none' ? t('noDriver') : power.driver} />
+                <Fact name={t('automatic')} value={t(power.automatic ? 'automaticYes' : 'automaticNo')} />
               </tbody>
             </Table>
           )}
@@ -173,7 +180,7 @@ export function NodeScreen({ name }: { name: string }) {
         <Section title={t('rules')}>
           <Table isFacts>
             <tbody>
-              <Row
+              <Fact
                 name={t('place')}
                 value={
                   rules.site || rules.rack
@@ -181,15 +188,15 @@ export function NodeScreen({ name }: { name: string }) {
                     : t('noPlace')
                 }
               />
-              <Row
+              <Fact
                 name={t('taints')}
                 value={<Tags words={rules.taints} color="orange" none={t('noTaints')} />}
               />
-              <Row
+              <Fact
                 name={t('traits')}
                 value={<Tags words={[...rules.set, ...rules.found]} color="blue" none={t('noLabels')} />}
               />
-              <Row
+              <Fact
                 name={t('burnIn')}
                 value={
                   <Stack gap={4} align="flex-start">
@@ -223,11 +230,11 @@ export function NodeScreen({ name }: { name: string }) {
       <Section title={t('about')}>
         <Table isFacts>
           <tbody>
-            <Row name={t('agent')} value={node.agentVersion} />
+            <Fact name={t('agent')} value={node.agentVersion} />
             {node.containerVersions.length > 0 && (
-              <Row name={t('containerVersions')} value={node.containerVersions.join(', ')} />
+              <Fact name={t('containerVersions')} value={node.containerVersions.join(', ')} />
             )}
-            <Row
+            <Fact
               name={t('lastSeen')}
               value={
                 node.lastSeenAt
@@ -235,13 +242,18 @@ export function NodeScreen({ name }: { name: string }) {
                   : t('never')
               }
             />
-            <Row
+            <Fact
               name={t('isolation')}
-              value={detail.isolation
-                .split(/, (?=[A-Z])/)
-                .map((part) => <div key={part}>{phrase(part)}</div>)}
+              value={
+                <details>
+                  <summary>{t('isolationDetails')}</summary>
+                  {detail.isolation.split(/, (?=[A-Z])/).map((part) => (
+                    <div key={part}>{phrase(part)}</div>
+                  ))}
+                </details>
+              }
             />
-            <Row
+            <Fact
               name={t('labels')}
               value={detail.labels.map(({ key, value }) => `${key}=${value}`).join(', ') || t('noLabels')}
             />
@@ -264,22 +276,7 @@ export function NodeScreen({ name }: { name: string }) {
           </Table>
         </Section>
       )}
-      {detail.devices.length > 0 && (
-        <Section title={t('devices')}>
-          <Table heads={[t('name'), t('kind'), t('size'), t('traits')]}>
-            <tbody>
-              {detail.devices.map((device) => (
-                <tr key={device.id}>
-                  <td>{device.name}</td>
-                  <td>{device.kind}</td>
-                  <td className="numeric">{device.sizeBytes ? bytes(device.sizeBytes) : '–'}</td>
-                  <td>{device.traits.join(', ')}</td>
-                </tr>
-              ))}
-            </tbody>
-          </Table>
-        </Section>
-      )}
+      <DevicesPanel node={name} />
     </Stack>
   );
 }
@@ -294,14 +291,5 @@ function Tags({ words, color, none }: { words: string[]; color: string; none: st
         </Tag>
       ))}
     </Group>
-  );
-}
-
-function Row({ name, value }: { name: string; value: ReactNode }) {
-  return (
-    <tr>
-      <th scope="row">{name}</th>
-      <td>{value}</td>
-    </tr>
   );
 }

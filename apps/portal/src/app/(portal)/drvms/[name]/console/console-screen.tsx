@@ -16,7 +16,7 @@ import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { useKiosk, useKioskHref } from '@/shell/kiosk';
 import { isSuspension } from '../../../../../parts/errors';
 import { Waking } from '../../../../../parts/start-progress';
-import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
+import { FoundDrvm } from '../found-drvm';
 import styles from './console.module.css';
 import type { ConsoleState } from './console-socket';
 
@@ -31,7 +31,7 @@ const TerminalView = dynamic(() => import('./terminal-view').then((loaded) => lo
 
 export function ConsoleScreen({ name, id }: { name: string; id: string | null }) {
   return (
-    <FoundDrvm name={name} id={id}>
+    <FoundDrvm name={name} id={id} tab="console">
       {(drvm) => (
         <Consoles drvm={drvm.id} name={drvm.name} department={drvm.tenant} isOnDemand={drvm.onDemand} />
       )}
@@ -114,10 +114,9 @@ function Consoles({
 
   return (
     <Stack gap="md">
-      <WayBelowDrvm drvm={drvm} name={name} here={t('consoles')} />
       <Group justify="space-between">
         <div>
-          <Title order={1} fz={26}>
+          <Title order={isAlone ? 1 : 2} fz={18}>
             {t('title', { name })}
           </Title>
           <Text c="dimmed" size="sm">

@@ -37,20 +37,29 @@ export const remove = (drvm: string, path: string): Outcome =>
   ask('DELETE', addressOf(drvm, '', { path, recursive: 'true' }));
 
 /** @param onProgress hears which part has been sent, 0 to 1 */
-export function upload(
+export async function upload(
   drvm: string,
   folder: string,
   { path, body }: UploadPart,
   { signal, onProgress }: { signal: AbortSignal; onProgress: (part: number) => void },
 ): Outcome {
-  // `fetch` does not report upload progress.
-  const request = new XMLHttpRequest();
-  request.open(
-    'PUT',
+  const address =
     path === null
       ? addressOf(drvm, '/tree', { path: folder, keepModes: 'true' })
-      : addressOf(drvm, '/content', { path: within(folder, path) }),
-  );
+      : addressOf(drvm, '/content', { path: within(folder, path) });
+  return (await sendBytes('PUT', address, body, { signal, onProgress })).error;
+}
+
+/** An aborted request has neither an error nor a response. */
+export function sendBytes(
+  method: string,
+  address: string,
+  body: Blob,
+  { signal, onProgress }: { signal: AbortSignal; onProgress: (part: number) => void },
+): Promise<{ error: CombinedError | null; response?: string }> {
+  // `fetch` does not report upload progress.
+  const request = new XMLHttpRequest();
+  request.open(method, address);
   const headers = { ...requestHeaders(), 'content-type': 'application/octet-stream' };
   for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
   request.upload.onprogress = ({ loaded, total }) => onProgress(total > 0 ? loaded / total : 1);
@@ -58,10 +67,12 @@ export function upload(
   return new Promise((resolve) => {
     request.onload = () =>
       resolve(
-        request.status < 300 ? null : failure(request.status, request.responseText, new Headers(headers)),
+        request.status < 300
+          ? { error: null, response: request.responseText }
+          : { error: failure(request.status, request.responseText, new Headers(headers)) },
       );
-    request.onerror = () => resolve(away());
-    request.onabort = () => resolve(null);
+    request.onerror = () => resolve({ error: away() });
+    request.onabort = () => resolve({ error: null });
     request.send(body);
   });
 }

@@ -41,7 +41,7 @@ import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
-import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
+import { FoundDrvm } from '../found-drvm';
 import { type Chosen, droppedFiles, pickedFiles, pickFolder, topNameOf } from './chosen-files';
 import { archiveOf, contentOf, remove } from './file-requests';
 import classes from './files.module.css';
@@ -61,7 +61,7 @@ type Asked =
 export function FilesScreen({ name, id }: { name: string; id: string | null }) {
   const kinds = useDvosKinds();
   return (
-    <FoundDrvm name={name} id={id}>
+    <FoundDrvm name={name} id={id} tab="files">
       {(drvm) => (
         <Files
           drvm={drvm.id}
@@ -140,8 +140,7 @@ function Files({
 
   return (
     <Stack gap="md">
-      <WayBelowDrvm drvm={drvm} name={name} here={t('files')} />
-      <ScreenHead title={t('title', { name })} what={t('what', { department })}>
+      <ScreenHead isTab title={t('title', { name })} what={t('what', { department })}>
         <Group>
           <Button
             variant="default"

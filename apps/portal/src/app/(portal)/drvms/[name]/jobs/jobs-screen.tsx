@@ -1,6 +1,7 @@
 'use client';
 import { Button, Group, Stack, Switch } from '@mantine/core';
 import { IconPlus } from '@tabler/icons-react';
+import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
 import { JobsQuery } from '@/graphql/jobs';
@@ -10,10 +11,13 @@ import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
-import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
+import { FoundDrvm } from '../found-drvm';
 import { JobPanel } from './job-panel';
 import { JobTable, UsageTable } from './job-tables';
-import { SubmitDialog } from './submit-dialog';
+
+const SubmitDialog = dynamic(() => import('./submit-dialog').then((loaded) => loaded.SubmitDialog), {
+  ssr: false,
+});
 
 const REFRESH_MS = 2_000;
 const PAGE = 25;
@@ -21,7 +25,7 @@ const MAX_SHOWN = 400;
 
 export function JobsScreen({ name, id }: { name: string; id: string | null }): ReactNode {
   return (
-    <FoundDrvm name={name} id={id}>
+    <FoundDrvm name={name} id={id} tab="jobs">
       {(drvm) => <Jobs drvm={drvm.id} name={drvm.name} />}
     </FoundDrvm>
   );
@@ -47,8 +51,7 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
   };
   return (
     <Stack gap="md">
-      <WayBelowDrvm drvm={drvm} name={name} here={t('jobs')} />
-      <ScreenHead title={t('title', { name })} what={t('what')} />
+      <ScreenHead isTab title={t('title', { name })} what={t('what')} />
       <Group justify="space-between">
         <Switch
           label={t('activeOnly')}

@@ -11,7 +11,7 @@ import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
-import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
+import { FoundDrvm } from '../found-drvm';
 import { RunOutput, RunResult } from './run-output';
 
 const REFRESH_MS = 3_000;
@@ -21,7 +21,7 @@ const MAX_SHOWN = 500;
 
 export function RunsScreen({ name, id }: { name: string; id: string | null }) {
   return (
-    <FoundDrvm name={name} id={id}>
+    <FoundDrvm name={name} id={id} tab="runs">
       {(drvm) => <Runs drvm={drvm.id} name={drvm.name} />}
     </FoundDrvm>
   );
@@ -51,8 +51,7 @@ function Runs({ drvm, name }: { drvm: string; name: string }) {
 
   return (
     <Stack gap="md">
-      <WayBelowDrvm drvm={drvm} name={name} here={t('runs')} />
-      <ScreenHead title={t('title', { name })} what={t('what')} />
+      <ScreenHead isTab title={t('title', { name })} what={t('what')} />
       {page === undefined || (error && !error.networkError) ? (
         <Awaited error={error} onRetry={refresh} height={300} />
       ) : runs.length === 0 ? (

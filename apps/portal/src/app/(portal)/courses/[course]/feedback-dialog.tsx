@@ -1,0 +1,57 @@
+'use client';
+import { Textarea } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import type { ReactNode } from 'react';
+import type { CombinedError } from 'urql';
+import { useMutation } from 'urql';
+import type * as Gql from '@/gen/graphql';
+import { BASE_PATH } from '@/graphql/addresses';
+import { GiveFeedbackMutation } from '@/graphql/teaching';
+import { FileField } from '@/parts/file-field';
+import type { FormValues } from '@/parts/form-values';
+import { FormDialog } from '@/parts/lazy-form-dialog';
+import { Note } from '@/parts/small';
+import { pickedFiles } from '../../drvms/[name]/files/chosen-files';
+import { ask } from '../../drvms/[name]/files/file-requests';
+import { batchOf } from '../../drvms/[name]/files/upload-parts';
+
+/** Returns a comment and files to a student, or to a team through its first member. */
+export function FeedbackDialog({
+  course,
+  assignment,
+  submission: { users, feedback },
+  onClose,
+}: {
+  course: string;
+  assignment: string;
+  submission: Gql.SubmissionsQuery['submissions'][number];
+  onClose: () => void;
+}): ReactNode {
+  const t = useTranslations('courses.feedback');
+  const [, give] = useMutation(GiveFeedbackMutation);
+  const [user = ''] = users;
+  const act = async ({ raw, files }: FormValues): Promise<{ error?: CombinedError }> => {
+    const address = `${BASE_PATH}/api/v1/courses/${course}/assignments/${assignment}/feedback/${encodeURIComponent(user)}/files`;
+    const error =
+      files('files').length > 0 && (await ask('POST', address, batchOf(pickedFiles(files('files'))).body));
+    return error ? { error } : give({ course, assignment, user, input: { comment: raw('comment') } });
+  };
+  return (
+    <FormDialog title={t('title', { name: users.join(', ') })} does={t('does')} act={act} onClose={onClose}>
+      <Textarea
+        name="comment"
+        label={t('comment')}
+        rows={6}
+        defaultValue={feedback?.comment}
+        data-autofocus
+      />
+      <FileField
+        name="files"
+        label={t('files')}
+        description={t('filesHint', { folder: `/home/feedback/${assignment}` })}
+        multiple
+      />
+      {!!feedback?.files.length && <Note>{t('earlier', { files: feedback.files.join(', ') })}</Note>}
+    </FormDialog>
+  );
+}

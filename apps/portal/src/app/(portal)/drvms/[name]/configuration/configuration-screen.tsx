@@ -1,0 +1,187 @@
+'use client';
+import { Stack, Text, TextInput } from '@mantine/core';
+import dynamic from 'next/dynamic';
+import { useTranslations } from 'next-intl';
+import type { ReactNode } from 'react';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import type * as Gql from '@/gen/graphql';
+import { DrvmLimitsQuery, RotateDrvmKeysMutation, SetDrvmLimitsMutation } from '@/graphql/drvm-settings';
+import { SetDrvmEnvironmentMutation } from '@/graphql/environments';
+import { DrvmNetworkQuery } from '@/graphql/network';
+import { Awaited } from '@/parts/awaited';
+import type { FormValues } from '@/parts/form-values';
+import { FormDialog } from '@/parts/lazy-form-dialog';
+import { Section } from '@/parts/section';
+import { Fact, Note, SmallButton } from '@/parts/small';
+import { Table } from '@/parts/table';
+import { useDvosKind } from '@/parts/use-dvos-kinds';
+import { usePolledQuery } from '@/parts/use-polled-query';
+import { mayManageDrvms, useViewer } from '@/session/session';
+import { NetworkDialog, portsOf } from '../../../network/network-dialog';
+import { EnvironmentField } from '../../../software/environment-field';
+import { FoundDrvm } from '../found-drvm';
+
+type Drvm = NonNullable<Gql.DrvmDetailQuery['drvm']>;
+
+const DevicesPanel = dynamic(
+  () => import('../../../nodes/devices-panel').then((loaded) => loaded.DevicesPanel),
+  { ssr: false },
+);
+
+export function ConfigurationScreen({ name, id }: { name: string; id: string | null }): ReactNode {
+  return (
+    <FoundDrvm name={name} id={id} tab="configuration">
+      {(drvm) => <Configuration drvm={drvm} />}
+    </FoundDrvm>
+  );
+}
+
+function Configuration({ drvm }: { drvm: Drvm }): ReactNode {
+  const t = useTranslations('configuration');
+  const tNetwork = useTranslations('network');
+  const tConfirm = useTranslations('confirm');
+  const { role } = useViewer();
+  const isSupra = role === 'supra-admin';
+  const kind = useDvosKind(drvm.dvos);
+  const variables = { drvm: drvm.id };
+  const granted = usePolledQuery({ query: DrvmNetworkQuery, variables });
+  const limited = usePolledQuery({ query: DrvmLimitsQuery, variables });
+  const [, setEnvironment] = useMutation(SetDrvmEnvironmentMutation);
+  const [, setLimits] = useMutation(SetDrvmLimitsMutation);
+  const [, rotate] = useMutation(RotateDrvmKeysMutation);
+  const [asked, setAsked] = useState<'software' | 'network' | 'limits' | 'keys'>();
+  const network = granted.data?.drvmNetwork;
+  const limits = limited.data?.drvmLimits;
+  const close = (): void => {
+    setAsked(undefined);
+    granted.refresh();
+    limited.refresh();
+  };
+  const edit = (what: typeof asked, title: string): ReactNode => (
+    <SmallButton aria-label={tConfirm('editThis', { name: title })} onClick={() => setAsked(what)}>
+      {tConfirm('edit')}
+    </SmallButton>
+  );
+  const saveLimits = ({ number, words }: FormValues) =>
+    setLimits({
+      ...variables,
+      limits: {
+        cpuWeight: number('cpuWeight'),
+        diskMiBps: number('diskMiBps'),
+        cpus: words('cpus').length > 0 ? words('cpus').map(Number) : null,
+      },
+    });
+  return (
+    <Stack gap="lg">
+      {kind?.logins && !kind.guests && (
+        <Section title={t('software')} aside={mayManageDrvms(role) && edit('software', t('software'))}>
+          <Text size="sm">{drvm.environment ?? tConfirm('none')}</Text>
+        </Section>
+      )}
+      <Section title={tNetwork('title')} aside={isSupra && network && edit('network', tNetwork('title'))}>
+        {!network ? (
+          <Awaited error={granted.error} onRetry={granted.refresh} height={60} />
+        ) : (
+          <Table isFacts>
+            <tbody>
+              <Fact
+                name={tNetwork('outbound')}
+                value={
+                  <>
+                    {network.outbound.join(', ') || '–'}
+                    {network.tenantOutbound.length > 0 && (
+                      <Note>{tNetwork('ofDepartment', { ranges: network.tenantOutbound.join(', ') })}</Note>
+                    )}
+                  </>
+                }
+              />
+              <Fact
+                name={tNetwork('ports')}
+                value={
+                  <>
+                    {portsOf(network).join(', ') || '–'}
+                    {network.closedOn.length > 0 && (
+                      <Note>{tNetwork('closedOn', { nodes: network.closedOn.join(', ') })}</Note>
+                    )}
+                  </>
+                }
+              />
+            </tbody>
+          </Table>
+        )}
+      </Section>
+      {role !== 'member' && <DevicesPanel drvm={drvm.id} />}
+      {limits && (
+        <Section title={t('limits')} aside={isSupra && edit('limits', t('limits'))}>
+          <Table isFacts>
+            <tbody>
+              <Fact name={t('cpuWeight')} value={limits.cpuWeight ?? t('byCpus')} />
+              <Fact name={t('cpus')} value={limits.cpus?.join(', ') ?? t('allCpus')} />
+              <Fact name={t('diskMiBps')} value={limits.diskMiBps ?? t('noLimit')} />
+            </tbody>
+          </Table>
+        </Section>
+      )}
+      {isSupra && (
+        <Section
+          title={t('keys')}
+          aside={<SmallButton onClick={() => setAsked('keys')}>{t('rotate')}</SmallButton>}
+        >
+          <Note>{t('keysWhat')}</Note>
+        </Section>
+      )}
+      {asked === 'software' && (
+        <FormDialog
+          title={t('software')}
+          what={t('softwareWhat')}
+          does={tConfirm('save')}
+          act={({ text }) => setEnvironment({ ...variables, environment: text('environment') || null })}
+          onClose={close}
+        >
+          <EnvironmentField tenant={drvm.tenant} initial={drvm.environment ?? ''} />
+        </FormDialog>
+      )}
+      {asked === 'network' && network && <NetworkDialog network={network} onClose={close} />}
+      {asked === 'limits' && (
+        <FormDialog title={t('limits')} does={tConfirm('save')} act={saveLimits} onClose={close}>
+          <TextInput
+            name="cpuWeight"
+            label={t('cpuWeight')}
+            type="number"
+            min={1}
+            placeholder={t('byCpus')}
+            defaultValue={limits?.cpuWeight ?? ''}
+          />
+          <TextInput
+            name="cpus"
+            label={t('cpus')}
+            pattern="[\d ,]*"
+            placeholder={t('allCpus')}
+            defaultValue={limits?.cpus?.join(', ')}
+          />
+          <TextInput
+            name="diskMiBps"
+            label={t('diskMiBps')}
+            type="number"
+            min={1}
+            placeholder={t('noLimit')}
+            defaultValue={limits?.diskMiBps ?? ''}
+          />
+        </FormDialog>
+      )}
+      {asked === 'keys' && (
+        <FormDialog
+          title={t('rotate')}
+          what={t('keysWhat')}
+          does={t('rotate')}
+          onClose={close}
+          act={async () => {
+            const { data, error } = await rotate(variables);
+            return { error, result: data && <Note>{t('rotated', data.rotateDrvmKeys)}</Note> };
+          }}
+        />
+      )}
+    </Stack>
+  );
+}

@@ -1,0 +1,155 @@
+'use client';
+import { Button } from '@mantine/core';
+import {
+  IconAdjustmentsHorizontal,
+  IconArrowsMaximize,
+  IconChevronDown,
+  IconPlayerPause,
+  IconPlayerPlay,
+  IconPlayerStop,
+  IconShare,
+  IconTrash,
+} from '@tabler/icons-react';
+import dynamic from 'next/dynamic';
+import { useTranslations } from 'next-intl';
+import type { ReactNode } from 'react';
+import { useState } from 'react';
+import type { CombinedError } from 'urql';
+import { useMutation } from 'urql';
+import type * as Gql from '@/gen/graphql';
+import { DeleteDrvmMutation, StartDrvmMutation, StopDrvmMutation, SuspendDrvmMutation } from '@/graphql/drvm';
+import { HomeQuery } from '@/graphql/home';
+import { Menu, MenuItem } from '@/parts/menu';
+import { notifyFailure } from '@/parts/notify';
+import { useDvosKind } from '@/parts/use-dvos-kinds';
+import { usePolledQuery } from '@/parts/use-polled-query';
+
+const DeleteDialog = dynamic(() => import('./delete-dialog').then((loaded) => loaded.DeleteDialog), {
+  ssr: false,
+});
+const ResizeDialog = dynamic(() => import('./resize-dialog').then((loaded) => loaded.ResizeDialog), {
+  ssr: false,
+});
+const PartialResumeDialog = dynamic(
+  () => import('./partial-resume-dialog').then((loaded) => loaded.PartialResumeDialog),
+  { ssr: false },
+);
+const SettingsDialog = dynamic(() => import('./settings-dialog').then((loaded) => loaded.SettingsDialog), {
+  ssr: false,
+});
+const SharingDialog = dynamic(() => import('./sharing-dialog').then((loaded) => loaded.SharingDialog), {
+  ssr: false,
+});
+
+/** The menu in a DRVM's header, with its dialogs. */
+export function DrvmActions({
+  drvm,
+  access,
+  onOperation: setOperation,
+}: {
+  drvm: NonNullable<Gql.DrvmDetailQuery['drvm']>;
+  access: string;
+  onOperation: (id: string | null) => void;
+}): ReactNode {
+  const t = useTranslations('drvm');
+  const tSharing = useTranslations('sharing');
+  const kind = useDvosKind(drvm.dvos);
+  // An owner deletes only where members create their own DRVMs, and a course keeps its own.
+  const home = usePolledQuery({ query: HomeQuery, pause: access !== 'owner' }).data?.home;
+  const mayDelete =
+    access === 'admin' ||
+    (access === 'owner' &&
+      !!home?.personalQuota &&
+      !home.drvms.some((each) => each.id === drvm.id && each.course));
+  const [isDeleting, setDeleting] = useState(false);
+  const [isSharing, setSharing] = useState(false);
+  const [isResizing, setResizing] = useState(false);
+  const [isResumingPart, setResumingPart] = useState(false);
+  const [isSettling, setSettling] = useState(false);
+  const [, start] = useMutation(StartDrvmMutation);
+  const [, stop] = useMutation(StopDrvmMutation);
+  const [, suspend] = useMutation(SuspendDrvmMutation);
+  const [, remove] = useMutation(DeleteDrvmMutation);
+
+  const begun = async (
+    asked: Promise<{ error?: CombinedError; data?: Record<string, { id: string }> }>,
+    failed: string,
+  ) => {
+    const { error, data: response } = await asked;
+    if (error) notifyFailure(failed, error);
+    else setOperation(Object.values(response ?? {})[0]?.id ?? null);
+  };
+  const { id } = drvm;
+  const startDrvm = () => begun(start({ id }), t('startFailed'));
+  const stopDrvm = () => begun(stop({ id }), t('stopFailed'));
+  const suspendDrvm = () => begun(suspend({ id }), t('suspendFailed'));
+  const deleteDrvm = () => {
+    setDeleting(false);
+    return begun(remove({ id }), t('deleteFailed'));
+  };
+
+  return (
+    <>
+      <Menu
+        label={t('actions')}
+        target={(props) => (
+          <Button variant="default" rightSection={<IconChevronDown size={16} aria-hidden />} {...props}>
+            {t('actions')}
+          </Button>
+        )}
+      >
+        <MenuItem icon={IconPlayerPlay} onClick={startDrvm}>
+          {t(drvm.suspended ? 'resume' : 'start')}
+        </MenuItem>
+        {kind && drvm.suspended && (
+          <MenuItem icon={IconPlayerPlay} onClick={() => setResumingPart(true)}>
+            {t(kind.pooledFiles ? 'withoutTasks.title' : 'withoutPrograms.title')}…
+          </MenuItem>
+        )}
+        {kind?.suspension && drvm.state !== 'stopped' && (
+          <MenuItem icon={IconPlayerPause} onClick={suspendDrvm}>
+            {t('suspend')}
+          </MenuItem>
+        )}
+        <MenuItem icon={IconPlayerStop} onClick={stopDrvm}>
+          {t(drvm.suspended ? 'discard' : 'stop')}
+        </MenuItem>
+        <MenuItem icon={IconShare} onClick={() => setSharing(true)}>
+          {tSharing('menu')}
+        </MenuItem>
+        {access === 'admin' && (
+          <>
+            <MenuItem icon={IconArrowsMaximize} onClick={() => setResizing(true)}>
+              {t('resize')}
+            </MenuItem>
+            <MenuItem icon={IconAdjustmentsHorizontal} onClick={() => setSettling(true)}>
+              {t('settings')}
+            </MenuItem>
+          </>
+        )}
+        {mayDelete && (
+          <>
+            <hr />
+            <MenuItem isDanger icon={IconTrash} onClick={() => setDeleting(true)}>
+              {t('delete')}
+            </MenuItem>
+          </>
+        )}
+      </Menu>
+      {isResumingPart && (
+        <PartialResumeDialog
+          id={id}
+          isPerTask={kind?.pooledFiles === true}
+          onStarted={setOperation}
+          onClose={() => setResumingPart(false)}
+        />
+      )}
+      {isSharing && <SharingDialog drvm={drvm} onClose={() => setSharing(false)} />}
+      {isSettling && <SettingsDialog drvm={drvm.id} name={drvm.name} onClose={() => setSettling(false)} />}
+      {isResizing && <ResizeDialog drvm={drvm} onClose={() => setResizing(false)} />}
+      {isDeleting && (
+        <DeleteDialog name={drvm.name} onClose={() => setDeleting(false)} onConfirm={deleteDrvm} />
+      )}
+    </>
+  );
+}

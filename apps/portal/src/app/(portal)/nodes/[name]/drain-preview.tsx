@@ -1,0 +1,93 @@
+'use client';
+import { Alert, Text } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import type { ReactNode } from 'react';
+import { useEffect } from 'react';
+import { useMutation } from 'urql';
+import type * as Gql from '@/gen/graphql';
+import { PreviewDrainMutation } from '@/graphql/node';
+import { useErrorText } from '@/i18n/use-error-text';
+import { useAmounts } from '@/parts/amounts';
+import { Outages } from '@/parts/outages';
+import { Note } from '@/parts/small';
+import { Table } from '@/parts/table';
+import { Tag } from '@/parts/tag';
+import { Trouble } from '@/parts/trouble';
+import { useWords } from '@/parts/use-words';
+
+type Drvm = Gql.PreviewDrainMutation['previewDrain']['drvms'][number];
+
+const MAX_TASKS_SHOWN = 10;
+
+/** What a drain would move and what would stay, from a check of the node's tasks. */
+export function DrainPreview({ node }: { node: string }): ReactNode {
+  const t = useTranslations('nodeActions.preview');
+  const { duration } = useAmounts();
+  const [{ data, error }, check] = useMutation(PreviewDrainMutation);
+  useEffect(() => void check({ name: node }), [check, node]);
+  if (error) return <Trouble error={error} onRetry={() => check({ name: node })} />;
+  if (!data) return <Note>{t('checking')}</Note>;
+  const { drvms, isComplete, seconds } = data.previewDrain;
+  if (drvms.length === 0) return <Note>{t('empty')}</Note>;
+  return (
+    <>
+      <Alert color={isComplete ? 'teal' : 'orange'} role="note">
+        {isComplete
+          ? t('complete', { time: duration(Math.max(1, Math.round(seconds)) * 1_000) })
+          : t('incomplete', { count: drvms.filter(({ stays }) => stays).length })}
+      </Alert>
+      <Table heads={['DRVM', t('outcome'), t('tasks')]}>
+        <tbody>
+          {drvms.map((drvm) => (
+            <DrvmRow key={drvm.id} drvm={drvm} />
+          ))}
+        </tbody>
+      </Table>
+      <Outages of={drvms.flatMap(({ outages }) => outages)} />
+    </>
+  );
+}
+
+function DrvmRow({ drvm }: { drvm: Drvm }): ReactNode {
+  const t = useTranslations('nodeActions.preview');
+  const { duration } = useAmounts();
+  const { reason: inWords } = useWords();
+  const translate = useErrorText();
+  const tasks = drvm.tasks.toSorted((a, b) => Number(!!a.to) - Number(!!b.to));
+  return (
+    <tr>
+      <th scope="row">
+        {drvm.name}
+        <Note>{[drvm.tenant, drvm.owner].filter(Boolean).join(' · ')}</Note>
+      </th>
+      <td>
+        <Tag color={drvm.stays ? 'orange' : 'teal'}>
+          {drvm.stays ? t('stays') : t('moves', { nodes: drvm.to.join(', ') || '–' })}
+        </Tag>
+        {drvm.reasons.map(({ what, reason, rule }) => (
+          <Note key={`${what}/${reason}`}>{inWords(reason, rule)}</Note>
+        ))}
+      </td>
+      <td style={{ overflowWrap: 'anywhere' }}>
+        {tasks.length === 0 && t('noTasks')}
+        {tasks
+          .slice(0, MAX_TASKS_SHOWN)
+          .map(({ pid, command, user, to, pauseMs, obstacle, obstacleText }) => (
+            <div key={pid}>
+              <Text size="sm" ff="monospace" lineClamp={1}>
+                {pid} {command}
+              </Text>
+              <Note>
+                {user && `${user} · `}
+                {to ? t('pause', { node: to, pause: duration(Math.max(1, pauseMs ?? 0)) }) : t('stays')}
+                {obstacle && `: ${translate(obstacleText ?? obstacle)}`}
+              </Note>
+            </div>
+          ))}
+        {tasks.length > MAX_TASKS_SHOWN && (
+          <Note>{t('more', { count: tasks.length - MAX_TASKS_SHOWN })}</Note>
+        )}
+      </td>
+    </tr>
+  );
+}

@@ -1,0 +1,121 @@
+'use client';
+import { Checkbox, Group, Radio, Stack, Text } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import type { ReactNode } from 'react';
+import { useEffect, useState } from 'react';
+import { useMutation } from 'urql';
+import { DiagnoseMutation, FailureModeQuery, SetFailureModeMutation } from '@/graphql/node-settings';
+import { Awaited } from '@/parts/awaited';
+import { FormDialog } from '@/parts/lazy-form-dialog';
+import { Section } from '@/parts/section';
+import { Note, SmallButton } from '@/parts/small';
+import { Table } from '@/parts/table';
+import { Tag } from '@/parts/tag';
+import { usePolledQuery } from '@/parts/use-polled-query';
+
+const STATUSES = { failed: 'red', warning: 'orange', ok: 'teal' } as const;
+const FAILURE_MODES = ['off', 'manual', 'automatic'];
+
+/** The findings of `drvs doctor`, and what happens when a node fails. */
+export function HealthPanel(): ReactNode {
+  const t = useTranslations('nodes.health');
+  const [{ data, error, fetching }, diagnose] = useMutation(DiagnoseMutation);
+  const [showsAll, setShowsAll] = useState(false);
+  useEffect(() => void diagnose({}), [diagnose]);
+  const findings = Object.entries(STATUSES).flatMap(([status, color]) =>
+    (data?.diagnose.findings ?? [])
+      .filter((each) => each.status === status)
+      .map((each) => ({ ...each, color })),
+  );
+  const problems = findings.filter(({ status }) => status !== 'ok');
+  const shown = showsAll ? findings : problems;
+  return (
+    <Stack>
+      <Section
+        title={t('title')}
+        aside={
+          <SmallButton loading={fetching} onClick={() => diagnose({})}>
+            {t('again')}
+          </SmallButton>
+        }
+      >
+        {!data ? (
+          <Awaited error={error} height={120} />
+        ) : (
+          <Group justify="space-between" mb="xs">
+            <Text size="sm" role="status">
+              {t('summary', { problems: problems.length, all: findings.length })}
+            </Text>
+            <Checkbox
+              label={t('showAll')}
+              checked={showsAll}
+              onChange={(event) => setShowsAll(event.currentTarget.checked)}
+            />
+          </Group>
+        )}
+        {shown.length > 0 && (
+          <Table heads={[t('status'), t('subject'), t('finding'), t('remedy')]}>
+            <tbody>
+              {shown.map(({ check, subject, status, color, detail, remedy }) => (
+                <tr key={`${subject}/${check}/${detail}`}>
+                  <td>
+                    <Tag color={color}>{t(`statuses.${status}`)}</Tag>
+                  </td>
+                  <th scope="row">
+                    {subject}
+                    <Note>{check}</Note>
+                  </th>
+                  <td lang="en" style={{ overflowWrap: 'anywhere' }}>
+                    {detail}
+                  </td>
+                  <td lang="en" style={{ overflowWrap: 'anywhere' }}>
+                    {remedy}
+                  </td>
+                </tr>
+              ))}
+            </tbody>
+          </Table>
+        )}
+      </Section>
+      <FailureMode />
+    </Stack>
+  );
+}
+
+function FailureMode(): ReactNode {
+  const t = useTranslations('nodes.failureMode');
+  const tConfirm = useTranslations('confirm');
+  const { data, refresh } = usePolledQuery({ query: FailureModeQuery });
+  const [, setMode] = useMutation(SetFailureModeMutation);
+  const [isEditing, setEditing] = useState(false);
+  if (!data) return null;
+  return (
+    <Section
+      title={t('title')}
+      aside={<SmallButton onClick={() => setEditing(true)}>{tConfirm('edit')}</SmallButton>}
+    >
+      <Text size="sm">{t(`modes.${data.failureMode}`)}</Text>
+      {isEditing && (
+        <FormDialog
+          title={t('title')}
+          does={tConfirm('save')}
+          act={({ text }) => setMode({ mode: text('mode') })}
+          onClose={() => {
+            setEditing(false);
+            refresh();
+          }}
+        >
+          {FAILURE_MODES.map((mode) => (
+            <Radio
+              key={mode}
+              name="mode"
+              value={mode}
+              label={t(`modes.${mode}`)}
+              defaultChecked={mode === data.failureMode}
+            />
+          ))}
+        </FormDialog>
+      )}
+    </Section>
+  );
+}

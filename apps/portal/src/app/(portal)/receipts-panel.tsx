@@ -1,0 +1,66 @@
+'use client';
+import { Anchor, Text } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import type { ReactNode } from 'react';
+import { ReceiptsQuery } from '@/graphql/teaching';
+import { Section } from '@/parts/section';
+import { Note } from '@/parts/small';
+import { Table } from '@/parts/table';
+import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
+import { Collection } from './courses/[course]/members-panel';
+import { contentOf } from './drvms/[name]/files/file-requests';
+
+const REFRESH_MS = 15_000;
+
+/** What was collected from a student at each deadline, and what the teacher has returned. */
+export function ReceiptsPanel(): ReactNode {
+  const t = useTranslations('home.receipts');
+  const moment = useMoment();
+  const { data } = usePolledQuery({ query: ReceiptsQuery }, REFRESH_MS);
+  const receipts = data?.receipts ?? [];
+  if (receipts.length === 0) return null;
+  return (
+    <Section title={t('title')}>
+      <Table heads={[t('assignment'), t('receipt'), t('feedback')]}>
+        <tbody>
+          {receipts.map(({ course, assignment, drvmId, copy, feedback }) => (
+            <tr key={`${course}/${assignment}`}>
+              <th scope="row">
+                {assignment}
+                <Note>{course}</Note>
+              </th>
+              <td>{copy ? <Collection {...copy} /> : '–'}</td>
+              <td>
+                {!feedback ? (
+                  '–'
+                ) : (
+                  <>
+                    <Text size="sm" maw={560} style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}>
+                      {feedback.comment}
+                    </Text>
+                    {drvmId &&
+                      feedback.files.map((path) => (
+                        <Anchor
+                          key={path}
+                          href={contentOf(drvmId, `${feedback.folder}/${path}`)}
+                          download
+                          size="sm"
+                          mr="xs"
+                        >
+                          {path}
+                        </Anchor>
+                      ))}
+                    <Note>
+                      {feedback.by} · {moment(feedback.at)}
+                    </Note>
+                  </>
+                )}
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </Table>
+    </Section>
+  );
+}

@@ -1,0 +1,26 @@
+import { Button, type ButtonProps, Text } from '@mantine/core';
+import type { ReactNode } from 'react';
+
+/** A remark, or the words of an empty list. */
+export function Note({ children }: { children: ReactNode }): ReactNode {
+  return (
+    <Text size="sm" c="dimmed" style={{ overflowWrap: 'anywhere' }}>
+      {children}
+    </Text>
+  );
+}
+
+/** An action of a section or a row. */
+export function SmallButton(props: ButtonProps & { onClick: () => void; 'aria-label'?: string }): ReactNode {
+  return <Button size="compact-sm" variant="light" {...props} />;
+}
+
+/** A row of a `Table` with `isFacts`. */
+export function Fact({ name, value }: { name: string; value: ReactNode }): ReactNode {
+  return (
+    <tr>
+      <th scope="row">{name}</th>
+      <td>{value}</td>
+    </tr>
+  );
+}
