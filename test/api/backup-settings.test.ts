@@ -17,9 +17,9 @@ const found = {
   Drvm: columnsOf('Drvm'),
   Slice: columnsOf('Slice'),
   NewDrvm: Object.keys(NewDrvm.shape).filter((field) => !STORED_ELSEWHERE.includes(field)),
-  // Tenants and users have DRVMs; they are not part of one.
+  // Tenants, users and environments have DRVMs; they are not part of one.
   tables: [...models.keys()].filter(
-    (name) => models.get(name).some(isOfDrvm) && !['Tenant', 'User'].includes(name),
+    (name) => models.get(name).some(isOfDrvm) && !['Tenant', 'User', 'Environment'].includes(name),
   ),
 };
 

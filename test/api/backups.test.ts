@@ -152,7 +152,32 @@ describeWith('restic')('A backup', () => {
     await create('plain', { tenant: 'chemistry', nodes: ['node6'] });
     await create('rival', { nodes: ['node6'] });
     await addImage();
-    await create('lab', { dvos: 'linux', image: 'tools', applications: ['jupyterlab'], nodes: ['node6'] });
+    const version = {
+      id: crypto.randomUUID(),
+      number: 1,
+      requested: ['numpy'],
+      packages: ['numpy=2.1=0'],
+      variables: [],
+      kernels: ['python3'],
+      sizeBytes: 1,
+      createdBy: 'test',
+    };
+    await db.environment.create({
+      data: {
+        id: crypto.randomUUID(),
+        name: 'science',
+        sizeBytes: 1,
+        tenantId: site.tenantId,
+        versions: { create: version },
+      },
+    });
+    await create('lab', {
+      dvos: 'linux',
+      image: 'tools',
+      environment: 'science',
+      applications: ['jupyterlab'],
+      nodes: ['node6'],
+    });
     await create('pair', { dvos: 'vm', guests: 2, shutdownSeconds: 300, memoryMiB: 1_024, nodes: ['node6'] });
     const user = await db.user.create({
       data: { name: 'ana', passwordHash: '', role: 'member', tenantId: site.tenantId },
@@ -208,6 +233,7 @@ describeWith('restic')('A backup', () => {
     expect(restored[1].result.warnings).toBeUndefined();
     await removeAll();
     await db.image.deleteMany();
+    await db.environment.deleteMany();
   });
 
   describe('that is restored in place', () => {

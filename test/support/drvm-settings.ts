@@ -7,7 +7,7 @@ const list = (text: string): string[] => text.trim().split(/\s+/);
 /** A DRVM that is created from a backup has the same. */
 export const RESTORED = {
   Drvm: list(
-    'tenantId dvos image replicas onDemand replicate outbound cpuWeight diskMiBps isPrivate ownerId',
+    'tenantId dvos image environment replicas onDemand replicate outbound cpuWeight diskMiBps isPrivate ownerId',
   ),
   Slice: list(`cpuMilli memoryMiB diskGiB networkMbps exclusive
     ceilingCpuMilli ceilingMemoryMiB ceilingDiskGiB ceilingNetworkMbps`),
@@ -24,7 +24,7 @@ export const NAMED = {
 
 /** Fields of a creation that end up in the columns and tables above. */
 export const STORED_ELSEWHERE =
-  list(`name tenant owner dvos image cpu memoryMiB diskGiB networkMbps nodes exclusive replicas
+  list(`name tenant owner dvos image environment cpu memoryMiB diskGiB networkMbps nodes exclusive replicas
   replicate onDemand ceiling affinity antiAffinity devices lease`);
 
 /** Identity, state, measurements and history. */
@@ -41,5 +41,5 @@ export const NOT_SETTINGS = {
   // A seat and its deliveries belong to a course, and stay with the original.
   tables:
     list(`Slice CourseSeat HandOutDelivery PrivateDrvm DrvmTombstone QuarantinedCopy Operation SliceChange Departure Event Backup
-    EnergyShare WaitingRequest Run RunOutput Alert ApplicationSession`),
+    EnergyShare WaitingRequest Run RunOutput Alert ApplicationSession DrvmDiskUse EnvironmentDeparture`),
 };
