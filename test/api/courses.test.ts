@@ -508,22 +508,22 @@ describe('a course quota', () => {
     await create('theirs', people('owner', 'pupil'));
     const [owner, pupil] = [await clientOf('owner'), await clientOf('pupil')];
     const course = (name, file) => ({ name, template: 'small', file });
-    expect((await owner.post('/courses', course('hers', people('q1')))).body.code).toBe('NotAllowed');
+    expect((await owner.post('/courses', course('hers', people('w7')))).body.code).toBe('NotAllowed');
     expect((await owner.send('PUT', '/course-quotas/owner', { drvms: 9 })).body.code).toBe('NotAllowed');
     (await teacher.send('PUT', '/course-quotas/owner', { drvms: 2 })).expect(200);
 
     const { rows, invitations } = (
-      await owner.post('/courses', course('hers', people('q1', 'pupil', 'q3')))
+      await owner.post('/courses', course('hers', people('w7', 'pupil', 'w8')))
     ).expect(200);
     await settled();
-    expect(rows.map(({ drvm }) => drvm)).toEqual(['hers-q1', 'hers-pupil', null]);
+    expect(rows.map(({ drvm }) => drvm)).toEqual(['hers-w7', 'hers-pupil', null]);
     // An invitation would let the teacher set the password of another course's student.
-    expect(invitations.items.map(({ user }) => user)).toEqual(['q1']);
+    expect(invitations.items.map(({ user }) => user)).toEqual(['w7']);
     expect((await owner.get('/course-quotas')).expect(200).items).toMatchObject([{ drvms: 2, used: 2 }]);
     expect((await pupil.get('/course-quotas')).expect(200).items).toEqual([]);
     for (const refused of [
       await owner.post('/courses/theirs/end'),
-      await owner.post('/courses', course('theirs', people('q1'))),
+      await owner.post('/courses', course('theirs', people('w7'))),
       await owner.post('/drvms', { name: 'mine', ...SMALL }),
       await pupil.post('/courses/hers/end'),
     ])
