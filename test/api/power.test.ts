@@ -455,7 +455,8 @@ describe('energy', () => {
     await sampler().sample(30_000, now);
     const before = await report();
     expect(before.nodes).toMatchObject([{ node: 'node1', state: 'on', source: 'model' }]);
-    expect(before.month.kWh).toBeGreaterThan((100 * 30) / 3.6e6 - 1e-9);
+    // The idle 100 W for 30 s, at the report's six decimals.
+    expect(before.month.kWh).toBeGreaterThanOrEqual(0.000833);
     expect(before.month.savedKWh).toBe(0);
     expect(before.drvms).toMatchObject([{ drvm: 'fisica', tenant: 'physics' }]);
     expect(before.tenants).toMatchObject([{ tenant: 'physics' }]);
