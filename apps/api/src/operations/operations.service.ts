@@ -54,6 +54,8 @@ export interface OperationFilter extends PageQuery {
 }
 
 const withSteps = { steps: { orderBy: { position: 'asc' } } } satisfies Prisma.OperationInclude;
+/** A member with more operations than this has enough of them for a page among the newest of the table. */
+const MAX_CANDIDATES = 500;
 /** A waiting request polls this often, in case a notification is lost. */
 const POLL_INTERVAL_MS = 1_000;
 
@@ -165,7 +167,7 @@ export class OperationsService {
     const rows = await this.database.as(actor, async (tx) =>
       tx.operation.findMany({
         ...page.args,
-        where: { AND: [await withinReach(tx, actor), conditionOf(filter), page.where] },
+        where: { AND: [await candidatesOf(tx, actor), conditionOf(filter), page.where] },
         include: withSteps,
       }),
     );
@@ -358,3 +360,11 @@ const notFound = (id: string) =>
 
 const conflict = ({ kind, subject, state }: OperationView, hint: string) =>
   new DrvsError('StateConflict', msg`The operation ${kind} of ${subject} is ${state}`, { hint });
+
+/** Narrows a list by an index. Row-level security still checks each row. */
+async function candidatesOf(tx: Transaction, actor: Actor): Promise<Prisma.OperationWhereInput> {
+  if (actor.role !== 'member') return withinReach(tx, actor);
+  const [row] = await tx.$queryRaw<{ ids: string[] | null }[]>`
+    SELECT app_operation_candidates(${MAX_CANDIDATES}::int)::text[] AS ids`;
+  return row?.ids ? { id: { in: row.ids } } : withinReach(tx, actor);
+}
