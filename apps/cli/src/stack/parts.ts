@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeView } from '@drvs/contracts';
 import { SUSPEND_AT_SHUTDOWN_MS, SUSPEND_REQUEST_FILE } from '@drvs/contracts';
+import { downloadVariables } from '@drvs/drvmm-core/host';
 import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { backupPrograms } from './backup-programs.js';
 import type { DataFolder, StackFile } from './data-folder.js';
@@ -224,6 +225,7 @@ function agentPart(
   let launchedAtMs = 0;
   const env = (token?: string): NodeJS.ProcessEnv =>
     environment(settings, {
+      ...downloadVariables(settings.env),
       DRVS_API_URL: urlOf(stack.port),
       DRVS_NODE_NAME: node.name,
       DRVS_DATA: data,

@@ -4,6 +4,7 @@ export {
   commandOf,
   debianMirror,
   debianSecurityMirror,
+  downloadVariables,
   fromCondaForge,
   fromDebian,
   installedPackages,

@@ -32,6 +32,13 @@ export function programsFolder(): string {
   return join(process.env.XDG_DATA_HOME || join(homedir(), '.local/share'), 'drvs/programs');
 }
 
+const DOWNLOAD_VARIABLE =
+  /^((https?|no|all)_proxy|SSL_CERT_(FILE|DIR)|(CURL|REQUESTS)_CA_BUNDLE|MAMBA_(CHANNEL_ALIAS|SSL_VERIFY))$/i;
+
+/** The settings by which installers reach their packages: a proxy, a mirror, and the authorities of these. */
+export const downloadVariables = (env: Readonly<NodeJS.ProcessEnv>): NodeJS.ProcessEnv =>
+  Object.fromEntries(Object.entries(env).filter(([name]) => DOWNLOAD_VARIABLE.test(name)));
+
 /** What it writes can be read by all, whatever we keep to ourselves. */
 const run = (command: string, args: readonly string[]) =>
   execute('/bin/sh', ['-c', 'umask 022; exec "$@"', 'sh', command, ...args], {

@@ -4,15 +4,13 @@
  */
 import { dirname, join } from 'node:path';
 import { environmentPrefix } from '@drvs/contracts';
+import { downloadVariables } from '@drvs/drvmm-core/host';
 import type { Cgroup } from '../cgroups/cgroup-tree.js';
 import { commandInGroup } from '../cgroups/command.js';
 import { type Child, startChild } from '../images/child.js';
 import { INSTALLER_UID } from '../images/host-users.js';
 
 export const INSTALLER = '/micromamba';
-/** The node's way to conda-forge. */
-const NETWORK_VARIABLES =
-  /^((https?|no|all)_proxy|SSL_CERT_(FILE|DIR)|(CURL|REQUESTS)_CA_BUNDLE|(CONDA|MAMBA)_(CHANNEL_ALIAS|SSL_VERIFY))$/i;
 
 /**
  * This shell is process 1 of its namespace, and stays root: a change of user would cancel the signal that it gets when
@@ -54,9 +52,8 @@ export function startInSandbox(sandbox: Sandbox, command: readonly string[], sig
     ...['unshare', '--mount', '--pid', '--ipc', '--fork', '--kill-child'],
     ...['sh', '-c', ENTER, 'sh', ...places, ...command],
   ]);
-  const network = Object.entries(process.env).filter(([name]) => NETWORK_VARIABLES.test(name));
   const env = {
-    ...Object.fromEntries(network),
+    ...downloadVariables(process.env),
     LC_ALL: 'C.UTF-8',
     HOME: '/tmp',
     MAMBA_ROOT_PREFIX: join('/tmp', 'mamba'),
