@@ -68,8 +68,10 @@ export class EnvironmentJobs {
         if (timeout.aborted) throw tookTooLong(timeoutMs);
         throw group.usage().memoryKills > 0 ? lacksMemory(memoryMiB) : error;
       } finally {
-        await this.#cleanUp(version);
+        await this.hierarchies.remove(groupOf(version));
         await store.discardDraft(version);
+        // Deleting the downloads takes a quarter of a build, so nobody waits for it. `sweep` repeats it after a failure.
+        this.#queue.run(version, () => removeFolder(work)).catch(() => undefined);
       }
     });
   }

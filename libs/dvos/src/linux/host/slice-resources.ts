@@ -46,8 +46,6 @@ export class SliceResources {
   #networkSpec: ContainerSpec | null = null;
   #attached: readonly GivenDevice[] | null = null;
   #opened: Opened | null = null;
-  /** The version of its environment that was found in the pool. */
-  #foundVersion: string | null | undefined;
   #closing = new AbortController();
 
   constructor(
@@ -161,9 +159,8 @@ export class SliceResources {
   /** @throws DrvsError if the DRVM has a software environment that the pool lacks */
   async requireEnvironment(): Promise<void> {
     const environment = this.spec.linux?.environment;
-    if (environment === undefined || environment.version === this.#foundVersion) return;
+    if (environment === undefined) return;
     await new EnvironmentStore(await this.node.pool.applicationsFolder()).require(environment);
-    this.#foundVersion = environment.version;
   }
 
   /** A restarted agent adopts the network when it is first needed. */
@@ -180,7 +177,6 @@ export class SliceResources {
       this.#opened = null;
       await tasks.removeAll();
       this.#networkSpec = null;
-      this.#foundVersion = undefined;
       await this.network.close();
       await this.#mounts.remove();
       // What a killed restore has left, which can include /home.

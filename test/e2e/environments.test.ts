@@ -1,0 +1,264 @@
+// Software environments on two nodes, built by the real micromamba from a small channel. The cases run in this order.
+import { exec, execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, rmSync } from 'node:fs';
+import { promisify } from 'node:util';
+import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { program } from '../../libs/dvos/src/host/programs.js';
+import { startCondaChannel } from '../support/conda-channel.js';
+import { operate, putFile, succeed } from '../support/drvm-files.js';
+import { labTest } from '../support/lab.js';
+import { startLinuxStack, startTask } from '../support/linux-stack.js';
+import { describeAsRoot, describeWith } from '../support/requirements.js';
+import { eventually, type Stack, words } from '../support/stack.js';
+
+jest.setTimeout(600_000);
+let stack: Stack;
+let channel: Awaited<ReturnType<typeof startCondaChannel>>;
+
+const tool = (version) => ({
+  name: 'tool',
+  version,
+  files: {
+    'bin/tool': `#!/bin/sh\necho "tool ${version} $TOOL_MODE"\n`,
+    'etc/conda/activate.d/tool.sh': `export TOOL_MODE=mode${version}\n`,
+  },
+});
+const PACKAGES = [
+  ...['python', 'ipykernel', 'pip'].map((name) => ({ name })),
+  tool('1'),
+  tool('2'),
+  { name: 'old-plugin', depends: ['tool <2'] },
+  { name: 'large', files: { 'share/large': Buffer.alloc(3 * 2 ** 20, 1) } },
+  {
+    name: 'scripted',
+    files: {
+      'bin/.scripted-post-link.sh':
+        '{ id -u; ls / | xargs; touch /etc/by-package 2>/dev/null || echo refused; } >"$PREFIX/seen"; chmod 4777 "$PREFIX/seen"\n',
+    },
+  },
+];
+
+const drvs = (line) => stack.json(...words(line));
+const get = async (path, token?) => (await stack.rest('GET', path, undefined, token)).body;
+const run = (script, drvm = 'lab') => stack.drvs('run', drvm, 'sh', '-c', script);
+const printedBy = async (script, drvm?) => (await run(script, drvm)).stdout;
+const build = (...packages) =>
+  operate(stack, 'POST', 'environments', { name: 'stats', tenant: 'fisica', packages });
+const folder = () => `${stack.data}/pool/applications/environments`;
+const soon = (what, condition) => eventually(what, condition, 120_000);
+
+describeAsRoot('A software environment', () => {
+  describeWith('micromamba', 'restic')('of a department', () => {
+    beforeAll(async () => {
+      // The agents would ask the small channel for these.
+      await Promise.all([program('runc'), program('cc')]);
+      channel = await startCondaChannel(PACKAGES);
+      stack = await startLinuxStack(2, { ...channel.variables, DRVS_SSH_PORT: '0' });
+      await drvs('environment build stats tool=1 scripted --tenant fisica');
+      await drvs(
+        'drvm create lab --tenant fisica --dvos linux --nodes 2 --cpu 0.8 --memory 768Mi --environment stats',
+      );
+    });
+    afterAll(async () => {
+      await stack?.stop();
+      channel?.stop();
+    });
+
+    test("runs a package's scripts without privileges, and without the node's files", async () => {
+      const [uid, root, write, mode] = (await printedBy('cd $CONDA_PREFIX; cat seen; stat -c %a seen')).split(
+        '\n',
+      );
+      expect(Number(uid)).toBeGreaterThan(1_000);
+      expect(root).not.toMatch(/\b(home|root|var|run|opt|sys)\b/);
+      expect([write, mode]).toEqual(['refused', '755']);
+    });
+
+    test('is read-only, and hides the other environments', async () => {
+      const { stdout, stderr } = await run('touch $CONDA_PREFIX/x; ls $CONDA_PREFIX/..');
+      expect(stdout).toBe('');
+      expect(stderr).toMatch(/Read-only file system\n.*Permission denied\n$/);
+    });
+
+    test('is in tasks on each node, in logins with their ~/.bashrc, and in jobs', async () => {
+      await putFile(stack, 'lab', '/home/.bashrc', 'GREETING=hello\n');
+      const script = `on node1 tool; on node2 tool; bash -lc 'echo $GREETING; tool'
+        sbatch --wait -o job.out --wrap 'srun tool' >/dev/null; cat job.out`;
+      expect(await printedBy(script)).toBe('tool 1 mode1\ntool 1 mode1\nhello\ntool 1 mode1\ntool 1 mode1\n');
+    });
+
+    test('changes for new tasks, while a task keeps its version through a move and a suspension', async () => {
+      const script = 'tool; until [ -e go ]; do sleep 0.2; done; tool; bash -lc tool';
+      const { pid } = await startTask(stack, 'lab', ['sh', '-c', script], { node: 'node1' });
+      await soon('it has begun', () => stack.printed('lab', pid));
+      expect(await build('tool=2')).toMatchObject({ state: 'succeeded' });
+      expect(await printedBy('tool')).toBe('tool 2 mode2\n');
+      await drvs(`migrate lab ${pid} --to node2`);
+      await drvs('drvm suspend lab');
+      await drvs('drvm resume lab');
+      await putFile(stack, 'lab', '/home/go', '');
+      const { stdout } = await stack.drvs('logs', 'lab', String(pid), '--follow');
+      expect(stdout).toBe('tool 1 mode1\ntool 1 mode1\ntool 2 mode2\n');
+    });
+
+    describe('stays as it was after', () => {
+      async function expectRefusal(packages, message) {
+        const before = readdirSync(folder());
+        const { state, error } = await build(...packages);
+        expect({ state, ...error }).toMatchObject({
+          state: 'failed',
+          message: expect.stringMatching(message),
+          hint: expect.any(String),
+        });
+        expect(readdirSync(folder())).toEqual(before);
+        expect(await get('environments/stats')).toMatchObject({ version: 2, requested: ['tool=2'] });
+      }
+
+      test('an unknown package', () => expectRefusal(['tool', 'tol'], /conda-forge has no tol /));
+      test('a conflict', () => expectRefusal(['tool=2', 'old-plugin'], /conflict: old-plugin, tool=2/));
+
+      test('a build past the size limit', async () => {
+        await stack.rest('PUT', 'settings/images.maxMiB', { value: 2 });
+        await expectRefusal(['large'], /2 MiB/);
+        await stack.rest('PUT', 'settings/images.maxMiB', { value: 100 });
+      });
+
+      afterEach(() => {
+        channel.downloads = 'work';
+      });
+
+      test('a failed download', () => {
+        channel.downloads = 'fail';
+        return expectRefusal(['tool'], /could not get the packages/);
+      });
+
+      labTest('a build past the time limit', async () => {
+        channel.downloads = 'hang';
+        await stack.rest('PUT', 'settings/images.timeoutMinutes', { value: 1 });
+        await expectRefusal(['tool'], /not ready within 1 min/);
+        await stack.rest('PUT', 'settings/images.timeoutMinutes', { value: 60 });
+      });
+
+      async function startHangingBuild() {
+        Object.assign(channel, { downloads: 'hang', hanging: 0 });
+        const { body } = await stack.rest('POST', 'environments', {
+          name: 'stats',
+          tenant: 'fisica',
+          packages: ['tool'],
+        });
+        await soon('it downloads', async () => channel.hanging > 0);
+        return body.id;
+      }
+
+      test('a build that is cancelled, during which a second one is refused', async () => {
+        const before = readdirSync(folder());
+        const id = await startHangingBuild();
+        expect(
+          (await stack.drvs(...words('environment build stats large --tenant fisica'))).stderr,
+        ).toContain('is being built');
+        await stack.rest('POST', `operations/${id}/cancel`);
+        await soon('it has ended', async () => (await get(`operations/${id}`)).state === 'cancelled');
+        expect(readdirSync(folder())).toEqual(before);
+        expect(await printedBy('tool')).toBe('tool 2 mode2\n');
+      });
+
+      labTest('a crash of the agents, after which the build goes on', async () => {
+        const id = await startHangingBuild();
+        for (const { name, pid } of await stack.parts())
+          if (name.startsWith('node')) process.kill(pid, 'SIGKILL');
+        channel.downloads = 'work';
+        const { state, error } = await soon('it has ended', async () => {
+          const operation = await get(`operations/${id}`);
+          return operation.endedAt && operation;
+        });
+        expect({ state, error }).toEqual({ state: 'succeeded', error: null });
+        expect(readdirSync(folder()).filter((name) => name.endsWith('.part'))).toEqual([]);
+        await soon('tasks start', async () => (await printedBy('tool')) === 'tool 2 mode2\n');
+      });
+    });
+
+    labTest('serves a job and its steps through a drain of the primary', async () => {
+      const script =
+        '#!/bin/bash\n#SBATCH -o drained.out\ntool; until [ -e drained ]; do sleep 0.2; done; srun tool\n';
+      const { body: job } = await stack.rest('POST', 'drvms/lab/jobs', { script });
+      await soon('it runs', () => printedBy('cat drained.out'));
+      const { node } = (await get('drvms/lab')).nodes.find(({ isHome }) => isHome);
+      await drvs(`node drain ${node}`);
+      await putFile(stack, 'lab', '/home/drained', '');
+      await soon(
+        'it has ended',
+        async () => (await get(`drvms/lab/jobs/${job.number}`)).state === 'COMPLETED',
+      );
+      expect(await printedBy('cat drained.out; bash -lc tool')).toBe('tool 2 mode2\n'.repeat(3));
+      await drvs(`node restore ${node}`);
+    });
+
+    labTest("is in a member's SSH commands and logins", async () => {
+      const key = `${stack.data}/../ana.key`;
+      execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', key]);
+      const { password } = await drvs('user create ana --role member --tenant fisica');
+      const login = stack.spawn(['login', stack.url, '--user', 'ana', '--password-stdin'], {
+        DRVS_CONFIG: `${key}.json`,
+      });
+      login.stdin.end(password);
+      await once(login, 'close');
+      await once(stack.spawn(['ssh-key', 'add', `${key}.pub`], { DRVS_CONFIG: `${key}.json` }), 'close');
+      const { port } = await get('ssh');
+      const ssh = `ssh -F /dev/null -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -i ${key} -p ${port}`;
+      const { stdout } = await promisify(exec)(
+        `${ssh} lab@127.0.0.1 tool; echo 'echo $GREETING $(tool); exit' | ${ssh} -tt lab@127.0.0.1`,
+      );
+      expect(stdout).toMatch(/^tool 2 mode2\n.*hello tool 2 mode2/s);
+    });
+
+    test('that the pool has lost stops new tasks, until it is repaired', async () => {
+      const prefix = (await printedBy('echo $CONDA_PREFIX')).trim();
+      rmSync(`${folder()}/${prefix.split('/').at(-1)}`, { recursive: true });
+      expect((await run('true')).stderr).toContain('the environment stats is not installed');
+      await drvs('environment repair stats');
+      expect(await printedBy('echo $CONDA_PREFIX; tool')).toBe(`${prefix}\ntool 2 mode2\n`);
+    });
+
+    test('and the lists of jobs, grants and pools are hidden from another department', async () => {
+      await stack.rest('POST', 'tenants', { name: 'quimica', allowedDvos: ['linux'] });
+      const { token } = await drvs('token create other --role tenant-admin --tenant quimica');
+      await stack.rest('POST', 'drvms/lab/jobs', { script: '#!/bin/sh\n#SBATCH -J fit\nsleep 600\n' });
+      await stack.rest('PATCH', 'drvms/lab/network', { outbound: ['198.51.100.0/24'] });
+      const [queue] = await soon('the job is listed', async () => {
+        const queues = await stack.list('job-queues');
+        return queues.length > 0 && queues;
+      });
+      expect(queue).toMatchObject({ drvm: 'lab', active: 1, jobs: [{ name: 'fit' }] });
+      expect((await stack.drvs('grants')).stdout).toMatch(/^fisica .*^lab +198\.51\.100\.0\/24 +-$/ms);
+      const [pool] = await stack.list('pools');
+      expect(pool).toMatchObject({
+        nodes: 2,
+        tenants: [{ tenant: 'fisica', allocatedGiB: pool.allocatedGiB }],
+      });
+      expect(pool.largest.map(({ name }) => name).sort()).toEqual(['lab', 'stats']);
+
+      for (const path of ['environments', 'job-queues', 'grants/drvms'])
+        expect((await get(path, token)).items).toEqual([]);
+      expect((await get('grants/tenants', token)).items).toMatchObject([{ tenant: 'quimica' }]);
+      expect(await get('pools', token)).toMatchObject({ code: 'NotAllowed' });
+      const foreign = { name: 'own', dvos: 'linux', cpu: 0.1, memoryMiB: 256, environment: 'stats' };
+      expect((await stack.rest('POST', 'drvms', foreign, token)).status).toBe(404);
+    });
+
+    test('is deleted only when nothing uses it, and is rebuilt exactly by a restore', async () => {
+      await build('tool=1');
+      const { result } = await succeed(stack, 'backups', { drvm: 'lab' });
+      expect((await stack.drvs(...words('environment delete stats --yes'))).stderr).toContain(
+        'is used by lab',
+      );
+      await drvs('drvm delete lab --yes');
+      await drvs('environment delete stats --yes');
+      expect(readdirSync(folder())).toEqual([]);
+
+      await drvs(`backup restore ${result.backup} --as again --tenant fisica`);
+      await soon('it is rebuilt', async () => (await get('environments/stats')).version === 1);
+      await stack.drvs(...words('drvm start again'));
+      expect(await printedBy('tool; cat .bashrc', 'again')).toBe('tool 1 mode1\nGREETING=hello\n');
+    });
+  });
+});
