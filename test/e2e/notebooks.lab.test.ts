@@ -110,6 +110,7 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
       await notebook.locator('.jp-LauncherCard[data-category=Notebook]').first().click();
       await notebook.getByText('| Idle').waitFor();
       await compute('x = 6 * 7; x', '42');
+      await compute('import sys\npip = !pip --version\nprint("same", sys.prefix in pip[0])', 'same True');
     });
 
     test('the next cell has its variables after a drain', async () => {
@@ -209,6 +210,16 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
       await visit(admin, stack.url);
       await admin.getByRole('link', { name: '3 DRVM detenidas' }).waitFor();
       await inspect(admin, 'course-map');
+    });
+
+    test('JupyterLab starts despite a broken package in ~/.local', async () => {
+      await drvs('drvm create own --tenant fisica --template aula');
+      const breakIt = `folder=$(/.drvs/apps/jupyterlab/bin/python -m site --user-site); mkdir -p $folder
+        echo 'raise ImportError("broken")' >$folder/tornado.py; ! /.drvs/apps/jupyterlab/bin/jupyter-lab --version`;
+      expect(await stack.drvs('run', 'own', 'sh', '-c', breakIt)).toMatchObject({ code: 0 });
+      await visit(admin, `${stack.url}/drvms/own`);
+      student = admin;
+      await (await open('JupyterLab')).locator('.jp-LauncherCard').first().waitFor({ timeout: 120_000 });
     });
   });
 });

@@ -9,11 +9,15 @@ const INSTALL_TIMEOUT_MS = 30 * 60_000;
 /**
  * $1: the folder; $2: a draft beside it; then the installer's command. Of two nodes' renames one fails.
  * Copies, because hard links would share their files with the node's package cache.
+ * The kernel's own programs come first in its PATH, so that `!pip` installs for the notebook's Python.
  */
 const INSTALL = `folder=$1 draft=$2; shift 2; umask 022
 [ -d "$folder" ] && exit
 trap 'rm -rf "$draft"' EXIT
-"$@" --always-copy --prefix "$draft" >&2 && chmod -R a+rX,go-w "$draft" && sync -f "$draft" || exit
+"$@" --always-copy --prefix "$draft" >&2 || exit
+kernel=$draft/share/jupyter/kernels/python3/kernel.json
+[ ! -f "$kernel" ] || sed -i '1s|^{|{"env": {"PATH": "${APPLICATIONS_FOLDER}/'"\${folder##*/}"'/bin:\${PATH}"},|' "$kernel"
+chmod -R a+rX,go-w "$draft" && sync -f "$draft" || exit
 mv -T "$draft" "$folder" || [ -d "$folder" ]`;
 
 const installing = new Map<string, Promise<void>>();
