@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cCompiler, compileC } from '../support/c-program.js';
 import { putFile } from '../support/drvm-files.js';
 import { runUnderNodeWasi } from '../support/node-wasi.js';
-import { testWith } from '../support/requirements.js';
+import { describeAsRoot, testWith } from '../support/requirements.js';
 import {
   eventually,
   ROOT,
@@ -71,6 +71,17 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
       const now = await stack.printed('aula', demo!.pid);
       return now.length > before.length && now.startsWith(before);
     });
+  });
+
+  describeAsRoot('as root', () => {
+    it('has a linux DRVM whose jobs have ended, run and wait', async () => {
+      await untilHolds('the first job has ended', async () => {
+        const states = new Set((await stack.list('drvms/hpc/jobs')).map(({ state }) => state));
+        expect([...states].sort()).toEqual(['COMPLETED', 'PENDING', 'RUNNING']);
+      });
+      // A later case needs its CPU.
+      await stack.json(...words('drvm delete hpc --yes'));
+    }, 120_000);
   });
 
   it('takes new keys and other limits while its program runs, and tells its load', async () => {

@@ -44,7 +44,10 @@ export function registerStack(program: Command, shell: Shell): void {
     .option('--tls-key <file>', 'the key of that certificate')
     .option('--data <dir>', DATA_HELP)
     .option('-d, --detach', 'return once everything is healthy; `drvs down` stops it')
-    .option('--demo', 'create a demo department and DRVM with a running program (the default)')
+    .option(
+      '--demo',
+      'create a demo department with a running program, and as root with some jobs (the default)',
+    )
     .option('--no-demo', 'do not create the demo, also at later starts')
     .option('--no-portal', 'do not start the web portal')
     .option('--restore <repository>', 'restore the database and the secret from a backup repository')

@@ -28,6 +28,7 @@ import {
   writeStack,
 } from './data-folder.js';
 import { DEMO_DRVM, DEMO_TENANT, keepDemo, makeDemo } from './demo.js';
+import { makeDemoJobs } from './demo-jobs.js';
 import { stopStack } from './down.js';
 import { changedExposure, type Exposure, publicUrlOf } from './exposure.js';
 import { makeLocalPool } from './local-pool.js';
@@ -518,10 +519,10 @@ async function finish(
   try {
     await waitForDrvms(shell, api, progress);
     if (stack.wantsDemo !== false && stack.demo === null) {
-      await makeDemo(api, stack.nodes.length, programs(root).demo, (text, fraction) =>
-        progress.show(`demo: ${text}`, fraction),
-      );
+      const show = (text: string, fraction: number | null): void => progress.show(`demo: ${text}`, fraction);
+      await makeDemo(api, stack.nodes.length, programs(root).demo, show);
       await writeStack(folder, { ...stack, demo: { drvm: DEMO_DRVM, tenant: DEMO_TENANT } });
+      await makeDemoJobs(api, DEMO_TENANT, show);
       await waitForDrvms(shell, api, progress);
     } else if (stack.demo !== null && options.restore === undefined) await keepDemo(api, programs(root).demo);
   } catch (error) {
