@@ -72,7 +72,7 @@ function namePinned(processes: readonly ProcessRecord[]): string {
 /** What is to be done before a slice that stays can go. */
 const FIRST = {
   busy: 'wait for the operation to finish',
-  'pinned-process': 'detach the device, or stop the process',
+  'pinned-process': 'stop the programs that use the device and detach it',
   'stopped-home': 'start it, so that its files move with it',
   'batch-primary': 'stop it',
   'no-migration': 'wait until its programs there have exited',

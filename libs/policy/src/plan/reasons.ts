@@ -63,7 +63,7 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   'not-eligible': 'traits or taints do not match',
   exclusive: 'exclusive use or anti-affinity',
   'replicas-together': 'two replicas would share a node',
-  'pinned-process': 'a process is bound to a device of its node',
+  'pinned-process': 'its DRVM holds a device of the node',
   'pinned-task': 'a task cannot be migrated',
   'cpu-mismatch': 'its tasks cannot continue on a different kind of CPU',
   'no-other-slice': 'its DRVM has no other node that accepts processes',
@@ -105,7 +105,7 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   'not-eligible': 'give a node the traits that the DRVM requires, or let the DRVM tolerate its taints',
   exclusive: 'drain another node for it, or drop its exclusive use of nodes',
   'replicas-together': 'add a node, or keep fewer replicas',
-  'pinned-process': 'stop the program that holds the device, or detach the device',
+  'pinned-process': 'stop the programs that use the device, and detach it',
   'pinned-task':
     'wait until it has exited, stop it (`drvs kill`), or remove the cause and move it (`drvs migrate`)',
   'cpu-mismatch': 'make room on a node with the same kind of CPU, or wait until the tasks have exited',
