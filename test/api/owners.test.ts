@@ -531,7 +531,9 @@ describe('what names a private DRVM', () => {
       expect.arrayContaining(
         `alerts.list alerts.rules allocations.list backups.list backups.show candidates.waiting devices.list drvms.list
          energy.report eventStream.list nodes.show operations.list operations.show selfService.home telemetry.history
-         alerts backups clusterAt clusterMap drvms energy events home nodes operations queue`.split(/\s+/),
+         alerts backups clusterAt clusterMap drvms energy events home nodePage nodes operations queue`.split(
+          /\s+/,
+        ),
       ),
     );
   }, 120_000);

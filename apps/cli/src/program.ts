@@ -18,6 +18,7 @@ import { registerEdit } from './commands/edit.js';
 import { registerEnergy } from './commands/energy.js';
 import { registerEnvironment } from './commands/environment.js';
 import { registerEvent } from './commands/event.js';
+import { registerGrants } from './commands/grants.js';
 import { registerGroup } from './commands/group.js';
 import { registerGuest } from './commands/guest.js';
 import { registerImage } from './commands/image.js';
@@ -89,6 +90,7 @@ export function buildProgram(shell: Shell): Command {
   registerImage(program, shell);
   registerEnvironment(program, shell);
   registerPool(program, shell);
+  registerGrants(program, shell);
   registerFolder(program, shell);
   registerLoan(program, shell);
   registerAllocation(program, shell);

@@ -75,7 +75,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
         ).items,
         {
           FOLDER: ({ folder }) => folder,
-          DUE: ({ dueAt }) => dueAt,
+          DUE: ({ dueAt }) => formatInstant(dueAt),
           COPY: ({ isPending, copy }) => (isPending ? 'pending' : outcomeOf(copy)),
           FILES: ({ copy }) => String(copy?.files ?? '-'),
           CHANGED: ({ copy }) => String(copy?.changed ?? '-'),

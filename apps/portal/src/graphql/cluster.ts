@@ -86,6 +86,19 @@ export const ClusterMapSubscription = graphql(`
   }
 `);
 
+export const NodePageQuery = graphql(`
+  query NodePage($words: String, $after: Int) {
+    nodePage(words: $words, after: $after) {
+      all
+      found
+      after
+      nodes {
+        ...ClusterFields
+      }
+    }
+  }
+`);
+
 export const NodeNamesQuery = graphql(`
   query NodeNames {
     clusterMap(first: 1) {

@@ -112,6 +112,8 @@ export const DiagnoseMutation = graphql(`
         status
         detail
         remedy
+        detailText
+        remedyText
       }
     }
   }

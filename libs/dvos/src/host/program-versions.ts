@@ -1,6 +1,6 @@
 /** Reports the versions of the programs that isolate and move users' work, and refreshes those that the agent has fetched. */
 
-import { DrvsError, type Verdict } from '@drvs/contracts';
+import { DrvsError, joinMessages, msg, type Verdict, verdictOf } from '@drvs/contracts';
 import { installedPackages, reasonOf } from '@drvs/drvmm-core/host';
 import { addGeneration, currentGeneration } from './program-generations.js';
 import { execute, type InstalledProgram } from './programs.js';
@@ -29,17 +29,20 @@ export async function diagnosePrograms(programs: readonly VersionedProgram[]): P
     if (installed === undefined) return [];
     const version = await versionOf(installed.path).catch(() => undefined);
     const isTested = version !== undefined && isInRange(version, tested);
-    const state = version === undefined ? 'does not run' : `${version}${isTested ? '' : ' is untested'}`;
-    const origin = installed.fetched ? 'fetched' : "the host's";
-    return [{ isTested, text: `${name} ${state} (${origin}; tested: ${describeRange(tested)})` }];
+    const state =
+      version === undefined ? msg`does not run` : isTested ? version : msg`${version} is untested`;
+    const origin = installed.fetched ? msg`fetched` : msg`the host's`;
+    return [{ isTested, text: msg`${name} ${state} (${origin}; tested: ${describeRange(tested)})` }];
   });
   const found = (await Promise.all(checks)).flat();
   if (found.length === 0) return undefined;
-  const detail = found.map(({ text }) => text).join(', ');
-  if (found.every(({ isTested }) => isTested)) return { status: 'ok', detail, remedy: null };
-  const remedy =
-    'Install a tested version on the node. `drvs node refresh` updates a fetched program that is too old.';
-  return { status: 'warning', detail, remedy };
+  const detail = joinMessages(
+    found.map(({ text }) => text),
+    ', ',
+  );
+  if (found.every(({ isTested }) => isTested)) return verdictOf('ok', detail);
+  const remedy = msg`Install a tested version on the node. \`drvs node refresh\` updates a fetched program that is too old.`;
+  return verdictOf('warning', detail, remedy);
 }
 
 /**

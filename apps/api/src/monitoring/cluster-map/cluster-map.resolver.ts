@@ -9,7 +9,7 @@ import { changes } from '../../platform/graphql/changes.js';
 import { Reader } from '../../platform/graphql/current-actor.js';
 import { foundPage } from '../../platform/graphql/found-page.js';
 import { ClusterMaps, type MapSearch } from './cluster-map.service.js';
-import { ClusterMap } from './cluster-map.types.js';
+import { ClusterMap, NodePage } from './cluster-map.types.js';
 
 const NODES_SHOWN = 50;
 const MAX_NODES_SHOWN = 200;
@@ -44,6 +44,11 @@ export class ClusterMapResolver {
   @Query(() => ClusterMap)
   clusterMap(@Reader() actor: Actor, @Args() search: ClusterMapArgs): Promise<ClusterMap> {
     return this.maps.map(actor, MapSearchOf.parse(search));
+  }
+
+  @Query(() => NodePage, { description: 'The nodes of `clusterMap`, without the totals of the cluster' })
+  nodePage(@Reader() actor: Actor, @Args() search: ClusterMapArgs): Promise<NodePage> {
+    return this.maps.page(actor, MapSearchOf.parse(search));
   }
 
   @Query(() => ClusterMap, {

@@ -4,10 +4,11 @@ import { nodeObject } from '../../cluster/nodes/node-objects.js';
 import { NodesService } from '../../cluster/nodes/nodes.service.js';
 import type { Node } from '../../cluster/nodes/nodes.types.js';
 import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import type { Amounts } from '../../platform/graphql/derived-types.js';
 import { ClusterHistory } from './cluster-history.service.js';
-import type { ClusterMap } from './cluster-map.types.js';
+import type { ClusterMap, NodePage } from './cluster-map.types.js';
 
 const CLASSES = ['cpu', 'memoryMiB', 'diskGiB', 'networkMbps'] as const;
 /** Names in the order of a person: node2 before node10. */
@@ -31,14 +32,17 @@ export class ClusterMaps {
   ) {}
 
   async map(actor: Actor, search: MapSearch): Promise<ClusterMap> {
-    const [all, { drvms, serving }] = await Promise.all([
+    const [all, drvms] = await Promise.all([
       this.nodes.sums(actor),
-      this.#drvms(actor, wordsOf(search)),
+      this.database.as(actor, (tx) => tx.drvm.count({ where: { slices: { some: {} } } })),
     ]);
-    const map = mapOf(all, search, ({ id }) => serving.has(id));
-    const ids = map.nodes.map(({ id }) => id);
-    const shown = ids.length === 0 ? [] : await this.nodes.all(actor, nodeObject, ids);
-    return { ...map, drvms, nodes: shown.sort((a, b) => compare(a.name, b.name)) };
+    return { ...(await this.#pageAmong(actor, all, search)), ...totalsOf(all), drvms };
+  }
+
+  async page(actor: Actor, search: MapSearch): Promise<NodePage> {
+    requirePermission(actor, 'node:read');
+    const all = await this.database.as(actor, (tx) => tx.node.findMany({ select: { id: true, name: true } }));
+    return this.#pageAmong(actor, all, search);
   }
 
   /** As it was, as far as it was measured. */
@@ -46,32 +50,44 @@ export class ClusterMaps {
     const all = await this.past.at(actor, at);
     const wanted = wordsOf(search);
     const drvms = new Set(all.flatMap(({ slices }) => slices.map(({ drvmId }) => drvmId))).size;
-    return { ...mapOf(all, search, ({ slices }) => slices.some(({ drvm }) => drvm.includes(wanted))), drvms };
+    const page = pageOf(all, search, ({ slices }) => slices.some(({ drvm }) => drvm.includes(wanted)));
+    return { ...page, ...totalsOf(all), drvms };
   }
 
-  /** How many there are on nodes, and on which nodes those of this name are. */
-  #drvms(actor: Actor, wanted: string): Promise<{ drvms: number; serving: Set<string> }> {
-    return this.database.as(actor, async (tx) => {
-      const drvms = await tx.drvm.count({ where: { slices: { some: {} } } });
-      if (wanted === '') return { drvms, serving: new Set() };
-      const slices = await tx.slice.findMany({
+  async #pageAmong(
+    actor: Actor,
+    all: readonly { id: string; name: string }[],
+    search: MapSearch,
+  ): Promise<NodePage> {
+    const serving = await this.#nodesOfDrvms(actor, wordsOf(search));
+    const page = pageOf(all, search, ({ id }) => serving.has(id));
+    const ids = page.nodes.map(({ id }) => id);
+    const shown = ids.length === 0 ? [] : await this.nodes.all(actor, nodeObject, ids);
+    return { ...page, nodes: shown.sort((a, b) => compare(a.name, b.name)) };
+  }
+
+  /** The ids of the nodes that hold a DRVM with this in its name. */
+  async #nodesOfDrvms(actor: Actor, wanted: string): Promise<Set<string>> {
+    if (wanted === '') return new Set();
+    const slices = await this.database.as(actor, (tx) =>
+      tx.slice.findMany({
         where: { drvm: { name: { contains: wanted } } },
         select: { nodeId: true },
         distinct: ['nodeId'],
-      });
-      return { drvms, serving: new Set(slices.map(({ nodeId }) => nodeId)) };
-    });
+      }),
+    );
+    return new Set(slices.map(({ nodeId }) => nodeId));
   }
 }
 
 const wordsOf = ({ words }: MapSearch): string => words.trim().toLowerCase();
 
 /** @param serves whether a node has a DRVM that is searched for */
-function mapOf<N extends NodeView | Node>(
+function pageOf<N extends { name: string }>(
   all: readonly N[],
   search: MapSearch,
   serves: (node: N) => boolean,
-) {
+): Omit<NodePage, 'nodes'> & { nodes: N[] } {
   const { after, first } = search;
   const wanted = wordsOf(search);
   const found = all
@@ -79,17 +95,24 @@ function mapOf<N extends NodeView | Node>(
     .sort((a, b) => compare(a.name, b.name));
   // A page that nothing is left on is the last one that has something.
   const begin = Math.min(after, Math.max(0, Math.floor((found.length - 1) / first) * first));
-  const up = all.filter(({ state }) => state === 'up');
   return {
     all: all.length,
-    up: up.length,
     found: found.length,
     after: begin,
     names: found.map(({ name }) => name),
+    nodes: found.slice(begin, begin + first),
+  };
+}
+
+function totalsOf(
+  all: readonly (NodeView | Node)[],
+): Pick<ClusterMap, 'up' | 'capacity' | 'allocated' | 'used'> {
+  const up = all.filter(({ state }) => state === 'up');
+  return {
+    up: up.length,
     capacity: sumOf(up, 'capacity'),
     allocated: sumOf(up, 'allocated'),
     used: sumOf(up, 'used'),
-    nodes: found.slice(begin, begin + first),
   };
 }
 

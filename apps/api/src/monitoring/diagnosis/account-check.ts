@@ -1,3 +1,4 @@
+import { msg } from '@drvs/contracts';
 import type { Prisma } from '../../gen/client.js';
 import { NEEDS_RESTRICTION } from '../../identity/auth/user.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -15,15 +16,15 @@ export async function checkCourseAccounts(tx: Transaction): Promise<Verdict | un
   const undecided = await namesOf(NEEDS_RESTRICTION);
   if (undecided.length > 0) {
     return warning(
-      `accounts that courses created can use every DRVM of their department that has no owner: ${someOf(undecided, MAX_NAMED)}`,
-      'Run `drvs user restrict --course-accounts`, which lists them and asks first. `drvs user unrestrict NAME` exempts one.',
+      msg`accounts that courses created can use every DRVM of their department that has no owner: ${someOf(undecided, MAX_NAMED)}`,
+      msg`Run \`drvs user restrict --course-accounts\`, which lists them and asks first. \`drvs user unrestrict NAME\` exempts one.`,
     );
   }
   if ((await tx.course.count()) === 0) return undefined;
   const others = await namesOf({ role: 'member', restricted: false, courses: { some: {} } });
   return ok(
     others.length === 0
-      ? 'all students are restricted'
-      : `students are restricted, except those who were exempted or had an account before: ${someOf(others)}`,
+      ? msg`all students are restricted`
+      : msg`students are restricted, except those who were exempted or had an account before: ${someOf(others)}`,
   );
 }

@@ -1,3 +1,4 @@
+import { joinMessages, type Localizable, msg } from '@drvs/contracts';
 import { Redis } from 'ioredis';
 import { liveListeners } from '../../platform/api-processes/api-processes.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -10,27 +11,27 @@ const DAY_MS = 86_400_000;
 const BACKUP_WARNING_DAYS = 2;
 const REDIS_WITHIN_MS = 5_000;
 
-const BY_ITSELF = 'The API renews it by itself: see its log for why it has not.';
-const RENEWALS: Record<Expiry['kind'], string> = {
-  site: 'Renew the files of DRVS_TLS_CERT and DRVS_TLS_KEY; no restart is needed.',
+const BY_ITSELF = msg`The API renews it by itself: see its log for why it has not.`;
+const RENEWALS: Record<Expiry['kind'], Localizable> = {
+  site: msg`Renew the files of DRVS_TLS_CERT and DRVS_TLS_KEY; no restart is needed.`,
   api: BY_ITSELF,
-  'api-authority': 'An API process with TLS renews it by itself: see its log for why it has not.',
+  'api-authority': msg`An API process with TLS renews it by itself: see its log for why it has not.`,
   'agent-authority': BY_ITSELF,
-  node: "An agent gets a new one when it connects: check the node's connection and clock.",
-  drvm: 'Run `drvs drvm rotate-keys NAME`.',
+  node: msg`An agent gets a new one when it connects: check the node's connection and clock.`,
+  drvm: msg`Run \`drvs drvm rotate-keys NAME\`.`,
 };
 
 export async function checkCertificates(tx: Transaction, nowMs: number): Promise<Verdict> {
   const all = (await certificateExpiries(tx)).sort((a, b) => a.expiresAtMs - b.expiresAtMs);
   const [first] = all;
-  if (!first) return ok('none has been issued yet');
+  if (!first) return ok(msg`none has been issued yet`);
   const soon = all.filter(({ expiresAtMs }) => expiresAtMs < nowMs + EXPIRY_WARNING_DAYS * DAY_MS);
   const day = new Date(first.expiresAtMs).toISOString().slice(0, 10);
-  if (soon.length === 0) return ok(`the first expires on ${day}`);
+  if (soon.length === 0) return ok(msg`the first expires on ${day}`);
   const names = soon.map(({ kind, name }) => `${kind} ${name.replace('/', '~')}`.trim());
   return (first.expiresAtMs < nowMs ? failed : warning)(
-    `expiring, the first on ${day}: ${someOf(names)}`,
-    [...new Set(soon.map(({ kind }) => RENEWALS[kind]))].join(' '),
+    msg`expiring, the first on ${day}: ${someOf(names)}`,
+    joinMessages([...new Set(soon.map(({ kind }) => RENEWALS[kind]))], ' '),
   );
 }
 
@@ -39,19 +40,19 @@ export async function checkTls(tx: Transaction): Promise<Verdict> {
   const stale = listeners.find(({ siteProblem }) => siteProblem !== null);
   if (stale) {
     return warning(
-      `${stale.host} still serves its former certificate: ${stale.siteProblem}`,
-      'Correct the files; the API reads them again by itself, and would not start with them.',
+      msg`${stale.host} still serves its former certificate: ${stale.siteProblem}`,
+      msg`Correct the files; the API reads them again by itself, and would not start with them.`,
     );
   }
   const plain = [...new Set(listeners.filter(({ isPlain }) => isPlain).map(({ host }) => host))];
   if (plain.length > 0) {
     return warning(
-      `the API on ${someOf(plain)} serves plain HTTP beyond loopback`,
-      'Set DRVS_TLS=on (`drvs up --tls`), and remove DRVS_PLAIN_HTTP_FROM once no client needs it; see docs/operating/tls.md.',
+      msg`the API on ${someOf(plain)} serves plain HTTP beyond loopback`,
+      msg`Set DRVS_TLS=on (\`drvs up --tls\`), and remove DRVS_PLAIN_HTTP_FROM once no client needs it; see docs/operating/tls.md.`,
     );
   }
   const hasTls = listeners.some(({ ownExpiresAtMs }) => ownExpiresAtMs !== null);
-  return ok(hasTls ? 'the API serves TLS' : 'the API serves only loopback or a reverse proxy');
+  return ok(hasTls ? msg`the API serves TLS` : msg`the API serves only loopback or a reverse proxy`);
 }
 
 export async function checkDatabase(tx: Transaction, poolSize: number): Promise<Verdict> {
@@ -62,16 +63,19 @@ export async function checkDatabase(tx: Transaction, poolSize: number): Promise<
   const { version, unsafe, free } = row!;
   if (unsafe.length > 0) {
     const losesData = unsafe.some((name) => name !== 'autovacuum');
-    return (losesData ? failed : warning)(`${unsafe.join(' and ')} off`, 'Turn it on in postgresql.conf.');
+    return (losesData ? failed : warning)(
+      msg`PostgreSQL runs without ${unsafe.join(', ')}`,
+      msg`Turn it on in postgresql.conf.`,
+    );
   }
   if (await unconfirmedRestore(tx)) {
     return warning(
-      'it was restored; leases, deletions and retention are on hold',
-      'Review `drvs recovery status`, then run `drvs recovery confirm`.',
+      msg`it was restored; leases, deletions and retention are on hold`,
+      msg`Review \`drvs recovery status\`, then run \`drvs recovery confirm\`.`,
     );
   }
-  if (free < poolSize) return warning(`only ${free} connections are free`, 'Raise max_connections.');
-  return ok(`PostgreSQL ${version}, ${free} connections free`);
+  if (free < poolSize) return warning(msg`only ${free} connections are free`, msg`Raise max_connections.`);
+  return ok(msg`PostgreSQL ${version}, ${free} connections free`);
 }
 
 export async function checkRedis(url: string): Promise<Verdict> {
@@ -88,12 +92,12 @@ export async function checkRedis(url: string): Promise<Verdict> {
       ...(/^aof_enabled:1/m.test(info) ? [] : ['appendonly yes']),
       ...(/^maxmemory_policy:noeviction/m.test(info) ? [] : ['maxmemory-policy noeviction']),
     ];
-    if (lacking.length === 0) return ok('it keeps its jobs on disk, and evicts none');
-    return warning('it may lose queued jobs', `Set ${lacking.join(' and ')} in redis.conf.`);
+    if (lacking.length === 0) return ok(msg`it keeps its jobs on disk, and evicts none`);
+    return warning(msg`it may lose queued jobs`, msg`Set ${lacking.join(', ')} in redis.conf.`);
   } catch (error) {
     return failed(
-      `it does not respond: ${(cause ?? (error as Error)).message}`,
-      'Start it, or correct REDIS_URL.',
+      msg`it does not respond: ${(cause ?? (error as Error)).message}`,
+      msg`Start it, or correct REDIS_URL.`,
     );
   } finally {
     redis.disconnect();
@@ -104,8 +108,8 @@ export async function checkBackups(tx: Transaction, nowMs: number): Promise<Verd
   const { unreadableSnapshots } = await tx.backupState.findFirstOrThrow();
   if (unreadableSnapshots.length > 0) {
     return failed(
-      `restic cannot read the snapshots ${someOf(unreadableSnapshots.map((id) => id.slice(0, 8)))}`,
-      'Run `drvs backup repository scan`, which says how to repair them.',
+      msg`restic cannot read the snapshots ${someOf(unreadableSnapshots.map((id) => id.slice(0, 8)))}`,
+      msg`Run \`drvs backup repository scan\`, which says how to repair them.`,
     );
   }
   const last = await lastBackups(tx);
@@ -115,14 +119,14 @@ export async function checkBackups(tx: Transaction, nowMs: number): Promise<Verd
     orderBy: { id: 'asc' },
   });
   // The files of a stopped DRVM do not change, and the schedule does not copy them again.
-  const overdue = drvms
+  const overdue: Localizable[] = drvms
     .filter(({ id, wantedState }) => (last.get(id) ?? 0) < (wantedState === 'stopped' ? 1 : sinceMs))
     .map(({ name, tenant }) => `${tenant.name}~${name}`);
-  if ((last.get(null) ?? 0) < sinceMs) overdue.unshift('the control plane');
+  if ((last.get(null) ?? 0) < sinceMs) overdue.unshift(msg`the control plane`);
   if (overdue.length === 0)
-    return ok(`the last of the control plane is of ${new Date(last.get(null)!).toISOString()}`);
+    return ok(msg`the last of the control plane is of ${new Date(last.get(null)!).toISOString()}`);
   return warning(
-    `none within ${BACKUP_WARNING_DAYS} days of ${someOf(overdue)}`,
-    'Run `drvs backup create --all`, and schedule them: `drvs backup schedule @daily`.',
+    msg`none within ${BACKUP_WARNING_DAYS} days of ${someOf(overdue)}`,
+    msg`Run \`drvs backup create --all\`, and schedule them: \`drvs backup schedule @daily\`.`,
   );
 }

@@ -1,3 +1,4 @@
+import { joinMessages, type Localizable, msg } from '@drvs/contracts';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { nodeState } from '../../cluster/nodes/node-view.js';
 import { pinnedName } from '../../drvms/state/drvm-image.js';
@@ -7,11 +8,10 @@ import type { Transaction } from '../../platform/database/database.js';
 import { failed, ok, someOf, type Verdict, warning } from './findings.js';
 
 const REMEDIES = {
-  restore: 'Run `drvs backup restore DRVM --lost` for a DRVM that uses it; its files and programs stay.',
-  import:
-    'Backups of DRVS 0.2.0 hold no images. Import the same archive under another name, or copy images/ back from the old pool. Failing that, get the files with another image: `drvs backup restore DRVM --as NAME --image OTHER`.',
-  unused: 'Delete an image that no DRVM uses, and import or build it again.',
-  backUp: 'Run `drvs backup create DRVM` for a DRVM that uses it.',
+  restore: msg`Run \`drvs backup restore DRVM --lost\` for a DRVM that uses it; its files and programs stay.`,
+  import: msg`Backups of DRVS 0.2.0 hold no images. Import the same archive under another name, or copy images/ back from the old pool. Failing that, get the files with another image: \`drvs backup restore DRVM --as NAME --image OTHER\`.`,
+  unused: msg`Delete an image that no DRVM uses, and import or build it again.`,
+  backUp: msg`Run \`drvs backup create DRVM\` for a DRVM that uses it.`,
 };
 
 const poolOf = ({ foundTraits }: Node): string | undefined =>
@@ -24,7 +24,7 @@ export async function checkImages(tx: Transaction, links: AgentLinks): Promise<V
   const nodes = await tx.node.findMany({ orderBy: { name: 'asc' } });
   const missing = await missingByPool(nodes, links, [...new Set(images.map(({ digest }) => digest))]);
   if (missing.size === 0)
-    return warning('no node with a storage pool responds', 'See the checks of the nodes.');
+    return warning(msg`no node with a storage pool responds`, msg`See the checks of the nodes.`);
   const drvms = await tx.drvm.findMany({
     where: { image: { not: null } },
     include: { slices: true },
@@ -34,7 +34,7 @@ export async function checkImages(tx: Transaction, links: AgentLinks): Promise<V
     SELECT DISTINCT drvm_id::text AS "drvmId", manifest #>> '{drvm,image,digest}' AS digest FROM backup
     WHERE damage IS NULL AND manifest #> '{drvm,request,image}' IS NOT NULL`;
   const poolOfNode = new Map(nodes.map((node) => [node.id, poolOf(node)]));
-  const problems = images.flatMap((image): { text: string; remedy: keyof typeof REMEDIES }[] => {
+  const problems = images.flatMap((image): { text: Localizable; remedy: keyof typeof REMEDIES }[] => {
     const name = `${image.tenant.name}~${image.name}`;
     const lacks = (pool?: string): boolean => missing.get(pool ?? '')?.includes(image.digest) === true;
     const users = drvms.filter(
@@ -43,25 +43,25 @@ export async function checkImages(tx: Transaction, links: AgentLinks): Promise<V
     const stranded = users.filter(({ slices }) => slices.some(({ nodeId }) => lacks(poolOfNode.get(nodeId))));
     const isBackedUp = backups.some(({ digest }) => digest === image.digest);
     if (stranded.length > 0) {
-      const text = `${name} of ${someOf(stranded.map((drvm) => drvm.name))} is not in the storage pool`;
+      const text = msg`${name} of ${someOf(stranded.map((drvm) => drvm.name))} is not in the storage pool`;
       return [
-        isBackedUp ? { text, remedy: 'restore' } : { text: `${text}, nor in a backup`, remedy: 'import' },
+        isBackedUp ? { text, remedy: 'restore' } : { text: msg`${text}, nor in a backup`, remedy: 'import' },
       ];
     }
     if ([...missing.keys()].every(lacks) && users.length === 0)
-      return [{ text: `${name} is not in the storage pool`, remedy: 'unused' }];
+      return [{ text: msg`${name} is not in the storage pool`, remedy: 'unused' }];
     const hasOldBackups = users.some(({ id }) => backups.some(({ drvmId }) => drvmId === id));
     return hasOldBackups && !isBackedUp
-      ? [{ text: `${name} is not in the backups of its DRVMs`, remedy: 'backUp' }]
+      ? [{ text: msg`${name} is not in the backups of its DRVMs`, remedy: 'backUp' }]
       : [];
   });
-  if (problems.length === 0) return ok(`${images.length} in the storage pool`);
+  if (problems.length === 0) return ok(msg`${images.length} in the storage pool`);
   const isFatal = ({ remedy }: (typeof problems)[number]): boolean =>
     remedy === 'restore' || remedy === 'import';
   const ordered = [...problems.filter(isFatal), ...problems.filter((problem) => !isFatal(problem))];
   return (problems.some(isFatal) ? failed : warning)(
     someOf(ordered.map(({ text }) => text)),
-    [...new Set(ordered.map(({ remedy }) => REMEDIES[remedy]))].join(' '),
+    joinMessages([...new Set(ordered.map(({ remedy }) => REMEDIES[remedy]))], ' '),
   );
 }
 

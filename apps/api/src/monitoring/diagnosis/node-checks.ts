@@ -1,6 +1,8 @@
 import {
   DrvsError,
   type Finding,
+  type Localizable,
+  msg,
   type NodeCheckItem,
   NodeInventory,
   type ResourceAmounts,
@@ -18,8 +20,8 @@ const DISK_FAILURE = 0.95;
 export type CheckedNode = Node & { member: { address: string } | null };
 type Verdicts = Partial<Record<Finding['check'], Verdict>>;
 
-export const agentIsDown = (name: string, cause: string): Verdicts => ({
-  agent: failed(cause, `Start the agent on ${name}, and check that it reaches the API. See its log.`),
+export const agentIsDown = (name: string, cause: Localizable): Verdicts => ({
+  agent: failed(cause, msg`Start the agent on ${name}, and check that it reaches the API. See its log.`),
 });
 
 export async function checkNode(
@@ -35,10 +37,10 @@ export async function checkNode(
     return {
       agent:
         node.agentVersion === version
-          ? ok(`version ${version}`)
+          ? ok(msg`version ${version}`)
           : warning(
-              `version ${node.agentVersion}, and the API has ${version}`,
-              'Upgrade the API first, then run `drvs upgrade`.',
+              msg`version ${node.agentVersion}, and the API has ${version}`,
+              msg`Upgrade the API first, then run \`drvs upgrade\`.`,
             ),
       clock: clockOf(item('clock')),
       cgroups: cgroupsOf(inventory),
@@ -49,48 +51,53 @@ export async function checkNode(
         (await agent.call('node.diagnose', {}, { timeoutMs: 2 * RESPONSE_WITHIN_MS })).result),
     };
   } catch (error) {
-    return agentIsDown(node.name, `it cannot be checked: ${DrvsError.from(error).message}`);
+    return agentIsDown(node.name, msg`it cannot be checked: ${DrvsError.from(error).texts.message}`);
   }
 }
 
 export function checkDownNode({ name, agentVersion, inventory }: CheckedNode, version: string): Verdicts {
   const refusal = versionRefusal(name, agentVersion, version, inventory);
-  return refusal ? { agent: failed(refusal.message, refusal.hint!) } : agentIsDown(name, 'it is down');
+  return refusal
+    ? { agent: failed(refusal.texts.message, refusal.texts.hint!) }
+    : agentIsDown(name, msg`it is down`);
 }
 
 function clockOf({ passed, detail, figures }: NodeCheckItem): Verdict {
   return passed
-    ? ok(`${figures.skewMs} ms from the API's clock`)
-    : failed(detail, 'Run chrony or systemd-timesyncd on the node and on the API host.');
+    ? ok(msg`${figures.skewMs} ms from the API's clock`)
+    : failed(detail, msg`Run chrony or systemd-timesyncd on the node and on the API host.`);
 }
 
 function cgroupsOf({ enforcement: { cpu, memory } }: NodeInventory): Verdict {
-  if (cpu !== 'fuel-only' && memory !== 'kernel-only') return ok(`CPU by ${cpu}, memory by ${memory}`);
+  if (cpu !== 'fuel-only' && memory !== 'kernel-only') return ok(msg`CPU by ${cpu}, memory by ${memory}`);
   return warning(
-    `the kernel does not enforce all limits (CPU: ${cpu}, memory: ${memory})`,
-    'Run the agent as root or with a delegated cgroup: docs/operating/limits-and-isolation.md.',
+    msg`the kernel does not enforce all limits (CPU: ${cpu}, memory: ${memory})`,
+    msg`Run the agent as root or with a delegated cgroup: docs/operating/limits-and-isolation.md.`,
   );
 }
 
 function diskOf({ passed, detail }: NodeCheckItem, { host }: NodeInventory, used: unknown): Verdict {
   if (!passed)
-    return failed(detail, 'Check the disk and the permissions of the data folder; drain the node meanwhile.');
+    return failed(
+      detail,
+      msg`Check the disk and the permissions of the data folder; drain the node meanwhile.`,
+    );
   const { diskGiB = 0 } = used as Partial<ResourceAmounts>;
   const part = diskGiB / Math.max(1, host.diskGiB);
-  const text = `${Math.round(part * 100)} % of ${host.diskGiB} GiB in use`;
+  const text = msg`${Math.round(part * 100)} % of ${host.diskGiB} GiB in use`;
   if (part < DISK_WARNING) return ok(text);
-  return (part < DISK_FAILURE ? warning : failed)(text, 'Free space on the node, or move DRVMs off it.');
+  return (part < DISK_FAILURE ? warning : failed)(text, msg`Free space on the node, or move DRVMs off it.`);
 }
 
 /** For what the node does not check itself. A site that does not use `linux` needs neither, so these only warn. */
 function linuxOf({ traits, enforcement: { notes } }: NodeInventory): Verdicts {
-  const remedy = 'For linux DRVMs, see docs/operating/linux-nodes.md.';
+  const remedy = msg`For linux DRVMs, see docs/operating/linux-nodes.md.`;
   const pool = traits.find((trait) => trait.startsWith('pool:'));
   const obstacle = notes.find((note) => note.startsWith('linux: ') || note.includes('cannot migrate here'));
   return {
-    pool: pool ? ok(pool) : warning('it has no storage pool', remedy),
+    pool: pool ? ok(pool) : warning(msg`it has no storage pool`, remedy),
     checkpoints: obstacle
       ? warning(obstacle, remedy)
-      : ok('nothing is known to be missing; CRIU is tried at the first checkpoint'),
+      : ok(msg`nothing is known to be missing; CRIU is tried at the first checkpoint`),
   };
 }

@@ -1,3 +1,4 @@
+import { joinMessages, msg } from '@drvs/contracts';
 import { clusterSnapshot } from '../../drvms/placement/cluster-snapshot.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { ok, type Verdict, warning } from './findings.js';
@@ -6,9 +7,12 @@ import { ok, type Verdict, warning } from './findings.js';
 export async function checkPoolCapacity(tx: Transaction): Promise<Verdict | undefined> {
   const pools = [...new Set((await clusterSnapshot(tx)).flatMap(({ pool }) => (pool?.usedGiB ? pool : [])))];
   if (pools.length === 0) return undefined;
-  const detail = pools
-    .map(({ trait, usedGiB, capacityGiB }) => `${usedGiB} of ${capacityGiB} GiB of ${trait} are allocated`)
-    .join('; ');
+  const detail = joinMessages(
+    pools.map(
+      ({ trait, usedGiB, capacityGiB }) => msg`${usedGiB} of ${capacityGiB} GiB of ${trait} are allocated`,
+    ),
+    '; ',
+  );
   if (pools.every(({ usedGiB, capacityGiB }) => usedGiB < capacityGiB)) return ok(detail);
-  return warning(detail, 'Shrink or delete a DRVM, or enlarge the pool or DRVS_OFFER_POOL_GIB.');
+  return warning(detail, msg`Shrink or delete a DRVM, or enlarge the pool or DRVS_OFFER_POOL_GIB.`);
 }

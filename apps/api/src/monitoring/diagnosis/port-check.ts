@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { msg } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { addressOf } from '../../cluster/agents/member-address.js';
@@ -6,8 +7,7 @@ import { failed, ok, someOf, type Verdict, warning } from './findings.js';
 import { type CheckedNode, RESPONSE_WITHIN_MS } from './node-checks.js';
 
 const CALL = { timeoutMs: RESPONSE_WITHIN_MS };
-const REMEDY =
-  'Open DRVS_PORTS (20000-29999) between the nodes for TCP and UDP, and set DRVS_HOST to an address that the others reach.';
+const REMEDY = msg`Open DRVS_PORTS (20000-29999) between the nodes for TCP and UDP, and set DRVS_HOST to an address that the others reach.`;
 
 const portOf = ({ member }: CheckedNode): { host: string; port: number } => addressOf(member!.address);
 
@@ -22,17 +22,17 @@ export async function checkPorts(
   const blocked = result.flatMap(({ host, port, met }, nth) =>
     met === 'connected' ? [] : `${peers[nth]!.name} at ${host}:${port} (${met})`,
   );
-  if (blocked.length > 0) return failed(`it does not reach ${someOf(blocked)}`, REMEDY);
+  if (blocked.length > 0) return failed(msg`it does not reach ${someOf(blocked)}`, REMEDY);
   const names = peers.map(({ name }) => name);
-  const reached = `it reaches ${someOf(names)} by TCP`;
+  const reached = msg`it reaches ${someOf(names)} by TCP`;
   try {
     const echoed = await pingAll(agent, peers, links);
     const silent = names.filter((_, nth) => !echoed[nth]);
-    if (silent.length === 0) return ok(`${reached} and UDP`);
-    return warning(`it does not reach ${someOf(silent)} by UDP, which linux DRVMs need`, REMEDY);
+    if (silent.length === 0) return ok(msg`${reached} and UDP`);
+    return warning(msg`it does not reach ${someOf(silent)} by UDP, which linux DRVMs need`, REMEDY);
   } catch (error) {
     // An older or unresponsive agent has a finding of its own.
-    return ok(`${reached}; UDP was not tried: ${(error as Error).message}`);
+    return ok(msg`${reached}; UDP was not tried: ${(error as Error).message}`);
   }
 }
 

@@ -1,27 +1,32 @@
-import type { Verdict } from '@drvs/contracts';
+import { type Localizable, msg, type Verdict, verdictOf } from '@drvs/contracts';
 
 /** Worst first. The effects are those of nfs(5) and exports(5). */
-const PROBLEMS: readonly [option: RegExp, status: Verdict['status'], effect: string, remedy: string][] = [
-  [/^sec=krb5/, 'failed', 'the users of DRVMs have no tickets', 'Mount it with sec=sys.'],
+const PROBLEMS: readonly [
+  option: RegExp,
+  status: Verdict['status'],
+  effect: Localizable,
+  remedy: Localizable,
+][] = [
+  [/^sec=krb5/, 'failed', msg`the users of DRVMs have no tickets`, msg`Mount it with sec=sys.`],
   [
     /^root_squash$/,
     'failed',
-    'the agent cannot give DRVMs their folders',
-    'Export it to the nodes with no_root_squash.',
+    msg`the agent cannot give DRVMs their folders`,
+    msg`Export it to the nodes with no_root_squash.`,
   ],
   [
     /^(nolock|local_lock=(all|flock|posix))$/,
     'failed',
-    'tasks on two nodes could hold one lock',
-    'Mount it without nolock and local_lock.',
+    msg`tasks on two nodes could hold one lock`,
+    msg`Mount it without nolock and local_lock.`,
   ],
-  [/^nocto$/, 'failed', 'a node could read outdated files', 'Mount it without nocto.'],
-  [/^soft(err)?$/, 'warning', 'writes fail while its server is away', 'Mount it with hard.'],
+  [/^nocto$/, 'failed', msg`a node could read outdated files`, msg`Mount it without nocto.`],
+  [/^soft(err)?$/, 'warning', msg`writes fail while its server is away`, msg`Mount it with hard.`],
   [
     /^lookupcache=all$/,
     'warning',
-    'a task that waits for a file from another node may see it a minute late',
-    'Mount it with lookupcache=positive.',
+    msg`a task that waits for a file from another node may see it a minute late`,
+    msg`Mount it with lookupcache=positive.`,
   ],
 ];
 
@@ -36,7 +41,10 @@ export function nfsProblem(
   for (const [pattern, status, effect, remedy] of PROBLEMS) {
     const option = all.find((each) => pattern.test(each));
     if (option)
-      return { status, remedy, detail: `the storage pool ${path} has the NFS option ${option}: ${effect}` };
+      return {
+        ...verdictOf(status, msg`the storage pool ${path} has the NFS option ${option}: ${effect}`, remedy),
+        remedy: String(remedy),
+      };
   }
   return undefined;
 }

@@ -9,7 +9,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { type ContainerSpec, DrvsError, type Verdict } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, type Verdict, verdictOf } from '@drvs/contracts';
 import { POOL_MARKER, StateFile } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { checkDrvmId } from '../drvm-id.js';
@@ -120,8 +120,7 @@ export class Pool {
     if (this.path === undefined) return undefined;
     await this.#health.check(true);
     const { state, warning } = this.#health;
-    if (typeof state !== 'string')
-      return { status: 'failed', detail: state.message, remedy: state.hint ?? null };
+    if (typeof state !== 'string') return verdictOf('failed', state.texts.message, state.texts.hint);
     return warning ?? { status: 'ok', detail: `pool:${state}`, remedy: null };
   }
 

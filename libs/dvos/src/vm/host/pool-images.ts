@@ -3,7 +3,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type ApplicationName, DrvsError, msg, type Verdict } from '@drvs/contracts';
+import { type ApplicationName, DrvsError, msg, type Verdict, verdictOf } from '@drvs/contracts';
 import {
   debianMirror,
   debianSecurityMirror,
@@ -119,14 +119,14 @@ export async function diagnoseDefaultImage(images: string): Promise<Verdict | un
   if (!(await existsInPool(path))) return undefined;
   const script = 'grep -q -e "-security " "$1.sources" && stat -c %Y "$1.sources"';
   const { code, output } = await unlessHung(path, runOnPool(script, path));
-  const remedy = 'Run `drvs node refresh`. Existing guests update themselves with apt: docs/using/vm.md.';
+  const remedy = msg`Run \`drvs node refresh\`. Existing guests update themselves with apt: docs/using/vm.md.`;
   if (code !== 0)
-    return { status: 'warning', detail: "the default guest image lacks Debian's security updates", remedy };
+    return verdictOf('warning', msg`the default guest image lacks Debian's security updates`, remedy);
   const builtAt = new Date(Number(output) * 1_000);
-  const detail = `the default guest image has the security updates of ${builtAt.toISOString().slice(0, 10)}`;
+  const detail = msg`the default guest image has the security updates of ${builtAt.toISOString().slice(0, 10)}`;
   return Date.now() - builtAt.getTime() > MAX_IMAGE_AGE_MS
-    ? { status: 'warning', detail, remedy }
-    : { status: 'ok', detail, remedy: null };
+    ? verdictOf('warning', detail, remedy)
+    : verdictOf('ok', detail);
 }
 
 /** An overlay is garbage on any other image, so the DRVM keeps a hard link to its own. */

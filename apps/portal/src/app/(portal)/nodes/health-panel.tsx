@@ -5,6 +5,7 @@ import type { ReactNode } from 'react';
 import { useEffect, useState } from 'react';
 import { useMutation } from 'urql';
 import { DiagnoseMutation, FailureModeQuery, SetFailureModeMutation } from '@/graphql/node-settings';
+import { useErrorText } from '@/i18n/use-error-text';
 import { Awaited } from '@/parts/awaited';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { Section } from '@/parts/section';
@@ -20,6 +21,7 @@ const FAILURE_MODES = ['off', 'manual', 'automatic'];
 export function HealthPanel(): ReactNode {
   const t = useTranslations('nodes.health');
   const [{ data, error, fetching }, diagnose] = useMutation(DiagnoseMutation);
+  const translate = useErrorText();
   const [showsAll, setShowsAll] = useState(false);
   useEffect(() => void diagnose({}), [diagnose]);
   const findings = Object.entries(STATUSES).flatMap(([status, color]) =>
@@ -56,7 +58,7 @@ export function HealthPanel(): ReactNode {
         {shown.length > 0 && (
           <Table heads={[t('status'), t('subject'), t('finding'), t('remedy')]}>
             <tbody>
-              {shown.map(({ check, subject, status, color, detail, remedy }) => (
+              {shown.map(({ check, subject, status, color, detail, remedy, detailText, remedyText }) => (
                 <tr key={`${subject}/${check}/${detail}`}>
                   <td>
                     <Tag color={color}>{t(`statuses.${status}`)}</Tag>
@@ -65,12 +67,8 @@ export function HealthPanel(): ReactNode {
                     {subject}
                     <Note>{check}</Note>
                   </th>
-                  <td lang="en" style={{ overflowWrap: 'anywhere' }}>
-                    {detail}
-                  </td>
-                  <td lang="en" style={{ overflowWrap: 'anywhere' }}>
-                    {remedy}
-                  </td>
+                  <td style={{ overflowWrap: 'anywhere' }}>{translate(detailText ?? detail)}</td>
+                  <td style={{ overflowWrap: 'anywhere' }}>{translate(remedyText ?? remedy ?? '')}</td>
                 </tr>
               ))}
             </tbody>

@@ -4,6 +4,7 @@ import { useDebouncedValue } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { useState } from 'react';
+import { NodePageQuery } from '@/graphql/cluster';
 import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
 import { NodeLink } from '@/parts/links';
@@ -11,10 +12,11 @@ import { ListTable } from '@/parts/list-table';
 import { Meter } from '@/parts/meter';
 import { Pages } from '@/parts/pages';
 import { StateBadge } from '@/parts/state-badge';
-import { useClusterMap } from '@/parts/use-cluster-map';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
 /** The API's page. */
 const NODES_SHOWN = 50;
+const REFRESH_MS = 2_000;
 const SEARCH_AFTER_MS = 300;
 
 export function NodeList(): ReactNode {
@@ -22,7 +24,13 @@ export function NodeList(): ReactNode {
   const tCluster = useTranslations('cluster');
   const [search, setSearch] = useState({ words: '', after: 0 });
   const [{ words, after }] = useDebouncedValue(search, SEARCH_AFTER_MS);
-  const { map, error, refresh } = useClusterMap({ ...(words && { words }), ...(after > 0 && { after }) });
+  const { data, error, refresh } = usePolledQuery(
+    { query: NodePageQuery, variables: { words, after } },
+    REFRESH_MS,
+  );
+  // The search field keeps its focus while the next page loads.
+  const [map, setMap] = useState(data?.nodePage);
+  if (data && data.nodePage !== map) setMap(data.nodePage);
   if (!map) return <Awaited error={error} onRetry={refresh} height={240} />;
   if (map.all === 0) return <Empty title={tCluster('noNodes')} hint={tCluster('noNodesHint')} />;
   return (

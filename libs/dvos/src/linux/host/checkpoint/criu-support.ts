@@ -1,5 +1,5 @@
 /** Whether this node can save and restore tasks. Only a real checkpoint tells: some releases of CRIU pass their own check and then fail. */
-import { DrvsError, type Verdict } from '@drvs/contracts';
+import { DrvsError, msg, type Verdict, verdictOf } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { isComplete, reasonOf } from '@drvs/drvmm-core/host';
 import { currentGeneration, generationsOf } from '../../../host/program-generations.js';
@@ -16,8 +16,7 @@ import {
 /** A failure is remembered for this long, so that a drain does not fetch and probe once per task. */
 const RETRY_AFTER_MS = 60_000;
 const DIAGNOSIS_MS = 10_000;
-const REMEDY =
-  'Install CRIU 4.2 or later on the node, or copy it from `drvs-agent fetch-programs`; its kernel needs CONFIG_CHECKPOINT_RESTORE.';
+const REMEDY = msg`Install CRIU 4.2 or later on the node, or copy it from \`drvs-agent fetch-programs\`; its kernel needs CONFIG_CHECKPOINT_RESTORE.`;
 
 type Probe = (environment: CriuEnvironment) => Promise<void>;
 
@@ -25,28 +24,19 @@ type Probe = (environment: CriuEnvironment) => Promise<void>;
 export async function diagnoseCriu(trial: Promise<void> | undefined): Promise<Verdict> {
   if (trial === undefined) {
     return hasCriu()
-      ? { status: 'ok', detail: 'it has CRIU, which is tried once a linux DRVM runs there', remedy: null }
-      : {
-          status: 'warning',
-          detail: 'it has no CRIU yet, and needs a Debian mirror to fetch it',
-          remedy: REMEDY,
-        };
+      ? verdictOf('ok', msg`it has CRIU, which is tried once a linux DRVM runs there`)
+      : verdictOf('warning', msg`it has no CRIU yet, and needs a Debian mirror to fetch it`, REMEDY);
   }
   const verdict = trial.then(
-    (): Verdict => ({ status: 'ok', detail: 'a process in the pool was saved and restored', remedy: null }),
-    (error: DrvsError): Verdict => ({
-      status: 'failed',
-      detail: error.message,
-      remedy: error.hint ?? REMEDY,
-    }),
+    () => verdictOf('ok', msg`a process in the pool was saved and restored`),
+    (error: unknown) => {
+      const { message, hint = REMEDY } = DrvsError.from(error).texts;
+      return verdictOf('failed', message, hint);
+    },
   );
-  const detail = 'CRIU is still being fetched or tried';
   return (
-    (await within(DIAGNOSIS_MS, verdict)) ?? {
-      status: 'warning',
-      detail,
-      remedy: 'Run `drvs doctor` again in a minute.',
-    }
+    (await within(DIAGNOSIS_MS, verdict)) ??
+    verdictOf('warning', msg`CRIU is still being fetched or tried`, msg`Run the checks again in a minute.`)
   );
 }
 

@@ -54,7 +54,7 @@ export function NodeActions({
     'power',
   ];
   if (hasDriver) settings.push('testPower');
-  if (state === 'down') settings.push('lost');
+  if (state === 'down' || state === 'off') settings.push('lost');
   return (
     <>
       <Group gap="xs">

@@ -12,9 +12,9 @@ import { useAddress } from '@/parts/use-address';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { FoundDrvm } from '../found-drvm';
-import { JobPanel } from './job-panel';
 import { JobTable, UsageTable } from './job-tables';
 
+const JobPanel = dynamic(() => import('./job-panel').then((loaded) => loaded.JobPanel), { ssr: false });
 const SubmitDialog = dynamic(() => import('./submit-dialog').then((loaded) => loaded.SubmitDialog), {
   ssr: false,
 });
