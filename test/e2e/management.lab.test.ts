@@ -32,11 +32,6 @@ async function inspect(page, name) {
   expect(await axeViolations(page)).toEqual([]);
 }
 
-async function pageOf(user, role, locale) {
-  const { password } = await drvs(`user create ${user} --role ${role}`);
-  return signIn(await newContext(locale), stack.url, user, password, '/');
-}
-
 describeWith('chromium', 'conda')('The portal', () => {
   describeAsRoot('of two nodes', () => {
     let admin: Page;
@@ -50,7 +45,8 @@ describeWith('chromium', 'conda')('The portal', () => {
         DRVS_CDI: folder,
       });
       browser = await launchBrowser();
-      admin = await pageOf('sara', 'supra-admin', 'en-GB');
+      const { password } = await drvs('user create sara --role supra-admin');
+      admin = await signIn(await newContext('en-GB'), stack.url, 'sara', password, '/');
     });
     afterAll(async () => {
       await browser?.close();
@@ -153,9 +149,12 @@ describeWith('chromium', 'conda')('The portal', () => {
         await go(admin, '/network');
         await admin.getByRole('row', { name: 'lab 198.51.100.0/24' }).waitFor();
         await inspect(admin, 'network');
-        await stack.rest('POST', 'drvms/lab/jobs', {
-          script: '#!/bin/sh\nhead -c 50M /dev/urandom >big; sleep 3000\n',
-        });
+        await go(admin, '/drvms/lab/jobs');
+        await press(admin, 'Submit a job');
+        await admin
+          .getByRole('textbox', { name: 'Script' })
+          .fill('#!/bin/sh\nhead -c 50M /dev/urandom >big; sleep 3000\n');
+        await save(admin);
         await go(admin, '/jobs');
         await admin.getByRole('row', { name: 'running' }).waitFor(INSTALL);
         await inspect(admin, 'jobs');
@@ -197,6 +196,7 @@ describeWith('chromium', 'conda')('The portal', () => {
       let teacher: Page;
       let student: Page;
       let notebook: Page;
+      let invitation: string;
 
       async function run(kernel, code) {
         await notebook.locator('.lm-TabBar-addButton:visible').first().click();
@@ -218,10 +218,22 @@ describeWith('chromium', 'conda')('The portal', () => {
       }
 
       test('create a course with pandas, matplotlib and R, within a quota', async () => {
-        await drvs(
-          'template create aula --tenant fisica --dvos linux --cpu 1.5 --memory 1536Mi --nodes 1 --lease 30d',
-        );
-        teacher = await pageOf('tomas', 'member --tenant fisica', 'es-AR');
+        const field = (name) => admin.getByRole('dialog').getByRole('textbox', { name });
+        await go(admin, '/templates');
+        await press(admin, 'Create a template');
+        const values = { Name: 'aula', CPU: '1.5', Memory: '1536Mi', Nodes: '1', 'Lease (days)': '30' };
+        for (const [name, value] of Object.entries(values)) await field(name).fill(value);
+        await admin.getByRole('combobox', { name: 'Department' }).selectOption('fisica');
+        await admin.getByRole('combobox', { name: 'DVOS' }).selectOption('linux');
+        await save(admin);
+        await go(admin, '/departments');
+        await press(admin, 'Add a user');
+        await field(/^Name/).fill('tomas');
+        await admin.getByRole('dialog').getByRole('combobox', { name: 'Department' }).click();
+        await admin.getByRole('listbox').getByRole('option', { name: 'fisica' }).click();
+        await send(admin);
+        const password = await admin.getByTestId('secret').textContent();
+        teacher = await signIn(await newContext('es-AR'), stack.url, 'tomas', password, '/');
         await go(admin, '/courses');
         await press(admin, 'Add a teacher');
         await admin.getByLabel('Username').fill('tomas');
@@ -237,17 +249,19 @@ describeWith('chromium', 'conda')('The portal', () => {
         await inspect(teacher, 'new-course');
         await teacher.locator('form button[type=submit]').click();
         await ended(teacher, 'succeeded');
+        const [links] = await Promise.all([
+          teacher.waitForEvent('download'),
+          press(teacher, 'Descargar los enlaces'),
+        ]);
+        [invitation] = /http[^",;\s]+/.exec(readFileSync(await links.path(), 'utf8'));
         await teacher.locator('main a[href*=datos]').click();
         await teacher.getByText('kernels: Python, R').waitFor();
         await inspect(teacher, 'course');
       });
 
       test('whose student plots in both kernels, and has one Python', async () => {
-        const { body } = await stack.rest('POST', 'courses/datos/invitations', {
-          users: ['irene@u.example'],
-        });
         student = await (await newContext('es-AR')).newPage();
-        await visit(student, body.items[0].url);
+        await visit(student, invitation);
         await student.locator('input[name=password]').fill('siete puertos tranquilos');
         await student.keyboard.press('Enter');
         [notebook] = await Promise.all([
@@ -289,13 +303,14 @@ describeWith('chromium', 'conda')('The portal', () => {
         await teacher
           .getByRole('dialog')
           .getByLabel('Plazo')
-          .fill(new Date(Date.now() + 172_800_000).toISOString().slice(0, 16));
+          .fill(
+            await teacher.evaluate(() =>
+              new Date(Date.now() + 70_000).toLocaleString('sv').replace(' ', 'T').slice(0, 16),
+            ),
+          );
         await teacher.getByRole('dialog').getByRole('checkbox').uncheck();
         await save(teacher);
-        await stack.rest('PUT', 'courses/datos/assignments/tp1/deadline', {
-          dueAt: new Date(Date.now() + 3_000),
-        });
-        await teacher.getByText('Descargar copias').waitFor({ timeout: 120_000 });
+        await teacher.getByText('Descargar copias').waitFor({ timeout: 180_000 });
         await press(teacher, 'tp1');
         await press(teacher, 'Devolver: irene@u.example');
         await teacher.getByLabel('Comentario').fill('=Muy bien <b>Irene</b>');

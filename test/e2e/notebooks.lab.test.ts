@@ -214,12 +214,14 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
 
     test('JupyterLab starts despite a broken package in ~/.local', async () => {
       await drvs('drvm create own --tenant fisica --template aula');
+      await drvs('app open own jupyterlab');
+      await drvs('app stop own jupyterlab');
       const breakIt = `folder=$(/.drvs/apps/jupyterlab/bin/python -m site --user-site); mkdir -p $folder
         echo 'raise ImportError("broken")' >$folder/tornado.py; ! /.drvs/apps/jupyterlab/bin/jupyter-lab --version`;
       expect(await stack.drvs('run', 'own', 'sh', '-c', breakIt)).toMatchObject({ code: 0 });
-      await visit(admin, `${stack.url}/drvms/own`);
-      student = admin;
-      await (await open('JupyterLab')).locator('.jp-LauncherCard').first().waitFor({ timeout: 120_000 });
+      const page = await (await newContext()).newPage();
+      await page.goto((await drvs('app open own jupyterlab')).url);
+      await page.locator('.jp-LauncherCard').first().waitFor({ timeout: 120_000 });
     });
   });
 });

@@ -160,6 +160,7 @@ export function NewCourseScreen() {
               ? templates.map(({ id, name }) => ({ value: id, label: name }))
               : [{ value: '', label: tTemplates('none') }]
           }
+          error={isTeacher && known.data && !template && tTemplates('noneForTeacher')}
           value={template?.id ?? ''}
           onChange={(event) => setTemplate(event.currentTarget.value)}
           required
