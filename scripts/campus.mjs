@@ -11,7 +11,7 @@ const DRVMS = [
     name: 'galaxias',
     cpu: 0.45,
     memoryMiB: 3072,
-    diskGiB: 6,
+    diskGiB: 3,
     nodes: ['node1', 'node2', 'node3'],
   },
   { tenant: 'fisica', name: 'aula', cpu: 0.2, memoryMiB: 1024, diskGiB: 2, nodes: ['node3', 'node4'] },
@@ -23,7 +23,7 @@ const DRVMS = [
     diskGiB: 3,
     nodes: ['node1', 'node2', 'node4'],
   },
-  { tenant: 'biologia', name: 'genoma', cpu: 0.2, memoryMiB: 1536, diskGiB: 4, nodes: ['node2', 'node4'] },
+  { tenant: 'biologia', name: 'genoma', cpu: 0.2, memoryMiB: 1536, diskGiB: 2, nodes: ['node2', 'node4'] },
 ];
 const QUOTAS = {
   fisica: { cpu: 0.8, memoryMiB: 6144, diskGiB: 12 },

@@ -245,6 +245,7 @@ async function take(browser, url, people) {
             await page.locator(`html[data-mantine-color-scheme=${theme}]`).waitFor();
             await page.waitForLoadState('networkidle');
             await page.getByText(say('live.connecting')).waitFor({ state: 'detached' });
+            await page.getByText(say('output.nothingYet')).waitFor({ state: 'detached' });
             await writeFile(join(folder, `${name}.webp`), await pictureOf(page, act === undefined));
           }
           await undo?.(page, say);
