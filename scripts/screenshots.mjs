@@ -197,7 +197,13 @@ const isWanted = (name) =>
 /** As WebP, which the browser writes and Playwright has no word for. */
 async function pictureOf(page, isWhole) {
   const session = await page.context().newCDPSession(page);
-  const { cssContentSize } = await session.send('Page.getLayoutMetrics');
+  const sizeOf = async () => (await session.send('Page.getLayoutMetrics')).cssContentSize;
+  let cssContentSize = await sizeOf();
+  // Parts that load on demand make the page longer.
+  for (let height = 0; height !== cssContentSize.height; cssContentSize = await sizeOf()) {
+    height = cssContentSize.height;
+    await page.waitForTimeout(1_000);
+  }
   const clip = isWhole ? { ...cssContentSize, scale: 1 } : undefined;
   const picture = { format: 'webp', quality: 80, captureBeyondViewport: isWhole, clip };
   return Buffer.from((await session.send('Page.captureScreenshot', picture)).data, 'base64');
