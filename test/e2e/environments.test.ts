@@ -49,7 +49,11 @@ const folder = () => `${stack.data}/pool/applications/environments`;
 const soon = (what, condition) => eventually(what, condition, 120_000);
 
 describeAsRoot('A software environment', () => {
-  describeWith('micromamba', 'restic')('of a department', () => {
+  describeWith(
+    'micromamba',
+    'restic',
+    'ssh',
+  )('of a department', () => {
     beforeAll(async () => {
       // The agents would ask the small channel for these.
       await Promise.all([program('runc'), program('cc')]);
