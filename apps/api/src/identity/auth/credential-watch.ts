@@ -59,6 +59,12 @@ export class CredentialWatch extends RecurringService {
   }
 
   async #check(group: Watched[]): Promise<void> {
+    // Access is read first: an account that is deleted between the two reads has lost both, and the
+    // credential is the cause to report.
+    const lost = await withLostAccess(
+      this.database,
+      group.map(({ admitted }) => admitted.actor),
+    );
     const now = await this.auth.authenticate(group[0]!.credentials).catch((error: unknown) => {
       // An unreachable database revokes nothing.
       if (DrvsError.from(error).code !== 'NotAuthenticated') throw error;
@@ -69,10 +75,6 @@ export class CredentialWatch extends RecurringService {
       if (!valid.includes(watched))
         this.#end(watched, new DrvsError('NotAuthenticated', 'the session has ended'));
     }
-    const lost = await withLostAccess(
-      this.database,
-      valid.map(({ admitted }) => admitted.actor),
-    );
     for (const watched of valid) {
       if (lost.has(watched.admitted.actor)) this.#end(watched, accessWithdrawn());
     }
