@@ -26,6 +26,7 @@ export const apps = {
       container: 'apps/node-agent/src/container/main.ts',
       loader: 'libs/dvos/src/webassembly/loader/main.ts',
       'image-converter': 'libs/dvos/src/host/images/converter/main.ts',
+      'home-server': 'libs/dvos/src/supervisor/files/home-server-main.ts',
       'offline-files': 'libs/dvos/src/supervisor/files/offline-main.ts',
     },
     libraries: ['client', 'contracts', 'drvmm-core', 'dvos', 'input', 'policy'],

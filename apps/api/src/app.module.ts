@@ -13,6 +13,7 @@ import { ImagesModule } from './drvms/images/images.module.js';
 import { JobQueueModule } from './drvms/job-queue/job-queue.module.js';
 import { LeasesModule } from './drvms/leases/leases.module.js';
 import { DrvmsModule } from './drvms/lifecycle/drvms.module.js';
+import { PeopleModule } from './drvms/people/people.module.js';
 import { PortsModule } from './drvms/ports/ports.module.js';
 import { ProcessesModule } from './drvms/processes/processes.module.js';
 import { ReconfigureModule } from './drvms/resize/reconfigure.module.js';
@@ -114,6 +115,7 @@ export class AppModule {
         DepartmentsModule,
         FilesModule,
         JobQueueModule,
+        PeopleModule,
         GuestsModule,
         RefreshModule,
         BackupsModule,

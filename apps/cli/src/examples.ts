@@ -161,6 +161,12 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   kill: ['drvs kill aula 12 INT'],
   migrate: ['drvs migrate aula 12 --to node3'],
   logs: ['drvs logs aula 12 --follow'],
+  'job policy': [
+    'drvs job policy lab --default-time 1h --max-time 3d --max-cpus 16 --licenses matlab:5',
+    'drvs job policy lab --max-cpus none',
+  ],
+  'account retire': ['drvs account retire lab ana'],
+  'account transfer': ['drvs account transfer lab ana'],
   'job submit': ['drvs job submit lab job.sh', 'drvs job submit lab job.sh --mem=2G --array=1-30 --wait'],
   runs: ['drvs runs aula --limit 5'],
   output: ['drvs output aula', 'drvs output aula 3'],

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { registerAccount } from './commands/account.js';
 import { registerAlert } from './commands/alert.js';
 import { registerAllocation } from './commands/allocation.js';
 import { registerApplication } from './commands/application.js';
@@ -89,6 +90,7 @@ export function buildProgram(shell: Shell): Command {
   registerBackup(program, shell);
   registerImage(program, shell);
   registerEnvironment(program, shell);
+  registerAccount(program, shell);
   registerPool(program, shell);
   registerGrants(program, shell);
   registerFolder(program, shell);

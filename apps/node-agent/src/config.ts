@@ -82,6 +82,8 @@ const Settings = z.object({
   ).optional(),
   /** The folders of CDI files, with spaces between. */
   DRVS_CDI: Words.optional(),
+  /** A folder on the node's own disk for the scratch disks of jobs. */
+  DRVS_SCRATCH: z.string().startsWith('/').optional(),
   /** Where the storage pool is mounted. */
   DRVS_POOL: z.string().startsWith('/', 'must be an absolute path').optional(),
   /** Lets native programs use Intel AMX, which pins them. */
@@ -117,6 +119,7 @@ export interface AgentConfig {
   /** Undefined: the size of the pool's file system. */
   poolGiB?: number;
   cdiFolders?: readonly string[];
+  scratchFolder?: string;
   allowsAmx?: boolean;
   guestCpu?: string;
   logLevel: string;
@@ -253,6 +256,7 @@ export function configOf(command: Command, given: GivenSettings, file: SettingsF
     devices: settings.DRVS_DEVICES ?? [],
     poolGiB: settings.DRVS_OFFER_POOL_GIB,
     cdiFolders: settings.DRVS_CDI,
+    scratchFolder: settings.DRVS_SCRATCH,
     pool: settings.DRVS_POOL && resolve(settings.DRVS_POOL),
     guestCpu: settings.DRVS_GUEST_CPU,
     allowsAmx: settings.DRVS_AMX === 'on',

@@ -74,7 +74,11 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
   });
   const images = new ImageStore(join(data.path, 'images'), imagePool);
   const apiHost = new URL(config.apiUrl).hostname;
-  const privateFolders = [data.path, config.pool ?? ''];
+  const privateFolders = [
+    data.path,
+    config.pool ?? '',
+    ...(config.scratchFolder ? [config.scratchFolder] : []),
+  ];
   const hierarchies = new Hierarchies(cgroups.tree);
   const networkKey = new NodeKey(join(data.path, 'wireguard.key'));
   const drivers = new Drivers({
@@ -86,6 +90,7 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     images,
     apiHost,
     privateFolders,
+    scratchFolder: config.scratchFolder ?? join(data.path, 'scratch'),
     findGpus: () => findGpus(config.cdiFolders),
     guestCpu: config.guestCpu,
     allowsAmx: config.allowsAmx === true,

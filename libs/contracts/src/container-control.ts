@@ -6,6 +6,7 @@ import { FileTreeMethods } from './file-tree.js';
 import { JobCounts, JobMethods } from './job-queue.js';
 import { LinuxSpec } from './linux.js';
 import { MoveCheck } from './linux-checkpoint.js';
+import { PeopleMethods } from './people.js';
 import { PortMethods } from './port-forward.js';
 import { ResourceAmounts, WireGuardKey } from './resources.js';
 import { MAX_SITE_FOLDERS, SiteFolder } from './site-folder.js';
@@ -224,6 +225,7 @@ export const ProcessRow = z.object({
     .string()
     .optional()
     .describe('Those of one group are copies, and belong on different nodes'),
+  account: z.string().optional().describe('The personal account that it runs as'),
   job: z.int().optional().describe('The number of the job that it belongs to'),
   reservedBytes: z.number().optional().describe('The memory that its job holds for it'),
   checkpoints: z
@@ -622,6 +624,7 @@ export const ContainerMethods = {
   ...PortMethods,
   ...StreamMethods,
   ...JobMethods,
+  ...PeopleMethods,
   ...GuestMethods,
   ...FileTreeMethods,
   /** `ofLink`, in a storage pool: a link is not followed. */
@@ -673,6 +676,8 @@ export const ContainerEvent = z.object({
     'memory.wanted',
     /** For the API alone, which mails its text. Data: `user` and `subject`. */
     'job.mail',
+    /** For the API alone, which audits it: a manager has acted on the work of another person. Data: `by`, `action`, `owner` and `subject`. */
+    'account.overridden',
     'guest.power-cut',
     'guest.not-frozen',
     'peer.lost',

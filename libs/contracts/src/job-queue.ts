@@ -37,6 +37,10 @@ export const JobRequest = z.object({
   gpusPerRank: z.int().optional(),
   /** Each part takes all CPUs of a slice that has no other job. */
   isExclusive: z.boolean().optional(),
+  /** Of each part. */
+  scratchMiB: z.int().optional(),
+  /** By name. */
+  licenses: z.record(z.string(), z.int()).optional(),
   /** The nodes of its first parts. */
   nodes: z.array(z.string()).optional(),
   excludedNodes: z.array(z.string()).optional(),

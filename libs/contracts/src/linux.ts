@@ -3,6 +3,8 @@
 import { z } from 'zod';
 import { ApplicationName } from './applications.js';
 import { EnvironmentSpec } from './environments.js';
+import { AccountName, MAX_ACCOUNTS, StoredAccount, TaskAccount } from './people.js';
+import { MAX_SCRATCH_MIB, QueuePolicy } from './queue-policy.js';
 
 /** Each DRVM has this many host uids and gids, mapped to 0 and up in its tasks. */
 export const LINUX_UIDS_PER_DRVM = 65_536;
@@ -35,8 +37,15 @@ export const LinuxSpec = z.object({
   /** The limit of `/home`: the disk of all slices together. */
   homeGiB: z.int().min(0),
   environment: EnvironmentSpec.optional(),
+  /** Absent: all people share one account. */
+  accounts: z.literal('personal').optional(),
+  queue: z.object(QueuePolicy.shape).optional(),
 });
 export type LinuxSpec = z.infer<typeof LinuxSpec>;
+
+/** Whether the DRVM tells its managers from its other people. Otherwise all have the same rights in it. */
+export const isGoverned = (linux: Pick<LinuxSpec, 'accounts' | 'queue'> | undefined): boolean =>
+  linux?.accounts !== undefined || linux?.queue !== undefined;
 
 /** The host uid (and gid) of a uid inside the DRVM's tasks. */
 export const hostUidOf = ({ number }: Pick<LinuxSpec, 'number'>, uid: number): number =>
@@ -54,10 +63,20 @@ export const Reservation = z.object({
   cpus: z.int().min(1).max(65_536),
   memoryMiB: z.int32().min(1),
   gpus: z.array(z.string().max(300)).max(64),
+  /** The size of a `/tmp` on the node's disk. */
+  scratchMiB: z.int().min(1).max(MAX_SCRATCH_MIB).optional(),
 });
 export type Reservation = z.infer<typeof Reservation>;
 
-export const TaskIdentity = z.object({ pid: Pid, slot: Slot, reservation: Reservation.optional() });
+export const TaskIdentity = z.object({
+  pid: Pid,
+  slot: Slot,
+  reservation: Reservation.optional(),
+  /** In a DRVM with personal accounts. */
+  account: TaskAccount.optional(),
+  /** The person whose limit on work outside the queue it counts against. */
+  user: z.string().max(400).optional(),
+});
 export type TaskIdentity = z.infer<typeof TaskIdentity>;
 
 /** Reserved for benchmarks (RFC 2544), so no site routes it. */
@@ -76,6 +95,8 @@ export const TaskUsage = z.object({
   memoryKills: z.int(),
   /** Forks that the limit on pids refused. */
   refusedForks: z.int(),
+  /** The disk brake has stopped some of its processes. */
+  isBraked: z.boolean().optional(),
 });
 export type TaskUsage = z.infer<typeof TaskUsage>;
 
@@ -89,6 +110,8 @@ export const SliceLayout = z.object({
   settingsFolder: z.string(),
   /** The image's variables, `NAME=value`. */
   environment: z.array(z.string()).optional(),
+  /** With personal accounts: the lines of `/etc/passwd` besides theirs. */
+  systemAccounts: z.string().optional(),
 });
 export type SliceLayout = z.infer<typeof SliceLayout>;
 
@@ -103,7 +126,11 @@ export const LinuxServices = {
   'slice.open': { params: z.object({ incarnation: z.string().max(100) }), result: SliceLayout },
   /** Where the DRVM's tasks run, by container index, for the private network's routes and names. */
   'slice.route': {
-    params: z.object({ tasks: z.array(TaskIdentity.extend({ index: z.int().min(0) })).max(MAX_TASKS) }),
+    params: z.object({
+      tasks: z
+        .array(TaskIdentity.extend({ index: z.int().min(0), uid: TaskAccount.shape.uid.optional() }))
+        .max(MAX_TASKS),
+    }),
     result: Done,
   },
   /** Freezes all tasks of the slice but one, so that none takes a file lock of that one while it moves. */
@@ -118,6 +145,35 @@ export const LinuxServices = {
   'application.install': { params: z.object({ name: ApplicationName }), result: Done },
   /** Installs OpenSSH's sftp-server beside the applications, unless it is there. Returns the name of its folder. */
   'sftp.install': { params: z.object({}), result: z.object({ name: z.string() }) },
-  'task.usage': { params: z.object({}), result: z.array(TaskUsage) },
+  /** With personal accounts: a method of the file API as `uid`, or one of backups. The body is passed both ways. */
+  'home.call': {
+    params: z.object({
+      method: z.string().max(100),
+      params: z.unknown(),
+      uid: z
+        .int()
+        .min(TASK_UID)
+        .max(LINUX_UIDS_PER_DRVM - 1)
+        .optional(),
+    }),
+    result: z.unknown(),
+  },
+  /** With personal accounts: converts `/home` if it was the shared account's, records `accounts` in it, and creates the home of `name`. */
+  'home.prepare': {
+    params: z.object({ accounts: z.array(StoredAccount).max(MAX_ACCOUNTS), name: AccountName.optional() }),
+    result: Done,
+  },
+  'home.rename': { params: z.object({ from: AccountName, to: AccountName }), result: Done },
+  /** With personal accounts, whose files the supervisor cannot read. */
+  'home.measure': { params: z.object({}), result: z.object({ usedBytes: z.number() }) },
+  /** The deleted files in `/home` that the slice's tasks keep open, which no walk finds. */
+  'home.deletedFiles': {
+    params: z.object({}),
+    result: z.array(z.object({ inode: z.string(), bytes: z.number() })),
+  },
+  /** Removes the copy of a task's scratch disk from the pool. */
+  'scratch.discard': { params: z.object({ pid: Pid }), result: Done },
+  /** While calls have `brake`, processes that write are stopped. When it rises, all processes are. */
+  'task.usage': { params: z.object({ brake: z.int().min(0).optional() }), result: z.array(TaskUsage) },
 } as const;
 export type LinuxService = keyof typeof LinuxServices;

@@ -122,12 +122,25 @@ void actions_run(char **words) {
   }
 }
 
+/* For `srun --jobid`. The server is no child of the script, which might wait for it. */
+static void serve_beside(void) {
+  unsetenv("DRVS_JOB_SERVES");
+  pid_t child = fork();
+  if (child > 0) waitpid(child, NULL, 0);
+  if (child != 0) return;
+  if (fork() != 0) _exit(0);
+  for (int stream = 0, fd = open("/dev/null", O_RDWR | O_CLOEXEC); stream < STREAMS; stream++) dup2(fd, stream);
+  for (int *number = (int[]){SIGHUP, SIGINT, SIGUSR1, SIGUSR2, 0}; *number; number++) signal(*number, SIG_IGN);
+  step_server_main();
+}
+
 int actions_main(char **words) {
   /* A job stays within its reservation, so when the slice runs out of memory, the kernel should choose another task. */
   int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
   dprintf(fd, "50");
   close_fd(&fd);
   if (!*words) fail(2, "this program starts the processes of jobs; use sbatch or srun");
+  if (getenv("DRVS_JOB_SERVES")) serve_beside();
   actions_run(words);
   const char *statuses;
   while (!(statuses = ranks_watch())) loop_wait();

@@ -23,7 +23,7 @@ static void send_start(char **variables) {
   uint32_t count = 0;
   while (variables[count]) count++;
   uint32_t numbers[] = {0, 2, count};
-  const char *strings[] = {"", "", "/home", "shell", "-l"};
+  const char *strings[] = {"", "", getenv("DRVS_HOME") ?: "/home", "shell", "-l"};
   buffer_append_word(&body, IS_CONSOLE);
   append_size(&body);
   for (int index = 0; index < 3; index++) buffer_append_word(&body, numbers[index]);

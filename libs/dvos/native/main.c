@@ -40,17 +40,31 @@ static int print_xsave(void) {
 }
 #endif
 
-/* Runs the image's own df, with df-preload.c. */
-static int df_main(char **arguments) {
-  setenv("LD_PRELOAD", "/.drvs/bin/df-preload.so", 1);
+/* Runs the image's own program of a name that is also one of ours. */
+static int run_overridden(const char *name, char **arguments) {
   char program[4096], *folders = strdup(getenv("PATH") ?: "/usr/bin:/bin");
   char *own = strstr(folders, "/.drvs/");
   for (char *folder = strtok(own ?: folders, ":"); folder; folder = strtok(NULL, ":")) {
-    snprintf(program, sizeof program, "%s/df", folder);
-    if (strncmp(folder, "/.drvs/", 7) != 0) execv(program, arguments);
+    snprintf(program, sizeof program, "%s/%s", folder, name);
+    if (strncmp(folder, "/.drvs/bin", 10) != 0) execv(program, arguments);
   }
-  fputs("df: command not found\n", stderr);
+  fprintf(stderr, "%s: command not found\n", name);
   return 127;
+}
+
+/* Whether the destination of an ssh command is a task, or a node of the DRVM. */
+static bool is_inside(char **arguments) {
+  for (; *arguments && **arguments == '-'; arguments++) {
+    size_t flags = strcspn(*arguments, "BbcDEeFIiJLlmOoPpQRSWw");
+    if (flags + 1 == strlen(*arguments) && arguments[1]) arguments++;
+  }
+  if (!*arguments) return false;
+  char *host = strrchr(*arguments, '@') ? strrchr(*arguments, '@') + 1 : *arguments, node[256];
+  bool is_found = strncmp(host, "task-", 5) == 0 && host[5] && !host[5 + strspn(host + 5, "0123456789")];
+  FILE *nodes = fopen("/etc/drvs/hostfile", "re");
+  while (nodes && !is_found && fscanf(nodes, "%255s %*s", node) == 1) is_found = strcmp(node, host) == 0;
+  if (nodes) fclose(nodes);
+  return is_found;
 }
 
 int main(int count, char **arguments) {
@@ -60,7 +74,14 @@ int main(int count, char **arguments) {
   if (count == 2 && strcmp(name, "drvs-init") == 0 && strcmp(arguments[1], "xsave") == 0) return print_xsave();
 #endif
   if (count == 2 && strcmp(name, "drvs-guest") == 0) return guest_main(arguments[1]);
-  if (strcmp(name, "df") == 0) return df_main(arguments);
+  if (strcmp(name, "df") == 0) {
+    setenv("LD_PRELOAD", "/.drvs/bin/df-preload.so", 1);
+    return run_overridden(name, arguments);
+  }
+  if (strcmp(name, "ssh") == 0 && (getenv("DRVS_OWN_SSH") || !is_inside(arguments + 1))) {
+    unsetenv("DRVS_OWN_SSH");
+    return run_overridden(name, arguments);
+  }
   run_from_memory(name, arguments);
   if (strcmp(name, "drvs-init") == 0) return init_main();
   if (strcmp(name, "on") == 0) return on_main(arguments + 1);

@@ -78,6 +78,7 @@ export function requireSameTerms(course: Course, input: NewCourse, template: Tem
 
 /** Each DRVM of the course, named after the course until its seat gives it a name. */
 export function drvmRequestOf({ name, request }: CourseTerms): NewDrvm {
-  const { lease: _, ...body } = request as Record<string, unknown>;
+  // A course hands its files to the shared account.
+  const { lease: _, accounts: _accounts, ...body } = request as Record<string, unknown>;
   return NewDrvm.parse({ ...body, name, onDemand: true });
 }

@@ -1,7 +1,9 @@
 import type { RouteBody } from '@drvs/client';
 import type { OperationView, WaitingView } from '@drvs/contracts';
+import { AccountMode } from '@drvs/contracts';
 import { parseDurationSeconds } from '@drvs/input';
 import type { Command } from 'commander';
+import { Option } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrvm, renderDrvmPlan } from '../output/drvm-text.js';
 import { parseTime } from '../quantities.js';
@@ -24,6 +26,7 @@ interface CreateOptions extends PlacementOptions, LeaseOptions {
   owner?: string;
   image?: string;
   environment?: string;
+  accounts?: AccountMode;
   candidate?: string;
   queue?: boolean;
   dryRun?: boolean;
@@ -43,6 +46,12 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .option(
       '--environment <name>',
       'its software, from `drvs environment list`; --dvos is then linux by default',
+    )
+    .addOption(
+      new Option(
+        '--accounts <mode>',
+        'personal gives each person a private home; --dvos is then linux by default',
+      ).choices(AccountMode.options),
     )
     .option('--owner <user>', 'make it private to this user')
     .option('--template <template>', 'take defaults from this template')
@@ -66,7 +75,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .option('--queue', 'if it does not fit now, queue the request and return')
     .option('--no-wait', "do not wait; print the operation's id")
     .action(async (name: string | undefined, options: CreateOptions) => {
-      if ((options.image ?? options.environment) !== undefined) options.dvos ??= 'linux';
+      if ((options.image ?? options.environment ?? options.accounts) !== undefined) options.dvos ??= 'linux';
       if (options.from !== undefined || options.count !== undefined)
         return createBatch(shell, await batchOf(shell, name, options), options.wait !== false);
       if (name === undefined) throw usage('a name is required: drvs drvm create NAME');
@@ -83,6 +92,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
         dvos: options.dvos ?? whole.dvos,
         image: options.image,
         environment: options.environment,
+        accounts: options.accounts,
         candidate: options.candidate,
         whenFull: options.wait === true || options.queue ? 'wait' : undefined,
         lease: options.template === undefined ? wholeLease(options) : leaseBody(options),
@@ -158,6 +168,7 @@ async function batchOf(shell: Shell, name: string | undefined, options: CreateOp
     dvos: options.dvos,
     image: options.image,
     environment: options.environment,
+    accounts: options.accounts,
     owner: options.owner,
     diskGiB: defaultDisk(options),
   };

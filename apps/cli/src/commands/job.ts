@@ -11,6 +11,7 @@ import { Exit, Failure } from '../failure.js';
 import { JOB_COLUMNS, renderJob, USAGE_COLUMNS } from '../output/job-text.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
+import { registerJobPolicy } from './job-policy.js';
 import { parseCount } from './runs.js';
 
 const POLL_MS = 1_000;
@@ -32,7 +33,7 @@ export function registerJob(program: Command, shell: Shell): void {
 
   jobs
     .command('submit')
-    .description('submit a script, as sbatch would in /home')
+    .description('submit a script, as sbatch would in your home')
     .argument('<drvm>')
     .argument('<script>', 'a local file, else a path inside the DRVM; - for standard input')
     .argument('[sbatch-options...]', 'such as --mem=2G --array=1-30')
@@ -126,6 +127,7 @@ export function registerJob(program: Command, shell: Shell): void {
         'no job has ended',
       ),
     );
+  registerJobPolicy(jobs, shell);
 }
 
 async function scriptOf(shell: Shell, file: string): Promise<{ script?: string; path?: string }> {

@@ -15,6 +15,7 @@ export function renderDrvm(view: DrvmView): string {
       ['DVOS', view.dvos],
       ['Image', view.image],
       ['Environment', view.environment ?? null],
+      ['Accounts', view.accounts ?? null],
       ['State', view.suspended ? 'suspended' : view.state],
       ...(view.onDemand ? [['On demand', 'starts when it is used'] as [string, string]] : []),
       ['Detail', view.detail],

@@ -13,14 +13,17 @@ const MAX_GPUS = 256;
 const MAX_NOTES = 5;
 const MAX_CAUSE_CHARACTERS = 300;
 const NVIDIA_HOOK = /^nvidia-(ctk|cdi-hook)$/;
-/** The first two are carried out from their arguments. Programs work without the others. */
+/** The first three are carried out from their arguments. Programs work without the others. */
 const KNOWN_HOOKS = [
   'create-symlinks',
   'update-ldcache',
-  'chmod',
   'enable-cuda-compat',
+  'chmod',
+  'update-application-profile',
   'disable-device-node-modification',
 ];
+/** The pipes of NVIDIA's MPS daemon are left out. CUDA works without them. */
+const MPS_FOLDER = /^\/tmp\/nvidia-mps(\/|$)/;
 const PCI_VENDORS = { 'nvidia.com': '10de', 'amd.com': '1002', 'intel.com': '8086' };
 
 const Text = z.string().regex(/^\P{Cc}+$/u, 'must be one line of text');
@@ -43,7 +46,11 @@ const Edits = z.object({
       hostPath: Path.optional(),
     }),
   ),
-  mounts: listOf(z.object({ hostPath: Path, containerPath: InTask })),
+  mounts: z.preprocess(
+    (mounts) =>
+      Array.isArray(mounts) ? mounts.filter((mount) => !MPS_FOLDER.test(mount?.containerPath)) : mounts,
+    listOf(z.object({ hostPath: Path, containerPath: InTask })),
+  ),
   hooks: listOf(z.object({ path: Text, args: listOf(Text) })),
 });
 type Edits = z.infer<typeof Edits>;
@@ -129,14 +136,25 @@ function gpuOf(key: string, common: Edits, own: Edits): Gpu {
   for (const { hostPath } of nodes)
     if (!statSync(hostPath).isCharacterDevice()) throw new Error(`${hostPath} is not a character device`);
   if (own.deviceNodes.length === 0) throw new Error(`${key} has no device node`);
-  const words = [...common.hooks, ...own.hooks].flatMap(argumentsOf);
+  const words = [...common.hooks, ...own.hooks]
+    .flatMap(argumentsOf)
+    .flatMap((word) => (word.startsWith('--') ? word.split(/=(.*)/s, 2) : word));
   const valuesOf = (option: string): string[] => words.filter((_, at) => words[at - 1] === option);
   const links = valuesOf('--link')
     .map((pair) => pair.split('::'))
     .filter(([, path]) => !path?.startsWith('/dev/'))
     .map(([target, path]) => ({ target: Text.parse(target), path: InTask.parse(path) }));
   const libraryFolders = valuesOf('--folder').map((folder) => Path.parse(folder));
-  return { key, nodes, mounts, links, libraryFolders, environment: [...common.env, ...own.env] };
+  const [driverVersion] = valuesOf('--host-driver-version');
+  return {
+    key,
+    nodes,
+    mounts,
+    links,
+    libraryFolders,
+    ...(driverVersion && { driverVersion }),
+    environment: [...common.env, ...own.env],
+  };
 }
 
 function argumentsOf({ path, args }: Edits['hooks'][number]): string[] {

@@ -78,6 +78,7 @@ export const ALERT_METRICS = [
   'certificate.expiry',
   'database.restored',
   'checkpoint.failed',
+  'drvm.disk',
 ] as const;
 export type AlertMetric = (typeof ALERT_METRICS)[number];
 

@@ -22,12 +22,17 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-/* Inside a task (TASK_UID in libs/contracts). */
+/* Inside a task, the shared account and the group of all accounts (TASK_UID in libs/contracts). */
 enum { TASK_ID = 1000 };
 /* `.nfs`, 16 digits for the file and 8 for a counter (fs/nfs/unlink.c). */
 enum { SILLY_PREFIX_LENGTH = 20, SILLY_NAME_LENGTH = 28 };
 
 bool is_acting_as_task;
+
+static uid_t task_uid(void) {
+  const char *personal = getenv("DRVS_TASK_UID");
+  return personal ? (uid_t)atoi(personal) : TASK_ID;
+}
 
 /*
  * CRIU reopens a task's files as the root of its user namespace, and a file server ignores that user's capabilities.
@@ -38,16 +43,18 @@ int setgroups(size_t count, const gid_t *groups) {
   const char *step = getenv("DRVS_STEP");
   if (syscall(SYS_setgroups, count, groups) < 0) return -1;
   if (count > 0 || !step || strcmp(step, "restore") != 0) return 0;
+  /* A person reaches the files of colleagues through the group. */
+  if (task_uid() != TASK_ID && syscall(SYS_setgroups, 1, (gid_t[]){TASK_ID}) < 0) return -1;
   if (prctl(PR_SET_SECUREBITS, SECBIT_NO_SETUID_FIXUP) < 0) return -1;
   is_acting_as_task = true;
-  setfsuid(TASK_ID);
+  setfsuid(task_uid());
   return 0;
 }
 
 /* CRIU calls it for a descriptor with F_SETOWN, and the kernel then resets the fsuid. */
 int setresuid(uid_t real, uid_t effective, uid_t saved) {
   if (syscall(SYS_setresuid, real, effective, saved) < 0) return -1;
-  if (is_acting_as_task) setfsuid(TASK_ID);
+  if (is_acting_as_task) setfsuid(task_uid());
   return 0;
 }
 

@@ -34,6 +34,8 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'device.move',
   'memory.answer',
   'pool.usage',
+  'account.list',
+  'process.authorize',
   'task.checkMoves',
   'guest.list',
   'guest.listSnapshots',

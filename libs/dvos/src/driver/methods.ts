@@ -3,6 +3,7 @@
  * and results are those of ContainerMethods, so the compiler checks each kind against the wire contract.
  */
 import {
+  Asker,
   type ContainerMethod,
   ContainerMethods,
   DrvsError,
@@ -125,10 +126,15 @@ export function parseParameters<M extends ContainerMethod>(method: M, params: un
   const shape = ContainerMethods[method];
   if (shape === undefined) throw new DrvsError('NotFound', msg`a container has no method ${String(method)}`);
   const parsed = (shape.params as z.ZodType).safeParse(params ?? {});
-  if (parsed.success) return parsed.data as Params<M>;
+  const asker = askerOf(params);
+  if (parsed.success) return (asker ? { ...(parsed.data as object), asker } : parsed.data) as Params<M>;
   const [issue] = parsed.error.issues;
   const field = issue?.path.join('.');
   throw new DrvsError('InvalidInput', msg`${method}: ${field ? `${field}: ` : ''}${issue?.message}`, {
     field,
   });
 }
+
+/** Undefined for the control plane's own work, and where the DRVM does not tell people apart. */
+export const askerOf = (params: unknown): Asker | undefined =>
+  Asker.optional().parse((params as { asker?: unknown } | null)?.asker);

@@ -10,6 +10,8 @@ export interface Gpu {
   readonly mounts: readonly { hostPath: string; containerPath: string }[];
   readonly links: readonly { path: string; target: string }[];
   readonly libraryFolders: readonly string[];
+  /** Present if an image's newer CUDA libraries may replace the driver's. */
+  readonly driverVersion?: string;
   /** `NAME=value`. */
   readonly environment: readonly string[];
 }

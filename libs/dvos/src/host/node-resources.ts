@@ -19,6 +19,8 @@ export interface NodeResources {
   readonly apiHost: string;
   /** The agent's data folder and its pool, which guests must not read. */
   readonly privateFolders: readonly string[];
+  /** On the node's own disk, for the scratch disks of jobs. */
+  readonly scratchFolder: string;
   /** Native programs may use Intel AMX. */
   readonly allowsAmx: boolean;
   /** QEMU's CPU model for guests that first boot here. */

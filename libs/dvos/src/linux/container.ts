@@ -1,6 +1,7 @@
 /** The supervisor of a `linux` DRVM on one node (docs/internals/linux.md). Its tasks run in containers on the slices. */
 
 import type { ContainerOptions } from '../driver/container.js';
+import { AccountTable } from '../supervisor/people/account-table.js';
 import { decodeLinkFrame, LinkFrame } from '../supervisor/slice/protocol.js';
 import { Supervisor, type SupervisorKind, type SupervisorParts } from '../supervisor/supervisor.js';
 import { writeEnvironmentSettings } from './environment-settings.js';
@@ -25,7 +26,8 @@ function linuxKind({
   return {
     async preparePrimary(state) {
       const jobs = await JobTable.read(state);
-      return (options, table) => new LinuxPrimary(options, table, jobs);
+      const accounts = spec().linux!.accounts && (await AccountTable.read(state));
+      return (options, table) => new LinuxPrimary(options, table, jobs, accounts);
     },
     status: (shared) => ({
       ...shared,

@@ -1,19 +1,19 @@
-/** The job queue for the API. A submission goes through `sbatch`'s own code, as if from `/home` in a new task. */
+/** The job queue for the API. A submission goes through `sbatch`'s own code, as if from the person's home in a new task. */
+
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path/posix';
-import { DrvsError, MAX_JOB_SCRIPT_BYTES } from '@drvs/contracts';
+import { DrvsError, homeOf, MAX_JOB_SCRIPT_BYTES } from '@drvs/contracts';
 import type { OptionalMethods, Params } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
 import { changeJobs, controlJobs } from './jobs/job-control.js';
 import { JobError, unknownJob } from './jobs/job-error.js';
 import { outputOf } from './jobs/job-output.js';
 import { hasEnded } from './jobs/job-record.js';
+import { requireOwnJobs } from './jobs/job-rights.js';
 import { jobRow } from './jobs/job-row.js';
 import type { Selection } from './jobs/job-table.js';
 import type { Invocation, SlurmDeps } from './slurm/invocation.js';
 import { batchJobOf, requireOnlyOptions } from './slurm/sbatch.js';
-
-const HOME = '/home';
 
 type JobMethodDeps = Parts<'files'> & SlurmDeps;
 
@@ -47,9 +47,12 @@ export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
         .slice(0, limit)
         .map((job) => jobRow(deps, { job })),
     'job.show': ({ job }) => jobRow(deps, one(job)),
-    'job.output': ({ job, stream }) => outputOf(deps, one(job).job, stream),
+    'job.output'({ job, stream, user = '' }: Params<'job.output'> & { user?: string }) {
+      requireOwnJobs(deps, user, 'job.output', [one(job)]);
+      return outputOf(deps, one(job).job, stream);
+    },
     async 'job.control'({ job, action, user }) {
-      one(job);
+      requireOwnJobs(deps, user, `job.${action}`, [one(job)]);
       await controlJobs(deps, table.select(job), action, user);
       return jobRow(deps, one(job));
     },
@@ -73,7 +76,7 @@ export function holdJobsForRestore(deps: JobMethodDeps): Promise<void> {
 }
 
 function invocationOf(
-  { launcher, files }: JobMethodDeps,
+  { launcher, files, people }: JobMethodDeps,
   {
     script,
     path: name = script === undefined ? undefined : 'sbatch',
@@ -83,6 +86,8 @@ function invocationOf(
     requestKey,
   }: Params<'job.submit'>,
 ): Invocation {
+  const account = people.accountOf(user);
+  const home = homeOf(account);
   const unlessMissing = (error: unknown): null => {
     if (DrvsError.from(error).code === 'NotFound') return null;
     throw error;
@@ -90,18 +95,20 @@ function invocationOf(
   return {
     args: [...options, '--', ...(name === undefined ? [] : [name]), ...args],
     user,
-    env: launcher.defaultEnvironment,
-    cwd: HOME,
+    env: launcher.defaultEnvironment(user),
+    cwd: home,
     umask: 0o022,
     token: `${user} ${requestKey ?? randomUUID()}`,
     async read(path) {
       if (script !== undefined || path === '') return Buffer.from(script ?? '');
-      const file = await files.readEnd(resolve(HOME, path), MAX_JOB_SCRIPT_BYTES + 1).catch(unlessMissing);
+      const file = await files
+        .readEnd(resolve(home, path), MAX_JOB_SCRIPT_BYTES + 1, account?.uid)
+        .catch(unlessMissing);
       return file && Buffer.from(file.contents);
     },
     // The file API does not reach the site's folders.
     isFolder: async (path) =>
-      !path.startsWith(`${HOME}/`) ||
-      ((await files.stat(path).catch(unlessMissing))?.kind ?? 'file') !== 'file',
+      !path.startsWith('/home/') ||
+      ((await files.stat(path, account?.uid).catch(unlessMissing))?.kind ?? 'file') !== 'file',
   };
 }

@@ -1,18 +1,26 @@
 /** The primary of a `linux` DRVM: the shared task system, with CRIU's moves and checkpoints, and the job queue. */
 
 import { taskAddress } from '@drvs/contracts';
+import { logFailure } from '../driver/log-failure.js';
 import type { DrvmMethod } from '../driver/methods.js';
 import { GUEST_ENVIRONMENT } from '../supervisor/init/settings.js';
+import { accountMethods } from '../supervisor/people/account-methods.js';
+import { AccountTable } from '../supervisor/people/account-table.js';
+import { People } from '../supervisor/people/people.js';
+import { archivesWithAccounts } from '../supervisor/people/personal-archives.js';
+import { personalMethods } from '../supervisor/people/personal-methods.js';
 import { slicePlaces } from '../supervisor/primary/places.js';
 import type { Task } from '../supervisor/primary/task.js';
 import { type PrimaryMethods, TaskSystem } from '../supervisor/primary/task-system.js';
 import type { Handover } from '../supervisor/primary/task-table.js';
 import type { TermOptions } from '../supervisor/primary/term.js';
 import type { Primary } from '../supervisor/role.js';
+import { DiskGuard } from './disk-guard.js';
 import { holdJobsForRestore, jobMethods } from './job-methods.js';
 import { Callers } from './jobs/callers.js';
 import type { JobTable } from './jobs/job-table.js';
 import { Jobs } from './jobs/jobs.js';
+import { outsideCharges } from './jobs/outside-charges.js';
 import { queueRun } from './jobs/queued-run.js';
 import { Runs } from './jobs/runs.js';
 import { Scheduling } from './jobs/scheduling.js';
@@ -33,12 +41,15 @@ export class LinuxPrimary implements Primary {
   readonly runs: Runs;
   readonly scheduling: Scheduling;
   readonly methods: PrimaryMethods;
+  readonly #diskGuard: DiskGuard;
 
-  constructor(options: TermOptions, handover: Handover, jobTable: JobTable) {
+  constructor(options: TermOptions, handover: Handover, jobTable: JobTable, accounts?: AccountTable) {
     const { slice, files } = options;
+    const people = new People(options, accounts);
     this.system = new TaskSystem(options, handover, {
       places: slicePlaces(options.peers),
       uploads: files,
+      people,
       launcherEnvironment: GUEST_ENVIRONMENT,
       addressOf: ({ slot }) => taskAddress(slot),
       placesToRestart: () => parts.nodes.usable(),
@@ -50,13 +61,19 @@ export class LinuxPrimary implements Primary {
       resume: (task) => this.checkpoints.resume(task),
       serveCommand: (task, fields, signal) =>
         fields[0]?.startsWith('slurm') ? slurm.serve(task, fields, signal) : undefined,
+      brake: () => this.#diskGuard.round,
       isHolding: () => this.suspension.isHolding,
       isFrozen: () => freeze.isInForce,
       outsideFreeze: (work) => freeze.outside(work),
-      onOpen: () => void this.suspension.resume(),
+      onOpen: () => {
+        void this.suspension.resume();
+        void this.#diskGuard.run();
+      },
       onEnd: ({ record }) => {
         if (record.queued?.checkpoint || record.suspended) this.checkpoints.collectGarbage();
         if (record.job !== undefined) this.jobs.wake();
+        if (record.reservation?.scratchMiB)
+          slice.agent('scratch.discard', { pid: record.pid }).catch(logFailure('removing a scratch disk'));
       },
       // The time until the next primary starts does not count for suspended jobs.
       flush: () => {
@@ -65,6 +82,7 @@ export class LinuxPrimary implements Primary {
       },
     });
     const { parts } = this.system;
+    this.#diskGuard = new DiskGuard(parts);
     const freeze = new Freeze(parts);
     const turns = new Turns(parts.signal);
     const migrations = new Migrations({ ...parts, freeze }, turns);
@@ -76,6 +94,7 @@ export class LinuxPrimary implements Primary {
       if (!parts.acceptsWork()) return;
       this.runs.superviseAll();
       callers.check();
+      chargeOutside();
       this.scheduling.run();
       jobTable.prune();
     });
@@ -88,20 +107,26 @@ export class LinuxPrimary implements Primary {
     };
     this.runs = new Runs(jobDeps, jobTable);
     this.scheduling = new Scheduling({ ...jobDeps, runs: this.runs }, jobTable);
+    const chargeOutside = outsideCharges(jobDeps);
     const callers = new Callers(jobDeps, this.runs);
     const withJobs = { ...jobDeps, runs: this.runs, scheduling: this.scheduling, callers };
     const slurm = new SlurmRequests(withJobs);
-    this.methods = {
+    const archives = archivesWithAccounts(people, files.methods);
+    const hasJobs = (uid: number): boolean =>
+      jobTable.active().some((job) => jobTable.submissionOf(job).owner?.uid === uid);
+    this.methods = personalMethods(parts, {
       ...this.system.methods,
+      ...archives,
+      ...accountMethods(parts, hasJobs),
       ...jobMethods(withJobs),
       async 'archive.commitImport'(params, context) {
         await holdJobsForRestore(withJobs);
-        return files.methods['archive.commitImport'](params, context);
+        return archives['archive.commitImport'](params, context);
       },
       'task.checkMoves': ({ node }) => checkMoves(parts, node),
       'system.suspend': (params) => this.suspension.suspend(params),
       'process.migrate': ({ pid, to, requestKey, mode }) => migrations.migrate(pid, to, requestKey, mode),
-    };
+    });
   }
 
   get trouble(): string | null {

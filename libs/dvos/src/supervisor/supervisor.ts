@@ -79,6 +79,7 @@ export class Supervisor<P extends Primary> implements DvosContainer {
       restart: options.restart,
       incarnation,
       agent,
+      callAgent: options.agent,
       peers,
       spec,
       primaryIndex: () => this.role.place.index,

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { NewDrvm } from '../../drvms/placement/drvm-request.js';
 import { ceilingOf } from '../../drvms/state/container-spec.js';
 import { recordedOwnerId } from '../../drvms/state/drvm-owner.js';
+import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
 import type { DrvmRow } from '../../drvms/state/drvm-view.js';
 import { vmSpecOf } from '../../drvms/state/vm-spec.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -50,7 +51,9 @@ export function definitionOf(drvm: DrvmRow): Definition {
       ceiling: { ...toAmounts(sumAmounts(ceilings)) },
       dvos,
       ...(drvm.image !== null && { image: drvm.image }),
-      ...Object.fromEntries(asked.filter(([field]) => ['applications', 'environment'].includes(field))),
+      ...Object.fromEntries(
+        asked.filter(([field]) => ['applications', 'environment', 'accounts'].includes(field)),
+      ),
       replicas: drvm.replicas,
       ...(vm && { guests: vm.guests, replicas: vm.memoryReplicas, shutdownSeconds: vm.shutdownSeconds }),
       ...(drvm.replicate && { replicate: true }),
@@ -67,7 +70,7 @@ export function definitionOf(drvm: DrvmRow): Definition {
 /** The settings that tie a DRVM to other things of its cluster. */
 export async function relatedSettingsOf(
   tx: Transaction,
-  { id, pinnedCpus }: DrvmRow,
+  { id, pinnedCpus, request }: DrvmRow,
 ): Promise<Pick<Definition, 'bindings' | 'manual'>> {
   const { devices, affinities, affinityOfOthers, ports, lease, shares } = await tx.drvm.findUniqueOrThrow({
     where: { id },
@@ -102,6 +105,9 @@ export async function relatedSettingsOf(
       : [],
     shares: shares.map(({ user, group, access }) => `${user?.name ?? `group ${group?.name}`} (${access})`),
     'published ports': ports.map(({ port, target }) => `${port} to ${target}`),
+    'job policy': Object.entries(peopleSettingsOf(request).queue ?? {}).map(
+      ([name, value]) => `${name} ${JSON.stringify(value)}`,
+    ),
     'pinned CPUs': pinnedCpus.map(String),
   };
   const given = <T>(lists: Record<string, T[]>) =>

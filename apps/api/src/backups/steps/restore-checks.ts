@@ -1,5 +1,7 @@
 /** What makes a restore fail, and can be known before a DRVM is stopped or created for it. */
+
 import { capabilitiesOf, DrvsError, msg, NODE_DOWN_AFTER_MS, usableDiskGiB } from '@drvs/contracts';
+import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
 import type { DrvmRow } from '../../drvms/state/drvm-view.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { vmSpecOf } from '../../drvms/state/vm-spec.js';
@@ -23,6 +25,16 @@ export function requireFit({ drvm, bytes }: Manifest, target: DrvmRow): void {
       {
         field: 'into',
         hint: 'It is a backup of another kind of DRVM. Restore it as a new one (--as NAME), and copy the files.',
+      },
+    );
+  }
+  if (drvm!.request.accounts !== peopleSettingsOf(target.request).accounts) {
+    throw new DrvsError(
+      'InvalidInput',
+      msg`only one of the backup and ${target.name} has personal accounts`,
+      {
+        field: 'into',
+        hint: 'Restore the backup as a new DRVM (--as NAME), and copy the files.',
       },
     );
   }

@@ -2,8 +2,10 @@
  * Containers with the old process format cannot run the programs of current ones, nor take their files. While a cluster
  * has agents of both kinds, DRVMs are kept from spanning them.
  */
-import { hasOldProcessFormat } from '@drvs/contracts';
+
+import { compareReleases, hasOldProcessFormat } from '@drvs/contracts';
 import { NEEDS_UPGRADE } from '@drvs/policy';
+import { Transaction } from '../../platform/database/database.js';
 
 export const hasCurrentAgent = (nodes: readonly { agentVersion: string }[]): boolean =>
   nodes.some(({ agentVersion }) => !hasOldProcessFormat(agentVersion));
@@ -19,3 +21,24 @@ export const isOldContainer = (slice: {
   containerVersion: string | null;
   node: { agentVersion: string };
 }): boolean => hasOldProcessFormat(slice.containerVersion ?? slice.node.agentVersion);
+
+/** The name of a node for `linux` DRVMs whose agent or a container is of an earlier release. */
+export async function linuxNodeBefore(
+  tx: Pick<Transaction, 'node'>,
+  release: string,
+): Promise<string | undefined> {
+  const nodes = await tx.node.findMany({
+    where: { foundTraits: { has: 'dvos:linux' } },
+    select: {
+      name: true,
+      agentVersion: true,
+      slices: { distinct: 'containerVersion', select: { containerVersion: true } },
+    },
+  });
+  const old = nodes.find(({ agentVersion, slices }) =>
+    [agentVersion, ...slices.flatMap(({ containerVersion }) => containerVersion ?? [])].some(
+      (version) => compareReleases(version, release) < 0,
+    ),
+  );
+  return old?.name;
+}

@@ -16,6 +16,8 @@ import { powerRepository } from '../../cluster/power/power.repository.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Prisma } from '../../gen/client.js';
 import { recordLostProcess } from '../../operations/lost-processes.js';
+import { systemActor } from '../../platform/access/actor.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { type NewEvent, recordEvent } from '../../platform/events/record-event.js';
@@ -61,6 +63,7 @@ export class NodeReports {
     private readonly conditions: DrvmConditions,
     private readonly energy: HeartbeatEnergy,
     private readonly runs: RunRecorder,
+    private readonly audit: AuditService,
   ) {}
 
   async seen(nodeId: string): Promise<void> {
@@ -219,6 +222,16 @@ export class NodeReports {
     if (event.kind === 'memory.wanted') return this.memoryRequests.listener?.(memoryRequestOf(nodeId, event));
     if (event.kind === 'job.mail')
       return this.database.system((tx) => queueJobMail(tx, slice.drvm.tenantId, event));
+    if (event.kind === 'account.overridden') {
+      const { by, ...details } = event.data ?? {};
+      return this.audit.record(
+        systemActor(String(by)),
+        'account.override',
+        `drvm/${slice.drvm.name}`,
+        slice.drvm.tenantId,
+        details,
+      );
+    }
     if (event.storageVersion !== undefined)
       return recordStorageVersions(this.database, [
         { nodeId, drvmId: event.drvmId, version: event.storageVersion },

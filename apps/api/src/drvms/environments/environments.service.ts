@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto';
 import {
-  compareReleases,
   type DrvmView,
   DrvsError,
   type EnvironmentPlanView,
@@ -11,6 +10,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { linuxNodeBefore } from '../../cluster/nodes/mixed-releases.js';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { findTenant, readTenant } from '../../identity/tenants/tenants.service.js';
 import { OperationsService } from '../../operations/operations.service.js';
@@ -225,21 +225,9 @@ export class EnvironmentsService {
 
 /** An earlier release would start tasks without the environment. */
 async function requireUpgraded(tx: Transaction): Promise<void> {
-  const nodes = await tx.node.findMany({
-    where: { foundTraits: { has: 'dvos:linux' } },
-    select: {
-      name: true,
-      agentVersion: true,
-      slices: { distinct: 'containerVersion', select: { containerVersion: true } },
-    },
-  });
-  const old = nodes.find(({ agentVersion, slices }) =>
-    [agentVersion, ...slices.flatMap(({ containerVersion }) => containerVersion ?? [])].some(
-      (version) => compareReleases(version, SINCE_RELEASE) < 0,
-    ),
-  );
+  const old = await linuxNodeBefore(tx, SINCE_RELEASE);
   if (old === undefined) return;
-  throw new DrvsError('StateConflict', msg`${old.name} runs a release without software environments`, {
+  throw new DrvsError('StateConflict', msg`${old} runs a release without software environments`, {
     hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
   });
 }

@@ -30,7 +30,7 @@ export class JobQueueController {
   @Post('jobs')
   @Endpoint({
     summary: 'Submit a job',
-    description: 'As `sbatch` would in `/home`, with the default environment of tasks.',
+    description: 'As `sbatch` would in the caller’s home, with the default environment of tasks.',
     status: 201,
     response: JobRow,
     problems: ['StateConflict', 'InsufficientResources', 'ContainerUnreachable'],

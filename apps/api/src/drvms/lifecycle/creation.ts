@@ -110,6 +110,7 @@ export class Creation {
           vm,
           applications: input.applications,
           environment: input.environment,
+          accounts: input.accounts === 'personal' ? input.accounts : undefined,
           ownerId: owner?.id,
           ...(onDemand && { onDemand }),
           ...(replicate && { replicate }),

@@ -48,6 +48,7 @@ import { resolveAffinities, writeDevices } from '../placement/placement-writes.j
 import type { BackupWork } from '../state/backup-work.js';
 import { requireEnvironment } from '../state/drvm-environment.js';
 import { withPinnedImage } from '../state/drvm-image.js';
+import { requireAccounts } from '../state/drvm-people.js';
 import { leaseRepository } from '../state/lease.repository.js';
 import {
   Creation,
@@ -135,6 +136,7 @@ export class DrvmCreationService {
     const tenant = await this.#tenantFor(actor, input);
     const [owner] = await this.#ownersOf(tenant, [input]);
     await withPinnedImage(this.database.unrestricted, tenant, input);
+    await requireAccounts(this.database.unrestricted, input);
     await requireEnvironment(this.database.unrestricted, tenant, input);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
@@ -189,6 +191,7 @@ export class DrvmCreationService {
     const [owner = restore?.owner] = await this.#ownersOf(tenant, [asked]);
     const input = await withPinnedImage(this.database.unrestricted, tenant, asked);
     // That of a backup may still be being rebuilt.
+    await requireAccounts(this.database.unrestricted, input);
     if (!restore) await requireEnvironment(this.database.unrestricted, tenant, input);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
@@ -318,6 +321,7 @@ export class DrvmCreationService {
     for (const [index, member] of members.entries()) {
       member.owner = owners[index];
       member.input = await withPinnedImage(this.database.unrestricted, tenant, member.input);
+      await requireAccounts(this.database.unrestricted, member.input);
       await requireEnvironment(this.database.unrestricted, tenant, member.input);
     }
     for (let attempt = 0; ; attempt++) {

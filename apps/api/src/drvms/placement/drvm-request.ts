@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import {
+  AccountMode,
   ApplicationName,
   capabilitiesOf,
   DEFAULT_DVOS,
@@ -47,6 +48,9 @@ export const NewDrvm = z.strictObject({
       "One of the tenant's images, NAME or NAME@DIGEST; by default `host` for linux, and Debian for vm",
     ),
   environment: Name.optional().describe("For linux: one of the tenant's software environments"),
+  accounts: AccountMode.optional().describe(
+    'For linux: `personal` gives each person a uid and a private home; by default all share one account',
+  ),
   guests: z
     .int()
     .min(1)

@@ -1,4 +1,34 @@
+import { Asker, includesAccess, isGoverned } from '@drvs/contracts';
 import type { Actor } from '../../platform/access/actor.js';
+import { Transaction } from '../../platform/database/database.js';
+import { accessTo, requireAccess, personOf as userOf } from '../../platform/grants/drvm-access.js';
+import { peopleSettingsOf } from '../state/drvm-people.js';
+import { DrvmRow } from '../state/drvm-view.js';
 
 /** The name under which a DRVM knows an actor's work. A token works for its owner. */
 export const personOf = ({ owner, name }: Actor): string => owner ?? name;
+
+/**
+ * The person behind a request, for a DRVM that tells its people apart. A token that was made for another role is a person of its
+ * own, and so is an administrator who views as somebody else.
+ * @param tx bound to the actor
+ */
+export async function askerFor(tx: Transaction, actor: Actor, drvm: DrvmRow): Promise<Asker | undefined> {
+  const settings = peopleSettingsOf(drvm.request);
+  if (!isGoverned(settings)) return undefined;
+  const held = (await accessTo(tx, actor, [drvm.id]))(drvm.id);
+  const access =
+    (['manage', 'use'] as const).find((each) => !actor.viewedUserId && includesAccess(held, each)) ?? 'view';
+  // A connection must not outlast the right on which it relies.
+  if (access === 'manage') await requireAccess(tx, actor, drvm, access);
+  const id = await personIdOf(tx, actor);
+  const isToken = settings.accounts !== undefined && id.startsWith(TOKEN_PREFIX);
+  return { id, access, name: isToken ? `token-${id.slice(-8)}` : personOf(actor) };
+}
+
+export const TOKEN_PREFIX = 'token:';
+
+/** @param tx bound to the actor */
+export async function personIdOf(tx: Transaction, { tokenId, userId }: Actor): Promise<string> {
+  return (tokenId === null ? userId : await userOf(tx)) ?? `${TOKEN_PREFIX}${tokenId}`;
+}

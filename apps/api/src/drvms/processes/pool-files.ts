@@ -10,6 +10,7 @@ import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { Database } from '../../platform/database/database.js';
+import { peopleSettingsOf } from '../state/drvm-people.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 
@@ -36,6 +37,8 @@ export class PoolFiles {
     const { id: drvmId, dvos } = drvm;
     const { filesRoot } = capabilitiesOf(dvos);
     if (!hasOfflineFiles(dvos) || drvm.state === 'creating' || drvm.awaitsRestore) return null;
+    // Only its primary knows who may read what.
+    if (peopleSettingsOf(drvm.request).accounts) return null;
     for await (const node of this.#nodesOf(drvm)) {
       const call: FileCall = async (method, params, options) => {
         const agent = await this.links.reach(node.id, node.name);

@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import {
+  Asker,
   type ContainerMethod,
   capabilitiesOf,
   DrvsError,
@@ -19,6 +20,7 @@ import { FirstUse, isUp } from '../lifecycle/first-use.js';
 import { refuseSuspended } from '../lifecycle/suspension.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { ACTIVE_METHODS, Activity } from './activity.js';
+import { askerFor } from './person.js';
 import { type FileCall, PoolFiles } from './pool-files.js';
 
 /** A call may wait for a guest to boot or to shut down. */
@@ -33,6 +35,8 @@ export class PrimaryService {
   readonly #takeovers = new EventEmitter<Record<string, [index: number]>>().setMaxListeners(0);
   /** The rows that `findToRead` has opened in their pools. */
   readonly #offline = new WeakMap<DrvmRow, FileCall>();
+  /** For whom `find` has read a row. */
+  readonly #askers = new WeakMap<DrvmRow, Asker | undefined>();
 
   constructor(
     private readonly database: Database,
@@ -53,12 +57,18 @@ export class PrimaryService {
    * @throws DrvsError NotFound, also for what belongs to another tenant; InvalidInput when several bear the name;
    * NotAllowed without the access that is needed
    */
-  async find(actor: Actor, reference: string, needed: 'view' | 'use'): Promise<DrvmRow> {
+  async find(actor: Actor, reference: string, needed: 'view' | 'use' | 'manage'): Promise<DrvmRow> {
     return this.database.as(actor, async (tx) => {
       const drvm = await findDrvm(tx, reference);
       await requireAccess(tx, actor, drvm, needed);
+      this.#askers.set(drvm, await askerFor(tx, actor, drvm));
       return drvm;
     });
+  }
+
+  /** Of a row from `find`. Undefined where the DRVM does not tell its people apart. */
+  askerOf(drvm: DrvmRow): Asker | undefined {
+    return this.#askers.get(drvm);
   }
 
   /** As `find`, and a DRVM on demand is started first if the actor may use it. */
@@ -78,7 +88,9 @@ export class PrimaryService {
   async #started(actor: Actor, drvm: DrvmRow): Promise<DrvmRow> {
     if (!drvm.onDemand || isUp(drvm)) return drvm;
     const access = await this.database.as(actor, (tx) => accessTo(tx, actor, [drvm.id]));
-    return includesAccess(access(drvm.id), 'use') ? this.firstUse.start(actor, drvm) : drvm;
+    const started = includesAccess(access(drvm.id), 'use') ? await this.firstUse.start(actor, drvm) : drvm;
+    this.#askers.set(started, this.#askers.get(drvm));
+    return started;
   }
 
   /** @throws DrvsError StateConflict for a DRVM that is not up, and all that `containerCall` throws */
@@ -95,8 +107,13 @@ export class PrimaryService {
     const { id, replicas } = drvm;
     const defaults = capabilitiesOf(drvm.dvos).guests && { timeoutMs: GUEST_TIMEOUT_MS };
     // A transfer uses one row for all its calls, and a drain may move the primary between them.
-    if (replicas === 1)
-      return this.agents.containerCall(id, 'primary', method, params, { ...defaults, ...options });
+    if (replicas === 1) {
+      const asker = this.#askers.get(drvm);
+      return this.agents.containerCall(id, 'primary', method, asker ? { ...params, asker } : params, {
+        ...defaults,
+        ...options,
+      });
+    }
     // A stream that is asked for again goes on behind its last chunk.
     let rest = params;
     const onChunk: RpcCallOptions['onChunk'] = (header, bytes) => {

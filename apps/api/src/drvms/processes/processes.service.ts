@@ -22,6 +22,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { requireReplicas } from '../placement/drvm-request.js';
 import { RunRecorder } from '../runs/run-recorder.js';
+import { peopleSettingsOf } from '../state/drvm-people.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { learnedPauseCosts } from '../state/pause-costs.js';
 import { checkStart, isQueued } from './check-start.js';
@@ -123,7 +124,8 @@ export class ProcessesService {
       () => this.primary.call(found, 'process.start', params, { timeoutMs: START_TIMEOUT_MS }),
       (reply) => reply.result,
     );
-    await this.runs.started(actor, found, request, result.pid);
+    const personId = peopleSettingsOf(found.request).accounts && this.primary.askerOf(found)?.id;
+    await this.runs.started(actor, found, request, result.pid, personId);
     return result;
   }
 
@@ -202,7 +204,8 @@ export class ProcessesService {
     sliceOn(found, to);
     requireOpen(closedNodes(found), to, 'to');
     if (mode !== 'pre-copy' || (await this.#preCopyNodes(found)).length === 0) requireMode(found.dvos, mode);
-    const { memoryBytes, node: from } = await this.#alive(found, pid);
+    const { memoryBytes, node: from, account } = await this.#alive(found, pid);
+    if (account) await this.primary.call(found, 'process.authorize', { pid, action: 'process.migrate' });
     const operation = await this.database.as(actor, async (tx) => {
       const started = await this.operations.start(tx, {
         kind: 'process.migrate',

@@ -53,10 +53,23 @@ export class RunRecorder extends RecurringService {
     await Promise.all(this.#lanes);
   }
 
-  async started(actor: Actor, drvm: DrvmRow, request: StartProcess, pid: number): Promise<void> {
+  async started(
+    actor: Actor,
+    drvm: DrvmRow,
+    request: StartProcess,
+    pid: number,
+    personId: string | null = null,
+  ): Promise<void> {
     if (!capabilitiesOf(drvm.dvos).runHistory) return;
     const { requestKey = null } = request;
-    const fields = { drvmId: drvm.id, pid, requestKey, startedBy: actor.name, startedAt: new Date() };
+    const fields = {
+      drvmId: drvm.id,
+      pid,
+      requestKey,
+      personId,
+      startedBy: actor.name,
+      startedAt: new Date(),
+    };
     await this.#logged(async () => {
       const run = await this.database.system((tx) =>
         runRepository.add(tx, { ...fields, command: commandOf(request) }),

@@ -3,9 +3,11 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { requireAccess } from '../../platform/grants/drvm-access.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
+import { askerFor } from '../processes/person.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { RunRecorder } from './run-recorder.js';
 import { runViewOf } from './run-state.js';
@@ -18,6 +20,7 @@ export class RunsService {
   constructor(
     private readonly database: Database,
     private readonly recorder: RunRecorder,
+    private readonly audit: AuditService,
   ) {}
 
   async list(actor: Actor, drvm: string, query: PageQuery): Promise<Page<RunView>> {
@@ -44,10 +47,30 @@ export class RunsService {
       });
     }
     await this.#show(actor, found, number);
+    await this.#requireOwn(actor, found, number);
     const output = await this.database.as(actor, (tx) =>
       tx.runOutput.findUnique({ where: { drvmId_number: { drvmId: found.id, number } } }),
     );
     return { name: `${found.name}-run-${number}.txt`, bytes: output?.bytes ?? new Uint8Array() };
+  }
+
+  /** A manager may read the output of others, which is audited. */
+  async #requireOwn(actor: Actor, drvm: DrvmRow, number: number): Promise<void> {
+    const [run, asker] = await this.database.as(
+      actor,
+      async (tx) =>
+        [
+          await tx.run.findUnique({ where: { drvmId_number: { drvmId: drvm.id, number } } }),
+          await askerFor(tx, actor, drvm),
+        ] as const,
+    );
+    if (!run?.personId || run.personId === asker?.id) return;
+    if (asker?.access !== 'manage')
+      throw new DrvsError('NotAllowed', msg`run ${number} belongs to ${run.startedBy}`, {
+        hint: 'Only its owner and the managers of the DRVM may do that.',
+      });
+    const details = { action: 'run.output', owner: run.startedBy, subject: `run ${number}` };
+    await this.audit.record(actor, 'account.override', `drvm/${drvm.name}`, drvm.tenantId, details);
   }
 
   async #show(actor: Actor, drvm: DrvmRow, number: number): Promise<RunView> {

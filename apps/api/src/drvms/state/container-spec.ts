@@ -18,6 +18,7 @@ import type { Transaction } from '../../platform/database/database.js';
 import { environmentSpecOf, WITH_CURRENT_VERSION } from './drvm-environment.js';
 import { digestOf } from './drvm-image.js';
 import { recordedOwnerId } from './drvm-owner.js';
+import { peopleSettingsOf } from './drvm-people.js';
 import { recordedShareOf, WITH_GROUP } from './recorded-shares.js';
 import { vmSpecOf } from './vm-spec.js';
 
@@ -96,6 +97,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         number: drvm.linuxNumber,
         image: digestOf(drvm.image),
         homeGiB: pooledDiskGiB(drvm),
+        ...peopleSettingsOf(drvm.request),
         ...(drvm.environment !== null && {
           environment: environmentSpecOf(drvm.environment, drvm.environmentRow),
         }),

@@ -31,6 +31,14 @@ export const DEFAULT_RULES: readonly DefaultRule[] = [
     severity: 'warning',
   },
   {
+    name: 'drvm-disk-full',
+    metric: 'drvm.disk',
+    threshold: 95,
+    clearThreshold: 90,
+    forSeconds: 0,
+    severity: 'warning',
+  },
+  {
     name: 'quarantined-data',
     metric: 'node.quarantine',
     threshold: 0,

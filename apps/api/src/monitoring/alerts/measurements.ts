@@ -25,6 +25,7 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
   'tenant.quota': 'per cent of the quota that is allocated, in the resource class where that is highest',
   'drvm.cpu': 'per cent of its guaranteed vCPUs in use',
   'drvm.memory': 'per cent of its guaranteed memory in use',
+  'drvm.disk': 'per cent of its disk that its files take in a storage pool',
   'drvm.degraded': '1 while it is degraded or has failed, else 0',
   'drvm.unprotected': '1 while a DRVM with replicas would not survive the loss of one node, else 0',
   'operation.failed': 'operations that failed within 15 minutes',
@@ -58,6 +59,10 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificat
     FROM tenant t LEFT JOIN slice s ON s.tenant_id = t.id GROUP BY t.id`,
   'drvm.cpu': ofDrvm('100.0 * sum(s.used_cpu_milli) / nullif(sum(s.cpu_milli), 0)'),
   'drvm.memory': ofDrvm('100.0 * sum(s.used_memory_mib) / nullif(sum(s.memory_mib), 0)'),
+  'drvm.disk': ofDrvm(
+    '100.0 * (SELECT used_mib FROM drvm_disk_use WHERE drvm_id = d.id) / nullif(1024 * sum(s.held_disk_gib), 0)',
+    `d.dvos = 'linux' AND d.state <> 'stopped'`,
+  ),
   'drvm.degraded': `SELECT 'drvm/' || t.name || '/' || d.name AS subject, d.tenant_id::text AS tenant_id, d.id::text AS drvm_id,
     (CASE WHEN d.state IN ('degraded', 'failed') THEN 1 ELSE 0 END)::float8 AS value
     FROM drvm d JOIN tenant t ON t.id = d.tenant_id`,

@@ -20,6 +20,7 @@ import { JobQueueModule } from '../../drvms/job-queue/job-queue.module.js';
 import { LeasesModule } from '../../drvms/leases/leases.module.js';
 import { DrvmObjects } from '../../drvms/lifecycle/drvm-objects.js';
 import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
+import { PeopleModule } from '../../drvms/people/people.module.js';
 import { ProcessesModule } from '../../drvms/processes/processes.module.js';
 import { QuarantineModule } from '../../drvms/quarantine/quarantine.module.js';
 import { ReconfigureModule } from '../../drvms/resize/reconfigure.module.js';
@@ -95,6 +96,7 @@ const MAX_COMPILED_FIELDS = 300;
     FilesModule,
     RunsModule,
     JobQueueModule,
+    PeopleModule,
     GuestsModule,
     RefreshModule,
     ImagesModule,

@@ -21,6 +21,7 @@ import { CandidatesResolver } from '../../drvms/lifecycle/candidates.resolver.js
 import { DrvmBatchResolver } from '../../drvms/lifecycle/drvm-batch.resolver.js';
 import { DrvmsResolver } from '../../drvms/lifecycle/drvms.resolver.js';
 import { DvosKindsResolver } from '../../drvms/lifecycle/dvos-kinds.resolver.js';
+import { PeopleResolver } from '../../drvms/people/people.resolver.js';
 import { ProcessesResolver } from '../../drvms/processes/processes.resolver.js';
 import { QuarantineResolver } from '../../drvms/quarantine/quarantine.resolver.js';
 import { RecoveryResolver } from '../../drvms/quarantine/recovery.resolver.js';
@@ -118,6 +119,7 @@ export const RESOLVERS = [
   FilesResolver,
   RunsResolver,
   JobQueueResolver,
+  PeopleResolver,
   GuestsResolver,
   RefreshResolver,
   DrvmNetworkResolver,

@@ -1,5 +1,5 @@
 /** The nftables rules of a slice's own namespace: what it forwards between tasks, the tunnel and the uplink. */
-import { INTERNET, NOT_INTERNET, TASK_NETWORK } from '@drvs/contracts';
+import { INTERNET, NOT_INTERNET, TASK_NETWORK, taskAddress } from '@drvs/contracts';
 import {
   BRIDGE,
   DNS_ADDRESS,
@@ -47,7 +47,8 @@ function grantRules(outbound: readonly string[], ofCluster: readonly string[]): 
  * @param ofCluster the IPv4 addresses that `internet` excludes besides the reserved ranges
  */
 export const firewallRules = (outbound: readonly string[], ofCluster: readonly string[]): string => `
-flush ruleset
+add table ip slice
+delete table ip slice
 table ip slice {
   chain raw {
     type filter hook prerouting priority raw
@@ -86,3 +87,37 @@ table ip slice {
   }
 }
 `;
+
+/**
+ * Lets only the tasks of one person connect to each other. Only the first packet of a TCP connection is checked, so no
+ * update disturbs an open one. A task that is not listed yet is not refused: its packets are dropped, and sent again.
+ */
+export function peopleRules(tasks: readonly { slot: number; uid?: number }[]): string {
+  const elements = (text: (address: string, uid: number) => string): string => {
+    const all = tasks.flatMap(({ slot, uid }) => (uid === undefined ? [] : text(taskAddress(slot), uid)));
+    return all.length > 0 ? `elements = { ${all.join(', ')} }` : '';
+  };
+  return `
+add table ip people
+delete table ip people
+table ip people {
+  map owner {
+    type ipv4_addr : mark
+    ${elements((address, uid) => `${address} : ${uid}`)}
+  }
+  set tasks {
+    type ipv4_addr . mark
+    ${elements((address, uid) => `${address} . ${uid}`)}
+  }
+  chain forward {
+    type filter hook forward priority filter - 1
+    oifname != "task*" accept
+    ip saddr != ${TASK_NETWORK} accept
+    tcp flags & (syn | ack) != syn accept
+    meta mark set ip saddr map @owner ip daddr . meta mark @tasks meta mark set 0 accept
+    meta l4proto tcp ip saddr @owner ip daddr @owner meta mark set 0 reject with tcp reset
+    drop
+  }
+}
+`;
+}

@@ -8,6 +8,7 @@
  * A task's address depends on its slot alone, so it moves with the task. All state is in the kernel and belongs to
  * helper processes, which outlive the agent and take it with them when they end.
  */
+
 import { lookup } from 'node:dns/promises';
 import { mkdir, rm } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
@@ -29,7 +30,7 @@ import {
   UPLINK,
 } from './addresses.js';
 import { Daemon } from './daemon.js';
-import { firewallRules } from './firewall.js';
+import { firewallRules, peopleRules } from './firewall.js';
 import { Namespace } from './namespace.js';
 import type { NodeKey } from './node-key.js';
 import { setRateLimit } from './rate-limit.js';
@@ -62,6 +63,14 @@ export interface NetworkSpec extends Pick<ContainerSpec, 'index' | 'peers' | 'ne
   /** Unique in the cluster. It determines the host uids and the VXLAN identifier. */
   number: number;
   limits: { networkMbps: number };
+  /** Tasks reach only those of their own account. */
+  separatesPeople?: boolean;
+}
+
+interface RoutedTask {
+  slot: number;
+  index: number;
+  uid?: number;
 }
 
 export interface SliceNetworkOptions {
@@ -86,7 +95,7 @@ export class SliceNetwork {
   readonly #slirp: Daemon;
   readonly #tunnel: Tunnel;
   #open: { namespace: Namespace; routes: TaskRoutes; ip: string; spec: NetworkSpec } | null = null;
-  #tasks: readonly { slot: number; index: number }[] = [];
+  #tasks: readonly RoutedTask[] = [];
   /** The configuration that each part has now. */
   readonly #applied = new Map<string, string>();
   #failure: string | null = null;
@@ -121,7 +130,7 @@ export class SliceNetwork {
   }
 
   /** @param tasks all tasks of the DRVM, with the container index where each runs */
-  route(tasks: readonly { slot: number; index: number }[]): Promise<void> {
+  route(tasks: readonly RoutedTask[]): Promise<void> {
     this.#tasks = tasks;
     return this.#queue.run(() => this.#route());
   }
@@ -273,6 +282,7 @@ export class SliceNetwork {
     return Namespace.create(this.#holder, hostUidOf(spec, UPLINK_UID), async (namespace) => {
       // First, because it loads the module whose settings follow.
       await namespace.run('nft', ['--file', '-'], firewallRules([], []));
+      if (spec.separatesPeople) await namespace.run('nft', ['--file', '-'], peopleRules(this.#tasks));
       await namespace.setSysctls(ROUTER_SYSCTLS);
       await namespace.batch('ip', [
         'link set lo up',
@@ -329,8 +339,13 @@ export class SliceNetwork {
   }
 
   async #route(): Promise<void> {
-    if (this.#open === null || !this.#open.namespace.devices().has(TUNNEL)) return;
-    const { routes, spec } = this.#open;
+    if (this.#open === null) return;
+    const { namespace, routes, spec } = this.#open;
+    if (spec.separatesPeople) {
+      const rules = peopleRules(this.#tasks);
+      await this.#ifChanged('people', rules, () => namespace.run('nft', ['--file', '-'], rules));
+    }
+    if (!namespace.devices().has(TUNNEL)) return;
     const remote = this.#tasks.filter(({ index }) => index !== spec.index);
     await routes.setRemote(new Map(remote.map(({ slot, index }) => [slot, index])));
   }

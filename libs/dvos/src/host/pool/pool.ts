@@ -7,9 +7,10 @@
  *     applications/        JupyterLab and the like, and software environments
  *     trash/               folders of deleted DRVMs, until they are removed
  */
+
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { type ContainerSpec, DrvsError, type Verdict, verdictOf } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, LINUX_UIDS_PER_DRVM, type Verdict, verdictOf } from '@drvs/contracts';
 import { POOL_MARKER, StateFile } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { checkDrvmId } from '../drvm-id.js';
@@ -30,8 +31,17 @@ const ENTER = `cd "$1" && [ -f ${POOL_MARKER} ] || { echo 'it is not mounted' >&
 const REFRESH = 'true <drvms';
 const MISSING = 4;
 const IS_MOOSEFS = '[ -e "$(stat -c %m .)/.masterinfo" ]';
+/** After an adoption has given the DRVM another range of uids. Each person keeps their place in the range. */
+const CHANGE_OWNER = `former=$(stat -c %u state) || exit 1
+if [ "$former" != "$3" ] && [ -f state/accounts.json ]; then
+  for uid in $(find home -xdev -printf '%U\\n' | sort -u); do
+    [ $((uid / ${LINUX_UIDS_PER_DRVM})) != $((former / ${LINUX_UIDS_PER_DRVM})) ] || chown -hR --from="$uid" "$((uid - former + $3)):$3" home || exit 1
+  done
+  chown -hR "$3:$3" state || exit 1
+elif [ "$former" != "$3" ]; then chown -hR "$3:$3" home state || exit 1
+fi`;
 /**
- * $2: the DRVM; $3: its uid; $4: a unique name, if the folder may be created. Of two nodes' renames one fails.
+ * $2: the DRVM; $3: its uid; $4: a unique name, if the folder may be created; $5: set for personal accounts. Of two nodes' renames one fails.
  * CRIU reopens files as the task's root, whose capabilities a file server ignores. `noowner`, which new files inherit,
  * makes whoever reaches a file its owner; only the DRVM's group can pass the folder above.
  */
@@ -47,7 +57,8 @@ fi
 ${REFRESH} || exit 1
 [ -d "drvms/$2/home" ] || exit ${MISSING}
 cd "drvms/$2" && mkdir -p -m 700 state && chgrp "$3" . && chmod 710 . || exit 1
-[ "$(stat -c %u state)" = "$3" ] || chown -hR "$3:$3" home state || exit 1
+if [ -n "$5" ] && ${IS_MOOSEFS}; then echo 'MooseFS cannot keep personal homes private' >&2; exit 1; fi
+${CHANGE_OWNER}
 if ${IS_MOOSEFS}; then mfsseteattr -f noowner home >/dev/null || exit; fi
 pwd -P`;
 const SET_QUOTA = `${ENTER}${IS_MOOSEFS} || exit ${MISSING}; mfssetquota -L "$3" "drvms/$2/home"`;
@@ -65,6 +76,7 @@ export interface PoolClaim extends Pick<ContainerSpec, 'drvmId' | 'drvmName' | '
   /** The host user that owns its files. */
   uid: number;
   homeGiB: number;
+  hasPersonalAccounts?: boolean;
 }
 
 export class Pool {
@@ -239,12 +251,17 @@ export class Pool {
     }, delayMs).unref();
   }
 
-  #open({ drvmId, uid }: PoolClaim, mayCreate: boolean): Promise<CommandResult> {
+  #open({ drvmId, uid, hasPersonalAccounts }: PoolClaim, mayCreate: boolean): Promise<CommandResult> {
     const opening =
       this.#opening.get(drvmId) ??
-      runOnPool(OPEN, this.path!, drvmId, String(uid), mayCreate ? randomUUID() : '').finally(() =>
-        this.#opening.delete(drvmId),
-      );
+      runOnPool(
+        OPEN,
+        this.path!,
+        drvmId,
+        String(uid),
+        mayCreate ? randomUUID() : '',
+        hasPersonalAccounts ? 'yes' : '',
+      ).finally(() => this.#opening.delete(drvmId));
     this.#opening.set(drvmId, opening);
     return unlessHung(this.path!, opening, SCRIPT_TIMEOUT_MS);
   }

@@ -23,6 +23,8 @@ export interface OciOptions {
   args: readonly string[];
   env: readonly string[];
   cwd: string;
+  /** Of a personal account. */
+  uid?: number;
   /** The host uid and gid of the container's root. */
   firstUid: number;
   /** From the root of each hierarchy. runc leaves the limits of an existing group as they are. */
@@ -66,7 +68,12 @@ export function ociSpec(options: OciOptions) {
     hostname: options.hostname,
     root: { path: options.root, readonly: !options.build },
     process: processOf(options),
-    mounts: [...kernelMounts(options.memoryBytes), ...options.binds.map(bindMount)],
+    mounts: [
+      ...kernelMounts(options.memoryBytes).filter(
+        (mount) => !options.binds.some(({ destination }) => destination === mount.destination),
+      ),
+      ...options.binds.map(bindMount),
+    ],
     hooks: { createRuntime: options.networkHook ? [options.networkHook] : [] },
     linux: {
       namespaces: NAMESPACES.map((type) => ({ type })),
@@ -82,7 +89,7 @@ export function ociSpec(options: OciOptions) {
   };
 }
 
-function processOf({ args, env, cwd, build, maxOpenFiles, allowsAmx }: OciOptions) {
+function processOf({ args, env, cwd, uid, build, maxOpenFiles, allowsAmx }: OciOptions) {
   const id = build ? 0 : TASK_UID;
   const capabilities = build ? BUILD_CAPABILITIES.map((name) => `CAP_${name}`) : [];
   const limit = (type: string, value: number) => ({ type, soft: value, hard: value });
@@ -90,7 +97,7 @@ function processOf({ args, env, cwd, build, maxOpenFiles, allowsAmx }: OciOption
     args,
     env: allowsAmx ? [...env, AMX_MARK] : env,
     cwd,
-    user: { uid: id, gid: id, umask: 0o022 },
+    user: { uid: uid ?? id, gid: id, umask: 0o022 },
     capabilities: { bounding: capabilities, effective: capabilities, permitted: capabilities },
     noNewPrivileges: true,
     rlimits: [limit('RLIMIT_CORE', 0), ...(maxOpenFiles ? [limit('RLIMIT_NOFILE', maxOpenFiles)] : [])],

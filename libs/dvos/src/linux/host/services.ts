@@ -12,6 +12,8 @@ import type { z } from 'zod';
 import { applicationsFolderOf, installApplication } from '../../supervisor/host/application-store.js';
 import { installSftpServer } from '../../supervisor/host/sftp-server.js';
 import type { Checkpoints } from './checkpoint/checkpoints.js';
+import { deletedFilesOf } from './disk-brake.js';
+import { PersonalHomes } from './personal-homes.js';
 import type { SliceResources } from './slice-resources.js';
 import type { SliceTasks } from './slice-tasks.js';
 import { nameTasks } from './task-names.js';
@@ -20,6 +22,7 @@ interface SliceParts {
   resources: SliceResources;
   tasks: SliceTasks;
   checkpoints: Checkpoints;
+  homes: PersonalHomes;
 }
 
 const SERVICES = { ...LinuxServices, ...CheckpointServices };
@@ -50,7 +53,13 @@ const HANDLERS: Handlers = {
     installApplication(applicationsFolderOf(await node.pool.pathOf(drvmId)), name),
   'sftp.install': async ({ resources: { node, drvmId } }) =>
     installSftpServer(applicationsFolderOf(await node.pool.pathOf(drvmId))),
-  'task.usage': ({ tasks }) => tasks.usage(),
+  'home.call': ({ homes }, request, context) => homes.call(request, context),
+  'home.prepare': ({ homes }, { accounts, name }) => homes.prepare(accounts, name),
+  'home.rename': ({ homes }, { from, to }) => homes.rename(from, to),
+  'home.measure': ({ homes }) => homes.measure(),
+  'home.deletedFiles': ({ tasks, resources }) => deletedFilesOf(tasks.all, resources.sources.poolFolder),
+  'scratch.discard': ({ tasks }, { pid }) => tasks.scratch.discardCopy(pid),
+  'task.usage': ({ tasks }, { brake }) => tasks.usage(brake),
   'checkpoint.check': ({ checkpoints }, { task }) => checkpoints.check(task),
   'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),
   'checkpoint.preDump': ({ checkpoints }, { id, task }) => checkpoints.preDump(id, task),

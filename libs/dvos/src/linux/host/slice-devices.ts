@@ -87,7 +87,7 @@ export async function createNode(path: string, hostPath: string, uid: number): P
   const major = Math.floor(stat.rdev / 0x100) & 0xfff;
   const minor = (stat.rdev & 0xff) | (Math.floor(stat.rdev / 0x10_0000) << 8);
   await execute('mknod', [
-    '--mode=600',
+    '--mode=660',
     path,
     stat.isBlockDevice() ? 'b' : 'c',
     String(major),

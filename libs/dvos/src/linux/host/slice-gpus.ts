@@ -15,6 +15,9 @@ import { createNode } from './slice-devices.js';
 import { hostImageFolders, makePublicFolder, writeReadable } from './task-root.js';
 
 const MAX_LINKS = 40;
+/** Links to the driver's libraries alone. Their own folder usually has the system's libraries too, which would outrank a program's. */
+const DRIVER_LIBRARIES = '/.drvs/gpu';
+const CUDA_COMPAT = '/usr/local/cuda/compat';
 
 const kindOf = (key: string): string => key.split('=')[0]!;
 
@@ -72,7 +75,7 @@ export function gpuFiles(
   folder: string,
   gpus: readonly Gpu[],
   { root, image }: { root: string; image: string | null },
-): { layer: string; binds: Bind[] } {
+): { layer: string; binds: Bind[]; environment: string[] } {
   const layer = join(folder, `gpu-${hash('sha1', JSON.stringify(gpus))}`);
   const roots = [layer, root, image ?? root];
   const isOfHost = (path: string): boolean =>
@@ -86,7 +89,7 @@ export function gpuFiles(
   };
   makePublicFolder(layer);
   const binds = new Map<string, Bind>();
-  for (const { key, mounts, links } of gpus) {
+  for (const { key, mounts, links, libraryFolders } of gpus) {
     for (const { hostPath: source, containerPath } of mounts) {
       const destination = create(
         containerPath,
@@ -98,17 +101,29 @@ export function gpuFiles(
     }
     for (const { path, target } of [...links, ...mounts.flatMap(libraryLinks)])
       create(path, (inLayer) => symlinkSync(target, inLayer));
+    const paths = [
+      ...mounts.map(({ containerPath }) => containerPath),
+      ...[...links, ...mounts.flatMap(libraryLinks)].map(({ path }) => path),
+    ];
+    for (const path of paths.filter((each) => libraryFolders.includes(dirname(each))))
+      create(join(DRIVER_LIBRARIES, basename(path)), (inLayer) => symlinkSync(path, inLayer));
   }
-  return { layer, binds: [...binds.values()] };
+  // An image's linker cache lacks the driver's libraries.
+  const hasLibraries = image !== null && gpus.some(({ libraryFolders }) => libraryFolders.length > 0);
+  const folders = hasLibraries ? [...newerCudaOf(image, gpus), DRIVER_LIBRARIES] : [];
+  const environment = [
+    ...gpus.flatMap((gpu) => gpu.environment),
+    ...(hasLibraries ? [`LD_LIBRARY_PATH=${folders.join(':')}`] : []),
+  ];
+  return { layer, binds: [...binds.values()], environment };
 }
 
-/** An image's linker cache lacks the driver's libraries. */
-export function gpuEnvironment(gpus: readonly Gpu[], image: string | null): string[] {
-  const folders = [...new Set(gpus.flatMap(({ libraryFolders }) => libraryFolders))];
-  return [
-    ...gpus.flatMap(({ environment }) => environment),
-    ...(image !== null && folders.length > 0 ? [`LD_LIBRARY_PATH=${folders.join(':')}`] : []),
-  ];
+/** The image's forward-compatibility libraries, if they are of a later driver than the node's. */
+function newerCudaOf(image: string, gpus: readonly Gpu[]): string[] {
+  const driver = Number.parseInt(gpus.find(({ driverVersion }) => driverVersion)?.driverVersion ?? '', 10);
+  if (Number.isNaN(driver)) return [];
+  const names = listNames(join(image, resolveIn([image], CUDA_COMPAT)));
+  return names.some((name) => Number(/^libcuda\.so\.(\d+)\./.exec(name)?.[1]) > driver) ? [CUDA_COMPAT] : [];
 }
 
 /** Those that ldconfig has made for a library on the host, such as `libcuda.so.1`. */

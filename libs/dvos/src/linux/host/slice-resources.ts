@@ -27,9 +27,9 @@ import { unmountAll } from './mounts.js';
 import { fetchSources, type LinuxNode } from './node.js';
 import type { Bind } from './oci-spec.js';
 import { SliceDevices } from './slice-devices.js';
-import { attachedGpus, gpuEnvironment, gpuFiles, gpuNodes, revokeGpus } from './slice-gpus.js';
+import { attachedGpus, gpuFiles, gpuNodes, revokeGpus } from './slice-gpus.js';
 import { type MountSources, SliceMounts } from './slice-mounts.js';
-import { generateRoot, hostImageEnvironment } from './task-root.js';
+import { generateRoot, hostImageEnvironment, systemAccountsOf } from './task-root.js';
 
 interface Opened extends MountSources {
   incarnation: string;
@@ -131,7 +131,14 @@ export class SliceResources {
       const environment = spec.linux?.image
         ? await node.images.environmentOf(spec.linux.image)
         : hostImageEnvironment();
-      return { poolFolder, linkFolder: folder.link, settingsFolder: folder.settings, environment };
+      const systemAccounts = spec.linux!.accounts && systemAccountsOf(opened.image);
+      return {
+        poolFolder,
+        linkFolder: folder.link,
+        settingsFolder: folder.settings,
+        environment,
+        systemAccounts,
+      };
     });
   }
 
@@ -152,7 +159,7 @@ export class SliceResources {
       const { root, binds } = await this.#mounts.ensure(this.#opened, siteFolders, files.layer);
       await this.#mounts.ensureDevices('gpus');
       const nodes = await gpuNodes(this.#mounts.gpus, gpus, hostUid(this.spec));
-      return { root, binds: [...binds, ...files.binds, ...nodes], environment: gpuEnvironment(gpus, image) };
+      return { root, binds: [...binds, ...files.binds, ...nodes], environment: files.environment };
     });
   }
 
@@ -221,10 +228,11 @@ export class SliceResources {
     for (const path of [folder.tasks, folder.mounts]) makeFolder(path, 0o710, 0, root);
     makeFolder(folder.runc, 0o711);
     makeFolder(folder.link, 0o1771, 0, user);
-    makeFolder(folder.settings, 0o750, user, root);
+    const isPersonal = this.spec.linux!.accounts !== undefined;
+    makeFolder(folder.settings, isPersonal ? 0o755 : 0o750, user, root);
     // An earlier attempt may have the root mounted.
     await this.#mounts.unmountRoot();
-    await generateRoot(folder.root, sources.image);
+    await generateRoot(folder.root, sources.image, isPersonal);
     return sources;
   }
 

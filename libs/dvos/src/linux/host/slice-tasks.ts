@@ -1,9 +1,10 @@
 /** The runc containers of a slice's tasks. Requests for one task run one after another. */
+
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DrvsError, MAX_TASKS, msg, TaskIdentity, type TaskUsage } from '@drvs/contracts';
 import { KeyedQueue, Semaphore } from '@drvs/drvmm-core/async';
-import { pin, usableCpus } from '../../host/cgroups/affinity.js';
+import { affinityOf, pin, usableCpus } from '../../host/cgroups/affinity.js';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import {
   makeFolder,
@@ -12,10 +13,13 @@ import {
   takeOverFolder,
 } from '../../supervisor/host/slice-folder.js';
 import { hostUid } from '../../supervisor/host/spec.js';
+import { DiskBrake } from './disk-brake.js';
+import { coresOf } from './job-cores.js';
 import { maxOpenFiles } from './node.js';
 import { ociSpec } from './oci-spec.js';
 import { OomScores } from './oom-scores.js';
 import { removeRuncState } from './runc.js';
+import { ScratchDisks } from './scratch-disks.js';
 import { ShareView } from './share-view.js';
 import type { SliceResources } from './slice-resources.js';
 import { Task } from './task.js';
@@ -33,6 +37,8 @@ const MAX_CONCURRENT_FREEZES = 16;
 
 export class SliceTasks {
   readonly limits: TaskLimits;
+  readonly scratch: ScratchDisks;
+  readonly #brake = new DiskBrake(() => this.all);
   readonly #view: ShareView;
   readonly #oomScores = new OomScores();
   readonly #tasks = new Map<number, Task>();
@@ -48,6 +54,7 @@ export class SliceTasks {
       this.all.sort((a, b) => a.identity.pid - b.identity.pid),
     );
     this.#view = new ShareView(slice.folder.path);
+    this.scratch = new ScratchDisks(slice);
   }
 
   get all(): Task[] {
@@ -85,11 +92,11 @@ export class SliceTasks {
       if (this.#tasks.get(identity.pid)?.wasStarted) return;
       await this.slice.requireEnvironment();
       try {
-        const task = await this.prepare(identity, this.slice.spec.site?.folders ?? [], { isNew: true });
+        const task = await this.prepare(identity, this.slice.spec.site?.folders ?? [], 'new');
         const options = ['--detach', '--no-new-keyring', '--bundle', task.bundle, '--pid-file', task.pidFile];
         const { signal } = this.slice;
         await this.#starts.run(() => task.runc(['run', ...options, task.id], { signal }), signal);
-        if (this.slice.isPinned) await this.pin(task);
+        if (this.slice.isPinned || identity.reservation) await this.pin(task);
       } catch (error) {
         await this.#remove(identity.pid);
         throw error;
@@ -104,9 +111,13 @@ export class SliceTasks {
   async prepare(
     identity: TaskIdentity,
     siteFolders: readonly string[],
-    { isNew } = { isNew: false },
+    /** `kept`: it is restored where it was saved. */
+    source: 'new' | 'copy' | 'kept',
   ): Promise<Task> {
+    const isNew = source === 'new';
     const { slice } = this;
+    if (!slice.spec.linux!.accounts !== !identity.account)
+      throw new DrvsError('InvalidInput', 'the task is from before the DRVM had personal accounts');
     const earlier = this.#tasks.get(identity.pid);
     if (earlier) await this.#destroy(earlier);
     const { root, binds, environment } = await slice.ensure(
@@ -122,16 +133,19 @@ export class SliceTasks {
     this.#updateView();
     task.updateView();
     nameTasks(slice.folder.hosts, [identity]);
+    const scratch = await this.scratch.provide(identity, source);
     const config = ociSpec({
       root,
       hostname: task.id,
       args: ['/.drvs/bin/drvs-init'],
       env: ['PATH=/.drvs/bin:/usr/local/bin:/usr/bin:/bin'],
       cwd: '/home',
+      uid: identity.account?.uid,
       firstUid: hostUid(slice.spec, 0),
       cgroupsPath: slice.node.hierarchies.pathOf(...this.#groupPath(identity.pid)),
       memoryBytes: this.limits.memoryMiB * MIB,
       binds: [
+        ...scratch,
         ...binds,
         ...(task.view ?? this.#view).binds,
         ...slice.devices.binds,
@@ -159,6 +173,7 @@ export class SliceTasks {
   /** After `interrupt`, for what the last requests have started. */
   async removeAll(): Promise<void> {
     await this.#removeGroups();
+    await this.scratch.removeAll();
     this.#tasks.clear();
   }
 
@@ -172,17 +187,22 @@ export class SliceTasks {
   }
 
   /** Also shares the memory out anew, shows the tasks what is left, and ranks them for the OOM killer. */
-  usage(): TaskUsage[] {
+  usage(brake?: number): TaskUsage[] {
+    this.#brake.set(brake);
     this.limits.share();
     if (this.#tasks.size > 0) this.#updateView();
     const usages = new Map(this.all.map((task) => [task, task.usage()]));
     for (const task of this.all) if (task.wasStarted) task.updateView();
     this.#oomScores.update(usages, this.limits.memoryMiB * MIB);
-    return [...usages.values()];
+    this.limits.noteCpuUse(usages);
+    return [...usages].map(([task, usage]) =>
+      this.#brake.hasStopped(task) ? { ...usage, isBraked: true } : usage,
+    );
   }
 
   async pin(task: Task): Promise<void> {
-    const cpus = usableCpus(this.slice.spec.tuning?.cpus);
+    const pinned = usableCpus(this.slice.spec.tuning?.cpus);
+    const cpus = coresOf(task, pinned.length > 0 ? pinned : affinityOf(process.pid));
     // It fails for a process that has exited meanwhile.
     for (const pid of task.group.pids()) await pin(pid, cpus).catch(() => {});
   }
@@ -224,6 +244,7 @@ export class SliceTasks {
     const task = this.#tasks.get(pid);
     const usage = task?.usage() ?? null;
     if (task) await this.#destroy(task);
+    if (task?.identity.reservation?.scratchMiB) await this.scratch.remove(pid);
     this.limits.shareSoon();
     await removeUntrusted(join(this.slice.folder.link, String(pid)));
     return usage;

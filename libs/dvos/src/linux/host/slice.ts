@@ -5,6 +5,7 @@
  *
  * The state is in the kernel and in the slice's folder, so a restarted agent adopts it.
  */
+
 import type { ContainerSpec, GivenDevice, RpcHandler } from '@drvs/contracts';
 import type { HostSlice } from '../../driver/host.js';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
@@ -13,6 +14,7 @@ import { hostUid, poolClaimOf, taskMemoryMiB } from '../../supervisor/host/spec.
 import { CheckpointHost } from './checkpoint/checkpoint-host.js';
 import { Checkpoints } from './checkpoint/checkpoints.js';
 import { fetchSources, type LinuxNode } from './node.js';
+import { PersonalHomes } from './personal-homes.js';
 import { linuxServices } from './services.js';
 import { SliceResources } from './slice-resources.js';
 import { SliceTasks } from './slice-tasks.js';
@@ -25,6 +27,7 @@ export class LinuxSlice implements HostSlice {
   readonly #tasks: SliceTasks;
   readonly #checkpointHost: CheckpointHost;
   readonly #checkpoints: Checkpoints;
+  readonly #homes: PersonalHomes;
 
   constructor(
     drvmId: string,
@@ -36,7 +39,13 @@ export class LinuxSlice implements HostSlice {
     this.#tasks = new SliceTasks(resources, (task) => this.#checkpoints.killSteps(task));
     this.#checkpointHost = new CheckpointHost(resources, this.#tasks);
     this.#checkpoints = new Checkpoints(this.#checkpointHost);
-    this.services = linuxServices({ resources, tasks: this.#tasks, checkpoints: this.#checkpoints });
+    this.#homes = new PersonalHomes(resources);
+    this.services = linuxServices({
+      resources,
+      tasks: this.#tasks,
+      checkpoints: this.#checkpoints,
+      homes: this.#homes,
+    });
   }
 
   async prepare(spec: ContainerSpec): Promise<void> {
@@ -49,6 +58,7 @@ export class LinuxSlice implements HostSlice {
   }
 
   async adopt(spec: ContainerSpec): Promise<void> {
+    this.#tasks.limits.setCap(spec.linux?.queue);
     this.#tasks.limits.assume(taskMemoryMiB(spec));
     await this.resources.adopt(spec, () => this.#tasks.adopt());
   }
@@ -58,10 +68,12 @@ export class LinuxSlice implements HostSlice {
   }
 
   limit(spec: ContainerSpec): void {
+    this.#tasks.limits.setCap(spec.linux?.queue);
     this.#tasks.limits.set(taskMemoryMiB(spec));
   }
 
   async update(spec: ContainerSpec, devices: readonly GivenDevice[]): Promise<void> {
+    this.#tasks.limits.setCap(spec.linux?.queue);
     const mustPin = this.resources.isPinned || Boolean(spec.tuning?.cpus);
     await this.resources.update(spec, devices, async () => {
       if (mustPin) for (const task of this.#tasks.all) await this.#tasks.pin(task);
@@ -88,6 +100,7 @@ export class LinuxSlice implements HostSlice {
   }
 
   close(): Promise<void> {
+    this.#homes.close();
     return this.resources.close({
       interrupt: () => Promise.all([this.#tasks.interrupt(), this.#checkpoints.removeAll()]),
       removeAll: () => this.#tasks.removeAll(),

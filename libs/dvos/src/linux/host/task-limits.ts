@@ -1,4 +1,4 @@
-import { DrvsError, type Reservation, TASK_HEADROOM_MIB } from '@drvs/contracts';
+import { DrvsError, QueuePolicy, type Reservation, TASK_HEADROOM_MIB, TaskUsage } from '@drvs/contracts';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import { type Task } from './task.js';
 
@@ -10,6 +10,9 @@ const SHARE_DELAY_MS = 20;
 /** Beyond a job's reservation: for the init and the kernel's own tables, and more while CRIU restores the task inside its group. */
 const JOB_OVERHEAD_MIB = 8;
 const RESTORE_OVERHEAD_MIB = 32;
+/** A task that uses this much of a CPU takes its part of its person's cap. */
+const BUSY_CPU = 0.02;
+const MIN_SAMPLE_MS = 500;
 const MIN_PROCESSES = 128;
 const MAX_PROCESSES = 16_384;
 
@@ -26,6 +29,9 @@ export class TaskLimits {
   /** What `share` last wrote. */
   readonly #written = new WeakMap<Cgroup, string>();
   #timer: NodeJS.Timeout | undefined;
+  /** Of each person's tasks outside the queue. */
+  #cap: Pick<QueuePolicy, 'outsideCpu' | 'outsideMemoryMiB'> = {};
+  readonly #cpuUse = new WeakMap<Task, { cpuMs: number; atMs: number; isBusy: boolean }>();
 
   /** @param all the parent of the tasks' groups */
   constructor(
@@ -44,6 +50,42 @@ export class TaskLimits {
   get usedBytes(): number {
     const ofTasks = this.oldestFirst().reduce((sum, { group }) => sum + group.memoryBytes(), 0);
     return Math.max(ofTasks, this.all.memoryBytes());
+  }
+
+  setCap({ outsideCpu, outsideMemoryMiB }: QueuePolicy = {}): void {
+    if (this.#cap.outsideCpu !== undefined && outsideCpu === undefined)
+      for (const { group } of this.oldestFirst().filter(({ identity }) => !identity.reservation))
+        group.clearCpu();
+    this.#cap = { outsideCpu, outsideMemoryMiB };
+  }
+
+  noteCpuUse(usages: ReadonlyMap<Task, Pick<TaskUsage, 'cpuMs'>>): void {
+    const atMs = performance.now();
+    for (const [task, { cpuMs }] of usages) {
+      const last = this.#cpuUse.get(task);
+      if (last && atMs - last.atMs < MIN_SAMPLE_MS) continue;
+      this.#cpuUse.set(task, {
+        cpuMs,
+        atMs,
+        isBusy: !last || cpuMs - last.cpuMs > BUSY_CPU * (atMs - last.atMs),
+      });
+    }
+  }
+
+  /** A person's busy tasks share the CPUs equally, and each task gets the memory that their others leave. */
+  #capOf(task: Task): { cpuMilli?: number; memoryMiB: number } {
+    const { outsideCpu, outsideMemoryMiB = Number.POSITIVE_INFINITY } = this.#cap;
+    if (task.identity.reservation || (outsideCpu ?? this.#cap.outsideMemoryMiB) === undefined)
+      return { memoryMiB: Number.POSITIVE_INFINITY };
+    const others = this.oldestFirst().filter(
+      (each) => each !== task && !each.identity.reservation && each.identity.user === task.identity.user,
+    );
+    const busy = others.filter((each) => this.#cpuUse.get(each)?.isBusy ?? true);
+    const usedMiB = others.reduce((sum, { group }) => sum + group.memoryBytes(), 0) / MIB;
+    return {
+      cpuMilli: outsideCpu && (outsideCpu * 1_000) / (busy.length + 1),
+      memoryMiB: Math.floor(outsideMemoryMiB - usedMiB),
+    };
   }
 
   /** The limit that a former agent has set. */
@@ -78,7 +120,11 @@ export class TaskLimits {
   }
 
   /** Creates the group of a new task. @throws DrvsError InsufficientResources */
-  admit({ group, identity: { reservation } }: Task, isNew: boolean): void {
+  admit(task: Task, isNew: boolean): void {
+    const {
+      group,
+      identity: { reservation },
+    } = task;
     const leftMiB = this.#leftMiB(this.usedBytes);
     if (leftMiB < MIN_TASK_MEMORY_MIB) {
       throw new DrvsError(
@@ -91,7 +137,14 @@ export class TaskLimits {
     }
     group.create();
     const own = reservation && limitsOf(reservation, isNew ? JOB_OVERHEAD_MIB : RESTORE_OVERHEAD_MIB);
-    group.set({ memoryMiB: leftMiB, ...own, pids: maxProcesses(this.#memoryMiB) });
+    // A person at their cap can still log in to end something, and a move needs more for a moment.
+    const cap = isNew ? this.#capOf(task) : { memoryMiB: leftMiB };
+    group.set({
+      ...cap,
+      memoryMiB: Math.min(leftMiB, Math.max(MIN_TASK_MEMORY_MIB, cap.memoryMiB)),
+      ...own,
+      pids: maxProcesses(this.#memoryMiB),
+    });
   }
 
   share(): void {
@@ -103,14 +156,22 @@ export class TaskLimits {
         identity: { reservation },
       } = task;
       const usedBytes = group.memoryBytes();
+      const cap = task.wasStarted
+        ? this.#capOf(task)
+        : { cpuMilli: undefined, memoryMiB: Number.POSITIVE_INFINITY };
       const memoryMiB = Math.max(
         MIN_TASK_MEMORY_MIB,
         Math.ceil(usedBytes / MIB) + 1,
-        this.#leftMiB(olderBytes),
+        Math.min(cap.memoryMiB, this.#leftMiB(olderBytes)),
       );
       olderBytes += usedBytes;
-      const limits = { memoryMiB, ...(reservation && limitsOf(reservation, JOB_OVERHEAD_MIB)), pids };
-      const written = `${limits.memoryMiB} ${pids} ${this.#generation}`;
+      const limits = {
+        cpuMilli: cap.cpuMilli,
+        memoryMiB,
+        ...(reservation && limitsOf(reservation, JOB_OVERHEAD_MIB)),
+        pids,
+      };
+      const written = `${limits.memoryMiB} ${cap.cpuMilli} ${pids} ${this.#generation}`;
       if (this.#written.get(group) === written) continue;
       if (reservation && (!task.wasStarted || usedBytes > reservation.memoryMiB * MIB)) continue;
       try {

@@ -97,13 +97,19 @@ export function hostImageFolders(): string[] {
 }
 
 /** @param image the root that this one will lie on; null for the `host` image */
-export async function generateRoot(root: string, image: string | null): Promise<void> {
+export async function generateRoot(
+  root: string,
+  image: string | null,
+  hasPersonalAccounts = false,
+): Promise<void> {
   rmSync(root, { recursive: true, force: true });
   for (const path of FOLDERS) makePublicFolder(join(root, path));
   const etc = (name: string, content: string) => writeReadable(join(root, 'etc', name), content);
   etc('hosts', '');
   etc('resolv.conf', RESOLV_CONF);
-  etc('passwd', accounts('passwd', image));
+  // The supervisor writes it, as people come and go.
+  if (hasPersonalAccounts) symlinkSync('drvs/passwd', join(root, 'etc/passwd'));
+  else etc('passwd', systemAccountsOf(image));
   etc('group', accounts('group', image));
   symlinkSync('../tmp', join(root, 'var/tmp'));
   if (image === null) return addHostFiles(root);
@@ -112,6 +118,8 @@ export async function generateRoot(root: string, image: string | null): Promise<
   etc('profile.d/drvs.sh', 'PATH=/.drvs/bin/slurm:/.drvs/bin:$PATH\n');
   etc('profile.d/zz-drvs.sh', LOGIN_SETUP);
 }
+
+export const systemAccountsOf = (image: string | null): string => accounts('passwd', image);
 
 async function addHostFiles(root: string): Promise<void> {
   for (const [name, content] of Object.entries(HOST_SETTINGS))

@@ -82,3 +82,6 @@ export function requireFit(deps: CapacityDeps, request: JobRequest): void {
     hint: `This DRVM offers jobs ${sizes.join('; ')}. Ask for less, or enlarge it with \`drvs drvm resize\`.`,
   });
 }
+
+export const largestSliceCpus = (deps: CapacityDeps): number =>
+  Math.max(1, ...jobSlices(deps).map(({ size }) => size.cpus));

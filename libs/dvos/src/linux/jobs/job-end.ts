@@ -57,7 +57,7 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
     const note = noteOf(job);
     if (note && files.stderr.startsWith('/home/'))
       await deps.files
-        .append(files.stderr, `slurmstepd: error: ${note}\n`)
+        .append(files.stderr, `slurmstepd: error: ${note}\n`, table.submissionOf(job).owner?.uid)
         .catch(logFailure('noting the end of a job'));
   }
   deps.signal.throwIfAborted();

@@ -1,12 +1,13 @@
 /** The variables and file names of a job. */
+
 import { resolve } from 'node:path/posix';
-import { taskAddress } from '@drvs/contracts';
+import { TASK_UID, taskAddress } from '@drvs/contracts';
 import type { JobDeps } from './job-deps.js';
 import { hostOf, type Job, type Submission } from './job-record.js';
 import { formatCounts, formatHosts } from './ranges.js';
 
 export const PARTITION = 'main';
-/** The account of all tasks. */
+/** The shared account. */
 export const TASK_USER = 'user';
 
 export const definedOf = (
@@ -21,14 +22,15 @@ export function jobEnvironment(
   { jobs, table, spec }: JobDeps<'table' | 'spec'>,
   job: Job,
 ): Record<string, string> {
-  const { array, request, partition = PARTITION, account } = jobs.table.submissionOf(job);
+  const { array, request, partition = PARTITION, account, owner } = jobs.table.submissionOf(job);
   const { parts, key } = job.run!;
   const hosts = formatHosts(parts.map(hostOf));
   return definedOf({
     SLURM_JOB_ID: job.id,
     SLURM_JOBID: job.id,
     SLURM_JOB_NAME: job.name,
-    SLURM_JOB_USER: TASK_USER,
+    SLURM_JOB_USER: owner?.name ?? TASK_USER,
+    SLURM_JOB_UID: owner?.uid ?? TASK_UID,
     SLURM_JOB_PARTITION: partition,
     SLURM_JOB_ACCOUNT: account,
     SLURM_CLUSTER_NAME: spec().drvmName,
@@ -57,11 +59,13 @@ export function jobEnvironment(
 /** A task has only its own GPUs, so they are numbered from 0. */
 export function partEnvironment(job: Job, position: number): Record<string, string> {
   const part = job.run!.parts[position]!;
+  const gpus = Array.from({ length: part.gpus }, (_, number) => number).join(',') || undefined;
   return definedOf({
     SLURMD_NODENAME: hostOf(part),
     SLURM_CPUS_ON_NODE: part.cpus,
     SLURM_GPUS_ON_NODE: part.gpus || undefined,
-    CUDA_VISIBLE_DEVICES: Array.from({ length: part.gpus }, (_, number) => number).join(',') || undefined,
+    SLURM_JOB_GPUS: gpus,
+    CUDA_VISIBLE_DEVICES: gpus,
   });
 }
 
@@ -74,7 +78,12 @@ export interface RankPlace {
 }
 
 /** Fills in the placeholders of `sbatch`'s file names. Those that are not known yet stay. */
-export function expandPattern(pattern: string, job: Job, place?: RankPlace): string {
+export function expandPattern(
+  pattern: string,
+  job: Job,
+  { owner }: Pick<Submission, 'owner'>,
+  place?: RankPlace,
+): string {
   if (pattern.includes('\\')) return pattern.replace(/\\(.?)/g, '$1');
   const isOne = (job.indexes?.length ?? 1) === 1;
   const values: Record<string, string | number | undefined> = {
@@ -88,7 +97,7 @@ export function expandPattern(pattern: string, job: Job, place?: RankPlace): str
     n: place?.node ?? 0,
     s: place?.step ?? 'batch',
     t: place?.rank ?? 0,
-    u: TASK_USER,
+    u: owner?.name ?? TASK_USER,
     x: job.name,
   };
   return pattern.replace(/%(\d*)(.)/g, (whole, width: string, letter: string) => {
@@ -110,7 +119,7 @@ export function filesOf(
     stdout = array ? 'slurm-%A_%a.out' : 'slurm-%j.out',
     stderr = stdout,
   } = submission;
-  const pathOf = (pattern: string): string => resolve(cwd, expandPattern(pattern, job));
+  const pathOf = (pattern: string): string => resolve(cwd, expandPattern(pattern, job, submission));
   return kind === 'batch'
     ? { stdin: pathOf(stdin), stdout: pathOf(stdout), stderr: pathOf(stderr) }
     : undefined;

@@ -19,7 +19,7 @@ export async function outputOf(
   if (path === undefined) return head ? taskOutputOf(head) : NOTHING;
   if (!path.startsWith('/home/') || !(job.run || job.restarts)) return NOTHING;
   try {
-    const { contents, size } = await files.readEnd(path, MAX_BYTES);
+    const { contents, size } = await files.readEnd(path, MAX_BYTES, jobs.table.submissionOf(job).owner?.uid);
     return { text: Buffer.from(contents).toString(), bytes: size };
   } catch (error) {
     if (DrvsError.from(error).code === 'NotFound') return NOTHING;

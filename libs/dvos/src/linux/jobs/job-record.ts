@@ -1,5 +1,5 @@
 /** Jobs as they are stored. New fields must be optional, or the journal's version must change. Times are in ms since 1970. */
-import { JobRequest, JobState } from '@drvs/contracts';
+import { JobRequest, JobState, TaskAccount } from '@drvs/contracts';
 import { z } from 'zod';
 
 /** What one `sbatch` has asked for. The jobs of an array share it. */
@@ -9,6 +9,8 @@ export const Submission = z.object({
   /** `interactive`: of `srun` or `salloc`. `run`: of `drvs run`. */
   kind: z.enum(['batch', 'interactive', 'run']),
   user: z.string(),
+  /** That person's, in a DRVM with personal accounts. */
+  owner: TaskAccount.optional(),
   requestKey: z.string().optional(),
   at: z.number(),
   /** What it counts against the limits of the queue and of the history. */
@@ -36,6 +38,8 @@ export const Submission = z.object({
   notices: z.array(z.string()).optional(),
   /** The task in which an interactive job's command waits. */
   callerPid: z.int().optional(),
+  /** `request` was changed, so the variables of its payload are out of date. */
+  isResized: z.boolean().optional(),
   /** One of its jobs that have left the history did not complete. */
   hasForgottenFailure: z.boolean().optional(),
 });
@@ -69,6 +73,8 @@ const Step = z.object({
   name: z.string(),
   /** By part of the job. */
   ranks: z.array(z.int()),
+  /** The part of each rank, if the user has laid them out. */
+  layout: z.array(z.int()).optional(),
   cpusPerRank: z.int(),
   isOverlapping: z.boolean(),
   isMpi: z.boolean(),
@@ -109,6 +115,8 @@ const Run = z.object({
   /** Those that run, and the latest that have ended. */
   steps: z.array(Step),
   nextStep: z.int(),
+  /** The task of its script has a step server too. */
+  servesSteps: z.boolean().optional(),
   cpuMs: z.number(),
   peakBytes: z.number(),
 });
@@ -153,8 +161,8 @@ export const leftMsOf = (job: Job): number =>
 
 /** What it has, or else what it asks for. */
 export function sizeOf(
-  { run }: Job,
-  { request }: Submission,
+  { run }: Pick<Job, 'run'>,
+  { request }: Pick<Submission, 'request'>,
 ): Record<'parts' | 'cpus' | 'memoryMiB' | 'gpus', number> {
   if (run) {
     const sum = (name: 'cpus' | 'memoryMiB' | 'gpus'): number =>

@@ -35,6 +35,7 @@ export function startJob(deps: StartDeps, job: Job, parts: readonly JobPart[], a
     pausedMs: 0,
     steps: [],
     nextStep: 0,
+    servesSteps: true,
     cpuMs: 0,
     peakBytes: 0,
     ...job.run,
@@ -51,12 +52,19 @@ function taskFor(deps: StartDeps, job: Job, { node, cpus, memoryMiB, gpus }: Job
   const { table, jobs, peers } = deps;
   const index = peers.indexOf(node);
   const free = gpus > 0 ? jobSlices(deps).find((slice) => slice.index === index)!.freeGpus : [];
-  const place = { index, node, job: job.id, reservation: { cpus, memoryMiB, gpus: free.slice(0, gpus) } };
+  const { scratchMiB } = jobs.table.submissionOf(job).request;
+  const place = {
+    index,
+    node,
+    job: job.id,
+    reservation: { cpus, memoryMiB, gpus: free.slice(0, gpus), scratchMiB },
+  };
   if (job.pid === undefined) {
-    const { user } = jobs.table.submissionOf(job);
+    const { user, owner } = jobs.table.submissionOf(job);
     return table.add({
       ...place,
       user,
+      account: owner,
       ppid: 0,
       command: `job ${jobs.table.nameOf(job)}: ${job.name}`,
       startedAt: Date.now(),
@@ -107,10 +115,16 @@ function commandOf(deps: StartDeps, job: Job, { script, umask = 0o022, ...comman
     stderr === stdout ? ['merge'] : ['open', '2', mode, stderr],
     ['exec', SCRIPT, ...command.argv],
   ];
+  const { ranks, cpusPerRank } = submission.request;
   const env = definedOf({
     ...command.env,
     ...jobLauncherEnvironment(command.env, HOST_FILE),
     ...jobEnvironment(deps, job),
+    ...(submission.isResized && {
+      SLURM_NTASKS: ranks,
+      SLURM_NPROCS: ranks,
+      SLURM_CPUS_PER_TASK: cpusPerRank,
+    }),
     ...partEnvironment(job, 0),
     SLURM_NODEID: 0,
     SLURM_PROCID: 0,
@@ -118,6 +132,13 @@ function commandOf(deps: StartDeps, job: Job, { script, umask = 0o022, ...comman
     ENVIRONMENT: 'BATCH',
     HOSTNAME: hostOf(job.run!.parts[0]!),
     TMPDIR: command.env.TMPDIR ?? '/tmp',
+    DRVS_JOB_SERVES: 1,
+    ...(command.env.PBS_O_WORKDIR && {
+      PBS_JOBID: job.id,
+      PBS_JOBNAME: job.name,
+      PBS_ARRAYID: job.indexes?.[0],
+      PBS_ARRAY_INDEX: job.indexes?.[0],
+    }),
   });
   return { argv: [ACTIONS_PROGRAM, ...actions.flat()], env, cwd: '/', stdin: false };
 }

@@ -30,3 +30,15 @@ export function addUsage(
   if (sums === undefined) account.months = [{ month, ...usage }, ...account.months].slice(0, MAX_MONTHS);
   else for (const name of Object.keys(usage) as (keyof typeof usage)[]) sums[name] += usage[name];
 }
+
+/** As Slurm's classic algorithm: 1 without usage, and 0.5 for a person who has used exactly their share. */
+export function sharesOf(
+  { accounts }: { accounts: ReadonlyMap<string, Account> },
+  user: string,
+): { charge: number; share: number; usage: number; fairShare: number } {
+  const now = Date.now();
+  const total = accounts.values().reduce((sum, account) => sum + chargeOf(account, now), 0);
+  const charge = accounts.has(user) ? chargeOf(accounts.get(user)!, now) : 0;
+  const [share, usage] = [1 / (accounts.size + Number(!accounts.has(user))), total > 0 ? charge / total : 0];
+  return { charge, share, usage, fairShare: 2 ** (-usage / share) };
+}

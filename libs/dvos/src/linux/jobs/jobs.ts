@@ -2,14 +2,16 @@
  * The job queue of a primary (docs/internals/jobs.md): it accepts jobs, and times the passes over them. Each pass compares
  * the jobs with their tasks and asks the scheduler what to start, so a new primary needs only the two journals.
  */
+
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
-import { type CapacityDeps, requireFit } from './capacity.js';
+import { type CapacityDeps, largestSliceCpus, requireFit } from './capacity.js';
 import { Dependencies } from './dependencies.js';
 import type { Payload } from './job-payloads.js';
-import { type Job, type Submission } from './job-record.js';
+import { countOf, type Job, type Submission } from './job-record.js';
 import type { JobTable } from './job-table.js';
+import { demandOf, limitSecondsOf, requireQueuedWithin, requireWithinPolicy } from './queue-limits.js';
 
 const PASS_EVERY_MS = 1_000;
 /** With a long queue, the next pass waits this many times as long as the last one took. */
@@ -33,7 +35,7 @@ export class Jobs {
   #restUntilMs = 0;
 
   constructor(
-    private readonly deps: CapacityDeps & Parts<'files' | 'signal' | 'track'>,
+    private readonly deps: CapacityDeps & Parts<'files' | 'signal' | 'track' | 'people' | 'spec'>,
     readonly table: JobTable,
     private readonly pass: () => void,
   ) {
@@ -52,9 +54,27 @@ export class Jobs {
     return submitting;
   }
 
-  async #submit({ submission, job: fields, payload }: NewJob): Promise<Job> {
+  /** Gives a new job the defaults of the queue's policy. @throws JobError if it could never start */
+  admit({ submission, job }: NewJob): void {
     const { table, deps } = this;
+    const policy = deps.spec().linux?.queue ?? {};
+    submission.request.scratchMiB ??= policy.defaultScratchMiB;
+    job.limitSeconds = limitSecondsOf(policy, job.limitSeconds);
     requireFit(deps, submission.request);
+    requireWithinPolicy(policy, demandOf({}, submission, largestSliceCpus(deps)));
+    requireQueuedWithin(policy, () =>
+      table
+        .active()
+        .filter((each) => table.submissionOf(each).user === submission.user)
+        .reduce((sum, each) => sum + countOf(each), job.indexes?.length ?? 1),
+    );
+  }
+
+  async #submit(request: NewJob): Promise<Job> {
+    const { submission, job: fields, payload } = request;
+    const { table, deps } = this;
+    const owner = deps.people.accountOf(submission.user);
+    this.admit(request);
     if (fields.dependency) new Dependencies(table).requirePossible(fields.dependency);
     const isCorresponding = fields.dependency?.terms.some(({ kind }) => kind === 'aftercorr') === true;
     const count = fields.indexes?.length ?? 1;
@@ -69,7 +89,7 @@ export class Jobs {
     if (payload) await table.payloads.write(id, payload);
     const job: Job = { ...fields, id, submission: id, state: 'PENDING' };
     const jobs = isCorresponding ? this.#elementsOf(job) : [job];
-    await this.whileBusy(jobs, () => table.add({ ...submission, id, at: Date.now(), weight }, jobs));
+    await this.whileBusy(jobs, () => table.add({ ...submission, owner, id, at: Date.now(), weight }, jobs));
     return jobs[0]!;
   }
 

@@ -1,4 +1,5 @@
 /** Gives the scheduler its input, carries out its decisions, and knows why each job waits. */
+
 import { randomUUID } from 'node:crypto';
 import { capabilitiesOf, type JobCounts } from '@drvs/contracts';
 import {
@@ -11,13 +12,14 @@ import {
 } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Task } from '../../supervisor/primary/task.js';
-import { jobSlices } from './capacity.js';
+import { jobSlices, largestSliceCpus } from './capacity.js';
 import { Dependencies } from './dependencies.js';
 import type { JobDeps } from './job-deps.js';
 import { countOf, isRunning, type Job, leftMsOf } from './job-record.js';
 import { type StartDeps, startJob } from './job-start.js';
 import type { JobTable } from './job-table.js';
 import { chargeOf } from './job-usage.js';
+import { Allowances, Demand, demandOf } from './queue-limits.js';
 import type { Runs } from './runs.js';
 
 /** A task is moved for another job at most this often. */
@@ -96,6 +98,10 @@ export class Scheduling {
     const byArray = Map.groupBy(running, ({ submission }) => submission);
     const started = new Map(byArray.entries().map(([id, jobs]) => [id, jobs.length]));
     const dependencies = new Dependencies(this.table);
+    const allowances = new Allowances(this.deps.spec().linux?.queue ?? {});
+    const sliceCpus = largestSliceCpus(this.deps);
+    const demand = (job: Job): Demand => demandOf(job, this.table.submissionOf(job), sliceCpus);
+    for (const job of running) allowances.hold(demand(job));
     const savedRank =
       active.filter(({ state, run }) => state === 'PENDING' && run).length < MAX_SAVED_JOBS ? 1 : -1;
     const isAvoided = (node: string): boolean => (this.#avoidedUntil.get(node) ?? 0) > Date.now();
@@ -111,7 +117,7 @@ export class Scheduling {
           a.submission - b.submission ||
           (a.indexes?.at(-1) ?? 0) - (b.indexes?.at(-1) ?? 0),
       )
-      .flatMap((job) => this.#waitingOf(job, started));
+      .flatMap((job) => this.#waitingOf(job, started, (count) => allowances.take(demand(job), count)));
     return {
       nodes: jobSlices(this.deps).flatMap(({ isOpen, offered }) =>
         isOpen && !isAvoided(offered.node) ? offered : [],
@@ -133,16 +139,21 @@ export class Scheduling {
   }
 
   /** @param started by array, its jobs that run or may start */
-  #waitingOf(job: Job, started: Map<number, number>): WaitingJob | [] {
+  #waitingOf(
+    job: Job,
+    started: Map<number, number>,
+    take: (count: number) => ReturnType<Allowances['take']>,
+  ): WaitingJob | [] {
     const { user, array, request } = this.table.submissionOf(job);
     const others = started.get(job.submission) ?? 0;
     const isSingleton = job.dependency?.terms.some(({ kind }) => kind === 'singleton');
-    const count = Math.min(
+    const wanted = Math.min(
       isSingleton ? 1 : countOf(job),
       (array?.maxRunning || Number.POSITIVE_INFINITY) - others,
     );
-    if (count <= 0) {
-      this.#reasons.set(job.id, 'JobArrayTaskLimit');
+    const { count, reason = 'JobArrayTaskLimit' } = wanted > 0 ? take(wanted) : { count: 0 };
+    if (count === 0) {
+      this.#reasons.set(job.id, reason);
       return [];
     }
     if (array) started.set(job.submission, others + count);

@@ -14,6 +14,8 @@ export interface StepRequest {
   minParts: number;
   maxParts: number;
   maxRanksPerPart: number;
+  /** The part of each rank, if the user has laid them out. */
+  layout?: readonly number[];
 }
 
 export const runningSteps = ({ run }: Job): Step[] =>
@@ -31,6 +33,10 @@ export function freeCpusOf(job: Job): number[] {
 export function placeStep(request: StepRequest, freeCpus: readonly number[]): number[] | null {
   const room = (part: number): number =>
     Math.min(request.maxRanksPerPart, Math.floor(freeCpus[part]! / request.cpusPerRank));
+  if (request.layout) {
+    const counts = freeCpus.map((_, part) => request.layout!.filter((each) => each === part).length);
+    return counts.every((count, part) => count === 0 || count <= room(part)) ? counts : null;
+  }
   const parts = request.candidates
     .filter((part) => room(part) > 0)
     .sort((a, b) => room(b) - room(a))

@@ -1,6 +1,8 @@
 /** The formats of `squeue` and `sinfo`: `-o "%.8i %j"` and `-O JobID:.8,Name`. */
+
 import { JobError } from '../jobs/job-error.js';
 import type { Options } from './options.js';
+import { wordsOf } from './options.js';
 
 export type Field<Row> = readonly [
   letter: string,
@@ -16,6 +18,13 @@ export interface Column<Row> {
   readonly isRightAligned: boolean;
   readonly suffix: string;
 }
+
+/** Fields that have no meaning here, with the value that Slurm shows then. @param table words `LETTER|NAME|HEADING|VALUE` */
+export const constantFields = <Row>(table: string): Field<Row>[] =>
+  wordsOf(table).map((word) => {
+    const [letter = '', name = '', heading = '', value = ''] = word.split('|');
+    return [letter, name, heading, () => value];
+  });
 
 export const MAX_COLUMNS = 200;
 export const MAX_WIDTH = 4_096;
@@ -41,20 +50,21 @@ export function columnsOf<Row>(
       suffix,
     };
   };
-  const long = options
-    .get('Format')
-    ?.split(',')
-    .map((word) => {
-      const [, name, size = `${LONG_FORMAT_WIDTH}`, suffix = ''] = /^([^:]*)(?::(\.?\d*)(.*))?$/s.exec(word)!;
-      return column(
-        name!,
-        fields.find((field) => field[1].toLowerCase() === name!.toLowerCase()),
-        size,
-        suffix,
-      );
-    });
-  const all = fields.flatMap(([letter]) => (letter ? `%${letter}` : [])).join('|');
-  const [prefix, ...words] = (options.get('format') ?? defaultFormat).replace(/^%all$/, all).split('%');
+  const isAll = /^all$/i.test(options.get('Format') ?? '') || options.get('format') === '%all';
+  const long = (isAll ? undefined : options.get('Format'))?.split(',').map((word) => {
+    const [, name, size = `${LONG_FORMAT_WIDTH}`, suffix = ''] = /^([^:]*)(?::(\.?\d*)(.*))?$/s.exec(word)!;
+    return column(
+      name!,
+      fields.find((field) => name && field[1].toLowerCase() === name!.toLowerCase()),
+      size,
+      suffix,
+    );
+  });
+  // In Slurm's order.
+  const all = [...'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ']
+    .flatMap((wanted) => (fields.some(([letter]) => letter === wanted) ? `%${wanted}` : []))
+    .join('|');
+  const [prefix, ...words] = (isAll ? all : (options.get('format') ?? defaultFormat)).split('%');
   const columns = long ?? [
     column('', ['', '', '', () => ''], '', prefix!),
     ...words.map((word) => {

@@ -6,7 +6,7 @@ import type { Runs } from '../jobs/runs.js';
 import type { Scheduling } from '../jobs/scheduling.js';
 
 export type SlurmDeps = Parts<
-  'table' | 'nodes' | 'launcher' | 'peers' | 'signal' | 'spec' | 'emit' | 'whileUnderWay'
+  'table' | 'nodes' | 'launcher' | 'peers' | 'signal' | 'spec' | 'emit' | 'whileUnderWay' | 'people'
 > & { jobs: Jobs; runs: Runs; scheduling: Scheduling; callers: Callers };
 
 /** One run of a command, in a task or for the API. */
@@ -36,8 +36,8 @@ export interface GuestInvocation extends Invocation {
   say(key: string, text: string): void;
 }
 
-/** Lines go to standard output, and the command then succeeds. */
-export type Reply = Actions | { lines: Iterable<string> };
+/** Lines go to standard output, and the command then succeeds, or runs again after `repeatSeconds`. */
+export type Reply = Actions | { lines: Iterable<string>; repeatSeconds?: number };
 export type SlurmCommand = (deps: SlurmDeps, invocation: GuestInvocation) => Reply | Promise<Reply>;
 
 export const SUCCESS: Actions = ['exit', '0'];

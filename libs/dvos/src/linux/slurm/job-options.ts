@@ -15,12 +15,12 @@ import { type Options, optionsOf, parsed, parseInteger } from './options.js';
 const WITHOUT_EFFECT = `partition|p= account|A= qos|q= constraint|C= prefer= reservation= clusters|cluster|M= cluster-constraint= licenses|L=
   wckey= mcs-label= network= switches= contiguous spread-job use-min-nodes hint= threads-per-core= cores-per-socket= sockets-per-node=
   ntasks-per-core= ntasks-per-socket= extra-node-info|B= core-spec|S= thread-spec= cpu-freq= gpu-freq= mem-bind= gres-flags= acctg-freq=
-  profile= oversubscribe|s time-min= tmp= wait-all-nodes= delay-boot= power= no-kill|k? propagate? get-user-env?`;
+  profile= oversubscribe|s time-min= wait-all-nodes= delay-boot= power= no-kill|k? propagate? get-user-env?`;
 
 export const JOB_OPTIONS = `${REQUEST_OPTIONS} job-name|J= time|t= chdir|workdir|D= comment= dependency|d= begin|b= hold|H nice? signal=
   mail-type= mail-user= distribution|m= quiet|Q help|h ${WITHOUT_EFFECT}`;
 export const STREAM_OPTIONS = 'output|o= error|e= input|i= open-mode= export=';
-export const REFUSED_JOB_OPTIONS = `bb= bbf= container= deadline= gid= uid= gpu-bind= gpus-per-socket= ntasks-per-gpu= nodefile|F= priority= reboot x11?`;
+export const REFUSED_JOB_OPTIONS = `bb= bbf= container= deadline= gid= uid= gpu-bind= gpus-per-socket= nodefile|F= priority= reboot x11?`;
 
 const MAX_TEXT_CHARACTERS = 1_024;
 const MAX_TERMS = 1_000;
@@ -33,8 +33,12 @@ export function newJobOf(
   { user, token, cwd }: Invocation,
   defaultName: string,
 ): NewJob {
+  const { licenses = [] } = deps.spec().linux?.queue ?? {};
   const ignored = optionsOf(WITHOUT_EFFECT).filter(
-    ({ name }) => options.has(name) && !(name === 'partition' && options.get(name) === PARTITION),
+    ({ name }) =>
+      options.has(name) &&
+      !(name === 'partition' && options.get(name) === PARTITION) &&
+      !(name === 'licenses' && licenses.length > 0),
   );
   const notices =
     ignored.length > 0 ? [`no effect here: ${ignored.map(({ name }) => `--${name}`).join(', ')}`] : [];
@@ -43,6 +47,7 @@ export function newJobOf(
   const site = {
     nodes: deps.peers.all().map(({ nodeName }) => nodeName),
     defaultMemoryPerCpuMiB: defaultMemoryPerCpuMiB(deps),
+    licenses: licenses.map(({ name }) => name),
   };
   const request = requestOf(options, site, notices);
   const mailTypes = parsed(options, 'mail-type', (text) => parseMailTypes(text, notices));
@@ -137,12 +142,15 @@ export const optionEnvironment = (
   { request }: Pick<Submission, 'request'>,
   cwd: string,
 ): Record<string, string> => {
-  const ranks = options.has('ntasks') || options.has('ntasks-per-node') ? request.ranks : undefined;
+  const ranks = ['ntasks', 'ntasks-per-node', 'ntasks-per-gpu'].some((name) => options.has(name))
+    ? request.ranks
+    : undefined;
   return definedOf({
     SLURM_NTASKS: ranks,
     SLURM_NPROCS: ranks,
     SLURM_NTASKS_PER_NODE: request.maxRanksPerPart,
     SLURM_CPUS_PER_TASK: options.get('cpus-per-task'),
+    SLURM_NTASKS_PER_GPU: options.get('ntasks-per-gpu'),
     SLURM_GPUS: options.get('gpus'),
     SLURM_GPUS_PER_NODE: options.get('gpus-per-node'),
     SLURM_GPUS_PER_TASK: options.get('gpus-per-task'),

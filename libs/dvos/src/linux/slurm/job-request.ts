@@ -1,25 +1,30 @@
 /** The options that say what a job needs. */
+
 import type { JobRequest } from '@drvs/contracts';
+import { MAX_SCRATCH_MIB } from '@drvs/contracts';
 import { JobError } from '../jobs/job-error.js';
 import { parseHosts } from '../jobs/ranges.js';
 import { type Options, parsed, parsePositive } from './options.js';
 
 export const MEMORY_OPTIONS = ['mem', 'mem-per-cpu', 'mem-per-gpu'];
 export const REQUEST_OPTIONS = `ntasks|n= nodes|N= ntasks-per-node|tasks-per-node= cpus-per-task|c= mincpus= mem= mem-per-cpu= mem-per-gpu=
-  gres= gpus|G= gpus-per-node= gpus-per-task= cpus-per-gpu= exclusive? nodelist|w= exclude|x=`;
+  gres= gpus|G= gpus-per-node= gpus-per-task= cpus-per-gpu= ntasks-per-gpu= tmp= exclusive? nodelist|w= exclude|x=`;
 const MAX_PARTS = 256;
 
 export interface Site {
   readonly nodes: readonly string[];
   readonly defaultMemoryPerCpuMiB: number;
+  /** Those that the queue counts. */
+  readonly licenses?: readonly string[];
 }
 
 /** @param notices gets one for each wish that means nothing here. @throws JobError */
-export function requestOf(options: Options, site: Site, notices: string[]): JobRequest {
+export function requestOf(given: Options, site: Site, notices: string[]): JobRequest {
+  const options = withRanksPerGpu(given);
   const [nodes, excludedNodes] = ['nodelist', 'exclude'].map((name) => {
-    const given = [...new Set(parsed(options, name, parseHosts))];
-    const known = given.filter((node) => site.nodes.includes(node));
-    if (known.length < given.length)
+    const named = [...new Set(parsed(options, name, parseHosts))];
+    const known = named.filter((node) => site.nodes.includes(node));
+    if (known.length < named.length)
       notices.push(`--${name} names nodes that this DRVM does not have; they are ignored`);
     return known.length > 0 ? known : undefined;
   });
@@ -40,7 +45,47 @@ export function requestOf(options: Options, site: Site, notices: string[]): JobR
     isExclusive,
     nodes,
     excludedNodes,
+    scratchMiB: parsed(options, 'tmp', parseScratch) || undefined,
+    licenses: site.licenses?.length
+      ? parsed(options, 'licenses', (text) => parseLicenses(text, site.licenses!))
+      : undefined,
   };
+}
+
+/** `--ntasks-per-gpu` gives the number of tasks for a request of GPUs, or else the number of GPUs for `--ntasks`. */
+function withRanksPerGpu(given: Options): Options {
+  const perGpu = parsed(given, 'ntasks-per-gpu', parsePositive);
+  if (perGpu === undefined) return given;
+  const options = new Map(given);
+  const shape = shapeOf(new Map([...given].filter(([name]) => name === 'nodes')), 1);
+  const { gpus, gpusPerRank } = gpusOf(given, shape, []);
+  const ranks = parsed(given, 'ntasks', parsePositive);
+  const wanted = gpus && gpus * shape.minParts * perGpu;
+  if (gpusPerRank || (!wanted && !ranks) || (wanted && ranks && wanted !== ranks))
+    throw new JobError(
+      '--ntasks-per-gpu needs either --ntasks or a number of GPUs, and cannot go with --gpus-per-task',
+    );
+  return wanted
+    ? options.set('ntasks', String(wanted))
+    : options.set('gpus', String(Math.ceil(ranks! / perGpu)));
+}
+
+export function parseScratch(text: string): number | null {
+  const mib = parseMiB(text);
+  return mib !== null && mib <= MAX_SCRATCH_MIB ? mib : null;
+}
+
+/** `NAME[:COUNT],…` @throws JobError */
+function parseLicenses(text: string, known: readonly string[]): Record<string, number> | null {
+  const counts = new Map<string, number>();
+  for (const word of text.split(',')) {
+    const [, name, count = '1'] = /^([\w.@-]{1,64})(?:[:*]([1-9]\d{0,6}))?$/.exec(word) ?? [];
+    if (name === undefined) return null;
+    if (!known.includes(name))
+      throw new JobError(`Invalid license specification\nThis DRVM has ${known.join(', ')}.`);
+    counts.set(name, (counts.get(name) ?? 0) + Number(count));
+  }
+  return Object.fromEntries(counts);
 }
 
 /** `2` or `2-4` */
@@ -91,7 +136,7 @@ function gpusOf(options: Options, { minParts }: Shape, notices: string[]): Parti
   return gpus > 0 ? { gpus, maxParts: minParts } : {};
 }
 
-function parseMiB(text: string): number | null {
+export function parseMiB(text: string): number | null {
   const [, number, unit] = /^(\d{1,13})(?:([KMGT])i?B?)?$/i.exec(text) ?? [];
   const mib = Math.ceil(Number(number) * 1_024 ** ('KMGT'.indexOf(unit?.toUpperCase() ?? 'M') - 1));
   return mib < 2 ** 31 ? mib : null;

@@ -1,10 +1,14 @@
 /** The options with which `squeue`, `sacct` and `scancel` select jobs. */
+
 import type { JobState } from '@drvs/contracts';
+import { TASK_UID } from '@drvs/contracts';
+import { Parts } from '../../supervisor/primary/parts.js';
 import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import type { Job, Submission } from '../jobs/job-record.js';
 import { nodesOf, type RowDeps } from '../jobs/job-row.js';
 import type { Selection } from '../jobs/job-table.js';
+import { sharesOf } from '../jobs/job-usage.js';
 import type { Jobs } from '../jobs/jobs.js';
 import { parseHosts, splitList } from '../jobs/ranges.js';
 import { type Options, wordsOf } from './options.js';
@@ -24,16 +28,19 @@ export const STATE_CODES: Record<JobState, string> = {
 const OTHER_STATES =
   wordsOf(`ALL S SUSPENDED CF CONFIGURING PR PREEMPTED BF BOOT_FAIL DL DEADLINE RQ REQUEUED RS RESIZING RV REVOKED
   SE SPECIAL_EXIT ST STOPPED RH REQUEUE_HOLD RF REQUEUE_FED RD RESV_DEL_HOLD SI SIGNALING SO STAGE_OUT`);
+export const FAIR_SHARE_WEIGHT = 10_000;
 const MAX_NAMED_JOBS = 20_000;
 
 /** What a listing needs of a job, also after that has left the history. */
 export interface Listed extends Selection, RowDeps {
   readonly submission: Submission;
+  readonly asker: string;
+  readonly cluster: string;
 }
 
 /** @param names of jobs; all if undefined. In tasks, `$USER` is `user`, which stands for the person who asks. */
 export function selectJobs(
-  { jobs, scheduling }: RowDeps,
+  { jobs, scheduling, spec }: RowDeps & Parts<'spec'>,
   names: readonly string[] | undefined,
   options: Options,
   asker: string,
@@ -48,10 +55,12 @@ export function selectJobs(
   );
   if (unknown !== undefined) throw new JobError(`Invalid job state specified: ${unknown}`);
   const filters: [string[] | undefined, (job: Job, submission: Submission) => string[]][] = [
-    [users, (_, { user }) => [user]],
+    [users, (_, { user, owner }) => (owner ? [user, String(owner.uid)] : [user])],
     [states, ({ state }) => [state, STATE_CODES[state], 'ALL']],
     [list('name'), ({ name }) => [name]],
     [list('partition'), (_, { partition = PARTITION }) => [partition]],
+    [list('qos'), () => ['normal']],
+    [list('licenses'), (_, { request }) => Object.keys(request.licenses ?? {})],
     [list('account'), (_, { account = '' }) => [account]],
     [options.has('nodelist') ? parseHosts(options.get('nodelist')!) : undefined, nodesOf],
   ];
@@ -59,6 +68,8 @@ export function selectJobs(
     .map(({ job, indexes = job.indexes }) => ({
       jobs,
       scheduling,
+      asker,
+      cluster: spec().drvmName,
       job,
       indexes: indexes && [...indexes],
       submission: jobs.table.submissionOf(job),
@@ -108,3 +119,16 @@ export const startOf = ({ scheduling, job }: Listed): number | undefined =>
 /** Slurm reports a kill for lack of memory as signal 125. */
 export const exitTextOf = ({ state, run }: Job): string =>
   state === 'OUT_OF_MEMORY' ? '0:125' : `${run?.exit?.code ?? 0}:${run?.exit?.signal ?? 0}`;
+
+export const uidOf = ({ submission }: Listed): number => submission.owner?.uid ?? TASK_UID;
+
+export const licensesOf = ({ submission }: Listed): string =>
+  Object.entries(submission.request.licenses ?? {})
+    .map(([name, count]) => `${name}:${count}`)
+    .join(',') || '(null)';
+
+/** The scheduler orders people by their usage alone. */
+export const priorityOf = ({ jobs, job, submission }: Listed): number =>
+  job.isHeld
+    ? 0
+    : Math.max(1, Math.round(FAIR_SHARE_WEIGHT * sharesOf(jobs.table, submission.user).fairShare));

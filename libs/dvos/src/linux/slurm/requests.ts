@@ -1,23 +1,44 @@
 /** Serves Slurm's commands in tasks. A command sends its invocation, and then the follow-up requests that responses name. */
+import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import type { Task } from '../../supervisor/primary/task.js';
 import { type Actions, ask } from '../jobs/actions.js';
 import { TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
+import { sprio, sshare } from './fair-share.js';
 import { Question, readInvocation } from './guest-request.js';
 import { type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
-import { EarlyOutput } from './options.js';
+import { EarlyOutput, parsePositive } from './options.js';
+import { sstat } from './running-steps.js';
 import { sacct } from './sacct.js';
+import { sacctmgr } from './sacctmgr.js';
 import { awaitJob, sbatch } from './sbatch.js';
 import { scancel } from './scancel.js';
 import { scontrol } from './scontrol.js';
+import { seff } from './seff.js';
 import { sinfo } from './sinfo.js';
 import { squeue } from './squeue.js';
 import { salloc, srun } from './srun.js';
+import { ssh } from './ssh.js';
 import { followStep } from './step-follow.js';
 
 const COMMANDS = new Map<string, SlurmCommand>(
-  Object.entries({ sacct, salloc, sbatch, scancel, scontrol, sinfo, squeue, srun }),
+  Object.entries({
+    sacct,
+    sacctmgr,
+    salloc,
+    sbatch,
+    scancel,
+    scontrol,
+    seff,
+    sinfo,
+    sprio,
+    squeue,
+    srun,
+    ssh,
+    sshare,
+    sstat,
+  }),
 );
 const PAGE_CHARACTERS = 256 * 1024;
 const MAX_LISTINGS = 8;
@@ -25,6 +46,8 @@ const MAX_LISTINGS = 8;
 /** Output that is longer than a page. The last page is kept, as its request may be repeated. */
 interface Listing {
   readonly lines: Iterator<string>;
+  /** What follows the last page. */
+  readonly end: Actions;
   last?: { number: number; actions: Actions };
 }
 
@@ -51,11 +74,17 @@ export class SlurmRequests {
     if (command === undefined) throw new JobError('no such command', { exitCode: 2 });
     const reply = await command(this.deps, invocation);
     if (Array.isArray(reply)) return reply;
-    return this.#page(invocation.name, invocation.token, 0, { lines: reply.lines[Symbol.iterator]() });
+    const { name, token } = invocation;
+    const end = reply.repeatSeconds ? ['out', '\n', ...ask(name, 'repeat', reply.repeatSeconds)] : SUCCESS;
+    return this.#page(name, token, 0, { lines: reply.lines[Symbol.iterator](), end });
   }
 
   async #followUp([name = '', kind, subject = '', ...rest]: string[], signal: AbortSignal): Promise<Actions> {
     if (kind === 'wait') return awaitJob(this.deps, Number(subject), signal);
+    if (kind === 'repeat')
+      return delay((parsePositive(subject) ?? 1) * 1_000, ask(), {
+        signal: AbortSignal.any([signal, this.deps.signal]),
+      });
     if (kind === 'step') return followStep(this.deps, name, [subject, ...rest], signal);
     const listing = this.#listings.get(subject);
     if (listing === undefined)
@@ -73,7 +102,7 @@ export class SlurmRequests {
     }
     listing.last = {
       number,
-      actions: ['out', text, ...(isDone ? SUCCESS : ask(name, 'page', token, number + 1))],
+      actions: ['out', text, ...(isDone ? listing.end : ask(name, 'page', token, number + 1))],
     };
     if (!isDone) this.#listings.set(token, listing);
     if (this.#listings.size > MAX_LISTINGS) this.#listings.delete(this.#listings.keys().next().value!);

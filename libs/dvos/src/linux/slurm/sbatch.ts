@@ -1,12 +1,13 @@
 import { basename, dirname, resolve } from 'node:path/posix';
+import { writablePathsOf } from '@drvs/contracts';
 import { unchangedShareVariables } from '../../supervisor/primary/site-environment.js';
 import { type Actions, ask } from '../jobs/actions.js';
-import { requireFit } from '../jobs/capacity.js';
 import { filesOf } from '../jobs/job-environment.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
 import { hasEnded, hostOf, type Job } from '../jobs/job-record.js';
 import type { NewJob } from '../jobs/jobs.js';
 import { MAX_ARRAY_INDEX, MAX_ARRAY_JOBS, parseIndexes } from '../jobs/ranges.js';
+import { useHostFile } from './host-file.js';
 import { type Invocation, type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
 import {
   exported,
@@ -21,6 +22,7 @@ import {
 } from './job-options.js';
 import { MEMORY_OPTIONS } from './job-request.js';
 import { OptionReader, type Options, oneOf, parsed, wordsOf } from './options.js';
+import { pbsOptions } from './pbs.js';
 import { directivesOf } from './script.js';
 
 const READER = new OptionReader(
@@ -40,7 +42,7 @@ export const sbatch: SlurmCommand = async (deps, invocation) => {
   const { options, request } = await batchJobOf(deps, invocation);
   request.payload!.env.SLURM_SUBMIT_HOST = hostOf(invocation);
   if (options.has('test-only')) {
-    requireFit(deps, request.submission.request);
+    deps.jobs.admit(request);
     return [
       'err',
       `${noticeLines('sbatch', request.submission)}sbatch: the job is valid, and was not submitted\n`,
@@ -85,7 +87,11 @@ export async function batchJobOf(
     operands: [path, ...argv],
   } = READER.read(invocation.args);
   const script = await scriptOf(invocation, given.get('wrap'), path);
-  const options = merged(directivesOf(script), invocation.env, given);
+  const own = merged(directivesOf(script), invocation.env, given);
+  const pbsWords = own.has('ignore-pbs') ? [] : directivesOf(script, /^#PBS\s/);
+  const ignored: string[] = [];
+  const options = override(pbsOptions(pbsWords, ignored), own);
+  await useHostFile(options, invocation);
   const request = newJobOf(
     deps,
     options,
@@ -93,12 +99,21 @@ export async function batchJobOf(
     given.has('wrap') ? 'wrap' : basename(path ?? 'sbatch'),
   );
   const { submission } = request;
+  if (ignored.length > 0)
+    submission.notices = [
+      ...(submission.notices ?? []),
+      `no effect here: #PBS ${ignored
+        .join(', ')
+        .slice(0, 200)
+        .replace(/\p{Cc}/gu, '?')}`,
+    ];
   const [stdin, stdout, stderr] = ['input', 'output', 'error'].map(
     (name) => textOf(options, name)?.replace(/^none$/i, '/dev/null') || undefined,
   );
   Object.assign(submission, {
     cwd: resolve(invocation.cwd, textOf(options, 'chdir') ?? '.'),
     command: path && resolve(invocation.cwd, path),
+    owner: deps.people.accountOf(invocation.user),
     stdin,
     stdout,
     stderr,
@@ -109,15 +124,16 @@ export async function batchJobOf(
   if (options.has('array')) makeArray(request, options.get('array')!);
   if (options.has('requeue-checkpoint')) makeSavable(request);
   const env = {
-    ...exported(options, ownVariablesOf(invocation.env), deps.launcher.defaultEnvironment),
+    ...exported(options, ownVariablesOf(invocation.env), deps.launcher.defaultEnvironment(invocation.user)),
     ...optionEnvironment(options, submission, invocation.cwd),
     PWD: submission.cwd,
+    ...(pbsWords.length > 0 && { PBS_O_WORKDIR: invocation.cwd }),
   };
   const words = [...argv, ...Object.entries(env).map((pair) => pair.join('='))];
   requireUnicode([...words, ...options.values()]);
   if (Buffer.byteLength(words.join()) > MAX_ENVIRONMENT_BYTES)
     throw new JobError('The arguments and environment exceed 512 KiB. See --export.');
-  await requireFolders(request, invocation);
+  await requireFolders(request, invocation, ['/home', ...writablePathsOf(deps.spec().site?.folders ?? [])]);
   request.payload = {
     argv,
     env,
@@ -162,14 +178,14 @@ function merged(directives: string[], env: Invocation['env'], given: Options): O
     const value = env[`SBATCH_${variable!.toUpperCase().replaceAll('-', '_')}`];
     return value ? [[name!, value]] : [];
   });
-  for (const layer of [new Map(inherited), given]) {
-    for (const rivals of [MEMORY_OPTIONS, ['requeue', 'no-requeue']].filter((names) =>
-      names.some((name) => layer.has(name)),
-    ))
-      for (const name of rivals) options.delete(name);
-    for (const [name, value] of layer) options.set(name, value);
-  }
-  return options;
+  return override(override(options, new Map(inherited)), given);
+}
+
+function override(options: Options, layer: Options): Options {
+  const rivals = [MEMORY_OPTIONS, ['requeue', 'no-requeue']]
+    .filter((names) => names.some((name) => layer.has(name)))
+    .flat();
+  return new Map([...[...options].filter(([name]) => !rivals.includes(name)), ...layer]);
 }
 
 /** Without those that describe the submitting task or its job. */
@@ -207,7 +223,11 @@ function makeSavable({ submission, job }: NewJob): void {
 }
 
 /** Slurm accepts such a job, and it fails without a trace. */
-async function requireFolders({ submission, job }: NewJob, { isFolder }: Invocation): Promise<void> {
+async function requireFolders(
+  { submission, job }: NewJob,
+  { isFolder }: Invocation,
+  shared: readonly string[],
+): Promise<void> {
   const [one, other] = [1, 2].map(
     (id) =>
       filesOf(
@@ -216,9 +236,11 @@ async function requireFolders({ submission, job }: NewJob, { isFolder }: Invocat
       )!,
   );
   const streams = (['stdout', 'stderr'] as const).filter((stream) => one![stream] !== '/dev/null');
-  for (const stream of streams.filter((each) => !one![each].startsWith('/home/')))
+  for (const stream of streams.filter(
+    (each) => !shared.some((folder) => one![each].startsWith(`${folder}/`)),
+  ))
     throw new JobError(
-      `The job's output would be lost in ${dirname(one![stream])}: tasks share only /home.\nSubmit it from there, or set --output and --error.`,
+      `The job's output would be lost in ${dirname(one![stream])}: tasks share only ${shared.join(', ')}.\nSubmit it from there, or set --output and --error.`,
     );
   // Something else may create them before it starts.
   if (job.dependency || job.isHeld || job.notBefore) return;

@@ -1,7 +1,8 @@
 import { SIGKILL, signalNamed } from '../../processes/signals.js';
 import { controlJobs } from '../jobs/job-control.js';
 import { JobError } from '../jobs/job-error.js';
-import { isRunning } from '../jobs/job-record.js';
+import { hasEnded, isRunning } from '../jobs/job-record.js';
+import { requireOwnJobs } from '../jobs/job-rights.js';
 import { splitList } from '../jobs/ranges.js';
 import { runningSteps, signalStep } from '../jobs/steps.js';
 import { type SlurmCommand, SUCCESS } from './invocation.js';
@@ -31,6 +32,18 @@ export const scancel: SlurmCommand = (primary, { args, user }) => {
   const target = options.has('full') ? 'all' : options.has('batch') ? 'script' : 'steps';
   return primary.whileUnderWay(async () => {
     const selected = selectJobs(primary, operands.length > 0 ? whole : undefined, options, user);
+    const ofSteps = selectJobs(
+      primary,
+      steps.map((each) => each.split('.')[0]!),
+      options,
+      user,
+    );
+    requireOwnJobs(
+      primary,
+      user,
+      'job.cancel',
+      [...selected, ...ofSteps].filter(({ job }) => !hasEnded(job)),
+    );
     for (const [name, number] of steps.map((each) => each.split('.'))) {
       for (const { job } of selectJobs(primary, [name!], options, user).filter((each) =>
         isRunning(each.job),

@@ -1,8 +1,9 @@
+import { TASK_UID } from '@drvs/contracts';
 import { defaultMemoryPerCpuMiB } from '../jobs/capacity.js';
 import { formatDependency } from '../jobs/dependencies.js';
-import { filesOf, PARTITION } from '../jobs/job-environment.js';
+import { filesOf, PARTITION, TASK_USER } from '../jobs/job-environment.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
-import { elapsedMsOf, hasEnded, hostOf, sizeOf } from '../jobs/job-record.js';
+import { elapsedMsOf, hasEnded, hostOf, isRunning, sizeOf } from '../jobs/job-record.js';
 import { nodesOf } from '../jobs/job-row.js';
 import { MAX_QUEUED_RECORDS } from '../jobs/job-table.js';
 import { formatHosts, MAX_ARRAY_JOBS, parseHosts } from '../jobs/ranges.js';
@@ -10,11 +11,21 @@ import { KILL_WAIT_MS } from '../jobs/runs.js';
 import { formatDuration, formatInstant } from '../jobs/times.js';
 import { formatMiB } from './columns.js';
 import type { GuestInvocation, SlurmDeps } from './invocation.js';
-import { exitTextOf, inOrder, type Listed, reasonOf, selectJobs, startOf } from './job-selection.js';
+import {
+  exitTextOf,
+  FAIR_SHARE_WEIGHT,
+  inOrder,
+  type Listed,
+  licensesOf,
+  priorityOf,
+  reasonOf,
+  selectJobs,
+  startOf,
+  uidOf,
+} from './job-selection.js';
 import { SLURM_VERSION } from './options.js';
-import { tresOf } from './sacct.js';
 import { gresOf, type NodeInfo, nodeInfos } from './sinfo.js';
-import { endOf, indexesOf } from './squeue.js';
+import { eligibleOf, endOf, indexesOf, tresOf } from './squeue-fields.js';
 
 /** Lines of `Name=value`. Undefined values are left out. */
 type Entry = Record<string, string | number | undefined>[];
@@ -45,6 +56,10 @@ export function show(
     return is('hostnames') ? hosts : [formatHosts(hosts)];
   }
   if (is('config')) return configOf(deps);
+  if (is('licenses')) {
+    const licenses = licenseEntries(deps).map((entry) => textOf(entry).trimEnd());
+    return licenses.length > 0 ? licenses : ['No licenses configured in Slurm.'];
+  }
   if (is('partitions')) return [textOf(partitionOf(deps))];
   if (is('nodes')) {
     const nodes = nodeInfos(deps).filter(
@@ -79,7 +94,12 @@ function jobOf(listed: Listed): Entry {
       JobName: job.name,
     },
     {
-      UserId: `${submission.user}(1000)`,
+      UserId: `${submission.user}(${uidOf(listed)})`,
+      GroupId: `${TASK_USER}(${TASK_UID})`,
+      MCS_label: 'N/A',
+    },
+    {
+      Priority: priorityOf(listed),
       Nice: job.nice ?? 0,
       Account: submission.account ?? '(null)',
       QOS: 'normal',
@@ -89,12 +109,21 @@ function jobOf(listed: Listed): Entry {
       Requeue: Number(!!submission.mayRequeue),
       Restarts: job.restarts ?? 0,
       BatchFlag: Number(!!files),
+      Reboot: 0,
       ExitCode: exitTextOf(job),
     },
-    { RunTime: formatDuration(elapsedMsOf(job) / 1_000), TimeLimit: formatDuration(job.limitSeconds) },
-    { SubmitTime: formatInstant(submission.at) },
-    { StartTime: formatInstant(startOf(listed)), EndTime: formatInstant(endOf(listed)) },
+    {
+      RunTime: formatDuration(elapsedMsOf(job) / 1_000),
+      TimeLimit: formatDuration(job.limitSeconds),
+      TimeMin: 'N/A',
+    },
+    { SubmitTime: formatInstant(submission.at), EligibleTime: formatInstant(eligibleOf(listed)) },
+    { StartTime: formatInstant(startOf(listed)), EndTime: formatInstant(endOf(listed)), Deadline: 'N/A' },
     { Partition: submission.partition ?? PARTITION },
+    {
+      ReqNodeList: formatHosts(request.nodes ?? []) || '(null)',
+      ExcNodeList: formatHosts(request.excludedNodes ?? []) || '(null)',
+    },
     { NodeList: formatHosts(nodesOf(job)) },
     { BatchHost: job.run && hostOf(job.run.parts[0]!) },
     { NumNodes: size.parts, NumCPUs: size.cpus, NumTasks: request.ranks, 'CPUs/Task': request.cpusPerRank },
@@ -103,6 +132,13 @@ function jobOf(listed: Listed): Entry {
       [request.memoryPerCpuMiB ? 'MinMemoryCPU' : 'MinMemoryNode']: formatMiB(
         request.memoryPerCpuMiB ?? request.memoryMiB ?? 0,
       ),
+      MinTmpDiskNode: formatMiB(request.scratchMiB ?? 0),
+    },
+    {
+      Features: '(null)',
+      OverSubscribe: request.isExclusive ? 'NO' : 'OK',
+      Contiguous: 0,
+      Licenses: licensesOf(listed),
     },
     { Command: submission.command ?? '(null)' },
     { WorkDir: submission.cwd },
@@ -118,6 +154,8 @@ function jobOf(listed: Listed): Entry {
 const nodeOf = (node: NodeInfo): Entry => [
   { NodeName: node.name },
   { CPUAlloc: node.takenCpus, CPUTot: node.cpus },
+  { AvailableFeatures: '(null)' },
+  { ActiveFeatures: '(null)' },
   { Gres: gresOf(node) },
   { RealMemory: node.memoryMiB, AllocMem: node.takenMiB },
   { State: node.state.toUpperCase(), ThreadsPerCore: 1 },
@@ -126,17 +164,39 @@ const nodeOf = (node: NodeInfo): Entry => [
 
 function partitionOf(deps: SlurmDeps): Entry {
   const nodes = nodeInfos(deps);
+  const { defaultMinutes, maxMinutes } = deps.spec().linux?.queue ?? {};
   return [
     { PartitionName: PARTITION },
-    { Default: 'YES', DefaultTime: 'NONE', MaxTime: 'UNLIMITED' },
+    { AllowGroups: 'ALL', AllowAccounts: 'ALL', AllowQos: 'ALL' },
+    {
+      Default: 'YES',
+      DefaultTime: defaultMinutes ? formatDuration(defaultMinutes * 60) : 'NONE',
+      MaxTime: formatDuration(maxMinutes && maxMinutes * 60),
+    },
     { Nodes: formatHosts(nodes.map(({ name }) => name)) },
     { State: 'UP', TotalCPUs: nodes.reduce((sum, { cpus }) => sum + cpus, 0), TotalNodes: nodes.length },
     { DefMemPerCPU: defaultMemoryPerCpuMiB(deps) },
   ];
 }
 
+function licenseEntries({ spec, jobs: { table } }: SlurmDeps): Entry[] {
+  const held = table
+    .active()
+    .filter(isRunning)
+    .map((job) => new Map(Object.entries(table.submissionOf(job).request.licenses ?? {})));
+  return (spec().linux?.queue?.licenses ?? []).map(({ name, count }) => {
+    const used = held.reduce((sum, licenses) => sum + (licenses.get(name) ?? 0), 0);
+    return [
+      { LicenseName: name },
+      { Total: count, Used: used, Free: Math.max(0, count - used), Reserved: 0, Remote: 'no' },
+    ];
+  });
+}
+
 function configOf(deps: SlurmDeps): string[] {
   const settings = {
+    AccountingStorageType: 'accounting_storage/slurmdbd',
+    AcctGatherNodeFreq: '0 sec',
     ClusterName: deps.spec().drvmName,
     DefMemPerCPU: defaultMemoryPerCpuMiB(deps),
     JobRequeue: 1,
@@ -144,6 +204,11 @@ function configOf(deps: SlurmDeps): string[] {
     MaxArraySize: MAX_ARRAY_JOBS,
     MaxJobCount: MAX_QUEUED_RECORDS,
     MinJobAge: '300 sec',
+    PriorityType: 'priority/multifactor',
+    PriorityWeightFairShare: FAIR_SHARE_WEIGHT,
+    // Toil polls at this interval.
+    SchedulerTimeSlice: '1 sec',
+    SelectType: 'select/cons_tres',
     SchedulerType: 'sched/backfill',
     SLURM_VERSION,
   };

@@ -1,18 +1,16 @@
 import type { JobAction } from '@drvs/contracts';
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
-import { Dependencies } from '../jobs/dependencies.js';
-import { changeJobs, controlJobs } from '../jobs/job-control.js';
+import { controlJobs } from '../jobs/job-control.js';
 import { JobError } from '../jobs/job-error.js';
-import { hasEnded, type Job } from '../jobs/job-record.js';
-import { parseInstant } from '../jobs/times.js';
-import { type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
-import { parseDependency, parseLimit, textOf } from './job-options.js';
-import { type Listed, selectJobs } from './job-selection.js';
-import { OptionReader, type Options, parseCount, parsed, parseInteger, SLURM_VERSION } from './options.js';
+import { requireOwnJobs } from '../jobs/job-rights.js';
+import { type SlurmCommand, SUCCESS } from './invocation.js';
+import { selectJobs } from './job-selection.js';
+import { OptionReader, SLURM_VERSION } from './options.js';
 import { show } from './scontrol-show.js';
+import { updateJobs } from './scontrol-update.js';
 
 const READER = new OptionReader(
-  'scontrol [OPTION...] show job|node|partition|config|hostnames|hostlist, hold|release|requeue|requeuehold JOB, update JobId=JOB NAME=VALUE...',
+  'scontrol [OPTION...] show job|node|partition|config|licenses|hostnames|hostlist, hold|release|requeue|requeuehold JOB, update JobId=JOB NAME=VALUE...',
   'oneliner|o details|d all|a quiet|Q clusters|cluster|M= help|h',
   { refused: 'json yaml' },
 );
@@ -48,10 +46,12 @@ export const scontrol: SlurmCommand = async (deps, invocation) => {
   );
   if (selected.length === 0)
     throw new JobError(`Invalid job id specified for job ${names.join(',')}`, { prefix: '' });
+  requireOwnJobs(deps, invocation.user, `job.${action ?? 'update'}`, selected);
   await deps.whileUnderWay(async () => {
     if (!action)
-      return update(
+      return updateJobs(
         deps,
+        invocation.user,
         selected,
         new Map(variablePairs(settings).map(([name, value]) => [name.toLowerCase(), value])),
       );
@@ -65,41 +65,3 @@ export const scontrol: SlurmCommand = async (deps, invocation) => {
 };
 
 const isSetting = (word: string): boolean => word.includes('=') && !/^job(id)?=/i.test(word);
-
-function update(deps: SlurmDeps, all: readonly Listed[], settings: Options): Promise<void> {
-  const changes = [...settings.keys()].map((name) => changeOf(deps, settings, name));
-  const selected = all.filter(({ job }) => !hasEnded(job));
-  if (selected.length === 0) throw new JobError('Job has already finished');
-  return changeJobs(deps, selected, (job) => {
-    for (const change of changes) change(job);
-  });
-}
-
-/** @throws JobError, before anything has changed */
-function changeOf({ jobs: { table } }: SlurmDeps, settings: Options, name: string): (job: Job) => void {
-  const assign =
-    (fields: Partial<Job>) =>
-    (job: Job): void =>
-      void Object.assign(job, structuredClone(fields));
-  const text = settings.get(name)!;
-  if (name === 'jobname' || name === 'name') return assign({ name: textOf(settings, name) });
-  if (name === 'comment') return assign({ comment: textOf(settings, name) });
-  if (name === 'nice') return assign({ nice: parsed(settings, name, parseInteger) });
-  if (name === 'starttime')
-    return assign({ notBefore: parsed(settings, name, () => parseInstant(text, Date.now(), true)) });
-  if (name === 'timelimit' && !/^[+-]/.test(text))
-    return assign({ limitSeconds: parsed(settings, name, parseLimit) || undefined });
-  if (name === 'dependency' && !text.includes('aftercorr')) {
-    const dependency = text ? parseDependency(text) : undefined;
-    if (dependency) new Dependencies(table).requirePossible(dependency);
-    return assign({ dependency });
-  }
-  if (name !== 'arraytaskthrottle')
-    throw new JobError(`update of ${name}=${text.slice(0, 60)} is not supported by DRVS`);
-  const maxRunning = parsed(settings, name, parseCount) || undefined;
-  return (job) => {
-    const submission = table.submissionOf(job);
-    if (submission.array) submission.array.maxRunning = maxRunning;
-    table.saveLater(submission);
-  };
-}

@@ -3,15 +3,14 @@ import { JobError } from '../jobs/job-error.js';
 
 const BYTE_ORDER_MARKS = ['efbbbf', 'fffe', 'feff'];
 
-/** @returns the words of the `#SBATCH` lines before the first command. @throws JobError for a script that could not run */
-export function directivesOf(script: Buffer): string[] {
+/** @returns the words of the directives before the first command. @throws JobError for a script that could not run */
+export function directivesOf(script: Buffer, prefix = /^#(SBATCH|SLURM\s)/): string[] {
   const problem = problemOf(script);
   if (problem) throw new JobError(problem);
   const words: string[] = [];
   for (const [index, line] of script.toString().split('\n').entries()) {
     if (!/^\s*(#|$)/.test(line)) break;
-    if (/^#(SBATCH|SLURM\s)/.test(line))
-      for (const word of wordsIn(line.slice('#SBATCH'.length), index + 1)) words.push(word);
+    if (prefix.test(line)) for (const word of wordsIn(line.replace(prefix, ''), index + 1)) words.push(word);
   }
   return words;
 }

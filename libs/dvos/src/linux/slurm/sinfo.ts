@@ -1,15 +1,18 @@
 /** The nodes are the DRVM's slices, in one partition. */
+
+import { QueuePolicy } from '@drvs/contracts';
 import { jobSlices } from '../jobs/capacity.js';
 import { PARTITION } from '../jobs/job-environment.js';
 import { formatHosts, parseHosts } from '../jobs/ranges.js';
-import { columnsOf, comparing, type Field, linesOf } from './columns.js';
+import { formatShortDuration } from '../jobs/times.js';
+import { columnsOf, comparing, constantFields, type Field, linesOf } from './columns.js';
 import type { SlurmCommand, SlurmDeps } from './invocation.js';
-import { OptionReader, parsed } from './options.js';
+import { OptionReader, parsed, parsePositive, SLURM_VERSION } from './options.js';
 
 const READER = new OptionReader(
   'sinfo [OPTION...]',
-  'format|o= Format|O= noheader|h Node|N long|l summarize|s nodes|n= states|t= sort|S= partition|p= all|a exact|e local noconvert clusters|cluster|M=',
-  { refused: 'iterate|i= json yaml list-reasons|R reservation|T dead|d responding|r' },
+  'format|o= Format|O= noheader|h Node|N long|l summarize|s nodes|n= states|t= sort|S= partition|p= all|a exact|e local noconvert clusters|cluster|M= iterate|i= list-reasons|R dead|d responding|r',
+  { refused: 'json yaml reservation|T' },
 );
 const SHORT_STATES = {
   idle: 'idle',
@@ -20,6 +23,15 @@ const SHORT_STATES = {
   down: 'down',
 };
 
+const REASONS: Partial<Record<NodeInfo['state'], string>> = {
+  draining: 'Maintenance',
+  drained: 'Maintenance',
+  down: 'Not responding',
+};
+
+const minutesText = (minutes: number | undefined, absent: string): string =>
+  minutes ? formatShortDuration(minutes * 60) : absent;
+
 export interface NodeInfo {
   name: string;
   state: keyof typeof SHORT_STATES;
@@ -28,6 +40,8 @@ export interface NodeInfo {
   memoryMiB: number;
   takenMiB: number;
   gpus: number;
+  takenGpus: number;
+  policy: QueuePolicy;
 }
 
 export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
@@ -45,7 +59,17 @@ export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
       );
       const open = takenCpus === 0 ? 'idle' : takenCpus < cpus ? 'mixed' : 'allocated';
       const state = !slice ? 'down' : slice.isOpen ? open : takenCpus > 0 ? 'draining' : 'drained';
-      return { name, state, cpus, takenCpus: Math.min(cpus, takenCpus), memoryMiB, takenMiB, gpus };
+      return {
+        name,
+        state,
+        cpus,
+        takenCpus: Math.min(cpus, takenCpus),
+        memoryMiB,
+        takenMiB,
+        gpus,
+        takenGpus: gpus - (slice?.freeGpus.length ?? 0),
+        policy: deps.spec().linux?.queue ?? {},
+      };
     })
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
 }
@@ -80,8 +104,8 @@ const PROPERTIES: readonly Field<NodeInfo[]>[] = [
   ['P', 'Partition', 'PARTITION', () => `${PARTITION}*`],
   ['R', 'PartitionName', 'PARTITION', () => PARTITION],
   ['a', 'Available', 'AVAIL', () => 'up'],
-  ['l', 'Time', 'TIMELIMIT', () => 'infinite'],
-  ['L', 'DefaultTime', 'DEFAULTTIME', () => 'n/a'],
+  ['l', 'Time', 'TIMELIMIT', ([node]) => minutesText(node!.policy.maxMinutes, 'infinite')],
+  ['L', 'DefaultTime', 'DEFAULTTIME', ([node]) => minutesText(node!.policy.defaultMinutes, 'n/a')],
   ['f', 'Features', 'AVAIL_FEATURES', () => '(null)'],
   ['t', 'StateCompact', 'STATE', ([node]) => SHORT_STATES[node!.state]],
   ['T', 'StateLong', 'STATE', ([node]) => node!.state],
@@ -91,6 +115,19 @@ const PROPERTIES: readonly Field<NodeInfo[]>[] = [
   ['e', 'FreeMem', 'FREE_MEM', ([node]) => Math.max(0, node!.memoryMiB - node!.takenMiB)],
   ['G', 'Gres', 'GRES', ([node]) => gresOf(node!)],
   ['', 'AllocMem', 'ALLOCMEM', ([node]) => node!.takenMiB],
+  ['E', 'Reason', 'REASON', ([node]) => REASONS[node!.state] ?? 'none'],
+  ['o', 'NodeAddr', 'NODE_ADDR', ([node]) => node!.name],
+  ['X', 'Sockets', 'SOCKETS', ([node]) => node!.cpus],
+  ['z', 'SocketCoreThread', 'S:C:T', ([node]) => `${node!.cpus}:1:1`],
+  ['', 'StateComplete', 'STATECOMPLETE', ([node]) => node!.state],
+  ['', 'GresUsed', 'GRES_USED', ([node]) => (node!.gpus > 0 ? `gpu:${node!.takenGpus}` : '(null)')],
+  ...constantFields<
+    NodeInfo[]
+  >(`b|features_act|ACTIVE_FEATURES|(null) d|Disk|TMP_DISK|0 g|Groups|GROUPS|all h|OverSubscribe|OVERSUBSCRIBE|NO
+    p|PriorityTier|PRIO_TIER|1 r|Root|ROOT|no s|Size|JOB_SIZE|1-infinite u|User|USER|Unknown U|UserLong|USER|Unknown v|Version|VERSION|${SLURM_VERSION}
+    w|Weight|WEIGHT|1 B|MaxCPUsPerNode|MAX_CPUS_PER_NODE|UNLIMITED H|TimeStamp|TIMESTAMP|Unknown I|PriorityJobFactor|PRIO_JOB_FACTOR|1
+    M|PreemptMode|PREEMPT_MODE|OFF O|CPUsLoad|CPU_LOAD|N/A S|AllocNodes|ALLOCNODES|all V|Cluster|CLUSTER|N/A Y|Cores|CORES|1 Z|Threads|THREADS|1
+    |Comment|COMMENT|(null) |Extra|EXTRA|(null) |Port|PORT|6818`),
 ];
 
 export const sinfo: SlurmCommand = (deps, { args }) => {
@@ -102,13 +139,21 @@ export const sinfo: SlurmCommand = (deps, { args }) => {
   const nodes = nodeInfos(deps).filter(
     ({ name, state }) =>
       (names?.includes(name) ?? true) &&
+      (!options.has('list-reasons') || state in REASONS) &&
+      (!options.has('dead') || state === 'down') &&
+      (!options.has('responding') || state !== 'down') &&
       (states?.some((each) => [state, SHORT_STATES[state]].includes(each)) ?? true),
   );
   const sizes = options.has('long') ? ' %.4c %.7m %.8G' : '';
   const byNode = `%${Math.max(8, ...nodes.map(({ name }) => name.length))}N %.6D %.9P %6t${sizes}`;
   const byState = `%9P %.5a %.10l ${options.has('summarize') ? '%.16F' : `%.6D %.6t${sizes}`} %N`;
+  const byReason = options.has('long') ? '%20E %12U %19H %6t %N' : '%20E %9u %19H %N';
   const fields = [...SUMMARIES, ...PROPERTIES];
-  const columns = columnsOf(fields, options, options.has('Node') ? byNode : byState);
+  const columns = columnsOf(
+    fields,
+    options,
+    options.has('list-reasons') ? byReason : options.has('Node') ? byNode : byState,
+  );
   const keyOf = (node: NodeInfo): string =>
     options.has('Node')
       ? node.name
@@ -119,5 +164,6 @@ export const sinfo: SlurmCommand = (deps, { args }) => {
       [...Map.groupBy(nodes, keyOf).values()].sort(comparing(fields, options.get('sort') ?? '')),
       options,
     ),
+    repeatSeconds: parsed(options, 'iterate', parsePositive),
   };
 };

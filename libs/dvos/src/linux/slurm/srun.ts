@@ -8,6 +8,7 @@ import { jobEnvironment } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import { elapsedMsOf, hostOf, type Job, type Step } from '../jobs/job-record.js';
 import { freeCpusOf, placeStep, runningSteps } from '../jobs/steps.js';
+import { useHostFile } from './host-file.js';
 import type { GuestInvocation, SlurmCommand, SlurmDeps } from './invocation.js';
 import {
   JOB_OPTIONS,
@@ -51,20 +52,29 @@ export const srun: SlurmCommand = async (deps, invocation) => {
   requireUnicode(invocation.args);
   const id = options.get('jobid') ?? invocation.env.SLURM_JOB_ID;
   const isMpi = usesMpi(options, command, invocation);
+  const hosts = await useHostFile(options, invocation);
+  if (hosts && !options.has('ntasks')) options.set('ntasks', String(hosts.length));
   const { job, env } =
     id === undefined
       ? await allocate(deps, options, invocation, basename(command[0]!))
-      : { job: ownJob(deps, id, invocation), env: {} };
+      : ownJob(deps, id, invocation);
   try {
     const inJob = { ...invocation, env: { ...invocation.env, ...env } };
-    const step = await stepOf(deps, job, options, inJob, {
-      name:
-        textOf(options, 'job-name') ??
-        basename(command[0]!)
-          .slice(0, 100)
-          .replace(/\p{Cc}/gu, '?'),
-      isMpi,
-    });
+    const step = await stepOf(
+      deps,
+      job,
+      options,
+      inJob,
+      {
+        name:
+          textOf(options, 'job-name') ??
+          basename(command[0]!)
+            .slice(0, 100)
+            .replace(/\p{Cc}/gu, '?'),
+        isMpi,
+      },
+      hosts,
+    );
     const actions = launchStep(deps, job, step, options, inJob, command);
     await storeStep(deps, job, step, invocation);
     return [...enter(env, invocation), ...actions];
@@ -79,6 +89,7 @@ export const srun: SlurmCommand = async (deps, invocation) => {
 export const salloc: SlurmCommand = async (deps, invocation) => {
   const { options, operands } = SALLOC.read(invocation.args);
   requireUnicode(invocation.args);
+  await useHostFile(options, invocation);
   const { job, env } = await allocate(deps, options, invocation, basename(operands[0] ?? 'interactive'));
   const step = newStep(invocation);
   await storeStep(deps, job, step, invocation);
@@ -118,11 +129,20 @@ function usesMpi(options: Options, [program, script]: string[], { env, contains 
   );
 }
 
-function ownJob({ jobs }: SlurmDeps, id: string, { env }: GuestInvocation): Job {
-  const job = jobs.table.find(Number(id));
+/** @returns also the variables that a caller outside the job lacks */
+function ownJob(
+  deps: SlurmDeps,
+  id: string,
+  { env, user }: GuestInvocation,
+): { job: Job; env: Record<string, string> } {
+  const { table } = deps.jobs;
+  const job = /^\d+_\d+$/.test(id) ? table.select(id)[0]?.job : table.find(Number(id));
   if (!job?.run || job.endedAt) throw new JobError(`Slurm job ${id} has expired or does not exist`);
-  if (job.run.key !== env.DRVS_JOB_KEY) throw new JobError('--jobid of another job is not supported by DRVS');
-  return job;
+  if (job.run.key === env.DRVS_JOB_KEY) return { job, env: {} };
+  if (table.submissionOf(job).user !== user)
+    throw new JobError(`Access/permission denied: job ${id} is not yours`);
+  if (job.state !== 'RUNNING' || deps.jobs.isBusy(job)) throw new JobError(`Slurm job ${id} is not running`);
+  return { job, env: jobEnvironment(deps, job) };
 }
 
 /** Waits until the job runs. */
@@ -179,12 +199,13 @@ async function stepOf(
   options: Options,
   invocation: GuestInvocation,
   fields: Pick<Step, 'name' | 'isMpi'>,
+  hosts: readonly string[] | undefined,
 ): Promise<Step> {
   const run = job.run!;
   const { token, signal, env } = invocation;
   const known = run.steps.find((step) => step.token === token);
   if (known) return known;
-  const request = stepRequestOf(job, options, env);
+  const request = stepRequestOf(job, options, env, hosts);
   const refuse = (cause: string): JobError =>
     new JobError(`Unable to create step for job ${job.id}: ${cause}`);
   const all = run.parts.map(({ cpus }) =>
@@ -209,6 +230,7 @@ async function stepOf(
     ...fields,
     number: run.nextStep++,
     ranks: place()!,
+    layout: request.layout && [...request.layout],
     cpusPerRank: request.cpusPerRank,
     isOverlapping,
     deadlineMs,

@@ -34,14 +34,19 @@ export function launchStep(
     options.get('distribution') ?? invocation.env.SLURM_DISTRIBUTION ?? 'block',
   );
   const isRemote = ({ host }: Rank): boolean => host !== hostOf(invocation);
-  if (submission.kind === 'batch' && ranks.some((rank) => rank.part === 0 && isRemote(rank)))
-    throw new JobError('DRVS starts tasks on the node of the script only from there');
+  if (
+    submission.kind !== 'interactive' &&
+    !(submission.kind === 'batch' && job.run!.servesSteps) &&
+    ranks.some((rank) => rank.part === 0 && isRemote(rank))
+  )
+    throw new JobError('this job takes no steps from outside its first task');
   const isTerminal = options.has('pty');
   if (isTerminal && ranks.length > 1 && step.isMpi)
     throw new JobError('--pty with an MPI program is not supported by DRVS');
   const mode = parsed(options, 'open-mode', oneOf('append', 'truncate')) ?? submission.openMode ?? 'truncate';
   const width = String(ranks.length - 1).length;
   const children = ranks.map((rank): Child => {
+    const expand = (pattern: string): string => expandPattern(pattern, job, submission, rank);
     const isShown = !isTerminal || rank.rank === 0;
     const label = options.has('label')
       ? `${String(rank.rank).padStart(width)}: `
@@ -49,11 +54,11 @@ export function launchStep(
         ? ''
         : null;
     return {
-      before: outputsOf(job, rank, options, invocation.cwd, mode[0]!),
+      before: outputsOf(expand, options, invocation.cwd, mode[0]!),
       label: isTerminal ? null : label,
       own: [
         ...(isShown
-          ? inputOf(job, rank, options.get('input'))
+          ? inputOf(expand, rank, options.get('input'))
           : ['open', '0', 'r', '/dev/null', 'open', '1', 'a', '/dev/null', 'merge']),
         ...setAll(rankEnvironment(job, step, rank, submission.request.gpusPerRank)),
         ...(isRemote(rank) && !step.isMpi ? ['on', rank.host, isTerminal && isShown ? '1' : '0'] : []),
@@ -82,7 +87,7 @@ export function launchStep(
 }
 
 function ranksOf(job: Job, step: Step, distribution: string): Rank[] {
-  const method = /^(\*|block|cyclic)(?:[:,]|$)/.exec(distribution)?.[1];
+  const method = step.layout ? 'arbitrary' : /^(\*|block|cyclic)(?:[:,]|$)/.exec(distribution)?.[1];
   if (method === undefined)
     throw new JobError(`--distribution=${distribution.slice(0, 60)} is not supported by DRVS`);
   const used = [...step.ranks.keys()].filter((part) => step.ranks[part]! > 0);
@@ -95,17 +100,29 @@ function ranksOf(job: Job, step: Step, distribution: string): Rank[] {
       host: hostOf(job.run!.parts[part]!),
     })),
   );
+  if (step.layout) {
+    const byPart = Map.groupBy(ranks, ({ part }) => part);
+    const laidOut = step.layout.map((part) => byPart.get(part)!.shift()!);
+    if (step.isMpi && laidOut.some((each, position) => each !== ranks[position]))
+      throw new JobError(
+        'For an MPI program, SLURM_HOSTFILE must list the hosts in blocks, in the order of the job',
+      );
+    return laidOut.map((each, rank) => ({ ...each, rank }));
+  }
   if (method === 'cyclic' && !step.isMpi) ranks.sort((a, b) => a.local - b.local);
   return ranks.map((each, rank) => ({ ...each, rank }));
 }
 
-function outputsOf(job: Job, rank: Rank, options: Options, cwd: string, mode: string): Actions {
+function outputsOf(
+  expand: (pattern: string) => string,
+  options: Options,
+  cwd: string,
+  mode: string,
+): Actions {
   const [stdout, stderr = stdout] = ['output', 'error'].map((name) => {
     const pattern = options.get(name);
     if (pattern === undefined || pattern === 'all') return undefined;
-    return pattern === 'none'
-      ? '/dev/null'
-      : resolve(cwd, options.get('chdir') ?? '.', expandPattern(pattern, job, rank));
+    return pattern === 'none' ? '/dev/null' : resolve(cwd, options.get('chdir') ?? '.', expand(pattern));
   });
   return [stdout, stderr].flatMap((path, position) =>
     path === undefined ? [] : ['open', `${position + 1}`, mode, path],
@@ -113,9 +130,9 @@ function outputsOf(job: Job, rank: Rank, options: Options, cwd: string, mode: st
 }
 
 /** `--input` is `all`, `none`, the one rank that gets it, or a file. */
-function inputOf(job: Job, rank: Rank, input = 'all'): Actions {
+function inputOf(expand: (pattern: string) => string, rank: Rank, input = 'all'): Actions {
   if (input === 'all' || input === String(rank.rank)) return [];
-  return ['open', '0', 'r', /^(none|\d+)$/.test(input) ? '/dev/null' : expandPattern(input, job, rank)];
+  return ['open', '0', 'r', /^(none|\d+)$/.test(input) ? '/dev/null' : expand(input)];
 }
 
 function stepEnvironment(
@@ -123,11 +140,11 @@ function stepEnvironment(
   job: Job,
   step: Step,
   options: Options,
-  { env }: GuestInvocation,
+  { env, user }: GuestInvocation,
 ): Record<string, string | number | undefined> {
   const parts = job.run!.parts.filter((_, position) => step.ranks[position]! > 0);
   const ranks = step.ranks.reduce((sum, count) => sum + count, 0);
-  const kept = exported(options, env, { ...deps.launcher.defaultEnvironment, PATH: env.PATH ?? '' });
+  const kept = exported(options, env, { ...deps.launcher.defaultEnvironment(user), PATH: env.PATH ?? '' });
   const changed = Object.keys({ ...env, ...kept }).filter(
     (name) => kept[name] !== env[name] && (name in kept || !/^(SLURM|DRVS)_/.test(name)),
   );

@@ -10,7 +10,12 @@ import { type Options, parseCount, parsed, parsePositive } from './options.js';
 const MAX_RANKS = 1_024;
 
 /** What `srun` asks of its job. The job's variables are its defaults. @throws JobError */
-export function stepRequestOf(job: Job, options: Options, env: Invocation['env']): StepRequest {
+export function stepRequestOf(
+  job: Job,
+  options: Options,
+  env: Invocation['env'],
+  hosts?: readonly string[],
+): StepRequest {
   const { parts } = job.run!;
   const [named, excluded = []] = ['nodelist', 'exclude'].map((name) =>
     parsed(options, name, parseHosts)?.flatMap((host) =>
@@ -29,6 +34,7 @@ export function stepRequestOf(job: Job, options: Options, env: Invocation['env']
   const ranksPerPart = perPart ?? (maxParts < parts.length ? inherited('SLURM_NTASKS_PER_NODE') : undefined);
   const ranks =
     parsed(options, 'ntasks', parsePositive) ??
+    hosts?.length ??
     (ranksPerPart ? ranksPerPart * maxParts : (inherited('SLURM_NTASKS') ?? maxParts));
   if (ranks > MAX_RANKS) throw new JobError(`A step has at most ${MAX_RANKS} tasks. Start more with mpirun.`);
   const cpusOfJob = inherited('SRUN_CPUS_PER_TASK') ?? inherited('SLURM_CPUS_PER_TASK') ?? 1;
@@ -42,5 +48,17 @@ export function stepRequestOf(job: Job, options: Options, env: Invocation['env']
     minParts: Math.min(ranks, nodes?.[0] ?? 1),
     maxParts,
     maxRanksPerPart: perPart ?? ranks,
+    layout: hosts && layoutOf(job, hosts, ranks),
   };
+}
+
+function layoutOf({ id, run }: Job, hosts: readonly string[], ranks: number): number[] {
+  if (hosts.length < ranks)
+    throw new JobError(`SLURM_HOSTFILE names ${hosts.length} hosts for ${ranks} tasks`);
+  return hosts.slice(0, ranks).map((host) => {
+    const position = run!.parts.findIndex((part) => host === hostOf(part) || host === part.node);
+    if (position < 0)
+      throw new JobError(`${host.slice(0, 100)} of SLURM_HOSTFILE is not a node of job ${id}`);
+    return position;
+  });
 }

@@ -19,7 +19,7 @@ const SETGID = 0o2000;
 
 export type Access = 'read' | 'write';
 
-export const isRoot = (): boolean => process.getuid?.() === 0;
+export const isRoot = (): boolean => process.geteuid?.() === 0;
 export const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? '';
 export const systemError = (code: string): Error => Object.assign(new Error(code), { code });
 export const modeOf = ({ mode }: BigIntStats): number => Number(mode) & 0o7777;
@@ -62,7 +62,7 @@ export class Inode implements AsyncDisposable {
   /** Gives the owner these permissions until this is disposed of, so that a mode such as 000 hides nothing. */
   async permit(bits: number): Promise<void> {
     const mode = modeOf(this.stats);
-    if (isRoot() || (mode & bits) === bits || Number(this.stats.uid) !== process.getuid?.()) return;
+    if (isRoot() || (mode & bits) === bits || Number(this.stats.uid) !== process.geteuid?.()) return;
     await fs.chmod(this.path, mode | bits);
     this.#ownMode = mode;
   }
@@ -179,6 +179,11 @@ export class Directory implements AsyncDisposable {
     // libuv truncates to microseconds, and the quotient may be just below one.
     const seconds = (modifiedMs + 0.0005) / 1_000;
     await fs.lutimes(this.pathOf(name), seconds, seconds);
+  }
+
+  /** Does not follow a link. */
+  setOwner(name: string, uid: number, gid: number): Promise<void> {
+    return fs.lchown(this.pathOf(name), uid, gid);
   }
 
   async move(name: string, to: Directory, newName = name): Promise<void> {

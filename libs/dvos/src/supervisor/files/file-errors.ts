@@ -20,6 +20,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ERR_INVALID_ARG_VALUE: 'a name cannot contain NUL bytes',
 };
 
+export const PERMISSION_DENIED = 'permission-denied';
 export const MORE_DISK_HINT = 'Remove files, or give the DRVM more disk (`drvs drvm resize`).';
 
 /** An error of the host's file system in the user's terms. @param done as in "could not be written" */
@@ -45,7 +46,8 @@ export function fileError(error: unknown, pool: string, path: string, done: stri
       details,
     });
   }
-  if (code in REASONS) return new DrvsError('InvalidInput', msg`${failed}: ${REASONS[code]}`);
+  const denied = ['EACCES', 'EPERM'].includes(code) ? { details: { reason: PERMISSION_DENIED } } : {};
+  if (code in REASONS) return new DrvsError('InvalidInput', msg`${failed}: ${REASONS[code]}`, denied);
   if ((error as NodeJS.ErrnoException).syscall === undefined) return DrvsError.from(error);
   return new DrvsError('StateConflict', msg`${failed}: the storage pool ${pool} reports ${code}`, {
     hint: 'Ask an administrator to check the pool.',

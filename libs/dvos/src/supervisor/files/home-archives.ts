@@ -17,6 +17,8 @@ import { removeTree } from './remove-tree.js';
 
 /** An export whose reader is silent for this long is ended: its API process has died. */
 export const IDLE_MS = 20 * 60_000;
+/** For the file server of personal accounts: `HomeArchives.recover`. */
+export const RECOVER = 'home.recover';
 const IMPORTS = 'import';
 /** On MooseFS, restored files need the flags that those created in /home inherit. */
 const INHERIT_FLAGS = `cd "$1" && [ ! -e "$(stat -c %m .)/.masterinfo" ] || mfscopyeattr home "state/${IMPORTS}/$2"`;
@@ -63,7 +65,7 @@ export class HomeArchives {
         return imports.enter(session, 'write');
       });
       await this.access.require('the restore cannot begin', INHERIT_FLAGS, this.home.folder, session);
-      this.#import = { session, tree: new HomeImport(staging, this.usage) };
+      this.#import = { session, tree: new HomeImport(staging, this.usage, this.home.firstUid) };
       return {};
     },
     'archive.write': async ({ session, pieces }, { body }) => {

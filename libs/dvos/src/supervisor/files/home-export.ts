@@ -1,4 +1,5 @@
 /** Reads /home for a backup while programs go on writing. There is no snapshot, so it warns of what changed as it was read. */
+
 import type { BigIntStats } from 'node:fs';
 import {
   ARCHIVE_BATCH_BYTES,
@@ -8,6 +9,7 @@ import {
   type ArchivePiece,
   capabilitiesOf,
   DrvsError,
+  LINUX_UIDS_PER_DRVM,
   MAX_ARCHIVE_PATH_LENGTH,
   msg,
   TASK_UID,
@@ -38,7 +40,10 @@ export class HomeExport {
   #warningCount = 0;
   #next: Piece | undefined;
 
+  readonly #firstUid: number | undefined;
+
   constructor(home: HomeFolder) {
+    this.#firstUid = home.firstUid;
     this.#pieces = this.#all(home);
   }
 
@@ -70,13 +75,13 @@ export class HomeExport {
 
   async *#all({ folder, owner }: HomeFolder): AsyncGenerator<Piece> {
     await using top = await Directory.open(folder, owner, 'read');
-    yield whole({ ...entryOf('', top.inode.stats), mode: 0o755 });
+    yield whole({ ...this.#entryOf('', top.inode.stats), mode: 0o755 });
     await using home = await top.enter(HOME, 'read');
     yield* this.#directory(home, HOME);
   }
 
   async *#directory(directory: Directory, path: string): AsyncGenerator<Piece> {
-    yield whole(entryOf(path, directory.inode.stats));
+    yield whole(this.#entryOf(path, directory.inode.stats));
     if (`/${path}` === capabilitiesOf('linux').uploadFolder) return;
     for (const name of await directory.names()) yield* this.#entry(directory, name, `${path}/${name}`);
     if (hasChanged(directory.inode.stats, await directory.inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
@@ -91,14 +96,14 @@ export class HomeExport {
     await using directory = kind === 'directory' ? await parent.enter(name, 'read').catch(gone) : null;
     const target = kind === 'symlink' ? await parent.target(name).catch(gone) : null;
     if (directory) yield* this.#directory(directory, path);
-    else if (target) yield whole({ ...entryOf(path, inode!.stats), target });
+    else if (target) yield whole({ ...this.#entryOf(path, inode!.stats), target });
     else if (kind === 'file') yield* this.#file(inode!, path);
     else if (inode && kind === null) this.#warn(path, 'is a FIFO, socket or device, and was left out');
     else this.#warn(path, 'was removed or renamed before it was read');
   }
 
   async *#file(inode: Inode, path: string): AsyncGenerator<Piece> {
-    const entry = entryOf(path, inode.stats);
+    const entry = this.#entryOf(path, inode.stats);
     const first = this.#firstName(inode.stats, path);
     if (first !== path) return yield whole({ ...entry, kind: 'link', target: first, size: 0 });
     await using file = await inode.open('read');
@@ -114,6 +119,12 @@ export class HomeExport {
     } while (offset < entry.size);
     if (hasChanged(inode.stats, await inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
       this.#warn(path, 'changed while it was read, and its copy may be inconsistent');
+  }
+
+  #entryOf(path: string, stats: BigIntStats): ArchiveEntry {
+    const entry = entryOf(path, stats);
+    const uid = Number(stats.uid) - (this.#firstUid ?? Number.NaN);
+    return uid >= 0 && uid < LINUX_UIDS_PER_DRVM ? { ...entry, uid } : entry;
   }
 
   #firstName({ dev, ino, nlink, size, mtimeNs }: BigIntStats, path: string): string {

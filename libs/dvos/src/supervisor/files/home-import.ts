@@ -1,6 +1,14 @@
 /** Unpacks a backup into a staging directory that no guest can reach. It follows no link, so an archive cannot leave it. */
+
 import { type FileHandle, link } from 'node:fs/promises';
-import { type ArchiveBatch, type ArchiveEntry, DrvsError, msg } from '@drvs/contracts';
+import {
+  type ArchiveBatch,
+  type ArchiveEntry,
+  DrvsError,
+  LINUX_UIDS_PER_DRVM,
+  msg,
+  TASK_UID,
+} from '@drvs/contracts';
 import { codeOf, type Directory, DirectoryStack, writeAt } from './directory.js';
 import type { HomeUsage } from './home-usage.js';
 import { HOME } from './lookup.js';
@@ -22,6 +30,8 @@ export class HomeImport {
   constructor(
     private readonly staging: Directory,
     private readonly usage: HomeUsage,
+    /** As in `HomeFolder`. */
+    private readonly firstUid?: number,
   ) {
     this.#stack = new DirectoryStack(staging);
   }
@@ -116,8 +126,12 @@ export class HomeImport {
     }
   }
 
-  #setAttributes(name: string, { mode, modifiedMs, modifiedNanos }: ArchiveEntry): Promise<void> {
-    return this.#stack.top.setAttributes(name, mode, modifiedMs + Math.floor(modifiedNanos / 1_000) / 1_000);
+  async #setAttributes(name: string, { uid, mode, modifiedMs, modifiedNanos }: ArchiveEntry): Promise<void> {
+    const { firstUid } = this;
+    const { top } = this.#stack;
+    if (firstUid !== undefined)
+      await top.setOwner(name, firstUid + (uid < LINUX_UIDS_PER_DRVM ? uid : TASK_UID), firstUid + TASK_UID);
+    await top.setAttributes(name, mode, modifiedMs + Math.floor(modifiedNanos / 1_000) / 1_000);
   }
 
   #count(bytes: number): void {

@@ -22,6 +22,8 @@ export class HomeUsage {
   /** True when the pool itself stops writes at the limit. */
   hasQuota = false;
   usedBytes = 0;
+  /** Of deleted files that are still open. The next measurement adds it. */
+  deletedBytes = 0;
   #measuring: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isWatching = false;
@@ -31,6 +33,8 @@ export class HomeUsage {
     private readonly access: PoolAccess,
     private readonly folder: string,
     private readonly limitGiB: () => number,
+    /** For a process that cannot read all files. */
+    private readonly measureAsRoot?: () => Promise<{ usedBytes: number }>,
   ) {}
 
   /** An empty directory takes some space too. */
@@ -96,9 +100,13 @@ export class HomeUsage {
     clearTimeout(this.#timer);
     const startedMs = performance.now();
     // A hung pool is reported by its own probe.
-    const result = await this.access.command(MEASURE, this.folder).catch(() => null);
+    const measuring =
+      this.measureAsRoot?.().then(({ usedBytes }) => ({ line: `measured ${usedBytes}` })) ??
+      this.access.command(MEASURE, this.folder);
+    const result = await measuring.catch(() => null);
     const [, mode, bytes] = /^(quota|measured) +(\d+)/.exec(result?.line ?? '') ?? [];
-    if (bytes !== undefined) Object.assign(this, { hasQuota: mode === 'quota', usedBytes: Number(bytes) });
+    if (bytes !== undefined)
+      Object.assign(this, { hasQuota: mode === 'quota', usedBytes: Number(bytes) + this.deletedBytes });
     this.#isKnown ||= bytes !== undefined;
     if (!this.#isWatching) return;
     const delayMs = bytes === undefined ? 0 : (performance.now() - startedMs) / MEASURING_SHARE;

@@ -12,6 +12,8 @@ const MAX_PATH_BYTES = 4_096;
 export interface HomeFolder {
   folder: string;
   owner: number;
+  /** With personal accounts: the first of the DRVM's host uids. Backups then keep the owner of each file. */
+  firstUid?: number;
 }
 
 export interface LookupOptions {

@@ -1,6 +1,7 @@
 /** A supervisor's use of the DRVM's folder in the storage pool: the file API, backups, the disk limit and the pool's health. */
+
 import { randomUUID } from 'node:crypto';
-import { appendFile, constants, lstat, unlink } from 'node:fs/promises';
+import { lstat, readdir, statfs, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import {
@@ -11,20 +12,21 @@ import {
   hostUidOf,
   type LinuxSpec,
   msg,
+  RpcContext,
   TASK_UID,
-  withBody,
+  WithBody,
 } from '@drvs/contracts';
+import { CallAgent } from '../../driver/container.js';
 import type { ArchiveMethods, FileMethods } from '../../driver/methods.js';
 import { Directory, readAt, systemError, unless } from './directory.js';
 import { fileError } from './file-errors.js';
-import { list, makeDirectory, readFile, removeEntry, rename, stat, writeFile } from './file-operations.js';
 import { HomeArchives } from './home-archives.js';
+import { APPEND, HomeFileMethods, homeFileMethods } from './home-files.js';
 import { HomeUsage } from './home-usage.js';
 import { type HomeFolder, Lookup } from './lookup.js';
+import { PersonalFiles } from './personal-files.js';
 import { PoolAccess } from './pool-access.js';
 import type { PoolShell } from './pool-shell.js';
-import { removeTree } from './remove-tree.js';
-import { readTree, writeTree } from './tree-batches.js';
 
 /** Longer than a client needs from an upload to the start of its program. */
 const ABANDONED_AFTER_MS = 60 * 60_000;
@@ -38,6 +40,8 @@ export interface PoolFilesOptions {
   linux: LinuxSpec;
   /** Ends the supervisor, when the pool's mount or the folder is gone. */
   restart?: (reason: string) => void;
+  /** Needed with personal accounts. */
+  agent?: CallAgent;
 }
 
 export class PoolFiles {
@@ -47,17 +51,20 @@ export class PoolFiles {
   readonly #home: HomeFolder;
   readonly #access: PoolAccess;
   readonly #usage: HomeUsage;
-  readonly #archives: HomeArchives;
+  readonly #archives: Pick<HomeArchives, 'methods' | 'recover' | 'close'>;
+  /** With personal accounts, the agent opens all files of `/home`. */
+  readonly #personal: PersonalFiles | undefined;
   #linux: LinuxSpec;
   #sweep: NodeJS.Timeout | undefined;
 
-  constructor({ folder, linux, restart }: PoolFilesOptions) {
+  constructor({ folder, linux, restart, agent }: PoolFilesOptions) {
     this.#linux = linux;
     this.#home = { folder, owner: hostUidOf(linux, TASK_UID) };
     this.#access = new PoolAccess(folder, restart);
-    this.#usage = new HomeUsage(this.#access, folder, () => this.#linux.homeGiB);
-    this.#archives = new HomeArchives(this.#home, this.#access, this.#usage);
-    this.methods = { ...this.#fileMethods(), ...this.#archives.methods };
+    this.#personal = linux.accounts && new PersonalFiles(agent!);
+    this.#usage = new HomeUsage(this.#access, folder, () => this.#linux.homeGiB, this.#personal?.measure);
+    this.#archives = this.#personal ?? new HomeArchives(this.#home, this.#access, this.#usage);
+    this.methods = { ...this.methodsAs(undefined), ...this.#archives.methods };
   }
 
   /** A supervisor must start no other child process. */
@@ -76,11 +83,12 @@ export class PoolFiles {
 
   /** For a new primary, before it starts a task. @param pathsInUse the uploads that tasks still need */
   async serve(pathsInUse: () => Iterable<string>): Promise<void> {
-    await this.#archives.recover();
+    if (!this.#personal || (await this.#hasImports())) await this.#archives.recover();
     void this.#usage.watch();
     clearInterval(this.#sweep);
     this.#sweep = setInterval(() => void this.#removeAbandoned(pathsInUse), SWEEP_EVERY_MS).unref();
-    await this.#removeAbandoned(pathsInUse);
+    // With personal accounts, that would start the agent's file server.
+    if (!this.#personal) await this.#removeAbandoned(pathsInUse);
   }
 
   /** For a slice that is no longer the primary. */
@@ -112,12 +120,22 @@ export class PoolFiles {
     return { limitBytes: this.#usage.limitBytes, usedBytes: this.#usage.usedBytes };
   }
 
+  get hasQuota(): boolean {
+    return this.#usage.hasQuota;
+  }
+
+  async poolSpace(): Promise<{ freeBytes: number; sizeBytes: number }> {
+    const { bavail, blocks, bsize } = await this.guard(() => statfs(join(this.#home.folder, 'state')));
+    return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
+  }
+
   get measuredMiB(): number | undefined {
     return this.#usage.measuredMiB;
   }
 
   /** Of /home. @throws DrvsError Timeout while that is unknown */
-  usedBytes(): Promise<number> {
+  usedBytes(deletedBytes = this.#usage.deletedBytes): Promise<number> {
+    this.#usage.deletedBytes = deletedBytes;
     return this.#usage.latest();
   }
 
@@ -131,17 +149,16 @@ export class PoolFiles {
     }
   }
 
-  /** A regular file, for a task's standard input. It stays readable if it is removed meanwhile. */
-  async openInput(path: string, { start = 0 } = {}): Promise<Readable> {
-    const file = await this.#on(path, 'read', async () => {
-      await using found = await Lookup.of(this.#home, path, 'read', { follow: true });
-      await using inode = await found.directory.hold(found.name);
-      return await inode.open('read');
-    });
+  /** A regular file, for a task's standard input. With the shared account, it stays readable if it is removed meanwhile. */
+  async openInput(
+    path: string,
+    { start = 0, uid }: { start?: number; uid?: number } = {},
+  ): Promise<Readable> {
+    const file = await (this.#personal ? this.#inputByName(path, uid) : this.#openedInput(path));
     let offset = start;
     const input: Readable = new Readable({
       read: () =>
-        this.#on(path, 'read', () => readAt(file, offset, INPUT_PIECE_BYTES)).then(
+        file.read(offset).then(
           (bytes) => {
             offset += bytes.length;
             input.push(bytes.length > 0 ? bytes : null);
@@ -149,41 +166,55 @@ export class PoolFiles {
           (error: Error) => input.destroy(error),
         ),
       destroy: (error, done) => {
-        this.#access.cleanUp(() => file.close());
+        file.close?.();
         done(error);
       },
     });
     return input;
   }
 
-  stat(path: string, ofLink?: boolean): Promise<FileStat> {
-    return this.#on(path, 'found', () => stat(this.#home, path, ofLink));
+  async #openedInput(path: string): Promise<InputFile> {
+    const reading = <T>(work: () => Promise<T>): Promise<T> =>
+      this.#access.run('files', work).catch((error: unknown) => {
+        throw fileError(error, this.#access.pool, path, 'read');
+      });
+    const file = await reading(async () => {
+      await using found = await Lookup.of(this.#home, path, 'read', { follow: true });
+      await using inode = await found.directory.hold(found.name);
+      return await inode.open('read');
+    });
+    return {
+      read: (offset) => reading(() => readAt(file, offset, INPUT_PIECE_BYTES)),
+      close: () => this.#access.cleanUp(() => file.close()),
+    };
+  }
+
+  async #inputByName(path: string, uid: number | undefined): Promise<InputFile> {
+    await this.#read(path, 0, 0, uid);
+    return { read: async (offset) => (await this.#read(path, offset, INPUT_PIECE_BYTES, uid)).body };
+  }
+
+  async stat(path: string, uid?: number): Promise<FileStat> {
+    return (await this.#filesOf(uid)['file.stat']({ path }, contextWith())) as FileStat;
   }
 
   /** The last `length` bytes of a regular file. */
-  readEnd(path: string, length: number): Promise<{ contents: Uint8Array; size: number }> {
-    return this.#on(path, 'read', async () => {
-      const { size } = await readFile(this.#home, { path, offset: 0, length: 0 });
-      const { bytes } = await readFile(this.#home, { path, offset: Math.max(0, size - length), length });
-      return { contents: bytes, size };
-    });
+  async readEnd(path: string, length: number, uid?: number): Promise<{ contents: Uint8Array; size: number }> {
+    const { size } = (await this.#read(path, 0, 0, uid)).result;
+    return { contents: (await this.#read(path, Math.max(0, size - length), length, uid)).body, size };
   }
 
   /** To a regular file that exists. */
-  append(path: string, text: string): Promise<void> {
-    return this.#on(path, 'written', async () => {
-      await using found = await Lookup.of(this.#home, path, 'read', { follow: true });
-      await using inode = await found.directory.hold(found.name);
-      if (inode.stats.isFile())
-        await appendFile(inode.path, text, {
-          flag: constants.O_WRONLY | constants.O_APPEND | constants.O_NONBLOCK,
-        });
-    });
+  async append(path: string, text: string, uid?: number): Promise<void> {
+    await this.#filesOf(uid)[APPEND]({ path }, contextWith(Buffer.from(text)));
   }
 
   /** A failed clean-up must not fail a task. */
-  async removeTemporary(paths: readonly string[] = []): Promise<void> {
-    for (const path of paths) await this.#remove(path, false).catch(logUnlessMissing);
+  async removeTemporary(paths: readonly string[] = [], uid?: number): Promise<void> {
+    for (const path of paths) {
+      const removing = this.#filesOf(uid)['file.remove']({ path, recursive: false }, contextWith());
+      await Promise.resolve(removing).catch(logUnlessMissing);
+    }
   }
 
   /** Leaves a new name in the pool, for another slice to find. A copy of the pool does not have it. */
@@ -215,52 +246,56 @@ export class PoolFiles {
     );
   }
 
+  /** Whether a restore may have left something. */
+  async #hasImports(): Promise<boolean> {
+    const folder = join(this.#home.folder, 'state/import');
+    return ((await this.guard(() => readdir(folder).catch(unless('ENOENT'))))?.length ?? 0) > 0;
+  }
+
   #proofPath(nonce: string): string {
     return join(this.#home.folder, 'state', `proof-${nonce.replace(/[^0-9a-f-]/g, '').slice(0, 36)}`);
   }
 
-  #fileMethods(): FileMethods {
-    const home = this.#home;
+  /** The file API, with the disk limit. @param uid of a person; undefined for the shared account */
+  methodsAs(uid: number | undefined): FileMethods {
+    const counted =
+      <P, R>(method: (files: HomeFileMethods) => (params: P, context: RpcContext) => R) =>
+      async (params: P, context: RpcContext): Promise<Awaited<R>> => {
+        if (context.body.length > 0) await this.#reserve((params as { path: string }).path, context.body);
+        const reply = await method(this.#filesOf(uid))(params, context);
+        if (reply instanceof WithBody) this.counters.readBytes += reply.body.length;
+        return reply;
+      };
     return {
-      'file.write': async (params, { body }) => {
-        await this.#reserve(params.path, body);
-        return this.#on(params.path, 'written', () => writeFile(home, params, body));
-      },
-      'file.read': async (params) => {
-        const { bytes, ...result } = await this.#on(params.path, 'read', () => readFile(home, params));
-        this.counters.readBytes += bytes.length;
-        return withBody(result, bytes);
-      },
-      'file.readTree': async ({ path, after, changedAfterMs }) => {
-        const { page, contents } = await this.#on(path, 'read', () =>
-          readTree(home, path, after, changedAfterMs),
-        );
-        this.counters.readBytes += contents.length;
-        return withBody(page, contents);
-      },
-      'file.writeTree': async ({ path, entries }, { body }) => {
-        await this.#reserve(path, body);
-        const explain = (error: unknown, below: string) =>
-          fileError(error, this.#access.pool, below, 'written');
-        await this.#on(path, 'written', () => writeTree(home, path, entries, body, explain));
-        return {};
-      },
-      'file.stat': ({ path, ofLink }) => this.stat(path, ofLink),
-      'file.list': ({ path }) => this.#on(path, 'listed', () => list(home, path)),
-      'file.makeDirectory': async ({ path, parents }) => {
-        await this.#on(path, 'created', () => makeDirectory(home, path, parents));
-        return {};
-      },
-      'file.rename': async ({ from, to }) => {
-        await this.#on(`${from} → ${to}`, 'renamed', () => rename(home, from, to));
-        return {};
-      },
-      'file.remove': async ({ path, recursive }) => {
-        await this.#remove(path, recursive);
+      'file.write': counted((files) => files['file.write']),
+      'file.read': counted((files) => files['file.read']),
+      'file.readTree': counted((files) => files['file.readTree']),
+      'file.writeTree': counted((files) => files['file.writeTree']),
+      'file.stat': counted((files) => files['file.stat']),
+      'file.list': counted((files) => files['file.list']),
+      'file.makeDirectory': counted((files) => files['file.makeDirectory']),
+      'file.rename': counted((files) => files['file.rename']),
+      'file.remove': async (params, context) => {
+        await this.#filesOf(uid)['file.remove'](params, context);
         if (this.#usage.trouble !== null) void this.#usage.measure();
         return {};
       },
     };
+  }
+
+  #filesOf(uid: number | undefined): HomeFileMethods {
+    this.counters.operations++;
+    return this.#personal?.filesOf(uid ?? TASK_UID) ?? homeFileMethods(this.#home, this.#access);
+  }
+
+  async #read(
+    path: string,
+    offset: number,
+    length: number,
+    uid: number | undefined,
+  ): Promise<WithBody<{ size: number }>> {
+    const reply = await this.#filesOf(uid)['file.read']({ path, offset, length }, contextWith());
+    return reply as WithBody<{ size: number }>;
   }
 
   async #reserve(path: string, { length }: Uint8Array): Promise<void> {
@@ -268,41 +303,30 @@ export class PoolFiles {
     this.counters.writtenBytes += length;
   }
 
-  async #remove(path: string, recursive: boolean): Promise<void> {
-    const found = await this.#on(path, 'removed', () => Lookup.of(this.#home, path, 'write'));
-    try {
-      if (await this.#on(path, 'removed', () => removeEntry(found))) return;
-      if (recursive) return await removeTree(this.#access, found.directory, found.name, path);
-      throw new DrvsError('StateConflict', msg`${path} is a directory that is not empty`, {
-        hint: 'Use recursive removal to remove its contents.',
-      });
-    } finally {
-      this.#access.cleanUp(() => found[Symbol.asyncDispose]());
-    }
-  }
-
   /** Removes marked uploads that a killed client or a crash left behind. */
   async #removeAbandoned(pathsInUse: () => Iterable<string>): Promise<void> {
     const { uploadFolder } = capabilitiesOf('linux');
-    const uploads = await this.#on(uploadFolder, 'listed', () => list(this.#home, uploadFolder)).catch(
-      logUnlessMissing,
-    );
+    const listing = this.#filesOf(undefined)['file.list']({ path: uploadFolder }, contextWith());
+    const uploads = (await Promise.resolve(listing).catch(logUnlessMissing)) as FileStat[] | undefined;
     const inUse = new Set(pathsInUse());
     const abandoned = (uploads ?? [])
       .filter(({ kind, mode, path }) => kind === 'file' && (mode & TEMPORARY) !== 0 && !inUse.has(path))
       .filter(({ modifiedAt }) => Date.now() - Date.parse(modifiedAt) > ABANDONED_AFTER_MS);
     await this.removeTemporary(abandoned.map(({ path }) => path));
   }
-
-  async #on<T>(path: string, done: string, work: () => Promise<T>): Promise<T> {
-    this.counters.operations++;
-    try {
-      return await this.#access.run('files', work);
-    } catch (error) {
-      throw fileError(error, this.#access.pool, path, done);
-    }
-  }
 }
+
+interface InputFile {
+  read(offset: number): Promise<Uint8Array>;
+  close?(): void;
+}
+
+const contextWith = (body: Uint8Array = new Uint8Array(0)): RpcContext => ({
+  method: 'file',
+  body,
+  signal: new AbortController().signal,
+  chunk: async () => {},
+});
 
 function logUnlessMissing(error: unknown): undefined {
   const { code, message } = DrvsError.from(error);

@@ -11,7 +11,23 @@ export const SOURCES = fileURLToPath(new URL('../../../native', import.meta.url)
 const FLAGS = ['-std=gnu11', '-Os', '-Wall', '-Wextra', '-s', '-Wl,--gc-sections,--build-id'];
 const GUEST_COMMANDS = ['on', 'on-ssh', 'nodes', 'tasks', 'drvs-job', 'drvs-login', 'drvs-terminal'];
 /** In a folder of their own, which comes early in the PATH: the image may have programs of these names. */
-const OVERRIDES = ['sbatch', 'srun', 'salloc', 'squeue', 'scancel', 'sacct', 'sinfo', 'scontrol', 'df'];
+const OVERRIDES = [
+  'sbatch',
+  'srun',
+  'salloc',
+  'squeue',
+  'scancel',
+  'sacct',
+  'sinfo',
+  'scontrol',
+  'df',
+  'sacctmgr',
+  'seff',
+  'sprio',
+  'ssh',
+  'sshare',
+  'sstat',
+];
 const COMPILE_TIMEOUT_MS = 300_000;
 
 /** @returns the folder that tasks see as `/.drvs/bin`. A folder never changes, because running tasks use it. */

@@ -9,6 +9,7 @@ export const poolClaimOf = (spec: ContainerSpec): PoolClaim => ({
   ...spec,
   uid: hostUid(spec),
   homeGiB: spec.linux!.homeGiB,
+  hasPersonalAccounts: spec.linux!.accounts !== undefined,
 });
 
 export const taskMemoryMiB = ({ limits, dvos }: ContainerSpec): number =>
@@ -16,5 +17,10 @@ export const taskMemoryMiB = ({ limits, dvos }: ContainerSpec): number =>
 
 export function networkSpecOf(spec: ContainerSpec): NetworkSpec {
   const outbound = [...new Set([spec.network, spec.site].flatMap((grant) => grant?.outbound ?? []))];
-  return { ...spec, network: { publish: [], ...spec.network, outbound }, number: spec.linux!.number };
+  return {
+    ...spec,
+    network: { publish: [], ...spec.network, outbound },
+    number: spec.linux!.number,
+    separatesPeople: spec.linux!.accounts !== undefined,
+  };
 }

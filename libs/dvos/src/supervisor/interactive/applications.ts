@@ -2,8 +2,16 @@
 
 import { createHash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { APPLICATIONS, APPLICATIONS_FOLDER, type ApplicationName, DrvsError, msg } from '@drvs/contracts';
+import {
+  APPLICATIONS,
+  APPLICATIONS_FOLDER,
+  type ApplicationName,
+  DrvsError,
+  homeOf,
+  msg,
+} from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
+import { forAccount } from '../people/account-environment.js';
 import type { Parts } from '../primary/parts.js';
 import { jupyterPath } from '../primary/software-environment.js';
 import type { Task } from '../primary/task.js';
@@ -23,7 +31,7 @@ interface Start {
 }
 
 export type ApplicationDeps = Parts<
-  'table' | 'tasks' | 'launcher' | 'signal' | 'spec' | 'whileUnderWay' | 'installApplication'
+  'table' | 'tasks' | 'launcher' | 'signal' | 'spec' | 'whileUnderWay' | 'installApplication' | 'people'
 >;
 
 /** Whether the port is that of an application which acts as another person. */
@@ -82,6 +90,7 @@ export class Applications {
   async stop(name: ApplicationName, user?: string, orAll = false): Promise<void> {
     const own = this.find(name, user);
     if (own !== undefined) return this.#end(own);
+    if (this.deps.people.table) return;
     if (!orAll) return this.#requireNoInstance(name);
     const all = this.deps.table.alive().filter(({ record }) => record.application === name);
     await Promise.all(all.map((task) => this.#end(task)));
@@ -158,19 +167,19 @@ export class Applications {
   }
 
   /** The user's or the image's own program comes first in the PATH. */
-  async #launch(name: ApplicationName, user: string, start: Start, argv: readonly string[]): Promise<Task> {
+  async #launch(name: ApplicationName, user: string, start: Start, words: readonly string[]): Promise<Task> {
     const { deps } = this;
     const { title } = APPLICATIONS[name];
+    const account = deps.people.accountOf(user);
+    const defaults = deps.launcher.defaultEnvironment(user);
     const env = {
-      ...personalEnvironment(name, user),
-      JUPYTER_PATH: [
-        jupyterPath(deps.spec().linux?.environment),
-        deps.launcher.defaultEnvironment.JUPYTER_PATH,
-      ]
+      ...forAccount(personalEnvironment(name, user), account),
+      JUPYTER_PATH: [jupyterPath(deps.spec().linux?.environment), defaults.JUPYTER_PATH]
         .filter(Boolean)
         .join(':'),
-      PATH: `${deps.launcher.defaultEnvironment.PATH}:${APPLICATIONS_FOLDER}/${name}/bin`,
+      PATH: `${defaults.PATH}:${APPLICATIONS_FOLDER}/${name}/bin`,
     };
+    const argv = words.map((word) => (word === '/home' ? homeOf(account) : word));
     const launch = (): Promise<Task> =>
       deps.whileUnderWay(() =>
         deps.launcher.start({ argv, env, title: `${title} (${user})`, node: null, user, application: name }),

@@ -3,6 +3,7 @@ import {
   APPLICATIONS,
   APPLICATIONS_FOLDER,
   DrvsError,
+  homeOf,
   msg,
   type RpcContext,
   STREAM_ABANDONED_MS,
@@ -131,10 +132,14 @@ export class Interactive {
     // The login task may be older than the current version of the software environment.
     const command =
       target.kind === 'session' &&
-      (await sessionCommand(() => this.#installSftpServer(), {
-        ...target,
-        env: { ...this.deps.launcher.softwareEnvironment, ...target.env },
-      }));
+      (await sessionCommand(
+        () => this.#installSftpServer(),
+        {
+          ...target,
+          env: { ...this.deps.launcher.softwareEnvironment(target.user), ...target.env },
+        },
+        homeOf(this.deps.people.accountOf(target.user)),
+      ));
     for (const { task, addresses, port } of await this.#routesTo(target, signal)) {
       for (const address of addresses) {
         const greeting = command && sessionGreeting(task, command);
@@ -185,6 +190,7 @@ export class Interactive {
       return table
         .alive()
         .filter((task) => isReachable(task) && places.isUp(task.index))
+        .filter(({ record }) => !record.account || record.account.name === target.user)
         .filter((task) => !servesAnotherPerson(task, target.port, target.user))
         .sort((a, b) => rank(a) - rank(b))
         .map((task) => ({

@@ -89,8 +89,9 @@ export class Logins {
 export async function sessionCommand(
   installSftpServer: () => Promise<string>,
   { command, subsystem, env, terminal }: Extract<StreamTarget, { kind: 'session' }>,
+  home = '/home',
 ): Promise<Uint8Array> {
-  const common = { cwd: '/home', stdin: true };
+  const common = { cwd: home, stdin: true };
   if (subsystem === undefined) {
     const argv = command === undefined ? ['shell', '-l'] : ['shell', '-c', command];
     return encodeCommand({ ...common, argv, env, terminal });

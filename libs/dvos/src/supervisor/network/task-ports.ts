@@ -50,11 +50,13 @@ export class TaskPorts {
   }
 
   async #open(
-    { port, pid, isPublic }: Params<'port.connect'>,
+    { port, pid, isPublic, uid }: Params<'port.connect'> & { uid?: number },
     signal: AbortSignal,
   ): Promise<{ pid: number; stream: Duplex }> {
     let refusal: DrvsError | undefined;
-    for (const task of pid === undefined ? this.#candidates(port) : [this.#running(pid)]) {
+    // With personal accounts, a forwarded port leads only to the person's own tasks.
+    const isOffered = ({ record }: Task): boolean => isPublic === true || record.account?.uid === uid;
+    for (const task of pid === undefined ? this.#candidates(port).filter(isOffered) : [this.#running(pid)]) {
       signal.throwIfAborted();
       const addresses = [...(isPublic ? [] : ['127.0.0.1', '::1']), this.addressOf(task)];
       try {

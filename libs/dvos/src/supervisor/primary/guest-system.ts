@@ -1,9 +1,12 @@
-import { type ProcessRow, taskAddress } from '@drvs/contracts';
+import { DrvsError, isGoverned, type ProcessRow, taskAddress } from '@drvs/contracts';
 import type { GuestSystem } from '../guest-commands.js';
+import { workOfTask } from '../people/rights.js';
 import type { Parts } from './parts.js';
+import { Task } from './task.js';
 
 export const guestSystem = (
-  deps: Parts<'table' | 'nodes' | 'tasks' | 'launcher' | 'places' | 'whileUnderWay'>,
+  deps: Parts<'table' | 'nodes' | 'tasks' | 'launcher' | 'places' | 'whileUnderWay' | 'people' | 'spec'>,
+  caller: Task,
   rows: () => ProcessRow[],
 ): GuestSystem => ({
   nodes() {
@@ -21,10 +24,19 @@ export const guestSystem = (
   },
   tasks: rows,
   addressOf: (pid) => taskAddress(deps.table.known(pid).slot),
-  start: (request) =>
-    deps.whileUnderWay(() =>
-      deps.launcher.start({ ...request, user: deps.table.find(request.ppid)?.record.user }),
-    ),
+  async start(request) {
+    const { user, reservation } = caller.record;
+    if (reservation && isGoverned(deps.spec().linux))
+      throw new DrvsError('NotAllowed', 'a job cannot start tasks beyond its request in this DRVM', {
+        hint: 'Ask for more nodes with --nodes, and use srun or ssh to reach them.',
+      });
+    return deps.whileUnderWay(() => deps.launcher.start({ ...request, user }));
+  },
   wait: (pid, signal) => deps.tasks.wait(pid, signal),
-  kill: async (pid, signal) => deps.tasks.kill(pid, signal),
+  async kill(pid, signal) {
+    const { account } = caller.record;
+    if (account)
+      deps.people.rights.require(account, 'process.kill', workOfTask(deps.table.known(pid).record));
+    return deps.tasks.kill(pid, signal);
+  },
 });

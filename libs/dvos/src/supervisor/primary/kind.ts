@@ -1,6 +1,7 @@
 import type { ApplicationName, ProcessRow } from '@drvs/contracts';
 import type { PoolFiles } from '../files/pool-files.js';
 import type { Command } from '../init/command.js';
+import { People } from '../people/people.js';
 import type { NodeLoad } from './placement.js';
 import type { Places } from './places.js';
 import type { Task, TaskRequest } from './task.js';
@@ -11,6 +12,7 @@ export interface TaskKind {
   readonly places: Places;
   /** Where the programs and input files of tasks are. */
   readonly uploads: Pick<PoolFiles, 'openInput' | 'removeTemporary' | 'requireRoom' | 'reserveUpload'>;
+  readonly people: People;
   /** For Open MPI and GNU parallel. */
   readonly launcherEnvironment?: Record<string, string>;
   addressOf(task: Task): string;
@@ -27,6 +29,8 @@ export interface TaskKind {
   resume?(task: Task): void;
   /** Serves a command of a task. @returns undefined for a command that is not the kind's own */
   serveCommand?(task: Task, fields: string[], signal: AbortSignal): Promise<string> | undefined;
+  /** As `brake` of `task.usage`. */
+  brake?(): number | undefined;
   /** Whether a suspension keeps all tasks from starting, moving and restarting. */
   isHolding(): boolean;
   /** Whether tasks are frozen for the move of a file lock. */

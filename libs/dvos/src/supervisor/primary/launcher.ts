@@ -2,9 +2,10 @@
 
 import { constants } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, homeOf, msg } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
 import { type Command, encodeCommand } from '../init/command.js';
+import { forAccount } from '../people/account-environment.js';
 import { imageEnvironment } from './image-environment.js';
 import type { Basics, TaskKind } from './kind.js';
 import type { Nodes } from './nodes.js';
@@ -22,9 +23,8 @@ const EXEC_TIMEOUT_MS = 15_000;
 const MAX_SHOWN_CHARACTERS = 1_024;
 /** The commands of all tasks that restart stay in the primary's memory. */
 const MAX_KEPT_COMMAND_BYTES = 8 * 1_048_576;
-const HOME = '/home';
 const DEFAULT_ENVIRONMENT = {
-  HOME,
+  HOME: '/home',
   USER: 'user',
   LOGNAME: 'user',
   SHELL: '/bin/bash',
@@ -34,7 +34,7 @@ const DEFAULT_ENVIRONMENT = {
 
 interface LauncherDeps
   extends Basics<'claim' | 'places' | 'slice' | 'spec' | 'signal' | 'announce' | 'isStopping'>,
-    Pick<TaskKind, 'uploads' | 'launcherEnvironment' | 'queueRun' | 'outsideFreeze'> {
+    Pick<TaskKind, 'uploads' | 'people' | 'launcherEnvironment' | 'queueRun' | 'outsideFreeze'> {
   readonly table: TaskTable;
   readonly nodes: Nodes;
   readonly tasks: Tasks;
@@ -46,24 +46,29 @@ export class Launcher {
 
   constructor(private readonly deps: LauncherDeps) {}
 
-  get defaultEnvironment(): Record<string, string> {
-    return {
-      ...this.deps.launcherEnvironment,
+  defaultEnvironment(user: string | undefined): Record<string, string> {
+    const { launcherEnvironment, slice, people } = this.deps;
+    const env = {
+      ...launcherEnvironment,
       ...DEFAULT_ENVIRONMENT,
-      ...imageEnvironment(this.deps.slice.layout.environment),
-      ...this.softwareEnvironment,
+      ...imageEnvironment(slice.layout.environment),
     };
+    return { ...forAccount(env, people.accountOf(user)), ...this.softwareEnvironment(user) };
   }
 
   /** The variables of the current version of the DRVM's software environment. */
-  get softwareEnvironment(): Record<string, string> {
-    const { slice, spec } = this.deps;
+  softwareEnvironment(user: string | undefined): Record<string, string> {
+    const { slice, spec, people } = this.deps;
     const { PATH = DEFAULT_ENVIRONMENT.PATH } = imageEnvironment(slice.layout.environment);
-    return softwareEnvironment(spec().linux?.environment, PATH);
+    return forAccount(softwareEnvironment(spec().linux?.environment, PATH), people.accountOf(user));
   }
 
   /** Resolves when its container runs, or it waits in the job queue. The same `requestKey` twice starts one task. */
-  async start(request: TaskRequest): Promise<Task> {
+  async start(given: TaskRequest): Promise<Task> {
+    // One person's key must not lead to the task of another.
+    const account = this.deps.people.accountOf(given.user);
+    const request =
+      account && given.requestKey ? { ...given, requestKey: `${account.uid} ${given.requestKey}` } : given;
     const { requestKey } = request;
     if (requestKey === undefined) return this.#start(request);
     const known =
@@ -80,7 +85,10 @@ export class Launcher {
     const command = this.#commandOf(request);
     const commandBytes = encodeCommand(command).length;
     if (request.restart) this.#requireRoomToKeep(commandBytes);
-    if (request.stdinPath !== undefined) (await uploads.openInput(request.stdinPath)).destroy();
+    if (request.stdinPath !== undefined)
+      (
+        await uploads.openInput(request.stdinPath, { uid: this.deps.people.accountOf(request.user)?.uid })
+      ).destroy();
     const task = this.#add(request, command);
     try {
       if (isQueued(request)) {
@@ -109,9 +117,11 @@ export class Launcher {
     if (task.execErrno) throw execError(program, task.execErrno);
   }
 
-  #commandOf({ argv, env, cwd = HOME, stdinPath, attach, console, terminals, caller }: TaskRequest): Command {
+  #commandOf(request: TaskRequest): Command {
+    const { argv, env, user, stdinPath, attach, console, terminals, caller } = request;
+    const { cwd = homeOf(this.deps.people.accountOf(user)) } = request;
     const stdin = stdinPath !== undefined || attach?.stdin === true || console !== undefined || !!caller;
-    const environment = { ...this.defaultEnvironment, ...env };
+    const environment = { ...this.defaultEnvironment(user), ...env };
     return { argv, env: environment, cwd, stdin, terminals: terminals ?? attach?.terminals, caller };
   }
 
@@ -141,6 +151,7 @@ export class Launcher {
     const task = table.add({
       ppid,
       user: request.user,
+      account: this.deps.people.accountOf(request.user),
       loginKey: request.loginKey,
       application: request.application,
       index: node.index,
@@ -171,6 +182,8 @@ export class Launcher {
     const { places, table, nodes, outsideFreeze } = this.deps;
     const { session, identity, index, record } = task;
     record.outputBase = task.log.end;
+    // No task can connect to it until the firewalls know whose it is.
+    if (record.account) nodes.routeSoon();
     const starting = outsideFreeze(async () => {
       if (task.session !== session) return undefined;
       return places.startTask(index, identity);
@@ -213,7 +226,10 @@ export class Launcher {
     const { uploads, signal } = this.deps;
     const isOver = (): boolean => !isCurrent() || signal.aborted || session.isInputClosed;
     await changes.until(() => task.state !== 'starting', signal);
-    for await (const chunk of await uploads.openInput(path, { start: streams.inputOffset ?? 0 })) {
+    for await (const chunk of await uploads.openInput(path, {
+      start: streams.inputOffset ?? 0,
+      uid: task.record.account?.uid,
+    })) {
       let rest = chunk as Buffer;
       await changes.until(() => {
         if (isOver()) return true;

@@ -27,7 +27,9 @@ interface Member {
 }
 
 interface NodesDeps
-  extends Basics<'claim' | 'peers' | 'places' | 'files' | 'signal' | 'superseded' | 'isFrozen'> {
+  extends Basics<
+    'claim' | 'peers' | 'places' | 'files' | 'signal' | 'superseded' | 'isFrozen' | 'people' | 'brake'
+  > {
   readonly table: TaskTable;
   lose(task: Task, reason: string): void;
   onAdmitted(): void;
@@ -123,7 +125,7 @@ export class Nodes {
     }
     if (proof !== null) await files.verifyProof(proof, places.nameOf(index));
     member.isAdmitted = true;
-    await within(HOSTS_WAIT_MS, this.#sendHosts());
+    await this.sendSettings();
     await this.#admit(index, null);
     this.routeLater();
     this.deps.onAdmitted();
@@ -146,11 +148,17 @@ export class Nodes {
     void this.#sendHosts();
   }
 
-  /** Updates the host lists of Open MPI and GNU parallel, and what df shows, where they are out of date. A failure is retried at the next report. */
+  /** Resolves when the slices have them, or after some time. */
+  async sendSettings(): Promise<void> {
+    await within(HOSTS_WAIT_MS, this.#sendHosts());
+  }
+
+  /** Updates the accounts, the host lists of Open MPI and GNU parallel, and what df shows, where they are out of date. A failure is retried at the next report. */
   async #sendHosts(): Promise<void> {
     const { places, signal } = this.deps;
     const nodes = this.usable().map(({ name, cpuMilli, isOpen }) => ({ name, cpuMilli, isOpen }));
-    const settings = { nodes, disk: this.deps.files.disk };
+    const accounts = this.deps.people.table?.all.map(({ name, uid }) => ({ name, uid }));
+    const settings = { nodes, disk: this.deps.files.disk, accounts, brake: this.deps.brake?.() };
     const hosts = JSON.stringify(settings);
     const sends = [...this.#members].map(async ([index, member]) => {
       if (!member.isAdmitted || member.hosts === hosts || signal.aborted) return;
@@ -170,7 +178,12 @@ export class Nodes {
     const { places, table, signal } = this.deps;
     if (signal.aborted) return;
     const placed = table.alive().filter(({ state }) => state !== 'lost');
-    const tasks = placed.map(({ pid, slot, index }) => ({ pid, slot, index }));
+    const tasks = placed.map(({ pid, slot, index, record }) => ({
+      pid,
+      slot,
+      index,
+      uid: record.account?.uid,
+    }));
     const joined = [...this.#members.keys()].filter((index) => this.hasJoined(index));
     await Promise.all(
       joined.map((index) =>
@@ -180,6 +193,13 @@ export class Nodes {
         }),
       ),
     );
+  }
+
+  /** Once for all starts of this turn. */
+  routeSoon(): void {
+    clearTimeout(this.#routeTimer);
+    this.#routeTimer = undefined;
+    this.routeLater(0);
   }
 
   routeLater(afterMs = ROUTE_AFTER_MS): void {

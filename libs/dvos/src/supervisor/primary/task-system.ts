@@ -147,7 +147,7 @@ export class TaskSystem {
       request: (fields, signal) => {
         if (fields[0] === 'login') return this.interactive.logins.serveTerminal(task, signal);
         const own = this.parts.serveCommand?.(task, fields, signal);
-        return own ?? serveGuestRequest(guestSystem(this.parts, this.#rows), task.pid, fields, signal);
+        return own ?? serveGuestRequest(guestSystem(this.parts, task, this.#rows), task.pid, fields, signal);
       },
     };
   }

@@ -162,8 +162,8 @@ export class Task {
   }
 
   get identity(): TaskIdentity {
-    const { pid, slot, reservation } = this.record;
-    return { pid, slot, reservation };
+    const { pid, slot, reservation, account, user } = this.record;
+    return { pid, slot, reservation, account, user };
   }
 
   /** Blocks the task's output while the pool, the attached client or a console's viewers are behind. */
@@ -247,6 +247,7 @@ export class Task {
       exitCode: ending?.exitCode ?? null,
       signal: ending?.signal ?? null,
       ...(pinned !== undefined && { pinned }),
+      ...(this.record.account && { account: this.record.account.name }),
       ...(job !== undefined && { job, reservedBytes: this.committedBytes }),
       ...(checkpoints &&
         !ending && {

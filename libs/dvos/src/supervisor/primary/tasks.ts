@@ -219,7 +219,7 @@ export class Tasks {
     task.removed = isSafe.then(() => this.#cleanUp(task, indexes, countedMs));
     const inUse = new Set(table.filesInUse());
     const unused = temporaryFiles.filter((path) => !inUse.has(path));
-    if (unused.length > 0) void uploads.removeTemporary(unused);
+    if (unused.length > 0) void uploads.removeTemporary(unused, record.account?.uid);
     // As for a shell's children, the exit of an `on` command is reported to its caller only, unless the DRVM has ended it.
     if (record.ppid !== 0 && reason === null && !task.isTerminating) return;
     if (record.isSilent && lost === undefined) return;

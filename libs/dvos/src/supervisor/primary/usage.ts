@@ -48,9 +48,18 @@ function applyUsage(deps: UsageDeps, index: number, usages: readonly TaskUsage[]
   }
 }
 
-function reportLimits(deps: UsageDeps, task: Task, { memoryKills, refusedForks }: TaskUsage): void {
+function reportLimits(deps: UsageDeps, task: Task, { memoryKills, refusedForks, isBraked }: TaskUsage): void {
   const { command, usage } = task;
   if (memoryKills > 0) deps.tasks.noteMemoryKill(task);
+  if (isBraked && !task.record.isBraked) {
+    task.record.isBraked = true;
+    deps.table.saveLater(task);
+    deps.announce(
+      'process.limited',
+      task,
+      `${command} was stopped because /home or its storage pool is full. It continues when there is room`,
+    );
+  }
   if (refusedForks > 0 && !usage?.refusedForks)
     deps.announce('process.limited', task, `${command} has reached its limit of processes and threads`);
 }

@@ -1,5 +1,12 @@
 /** What the supervisors of one DRVM send to each other, besides forwarded ContainerMethods. */
-import { HomePlace, LinuxServices, type RpcCallOptions, type RpcContext, TaskUsage } from '@drvs/contracts';
+import {
+  HomePlace,
+  LinuxServices,
+  type RpcCallOptions,
+  type RpcContext,
+  TaskAccount,
+  TaskUsage,
+} from '@drvs/contracts';
 import { z } from 'zod';
 import type { Peers } from './peers.js';
 
@@ -50,10 +57,13 @@ export const PeerMethods = {
     params: z.object({
       nodes: z.array(z.object({ name: z.string(), cpuMilli: z.int(), isOpen: z.boolean() })),
       disk: z.object({ limitBytes: z.number(), usedBytes: z.number() }).optional(),
+      accounts: z.array(TaskAccount).optional(),
+      brake: z.int().optional(),
     }),
     result: Done,
   },
   'slice.route': LinuxServices['slice.route'],
+  'home.deletedFiles': LinuxServices['home.deletedFiles'],
   'slice.freeze': LinuxServices['slice.freeze'],
   'slice.thaw': LinuxServices['slice.thaw'],
   'task.start': LinuxServices['task.start'],

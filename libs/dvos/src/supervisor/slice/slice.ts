@@ -4,11 +4,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type ContainerSpec, DrvsError, msg, type SliceLayout, type TaskUsage } from '@drvs/contracts';
 import { Deadline, poll, within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
-import { guestMemoryBytes } from '../../driver/container.js';
+import { CallAgent, guestMemoryBytes } from '../../driver/container.js';
 import { logFailure } from '../../driver/log-failure.js';
 import { PoolFiles } from '../files/pool-files.js';
 import { gpuKeysOf } from '../gpu-keys.js';
 import { writeGuestSettings } from '../init/settings.js';
+import { writePasswd } from '../people/passwd.js';
 import type { Agent } from './agent.js';
 import { LocalTasks } from './local-tasks.js';
 import type { Peers } from './peers.js';
@@ -26,6 +27,8 @@ const STOP_POLL_MS = 20;
 export interface SliceOptions {
   readonly incarnation: string;
   readonly agent: Agent;
+  /** For requests with a body. */
+  readonly callAgent?: CallAgent;
   readonly peers: Peers;
   readonly restart?: (reason: string) => void;
   spec(): ContainerSpec;
@@ -46,6 +49,7 @@ export class Slice {
   /** Applies the spec to an open slice: when it opens, and after each change. */
   onSpec: (layout: SliceLayout) => void = () => {};
   #usage: readonly TaskUsage[] = [];
+  #brake: number | undefined;
   #opened: { layout: SliceLayout; files: PoolFiles } | null = null;
   #measuring: Promise<TaskUsage[] | null> | null = null;
   #reporter: NodeJS.Timeout | undefined;
@@ -100,7 +104,12 @@ export class Slice {
         this.onSpec(layout);
         this.#opened = {
           layout,
-          files: new PoolFiles({ folder: layout.poolFolder, linux: spec().linux!, restart }),
+          files: new PoolFiles({
+            folder: layout.poolFolder,
+            linux: spec().linux!,
+            restart,
+            agent: this.o.callAgent,
+          }),
         };
         this.failure = null;
         this.#reporter = setInterval(() => this.#tick(), REPORT_EVERY_MS).unref();
@@ -163,10 +172,17 @@ export class Slice {
       return {};
     });
     servePeers(peers, 'slice.measure', async () => this.#reportOf(await this.#measure()));
-    servePeers(peers, 'slice.hosts', async ({ nodes, disk }) => {
+    servePeers(peers, 'slice.hosts', async ({ nodes, disk, accounts, brake }) => {
       writeGuestSettings(this.layout.settingsFolder, nodes, disk);
+      if (accounts) writePasswd(this.layout, accounts);
+      if (brake !== this.#brake) {
+        this.#brake = brake;
+        await this.#measuring;
+        this.#report(await this.#measure());
+      }
       return {};
     });
+    servePeers(peers, 'home.deletedFiles', () => agent('home.deletedFiles', {}));
     servePeers(peers, 'slice.route', (routes) => agent('slice.route', routes));
     servePeers(peers, 'task.start', (identity, from, { signal }) =>
       this.tasks.start(identity, () => {
@@ -195,7 +211,7 @@ export class Slice {
   /** One request at a time, so that none pile up while the agent is away. */
   async #measure(): Promise<TaskUsage[] | null> {
     this.#measuring ??= this.o
-      .agent('task.usage', {})
+      .agent('task.usage', { brake: this.#brake })
       .catch((error: unknown) => logFailure('measuring the tasks')(error) ?? null)
       .finally(() => {
         this.#measuring = null;

@@ -1,4 +1,4 @@
-import { Reservation } from '@drvs/contracts';
+import { Reservation, TaskAccount } from '@drvs/contracts';
 import { z } from 'zod';
 import { EndingShape } from '../../processes/ending.js';
 
@@ -56,6 +56,8 @@ export const TaskRecord = z.object({
     .optional(),
   /** Why it cannot migrate. */
   pinned: z.string().optional(),
+  /** Processes of it were stopped at the disk limit, and wait for SIGCONT. */
+  isBraked: z.boolean().optional(),
   /** The memory limit has killed one of its processes. */
   hasMemoryKills: z.boolean().optional(),
   /** Used by its containers that are gone. */
@@ -68,6 +70,8 @@ export const TaskRecord = z.object({
   attached: z.object({ stdin: z.boolean(), inputEnd: z.number().optional() }).optional(),
   /** The person who started it, or its ancestor. */
   user: z.string().optional(),
+  /** That person's, in a DRVM with personal accounts. */
+  account: TaskAccount.optional(),
   /** Of a person's login task: what a session must begin with. */
   loginKey: z.string().optional(),
   /** The application that it serves. */

@@ -16,6 +16,7 @@ import { SerialQueue } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { DrvmMethod, FileMethods } from '../../driver/methods.js';
 import { suspendedError } from '../../driver/suspension.js';
+import { People } from '../../supervisor/people/people.js';
 import { slicePlaces } from '../../supervisor/primary/places.js';
 import { type PrimaryMethods, TaskSystem } from '../../supervisor/primary/task-system.js';
 import type { Handover } from '../../supervisor/primary/task-table.js';
@@ -81,6 +82,7 @@ export class VmPrimary implements Primary {
       {
         places: guestPlaces(slicePlaces(options.peers), () => this.guests),
         uploads: guestUploads(files),
+        people: new People(options),
         addressOf: ({ index }) => taskAddress(this.guests.at(index)!.record.number),
         placesToRestart: (task) =>
           parts.nodes

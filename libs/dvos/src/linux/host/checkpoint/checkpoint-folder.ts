@@ -50,6 +50,8 @@ export interface Runtime {
   readonly environment: CriuEnvironment;
   /** The DRVM's, in which CRIU's preloaded library looks for deleted files. */
   readonly poolFolder?: string;
+  /** Of the task's personal account, as which a restore opens its files. */
+  readonly uid?: number;
   /** For CRIU's scripts, its plugin and its preloaded library. */
   readonly variables?: Record<string, string>;
 }
@@ -311,7 +313,7 @@ export class CheckpointFolder {
 
   async #run(
     step: Step,
-    { runc, environment, poolFolder, variables }: Runtime,
+    { runc, environment, poolFolder, uid, variables }: Runtime,
     action: string[],
     container: string,
   ): Promise<void> {
@@ -329,6 +331,7 @@ export class CheckpointFolder {
           ...variables,
           DRVS_CHECKPOINT: this.path,
           DRVS_STEP: step,
+          DRVS_TASK_UID: uid?.toString(),
           DRVS_PRE_DUMP: action.includes(PRE_DUMP) ? 'yes' : undefined,
           DRVS_POOL_FOLDER: poolFolder,
           LC_ALL: 'C',

@@ -1,4 +1,5 @@
 /** What checkpoints need of their slice: its containers, network and limits. */
+
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -10,6 +11,7 @@ import { makeFolder, replaceJson } from '../../../supervisor/host/slice-folder.j
 import { hostUid } from '../../../supervisor/host/spec.js';
 import { type Bind, ociSpec } from '../oci-spec.js';
 import { removeRuncState, runc, runcDumpOptions } from '../runc.js';
+import { ScratchDisks } from '../scratch-disks.js';
 import type { SliceResources } from '../slice-resources.js';
 import type { SliceTasks } from '../slice-tasks.js';
 import { type CheckpointFolder, type Runtime, STEPS } from './checkpoint-folder.js';
@@ -46,6 +48,10 @@ export class CheckpointHost {
     return this.slice.sources.poolFolder;
   }
 
+  get scratch(): ScratchDisks {
+    return this.tasks.scratch;
+  }
+
   get image(): string | null {
     return this.slice.spec.linux!.image;
   }
@@ -77,6 +83,10 @@ export class CheckpointHost {
   /** Pids of the host; none when the task has ended. */
   processesOf(pid: number): number[] {
     return this.tasks.get(pid).group.pids();
+  }
+
+  identityOf(pid: number): TaskIdentity {
+    return this.tasks.get(pid).identity;
   }
 
   siteFoldersOf(pid: number): string[] {
@@ -125,12 +135,15 @@ export class CheckpointHost {
   ): Promise<{ bundle: string; pidFile: string }> {
     return this.tasks.enqueue(task.pid, () => {
       if (isReverting) this.tasks.get(task.pid);
-      return this.tasks.prepare(task, siteFolders);
+      return this.tasks.prepare(task, siteFolders, isReverting ? 'kept' : 'copy');
     });
   }
 
   tryRestore(checkpoint: CheckpointFolder, pid: number, runtime: Runtime): Promise<void> {
-    return this.trials.run(checkpoint, this.tasks.get(pid), runtime);
+    return this.trials.run(checkpoint, this.tasks.get(pid), {
+      ...runtime,
+      uid: this.identityOf(pid).account?.uid,
+    });
   }
 
   /** Cuts the task's link. */
@@ -159,7 +172,8 @@ export class CheckpointHost {
 
   /** A restored process has the agent's CPUs, not the slice's. */
   async pin(pid: number): Promise<void> {
-    if (this.slice.isPinned) await this.tasks.pin(this.tasks.get(pid));
+    const task = this.tasks.get(pid);
+    if (this.slice.isPinned || task.identity.reservation) await this.tasks.pin(task);
   }
 
   async remove(pid: number): Promise<void> {

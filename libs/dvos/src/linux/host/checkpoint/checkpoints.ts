@@ -7,6 +7,7 @@ import {
   type CheckpointServices,
   DrvsError,
   type MoveCheck,
+  msg,
   type TaskIdentity,
   type TaskProfile,
   writablePathsOf,
@@ -30,7 +31,9 @@ import { explainRefusal, pinnedError } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
 import { RestoredFiles } from './restored-files.js';
 import type { Purpose } from './saved-files.js';
+import { SavedFiles } from './saved-files.js';
 import { SavedProcesses } from './saved-processes.js';
+import { socketPaths } from './shared-files.js';
 import { requireSavableFiles, SourceFiles } from './source-files.js';
 import { packState, unpackState } from './state-archive.js';
 import { type NodeProfile, nodeProfile, requireCompatible, taskProfile } from './task-profile.js';
@@ -116,7 +119,11 @@ export class Checkpoints {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
-      const files = new SourceFiles(this.host, folder);
+      const { poolFolder, uid } = this.host;
+      const files = new SourceFiles(
+        { poolFolder, uid, account: this.host.identityOf(task.pid).account },
+        folder,
+      );
       const purpose: Purpose = keepsRunning ? 'checkpoint' : keepsLocks ? 'suspension' : 'move';
       const isTargetOlder = purpose === 'move' && !defersLocks;
       const variables = isTargetOlder ? { DRVS_OLDER_TARGET: 'yes' } : undefined;
@@ -136,6 +143,7 @@ export class Checkpoints {
         throw pinnedError('it holds a file lock that another task could take during the move', {
           holdsLocks,
         });
+      await this.#saveScratch(task.pid, folder, purpose);
       if (purpose === 'suspension') await this.host.tryRestore(folder, task.pid, runtime);
       if (keepsRunning || (freesLocks && isTargetOlder)) await folder.release('dump').catch(failed('save'));
       if (keepsRunning) {
@@ -163,7 +171,7 @@ export class Checkpoints {
     const step = STEPS.find((each) => folder.containerIn(each) && isWorking(each)) ?? null;
     const isMemoryWork = step === 'restore' || (step === 'dump' && folder.isReleased(step));
     const memoryBytes = isMemoryWork ? this.host.memoryIn(folder.containerIn(step) ?? '') : 0;
-    const mark = `${folder.writtenAtMs} ${folder.bytes} ${memoryBytes} ${this.host.trials.progress}`;
+    const mark = `${folder.writtenAtMs} ${folder.bytes} ${memoryBytes} ${this.host.trials.progress} ${this.host.scratch.progress}`;
     return { step: folder.trial.exists ? 'restore' : step, mark };
   }
 
@@ -174,6 +182,7 @@ export class Checkpoints {
       await folder.stop('dump');
       if (!folder.hasBegun('restore') && this.host.processesOf(task.pid).length > 0) {
         await this.host.connect(task);
+        await this.#discardScratch(task);
         return { isRestored: false };
       }
       if (!folder.isComplete) throw new DrvsError('MigrationFailed', 'it ended while it was being saved');
@@ -305,12 +314,16 @@ export class Checkpoints {
     let bundle: Bundle = { bundle: '', pidFile: '' };
     let plan: RestorePlan | undefined;
     if (!folder.hasBegun('restore')) {
+      if (files.saved.home.account?.uid !== task.account?.uid)
+        throw new DrvsError('StorageDamaged', 'the checkpoint is damaged: it is of another account');
       await files.beforeRestore();
       plan = processes.planRestore();
       bundle = await this.host.prepareRestore(task, files.saved.siteFolders, isReverting);
     }
     this.#restoring.set(id, task.pid);
-    await folder.restore(runtime, this.host.containerOf(task.pid), bundle, plan).catch(failed('restore'));
+    await folder
+      .restore({ ...runtime, uid: task.account?.uid }, this.host.containerOf(task.pid), bundle, plan)
+      .catch(failed('restore'));
     if (folder.isReleased('restore')) return;
     const hasLockedSource = defersLocks && files.saved.holdsLocks;
     if (!hasLockedSource)
@@ -329,6 +342,25 @@ export class Checkpoints {
     await this.host.connect(task);
     await folder.release('restore').catch(failed('restore'));
     this.#restoring.delete(id);
+    await this.#discardScratch(task);
+  }
+
+  async #saveScratch(pid: number, folder: CheckpointFolder, purpose: Purpose): Promise<void> {
+    const identity = this.host.identityOf(pid);
+    if (!identity.reservation?.scratchMiB) return;
+    // The trial restore would replace the socket's file.
+    const [socket] =
+      purpose === 'suspension' ? socketPaths(new SavedFiles(this.host, folder).table, ['/tmp']) : [];
+    if (socket)
+      throw pinnedError(
+        msg`it has the socket ${socket} on its scratch disk; it can move, but cannot be suspended`,
+      );
+    await this.host.scratch.saveCopy(identity);
+  }
+
+  async #discardScratch({ pid, reservation }: TaskIdentity): Promise<void> {
+    if (reservation?.scratchMiB)
+      await this.host.scratch.discardCopy(pid).catch(this.host.warn('scratch copy not removed'));
   }
 
   async #withinRoom(id: string, folder: CheckpointFolder, dump: () => Promise<void>): Promise<void> {

@@ -2,12 +2,14 @@
  * CRIU restores a deleted file or folder by creating it under its former name, opening it and removing it. That name may be
  * another file's by now, and other tasks would see it meanwhile. So each gets a hidden name that belongs to this restore alone.
  */
+
 import { lstatSync } from 'node:fs';
 import { posix } from 'node:path';
+import { homeOf } from '@drvs/contracts';
 import type { CheckpointImages } from './checkpoint-images.js';
 import { type Home, printedPaths, runInHome } from './home-commands.js';
 import { isInHome } from './open-files.js';
-import { HOME, isRemovedFolder, type RemappedFile, remappedFiles, withNames } from './shared-files.js';
+import { isRemovedFolder, type RemappedFile, remappedFiles, withNames } from './shared-files.js';
 
 const USABLE_FOLDERS = String.raw`for path; do [ ! -d "$path" ] || [ -L "$path" ] || [ ! -w "$path" ] || printf '%s\0' "$path"; done`;
 
@@ -37,10 +39,18 @@ export class DeletedFiles {
       .filter((file) => file.isFolder || isInHome(file));
   }
 
+  get #top(): string {
+    return homeOf(this.home.account);
+  }
+
   /** The folders of `/home` in which a restore may create and remove names. */
   get touchedFolders(): string[] {
     const shared = this.#files.filter(isInHome);
-    return [...new Set(shared.flatMap(({ path, isFolder }) => (isFolder ? ancestorsOf(path) : '/home')))];
+    return [
+      ...new Set(
+        shared.flatMap(({ path, isFolder }) => (isFolder ? [...ancestorsOf(path), this.#top] : this.#top)),
+      ),
+    ];
   }
 
   /** At the source: the folders above the removed ones in the task's own file systems. No link is followed. */
@@ -64,14 +74,15 @@ export class DeletedFiles {
   async rename(table: Buffer, privateFolders: readonly string[] | undefined): Promise<Buffer> {
     const candidates = this.touchedFolders.filter((path) => isInHome({ path }));
     const found = printedPaths(await runInHome(this.home, USABLE_FOLDERS, candidates));
-    const usable = new Set(['/home', ...found, ...(privateFolders ?? [])]);
+    const usable = new Set([this.#top, ...found, ...(privateFolders ?? [])]);
     const names = new Map<number, string>();
     for (const { id, remapId, path, isFolder, link } of this.#files) {
-      const folder = isFolder ? ancestorsOf(path).find((each) => usable.has(each)) : '/home';
+      const nearest = isFolder ? ancestorsOf(path).find((each) => usable.has(each)) : undefined;
+      const folder = nearest ?? (isInHome({ path }) ? this.#top : undefined);
       names.set(id, `${folder ?? posix.dirname(path)}/${this.#prefix}${id}`);
       if (link === undefined) continue;
       // CRIU removes the link from which it restores, and a later restore of the same checkpoint needs it too.
-      names.set(remapId, `${HOME}${this.#prefix}${remapId}`);
+      names.set(remapId, `${this.#top}/${this.#prefix}${remapId}`);
       await runInHome(this.home, '[ -e "$2" ] || ln -T "$1" "$2"', [link, names.get(remapId)!]);
     }
     return withNames(table, names);

@@ -1,15 +1,18 @@
 /** Commands on the files of a DRVM's `/home`. Their paths are a guest's, so they run as the tasks' user, who reaches no more than a task. */
+import { TASK_UID, TaskAccount } from '@drvs/contracts';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
 import { HOME } from './shared-files.js';
 
 /** The parents of the pool may be closed to that user. */
-const AS_USER = `cd "$1/home" && uid=$2 && shift 2 && exec setpriv --reuid $uid --regid $uid --clear-groups xargs -0 sh -c "$@"`;
+const AS_USER = `cd "$1/home" && uid=$2 gid=$3 && shift 3 && exec setpriv --reuid $uid --regid $gid --clear-groups xargs -0 sh -c "$@"`;
 
 export interface Home {
   readonly poolFolder: string;
-  /** Of the tasks, on the host. */
+  /** Of the shared account and the group, on the host. */
   readonly uid: number;
+  /** That of the task, if it is a personal one. */
+  readonly account?: TaskAccount;
 }
 
 /**
@@ -18,14 +21,23 @@ export interface Home {
  * @returns its output; nothing if there are no paths
  */
 export async function runInHome(
-  { poolFolder, uid }: Home,
+  { poolFolder, uid, account }: Home,
   script: string,
   paths: readonly string[],
   zero = 'sh',
 ): Promise<string> {
   if (paths.length === 0) return '';
   const input = paths.map((path) => `./${path.slice(HOME.length)}`).join('\0');
-  const args = ['-c', AS_USER, 'sh', poolFolder, String(uid), script, zero];
+  const args = [
+    '-c',
+    AS_USER,
+    'sh',
+    poolFolder,
+    String(uid - TASK_UID + (account?.uid ?? TASK_UID)),
+    String(uid),
+    script,
+    zero,
+  ];
   return unlessHung(poolFolder, execute('sh', args, { input }));
 }
 

@@ -1,6 +1,8 @@
 /** The files that processes hold, from /proc. Reading it touches no file system of theirs, so a hung pool cannot block it. */
+
 import { constants } from 'node:fs';
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { LINUX_UIDS_PER_DRVM } from '@drvs/contracts';
 import { HOME } from './shared-files.js';
 
 const DELETED = ' (deleted)';
@@ -65,11 +67,12 @@ export const isInHome = ({ path }: { path: string }): boolean => path.startsWith
 export const isInAny = (folders: readonly string[], path: string): boolean =>
   folders.some((folder) => path.startsWith(`${folder}/`));
 
-/** The processes of a user of this host, but for `except`. */
+/** The processes on this host of all accounts of a DRVM, but for `except`. @param uid any of its host uids */
 export async function processesOfUser(uid: number, except: readonly number[]): Promise<number[]> {
   const pids = (await readdir('/proc')).map(Number).filter((pid) => pid > 0 && !except.includes(pid));
   const owners = await Promise.all(pids.map((pid) => stat(`/proc/${pid}`).catch(() => null)));
-  return pids.filter((_, at) => owners[at]?.uid === uid);
+  const rangeOf = (id = 0): number => Math.floor(id / LINUX_UIDS_PER_DRVM);
+  return pids.filter((_, at) => rangeOf(owners[at]?.uid) === rangeOf(uid));
 }
 
 async function linked(

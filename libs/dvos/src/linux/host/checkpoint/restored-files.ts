@@ -127,7 +127,7 @@ export class RestoredFiles {
       if (difference !== undefined) throw pinnedError(difference);
     }
     if (findings.site?.files.length) await this.#verifySiteFiles(pids, findings.site.files);
-    const watched = await replayEvents(this.home, this.saved.watches, unwatchedSinceMs, listings);
+    const watched = await replayEvents(this.saved.home, this.saved.watches, unwatchedSinceMs, listings);
     // Otherwise no other copy is left, and all other tasks were stopped too, or the task has been lost.
     if (!hasSource) return;
     const hasNewDevice = walked !== undefined && walked.device !== (await this.saved.homeDevice());

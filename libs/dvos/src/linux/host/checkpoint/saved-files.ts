@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import { homeOf, TaskAccount } from '@drvs/contracts';
 import { z } from 'zod';
 import { hostMounts, isLocalFileSystem, mountOf } from '../../../host/mount-table.js';
 import { TEX_FOLDER } from '../task-root.js';
@@ -19,7 +20,7 @@ const RECORD = 'saved-files.json';
 
 /**
  * A restore binds a new socket file in place of the old one, which the source needs if the move is undone. So the old one is
- * renamed: with a second link instead, the next dump would take it for deleted. It waits at the top of `/home`, as the task
+ * renamed: with a second link instead, the next dump would take it for deleted. It waits at the top of the task's home, as the task
  * may watch its own folder. $0: a prefix.
  */
 const SOCKET_FILES = {
@@ -33,6 +34,7 @@ export type Purpose = z.infer<typeof Purpose>;
 
 const Findings = z.object({
   purpose: Purpose,
+  account: TaskAccount.optional(),
   holdsLocks: z.boolean(),
   /** The inode of `/home` itself, as the source sees it. */
   homeInode: z.string(),
@@ -65,10 +67,16 @@ export class SavedFiles {
   #table: Buffer | undefined;
 
   constructor(
-    private readonly home: Home,
+    private readonly slice: Home,
     private readonly folder: CheckpointFolder,
   ) {
     this.images = new CheckpointImages(folder.images);
+  }
+
+  /** With the account of the saved task. */
+  get home(): Home {
+    const { poolFolder, uid, account = this.findings?.account } = this.slice;
+    return { poolFolder, uid, account };
   }
 
   get findings(): Findings | undefined {
@@ -109,7 +117,7 @@ export class SavedFiles {
   }
 
   async onSocketFiles(action: keyof typeof SOCKET_FILES): Promise<void> {
-    const prefix = `.drvs-socket-${this.folder.token}-`;
+    const prefix = `.${homeOf(this.home.account).slice('/home'.length)}/.drvs-socket-${this.folder.token}-`;
     await runInHome(this.home, SOCKET_FILES[action], socketPaths(this.table), prefix);
   }
 

@@ -1,7 +1,7 @@
 /** At the source: finds what keeps a task's files from moving, and records what a restore must find again. */
 
 import { dirname } from 'node:path';
-import { siteFolderPath, writablePathsOf } from '@drvs/contracts';
+import { homeOf, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { hostMounts, mountOf } from '../../../host/mount-table.js';
 import { hostsOfWritableFolders } from '../../../host/site-folders.js';
 import { TEX_FOLDER } from '../task-root.js';
@@ -114,9 +114,14 @@ export class SourceFiles {
     const unwatchedSinceMs = unread.length > 0 ? 0 : this.folder.stoppedAtMs - CLOCK_TICK_MS;
     const [walked] = await walkedFiles(open.filter(({ path }) => isInHome({ path: `${path}/` })));
     const deleted = this.saved.deleted;
-    const touched = ['/home', ...deleted.touchedFolders, ...socketPaths(this.saved.table).map(dirname)];
+    const touched = [
+      homeOf(this.home.account),
+      ...deleted.touchedFolders,
+      ...socketPaths(this.saved.table).map(dirname),
+    ];
     return {
       purpose,
+      account: this.home.account,
       holdsLocks: holdsSharedLock(open),
       homeInode,
       files,

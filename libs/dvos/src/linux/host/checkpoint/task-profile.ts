@@ -14,6 +14,8 @@ import { hasSoftDirty } from '../../../host/soft-dirty.js';
 import { measuredCpu, requireSavableRegisters } from './cpu-profile.js';
 
 const MAX_CACHED_HASHES = 2 * MAX_COMPARED_FILES;
+/** A scratch disk does not travel in memory. */
+const TMPFS_MAGIC = 0x0102_1994;
 const MAX_NAMED_DIFFERENCES = 5;
 /** CRIU's own records of one process. */
 const PROCESS_OVERHEAD_BYTES = 256 * 1024;
@@ -110,7 +112,7 @@ async function temporaryBytes(pid: number | undefined): Promise<number> {
   let bytes = 0;
   for (const folder of ['tmp', 'dev/shm']) {
     const usage = await statfs(`/proc/${pid}/root/${folder}`).catch(() => null);
-    if (usage !== null) bytes += (usage.blocks - usage.bfree) * usage.bsize;
+    if (usage?.type === TMPFS_MAGIC) bytes += (usage.blocks - usage.bfree) * usage.bsize;
   }
   return bytes;
 }

@@ -11,7 +11,8 @@ export const molMethods = (
 ): Required<
   Omit<
     DrvmMethods,
-    | `${'port' | 'job' | 'guest' | 'stream' | 'application' | 'task'}.${string}`
+    | `${'port' | 'job' | 'guest' | 'stream' | 'application' | 'task' | 'account'}.${string}`
+    | 'process.authorize'
     | 'pool.usage'
     | 'system.suspend'
   >

@@ -1,0 +1,123 @@
+import {
+  AccountAction,
+  AccountView,
+  DrvmView,
+  DrvsError,
+  homeOf,
+  msg,
+  requireFeature,
+  StoredAccount,
+} from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
+import { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database, Transaction } from '../../platform/database/database.js';
+import { isId } from '../../platform/http/reference.js';
+import { TOKEN_PREFIX } from '../processes/person.js';
+import { PrimaryService } from '../processes/primary.service.js';
+import { drvmViewOf } from '../state/drvm.repository.js';
+import { peopleSettingsOf, requireAccounts, setPeopleSetting } from '../state/drvm-people.js';
+import { DrvmRow, findDrvm } from '../state/drvm-view.js';
+
+/** The personal accounts of a DRVM. Its primary keeps them with the files, so they survive a restore of the database. */
+@Injectable()
+export class AccountsService {
+  constructor(
+    private readonly database: Database,
+    private readonly primary: PrimaryService,
+    private readonly audit: AuditService,
+  ) {}
+
+  async list(actor: Actor, reference: string): Promise<AccountView[]> {
+    requirePermission(actor, 'process:read');
+    const drvm = await this.primary.find(actor, reference, 'view');
+    if (!peopleSettingsOf(drvm.request).accounts) return [];
+    return this.#viewsOf(drvm, (await this.primary.call(drvm, 'account.list', {})).result);
+  }
+
+  /** The files are moved at its next start. It cannot be undone, as all people could then read all homes. */
+  async convert(actor: Actor, reference: string): Promise<DrvmView> {
+    requirePermission(actor, 'process:write');
+    const { id, name, dvos, tenantId } = await this.primary.find(actor, reference, 'manage');
+    return this.database.system(async (tx) => {
+      await tx.$executeRaw`SELECT FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
+      const drvm = await findDrvm(tx, id);
+      if (peopleSettingsOf(drvm.request).accounts) return drvmViewOf(drvm);
+      await requireAccounts(tx, { dvos, accounts: 'personal' });
+      await requireNotQuarantined(tx, id);
+      await requireConvertible(tx, drvm);
+      await setPeopleSetting(tx, id, 'accounts', 'personal');
+      await this.audit.append(tx, actor, 'drvm.accounts', `drvm/${name}`, tenantId, { accounts: 'personal' });
+      return drvmViewOf(await findDrvm(tx, id));
+    });
+  }
+
+  async reassign(actor: Actor, reference: string, name: string, action: AccountAction): Promise<AccountView> {
+    requirePermission(actor, 'process:write');
+    const drvm = await this.primary.find(actor, reference, 'manage');
+    requireFeature(drvm.dvos, 'slurmJobs');
+    const personId = action === 'retire' ? null : await this.#userNamed(name, drvm.tenantId);
+    const { result } = await this.audit.around(
+      actor,
+      `account.${action}`,
+      `drvm/${drvm.name}`,
+      drvm.tenantId,
+      { name },
+      () => this.primary.call(drvm, 'account.reassign', { name, personId }),
+    );
+    return (await this.#viewsOf(drvm, [result]))[0]!;
+  }
+
+  async #userNamed(name: string, tenantId: string): Promise<string> {
+    const where = { name, OR: [{ tenantId }, { tenantId: null }] };
+    const user = await this.database.unrestricted.user.findFirst({ where, select: { id: true } });
+    if (user) return user.id;
+    throw new DrvsError('NotFound', msg`the department has no user ${name}`, {
+      field: 'name',
+      hint: 'Create the user first, or retire the account.',
+    });
+  }
+
+  async #viewsOf(drvm: DrvmRow, accounts: readonly StoredAccount[]): Promise<AccountView[]> {
+    const ids = accounts.flatMap(({ personId }) => (personId !== null && isId(personId) ? personId : []));
+    const users = await this.database.unrestricted.user.findMany({
+      where: { id: { in: ids } },
+      select: { id: true },
+    });
+    const present = new Set(users.map(({ id }) => id));
+    return accounts.map(({ name, uid, personId }) => ({
+      name,
+      uid,
+      home: homeOf({ name }),
+      state:
+        personId === null
+          ? 'retired'
+          : present.has(personId) || personId.startsWith(TOKEN_PREFIX)
+            ? 'active'
+            : 'left',
+      isOwn: personId === this.primary.askerOf(drvm)?.id,
+    }));
+  }
+}
+
+async function requireConvertible(
+  tx: Transaction,
+  { id, name, state, wantedState, suspendedAt }: DrvmRow,
+): Promise<void> {
+  if ((await tx.courseSeat.count({ where: { drvmId: id } })) > 0)
+    throw new DrvsError(
+      'StateConflict',
+      msg`${name} belongs to a course, whose files go to its shared account`,
+    );
+  const isBusy = (await tx.operation.count({ where: { drvmId: id, endedAt: null } })) > 0;
+  if (state === 'stopped' && wantedState === 'stopped' && suspendedAt === null && !isBusy) return;
+  throw new DrvsError(
+    'StateConflict',
+    msg`${name} must be stopped, and not suspended, to get personal accounts`,
+    {
+      hint: 'Stop it, and wait for its operations to end.',
+    },
+  );
+}

@@ -1,0 +1,63 @@
+import { DrvsError, msg, QueuePolicy, requireFeature } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { linuxNodeBefore } from '../../cluster/nodes/mixed-releases.js';
+import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
+import { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database } from '../../platform/database/database.js';
+import { PrimaryService } from '../processes/primary.service.js';
+import { peopleSettingsOf, setPeopleSetting } from '../state/drvm-people.js';
+import { SpecPush } from '../state/spec-push.js';
+
+/** The rules of a DRVM's job queue. They are part of its spec, so they hold while the API is down. */
+@Injectable()
+export class JobPolicyService {
+  constructor(
+    private readonly database: Database,
+    private readonly primary: PrimaryService,
+    private readonly audit: AuditService,
+    private readonly specs: SpecPush,
+  ) {}
+
+  async show(actor: Actor, reference: string): Promise<QueuePolicy> {
+    requirePermission(actor, 'process:read');
+    const { dvos, request } = await this.primary.find(actor, reference, 'view');
+    requireFeature(dvos, 'slurmJobs');
+    return peopleSettingsOf(request).queue ?? {};
+  }
+
+  async replace(actor: Actor, reference: string, given: QueuePolicy): Promise<QueuePolicy> {
+    requirePermission(actor, 'process:write');
+    const { id, name, dvos, tenantId, slices } = await this.primary.find(actor, reference, 'manage');
+    requireFeature(dvos, 'slurmJobs');
+    const { licenses = [], ...limits } = given;
+    const policy = { ...limits, ...(licenses.length > 0 && { licenses }) };
+    requireConsistent(policy);
+    await this.database.system(async (tx) => {
+      await requireNotQuarantined(tx, id);
+      const old = await linuxNodeBefore(tx, '0.4.0');
+      if (old !== undefined)
+        throw new DrvsError('StateConflict', msg`${old} runs a release without queue policies`, {
+          hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
+        });
+      await setPeopleSetting(tx, id, 'jobPolicy', Object.keys(policy).length > 0 ? policy : undefined);
+      await this.audit.append(tx, actor, 'job.policy', `drvm/${name}`, tenantId, policy);
+    });
+    await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
+    return policy;
+  }
+}
+
+function requireConsistent({
+  defaultMinutes = 0,
+  maxMinutes = defaultMinutes,
+  licenses = [],
+}: QueuePolicy): void {
+  if (defaultMinutes > maxMinutes)
+    throw new DrvsError('InvalidInput', 'the default time limit is above the longest one', {
+      field: 'defaultMinutes',
+    });
+  if (new Set(licenses.map(({ name }) => name)).size < licenses.length)
+    throw new DrvsError('InvalidInput', 'a license is listed twice', { field: 'licenses' });
+}

@@ -1,0 +1,15 @@
+import { Module } from '@nestjs/common';
+import { AgentsModule } from '../agent-channel/agents.module.js';
+import { ProcessesModule } from '../processes/processes.module.js';
+import { DrvmStateModule } from '../state/drvm-state.module.js';
+import { AccountsService } from './accounts.service.js';
+import { JobPolicyService } from './job-policy.service.js';
+import { PeopleController } from './people.controller.js';
+
+@Module({
+  imports: [AgentsModule, DrvmStateModule, ProcessesModule],
+  controllers: [PeopleController],
+  providers: [AccountsService, JobPolicyService],
+  exports: [AccountsService, JobPolicyService],
+})
+export class PeopleModule {}

@@ -1,0 +1,43 @@
+/** How a `linux` DRVM treats its people. Both settings are kept in its request. */
+
+import { AccountMode, capabilitiesOf, DrvsError, LinuxSpec, msg, QueuePolicy } from '@drvs/contracts';
+import { linuxNodeBefore } from '../../cluster/nodes/mixed-releases.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
+import type { Prisma } from '../../gen/client.js';
+import { Transaction } from '../../platform/database/database.js';
+
+export function peopleSettingsOf(request: Prisma.JsonValue): Pick<LinuxSpec, 'accounts' | 'queue'> {
+  const { accounts, jobPolicy } = request as { accounts?: AccountMode; jobPolicy?: QueuePolicy };
+  return { ...(accounts === 'personal' && { accounts }), ...(jobPolicy && { queue: jobPolicy }) };
+}
+
+/** Raises the generation, and renews the specs. Undefined removes a setting. */
+export async function setPeopleSetting(
+  tx: Transaction,
+  id: string,
+  name: 'accounts' | 'jobPolicy',
+  value: unknown,
+): Promise<void> {
+  await tx.$executeRaw`UPDATE drvm SET generation = generation + 1,
+      request = (request - ${name}::text) || ${JSON.stringify({ [name]: value })}::jsonb
+    WHERE id = ${id}::uuid`;
+  await sliceRepository.renewSpecsOfDrvm(tx, id);
+}
+
+/** An earlier release would run all tasks as one user. @throws DrvsError */
+export async function requireAccounts(
+  tx: Pick<Transaction, 'node'>,
+  { dvos, accounts }: { dvos: string; accounts?: AccountMode },
+): Promise<void> {
+  if (accounts !== 'personal') return;
+  if (!capabilitiesOf(dvos).slurmJobs)
+    throw new DrvsError('InvalidInput', msg`a ${dvos} DRVM cannot have personal accounts`, {
+      field: 'accounts',
+      hint: 'Only linux DRVMs can.',
+    });
+  const old = await linuxNodeBefore(tx, '0.4.0');
+  if (old !== undefined)
+    throw new DrvsError('StateConflict', msg`${old} runs a release without personal accounts`, {
+      hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
+    });
+}

@@ -1,0 +1,78 @@
+import { AccountAction, DrvmView, SHARED_FOLDER } from '@drvs/contracts';
+import { Command } from 'commander';
+import { Shell } from '../shell.js';
+
+const ACTIONS: Record<AccountAction, string> = {
+  retire: 'free a name: its account and home are renamed to NAME.UID',
+  transfer: 'give an account and its home to the user who has its name now',
+};
+
+export function registerAccount(program: Command, shell: Shell): void {
+  const accounts = program.command('account').description('manage the personal accounts in a linux DRVM');
+
+  accounts
+    .command('list')
+    .alias('ls')
+    .description('list the people who have used a DRVM')
+    .argument('<drvm>')
+    .action(async (drvm: string) =>
+      shell.table(
+        (await shell.api.get('/drvms/{drvm}/accounts', { drvm })).items,
+        {
+          NAME: ({ name }) => name,
+          UID: ({ uid }) => String(uid),
+          HOME: ({ home }) => home,
+          STATE: ({ state }) => state,
+        },
+        'no personal accounts',
+      ),
+    );
+
+  accounts
+    .command('convert')
+    .description('give each person an account of their own; a DRVM that runs is stopped and started')
+    .argument('<drvm>')
+    .option('-y, --yes', 'do not ask')
+    .action(async (drvm: string, { yes }: { yes?: boolean }) =>
+      shell.result(
+        await convert(shell, drvm, yes),
+        ({ name }) => `${name} has personal accounts; its former files are in ${SHARED_FOLDER}\n`,
+      ),
+    );
+
+  for (const action of AccountAction.options) {
+    accounts
+      .command(action)
+      .description(ACTIONS[action])
+      .argument('<drvm>')
+      .argument('<account>')
+      .action(async (drvm: string, account: string) =>
+        shell.result(
+          await shell.api.post('/drvms/{drvm}/accounts/{account}/reassign', {
+            drvm,
+            account,
+            body: { action },
+          }),
+          ({ name, home, state }) => `the account ${name} is ${state}; its files are in ${home}\n`,
+        ),
+      );
+  }
+}
+
+async function convert(shell: Shell, drvm: string, isSure: boolean | undefined): Promise<DrvmView> {
+  const { api } = shell;
+  const view = await api.get('/drvms/{drvm}', { drvm });
+  if (view.accounts) return view;
+  const mustStop = view.dvos === 'linux' && view.state !== 'stopped';
+  await shell.confirm(
+    `Move the files of ${view.name} to ${SHARED_FOLDER}${mustStop ? ', and end its programs' : ''}? This cannot be undone.`,
+    isSure,
+  );
+  if (mustStop) await shell.ended(await api.post('/drvms/{drvm}/stop', { drvm }), true);
+  try {
+    await api.put('/drvms/{drvm}/accounts', { drvm, body: { accounts: 'personal' } });
+  } finally {
+    if (mustStop) await shell.ended(await api.post('/drvms/{drvm}/start', { drvm }), true);
+  }
+  return api.get('/drvms/{drvm}', { drvm });
+}

@@ -1,0 +1,80 @@
+import { QueuePolicy } from '@drvs/contracts';
+import { parseCpu, parseDurationSeconds, parseMemoryMiB } from '@drvs/input';
+import { Command, Option } from 'commander';
+import { renderFacts } from '../output/table.js';
+import { formatMiB } from '../quantities.js';
+import { Shell } from '../shell.js';
+import { parseCount } from './runs.js';
+
+const NONE = 'none';
+
+const parseMinutes = (text: string): number => Math.ceil(parseDurationSeconds(text) / 60);
+
+const SETTINGS = {
+  defaultMinutes: [
+    '--default-time <duration>',
+    'time limit of a job that gives none, such as 1h',
+    parseMinutes,
+  ],
+  maxMinutes: ['--max-time <duration>', 'longest time limit, such as 3d', parseMinutes],
+  defaultScratchMiB: ['--default-tmp <size>', 'scratch disk of a job without --tmp', parseMemoryMiB],
+  maxRunningJobs: ['--max-running <jobs>', 'jobs of one person that run at once', parseCount],
+  maxQueuedJobs: ['--max-queued <jobs>', 'jobs of one person that wait or run', parseCount],
+  maxCpus: ['--max-cpus <cpus>', "CPUs of one person's running jobs", parseCount],
+  maxGpus: ['--max-gpus <gpus>', "GPUs of one person's running jobs", parseCount],
+  outsideCpu: [
+    '--outside-cpu <cpus>',
+    "CPUs of one person's tasks outside the queue, on each node",
+    parseCpu,
+  ],
+  outsideMemoryMiB: ['--outside-memory <size>', 'the same for memory', parseMemoryMiB],
+  licenses: ['--licenses <list>', 'what jobs may ask for with -L, such as matlab:5,ansys:2', parseLicenses],
+} as const satisfies Record<keyof QueuePolicy, readonly [string, string, (text: string) => unknown]>;
+
+export function registerJobPolicy(jobs: Command, shell: Shell): void {
+  const command = jobs
+    .command('policy')
+    .description(`show or change the rules of a queue; the value ${NONE} removes a rule`)
+    .argument('<drvm>');
+  const options = Object.entries(SETTINGS).map(([field, [flags, description, parse]]) => {
+    const option = new Option(flags, description).argParser((text) => (text === NONE ? NONE : parse(text)));
+    command.addOption(option);
+    return { field, key: option.attributeName() };
+  });
+  command.action(async (drvm: string, given: Record<string, unknown>) => {
+    const changes = options.flatMap(({ field, key }) =>
+      given[key] === undefined ? [] : [[field, given[key] === NONE ? undefined : given[key]]],
+    );
+    const current = await shell.api.get('/drvms/{drvm}/job-policy', { drvm });
+    const body = { ...current, ...Object.fromEntries(changes) };
+    shell.result(
+      changes.length > 0 ? await shell.api.put('/drvms/{drvm}/job-policy', { drvm, body }) : current,
+      renderPolicy,
+    );
+  });
+}
+
+function parseLicenses(text: string): QueuePolicy['licenses'] {
+  return text.split(',').map((word) => {
+    const [name = '', count = '1'] = word.split(':');
+    return { name, count: parseCount(count) };
+  });
+}
+
+function renderPolicy(policy: QueuePolicy): string {
+  const text = <T>(value: T | undefined, format: (value: T) => string = String): string =>
+    value === undefined ? NONE : format(value);
+  const minutes = (count: number): string => `${count} min`;
+  return renderFacts([
+    ['Default time', text(policy.defaultMinutes, minutes)],
+    ['Longest time', text(policy.maxMinutes, minutes)],
+    ['Default scratch', text(policy.defaultScratchMiB, formatMiB)],
+    ['Running jobs per person', text(policy.maxRunningJobs)],
+    ['Queued jobs per person', text(policy.maxQueuedJobs)],
+    ['CPUs per person', text(policy.maxCpus)],
+    ['GPUs per person', text(policy.maxGpus)],
+    ['CPUs outside the queue', text(policy.outsideCpu)],
+    ['Memory outside the queue', text(policy.outsideMemoryMiB, formatMiB)],
+    ['Licenses', text(policy.licenses, (all) => all.map(({ name, count }) => `${name}:${count}`).join(','))],
+  ]);
+}

@@ -1,0 +1,108 @@
+/**
+ * The layout of `/home` with personal accounts. It belongs to the tasks' root, so nobody can replace a name in it.
+ *
+ *     NAME/                 a person's home, mode 0700
+ *     shared/               the group's
+ *     .drvs/run/            uploads, which people may add and not list
+ *     .drvs-accounts.json   a copy of the accounts, so that a backup knows whose its files are
+ */
+
+import { basename } from 'node:path';
+import { DrvsError, RpcContext, SHARED_FOLDER, StoredAccount } from '@drvs/contracts';
+import { execute } from '../../host/programs.js';
+import { HomeRequest, HomeServer } from '../../supervisor/files/home-server.js';
+import { hostUid } from '../../supervisor/host/spec.js';
+import { ACCOUNTS_COPY } from '../../supervisor/people/account-table.js';
+import { SliceResources } from './slice-resources.js';
+
+/**
+ * $1: the DRVM's folder; $2: the host uid of the tasks' root; $3: that of the shared account, and the group.
+ * A conversion that is interrupted continues: the change of owner commits it. The shared account's files were open to all
+ * people, and stay so. Links keep their absolute paths valid.
+ */
+const CONVERT = `cd "$1/home" || exit
+if [ "$(stat -c %u .)" != "$2" ]; then
+  setpriv --reuid "$3" --regid "$3" --clear-groups sh -ec '
+    chmod 700 .; rm -rf .drvs/run; rmdir .drvs 2>/dev/null || :
+    [ ! -L .drvs-shared ]; mkdir -p .drvs-shared
+    find . -mindepth 1 -maxdepth 1 ! -name .drvs-shared -exec mv -t .drvs-shared {} +
+    chmod -R g=u .drvs-shared 2>/dev/null || :' && sync -f . && chown "$2:$3" . || exit
+fi
+chmod 755 . || exit
+if [ -d .drvs-shared ] && [ ! -L .drvs-shared ]; then
+  for path in .drvs-shared/*; do
+    name=\${path#*/}
+    [ "$name" = shared ] || [ ! -e "$path" ] || [ -L "./$name" ] || ln -s -- "shared/$name" "./$name" || exit
+  done
+  chmod 2775 .drvs-shared && mv -T .drvs-shared shared || exit
+fi
+[ -d shared ] || install -d -m 2775 -o "$3" -g "$3" shared || exit
+[ -d .drvs ] || install -d -m 755 -o "$2" -g "$3" .drvs || exit
+[ ! -L .drvs ] && [ ! -L .drvs/run ] && install -d -m 1730 -o "$3" -g "$3" .drvs/run || exit
+`;
+/** $4: the name of an account, if any; $5: its host uid. A link of the conversion makes way for a home. */
+const PREPARE = `${CONVERT}draft=$(mktemp .drvs-draft.XXXXXX) && cat >"$draft" && chown "$2:$3" "$draft" && mv -T "$draft" ${ACCOUNTS_COPY} || exit
+[ -n "$4" ] || exit 0
+[ ! -L "$4" ] || rm "$4" || exit
+if [ ! -e "$4" ]; then
+  draft=$(mktemp -d .drvs-draft.XXXXXX) && chown "$5:$3" "$draft" && mv -T "$draft" "$4" || exit
+fi
+[ "$(stat -c %u "$4")" = "$5" ] || { echo "/home/$4 belongs to another account" >&2; exit 1; }`;
+/** A conversion and a measurement visit every file. */
+const TREE_TIMEOUT_MS = 3_600_000;
+const RENAME = `cd "$1/home" && { [ ! -e "$2" ] || { [ ! -e "$3" ] && mv -T "$2" "$3"; }; }`;
+const MEASURE = `cd "$1/home" && echo $(du -sxB1 . 2>/dev/null)`;
+
+/** The agent's work on the files of a DRVM with personal accounts. */
+export class PersonalHomes {
+  readonly #server: HomeServer;
+
+  constructor(private readonly slice: SliceResources) {
+    this.#server = new HomeServer(slice.node.programPath('home-server.js'));
+  }
+
+  call(request: Omit<HomeRequest, 'homeGiB'>, context: RpcContext): Promise<unknown> {
+    const { number, homeGiB } = this.slice.spec.linux!;
+    return this.#server.call({ folder: this.#folder, number }, { ...request, homeGiB }, context);
+  }
+
+  async prepare(accounts: readonly StoredAccount[], name: string | undefined): Promise<void> {
+    const { spec } = this.slice;
+    const own = accounts.find((account) => account.name === name && name !== basename(SHARED_FOLDER));
+    const args = [hostUid(spec, 0), hostUid(spec), own?.name ?? '', hostUid(spec, own?.uid)].map(String);
+    await this.#run(PREPARE, args, JSON.stringify(accounts));
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    await this.#run(RENAME, [from, to]);
+  }
+
+  async measure(): Promise<{ usedBytes: number }> {
+    return { usedBytes: Number.parseInt(await this.#run(MEASURE, []), 10) };
+  }
+
+  close(): void {
+    this.#server.close();
+  }
+
+  get #folder(): string {
+    if (!this.slice.spec.linux!.accounts)
+      throw new DrvsError('InvalidInput', 'the DRVM has no personal accounts');
+    return this.slice.sources.poolFolder;
+  }
+
+  async #run(script: string, args: readonly string[], input = ''): Promise<string> {
+    const folder = this.#folder;
+    await this.slice.node.pool.ensureUsable();
+    const options = { input, timeoutMs: TREE_TIMEOUT_MS };
+    return execute('sh', ['-c', script, 'sh', folder, ...args], options).catch((error: unknown) => {
+      throw new DrvsError(
+        'StateConflict',
+        `the personal homes in ${folder} are not usable: ${(error as Error).message}`,
+        {
+          hint: 'Ask an administrator to check the storage pool.',
+        },
+      );
+    });
+  }
+}

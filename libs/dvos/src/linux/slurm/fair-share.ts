@@ -1,0 +1,105 @@
+import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
+import { sharesOf } from '../jobs/job-usage.js';
+import { columnsOf, comparing, constantFields, Field, linesOf } from './columns.js';
+import { SlurmCommand, SlurmDeps } from './invocation.js';
+import { FAIR_SHARE_WEIGHT, inOrder, Listed, priorityOf, selectJobs } from './job-selection.js';
+import { OptionReader } from './options.js';
+import { userOf } from './squeue-fields.js';
+import { selectFields, tableFields, tableLines } from './tables.js';
+
+/** `sprio` and `sshare`. A job's priority is its person's fair share. */
+
+const SPRIO = new OptionReader(
+  'sprio [OPTION...]',
+  'jobs|j? user|u= partition|p= format|o= noheader|h long|l norm|n weights|w sort|S= local clusters|cluster|M=',
+);
+const SSHARE = new OptionReader(
+  'sshare [OPTION...]',
+  'all|a users|u= Users|U accounts|A= format|o= long|l noheader|n|h parsable|p parsable2|P clusters|cluster|M=',
+);
+
+/** The one account of Slurm's kind that all people are in. */
+export const ACCOUNT = 'root';
+
+const fairShareOf = ({ jobs, submission }: Listed): string =>
+  sharesOf(jobs.table, submission.user).fairShare.toFixed(7);
+
+const PRIORITY_FIELDS: readonly Field<Listed>[] = [
+  ['i', '', 'JOBID', ({ job }) => job.id],
+  ['r', '', 'PARTITION', ({ submission }) => submission.partition ?? PARTITION],
+  ['u', '', 'USER', userOf],
+  ['c', '', 'CLUSTER', ({ cluster }) => cluster],
+  ['o', '', 'ACCOUNT', ({ submission }) => submission.account ?? ACCOUNT],
+  ['Y', '', 'PRIORITY', priorityOf],
+  ['y', '', 'PRIORITY', fairShareOf],
+  ['F', '', 'FAIRSHARE', priorityOf],
+  ['f', '', 'FAIRSHARE', fairShareOf],
+  ['N', '', 'NICE', ({ job }) => job.nice ?? 0],
+  ...constantFields<Listed>(`S||SITE|0 A||AGE|0 B||ASSOC|0 J||JOBSIZE|0 P||PARTITION|0 Q||QOS|0 n||QOSNAME|normal T||TRES| t||TRES|
+    a||AGE|0.0000000 b||ASSOC|0.0000000 j||JOBSIZE|0.0000000 p||PARTITION|0.0000000 q||QOS|0.0000000`),
+];
+
+export const sprio: SlurmCommand = (deps, { args, user }) => {
+  const { options, operands } = SPRIO.read(args);
+  if (options.has('weights'))
+    return {
+      lines: [
+        `${'JOBID'.padStart(15)}  FAIRSHARE`,
+        `${'Weights'.padStart(15)} ${String(FAIR_SHARE_WEIGHT).padStart(10)}`,
+      ],
+    };
+  const names = [options.get('jobs') || [], operands].flat();
+  const rows = selectJobs(deps, names.length > 0 ? names : undefined, options.set('states', 'PD'), user)
+    .filter(({ job }) => !job.isHeld)
+    .sort(inOrder)
+    .sort(comparing(PRIORITY_FIELDS, options.get('sort') ?? ''));
+  const factors = options.has('norm') ? '%.10y %.10f' : '%.10Y %.10S %.10F';
+  const format = options.has('long')
+    ? `%.15i %9r %.8u ${factors} %.10A %.10J %.10P %.10Q %.11N`
+    : `%.15i %9r ${factors}`;
+  return { lines: linesOf(columnsOf(PRIORITY_FIELDS, options, format), rows, options) };
+};
+
+/** Those who have an account or have used the queue, and the one who asks. */
+export const peopleOf = ({ jobs, people }: SlurmDeps, asker: string): string[] =>
+  [
+    ...new Set([asker, ...jobs.table.accounts.keys(), ...(people.table?.all.map(({ name }) => name) ?? [])]),
+  ].sort();
+
+export const sshare: SlurmCommand = (deps, { args, user: asker }) => {
+  const { options } = SSHARE.read(args);
+  const wanted = options
+    .get('users')
+    ?.split(',')
+    .map((name) => (name === TASK_USER ? asker : name));
+  const people = peopleOf(deps, asker).filter(
+    (name) => wanted?.includes(name) ?? (options.has('all') || name === asker),
+  );
+  const ofPerson =
+    (text: (shares: ReturnType<typeof sharesOf>) => string | number, ofAll = '') =>
+    (name: string): string | number =>
+      name === '' ? ofAll : text(sharesOf(deps.jobs.table, name));
+  const fields = tableFields<string>(
+    'Account%-20 User%10 Partition%12 RawShares%10 NormShares%11 RawUsage%11 NormUsage%11 EffectvUsage%13 FairShare%10 LevelFS%10 GrpTRESMins%30 TRESRunMins%30',
+    new Map<string, (name: string) => string | number>([
+      ['Account', (name) => (name === '' ? ACCOUNT : ` ${ACCOUNT}`)],
+      ['User', (name) => name],
+      ['RawShares', ofPerson(() => 1)],
+      ['NormShares', ofPerson(({ share }) => share.toFixed(6))],
+      ['RawUsage', ofPerson(({ charge }) => Math.round(charge / 1_000))],
+      ['NormUsage', ofPerson(({ usage }) => usage.toFixed(6))],
+      ['EffectvUsage', ofPerson(({ usage }) => usage.toFixed(6), '1.000000')],
+      ['FairShare', ofPerson(({ fairShare }) => fairShare.toFixed(6))],
+    ]),
+  );
+  const usual = options.has('long')
+    ? 'ALL'
+    : 'Account,User,RawShares,NormShares,RawUsage,EffectvUsage,FairShare';
+  return {
+    lines: tableLines(
+      selectFields(fields, options.get('format') ?? usual),
+      [...(options.has('Users') ? [] : ['']), ...people],
+      options,
+    ),
+  };
+};

@@ -1,0 +1,106 @@
+/** A read-only `sacctmgr`. The queue's policy appears as the limits of the QOS `normal`, and of each person's association. */
+
+import { variablePairs } from '../../supervisor/primary/image-environment.js';
+import { TASK_USER } from '../jobs/job-environment.js';
+import { JobError } from '../jobs/job-error.js';
+import { formatDuration } from '../jobs/times.js';
+import { ACCOUNT, peopleOf } from './fair-share.js';
+import { SlurmCommand, SlurmDeps } from './invocation.js';
+import { OptionReader } from './options.js';
+import { selectFields, tableFields, tableLines } from './tables.js';
+
+const READER = new OptionReader(
+  'sacctmgr [OPTION...] show qos|association|user|account|cluster [NAME] [format=FIELD,...]',
+  'noheader|n parsable|p parsable2|P associations|s immediate|i quiet|Q readonly|r help|h',
+);
+
+const LIMITS = 'GrpJobs%7 GrpTRES%13 GrpSubmit%9';
+const ENTITIES = {
+  qos: `Name%10 Priority%10 GraceTime%10 Preempt%10 PreemptExemptTime%19 PreemptMode%11 Flags%40 UsageThres%10 UsageFactor%11 GrpTRES%13
+    GrpTRESMins%13 GrpTRESRunMins%13 GrpJobs%7 GrpSubmit%9 GrpWall%11 MaxTRES%13 MaxTRESPerNode%14 MaxTRESMins%13 MaxWall%11 MaxTRESPU%13
+    MaxJobsPU%9 MaxSubmitPU%11 MaxTRESPA%13 MaxJobsPA%9 MaxSubmitPA%11 MinTRES%13`,
+  associations: `Cluster%10 Account%10 User%10 Partition%10 Share%9 Priority%10 ${LIMITS} GrpWall%11 GrpTRESMins%13 MaxJobs%7 MaxTRES%13
+    MaxTRESPerNode%14 MaxSubmit%9 MaxWall%11 MaxTRESMins%13 QOS%20 Def_QOS%9 GrpTRESRunMins%13`,
+  users: 'User%10 Def_Acct%10 Admin%9',
+  accounts: 'Account%10 Descr%20 Org%20',
+  clusters: `Cluster%10 ControlHost%15 ControlPort%12 RPC%5 Share%9 ${LIMITS} MaxJobs%7 MaxTRES%13 MaxSubmit%9 MaxWall%11 QOS%20 Def_QOS%9`,
+};
+/** The names that formats use for some headings. */
+const ALIASES: Record<string, string> = {
+  defaultaccount: 'defacct',
+  defaultqos: 'defqos',
+  fairshare: 'share',
+  maxsubmitjobs: 'maxsubmit',
+  maxjobsperuser: 'maxjobspu',
+  maxtresperuser: 'maxtrespu',
+  maxsubmitjobsperuser: 'maxsubmitpu',
+  maxwalldurationperjob: 'maxwall',
+};
+
+export const sacctmgr: SlurmCommand = (deps, { args, user: asker }) => {
+  const {
+    options,
+    operands: [command = '', given = '', ...words],
+  } = READER.read(args);
+  const entity = (Object.keys(ENTITIES) as (keyof typeof ENTITIES)[]).find(
+    (name) => given.length >= 3 && name.startsWith(given.toLowerCase()),
+  );
+  if (!/^(show|list)$/i.test(command) || entity === undefined)
+    throw new JobError(
+      `${command} ${given} is not supported by DRVS. A manager sets the limits with \`drvs job policy\`.`,
+    );
+  const settings = new Map(
+    variablePairs(words.filter((word) => word.includes('='))).map(([name, value]) => [
+      name.toLowerCase(),
+      value,
+    ]),
+  );
+  const bare = words.filter((word) => !/=|^(where|with\w+|tree)$/i.test(word));
+  const wanted = (
+    settings.get('user') ??
+    settings.get('users') ??
+    (entity === 'users' ? (settings.get('name') ?? bare[0]) : undefined)
+  )?.split(',');
+  const people = peopleOf(deps, asker).filter(
+    (name) => wanted?.some((each) => each === name || (each === TASK_USER && name === asker)) ?? true,
+  );
+  const rows =
+    entity === 'users' ? people : entity === 'associations' ? [...(wanted ? [] : ['']), ...people] : [''];
+  const values = valuesOf(deps);
+  const format = (settings.get('format') ?? 'ALL').replace(/[a-z]+/gi, (name) =>
+    Object.hasOwn(ALIASES, name.toLowerCase()) ? ALIASES[name.toLowerCase()]! : name,
+  );
+  const fields = selectFields(
+    tableFields(ENTITIES[entity], values),
+    format,
+    tableFields(Object.values(ENTITIES).join(' '), values),
+  );
+  return { lines: tableLines(fields, rows, options) };
+};
+
+function valuesOf({ spec, people }: SlurmDeps): Map<string, (user: string) => string | number> {
+  const { maxMinutes, maxRunningJobs = '', maxQueuedJobs = '', maxCpus, maxGpus } = spec().linux?.queue ?? {};
+  const constants = {
+    Name: 'normal',
+    QOS: 'normal',
+    Priority: 0,
+    GraceTime: '00:00:00',
+    PreemptMode: 'cluster',
+    UsageFactor: '1.000000',
+    Cluster: spec().drvmName,
+    Account: ACCOUNT,
+    'Def Acct': ACCOUNT,
+    Share: 1,
+    MaxWall: maxMinutes ? formatDuration(maxMinutes * 60) : '',
+    MaxJobs: maxRunningJobs,
+    MaxJobsPU: maxRunningJobs,
+    MaxSubmit: maxQueuedJobs,
+    MaxSubmitPU: maxQueuedJobs,
+    MaxTRESPU: [maxCpus && `cpu=${maxCpus}`, maxGpus && `gres/gpu=${maxGpus}`].filter(Boolean).join(','),
+  };
+  return new Map<string, (user: string) => string | number>([
+    ...Object.entries(constants).map(([name, value]): [string, () => string | number] => [name, () => value]),
+    ['User', (user) => user],
+    ['Admin', (user) => (people.rights.manages(user) ? 'Operator' : 'None')],
+  ]);
+}

@@ -1,0 +1,48 @@
+/** A supervisor's end of the file server that its agent runs for personal accounts (home-server-main.ts). */
+
+import { ContainerMethods, LinuxServices, RpcHandler, withBody } from '@drvs/contracts';
+import { CallAgent } from '../../driver/container.js';
+import { ArchiveMethods } from '../../driver/methods.js';
+import { RECOVER } from './home-archives.js';
+import { APPEND, HomeFileMethods } from './home-files.js';
+
+const methodsOf = (prefix: string): string[] =>
+  Object.keys(ContainerMethods).filter((method) => method.startsWith(prefix));
+
+export class PersonalFiles {
+  readonly methods: ArchiveMethods;
+
+  constructor(private readonly agent: CallAgent) {
+    this.methods = this.#forward(methodsOf('archive.'));
+  }
+
+  readonly measure = async (): Promise<{ usedBytes: number }> =>
+    LinuxServices['home.measure'].result.parse((await this.agent('home.measure', {})).result);
+
+  /** @param uid inside a task */
+  filesOf(uid: number): HomeFileMethods {
+    return this.#forward([...methodsOf('file.'), APPEND], uid);
+  }
+
+  async recover(): Promise<void> {
+    await this.agent('home.call', { method: RECOVER, params: {} });
+  }
+
+  close(): void {
+    // The server drops an unfinished backup or restore when it has been idle.
+  }
+
+  #forward<Methods>(names: readonly string[], uid?: number): Methods {
+    const handlerOf =
+      (method: string): RpcHandler =>
+      async (params, context) => {
+        const { result, body } = await this.agent(
+          'home.call',
+          { method, params, uid },
+          { body: context.body, signal: context.signal },
+        );
+        return method.includes('.read') ? withBody(result, body) : result;
+      };
+    return Object.fromEntries(names.map((method) => [method, handlerOf(method)])) as Methods;
+  }
+}

@@ -1,0 +1,134 @@
+/** The personal accounts of a DRVM, in `state/accounts.json`. None is ever removed, so no uid is used twice. */
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import {
+  AccountName,
+  Asker,
+  DrvsError,
+  FIRST_PERSONAL_UID,
+  MAX_ACCOUNTS,
+  msg,
+  StoredAccount,
+  TaskAccount,
+} from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
+import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
+import { z } from 'zod';
+import { ifMissing, StateFolder } from '../../processes/state-folder.js';
+import { requireReadable } from '../state/task-journal.js';
+
+const FILE = 'accounts.json';
+const VERSION = 1;
+const Stored = z.object({ version: z.int(), accounts: z.array(StoredAccount).default([]) });
+/** They name system accounts, or the group's folder. */
+const RESERVED_NAMES = ['root', 'user', 'nobody', 'shared'];
+
+/** The copy at the top of `/home`. */
+export const ACCOUNTS_COPY = '.drvs-accounts.json';
+
+export class AccountTable {
+  readonly #changes = new SerialQueue();
+
+  private constructor(
+    private readonly state: StateFolder,
+    /** Replaced as a whole, once that is durable. */
+    public all: readonly StoredAccount[],
+  ) {}
+
+  static async read(state: StateFolder): Promise<AccountTable> {
+    const path = join(state.path, FILE);
+    const text = await state.guard(() => readFile(path, 'utf8').catch(ifMissing(null)));
+    const table = new AccountTable(
+      state,
+      text ? requireReadable(path, Stored.parse(JSON.parse(text)), VERSION).accounts : [],
+    );
+    if (text === null) await table.#store([]);
+    return table;
+  }
+
+  named(name: string | undefined): StoredAccount | undefined {
+    return this.all.find((account) => account.name === name);
+  }
+
+  ofPerson(id: string): StoredAccount | undefined {
+    return this.all.find(({ personId }) => personId === id);
+  }
+
+  /** Creates the person's account unless it exists. @throws DrvsError */
+  async ensure({ id, name }: Pick<Asker, 'id' | 'name'>): Promise<StoredAccount> {
+    return (
+      this.ofPerson(id) ??
+      this.#changes.run(async () => {
+        if (!this.ofPerson(id)) await this.#store(withAccount(this.all, name, id));
+        return this.ofPerson(id)!;
+      })
+    );
+  }
+
+  /** @param personId null retires it under another name */
+  reassign(account: StoredAccount, personId: string | null): Promise<StoredAccount> {
+    const changed = { ...account, personId, name: personId === null ? retiredNameOf(account) : account.name };
+    return this.#changes.run(async () => {
+      await this.#store(this.all.map((each) => (each.uid === account.uid ? changed : each)));
+      return changed;
+    });
+  }
+
+  /** Adds the people of a backup. @returns their uids here, by those in the backup. @throws DrvsError */
+  merge(saved: readonly StoredAccount[]): Promise<Map<number, number>> {
+    return this.#changes.run(async () => {
+      let { all } = this;
+      const uids = new Map<number, number>();
+      for (const { name, uid, personId } of saved) {
+        const same = all.find((each) => each.name === name);
+        if (same && same.personId !== personId)
+          throw new DrvsError(
+            'StateConflict',
+            msg`${name} in the backup is another person than ${name} in this DRVM`,
+            {
+              hint: 'Restore the backup as a new DRVM (--as NAME), and copy the files.',
+            },
+          );
+        // A person who was retired since the backup gets their name back.
+        if (!same)
+          all = withAccount(all, name, all.some((each) => each.personId === personId) ? null : personId);
+        uids.set(uid, (same ?? all.at(-1)!).uid);
+      }
+      await this.#store(all);
+      return uids;
+    });
+  }
+
+  async #store(accounts: readonly StoredAccount[]): Promise<void> {
+    const text = JSON.stringify({ version: VERSION, accounts });
+    await this.state.guard(() => writeDurablyAsync(join(this.state.path, FILE), text));
+    this.all = accounts;
+  }
+}
+
+export const retiredNameOf = ({ name, uid }: TaskAccount): string => `${name.slice(0, 190)}.${uid}`;
+
+function withAccount(all: readonly StoredAccount[], name: string, personId: string | null): StoredAccount[] {
+  if (!AccountName.safeParse(name).success || RESERVED_NAMES.includes(name))
+    throw new DrvsError('NotAllowed', msg`${name} cannot be the name of an account in a DRVM`, {
+      hint: 'Ask an administrator for a user with another name. The names root, user, nobody and shared are reserved.',
+    });
+  if (all.some((account) => account.name === name))
+    throw new DrvsError(
+      'NotAllowed',
+      msg`the account ${name} in this DRVM belongs to an earlier user of that name`,
+      {
+        hint: 'Ask a manager of the DRVM to retire that account, or to transfer it to you.',
+      },
+    );
+  if (all.length >= MAX_ACCOUNTS)
+    throw new DrvsError(
+      'InsufficientResources',
+      msg`the DRVM has ${MAX_ACCOUNTS} accounts, which is its limit`,
+      {
+        hint: 'Use another DRVM.',
+      },
+    );
+  return [...all, { name, personId, uid: FIRST_PERSONAL_UID + all.length }];
+}

@@ -1,0 +1,81 @@
+/** The people of a DRVM as its primary knows them: their accounts and homes, if they have their own. */
+import { Asker, DrvsError, msg, StoredAccount, TaskAccount } from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
+import { TermOptions } from '../primary/term.js';
+import { AccountTable, retiredNameOf } from './account-table.js';
+import { Rights } from './rights.js';
+
+export class People {
+  readonly rights: Rights;
+  /** By uid, the homes that this primary has seen to. */
+  readonly #homes = new Map<number, Promise<void>>();
+  readonly #preparing = new SerialQueue();
+
+  /** @param table undefined where the people share an account */
+  constructor(
+    private readonly deps: Pick<TermOptions, 'emit' | 'peers' | 'slice'>,
+    readonly table?: AccountTable,
+  ) {
+    this.rights = new Rights(deps);
+  }
+
+  /** Undefined where the people share an account. @throws DrvsError */
+  accountOf(user: string | undefined): TaskAccount | undefined {
+    if (this.table === undefined) return undefined;
+    const account = this.table.named(user);
+    if (account) return { name: account.name, uid: account.uid };
+    throw new DrvsError('InvalidInput', msg`${user ?? 'root'} has no account in this DRVM`, {
+      hint: 'Start it again as a signed-in user.',
+    });
+  }
+
+  /** A namesake of an account's person must not pass for that person. */
+  nameOf({ id, name }: Asker): string {
+    return this.table?.ofPerson(id)?.name ?? (this.table?.named(name) ? `${name} (${id})` : name);
+  }
+
+  /**
+   * Creates the person's account and home at their first use.
+   * @param announce makes a new account known on all nodes
+   */
+  async admit(asker: Asker, announce: () => Promise<unknown>): Promise<StoredAccount> {
+    const account = await this.table!.ensure(asker);
+    const home =
+      this.#homes.get(account.uid) ??
+      this.prepareHomes(account.name)
+        .then(announce)
+        .then(() => {});
+    this.#homes.set(account.uid, home);
+    await home.catch((error: unknown) => {
+      this.#homes.delete(account.uid);
+      throw error;
+    });
+    return account;
+  }
+
+  /** Converts `/home` if it must, and updates its copy of the accounts. @param name whose home must exist */
+  prepareHomes(name?: string): Promise<unknown> {
+    return this.#preparing.run(() =>
+      this.deps.slice.agent('home.prepare', { accounts: [...this.table!.all], name }),
+    );
+  }
+
+  /** After `/home` was replaced. */
+  forgetHomes(): void {
+    this.#homes.clear();
+  }
+
+  /** @param personId null retires the account. @throws DrvsError */
+  async reassign(account: StoredAccount, personId: string | null): Promise<StoredAccount> {
+    const table = this.table!;
+    const other = personId === null ? table.named(retiredNameOf(account)) : table.ofPerson(personId);
+    if (other && other !== account)
+      throw new DrvsError('AlreadyExists', msg`the DRVM has an account ${other.name} already`);
+    if (personId === null)
+      await this.deps.slice.agent('home.rename', { from: account.name, to: retiredNameOf(account) });
+    const changed = await table.reassign(account, personId);
+    this.#homes.delete(account.uid);
+    await this.prepareHomes();
+    return changed;
+  }
+}

@@ -1,0 +1,59 @@
+/** Keeps the owners of files through a backup, whose uids may mean other people where it is restored. */
+import { ArchivePiece, DrvsError, FIRST_PERSONAL_UID, StoredAccount, TASK_UID } from '@drvs/contracts';
+import { z } from 'zod';
+import { ArchiveMethods } from '../../driver/methods.js';
+import { ACCOUNTS_COPY } from './account-table.js';
+import { People } from './people.js';
+
+const COPY_PATH = `home/${ACCOUNTS_COPY}`;
+
+export function archivesWithAccounts(people: People, methods: ArchiveMethods): ArchiveMethods {
+  const { table } = people;
+  let [copy, uids]: [Uint8Array[], Map<number, number> | undefined] = [[], undefined];
+
+  /** The copy of the accounts sorts before all homes. */
+  async function withOwners(pieces: readonly ArchivePiece[], body: Uint8Array): Promise<ArchivePiece[]> {
+    const changed: ArchivePiece[] = [];
+    let at = 0;
+    for (const piece of pieces) {
+      const { entry, offset, length } = piece;
+      const isCopy = entry.path === COPY_PATH && entry.uid === 0;
+      if (table ? entry.path === 'home' && entry.uid !== 0 : isCopy) throw otherAccounts(table !== undefined);
+      if (isCopy) copy.push(Buffer.from(body.subarray(at, at + length)));
+      if (isCopy && offset + length === entry.size)
+        uids = await table!.merge(z.array(StoredAccount).parse(JSON.parse(Buffer.concat(copy).toString())));
+      const uid = entry.uid < FIRST_PERSONAL_UID ? entry.uid : (uids?.get(entry.uid) ?? TASK_UID);
+      changed.push({ ...piece, entry: { ...entry, uid } });
+      at += length;
+    }
+    return changed;
+  }
+
+  return {
+    ...methods,
+    async 'archive.beginExport'(params, context) {
+      if (table) await people.prepareHomes();
+      return methods['archive.beginExport'](params, context);
+    },
+    async 'archive.beginImport'(params, context) {
+      [copy, uids] = [[], undefined];
+      if (table) await people.prepareHomes();
+      return methods['archive.beginImport'](params, context);
+    },
+    'archive.write': async (params, context) =>
+      methods['archive.write']({ ...params, pieces: await withOwners(params.pieces, context.body) }, context),
+    async 'archive.commitImport'(params, context) {
+      people.forgetHomes();
+      return methods['archive.commitImport'](params, context);
+    },
+  };
+}
+
+const otherAccounts = (isPersonal: boolean): DrvsError =>
+  new DrvsError(
+    'InvalidInput',
+    isPersonal
+      ? 'the backup is of a shared account, and the DRVM has personal accounts'
+      : 'the backup has personal accounts, whose files all people of this DRVM could read',
+    { hint: 'Restore the backup as a new DRVM (--as NAME), and copy the files.' },
+  );

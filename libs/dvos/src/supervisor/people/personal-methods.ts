@@ -1,0 +1,191 @@
+/** Applies the rights of people to each request of the API. Every method has a rule, so a new one cannot be forgotten. */
+
+import { posix } from 'node:path';
+import {
+  Asker,
+  ConsoleRow,
+  capabilitiesOf,
+  DrvsError,
+  homeOf,
+  msg,
+  RpcContext,
+  SHARED_FOLDER,
+} from '@drvs/contracts';
+import { askerOf, DrvmMethod } from '../../driver/methods.js';
+import { PERMISSION_DENIED } from '../files/file-errors.js';
+import { Parts } from '../primary/parts.js';
+import { Task } from '../primary/task.js';
+import { PrimaryMethods } from '../primary/task-system.js';
+import { TaskTable } from '../primary/task-table.js';
+import { workOfTask } from './rights.js';
+
+/** For a person who may only view the DRVM: `nobody`, in the group. */
+const VIEWER_UID = 65_534;
+
+type Rule =
+  /** The API alone decides. */
+  | 'open'
+  /** It acts on the task `pid`. The control plane may too. */
+  | 'task'
+  | 'console'
+  /** It acts as the person: the parameter `user` is theirs. */
+  | 'own'
+  | 'file';
+
+const RULES: Record<Exclude<DrvmMethod, `${'archive' | 'guest'}.${string}`>, Rule> = {
+  'process.list': 'open',
+  'process.listEnded': 'open',
+  'process.wait': 'open',
+  'process.migrate': 'open',
+  'process.start': 'own',
+  'process.authorize': 'task',
+  'process.kill': 'task',
+  'process.output': 'task',
+  'process.acknowledge': 'task',
+  'process.detach': 'task',
+  'process.input': 'task',
+  'process.awaitInputRoom': 'task',
+  'console.open': 'own',
+  'console.list': 'own',
+  'console.attach': 'console',
+  'console.input': 'console',
+  'console.resize': 'console',
+  'console.close': 'console',
+  'port.connect': 'own',
+  'stream.open': 'own',
+  'application.start': 'own',
+  'application.stop': 'own',
+  // Only the caller that has opened a connection or a stream knows its random name.
+  'port.write': 'open',
+  'stream.read': 'open',
+  'stream.write': 'open',
+  'stream.close': 'open',
+  'job.submit': 'own',
+  'job.control': 'own',
+  'job.output': 'own',
+  'job.list': 'open',
+  'job.show': 'open',
+  'job.usage': 'open',
+  'job.pause': 'open',
+  'account.list': 'open',
+  'account.reassign': 'open',
+  'file.write': 'file',
+  'file.read': 'file',
+  'file.readTree': 'file',
+  'file.writeTree': 'file',
+  'file.stat': 'file',
+  'file.list': 'file',
+  'file.makeDirectory': 'file',
+  'file.rename': 'file',
+  'file.remove': 'file',
+  'home.move': 'open',
+  'pool.usage': 'open',
+  'task.checkMoves': 'open',
+  'system.suspend': 'open',
+  'memory.answer': 'open',
+  'device.move': 'open',
+};
+
+interface AnyParams {
+  pid?: number;
+  console?: number;
+  action?: string;
+  path?: string;
+  from?: string;
+  mode?: number;
+  target?: object;
+  isPublic?: boolean;
+}
+type Handler = (params: AnyParams, context: RpcContext) => unknown;
+type Deps = Parts<'people' | 'table' | 'nodes' | 'files'>;
+/** Without a uid, they have no account. */
+interface Person {
+  name: string;
+  uid?: number;
+}
+
+export function personalMethods(deps: Deps, methods: PrimaryMethods): PrimaryMethods {
+  const guarded = Object.entries(methods as unknown as Record<string, Handler>).map(([method, handler]) => {
+    const rule = RULES[method as keyof typeof RULES] ?? 'open';
+    const serve: Handler = (params, context) => {
+      const asker = askerOf(params);
+      const { table, rights } = deps.people;
+      if (asker) rights.note(deps.people.nameOf(asker), asker.access);
+      if (table === undefined || rule === 'open') return handler(params, context);
+      if (asker) return serveFor(deps, asker, { method, rule, handler, params, context });
+      if (rule === 'task' || (method === 'port.connect' && params.isPublic)) return handler(params, context);
+      throw new DrvsError('NotAllowed', 'the DRVM has personal accounts, and the request names no person', {
+        hint: 'Try again.',
+      });
+    };
+    return [method, serve];
+  });
+  return Object.fromEntries(guarded);
+}
+
+interface Call {
+  method: string;
+  rule: Rule;
+  handler: Handler;
+  params: AnyParams;
+  context: RpcContext;
+}
+
+async function serveFor(deps: Deps, asker: Asker, call: Call): Promise<unknown> {
+  const { people, table, nodes } = deps;
+  const { method, rule, handler, params, context } = call;
+  const needsAccount =
+    asker.access !== 'view' && (rule === 'own' || rule === 'file') && !READS_ONLY.has(method);
+  const account = needsAccount
+    ? await people.admit(asker, () => nodes.sendSettings())
+    : people.table!.ofPerson(asker.id);
+  const person: Person = account ?? { name: people.nameOf(asker) };
+  if (rule === 'file') return serveFile(deps, person, call);
+  const require = (task: Task): void =>
+    people.rights.require(person, params.action ?? method, workOfTask(task.record));
+  if (params.pid !== undefined) require(table.known(params.pid));
+  if (rule === 'console') for (const task of consolesOf(table, params.console)) require(task);
+  const own = { user: person.name, uid: person.uid };
+  const reply = await handler(
+    { ...params, ...own, ...(params.target && { target: { ...params.target, ...own } }) },
+    context,
+  );
+  if (method !== 'console.list' || asker.access === 'manage') return reply;
+  return (reply as ConsoleRow[]).filter(
+    ({ pid }) => person.uid !== undefined && table.find(pid)?.record.account?.uid === person.uid,
+  );
+}
+
+/** They create no account. */
+const READS_ONLY = new Set(['console.list', 'job.output', 'job.control', 'application.stop']);
+
+const consolesOf = (table: TaskTable, number: number | undefined): Task[] =>
+  table.all().filter(({ screen, record }) => screen && record.console?.number === number);
+
+/** Within the home of another person, a manager acts as that person. So no link there leads to more than its owner may open. */
+async function serveFile(
+  { people, files }: Deps,
+  person: Person,
+  { method, params, context }: Call,
+): Promise<unknown> {
+  const path = posix.resolve('/', params.path ?? params.from ?? '');
+  const [, top, name] = path.split('/');
+  const owner = top === 'home' && people.rights.manages(person.name) ? people.table!.named(name) : undefined;
+  people.rights.require(person, method, { owner, subject: homeOf(owner) });
+  const isUpload = posix.dirname(path) === capabilitiesOf('linux').uploadFolder && params.mode !== undefined;
+  const methods = files.methodsAs(owner?.uid ?? person.uid ?? VIEWER_UID) as unknown as Record<
+    string,
+    Handler
+  >;
+  try {
+    // Others see the name of an upload in the list of tasks.
+    return await methods[method]!(isUpload ? { ...params, mode: params.mode! & ~0o077 } : params, context);
+  } catch (error) {
+    const { texts, details } = DrvsError.from(error);
+    if (details?.reason !== PERMISSION_DENIED) throw error;
+    throw new DrvsError('NotAllowed', texts.message, {
+      hint: msg`Your folder is ${homeOf(person)}, and the group’s is ${SHARED_FOLDER}.`,
+      details,
+    });
+  }
+}

@@ -1,0 +1,56 @@
+/** Who manages the DRVM, and who may act on whose work. */
+
+import { Asker, DrvsError, Localizable, msg, TaskAccount } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
+import { TermOptions } from '../primary/term.js';
+
+/** The API says with each call whether a person manages the DRVM. That holds this long for the commands in their tasks. */
+const MANAGES_FOR_MS = 60_000;
+/** One entry of the audit stands for the same action on the same subject within this time. */
+const AUDITED_FOR_MS = 60_000;
+const MAX_REMEMBERED_ENTRIES = 1_000;
+
+/** A task, a job or a file. */
+export interface Work {
+  /** Absent where the people share an account, and for what was started before they had their own. */
+  readonly owner: TaskAccount | undefined;
+  readonly subject: Localizable;
+}
+
+export class Rights {
+  /** By name. */
+  readonly #managers = new Map<string, Deadline>();
+  readonly #audited = new Map<string, Deadline>();
+
+  constructor(private readonly deps: Pick<TermOptions, 'emit' | 'peers'>) {}
+
+  note(name: string, access: Asker['access']): void {
+    if (access === 'manage') this.#managers.set(name, new Deadline(MANAGES_FOR_MS));
+    else this.#managers.delete(name);
+  }
+
+  manages(name: string): boolean {
+    return this.#managers.get(name)?.hasPassed === false;
+  }
+
+  /** A manager may act on the work of others, which is audited. @throws DrvsError NotAllowed */
+  require(by: { name: string; uid?: number }, action: string, { owner, subject }: Work): void {
+    if (owner === undefined || owner.uid === by.uid) return;
+    if (!this.manages(by.name))
+      throw new DrvsError('NotAllowed', msg`${subject} belongs to ${owner.name}`, {
+        hint: 'Only its owner and the managers of the DRVM may do that.',
+      });
+    const data = { by: by.name, action, owner: owner.name, subject: String(subject) };
+    const key = JSON.stringify(data);
+    if (this.#audited.get(key)?.hasPassed === false) return;
+    if (this.#audited.size >= MAX_REMEMBERED_ENTRIES) this.#audited.clear();
+    this.#audited.set(key, new Deadline(AUDITED_FOR_MS));
+    const { emit, peers } = this.deps;
+    emit({ kind: 'account.overridden', pid: null, node: peers.nameOf(peers.self), text: action, data });
+  }
+}
+
+export const workOfTask = ({ pid, account }: { pid: number; account?: TaskAccount }): Work => ({
+  owner: account,
+  subject: msg`task ${pid}`,
+});
