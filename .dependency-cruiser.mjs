@@ -60,6 +60,7 @@ const apiLayers = {
   drvms: [
     'ports',
     'job-queue',
+    'people',
     'guests',
     'consoles',
     'environments',

@@ -92,6 +92,7 @@ describe('alerts', () => {
       'checkpoint-failed',
       'database-restored',
       'disk-full',
+      'drvm-disk-full',
       'drvm-unprotected',
       'node-down',
       'operation-failed',

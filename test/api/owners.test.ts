@@ -186,7 +186,8 @@ describe('the permission matrix', () => {
         processes.wait processes.previewMigration snapshots.list
         runs.list runs.show runs.output runs run runOutput fileTree.archive files.readText textFile
         jobQueue.list jobQueue.show jobQueue.output jobQueue.usage jobs job jobOutput jobUsage guests.list guests
-        consoles endedProcesses file files migrationPreview output snapshots processes processPage`,
+        consoles endedProcesses file files migrationPreview output snapshots processes processPage
+        people.list people.showPolicy drvmAccounts jobPolicy`,
       use: `consoles.open consoles.close consoles.ticket files.remove files.write files.makeDirectory files.rename
         files.saveText saveTextFile jobQueue.submit jobQueue.control submitJob controlJob guests.control controlGuest
         applications.wake applications.open applications.stop wakeDrvm openApplication stopApplication
@@ -194,7 +195,8 @@ describe('the permission matrix', () => {
         snapshots.create openConsole closeConsole consoleTicket removeFile makeDirectory renameFile runProgram
         killProcess migrateProcess createSnapshot snapshots.remove snapshots.restore deleteSnapshot restoreSnapshot`,
       manage: `drvms.start drvms.stop drvms.suspend drvms.resume sharing.share sharing.unshare
-        startDrvm stopDrvm suspendDrvm resumeDrvm shareDrvm unshareDrvm guests.configure configureGuests`,
+        startDrvm stopDrvm suspendDrvm resumeDrvm shareDrvm unshareDrvm guests.configure configureGuests
+        people.convert people.reassign people.replacePolicy convertDrvmAccounts reassignDrvmAccount setJobPolicy`,
       admin: `drvms.remove resize.resize devices.attach devices.detach devices.move leases.set leases.remove leases.extend
         drvmContainers.changeLimits drvmContainers.rotateKeys drvmNetwork.change drvmRules.change mending.mend
         environments.assign setDrvmEnvironment
@@ -272,6 +274,7 @@ describe('the permission matrix', () => {
         program: '/bin/true',
       },
       ...{ grantee: 'nobody', access: 'view', bySeconds: 3_600, owner: 'ana', action: 'cancel' },
+      JobPolicyInput: {},
       LeaseInput: { forSeconds: 3_600 },
       ResizeDrvmInput: { cpu: 0.2 },
       DrvmRulesInput: { require: [] },
@@ -304,6 +307,7 @@ describe('the permission matrix', () => {
           drvm: id,
           id,
           ...(/rename/.test(call.name) && { to: '/b' }),
+          ...(/reassign/.test(call.name) && { action: 'retire' }),
           ...(/guest/i.test(call.name) && { action: 'restart' }),
         };
         const send = (more) => call.send(site.api.url, as[who].token, { ...values, ...more }, ['owner']);

@@ -68,13 +68,13 @@ describeAsRoot('A linux DRVM in the portal', () => {
     );
 
     it(
-      'runs a command line, and shows its files from /home',
+      'runs a command line, and shows the files in the person’s home',
       async () => {
         await page.getByRole('button', { name: 'Run a program' }).click();
         await page.getByRole('textbox', { name: 'Command' }).fill('echo "in $PWD" | tee where.txt');
         await keepScreenshot(page, 'linux-run');
         await page.getByRole('dialog').getByRole('button', { name: 'Run a program' }).click();
-        await page.getByTestId('output').getByText('in /home').waitFor();
+        await page.getByTestId('output').getByText('in /home/rosa').waitFor();
         await page.getByRole('link', { name: 'Files' }).click();
         await page.getByRole('row', { name: 'where.txt' }).waitFor();
         await keepScreenshot(page, 'linux-files');
@@ -115,6 +115,24 @@ describeAsRoot('A linux DRVM in the portal', () => {
           'they have ended',
           async () => (await stack.list('drvms/lab/processes')).length === 0,
         );
+      },
+      SLOW_MS,
+    );
+
+    it(
+      'lists its accounts, and sets the policy of its queue',
+      async () => {
+        await visit(page, `${stack.url}/drvms/lab/configuration`);
+        await page.getByRole('row', { name: 'rosa (you) 2000 /home/rosa' }).waitFor();
+        await page.getByRole('button', { name: 'Edit Queue policy' }).click();
+        await page.getByLabel('Longest time limit').fill('120');
+        await page.getByLabel('Licenses').fill('matlab:5, ansys');
+        await keepScreenshot(page, 'linux-policy');
+        await page.getByRole('dialog').getByRole('button', { name: 'Save' }).click();
+        await page.getByRole('row', { name: 'matlab:5, ansys:1' }).waitFor();
+        await keepScreenshot(page, 'linux-accounts');
+        expect(await axeViolations(page)).toEqual([]);
+        expect((await stack.rest('GET', 'drvms/lab/job-policy')).body.maxMinutes).toBe(120);
       },
       SLOW_MS,
     );
@@ -182,7 +200,7 @@ describeAsRoot('A linux DRVM in the portal', () => {
         await screen.getByText('kept=$((6 * 7))').waitFor();
         await page.keyboard.type('echo "bash kept $kept"\n');
         await screen.getByText('bash kept 42').waitFor();
-        expect((await stack.drvs('cp', 'lab:/home/notes.txt', '-')).stdout).toBe(
+        expect((await stack.drvs('cp', 'lab:/home/rosa/notes.txt', '-')).stdout).toBe(
           'typed before, and after the move\n',
         );
         expect(await login()).toMatchObject({ pid, node: target });

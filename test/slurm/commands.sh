@@ -105,6 +105,33 @@ settle
 show 'head -n 3 signal.out; grep -o "JOB $job ON .* CANCELLED AT" signal.out | cut -d " " -f 1,2,5'
 show 'sacct -n -X -P -j $job -o state | cut -d " " -f 1'
 
+cat >pbs.sh <<'END'
+#!/bin/sh
+#PBS -N legacy -o pbs.out
+#PBS -l walltime=00:05:00,nodes=1:ppn=2
+echo done
+END
+submit -H pbs.sh
+show 'squeue -h -o "%j %l %D"; squeue | grep -c $USER'
+scancel $job
+settle
+
+submit -H --mem 100 -t 10 -J enter -o enter.out --wrap 'srun -J inner sh -c "echo ready; until [ -e leave ]; do sleep 0.1; done"'
+show 'scontrol update JobId=$job NumCPUs=2 MinMemoryNode=200; squeue -h -o "%C %m"'
+show 'squeue -o "%f %v %w %z %H %I %J %O %X %W %x %n %d %h"'
+show 'squeue -o %all | head -n 1 | tr "|" "\n" | sort -u | xargs'
+show 'squeue -O Deadline,HetJobID,MinTime,Reboot,PreemptTime,Profile,BatchFlag,Requeue'
+scontrol release $job
+await 'grep -qs ready enter.out'
+show 'squeue -s -o "%i %j %P %N"'
+show 'srun --jobid $job --overlap -n 1 printenv SLURM_JOB_ID'
+touch leave
+settle
+show 'sacct -P -X -j $job -o ALL | head -n 1'
+show 'sinfo -R'
+show 'sacctmgr show qos; sacctmgr -P show qos format=name,priority,maxwall'
+show 'sshare | head -n 2; sshare -P -l | head -n 1'
+
 job=none
 show 'printf "#!/bin/sh\nexit 5\n" | sbatch --wait -Q'
 show 'A=1 B=2 sbatch -Q -W --export=A,C=3 -o export.out --wrap "echo \$A.\$B.\$C"; cat export.out'

@@ -23,6 +23,7 @@ containerEdits:
   mounts:
     - { hostPath: ${folder}/lib/libcuda.so.550.1, containerPath: /opt/lib/libcuda.so.550.1, options: [ro, bind] }
     - { hostPath: /usr/bin/true, containerPath: /usr/bin/true }
+    - { hostPath: /tmp/nvidia-mps, containerPath: /tmp/nvidia-mps }
   hooks:
     - hookName: createContainer
       path: /usr/bin/nvidia-cdi-hook
@@ -30,6 +31,12 @@ containerEdits:
     - hookName: createContainer
       path: /usr/bin/nvidia-ctk
       args: [nvidia-ctk, hook, update-ldcache, --folder, /opt/lib]
+    - hookName: createContainer
+      path: /usr/bin/nvidia-cdi-hook
+      args: [nvidia-cdi-hook, enable-cuda-compat, --host-driver-version=550.1]
+    - hookName: createContainer
+      path: /usr/bin/nvidia-cdi-hook
+      args: [nvidia-cdi-hook, update-application-profile]
 `;
   writeFileSync(`${folder}/nvidia.yaml`, text);
   return text;

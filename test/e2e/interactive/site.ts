@@ -82,11 +82,16 @@ export async function signInAs(name, password) {
 
 export async function addPerson(name, type = 'ed25519') {
   await signInAs(name, (await rest('POST', 'users', { name, tenant: 'fisica', role: 'member' })).password);
-  const key = await run(`ssh-keygen -q -t ${type} -N '' -f ${name}.key; cat ${name}.key.pub`);
+  const key = await run(
+    `rm -f ${name}.key; ssh-keygen -q -t ${type} -N '' -f ${name}.key; cat ${name}.key.pub`,
+  );
   return rest('POST', 'ssh/keys', { key }, name);
 }
 
-export function setUpSite() {
+const ANAS_LAB =
+  'drvm create lab --tenant fisica --owner ana --dvos linux --cpu 1.5 --memory 1Gi --nodes 1 --on-demand';
+
+export function setUpSite(create = ANAS_LAB) {
   beforeAll(async () => {
     stack = await startLinuxStack(2, { DRVS_SSH_PORT: '0' });
     folder = join(stack.data, '../laptop');
@@ -104,11 +109,7 @@ export function setUpSite() {
     for (const node of ['node1', 'node2']) await stack.json('node', 'inventory', node, 'set', 'cpu.ratio=12');
     await addPerson('ana');
     await addPerson('beto', 'rsa');
-    await stack.json(
-      ...words(
-        'drvm create lab --tenant fisica --owner ana --dvos linux --cpu 1.5 --memory 1Gi --nodes 1 --on-demand',
-      ),
-    );
+    await stack.json(...words(create));
   }, SLOW_MS);
   afterAll(async () => {
     for (const child of children) process.kill(-child.pid);

@@ -108,6 +108,16 @@ export function drainTests() {
       SLOW_MS,
     );
 
+    testWith('toil')(
+      'Toil finishes',
+      () =>
+        sumSquares(
+          'toil-run',
+          '/usr/bin/python3 with_toil.py store --batchSystem slurm --batchLogsDir $PWD --disableCaching',
+        ),
+      SLOW_MS,
+    );
+
     testWith('openmpi')(
       'an MPI job finishes',
       async () => {

@@ -56,6 +56,7 @@ export function gpuTests() {
         await tarOf([
           ['bin/sh', shell],
           ['srv/own', { content: '' }],
+          ['usr/local/cuda/compat/libcuda.so.570.2', { content: '' }],
           ['opt', symlink('/srv')],
         ]),
       );
@@ -65,8 +66,11 @@ export function gpuTests() {
         image: 'cuda',
         devices: [{ type: 'gpu', count: 2, traits: ['cdi'] }],
       });
-      expect(await sh(`${LOOK}; test -e /opt/own -a -s /usr/bin/true`)).toEqual(
-        succeeded('/dev/nvidia0 /dev/nvidia1 /dev/nvidiactl void /opt/lib\ndriver\n'),
+      const libraries = 'cd /.drvs/gpu; echo *; test -s libcuda.so.1';
+      expect(await sh(`${LOOK}; test -e /opt/own -a -s /usr/bin/true; ${libraries}`)).toEqual(
+        succeeded(
+          '/dev/nvidia0 /dev/nvidia1 /dev/nvidiactl void /usr/local/cuda/compat:/.drvs/gpu\ndriver\nlibcuda.so libcuda.so.1 libcuda.so.550.1\n',
+        ),
       );
       await operate(stack, 'DELETE', 'drvms/lab');
     },

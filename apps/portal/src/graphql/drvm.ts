@@ -64,6 +64,7 @@ export const DrvmQuery = graphql(`
       replicate
       dvos
       environment
+      accounts
       state
       suspended
       detail

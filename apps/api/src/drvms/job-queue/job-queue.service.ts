@@ -16,9 +16,9 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
 import { requireQueue } from '../processes/open-nodes.js';
-import { personOf } from '../processes/person.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import type { DrvmRow } from '../state/drvm-view.js';
+import { personOf } from '../state/person.js';
 
 export const JobQuery = PageQuery.extend(JobFilter.shape);
 export type JobQuery = z.infer<typeof JobQuery>;

@@ -15,11 +15,11 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
-import { TOKEN_PREFIX } from '../processes/person.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import { drvmViewOf } from '../state/drvm.repository.js';
 import { peopleSettingsOf, requireAccounts, setPeopleSetting } from '../state/drvm-people.js';
 import { DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { TOKEN_PREFIX } from '../state/person.js';
 
 /** The personal accounts of a DRVM. Its primary keeps them with the files, so they survive a restore of the database. */
 @Injectable()
@@ -41,6 +41,7 @@ export class AccountsService {
   async convert(actor: Actor, reference: string): Promise<DrvmView> {
     requirePermission(actor, 'process:write');
     const { id, name, dvos, tenantId } = await this.primary.find(actor, reference, 'manage');
+    requireFeature(dvos, 'slurmJobs');
     return this.database.system(async (tx) => {
       await tx.$executeRaw`SELECT FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
       const drvm = await findDrvm(tx, id);

@@ -19,8 +19,8 @@ import { AgentsService } from '../agent-channel/agents.service.js';
 import { FirstUse, isUp } from '../lifecycle/first-use.js';
 import { refuseSuspended } from '../lifecycle/suspension.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { askerFor } from '../state/person.js';
 import { ACTIVE_METHODS, Activity } from './activity.js';
-import { askerFor } from './person.js';
 import { type FileCall, PoolFiles } from './pool-files.js';
 
 /** A call may wait for a guest to boot or to shut down. */

@@ -25,6 +25,7 @@ import { RunRecorder } from '../runs/run-recorder.js';
 import { peopleSettingsOf } from '../state/drvm-people.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { learnedPauseCosts } from '../state/pause-costs.js';
+import { personOf } from '../state/person.js';
 import { checkStart, isQueued } from './check-start.js';
 import { previewMigration } from './migration-preview.js';
 import {
@@ -34,7 +35,6 @@ import {
   requireOpen,
   requireQueue,
 } from './open-nodes.js';
-import { personOf } from './person.js';
 import { PrimaryService } from './primary.service.js';
 
 /** A piece of what a process wrote: bytes of one stream, at their offset in all that it wrote. */

@@ -7,8 +7,8 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { requireAccess } from '../../platform/grants/drvm-access.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
-import { askerFor } from '../processes/person.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { askerFor } from '../state/person.js';
 import { RunRecorder } from './run-recorder.js';
 import { runViewOf } from './run-state.js';
 

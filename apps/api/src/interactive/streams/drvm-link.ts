@@ -13,9 +13,9 @@ import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
 import { FirstUse, isUp } from '../../drvms/lifecycle/first-use.js';
-import { personOf } from '../../drvms/processes/person.js';
 import { PrimaryService } from '../../drvms/processes/primary.service.js';
 import type { DrvmRow } from '../../drvms/state/drvm-view.js';
+import { personOf } from '../../drvms/state/person.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 

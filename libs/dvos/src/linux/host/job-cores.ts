@@ -1,12 +1,13 @@
 /**
  * Gives each job cores of its own, so that the bound threads of two jobs do not meet on one core. The claims are links
- * `CPU -> /proc/INIT` in one folder for all agents of the host, so each ends with its task.
+ * `CPU -> PID START_TIME` of a task's init, in one folder for all agents of the host. Each ends with its task.
  *
  * They are applied as affinity. In a cpuset, a program that has moved could not create a thread bound to a former core.
  */
 
 import { existsSync, mkdirSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { isAlive, readStat } from '../../host/processes.js';
 import { listNames, readText } from '../../host/sysfs.js';
 import { Task } from './task.js';
 
@@ -26,12 +27,17 @@ export function chooseCores(
 
 /** @param usable the CPUs of the slice. @returns all of them where the host is overcommitted */
 function claimCores(initPid: number, count: number, usable: readonly number[]): readonly number[] {
-  const owner = `/proc/${initPid}`;
+  const owner = `${initPid} ${readStat(initPid)?.startTicks}`;
   const pathOf = (cpu: number): string => join(CLAIMS, String(cpu));
   mkdirSync(CLAIMS, { recursive: true });
-  const own = usable.filter((cpu) => existsSync(pathOf(cpu)) && readlinkSync(pathOf(cpu)) === owner);
+  const claims = new Map(listNames(CLAIMS).map((name) => [Number(name), readlinkSync(join(CLAIMS, name))]));
+  const own = usable.filter((cpu) => claims.get(cpu) === owner);
   if (own.length === count) return own;
-  const free = usable.filter((cpu) => !existsSync(pathOf(cpu)));
+  const isLive = (claim = ''): boolean => {
+    const [pid = 0, startTicks = 0] = claim.split(' ').map(Number);
+    return isAlive({ pid, startTicks });
+  };
+  const free = usable.filter((cpu) => !isLive(claims.get(cpu)));
   const chosen = chooseCores(count, free, (cpu) =>
     listNames(NUMA_NODES).find((node) => existsSync(`${NUMA_NODES}/${node}/cpu${cpu}`)),
   );

@@ -97,7 +97,8 @@ function processOf({ args, env, cwd, uid, build, maxOpenFiles, allowsAmx }: OciO
     args,
     env: allowsAmx ? [...env, AMX_MARK] : env,
     cwd,
-    user: { uid: uid ?? id, gid: id, umask: 0o022 },
+    // A restore reaches the files of colleagues through the supplementary group (criu-preload.c).
+    user: { uid: uid ?? id, gid: id, umask: 0o022, ...(uid && { additionalGids: [id] }) },
     capabilities: { bounding: capabilities, effective: capabilities, permitted: capabilities },
     noNewPrivileges: true,
     rlimits: [limit('RLIMIT_CORE', 0), ...(maxOpenFiles ? [limit('RLIMIT_NOFILE', maxOpenFiles)] : [])],

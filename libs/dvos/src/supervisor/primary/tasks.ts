@@ -21,7 +21,7 @@ const KILL_TIMEOUT_MS = 3_000;
 /** How long an exit waits for the agent to say whether memory ran out. */
 const DIAGNOSIS_TIMEOUT_MS = 30_000;
 const OUT_OF_MEMORY = 'out of memory: the tasks on its node reached the slice’s limit';
-const PROCESS_OUT_OF_MEMORY = 'out of memory: one of its processes was killed at the slice’s limit';
+const PROCESS_OUT_OF_MEMORY = 'out of memory: one of its processes was killed at the memory limit';
 const OVER_RESERVATION = 'out of memory: it reached the limit that it had asked for';
 /** How long a client that reads the exit status waits for the same. */
 const LATE_DIAGNOSIS_TIMEOUT_MS = 10_000;

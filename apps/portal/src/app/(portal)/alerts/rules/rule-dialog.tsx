@@ -16,6 +16,7 @@ const OF_DEPARTMENTS = [
   'drvm.degraded',
   'drvm.unprotected',
   'checkpoint.failed',
+  'drvm.disk',
   'tenant.quota',
   'operation.failed',
   'webhook.dead',

@@ -59,6 +59,7 @@ export function NewDrvmScreen() {
   const [typedCpu, setCpu] = useState<Quantity | undefined>(Number(written('cpu')) || undefined);
   const [typedMemory, setMemory] = useState<Quantity | undefined>(Number(written('memory')) || undefined);
   const [typedDisk, setDisk] = useState<Quantity>();
+  const [isPersonal, setPersonal] = useState<boolean>();
   const [chosenPurpose, setPurpose] = useState<Purpose>();
   const [environment, setEnvironment] = useState({ tenant: '', name: '' });
   const [nodeCount, setNodeCount] = useState<Quantity>('');
@@ -110,6 +111,7 @@ export function NewDrvmScreen() {
     ...(dvos === 'linux' &&
       environment.tenant === tenant &&
       environment.name !== '' && { environment: environment.name }),
+    ...(dvos === 'linux' && (isPersonal ?? owner.trim() === '') && { accounts: 'personal' }),
     ...(owner.trim() !== '' && { owner: owner.trim() }),
     ...(onDemand && { onDemand }),
   };
@@ -255,6 +257,15 @@ export function NewDrvmScreen() {
               value={owner}
               onChange={(event) => setOwner(event.currentTarget.value)}
             />
+            {dvos === 'linux' && (
+              <Checkbox
+                label={t('personalAccounts')}
+                description={t('personalAccountsHint')}
+                style={{ alignSelf: 'end' }}
+                checked={input.accounts !== undefined}
+                onChange={(event) => setPersonal(event.currentTarget.checked)}
+              />
+            )}
             <Checkbox
               label={tTemplates('onDemand')}
               description={tTemplates('onDemandHint')}

@@ -16,6 +16,7 @@ export interface WishedDrvm {
   dvos?: string;
   image?: string;
   environment?: string;
+  accounts?: string;
   owner?: string;
   onDemand?: boolean;
 }
@@ -29,6 +30,7 @@ export function asCommand(wished: WishedDrvm): string {
     ...(wished.owner === undefined ? [] : [`--owner ${wished.owner}`]),
     ...(dvos === DEFAULT_DVOS ? [] : [`--dvos ${dvos}`]),
     ...(wished.image === undefined ? [] : [`--image ${wished.image}`]),
+    ...(wished.accounts === undefined ? [] : [`--accounts ${wished.accounts}`]),
     ...(wished.environment === undefined ? [] : [`--environment ${wished.environment}`]),
     `--cpu ${cpu}`,
     `--memory ${memoryMiB}Mi`,

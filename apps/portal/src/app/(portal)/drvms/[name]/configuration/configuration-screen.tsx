@@ -21,6 +21,8 @@ import { mayManageDrvms, useViewer } from '@/session/session';
 import { NetworkDialog, portsOf } from '../../../network/network-dialog';
 import { EnvironmentField } from '../../../software/environment-field';
 import { FoundDrvm } from '../found-drvm';
+import { AccountsSection } from './accounts-section';
+import { JobPolicySection } from './job-policy-section';
 
 type Drvm = NonNullable<Gql.DrvmDetailQuery['drvm']>;
 
@@ -79,6 +81,8 @@ function Configuration({ drvm }: { drvm: Drvm }): ReactNode {
           <Text size="sm">{drvm.environment ?? tConfirm('none')}</Text>
         </Section>
       )}
+      {kind?.slurmJobs && <AccountsSection drvm={drvm} />}
+      {kind?.slurmJobs && <JobPolicySection drvm={drvm.id} />}
       <Section title={tNetwork('title')} aside={isSupra && network && edit('network', tNetwork('title'))}>
         {!network ? (
           <Awaited error={granted.error} onRetry={granted.refresh} height={60} />

@@ -41,6 +41,7 @@ import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
+import { useViewer } from '@/session/session';
 import { FoundDrvm } from '../found-drvm';
 import { type Chosen, droppedFiles, pickedFiles, pickFolder, topNameOf } from './chosen-files';
 import { archiveOf, contentOf, remove } from './file-requests';
@@ -69,8 +70,10 @@ export function FilesScreen({ name, id }: { name: string; id: string | null }) {
           department={drvm.tenant}
           isOnDemand={
             drvm.onDemand &&
-            !kinds.some((kind) => kind.name === drvm.dvos && kind.pooledFiles && !kind.guests)
+            (!!drvm.accounts ||
+              !kinds.some((kind) => kind.name === drvm.dvos && kind.pooledFiles && !kind.guests))
           }
+          isPersonal={!!drvm.accounts}
           isStopped={drvm.state === 'stopped'}
           root={kinds.find((kind) => kind.name === drvm.dvos)?.filesRoot ?? '/'}
         />
@@ -84,6 +87,7 @@ function Files({
   name,
   department,
   isOnDemand,
+  isPersonal,
   isStopped,
   root,
 }: {
@@ -91,12 +95,15 @@ function Files({
   name: string;
   department: string;
   isOnDemand: boolean;
+  isPersonal: boolean;
   isStopped: boolean;
   root: string;
 }) {
   const t = useTranslations('files');
   const { written, choose } = useAddress();
-  const folder = written('path') ?? root;
+  const viewer = useViewer();
+  const hasHome = allows(useDrvmAccess(drvm), 'use') && isPersonal;
+  const folder = written('path') ?? (hasHome ? `${root}/${viewer.name}` : root);
   const {
     data: listed,
     error,

@@ -2,8 +2,8 @@ import { Asker, includesAccess, isGoverned } from '@drvs/contracts';
 import type { Actor } from '../../platform/access/actor.js';
 import { Transaction } from '../../platform/database/database.js';
 import { accessTo, requireAccess, personOf as userOf } from '../../platform/grants/drvm-access.js';
-import { peopleSettingsOf } from '../state/drvm-people.js';
-import { DrvmRow } from '../state/drvm-view.js';
+import { peopleSettingsOf } from './drvm-people.js';
+import { DrvmRow } from './drvm-view.js';
 
 /** The name under which a DRVM knows an actor's work. A token works for its owner. */
 export const personOf = ({ owner, name }: Actor): string => owner ?? name;

@@ -1,0 +1,100 @@
+'use client';
+import { SimpleGrid, TextInput } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import type { ReactNode } from 'react';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import { JobPolicyQuery, SetJobPolicyMutation } from '@/graphql/people';
+import { Awaited } from '@/parts/awaited';
+import type { FormValues } from '@/parts/form-values';
+import { FormDialog } from '@/parts/lazy-form-dialog';
+import { Section } from '@/parts/section';
+import { Fact, Note, SmallButton } from '@/parts/small';
+import { Table } from '@/parts/table';
+import { usePolledQuery } from '@/parts/use-polled-query';
+import { allows, useDrvmAccess } from '@/session/drvm-access';
+
+const LIMITS = [
+  'defaultMinutes',
+  'maxMinutes',
+  'defaultScratchMiB',
+  'maxRunningJobs',
+  'maxQueuedJobs',
+  'maxCpus',
+  'maxGpus',
+  'outsideCpu',
+  'outsideMemoryMiB',
+] as const;
+
+export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
+  const t = useTranslations('jobPolicy');
+  const tConfirm = useTranslations('confirm');
+  const mayManage = allows(useDrvmAccess(drvm), 'manage');
+  const { data, error, refresh } = usePolledQuery({ query: JobPolicyQuery, variables: { drvm } });
+  const [, setPolicy] = useMutation(SetJobPolicyMutation);
+  const [isEditing, setEditing] = useState(false);
+  const policy = data?.jobPolicy;
+  const licenses = policy?.licenses?.map(({ name, count }) => `${name}:${count}`).join(', ');
+  const save = ({ number, words }: FormValues): ReturnType<typeof setPolicy> =>
+    setPolicy({
+      drvm,
+      policy: {
+        ...Object.fromEntries(LIMITS.map((name) => [name, number(name)])),
+        licenses: words('licenses')
+          .map((word) => word.split(':'))
+          .map(([name = '', count = 1]) => ({ name, count: Number(count) })),
+      },
+    });
+  const close = (): void => {
+    setEditing(false);
+    refresh();
+  };
+  const edit = (
+    <SmallButton aria-label={tConfirm('editThis', { name: t('title') })} onClick={() => setEditing(true)}>
+      {tConfirm('edit')}
+    </SmallButton>
+  );
+  return (
+    <Section title={t('title')} aside={mayManage && policy && edit}>
+      {policy === undefined ? (
+        <Awaited error={error} onRetry={refresh} height={60} />
+      ) : !licenses && LIMITS.every((name) => !policy[name]) ? (
+        <Note>{t('none')}</Note>
+      ) : (
+        <Table isFacts>
+          <tbody>
+            {LIMITS.filter((name) => policy[name]).map((name) => (
+              <Fact key={name} name={t(name)} value={policy[name]} />
+            ))}
+            {licenses && <Fact name={t('licenses')} value={licenses} />}
+          </tbody>
+        </Table>
+      )}
+      {isEditing && (
+        <FormDialog title={t('title')} what={t('what')} does={tConfirm('save')} act={save} onClose={close}>
+          <SimpleGrid cols={{ base: 1, sm: 2 }} style={{ alignItems: 'end' }}>
+            {LIMITS.map((name) => (
+              <TextInput
+                key={name}
+                name={name}
+                label={t(name)}
+                type="number"
+                min={name === 'outsideCpu' ? 0.1 : 1}
+                step={name === 'outsideCpu' ? 0.1 : 1}
+                placeholder={t('notSet')}
+                defaultValue={policy?.[name] ?? ''}
+              />
+            ))}
+          </SimpleGrid>
+          <TextInput
+            name="licenses"
+            label={t('licenses')}
+            placeholder="matlab:5, ansys:2"
+            pattern="([\w.@\-]+(:\d+)?[ ,]*)*"
+            defaultValue={licenses}
+          />
+        </FormDialog>
+      )}
+    </Section>
+  );
+}

@@ -1,0 +1,55 @@
+import { graphql } from './document';
+
+export const DrvmAccountsQuery = graphql(`
+  query DrvmAccounts($drvm: ID!) {
+    drvmAccounts(drvm: $drvm) {
+      name
+      uid
+      home
+      state
+      isOwn
+    }
+  }
+`);
+
+export const ConvertDrvmAccountsMutation = graphql(`
+  mutation ConvertDrvmAccounts($drvm: ID!) {
+    convertDrvmAccounts(drvm: $drvm)
+  }
+`);
+
+export const ReassignDrvmAccountMutation = graphql(`
+  mutation ReassignDrvmAccount($drvm: ID!, $account: String!, $action: String!) {
+    reassignDrvmAccount(drvm: $drvm, account: $account, action: $action) {
+      name
+    }
+  }
+`);
+
+export const JobPolicyQuery = graphql(`
+  query JobPolicy($drvm: ID!) {
+    jobPolicy(drvm: $drvm) {
+      defaultMinutes
+      maxMinutes
+      defaultScratchMiB
+      maxRunningJobs
+      maxQueuedJobs
+      maxCpus
+      maxGpus
+      outsideCpu
+      outsideMemoryMiB
+      licenses {
+        name
+        count
+      }
+    }
+  }
+`);
+
+export const SetJobPolicyMutation = graphql(`
+  mutation SetJobPolicy($drvm: ID!, $policy: JobPolicyInput!) {
+    setJobPolicy(drvm: $drvm, policy: $policy) {
+      maxMinutes
+    }
+  }
+`);

@@ -1,0 +1,25 @@
+import { beforeAll, describe } from '@jest/globals';
+import { describeAsRoot, describeWith } from '../support/requirements.js';
+import { addPerson, rest, SLOW_MS, setUpSite } from './interactive/site.js';
+import { accountTests, conversionTests } from './people/accounts.js';
+import { diskTests } from './people/disks.js';
+import { policyTests } from './people/policy.js';
+import { privacyTests } from './people/privacy.js';
+
+describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
+  describeWith('ssh', 'curl')('with personal accounts', () => {
+    setUpSite(
+      'drvm create lab --tenant fisica --owner ana --dvos linux --cpu 4 --memory 1600Mi --disk 2Gi --nodes node1,node2',
+    );
+    beforeAll(async () => {
+      await addPerson('carla');
+      await rest('PUT', 'drvms/lab/owner', { owner: 'carla' });
+      for (const name of ['ana', 'beto']) await rest('PUT', `drvms/lab/shares/${name}`, { access: 'use' });
+    }, SLOW_MS);
+    describe('its conversion', conversionTests);
+    describe('privacy', privacyTests);
+    describe('its queue', policyTests);
+    describe('its disks', diskTests);
+    describe('an account', accountTests);
+  });
+});

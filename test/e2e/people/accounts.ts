@@ -1,0 +1,54 @@
+import { expect, jest, test } from '@jest/globals';
+import { addPerson, rest, SLOW_MS, stack, tokens } from '../interactive/site.js';
+import { cli, drvs, sh } from './lab.js';
+
+jest.setTimeout(SLOW_MS);
+
+export function conversionTests() {
+  test('gives the former files to the group, and keeps their paths', async () => {
+    await sh('ana', 'mkdir data beto; echo old >data/table; chmod 600 data/table; echo his >beto/note');
+    expect((await cli('ana', 'account', 'convert', 'lab', '--yes')).code).not.toBe(0);
+    expect(await cli('carla', 'account', 'convert', 'lab', '--yes')).toMatchObject({ code: 0 });
+    expect(await sh('ana', 'whoami; echo $USER $HOME; pwd; stat -c %a .; cat /home/data/table')).toBe(
+      'ana\nana /home/ana\n/home/ana\n700\nold\n',
+    );
+    expect(await sh('beto', 'ls -A; echo new >>/home/shared/data/table; cat /home/shared/beto/note')).toBe(
+      'his\n',
+    );
+  });
+}
+
+export function accountTests() {
+  async function addDora() {
+    await addPerson('dora');
+    await rest('PUT', 'drvms/lab/shares/dora', { access: 'use' });
+  }
+  const attempt = () => stack.rest('POST', 'drvms/lab/processes', { program: 'true' }, tokens.dora);
+
+  test('does not pass to a later user of its name, unless a manager says so', async () => {
+    await addDora();
+    const uid = await sh('dora', 'echo first >diary; id -u');
+    await drvs('user remove dora --yes');
+    await addDora();
+    expect((await attempt()).body.detail).toContain('an earlier user of that name');
+    expect(await drvs('account list lab')).toContainEqual(
+      expect.objectContaining({ name: 'dora', state: 'left' }),
+    );
+    expect((await cli('dora', 'account', 'transfer', 'lab', 'dora')).code).not.toBe(0);
+    await drvs('account transfer lab dora');
+    expect(await sh('dora', 'cat diary')).toBe('first\n');
+
+    await drvs('account retire lab dora');
+    expect(await sh('dora', `ls -A; cat /home/dora.${uid.trim()}/diary`)).toMatch(
+      /^cat: .*Permission denied\n$/,
+    );
+    expect(await sh('dora', 'id -u')).not.toBe(uid);
+  });
+
+  test('cannot be named root', async () => {
+    await addPerson('root');
+    await rest('PUT', 'drvms/lab/shares/root', { access: 'use' });
+    const { body } = await stack.rest('POST', 'drvms/lab/processes', { program: 'true' }, tokens.root);
+    expect(body.detail).toBe('root cannot be the name of an account in a DRVM');
+  });
+}
