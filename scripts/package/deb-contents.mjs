@@ -94,7 +94,7 @@ export function packagesWith({ node, nodeVersion, version }) {
       depends: `${nodejs}, adduser, libc6 (>= 2.28)`,
       recommends: 'dbus, ca-certificates',
       suggests:
-        'runc (>= 1.2), gcc, libc6-dev, e2fsprogs, iproute2, nftables, wireguard-tools, slirp4netns, openssh-sftp-server, skopeo, qemu-system-x86, qemu-utils, mmdebstrap',
+        'runc (>= 1.2), gcc, libc6-dev, e2fsprogs, squashfs-tools, iproute2, nftables, wireguard-tools, slirp4netns, openssh-sftp-server, skopeo, qemu-system-x86, qemu-utils, mmdebstrap',
       part: 'agent',
       files: {
         ...documentsOf('drvs-agent'),

@@ -357,6 +357,7 @@ describe('the permission matrix', () => {
             drvm: id,
             id,
             ...(/rename/.test(call.name) && { to: '/b' }),
+            ...(/reassign/.test(call.name) && { action: 'retire' }),
             ...(/guest/i.test(call.name) && { action: 'restart' }),
           };
           const { code, text } = await call.send(site.api.url, as[who].token, values, ['owner']);

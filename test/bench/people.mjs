@@ -1,4 +1,4 @@
-// A DRVM that a department shares: personal accounts, cores and scratch. Needs root, gcc and two free cores.
+// A DRVM that a department shares: personal accounts, cores, scratch and containers. Needs root, gcc and two free cores.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,10 +7,11 @@ import { startStack } from './support/stack.mjs';
 
 const ROUNDS = 5;
 const PEOPLE = 500;
+const APPTAINER = join(import.meta.dirname, '../../.cache/bench-apptainer');
 const NOW = 'now() { date +%s%3N; }';
 /** Each script prints milliseconds. */
 const START = `began=$(now); sbatch -QW -o began --wrap 'date +%s%3N'; echo $(($(cat began) - began))`;
-const WRITE = `${NOW}; began=$(now); dd if=/dev/zero of=$TMPDIR/data bs=1M count=1024 conv=fsync status=none; echo $(($(now) - began)); rm $TMPDIR/data`;
+const WRITE = `${NOW}; began=$(now); dd if=/dev/zero of=$TMPDIR/zeros bs=1M count=1024 conv=fsync status=none; echo $(($(now) - began)); rm $TMPDIR/zeros`;
 const SPIN = `#include <omp.h>
 #include <stdio.h>
 int main(void) {
@@ -54,6 +55,26 @@ async function admitPeople() {
   if (items.length < PEOPLE) throw new Error(`only ${items.length} accounts`);
 }
 
+/** Both run the SIF file that Apptainer has built. It needs micromamba and a static busybox. */
+async function compareContainers() {
+  const sh = (script) =>
+    execFileSync('bash', ['-ec', `${NOW}; PATH=${APPTAINER}/bin:$PATH; ${script}`], {
+      cwd: stack.folder,
+      encoding: 'utf8',
+    });
+  sh(`[ -e ${APPTAINER} ] || micromamba create --yes --quiet -p ${APPTAINER} --override-channels -c conda-forge apptainer
+    mkdir -p root/bin; cp /bin/busybox root/bin; for name in sh true; do ln -s busybox root/bin/$name; done
+    apptainer --quiet build tool.sif root`);
+  await stack.drvs('cp', 'tool.sif', 'shared:/home/tool.sif');
+  const second =
+    'set -e; apptainer -s exec tool.sif true; began=$(now); apptainer -s exec tool.sif true; echo $(($(now) - began))';
+  await compare(
+    { name: 'a second apptainer exec', peer: 'Apptainer', wanted: { most: 2 } },
+    () => run('shared', second),
+    () => Number(sh(second)),
+  );
+}
+
 try {
   await stack.rest('POST', '/tenants', { name: 'bench' });
   await stack.drvs(...'node inventory node1 set cpu.ratio=4'.split(' '));
@@ -85,6 +106,7 @@ try {
     () => rate(Number(execFileSync('sh', ['-c', WRITE], { env: { ...process.env, TMPDIR: stack.folder } }))),
   );
 
+  await compareContainers();
   await admitPeople();
   const { id } = await stack.rest('GET', '/drvms/personal');
   const { pid } = JSON.parse(

@@ -2,12 +2,19 @@ import { beforeAll, describe } from '@jest/globals';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { addPerson, rest, SLOW_MS, setUpSite } from './interactive/site.js';
 import { accountTests, conversionTests } from './people/accounts.js';
+import { containerTests } from './people/containers.js';
 import { diskTests } from './people/disks.js';
 import { policyTests } from './people/policy.js';
 import { privacyTests } from './people/privacy.js';
+import { siteAccountTests } from './people/site-accounts.js';
 
 describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
-  describeWith('ssh', 'curl')('with personal accounts', () => {
+  describeWith(
+    'ssh',
+    'curl',
+    'busybox',
+    'squashfs',
+  )('with personal accounts', () => {
     setUpSite(
       'drvm create lab --tenant fisica --owner ana --dvos linux --cpu 4 --memory 1600Mi --disk 2Gi --nodes node1,node2',
     );
@@ -20,6 +27,8 @@ describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
     describe('privacy', privacyTests);
     describe('its queue', policyTests);
     describe('its disks', diskTests);
+    describe('apptainer', containerTests);
     describe('an account', accountTests);
+    describe('and then with the site’s accounts', siteAccountTests);
   });
 });

@@ -86,6 +86,8 @@ const Settings = z.object({
   DRVS_SCRATCH: z.string().startsWith('/').optional(),
   /** Where the storage pool is mounted. */
   DRVS_POOL: z.string().startsWith('/', 'must be an absolute path').optional(),
+  /** A program that gives a folder of the pool a quota. */
+  DRVS_POOL_QUOTA_COMMAND: z.string().startsWith('/', 'must be an absolute path').optional(),
   /** Lets native programs use Intel AMX, which pins them. */
   DRVS_AMX: z.enum(['on', 'off']).default('off'),
   /** QEMU's CPU model for new guests. */
@@ -120,6 +122,7 @@ export interface AgentConfig {
   poolGiB?: number;
   cdiFolders?: readonly string[];
   scratchFolder?: string;
+  quotaCommand?: string;
   allowsAmx?: boolean;
   guestCpu?: string;
   logLevel: string;
@@ -257,6 +260,7 @@ export function configOf(command: Command, given: GivenSettings, file: SettingsF
     poolGiB: settings.DRVS_OFFER_POOL_GIB,
     cdiFolders: settings.DRVS_CDI,
     scratchFolder: settings.DRVS_SCRATCH,
+    quotaCommand: settings.DRVS_POOL_QUOTA_COMMAND,
     pool: settings.DRVS_POOL && resolve(settings.DRVS_POOL),
     guestCpu: settings.DRVS_GUEST_CPU,
     allowsAmx: settings.DRVS_AMX === 'on',

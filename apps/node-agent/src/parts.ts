@@ -67,7 +67,7 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     await cache.open();
     return new InstrumentService({ cache, loaderMain, tree: cgroups.tree, privileges, log });
   });
-  const pool = new Pool(config.pool, data.drvms, log);
+  const pool = new Pool(config.pool, data.drvms, log, config.quotaCommand);
   const imagePool = new ImagePool(() => {
     pool.requireUsable();
     return config.pool as string;
@@ -91,6 +91,7 @@ export async function createParts(config: AgentConfig, data: DataFolder, log: Lo
     apiHost,
     privateFolders,
     scratchFolder: config.scratchFolder ?? join(data.path, 'scratch'),
+    containersFolder: join(data.path, 'containers'),
     findGpus: () => findGpus(config.cdiFolders),
     guestCpu: config.guestCpu,
     allowsAmx: config.allowsAmx === true,

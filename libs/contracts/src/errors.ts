@@ -36,6 +36,7 @@ export const ERROR_CODES = {
   BackupFailed: { status: 502, title: 'The backup could not be written or read' },
   BackupDamaged: { status: 409, title: 'The backup is damaged' },
   PowerFailed: { status: 502, title: 'The power operation failed' },
+  DirectoryUnreachable: { status: 503, title: 'The directory server cannot check the password' },
   NodeUnreachable: { status: 503, title: 'A node is unreachable' },
   ContainerUnreachable: { status: 503, title: "The DRVM's container on this node is unreachable" },
   Timeout: { status: 504, title: 'The request timed out' },

@@ -139,6 +139,9 @@ export const JobCounts = z.object({
 });
 export type JobCounts = z.infer<typeof JobCounts>;
 
+export const UnfitJob = z.object({ job: z.int(), name: z.string(), user: z.string() });
+export type UnfitJob = z.infer<typeof UnfitJob>;
+
 const OfJob = z.object({ job: z.string().max(4_096) });
 
 export const JobMethods = {
@@ -152,6 +155,14 @@ export const JobMethods = {
   'job.output': { params: OfJob.extend({ stream: JobStream }), result: JobOutput },
   'job.control': { params: OfJob.extend({ action: JobAction, user: z.string() }), result: JobRow },
   'job.usage': { params: z.object({}), result: z.array(JobUsage) },
+  /** The waiting jobs that fit the DRVM now, and would not once `node` has left it and the others have grown by `gains`. */
+  'job.listUnfit': {
+    params: z.object({
+      node: z.string(),
+      gains: z.array(z.object({ node: z.string(), cpuMilli: z.number(), memoryMiB: z.number() })),
+    }),
+    result: z.array(UnfitJob),
+  },
   /** No job starts for this long from now, so that the room made for moving jobs stays free. */
   'job.pause': { params: z.object({ durationMs: z.int().min(0).max(60_000) }), result: z.object({}) },
 } as const;

@@ -38,7 +38,11 @@ export const LinuxSpec = z.object({
   homeGiB: z.int().min(0),
   environment: EnvironmentSpec.optional(),
   /** Absent: all people share one account. */
-  accounts: z.literal('personal').optional(),
+  accounts: z.enum(['personal', 'site']).optional(),
+  /** With the site's accounts: the only ones that the agent gives to tasks. */
+  siteAccounts: z.array(z.string()).optional(),
+  /** The department's images, for `apptainer`. */
+  images: z.array(z.object({ name: z.string(), digest: z.string() })).optional(),
   queue: z.object(QueuePolicy.shape).optional(),
 });
 export type LinuxSpec = z.infer<typeof LinuxSpec>;
@@ -68,12 +72,27 @@ export const Reservation = z.object({
 });
 export type Reservation = z.infer<typeof Reservation>;
 
+export const MAX_CONTAINER_BINDS = 64;
+const ContainerPath = z.string().startsWith('/').max(4_096);
+
+/** The root of a task that `apptainer` has started. */
+export const TaskContainer = z.object({
+  kind: z.enum(['sif', 'image']),
+  digest: ImageDigest,
+  /** Each is a link at `destination`, so the task's files keep the paths that a move checks. */
+  binds: z.array(z.object({ source: ContainerPath, destination: ContainerPath })).max(MAX_CONTAINER_BINDS),
+  /** The task that ran the command. A reservation is that task's, and both share it. */
+  caller: Pid,
+});
+export type TaskContainer = z.infer<typeof TaskContainer>;
+
 export const TaskIdentity = z.object({
   pid: Pid,
   slot: Slot,
   reservation: Reservation.optional(),
   /** In a DRVM with personal accounts. */
   account: TaskAccount.optional(),
+  container: TaskContainer.optional(),
   /** The person whose limit on work outside the queue it counts against. */
   user: z.string().max(400).optional(),
 });
@@ -112,6 +131,8 @@ export const SliceLayout = z.object({
   environment: z.array(z.string()).optional(),
   /** With personal accounts: the lines of `/etc/passwd` besides theirs. */
   systemAccounts: z.string().optional(),
+  /** The pool's file system enforces the limit of `/home`. */
+  hasQuota: z.boolean().optional(),
 });
 export type SliceLayout = z.infer<typeof SliceLayout>;
 
@@ -155,6 +176,8 @@ export const LinuxServices = {
         .min(TASK_UID)
         .max(LINUX_UIDS_PER_DRVM - 1)
         .optional(),
+      /** In place of `uid`: that of one of the site's accounts. */
+      siteUid: TaskAccount.shape.uid.optional(),
     }),
     result: z.unknown(),
   },
@@ -163,6 +186,15 @@ export const LinuxServices = {
     params: z.object({ accounts: z.array(StoredAccount).max(MAX_ACCOUNTS), name: AccountName.optional() }),
     result: Done,
   },
+  /** Looks up one of the site's accounts, and checks its home. */
+  'account.resolve': { params: z.object({ name: AccountName }), result: TaskAccount },
+  /** Copies the SIF file that a task can read at `path` to the pool, unless it is there. `keep`: the digests in use. */
+  'container.import': {
+    params: z.object({ pid: Pid, path: ContainerPath, keep: z.array(ImageDigest).max(MAX_TASKS) }),
+    result: z.object({ digest: ImageDigest }),
+  },
+  /** Unpacks an image on this node, which can take minutes. */
+  'container.unpack': { params: TaskContainer.pick({ kind: true, digest: true }), result: Done },
   'home.rename': { params: z.object({ from: AccountName, to: AccountName }), result: Done },
   /** With personal accounts, whose files the supervisor cannot read. */
   'home.measure': { params: z.object({}), result: z.object({ usedBytes: z.number() }) },

@@ -1,7 +1,7 @@
 /** Personal accounts in a `linux` DRVM (docs/internals/people.md). */
 import { z } from 'zod';
 
-export const AccountMode = z.enum(['shared', 'personal']);
+export const AccountMode = z.enum(['shared', 'personal', 'site']);
 export type AccountMode = z.infer<typeof AccountMode>;
 
 export const FIRST_PERSONAL_UID = 2_000;
@@ -12,13 +12,16 @@ export const SHARED_FOLDER = '/home/shared';
 /** It names a folder and a line of `/etc/passwd`. */
 export const AccountName = z.string().regex(/^\w[\w.+@-]{0,199}$/);
 
-/** The user of a task. All accounts have the group `TASK_UID`. */
+/** Lower ids are the system's. */
+export const FIRST_SITE_UID = 1_000;
+export const NOBODY_UID = 65_534;
+
+/** The user of a task. A personal account has the group `TASK_UID`. */
 export const TaskAccount = z.object({
   name: AccountName,
-  uid: z
-    .int()
-    .min(FIRST_PERSONAL_UID)
-    .max(FIRST_PERSONAL_UID + MAX_ACCOUNTS - 1),
+  uid: z.uint32().min(FIRST_SITE_UID),
+  /** Only one of the site's accounts has it. Both ids are then the host's own. */
+  gid: z.uint32().optional(),
 });
 export type TaskAccount = z.infer<typeof TaskAccount>;
 
@@ -31,6 +34,8 @@ export const Asker = z.object({
   id: z.string().max(100),
   name: z.string().max(255),
   access: z.enum(['view', 'use', 'manage']),
+  /** In a DRVM with the site's accounts: the one that a supra-administrator has given them. */
+  siteAccount: AccountName.optional(),
 });
 export type Asker = z.infer<typeof Asker>;
 

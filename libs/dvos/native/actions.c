@@ -116,7 +116,10 @@ void actions_run(char **words) {
     else if IS("signal") ranks_signal(atoi(take()), true);
     else if IS("signal-launcher") ranks_signal(atoi(take()), false);
     else if IS("on") continue_on_host();
-    else if IS("serve") step_server_main();
+    else if IS("container") {
+      const char *description = take();
+      on_container(description, next);
+    } else if IS("serve") step_server_main();
     else if IS("exec") execute_rest();
     else fail(EXIT_OWN_FAILURE, "unknown action %s", action);
   }

@@ -23,5 +23,6 @@ _Noreturn void step_server_main(void);
 
 /* on.c */
 _Noreturn void on_job_host(const char *host, bool wants_console, char **arguments);
+_Noreturn void on_container(const char *description, char **arguments);
 _Noreturn void die_of(int number);
 uint32_t count_of(char **list);

@@ -52,18 +52,18 @@ export function diskTests() {
   });
 
   test('an endless writer stops at the limit while others work, and continues when there is room', async () => {
-    await sh('beto', 'fallocate -l 1900M ballast');
+    await sh('beto', 'fallocate -l 2000M ballast');
     const endless =
-      'for part in $(seq 600); do head -c 1M /dev/zero; sleep 0.01; done >large; stat -c %s large';
+      'for part in $(seq 400); do head -c 1M /dev/zero; sleep 0.02; done >large; stat -c %s large';
     const { pid } = await start('ana', endless);
     await untilStopped(pid);
     await untilState('degraded');
     const [, size] = (await run("ssh lab@drvs 'echo note >small; cat small; stat -c %s large'")).split('\n');
-    expect(size / 2 ** 20).toBeLessThan(400);
+    expect(size / 2 ** 20).toBeLessThan(300);
     await run('ssh lab@drvs rm ballast', 'beto');
     await ended(pid);
     await untilState('running');
-    expect(await printed('ana', pid)).toBe(`${600 * 2 ** 20}\n`);
+    expect(await printed('ana', pid)).toBe(`${400 * 2 ** 20}\n`);
     await sh('ana', 'rm large');
   });
 

@@ -83,6 +83,15 @@ export function policyTests() {
     await eventuallyPrints('ana', `sstat -nP -j ${id} -o AveRSS`, /^\d+K\n/);
   });
 
+  test('the preview of a drain names a waiting job that would fit no slice', async () => {
+    const [wide] = [
+      await submit('ana', '--hold -N 2 --exclusive --mem=100', 'true'),
+      await submit('ana', '--hold --mem=100', 'true'),
+    ];
+    const { drvms } = await rest('POST', 'nodes/node2/drain-preview');
+    expect(drvms[0].unfitJobs).toEqual([{ job: wide, name: 'sbatch', user: 'ana' }]);
+  });
+
   // Jobs of other tests would take cores of the same host.
   labTest('two jobs have different cores, also after a move', async () => {
     const cores = 'grep Cpus_allowed_list /proc/self/status | cut -f 2';

@@ -1,14 +1,16 @@
 // Each generated session runs undisturbed, and then with a move and a suspension. Both runs must see the same.
+
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { succeed } from '../../support/drvm-files.js';
 import { scaled } from '../../support/lab.js';
-import { addPerson, SLOW_MS, stack } from '../interactive/site.js';
+import { pythonSif } from '../../support/sif.js';
+import { addPerson, SLOW_MS, stack, tokens } from '../interactive/site.js';
 import { createDrvm, type Drvm, print, tally } from './drvm.js';
 import { generateSession, PAUSES, type Session } from './generate.js';
 import { SessionRun } from './session-run.js';
 
 const { SESSIONS_SEED = '1', SESSIONS_COUNT, SESSIONS_ONLY, SESSIONS_STEPS } = process.env;
-const COUNT = Number(SESSIONS_COUNT ?? scaled({ ci: 8, lab: 500 }));
+
 const MIN_MOVED_SHARE = 0.95;
 /** Tasks with locks move one at a time, so a second DRVM keeps the processors busy. */
 const MAX_DRVMS = 2;
@@ -19,8 +21,8 @@ const PEOPLE = ['ana', 'beto', 'carla', 'dario'];
 const MAX_IN_BATCH = { task: BATCH_SIZE, job: 2, ssh: PEOPLE.length };
 const MAX_DIFFERENT_LINES = 3;
 
-function chosenSessions(): Session[] {
-  const numbers = SESSIONS_ONLY?.split(',').map(Number) ?? [...Array(COUNT).keys()];
+function chosenSessions(count: number): Session[] {
+  const numbers = SESSIONS_ONLY?.split(',').map(Number) ?? [...Array(Number(SESSIONS_COUNT ?? count)).keys()];
   if (![Number(SESSIONS_SEED), ...numbers].every(Number.isInteger))
     throw new Error('SESSIONS_SEED takes an integer, and SESSIONS_ONLY integers separated by commas.');
   const given = SESSIONS_STEPS?.split('|').map((text) => text.trim().split(/\s*;\s*/)) ?? [];
@@ -130,14 +132,19 @@ async function runBatch(drvm: Drvm, batch: Session[]) {
   return Promise.all(pairs.map(({ run, expected }) => judge(run, expected)));
 }
 
-export function differentialTests() {
-  const sessions = chosenSessions();
+export function differentialTests({ isPersonal = false } = {}) {
+  const sessions = chosenSessions(isPersonal ? 48 : scaled({ ci: 8, lab: 500 }));
   const batches = batchesOf(sessions);
   let drvms: Drvm[] = [];
 
   beforeAll(async () => {
-    await Promise.all(PEOPLE.slice(2).map((name) => addPerson(name)));
-    drvms = await Promise.all(batches.slice(0, MAX_DRVMS).map((_, index) => createDrvm(`sessions-${index}`)));
+    await Promise.all(PEOPLE.filter((name) => !tokens[name]).map((name) => addPerson(name)));
+    const image = isPersonal ? pythonSif() : undefined;
+    drvms = await Promise.all(
+      batches
+        .slice(0, MAX_DRVMS)
+        .map((_, index) => createDrvm(`${isPersonal ? 'personal' : 'sessions'}-${index}`, image)),
+    );
   }, SLOW_MS);
   afterAll(() => Promise.all(drvms.map((drvm) => drvm.delete())), SLOW_MS);
 

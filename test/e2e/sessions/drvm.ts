@@ -1,5 +1,14 @@
 // A DRVM with a slice on both nodes, whose /home has programs/sessions. Tests reach its files in the pool.
-import { chownSync, existsSync, globSync, mkdirSync, readFileSync, statSync, writeSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
 import { basename, join } from 'node:path';
 import { operate, putFile, succeed } from '../../support/drvm-files.js';
 import { ROOT } from '../../support/stack.js';
@@ -18,7 +27,8 @@ export const tally = (texts: string[]): string[] =>
     .sort((a, b) => b.length - a.length)
     .map((alike) => `  ${alike.length} × ${alike[0]}`);
 
-export async function createDrvm(name: string) {
+/** @param image a SIF file. With it, the DRVM has personal accounts, its jobs have scratch disks, and its plain tasks are containers. */
+export async function createDrvm(name: string, image?: Buffer) {
   const path = `drvms/${name}`;
   await succeed(stack, 'drvms', {
     name,
@@ -27,10 +37,13 @@ export async function createDrvm(name: string) {
     nodes: NODES,
     cpu: 4,
     memoryMiB: 1_536,
+    accounts: image && 'personal',
   });
-  const home = join(stack.data, 'pool/drvms', (await rest('GET', path)).id, 'home');
+  const top = image ? '/home/shared' : '/home';
+  const home = join(stack.data, 'pool/drvms', (await rest('GET', path)).id, top);
+  if (image) await putFile(stack, name, `${top}/python.sif`, image);
   for (const file of globSync(`${PROGRAMS}/*.py`))
-    await putFile(stack, name, `/home/${basename(file)}`, readFileSync(file));
+    await putFile(stack, name, `${top}/${basename(file)}`, readFileSync(file));
   const { uid, gid } = statSync(join(home, 'session.py'));
 
   /** @returns why the operation failed, if it did */
@@ -43,6 +56,8 @@ export async function createDrvm(name: string) {
 
   return {
     name,
+    top,
+    isPersonal: image !== undefined,
     attempt,
     tasks: () => stack.list(`${path}/processes`),
     /** The task may have ended already. */
@@ -51,6 +66,7 @@ export async function createDrvm(name: string) {
     makeFolder(folder: string): string {
       mkdirSync(join(home, folder));
       chownSync(join(home, folder), uid, gid);
+      chmodSync(join(home, folder), 0o775);
       return join(home, folder);
     },
     /** @returns why the task stayed, if it did */

@@ -20,6 +20,8 @@ export class SessionRun {
   failure: string | undefined;
   readonly #folder: string;
   #pause = 0;
+  /** The task that was started. With a container, `pid` is that one's. */
+  #caller: number | undefined;
   #client: ReturnType<typeof begin> | undefined;
   #clientEnding: { code: number; stdout: string } | undefined;
   #observed: Promise<string[]> | undefined;
@@ -41,7 +43,7 @@ export class SessionRun {
   /** Runs to the first pause. */
   async start(): Promise<void> {
     await this.#unlessFailed(async () => {
-      this.pid = await this.#launch(`cd ${this.name}; ${this.session.line}`);
+      this.pid = await this.#launch(`cd ${this.drvm.top}/${this.name};  ${this.session.line}`);
       if (this.session.logsOut) await this.#until('the logout', () => this.#clientEnding);
     });
     await this.advance();
@@ -96,21 +98,29 @@ export class SessionRun {
       await this.#until('the end of ssh', () => this.#clientEnding);
       return this.#clientEnding;
     }
-    const ending = await this.drvm.ending(this.pid, HANG_SECONDS);
+    const pid = this.#caller ?? this.pid;
+    const ending = await this.drvm.ending(pid, HANG_SECONDS);
     if (!ending) throw new Error('the task does not end');
     const stdout =
-      this.session.form === 'job' ? this.#read('job-output') : await stack.printed(this.drvm.name, this.pid);
+      this.session.form === 'job' ? this.#read('job-output') : await stack.printed(this.drvm.name, pid);
     return { code: ending.exitCode, stdout };
   }
 
   async #launch(line: string): Promise<number> {
     const { form, number } = this.session;
-    const { name } = this.drvm;
+    const { name, top, isPersonal } = this.drvm;
     const started = () => this.#until('the start', () => this.#has('paused-0'));
-    if (form === 'task')
-      return (await startTask(stack, name, ['bash', '-c', line], { node: NODES[(number >> 2) % 2] })).pid;
+    if (form === 'task') {
+      const container = isPersonal ? ['apptainer', 'exec', `${top}/python.sif`] : [];
+      this.#caller = (
+        await startTask(stack, name, [...container, 'bash', '-c', line], { node: NODES[(number >> 2) % 2] })
+      ).pid;
+      if (!isPersonal) return this.#caller;
+      await started();
+      return (await this.drvm.tasks()).find(({ ppid }) => ppid === this.#caller).pid;
+    }
     if (form === 'job') {
-      const script = `#!/bin/bash\n#SBATCH --mem=128M -o ${this.name}/job-output\n${line}\n`;
+      const script = `#!/bin/bash\n#SBATCH --mem=128M ${isPersonal ? '--tmp=100M' : ''} -o ${top}/${this.name}/job-output\n${line}\n`;
       const job = await rest('POST', `drvms/${name}/jobs`, { script });
       await started();
       return eventually(

@@ -8,7 +8,7 @@ import { addPackages, installSystem } from '../guest.mjs';
 
 export const SYSTEM = join(ROOT, '.cache/site/root');
 const PACKAGES = [
-  'qemu-guest-agent nfs-kernel-server nftables slirp4netns gcc libc6-dev',
+  'qemu-guest-agent nfs-kernel-server nftables slirp4netns gcc libc6-dev squashfs-tools quota e2fsprogs',
   'lmod python3-matplotlib texlive-latex-base default-jre-headless r-base-core',
 ].flatMap(words);
 /** $1: the folder that the server exports; $2: conda; $3: a source. Conda's packages remember their path. */

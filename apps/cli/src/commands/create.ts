@@ -50,7 +50,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .addOption(
       new Option(
         '--accounts <mode>',
-        'personal gives each person a private home; --dvos is then linux by default',
+        'personal gives each person a private home, and site their home on the nodes; --dvos is then linux by default',
       ).choices(AccountMode.options),
     )
     .option('--owner <user>', 'make it private to this user')

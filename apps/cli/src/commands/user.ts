@@ -109,6 +109,7 @@ export function registerUser(program: Command, shell: Shell): void {
       ['Expires', view.expiresAt ? formatInstant(view.expiresAt) : 'never'],
       ['Two-factor', view.hasTotp ? 'on' : 'off'],
       ['Single sign-on', view.oidcSubject],
+      ['Site account', view.siteAccount],
     ]);
 
   user
@@ -129,18 +130,28 @@ export function registerUser(program: Command, shell: Shell): void {
       'link the user to this identity at the identity provider; empty to unlink',
     )
     .option(
+      '--site-account <login>',
+      "the user's login name in DRVMs with the site's accounts; empty to remove it",
+    )
+    .option(
       '--current-password-file <file>',
       'your current password, to change your own address without a terminal',
     )
-    .action(async (name: string, options: ProfileOptions & ProofOptions & { oidcSubject?: string }) => {
-      const body = {
-        ...profileOf(options),
-        oidcSubject: options.oidcSubject === '' ? null : options.oidcSubject,
-      };
-      if (Object.values(body).every((value) => value === undefined))
-        throw usage('nothing to change', 'See `drvs user set --help`.');
-      show(await change(name, body, options));
-    });
+    .action(
+      async (
+        name: string,
+        options: ProfileOptions & ProofOptions & { oidcSubject?: string; siteAccount?: string },
+      ) => {
+        const body = {
+          ...profileOf(options),
+          oidcSubject: options.oidcSubject === '' ? null : options.oidcSubject,
+          siteAccount: options.siteAccount === '' ? null : options.siteAccount,
+        };
+        if (Object.values(body).every((value) => value === undefined))
+          throw usage('nothing to change', 'See `drvs user set --help`.');
+        show(await change(name, body, options));
+      },
+    );
 
   for (const [verb, description] of [
     ['disable', "refuse a user's sign-ins and end their sessions and tokens; nothing is deleted"],

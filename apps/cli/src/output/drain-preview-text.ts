@@ -16,9 +16,13 @@ export function renderDrainPreview({ node, isComplete, seconds, drvms }: DrainPr
       task.obstacle ?? '',
     ]),
   ]);
-  const notes = drvms.flatMap(({ reasons, outages }) => [
+  const notes = drvms.flatMap(({ name: drvm, reasons, outages, unfitJobs = [] }) => [
     ...reasons.map(({ what, reason, advice }) => `${what}: ${reason}${advice ? `; ${advice}` : ''}`),
     ...outages.map(describeOutage),
+    ...unfitJobs.map(
+      ({ job, name, user }) =>
+        `${drvm}: job ${job} (${name}, ${user}) would fit no slice, and wait until ${node} is back`,
+    ),
   ]);
   return [
     rows.length > 0 ? renderTable(['DRVM', 'OWNER', 'TASK', 'TO', 'PAUSE', 'OBSTACLE'], rows) : '',

@@ -47,6 +47,7 @@ export const PeopleQuery = graphql(`
         state
         expiresAt
         hasTotp
+        siteAccount
         restricted
         needsRestriction
         createdAt

@@ -171,6 +171,11 @@ export const PreviewDrainMutation = graphql(`
           rule
           advice
         }
+        unfitJobs {
+          job
+          name
+          user
+        }
         outages {
           kind
           drvm

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { UnfitJob } from '../job-queue.js';
 import { LocalizableView } from './common.js';
 import { Outage, PlanRejectionView } from './plans.js';
 
@@ -30,6 +31,9 @@ export const DrainPreviewView = z.object({
         reasons: z.array(PlanRejectionView).describe("The planner's reasons for what stays"),
         outages: z.array(Outage),
         tasks: z.array(DrainTask),
+        unfitJobs: z
+          .array(UnfitJob)
+          .describe('The waiting jobs that would fit none of its slices until the node is back'),
       }),
     )
     .describe('The DRVMs on the node; those that stay come first'),

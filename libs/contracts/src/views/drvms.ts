@@ -44,7 +44,7 @@ export const DrvmView = z.object({
     .nullable()
     .describe('name@digest; null for the built-in image, and for kinds without images'),
   environment: z.string().optional().describe('The name of its software environment, if it has one'),
-  accounts: z.enum(['personal']).optional().describe('Absent if its people share one account'),
+  accounts: z.enum(['personal', 'site']).optional().describe('Absent if its people share one account'),
   state: z.enum(DRVM_STATES),
   detail: z.string().describe('Why it is not in its desired state'),
   nodes: z.array(DrvmSlice),

@@ -17,6 +17,7 @@ export const UserView = z.object({
     .describe('Whether a course created this account unrestricted, and no administrator has decided on it'),
   hasTotp: z.boolean().describe('Whether signing in with the password also takes a one-time code'),
   oidcSubject: z.string().nullable().describe('The linked identity at the identity provider, as ISSUER|SUB'),
+  siteAccount: z.string().nullable().describe("The user's login name in DRVMs with the site's accounts"),
   createdAt: Timestamp,
   generation: z.int(),
   password: z.string().optional().describe('A generated password; only in the response to the creation'),

@@ -15,6 +15,9 @@
 /* CR_PLUGIN_STAGE__RESTORE */
 enum { RESTORE_STAGE = 2 };
 
+/* criu-preload.c */
+HOOK __attribute__((weak)) int drvs_dump_as_site_account(void);
+
 static bool is_dumping;
 
 static void continue_wait(pid_t thread) { wait_continue(thread, false); }
@@ -23,7 +26,8 @@ static void mark(const char *name) { close(open(in_checkpoint(name), O_WRONLY | 
 
 /* Without this mark, the action script fails a restore, which nothing would hold (criu-programs.ts). */
 HOOK int cr_plugin_init(int stage) {
-  if (stage == RESTORE_STAGE) mark("restore.plugin");
+  if (stage != RESTORE_STAGE) return drvs_dump_as_site_account ? drvs_dump_as_site_account() : 0;
+  mark("restore.plugin");
   return 0;
 }
 

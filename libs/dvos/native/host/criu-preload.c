@@ -24,6 +24,8 @@
 
 /* Inside a task, the shared account and the group of all accounts (TASK_UID in libs/contracts). */
 enum { TASK_ID = 1000 };
+/* More than MAX_GROUPS in site-accounts.ts. */
+enum { MAX_GIDS = 256 };
 /* `.nfs`, 16 digits for the file and 8 for a counter (fs/nfs/unlink.c). */
 enum { SILLY_PREFIX_LENGTH = 20, SILLY_NAME_LENGTH = 28 };
 
@@ -31,7 +33,30 @@ bool is_acting_as_task;
 
 static uid_t task_uid(void) {
   const char *personal = getenv("DRVS_TASK_UID");
-  return personal ? (uid_t)atoi(personal) : TASK_ID;
+  return personal ? (uid_t)strtoul(personal, NULL, 10) : TASK_ID;
+}
+
+/* The primary gid and the groups of the task. Its last group is the DRVM's. Returns their count. */
+static size_t read_gids(gid_t gids[MAX_GIDS]) {
+  size_t count = 0;
+  for (char *next = getenv("DRVS_SITE_GIDS"); next && count < MAX_GIDS; next = *next ? next + 1 : NULL) gids[count++] = strtoul(next, &next, 10);
+  if (count > 0) return count;
+  gids[0] = gids[1] = TASK_ID;
+  return 2;
+}
+
+/*
+ * A server that squashes root lets only the person open their files. The plugin calls this when a dump begins, so CRIU's
+ * own cache stays root's. CRIU keeps its capabilities, and a program that it executes is root again.
+ */
+int drvs_dump_as_site_account(void) {
+  gid_t gids[MAX_GIDS];
+  if (!getenv("DRVS_SITE_GIDS")) return 0;
+  size_t count = read_gids(gids);
+  gids[count - 1] = strtoul(getenv("DRVS_HOST_GID") ?: "", NULL, 10);
+  if (syscall(SYS_setgroups, count, gids) < 0 || prctl(PR_SET_SECUREBITS, SECBIT_NO_SETUID_FIXUP) < 0) return -1;
+  setfsuid(task_uid());
+  return 0;
 }
 
 /*
@@ -44,7 +69,8 @@ int setgroups(size_t count, const gid_t *groups) {
   if (syscall(SYS_setgroups, count, groups) < 0) return -1;
   if (count > 0 || !step || strcmp(step, "restore") != 0) return 0;
   /* A person reaches the files of colleagues through the group. */
-  if (task_uid() != TASK_ID && syscall(SYS_setgroups, 1, (gid_t[]){TASK_ID}) < 0) return -1;
+  gid_t gids[MAX_GIDS];
+  if (getenv("DRVS_TASK_UID") && syscall(SYS_setgroups, read_gids(gids) - 1, gids + 1) < 0) return -1;
   if (prctl(PR_SET_SECUREBITS, SECBIT_NO_SETUID_FIXUP) < 0) return -1;
   is_acting_as_task = true;
   setfsuid(task_uid());
@@ -61,7 +87,9 @@ int setresuid(uid_t real, uid_t effective, uid_t saved) {
 /* A server lets an owner give a file only to a group of its own. Changing an id resets the flag that opens /proc to CRIU. */
 int fchownat(int folder, const char *path, uid_t owner, gid_t group, int flags) {
   if (!is_acting_as_task) return syscall(SYS_fchownat, folder, path, owner, group, flags);
-  int is_dumpable = prctl(PR_GET_DUMPABLE) == 1, former = setfsgid(TASK_ID);
+  gid_t gids[MAX_GIDS];
+  read_gids(gids);
+  int is_dumpable = prctl(PR_GET_DUMPABLE) == 1, former = setfsgid(gids[0]);
   int result = syscall(SYS_fchownat, folder, path, owner, group, flags);
   setfsgid(former);
   prctl(PR_SET_DUMPABLE, is_dumpable);

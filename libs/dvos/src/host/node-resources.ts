@@ -21,6 +21,8 @@ export interface NodeResources {
   readonly privateFolders: readonly string[];
   /** On the node's own disk, for the scratch disks of jobs. */
   readonly scratchFolder: string;
+  /** On the node's own disk, for unpacked SIF files. */
+  readonly containersFolder: string;
   /** Native programs may use Intel AMX. */
   readonly allowsAmx: boolean;
   /** QEMU's CPU model for guests that first boot here. */

@@ -44,6 +44,14 @@ const SOURCES = {
   skopeo: { conda: 'skopeo', debian: 'skopeo' },
   xz: { conda: 'xz', debian: 'xz-utils' },
   zstd: { conda: 'zstd', debian: 'zstd' },
+  unsquashfs: {
+    conda: 'squashfs-tools',
+    debian: 'squashfs-tools',
+    isUsable: async (path) =>
+      (await execute('sh', ['-c', '"$0" -help-all 2>&1 || "$0" -help 2>&1 || :', path])).includes(
+        '-excludes',
+      ),
+  },
   bridge: { debian: 'iproute2' },
   tc: { debian: 'iproute2' },
   wg: { debian: 'wireguard-tools' },

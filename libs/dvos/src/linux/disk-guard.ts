@@ -24,8 +24,10 @@ export class DiskGuard {
   round: number | undefined;
   /** The usage at which that round began. */
   #brakedAtBytes = 0;
-  /** Of the pool, at the last measurement. */
-  #freeBytes: number | undefined;
+  /** Of the pool, at the last check. */
+  #freeBytes = 0;
+  /** What the pool has lost since the last measurement. Deletions elsewhere must not hide a writer, so gains do not count. */
+  #grownBytes = Number.POSITIVE_INFINITY;
   #deletedBytes = 0;
   #rest = new Deadline(0);
 
@@ -53,9 +55,10 @@ export class DiskGuard {
         : Number.POSITIVE_INFINITY;
     const left = (): number =>
       files.hasQuota ? Number.POSITIVE_INFINITY : files.disk.limitBytes - files.disk.usedBytes;
-    const grownBytes = this.#freeBytes === undefined ? Number.POSITIVE_INFINITY : this.#freeBytes - freeBytes;
-    const isDue = grownBytes > left() || left() < 0 || this.#deletedBytes > 0;
-    if (isDue && this.#rest.hasPassed) await this.#measure(freeBytes);
+    this.#grownBytes += Math.max(0, this.#freeBytes - freeBytes);
+    this.#freeBytes = freeBytes;
+    const isDue = this.#grownBytes > left() || left() < 0 || this.#deletedBytes > 0;
+    if (isDue && this.#rest.hasPassed) await this.#measure();
     await this.#setBrake(left() < 0 || spareBytes < 0);
     if (this.round === undefined) {
       for (const task of table
@@ -66,10 +69,10 @@ export class DiskGuard {
         table.saveLater(task);
       }
     }
-    return Math.min(spareBytes, left() - Math.max(0, (this.#freeBytes ?? freeBytes) - freeBytes));
+    return Math.min(spareBytes, files.hasQuota ? left() : left() - this.#grownBytes);
   }
 
-  async #measure(freeBytes: number): Promise<void> {
+  async #measure(): Promise<void> {
     const { files, table, peers } = this.deps;
     const beganMs = performance.now();
     const indexes = new Set(table.alive().flatMap(({ state, index }) => (state === 'running' ? index : [])));
@@ -80,7 +83,7 @@ export class DiskGuard {
       .values()
       .reduce((sum, bytes) => sum + bytes, 0);
     await files.usedBytes(this.#deletedBytes);
-    this.#freeBytes = freeBytes;
+    this.#grownBytes = 0;
     this.#rest = new Deadline(REST_FACTOR * (performance.now() - beganMs));
   }
 

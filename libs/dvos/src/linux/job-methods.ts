@@ -5,6 +5,7 @@ import { resolve } from 'node:path/posix';
 import { DrvsError, homeOf, MAX_JOB_SCRIPT_BYTES } from '@drvs/contracts';
 import type { OptionalMethods, Params } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
+import { unfitAfterDrain } from './jobs/capacity.js';
 import { changeJobs, controlJobs } from './jobs/job-control.js';
 import { JobError, unknownJob } from './jobs/job-error.js';
 import { outputOf } from './jobs/job-output.js';
@@ -14,6 +15,8 @@ import { jobRow } from './jobs/job-row.js';
 import type { Selection } from './jobs/job-table.js';
 import type { Invocation, SlurmDeps } from './slurm/invocation.js';
 import { batchJobOf, requireOnlyOptions } from './slurm/sbatch.js';
+
+const MAX_UNFIT_JOBS = 100;
 
 type JobMethodDeps = Parts<'files'> & SlurmDeps;
 
@@ -60,6 +63,14 @@ export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
       [...table.accounts.values()]
         .flatMap(({ user, months }) => months.map((month) => ({ ...month, user })))
         .sort((a, b) => b.month.localeCompare(a.month) || b.cpuHours - a.cpuHours),
+    'job.listUnfit'(drain) {
+      const stopsFitting = unfitAfterDrain(deps, drain);
+      return table
+        .active()
+        .filter((job) => job.state === 'PENDING' && stopsFitting(table.submissionOf(job).request))
+        .slice(0, MAX_UNFIT_JOBS)
+        .map((job) => ({ job: job.id, name: job.name, user: table.submissionOf(job).user }));
+    },
     'job.pause'({ durationMs }) {
       deps.scheduling.pause(durationMs);
       return {};

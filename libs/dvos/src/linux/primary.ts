@@ -15,6 +15,7 @@ import { type PrimaryMethods, TaskSystem } from '../supervisor/primary/task-syst
 import type { Handover } from '../supervisor/primary/task-table.js';
 import type { TermOptions } from '../supervisor/primary/term.js';
 import type { Primary } from '../supervisor/role.js';
+import { chargeCaller, enforceSharedMemory, startContainer } from './apptainer/container-tasks.js';
 import { DiskGuard } from './disk-guard.js';
 import { holdJobsForRestore, jobMethods } from './job-methods.js';
 import { Callers } from './jobs/callers.js';
@@ -61,6 +62,7 @@ export class LinuxPrimary implements Primary {
       resume: (task) => this.checkpoints.resume(task),
       serveCommand: (task, fields, signal) =>
         fields[0]?.startsWith('slurm') ? slurm.serve(task, fields, signal) : undefined,
+      startContainer: (caller, request) => startContainer(parts, caller, request),
       brake: () => this.#diskGuard.round,
       isHolding: () => this.suspension.isHolding,
       isFrozen: () => freeze.isInForce,
@@ -69,7 +71,9 @@ export class LinuxPrimary implements Primary {
         void this.suspension.resume();
         void this.#diskGuard.run();
       },
-      onEnd: ({ record }) => {
+      onEnd: (task) => {
+        const { record } = task;
+        if (record.container) chargeCaller(parts, task);
         if (record.queued?.checkpoint || record.suspended) this.checkpoints.collectGarbage();
         if (record.job !== undefined) this.jobs.wake();
         if (record.reservation?.scratchMiB)
@@ -94,6 +98,7 @@ export class LinuxPrimary implements Primary {
       if (!parts.acceptsWork()) return;
       this.runs.superviseAll();
       callers.check();
+      enforceSharedMemory(parts);
       chargeOutside();
       this.scheduling.run();
       jobTable.prune();

@@ -21,6 +21,8 @@ export interface GuestSystem {
   tasks(): readonly ProcessRow[];
   addressOf(pid: number): string;
   start(request: GuestStart): Promise<{ readonly pid: number }>;
+  /** For `apptainer`. `node` describes the container. */
+  startContainer?: GuestSystem['start'];
   wait(pid: number, signal: AbortSignal): Promise<Ending>;
   kill(pid: number, signal: string): Promise<unknown>;
 }
@@ -70,7 +72,7 @@ export async function serveGuestRequest(
   signal: AbortSignal,
 ): Promise<string> {
   const respond = async (): Promise<Response> => {
-    if (name === 'on' || name === 'on-ssh') return on(system, pid, name, args, signal);
+    if (['on', 'on-ssh', 'on-container'].includes(name)) return on(system, pid, name, args, signal);
     if (name === 'nodes') return nodes(system, pid, args);
     if (name === 'tasks') return args[0] === 'kill' ? kill(system, args.slice(1)) : tasks(system, args);
     return { exitCode: 2, text: `${name}: no such command\n` };
@@ -80,7 +82,10 @@ export async function serveGuestRequest(
     const { code, message, hint } = DrvsError.from(error);
     // The primary is moving, and the command asks again.
     if (code === 'OperationUnderWay') throw error;
-    return { exitCode: NOT_STARTED, text: `${name}: ${message}\n${hint ? `hint: ${hint}\n` : ''}` };
+    return {
+      exitCode: NOT_STARTED,
+      text: `${shownName(name)}: ${message}\n${hint ? `hint: ${hint}\n` : ''}`,
+    };
   });
   return `${exitCode} ${text}`;
 }
@@ -97,7 +102,8 @@ async function on(
   const [node, token, port, terminals, ...argv] = request.data;
   // A host list may have been read before its node was closed, and the job should run anyway.
   const isStale = name === 'on-ssh' && system.nodes().some((other) => other.name === node && !other.isOpen);
-  const { pid } = await system.start({
+  const start = (name === 'on-container' && system.startContainer) || system.start.bind(system);
+  const { pid } = await start({
     ppid,
     node: node === 'any' || isStale ? null : node,
     argv,
@@ -106,8 +112,13 @@ async function on(
     requestKey: `on ${ppid} ${token}`,
   });
   const { exitCode, reason } = await system.wait(pid, signal);
-  return { exitCode, text: reason === null || exitCode === 0 ? '' : `${name}: task ${pid}: ${reason}\n` };
+  return {
+    exitCode,
+    text: reason === null || exitCode === 0 ? '' : `${shownName(name)}: task ${pid}: ${reason}\n`,
+  };
 }
+
+const shownName = (name: string): string => (name === 'on-container' ? 'apptainer' : name);
 
 function usage(text: string, args: string[]): Response {
   return { exitCode: args[0] === '--help' || args[0] === '-h' ? 0 : 2, text };

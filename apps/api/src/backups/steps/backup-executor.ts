@@ -1,6 +1,7 @@
-import { DrvsError, msg, type OperationKind } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, msg, type OperationKind } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { whileJobsPause } from '../../drvms/containers/job-pause.js';
 import { LifecycleExecutor } from '../../drvms/lifecycle/lifecycle-executor.js';
 import { refuseUnfinishedRestore } from '../../drvms/lifecycle/start-request.js';
 import { CONTROL_PLANE } from '../../drvms/state/backup-work.js';
@@ -29,6 +30,8 @@ import { definitionOf, relatedSettingsOf } from './drvm-definition.js';
 import { finishRestore, loadBackup } from './drvm-restore.js';
 import { EnvironmentBackups } from './environment-backups.js';
 import { ImageBackups } from './image-backups.js';
+
+const PAUSE_TIMEOUT_MS = 3_000;
 
 /** Executes the steps of backups, verifications, restores and prunes. */
 @Injectable()
@@ -143,7 +146,12 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
         image,
         environment: await this.environments.describe(drvm.tenantId, drvm.environment),
       };
-      await exportFiles(await step.primary(), write(definition), warn);
+      const primary = await step.primary();
+      const copy = (): Promise<unknown> => exportFiles(primary, write(definition), warn);
+      // A job that starts meanwhile would leave half of its files in the backup.
+      const pause = (durationMs: number): Promise<unknown> =>
+        primary.agent.callContainer(drvm.id, 'job.pause', { durationMs }, { timeoutMs: PAUSE_TIMEOUT_MS });
+      await (capabilitiesOf(drvm.dvos).slurmJobs && !isStopped ? whileJobsPause(pause, copy, 0) : copy());
     }
     if (isStopped) await step.stop();
     return warnings.length > 0 ? { output: { warnings } } : {};

@@ -29,14 +29,10 @@ export function requireFit({ drvm, bytes }: Manifest, target: DrvmRow): void {
     );
   }
   if (drvm!.request.accounts !== peopleSettingsOf(target.request).accounts) {
-    throw new DrvsError(
-      'InvalidInput',
-      msg`only one of the backup and ${target.name} has personal accounts`,
-      {
-        field: 'into',
-        hint: 'Restore the backup as a new DRVM (--as NAME), and copy the files.',
-      },
-    );
+    throw new DrvsError('InvalidInput', msg`the backup and ${target.name} have different kinds of accounts`, {
+      field: 'into',
+      hint: 'Restore the backup as a new DRVM (--as NAME), and copy the files.',
+    });
   }
   // In a pool, holes may take no space; its container decides.
   const limit = Math.ceil(usableDiskGiB(target, target.slices) * 1_000 + 1) * (GIB / 1_000);

@@ -7,12 +7,13 @@ const RENEW_EVERY_MS = 3_000;
 const AFTER_MS = 5_000;
 
 /**
- * Keeps waiting jobs from taking the room that `work` makes for running ones.
+ * Keeps waiting jobs from starting during `work`, such as in the room that it makes for running ones.
  * @param pause its failure is ignored: a DRVM that does not respond starts no job, and a move checks its room itself
  */
 export async function whileJobsPause<T>(
   pause: (durationMs: number) => Promise<unknown>,
   work: () => Promise<T>,
+  afterMs = AFTER_MS,
 ): Promise<T> {
   const done = new AbortController();
   const renew = (durationMs: number): Promise<unknown> => pause(durationMs).catch(() => undefined);
@@ -26,6 +27,6 @@ export async function whileJobsPause<T>(
   } finally {
     done.abort();
     await renewing;
-    await renew(AFTER_MS);
+    await renew(afterMs);
   }
 }

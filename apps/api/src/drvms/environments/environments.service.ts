@@ -25,6 +25,7 @@ import { keyset } from '../../platform/http/paging.js';
 import { imageNodes } from '../images/image-nodes.js';
 import { drvmViewOf } from '../state/drvm.repository.js';
 import { requireEnvironment } from '../state/drvm-environment.js';
+import { peopleSettingsOf, requireSiteAuthority } from '../state/drvm-people.js';
 import { findDrvm } from '../state/drvm-view.js';
 import { SpecPush } from '../state/spec-push.js';
 import {
@@ -128,6 +129,9 @@ export class EnvironmentsService {
     const { name, tenant } = build;
     const [kind, subject, tenantId] = ['environment.build', `environment/${name}`, tenant.id] as const;
     await requireUpgraded(this.database.unrestricted);
+    const ofSite = { tenantId, environment: name, request: { path: ['accounts'], equals: 'site' } };
+    if (!repaired && (await this.database.unrestricted.drvm.count({ where: ofSite })) > 0)
+      requireSiteAuthority(actor);
     const params: EnvironmentBuild = {
       ...build,
       tenant: { id: tenantId, name: tenant.name },
@@ -203,9 +207,10 @@ export class EnvironmentsService {
   /** New tasks, shells and kernels of the DRVM get it at once. */
   async assign(actor: Actor, reference: string, environment: string | null): Promise<DrvmView> {
     requirePermission(actor, 'drvm:write');
-    const { id, name, tenantId, tenant, dvos } = await this.database.as(actor, (tx) =>
+    const { id, name, tenantId, tenant, dvos, request } = await this.database.as(actor, (tx) =>
       findDrvm(tx, reference),
     );
+    if (peopleSettingsOf(request).accounts === 'site') requireSiteAuthority(actor);
     const drvm = await this.database.system(async (tx) => {
       await lockTenant(tx, tenantId);
       await requireNotQuarantined(tx, id);

@@ -1,5 +1,6 @@
 import { DrvsError, type ImageView, msg } from '@drvs/contracts';
-import type { Prisma } from '../../gen/client.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
+import type { Image, Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
 import { pinnedName } from '../state/drvm-image.js';
@@ -7,9 +8,17 @@ import { pinnedName } from '../state/drvm-image.js';
 export const WITH_TENANT = { tenant: { select: { name: true } } } as const;
 export type ImageRow = Prisma.ImageGetPayload<{ include: typeof WITH_TENANT }>;
 
+/** The specs of a department's DRVMs list its images. */
+async function withNewSpecs(tx: Transaction, image: Image): Promise<Image> {
+  await sliceRepository.renewSpecsOfLinuxDrvms(tx, image.tenantId);
+  return image;
+}
+
 export const imageRepository = {
-  create: (tx: Transaction, data: Prisma.ImageUncheckedCreateInput) => tx.image.create({ data }),
-  remove: (tx: Transaction, id: string) => tx.image.delete({ where: { id } }),
+  create: async (tx: Transaction, data: Prisma.ImageUncheckedCreateInput): Promise<Image> =>
+    withNewSpecs(tx, await tx.image.create({ data })),
+  remove: async (tx: Transaction, id: string): Promise<Image> =>
+    withNewSpecs(tx, await tx.image.delete({ where: { id } })),
 };
 
 /** By id, by name, or by `tenant~name`. @throws DrvsError NotFound, also for what the actor may not see */

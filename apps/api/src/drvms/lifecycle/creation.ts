@@ -110,7 +110,7 @@ export class Creation {
           vm,
           applications: input.applications,
           environment: input.environment,
-          accounts: input.accounts === 'personal' ? input.accounts : undefined,
+          accounts: input.accounts === 'shared' ? undefined : input.accounts,
           ownerId: owner?.id,
           ...(onDemand && { onDemand }),
           ...(replicate && { replicate }),

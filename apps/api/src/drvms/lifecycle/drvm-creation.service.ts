@@ -136,7 +136,7 @@ export class DrvmCreationService {
     const tenant = await this.#tenantFor(actor, input);
     const [owner] = await this.#ownersOf(tenant, [input]);
     await withPinnedImage(this.database.unrestricted, tenant, input);
-    await requireAccounts(this.database.unrestricted, input);
+    await requireAccounts(this.database.unrestricted, actor, input);
     await requireEnvironment(this.database.unrestricted, tenant, input);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
@@ -191,7 +191,7 @@ export class DrvmCreationService {
     const [owner = restore?.owner] = await this.#ownersOf(tenant, [asked]);
     const input = await withPinnedImage(this.database.unrestricted, tenant, asked);
     // That of a backup may still be being rebuilt.
-    await requireAccounts(this.database.unrestricted, input);
+    await requireAccounts(this.database.unrestricted, actor, input);
     if (!restore) await requireEnvironment(this.database.unrestricted, tenant, input);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
@@ -321,7 +321,7 @@ export class DrvmCreationService {
     for (const [index, member] of members.entries()) {
       member.owner = owners[index];
       member.input = await withPinnedImage(this.database.unrestricted, tenant, member.input);
-      await requireAccounts(this.database.unrestricted, member.input);
+      await requireAccounts(this.database.unrestricted, actor, member.input);
       await requireEnvironment(this.database.unrestricted, tenant, member.input);
     }
     for (let attempt = 0; ; attempt++) {

@@ -46,7 +46,7 @@ export class AccountsService {
       await tx.$executeRaw`SELECT FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
       const drvm = await findDrvm(tx, id);
       if (peopleSettingsOf(drvm.request).accounts) return drvmViewOf(drvm);
-      await requireAccounts(tx, { dvos, accounts: 'personal' });
+      await requireAccounts(tx, actor, { dvos, accounts: 'personal' });
       await requireNotQuarantined(tx, id);
       await requireConvertible(tx, drvm);
       await setPeopleSetting(tx, id, 'accounts', 'personal');

@@ -49,7 +49,7 @@ export const NewDrvm = z.strictObject({
     ),
   environment: Name.optional().describe("For linux: one of the tenant's software environments"),
   accounts: AccountMode.optional().describe(
-    'For linux: `personal` gives each person a uid and a private home; by default all share one account',
+    'For linux: `personal` gives each person a uid and a private home, and `site` their account and home on the nodes; by default all share one account',
   ),
   guests: z
     .int()

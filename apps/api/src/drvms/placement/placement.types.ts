@@ -42,7 +42,7 @@ export class CreateDrvmInput {
   image?: string;
   @Field(() => String, { nullable: true, description: 'For linux: a software environment' })
   environment?: string;
-  @Field(() => String, { nullable: true, description: 'For linux: shared (the default) or personal' })
+  @Field(() => String, { nullable: true, description: 'For linux: shared (the default), personal or site' })
   accounts?: string;
   @Field(() => Int, { nullable: true, description: 'For vm' }) guests?: number;
   @Field(() => Int, { nullable: true, description: 'For vm: how long a guest may take to shut down' })

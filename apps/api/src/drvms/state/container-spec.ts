@@ -5,7 +5,9 @@ import {
   DrvsError,
   DvosKind,
   type GivenDevice,
+  isDiskImage,
   isWritableFolder,
+  type LinuxSpec,
   type ResourceAmounts,
   StorageVersion,
   type Tuning,
@@ -27,7 +29,20 @@ const MAX_NAME = 64;
 const FOUNDERS = [0, 1, 2];
 
 export const WITH_SPEC = {
-  tenant: { select: { name: true, folders: true, outbound: true, proxy: true } },
+  tenant: {
+    select: {
+      name: true,
+      folders: true,
+      outbound: true,
+      proxy: true,
+      users: {
+        where: { siteAccount: { not: null } },
+        select: { siteAccount: true },
+        orderBy: { name: 'asc' },
+      },
+      images: { select: { name: true, digest: true, files: true }, orderBy: { name: 'asc' } },
+    },
+  },
   slices: {
     include: {
       node: {
@@ -98,6 +113,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         image: digestOf(drvm.image),
         homeGiB: pooledDiskGiB(drvm),
         ...peopleSettingsOf(drvm.request),
+        ...grantsOf(drvm),
         ...(drvm.environment !== null && {
           environment: environmentSpecOf(drvm.environment, drvm.environmentRow),
         }),
@@ -142,6 +158,19 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
       })),
     authorityCertificate: drvm.authorityCertificate,
     certificate: own.certificate,
+  };
+}
+
+/** The department's site accounts and images, for a DRVM that can use them. */
+function grantsOf({ dvos, request, tenant }: SpecifiedDrvm): Pick<LinuxSpec, 'siteAccounts' | 'images'> {
+  const images = tenant.images
+    .filter((image) => !isDiskImage(image))
+    .map(({ name, digest }) => ({ name, digest }));
+  return {
+    ...(peopleSettingsOf(request).accounts === 'site' && {
+      siteAccounts: tenant.users.map(({ siteAccount }) => siteAccount!),
+    }),
+    ...(capabilitiesOf(dvos).slurmJobs && images.length > 0 && { images }),
   };
 }
 

@@ -4,11 +4,13 @@ import { AccountMode, capabilitiesOf, DrvsError, LinuxSpec, msg, QueuePolicy } f
 import { linuxNodeBefore } from '../../cluster/nodes/mixed-releases.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Prisma } from '../../gen/client.js';
+import { type Actor } from '../../platform/access/actor.js';
+import { mayDo } from '../../platform/access/permissions.js';
 import { Transaction } from '../../platform/database/database.js';
 
 export function peopleSettingsOf(request: Prisma.JsonValue): Pick<LinuxSpec, 'accounts' | 'queue'> {
   const { accounts, jobPolicy } = request as { accounts?: AccountMode; jobPolicy?: QueuePolicy };
-  return { ...(accounts === 'personal' && { accounts }), ...(jobPolicy && { queue: jobPolicy }) };
+  return { ...(accounts && accounts !== 'shared' && { accounts }), ...(jobPolicy && { queue: jobPolicy }) };
 }
 
 /** Raises the generation, and renews the specs. Undefined removes a setting. */
@@ -27,9 +29,11 @@ export async function setPeopleSetting(
 /** An earlier release would run all tasks as one user. @throws DrvsError */
 export async function requireAccounts(
   tx: Pick<Transaction, 'node'>,
+  actor: Actor,
   { dvos, accounts }: { dvos: string; accounts?: AccountMode },
 ): Promise<void> {
-  if (accounts !== 'personal') return;
+  if (accounts === undefined || accounts === 'shared') return;
+  if (accounts === 'site') requireSiteAuthority(actor);
   if (!capabilitiesOf(dvos).slurmJobs)
     throw new DrvsError('InvalidInput', msg`a ${dvos} DRVM cannot have personal accounts`, {
       field: 'accounts',
@@ -40,4 +44,16 @@ export async function requireAccounts(
     throw new DrvsError('StateConflict', msg`${old} runs a release without personal accounts`, {
       hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
     });
+}
+
+/** Whoever chooses the software of such a DRVM can act as its people, on their own files. @throws DrvsError NotAllowed */
+export function requireSiteAuthority(actor: Actor): void {
+  if (mayDo(actor, 'setting:write')) return;
+  throw new DrvsError(
+    'NotAllowed',
+    "only a supra-administrator can create a DRVM with the site's accounts, or change its software",
+    {
+      hint: 'Ask a supra-administrator.',
+    },
+  );
 }

@@ -76,7 +76,7 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
     dvos: row.dvos,
     image: row.image,
     environment: environmentOf(row.request),
-    accounts: (row.request as { accounts?: 'personal' }).accounts,
+    accounts: (row.request as { accounts?: 'personal' | 'site' }).accounts,
     state: row.state,
     detail: row.detail,
     nodes: row.slices.map((slice) => ({

@@ -23,7 +23,16 @@ export async function askerFor(tx: Transaction, actor: Actor, drvm: DrvmRow): Pr
   if (access === 'manage') await requireAccess(tx, actor, drvm, access);
   const id = await personIdOf(tx, actor);
   const isToken = settings.accounts !== undefined && id.startsWith(TOKEN_PREFIX);
-  return { id, access, name: isToken ? `token-${id.slice(-8)}` : personOf(actor) };
+  const user =
+    settings.accounts === 'site' && !isToken
+      ? await tx.user.findFirst({ where: { id, tenantId: drvm.tenantId } })
+      : null;
+  return {
+    id,
+    access,
+    name: isToken ? `token-${id.slice(-8)}` : personOf(actor),
+    siteAccount: user?.siteAccount ?? undefined,
+  };
 }
 
 export const TOKEN_PREFIX = 'token:';

@@ -139,6 +139,13 @@ const SESSIONS = {
  */
 @Injectable()
 export class AuthService {
+  /** Checks a password that is not the user's own here. The sign-in by LDAP sets it. @returns null if it is wrong there too */
+  checkElsewhere: (
+    name: string,
+    password: string,
+    address: string,
+    known: UserRow | null,
+  ) => Promise<UserRow | null> = async () => null;
   readonly #tokens = this.#loader<TokenRow>(TOKENS, ({ id }) => id);
   readonly #linked = this.#loader<LinkedRow>(LINKED, ({ id }) => id);
   readonly #sessions = this.#loader<SessionRow>(SESSIONS, ({ hash }) => hash);
@@ -198,16 +205,19 @@ export class AuthService {
   /** @throws DrvsError NotAuthenticated, AccountInactive, TooManyRequests */
   async checkPassword(typedName: string, password: string, address: string): Promise<UserRow> {
     const name = typedName.toLowerCase();
-    const user = await this.database.unrestricted.user.findUnique({
+    let user = await this.database.unrestricted.user.findUnique({
       where: { name },
       include: { tenant: true },
     });
     const passwordHash = user?.passwordHash ?? null;
     // Counted per password, so that a reset unlocks the account in every API process.
     const account = sha256(`${name}/${passwordHash}`);
-    const isRight = await this.throttle.attempt(account, clientNetwork(address), () =>
-      verifyPassword(passwordHash, password),
-    );
+    const isRight = await this.throttle.attempt(account, clientNetwork(address), async () => {
+      if (await verifyPassword(passwordHash, password)) return true;
+      const proven = await this.checkElsewhere(name, password, address, user);
+      user = proven ?? user;
+      return proven !== null;
+    });
     if (!user || !isRight) {
       const reason = user ? 'wrong password' : 'unknown user';
       await this.recordFailedLogin(name, user?.tenantId ?? null, { address, reason });

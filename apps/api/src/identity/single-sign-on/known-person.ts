@@ -1,4 +1,4 @@
-import { DrvsError, type Localizable, msg } from '@drvs/contracts';
+import { AccountName, DrvsError, type Localizable, msg } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
 import type { GroupRule } from '../../platform/settings/settings.js';
 import { isActive } from '../auth/account-state.js';
@@ -17,7 +17,7 @@ interface Rights {
 export interface Admission {
   user: UserRow;
   /** What the sign-in did to the account, for the audit. */
-  changes: ('create' | 'link' | 'role')[];
+  changes: ('create' | 'link' | 'role' | 'siteAccount')[];
   /** The user has lost the role that their groups gave. Their credentials have ended; commit that, then throw this. */
   refusal?: DrvsError;
 }
@@ -90,6 +90,19 @@ export async function knownPerson(
   const change = { ...(refusal ? {} : given), roleFromProvider: true, passwordHash: NO_PASSWORD };
   user = await userRepository.revise(tx, user.id, change);
   return { user, changes: refusal ? changes : [...changes, 'role'], refusal };
+}
+
+/** A department's administrator may have made the user, so every other way to sign in as them ends. A mapping that exists stays. */
+export async function withSiteAccount(
+  tx: Transaction,
+  admission: Admission,
+  siteAccount: string,
+): Promise<Admission> {
+  const { user, changes, refusal } = admission;
+  if (refusal || user.siteAccount !== null || !AccountName.safeParse(siteAccount).success) return admission;
+  await credentialRepository.revokeAllOf(tx, user.id);
+  const change = { siteAccount, passwordHash: NO_PASSWORD, accountId: null };
+  return { user: await userRepository.revise(tx, user.id, change), changes: [...changes, 'siteAccount'] };
 }
 
 async function obstacle(

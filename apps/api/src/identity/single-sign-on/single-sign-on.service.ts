@@ -2,18 +2,13 @@ import { DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import * as oidc from 'openid-client';
 import { z } from 'zod';
-import { systemActor } from '../../platform/access/actor.js';
-import { AuditService } from '../../platform/audit/audit.service.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
-import { Database } from '../../platform/database/database.js';
 import type { IdentityProvider } from '../../platform/settings/settings.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { AuthService, type Client, type SignedIn } from '../auth/auth.service.js';
-import type { UserRow } from '../auth/user.repository.js';
-import { claimOf, type ProvenPerson, personOf } from './claims.js';
-import { knownPerson } from './known-person.js';
+import { Admissions } from './admission.service.js';
+import { claimOf, personOf } from './claims.js';
 
-const PROVIDER = systemActor('(identity provider)');
 const SEALED_FOR = 'sign-in';
 /** Who takes longer to type a password begins again. */
 export const BEGUN_FOR_MS = 15 * 60_000;
@@ -40,9 +35,8 @@ export class SingleSignOn {
   constructor(
     private readonly settings: SettingsService,
     private readonly secrets: SecretBox,
-    private readonly database: Database,
     private readonly auth: AuthService,
-    private readonly audit: AuditService,
+    private readonly admissions: Admissions,
   ) {}
 
   /** What stands on its button; null where people sign in by passwords alone. */
@@ -96,32 +90,8 @@ export class SingleSignOn {
         ? {}
         : await oidc.fetchUserInfo(configuration, tokens.access_token, token.sub);
     const person = personOf({ ...more, ...token }, provider);
-    const user = await this.#admit(person, provider).catch(async (error: unknown) => {
-      const details = { address: client.address, by: token.iss, subject: person.subject };
-      if (error instanceof DrvsError)
-        await this.auth.recordFailedLogin(person.name, null, { ...details, reason: error.message });
-      throw error;
-    });
+    const user = await this.admissions.admit(person, provider, { address: client.address, by: token.iss });
     return { ...(await this.auth.signIn(user, 'oidc', client, token.iss)), next };
-  }
-
-  async #admit(person: ProvenPerson, { newcomersTo, groups }: IdentityProvider): Promise<UserRow> {
-    const { user, refusal } = await this.database.system(async (tx) => {
-      const admission = await knownPerson(tx, person, newcomersTo, groups);
-      const { name, role, tenantId } = admission.user;
-      const { changes } = admission;
-      if (changes.length > 0) {
-        const action = changes.includes('create') ? 'user.create' : 'user.change';
-        await this.audit.append(tx, PROVIDER, action, `user/${name}`, tenantId, {
-          role,
-          changes,
-          subject: person.subject,
-        });
-      }
-      return admission;
-    });
-    if (refusal) throw refusal;
-    return user;
   }
 
   async #provider(): Promise<{ provider: IdentityProvider; configuration: oidc.Configuration }> {

@@ -33,8 +33,17 @@ export async function administer<T>(
   });
 }
 
-/** A department's administrator must not be able to sign in as another. One who has no credentials yet can be invited. */
-export function refuseFellow(actor: Actor, { id, name, role, passwordHash, oidcSubject }: UserRow): void {
+/** A department's administrator must not be able to sign in as another, or as one of the site's accounts. One who has no credentials yet can be invited. */
+export function refuseFellow(
+  actor: Actor,
+  { id, name, role, passwordHash, oidcSubject, siteAccount }: UserRow,
+): void {
+  if (actor.role === 'tenant-admin' && siteAccount !== null && id !== actor.userId)
+    throw new DrvsError(
+      'NotAllowed',
+      msg`${name} has one of the site's accounts, so you cannot change how they sign in`,
+      { hint: 'Ask a supra-administrator.' },
+    );
   if (actor.role !== 'tenant-admin' || role !== 'tenant-admin' || id === actor.userId) return;
   if (passwordHash === NO_PASSWORD && oidcSubject === null) return;
   throw new DrvsError(

@@ -1,4 +1,4 @@
-import { ROLES } from '@drvs/contracts';
+import { AccountName, ROLES } from '@drvs/contracts';
 import { z } from 'zod';
 import { MAX_PASSWORD_LENGTH, MIN_PASSWORD_LENGTH } from '../auth/password.js';
 
@@ -63,10 +63,15 @@ export const UserChange = z.strictObject({
   oidcSubject: z
     .string()
     .max(1_000)
-    .refine((text) => /^https?:\/\/[^|]+\|./.test(text), 'expected ISSUER|SUB')
+    .refine((text) => /^(https?:\/\/[^|]+|ldap)\|./.test(text), 'expected ISSUER|SUB')
     .nullable()
     .optional()
-    .describe('Links the user to an identity at the identity provider, as ISSUER|SUB; null unlinks'),
+    .describe(
+      'Links the user to an identity at the identity provider, as ISSUER|SUB, or in the directory, as ldap|UUID; null unlinks',
+    ),
+  siteAccount: AccountName.nullable()
+    .optional()
+    .describe("The user's login name in DRVMs with the site's accounts. Only a supra-administrator sets it"),
   currentPassword: z
     .string()
     .max(MAX_PASSWORD_LENGTH)

@@ -95,8 +95,15 @@ export class UsersResolver {
     @Args('input', { type: () => UserChangeInput }) input: UserChangeInput,
   ): Promise<UserView> {
     // Null clears these.
-    const { displayName, email, expiresAt, oidcSubject } = input;
-    const change = UserChange.parse({ ...withoutNulls(input), displayName, email, expiresAt, oidcSubject });
+    const { displayName, email, expiresAt, oidcSubject, siteAccount } = input;
+    const change = UserChange.parse({
+      ...withoutNulls(input),
+      displayName,
+      email,
+      expiresAt,
+      oidcSubject,
+      siteAccount,
+    });
     return this.users.change(actor, name, change, null);
   }
 

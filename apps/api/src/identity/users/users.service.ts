@@ -87,7 +87,8 @@ export class UsersService {
   ): Promise<UserView> {
     const before = await this.database.as(actor, (tx) => findUser(tx, reference));
     await this.#authorizeChange(actor, before, change);
-    const { password, displayName, email, disabled, expiresAt, oidcSubject, restricted } = change;
+    const { password, displayName, email, disabled, expiresAt, oidcSubject, restricted, siteAccount } =
+      change;
     const passwordHash = password === undefined ? undefined : await hashChosenPassword(password, before.name);
     return this.database.system(async (tx) => {
       const row = await userRepository.lock(tx, before.id);
@@ -99,7 +100,7 @@ export class UsersService {
       if (oidcSubject) await requireUnlinked(tx, oidcSubject, row.id);
       const rights = changesRole(change) ? await this.#newRights(tx, actor, row, change) : {};
       if (restricted) requireRestrictable({ ...row, ...rights });
-      const profile = { displayName, email, disabled, expiresAt, oidcSubject, restricted };
+      const profile = { displayName, email, disabled, expiresAt, oidcSubject, restricted, siteAccount };
       const decided = restricted !== undefined && { needsRestriction: false };
       const isOwn = row.id === actor.userId;
       const credentials = passwordHash && { passwordHash, hasOwnPassword: isOwn };
@@ -127,7 +128,7 @@ export class UsersService {
     if (changesRights || change.oidcSubject !== undefined || !isOwn || actor.tokenId !== null)
       requirePermission(actor, 'user:write');
     // An identity that is in an administrators' group would bring that role along.
-    if (change.oidcSubject) requirePermission(actor, 'setting:write');
+    if (change.oidcSubject || change.siteAccount !== undefined) requirePermission(actor, 'setting:write');
     if (changesAccess(user, change)) refuseFellow(actor, user);
     if (!isOwn) return;
     if (change.disabled !== undefined || change.expiresAt !== undefined)
@@ -258,6 +259,7 @@ function viewOf(row: UserRow): UserView {
     needsRestriction: role === 'member' && row.needsRestriction,
     hasTotp: hasTotp(row),
     oidcSubject: row.oidcSubject,
+    siteAccount: row.siteAccount,
     createdAt: createdAt.toISOString(),
     generation,
   };

@@ -1,4 +1,4 @@
-import { capabilitiesOf, type DrainPreviewView, DrvsError } from '@drvs/contracts';
+import { capabilitiesOf, type DrainPreviewView, DrvsError, type UnfitJob } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
@@ -6,7 +6,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
-import { previewDrain, type TaskChecks } from './drain-preview.js';
+import { type Gains, previewDrain, type TaskChecks } from './drain-preview.js';
 import { LiveStates } from './live-state.service.js';
 import { policyOf } from './planner-settings.js';
 import { PlannerSettings } from './planner-settings.service.js';
@@ -49,7 +49,19 @@ export class DrainPreviewService {
     const owners = drvms.map(
       ({ id, tenant, owner }) => [id, { tenant: tenant.name, owner: owner?.name ?? null }] as const,
     );
-    return previewDrain(seen, policyOf(kept), node.id, checks, new Map(owners));
+    return previewDrain(seen, policyOf(kept), node.id, checks, new Map(owners), (id, gains) =>
+      this.#unfitJobs(id, node.name, gains),
+    );
+  }
+
+  /** None for a DRVM of an earlier release. */
+  async #unfitJobs(id: string, node: string, gains: Gains): Promise<UnfitJob[]> {
+    try {
+      return (await this.agents.containerCall(id, 'primary', 'job.listUnfit', { node, gains })).result;
+    } catch (error) {
+      if (!(error instanceof DrvsError)) throw error;
+      return [];
+    }
   }
 
   /** The tasks of a DRVM that does not respond, or runs an earlier release, are shown as not checked. */

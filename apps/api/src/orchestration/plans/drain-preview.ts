@@ -1,5 +1,11 @@
-/** What a drain would do to each DRVM and task of a node. It does no I/O. */
-import { type DrainPreviewView, type Localizable, localize, type MoveCheck } from '@drvs/contracts';
+/** What a drain would do to each DRVM and task of a node.  */
+import {
+  type DrainPreviewView,
+  type Localizable,
+  localize,
+  type MoveCheck,
+  type UnfitJob,
+} from '@drvs/contracts';
 import { migrationCost, modelFor, type PlannerPolicy } from '@drvs/policy';
 import { clusterPlan } from './cluster-plan.js';
 import type { Observation } from './live-state.service.js';
@@ -24,20 +30,25 @@ function withChecks(seen: Observation, checks: TaskChecks): Observation {
   return { ...seen, processes: new Map(processes) };
 }
 
-export function previewDrain(
+/** What the nodes that take over a DRVM's slice gain. */
+export type Gains = { node: string; cpuMilli: number; memoryMiB: number }[];
+
+/** @param unfitJobsOf asks the primary of a DRVM that would leave the node */
+export async function previewDrain(
   observed: Observation,
   policy: PlannerPolicy,
   nodeId: string,
   checks: TaskChecks,
   owners: Owners,
-): DrainPreviewView {
+  unfitJobsOf: (drvmId: string, gains: Gains) => Promise<UnfitJob[]>,
+): Promise<DrainPreviewView> {
   const seen = withChecks(observed, checks);
   const { name: node, slices } = seen.nodes.find(({ id }) => id === nodeId)!;
   const { steps, rejected, cost } = clusterPlan(seen, policy, { kind: 'drain', nodeId, remove: false }, true);
   const here = new Set(slices.map(({ drvmId }) => drvmId));
-  const drvms = seen.drvms
+  const describing = seen.drvms
     .filter(({ id }) => here.has(id))
-    .map(({ id, name, state, dvos }) => {
+    .map(async ({ id, name, state, dvos }) => {
       const moves = steps.flatMap((step) =>
         'to' in step && step.drvmId === id && step.from === node ? step : [],
       );
@@ -60,6 +71,15 @@ export function previewDrain(
             obstacleText: check?.obstacle ?? pinned ?? null,
           };
         });
+      const gains = moves.flatMap((move) =>
+        'isPart' in move
+          ? {
+              node: move.to,
+              cpuMilli: Math.round(move.ceiling.cpu * 1_000),
+              memoryMiB: move.ceiling.memoryMiB,
+            }
+          : [],
+      );
       return {
         id,
         name,
@@ -72,8 +92,11 @@ export function previewDrain(
         reasons: whole ? [] : rejected.filter(({ what }) => what.split(/[@/]/, 1)[0] === name),
         outages: moves.flatMap(({ outages = [] }) => outages),
         tasks,
+        unfitJobs: checks.has(id) ? await unfitJobsOf(id, gains) : [],
       };
-    })
-    .sort((a, b) => Number(b.stays) - Number(a.stays) || a.name.localeCompare(b.name));
+    });
+  const drvms = (await Promise.all(describing)).sort(
+    (a, b) => Number(b.stays) - Number(a.stays) || a.name.localeCompare(b.name),
+  );
   return { node, isComplete: drvms.every(({ stays }) => !stays), seconds: cost.seconds, drvms };
 }

@@ -33,6 +33,7 @@ export type ClusterPlan = InstanceType<typeof ClusterPlan>;
 export const DrainPreview = objectType('DrainPreview', DrainPreviewView, {
   drvms: 'DrainedDrvm',
   tasks: 'DrainedTask',
+  unfitJobs: 'UnfitJob',
 });
 
 export const PlannerSettings = objectType(

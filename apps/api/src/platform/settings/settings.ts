@@ -59,6 +59,30 @@ const IdentityProvider = z.strictObject({
 });
 export type IdentityProvider = z.infer<typeof IdentityProvider>;
 
+const LdapAttribute = z.string().regex(/^[A-Za-z][A-Za-z0-9-]{0,99}$/, 'expected the name of an attribute');
+const Directory = z
+  .strictObject({
+    /** `ldap://` always uses StartTLS. */
+    url: z
+      .string()
+      .max(500)
+      .regex(/^ldaps?:\/\/([\w.-]+|\[[\da-f:]+\])(:\d{1,5})?\/?$/i, 'expected ldaps://HOST or ldap://HOST'),
+    /** In PEM, in place of the system's authorities. */
+    caCertificate: z.string().max(50_000).includes('-----BEGIN CERTIFICATE-----').optional(),
+    /** Who searches; without it, the search is anonymous. */
+    bindDn: z.string().min(1).max(1_000).optional(),
+    bindPassword: z.string().min(1).max(1_000).optional(),
+    peopleBase: z.string().min(1).max(1_000),
+    nameAttribute: LdapAttribute.default('uid'),
+    /** The groups below it count by their `cn`. Those in a person's `memberOf` count by their DN. */
+    groupsBase: z.string().min(1).max(1_000).optional(),
+    /** A person's name in the directory is also their account on the nodes. */
+    givesSiteAccounts: z.boolean().default(false),
+    ...IdentityProvider.pick({ groups: true, newcomersTo: true }).shape,
+  })
+  .refine(({ bindDn, bindPassword }) => !bindDn === !bindPassword, 'bindDn and bindPassword go together');
+export type Directory = z.infer<typeof Directory>;
+
 const days = (limit: number) => z.int().min(1).max(limit);
 const places = z.int().min(1).max(10_000);
 
@@ -131,6 +155,16 @@ export const SETTINGS = {
     about: 'the identity provider (OpenID Connect) for single sign-on; null: passwords only',
     withoutSecrets: (provider) =>
       provider && { ...provider, ...(provider.clientSecret === undefined ? {} : { clientSecret: '(set)' }) },
+  }),
+  'signIn.directory': setting({
+    schema: Directory.nullable(),
+    default: null,
+    about: 'the LDAP directory whose passwords people sign in with; null: none',
+    withoutSecrets: (directory) =>
+      directory && {
+        ...directory,
+        ...(directory.bindPassword === undefined ? {} : { bindPassword: '(set)' }),
+      },
   }),
   'signIn.portalUrl': setting({
     schema: z

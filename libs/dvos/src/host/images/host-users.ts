@@ -10,3 +10,5 @@ export const CONVERTER_UID = uid(1);
 export const PULLER_UID = uid(2);
 /** Installs software environments, and owns their files. */
 export const INSTALLER_UID = uid(3);
+/** Tries the pool's quota. */
+export const QUOTA_PROBE_UID = uid(4);

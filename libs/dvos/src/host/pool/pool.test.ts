@@ -47,6 +47,29 @@ test('a folder without a valid marker is refused, and nothing is stored in it', 
 });
 
 describeAsRoot('the folder of a DRVM', () => {
+  test('has a quota only if a write past it has failed', async () => {
+    initPool(path);
+    const poolWith = async (script: string) => {
+      const command = join(root, 'quota');
+      fs.writeFileSync(command, `#!/bin/sh\n${script}`, { mode: 0o755 });
+      fs.mkdirSync(join(root, 'node1/id1'), { recursive: true });
+      const pool = new Pool(path, join(root, 'node1'), { warn() {} }, command);
+      await pool.folderOf(created);
+      return [pool.hasQuota('id1'), (await pool.diagnose())!.detail];
+    };
+    expect(await poolWith('true')).toEqual([
+      false,
+      expect.stringContaining('a write past the limit has succeeded'),
+    ]);
+    // A full device stands in for the file server, as this kernel may have no quotas.
+    const enforcing = `echo "$2 $3" >>${root}/calls; case $1 in */trash/*) ln -s /dev/full "$1/256" ;; esac`;
+    expect(await poolWith(enforcing)).toEqual([
+      true,
+      expect.stringContaining("a write past the site's quota has failed"),
+    ]);
+    expect(fs.readFileSync(join(root, 'calls'), 'utf8')).toContain(`${2 ** 30 + 2 ** 24} ${created.uid}\n`);
+  });
+
   test('is created once by nodes that race, and follows a change of its uids', async () => {
     const id = initPool(path);
     expect(initPool(path)).toBe(id);

@@ -10,15 +10,26 @@
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { type ContainerSpec, DrvsError, LINUX_UIDS_PER_DRVM, type Verdict, verdictOf } from '@drvs/contracts';
+import {
+  type ContainerSpec,
+  DrvsError,
+  LINUX_UIDS_PER_DRVM,
+  msg,
+  type Verdict,
+  verdictOf,
+} from '@drvs/contracts';
 import { POOL_MARKER, StateFile } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { checkDrvmId } from '../drvm-id.js';
+import { QUOTA_PROBE_UID } from '../images/host-users.js';
 import type { HostLog } from '../log.js';
 import { type CommandResult, runOnPool, unlessHung } from './pool-command.js';
 import { PoolHealth } from './pool-health.js';
+import { PROVE_LIMIT, SET_LIMIT } from './quotas.js';
 
 const GIB = 2 ** 30;
+/** A quota lies this far past the limit, so that a full `/home` measures as full. */
+const QUOTA_MARGIN_BYTES = 16 * 2 ** 20;
 const CHECK_EVERY_MS = { inUse: 5_000, idle: 30_000 };
 /** A hung pool must not keep the node out of the cluster. */
 const FIRST_CHECK_MS = 2_000;
@@ -85,6 +96,8 @@ export class Pool {
   readonly #limits = new Map<string, { homeGiB: number; hasQuota: boolean }>();
   /** By DRVM. A change of owner can take longer than a caller waits. */
   readonly #opening = new Map<string, Promise<CommandResult>>();
+  /** Whether a quota other than MooseFS's holds in this pool. */
+  #proof: Promise<CommandResult> | undefined;
   #trash: 'unknown' | 'emptying' | 'empty' = 'unknown';
   #timer: NodeJS.Timeout | undefined;
 
@@ -96,6 +109,7 @@ export class Pool {
     private readonly path: string | undefined,
     private readonly slicesFolder: string,
     private readonly log: HostLog,
+    private readonly quotaCommand = '',
   ) {
     this.#health = new PoolHealth(path ?? '');
     if (path !== undefined) return;
@@ -133,7 +147,31 @@ export class Pool {
     await this.#health.check(true);
     const { state, warning } = this.#health;
     if (typeof state !== 'string') return verdictOf('failed', state.texts.message, state.texts.hint);
-    return warning ?? { status: 'ok', detail: `pool:${state}`, remedy: null };
+    if (warning) return warning;
+    this.#proof = undefined;
+    const { code, output, error } = await this.#proveQuota();
+    if (code === 0)
+      return verdictOf('ok', msg`pool:${state}; a write past ${output.trim()} has failed, as it should`);
+    if (this.quotaCommand === '') return { status: 'ok', detail: `pool:${state}`, remedy: null };
+    return verdictOf(
+      'warning',
+      msg`the quota command ${this.quotaCommand} sets no limit that holds: ${error}`,
+      msg`Fix that command. Until then, DRVS stops the writers of a full DRVM.`,
+    );
+  }
+
+  #proveQuota(): Promise<CommandResult> {
+    this.#proof ??= this.#run(`${ENTER}${PROVE_LIMIT}`, this.quotaCommand, String(QUOTA_PROBE_UID)).catch(
+      ({ message }: Error) => {
+        this.#proof = undefined;
+        return { code: null, output: '', error: message };
+      },
+    );
+    return this.#proof;
+  }
+
+  hasQuota(drvmId: string): boolean {
+    return this.#limits.get(drvmId)?.hasQuota === true;
   }
 
   /** By the latest check. @returns the pool's id */
@@ -204,11 +242,16 @@ export class Pool {
   }
 
   /** Sets the directory quota, where the pool has one. Otherwise the supervisor measures. */
-  async setLimit({ drvmId, homeGiB }: PoolClaim): Promise<void> {
+  async setLimit({ drvmId, homeGiB, uid }: PoolClaim): Promise<void> {
     if (this.#limits.get(drvmId)?.homeGiB === homeGiB) return;
     try {
       this.requireUsable();
-      const { code, error } = await this.#run(SET_QUOTA, checkDrvmId(drvmId), String(homeGiB * GIB));
+      let result = await this.#run(SET_QUOTA, checkDrvmId(drvmId), String(homeGiB * GIB));
+      if (result.code === MISSING && (await this.#proveQuota()).code === 0) {
+        const args = [`drvms/${drvmId}/home`, String(homeGiB * GIB + QUOTA_MARGIN_BYTES), String(uid)];
+        result = await this.#run(`${ENTER}${SET_LIMIT}`, this.quotaCommand, ...args);
+      }
+      const { code, error } = result;
       if (code !== 0 && code !== MISSING)
         this.log.warn({ drvm: drvmId, reason: error }, 'the quota cannot be set');
       this.#limits.set(drvmId, { homeGiB, hasQuota: code === 0 });

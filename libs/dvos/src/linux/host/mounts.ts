@@ -35,13 +35,15 @@ export class MountPoints {
     await unmountAll(this.path(name));
   }
 
+  async removeOne(name: string): Promise<void> {
+    await this.unmount(name);
+    if (existsSync(this.path(name))) rmdirSync(this.path(name));
+  }
+
   /** Removing a mount point also drops the copies of its mount in containers that have started since. */
   async remove(): Promise<void> {
     if (!existsSync(this.folder)) return;
-    for (const name of readdirSync(this.folder)) {
-      await this.unmount(name);
-      rmdirSync(this.path(name));
-    }
+    for (const name of readdirSync(this.folder)) await this.removeOne(name);
     rmdirSync(this.folder);
   }
 }

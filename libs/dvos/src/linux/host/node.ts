@@ -53,7 +53,13 @@ export async function fetchSources(
 
 /** What distributions lack in a recent enough version, and our own native programs. */
 export async function fetchPrograms(): Promise<void> {
-  await Promise.all([program('runc'), program('wg'), initProgramFolder(), hostProgramFolder()]);
+  await Promise.all([
+    program('runc'),
+    program('wg'),
+    program('unsquashfs'),
+    initProgramFolder(),
+    hostProgramFolder(),
+  ]);
   await sftpServerFiles();
   await fetchCriu().catch((error: unknown) => {
     throw new DrvsError('StateConflict', `CRIU cannot be fetched: ${reasonOf(error)}`, {

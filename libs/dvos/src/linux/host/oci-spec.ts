@@ -1,7 +1,10 @@
 /** The config.json of a container (OCI runtime specification 1.2). CRIU can restore all of its mounts and namespaces. */
-import { LINUX_UIDS_PER_DRVM, TASK_UID } from '@drvs/contracts';
+
+import { TASK_UID } from '@drvs/contracts';
 import { AMX_MARK } from './checkpoint/cpu-profile.js';
+import { idMappings } from './id-mappings.js';
 import { SECCOMP_PROFILE, SECCOMP_PROFILE_WITHOUT_AMX } from './seccomp.js';
+import { drvmGidIn, idsOf, type SiteAccount } from './site-accounts.js';
 
 export interface Bind {
   source: string;
@@ -25,6 +28,7 @@ export interface OciOptions {
   cwd: string;
   /** Of a personal account. */
   uid?: number;
+  site?: SiteAccount;
   /** The host uid and gid of the container's root. */
   firstUid: number;
   /** From the root of each hierarchy. runc leaves the limits of an existing group as they are. */
@@ -59,7 +63,10 @@ const READ_ONLY = ['bus', 'fs', 'irq', 'sys', 'sysrq-trigger'];
 const TTY_GID = 5;
 
 export function ociSpec(options: OciOptions) {
-  const mapping = [{ containerID: 0, hostID: options.firstUid, size: LINUX_UIDS_PER_DRVM }];
+  const { firstUid, site } = options;
+  const gids =
+    site &&
+    new Map([...site.groups.map(({ gid }) => [gid, gid] as const), [drvmGidIn(site), firstUid + TASK_UID]]);
   const devices = options.binds.some(({ hasDevices }) => hasDevices)
     ? ['b', 'c'].map((type) => ({ allow: true, type, access: 'rw' }))
     : [];
@@ -77,8 +84,8 @@ export function ociSpec(options: OciOptions) {
     hooks: { createRuntime: options.networkHook ? [options.networkHook] : [] },
     linux: {
       namespaces: NAMESPACES.map((type) => ({ type })),
-      uidMappings: mapping,
-      gidMappings: mapping,
+      uidMappings: idMappings(firstUid, site && new Map([[site.uid, site.uid]])),
+      gidMappings: idMappings(firstUid, gids),
       cgroupsPath: options.cgroupsPath,
       resources: { devices: [{ allow: false, access: 'rwm' }, ...devices] },
       rootfsPropagation: 'private',
@@ -89,16 +96,23 @@ export function ociSpec(options: OciOptions) {
   };
 }
 
-function processOf({ args, env, cwd, uid, build, maxOpenFiles, allowsAmx }: OciOptions) {
+function processOf({ args, env, cwd, uid, site, build, maxOpenFiles, allowsAmx }: OciOptions) {
   const id = build ? 0 : TASK_UID;
   const capabilities = build ? BUILD_CAPABILITIES.map((name) => `CAP_${name}`) : [];
+  const own = site && idsOf(site, drvmGidIn(site));
   const limit = (type: string, value: number) => ({ type, soft: value, hard: value });
   return {
     args,
     env: allowsAmx ? [...env, AMX_MARK] : env,
     cwd,
     // A restore reaches the files of colleagues through the supplementary group (criu-preload.c).
-    user: { uid: uid ?? id, gid: id, umask: 0o022, ...(uid && { additionalGids: [id] }) },
+    user: {
+      uid: uid ?? id,
+      gid: id,
+      umask: 0o022,
+      ...(uid && { additionalGids: [id] }),
+      ...(own && { gid: own.gid, additionalGids: own.groups }),
+    },
     capabilities: { bounding: capabilities, effective: capabilities, permitted: capabilities },
     noNewPrivileges: true,
     rlimits: [limit('RLIMIT_CORE', 0), ...(maxOpenFiles ? [limit('RLIMIT_NOFILE', maxOpenFiles)] : [])],

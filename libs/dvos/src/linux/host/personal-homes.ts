@@ -7,12 +7,13 @@
  *     .drvs-accounts.json   a copy of the accounts, so that a backup knows whose its files are
  */
 
-import { basename } from 'node:path';
+import { basename, relative } from 'node:path';
 import { DrvsError, RpcContext, SHARED_FOLDER, StoredAccount } from '@drvs/contracts';
 import { execute } from '../../host/programs.js';
-import { HomeRequest, HomeServer } from '../../supervisor/files/home-server.js';
+import { HomeServer } from '../../supervisor/files/home-server.js';
 import { hostUid } from '../../supervisor/host/spec.js';
 import { ACCOUNTS_COPY } from '../../supervisor/people/account-table.js';
+import { idsOf, type SiteAccount } from './site-accounts.js';
 import { SliceResources } from './slice-resources.js';
 
 /**
@@ -40,14 +41,20 @@ fi
 [ -d .drvs ] || install -d -m 755 -o "$2" -g "$3" .drvs || exit
 [ ! -L .drvs ] && [ ! -L .drvs/run ] && install -d -m 1730 -o "$3" -g "$3" .drvs/run || exit
 `;
-/** $4: the name of an account, if any; $5: its host uid. A link of the conversion makes way for a home. */
-const PREPARE = `${CONVERT}draft=$(mktemp .drvs-draft.XXXXXX) && cat >"$draft" && chown "$2:$3" "$draft" && mv -T "$draft" ${ACCOUNTS_COPY} || exit
+const RECORD_ACCOUNTS = `${CONVERT}draft=$(mktemp .drvs-draft.XXXXXX) && cat >"$draft" && chown "$2:$3" "$draft" && mv -T "$draft" ${ACCOUNTS_COPY} || exit
 [ -n "$4" ] || exit 0
-[ ! -L "$4" ] || rm "$4" || exit
+`;
+/** $4: the name of an account, if any; $5: its host uid. A link of the conversion makes way for a home. */
+const PREPARE = `${RECORD_ACCOUNTS}[ ! -L "$4" ] || rm "$4" || exit
 if [ ! -e "$4" ]; then
   draft=$(mktemp -d .drvs-draft.XXXXXX) && chown "$5:$3" "$draft" && mv -T "$draft" "$4" || exit
 fi
 [ "$(stat -c %u "$4")" = "$5" ] || { echo "/home/$4 belongs to another account" >&2; exit 1; }`;
+/** Only the mount point of a site's home, which is closed to everybody else. $5: another path in `/home` for it, if any. */
+const PREPARE_SITE = `${RECORD_ACCOUNTS}[ ! -L "$4" ] || rm "$4" || exit
+[ -d "$4" ] || install -d -m 0 -o "$2" -g "$3" "$4" || exit
+[ -n "$5" ] && [ ! -e "$5" ] && [ ! -L "$5" ] || exit 0
+umask 022; mkdir -p "$(dirname "$5")" && ln -sr "$4" "$5"`;
 /** A conversion and a measurement visit every file. */
 const TREE_TIMEOUT_MS = 3_600_000;
 const RENAME = `cd "$1/home" && { [ ! -e "$2" ] || { [ ! -e "$3" ] && mv -T "$2" "$3"; }; }`;
@@ -56,25 +63,59 @@ const MEASURE = `cd "$1/home" && echo $(du -sxB1 . 2>/dev/null)`;
 /** The agent's work on the files of a DRVM with personal accounts. */
 export class PersonalHomes {
   readonly #server: HomeServer;
+  /** By uid. */
+  readonly #siteNames = new Map<number, string>();
 
   constructor(private readonly slice: SliceResources) {
     this.#server = new HomeServer(slice.node.programPath('home-server.js'));
   }
 
-  call(request: Omit<HomeRequest, 'homeGiB'>, context: RpcContext): Promise<unknown> {
-    const { number, homeGiB } = this.slice.spec.linux!;
-    return this.#server.call({ folder: this.#folder, number }, { ...request, homeGiB }, context);
+  async call(
+    { uid, siteUid, ...request }: { method: string; params: unknown; uid?: number; siteUid?: number },
+    context: RpcContext,
+  ): Promise<unknown> {
+    const { spec, siteView } = this.slice;
+    const { number, homeGiB, accounts } = spec.linux!;
+    const site = siteUid === undefined ? undefined : await this.#siteAccountWith(siteUid);
+    if (accounts === 'site') await this.slice.mountHome(site);
+    const ids = site
+      ? idsOf(site, hostUid(spec))
+      : uid === undefined
+        ? undefined
+        : { uid: hostUid(spec, uid), gid: hostUid(spec), groups: [] };
+    const home = { folder: this.#folder, number, siteView: accounts === 'site' ? siteView : undefined };
+    return this.#server.call(home, { ...request, ids, homeGiB }, context);
+  }
+
+  async #siteAccountWith(uid: number): Promise<SiteAccount> {
+    const name =
+      this.#siteNames.get(uid) ?? (await execute('id', ['-nu', '--', String(uid)]).catch(() => '')).trim();
+    const site = await this.slice.accounts.require({ name: name || String(uid), uid });
+    this.#siteNames.set(uid, name);
+    return site;
   }
 
   async prepare(accounts: readonly StoredAccount[], name: string | undefined): Promise<void> {
     const { spec } = this.slice;
     const own = accounts.find((account) => account.name === name && name !== basename(SHARED_FOLDER));
+    if (spec.linux!.accounts === 'site') {
+      const path = own ? relative('/home', (await this.slice.accounts.require(own)).home) : '';
+      // People can write to the group's folder and to the uploads, so root creates nothing there.
+      const link = /^(\.|shared(\/|$))/.test(path) ? '' : path;
+      await this.#run(
+        PREPARE_SITE,
+        [String(hostUid(spec, 0)), String(hostUid(spec)), own?.name ?? '', link && `./${link}`],
+        JSON.stringify(accounts),
+      );
+      return;
+    }
     const args = [hostUid(spec, 0), hostUid(spec), own?.name ?? '', hostUid(spec, own?.uid)].map(String);
     await this.#run(PREPARE, args, JSON.stringify(accounts));
   }
 
   async rename(from: string, to: string): Promise<void> {
-    await this.#run(RENAME, [from, to]);
+    if (this.slice.spec.linux!.accounts === 'site') await this.slice.releaseHome(from);
+    else await this.#run(RENAME, [from, to]);
   }
 
   async measure(): Promise<{ usedBytes: number }> {

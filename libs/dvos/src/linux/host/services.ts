@@ -55,6 +55,14 @@ const HANDLERS: Handlers = {
     installSftpServer(applicationsFolderOf(await node.pool.pathOf(drvmId))),
   'home.call': ({ homes }, request, context) => homes.call(request, context),
   'home.prepare': ({ homes }, { accounts, name }) => homes.prepare(accounts, name),
+  'account.resolve': async ({ resources }, { name }) => {
+    const { uid, gid } = await resources.accounts.resolve(name);
+    return { name, uid, gid };
+  },
+  'container.import': ({ tasks }, { pid, path, keep }) => tasks.images.import(tasks.get(pid), path, keep),
+  'container.unpack': async ({ tasks }, container) => {
+    await tasks.images.rootOf(container);
+  },
   'home.rename': ({ homes }, { from, to }) => homes.rename(from, to),
   'home.measure': ({ homes }) => homes.measure(),
   'home.deletedFiles': ({ tasks, resources }) => deletedFilesOf(tasks.all, resources.sources.poolFolder),

@@ -1,8 +1,9 @@
 import { hash } from 'node:crypto';
-import { appendFileSync, existsSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { APPLICATIONS_FOLDER, isWritableFolder, siteFolderOf, siteFolderPath } from '@drvs/contracts';
+import { APPLICATIONS_FOLDER, homeOf, isWritableFolder, siteFolderOf, siteFolderPath } from '@drvs/contracts';
 import { hostMounts, type Mount, mountOf } from '../../host/mount-table.js';
+import { unlessHung } from '../../host/pool/pool-command.js';
 import { execute } from '../../host/programs.js';
 import { requireSiteFolder } from '../../host/site-folders.js';
 import { applicationsFolderOf } from '../../supervisor/host/application-store.js';
@@ -10,8 +11,9 @@ import type { SliceFolder } from '../../supervisor/host/slice-folder.js';
 import { MountPoints } from './mounts.js';
 import type { Bind } from './oci-spec.js';
 import { SHARE_FILES } from './share-view.js';
+import { type SiteAccount } from './site-accounts.js';
 import { DEVICES_FOLDER } from './slice-devices.js';
-import { CPU_TOPOLOGY, hostImageFolders, makePublicFolder, TEX_FOLDER } from './task-root.js';
+import { CPU_TOPOLOGY, hostImageFolders, linkHome, makePublicFolder, TEX_FOLDER } from './task-root.js';
 
 export interface MountSources {
   poolFolder: string;
@@ -20,6 +22,23 @@ export interface MountSources {
   /** The unpacked image; null for `host`. */
   image: string | null;
 }
+
+/** What one task has besides the mounts of all. */
+export interface TaskMounts {
+  siteFolders?: readonly string[];
+  /** A folder that lies on top of the root. */
+  layer?: string;
+  site?: SiteAccount;
+  /** In place of the DRVM's: the task's generated root, and the unpacked image below it. */
+  container?: { pid: number; root: string; image: string };
+}
+
+/** The pool's folder with the site's homes mounted in it, as tasks have them. Nothing that deletes the DRVM's files sees those. */
+const SITE_VIEW = 'with-homes';
+const containerPointsOf = (pid: number): [root: string, image: string] => [
+  `container-${pid}`,
+  `container-${pid}-image`,
+];
 
 /** /run itself usually allows no device nodes. */
 const DEVICES_TMPFS = ['-t', 'tmpfs', '-o', 'mode=755,size=64k,nosuid,noexec', 'tmpfs'];
@@ -45,15 +64,13 @@ export class SliceMounts {
     this.#points = new MountPoints(folder.mounts);
   }
 
-  /**
-   * Mounts what is missing: an agent may restart in another mount namespace. One call at a time.
-   * @param layer a folder that lies on top of the root
-   */
+  /** Mounts what is missing: an agent may restart in another mount namespace. One call at a time. */
   async ensure(
-    { poolFolder, programs, image }: MountSources,
-    siteFolders: readonly string[] = [],
-    layer?: string,
+    sources: MountSources,
+    { siteFolders = [], layer, site, container }: TaskMounts = {},
   ): Promise<{ root: string; binds: Bind[] }> {
+    const { poolFolder, programs } = sources;
+    const { root: generated, image } = container ?? { root: this.folder.root, image: sources.image };
     const points = this.#points;
     const home = join(poolFolder, 'home');
     await this.#dropStaleHome(hostMounts(), home);
@@ -67,6 +84,7 @@ export class SliceMounts {
       makePublicFolder(join(this.folder.root, APPLICATIONS_FOLDER));
       await execute('mkdir', ['-p', '-m', '755', applicationsFolderOf(poolFolder)]);
     }
+    if (container) makePublicFolder(join(generated, APPLICATIONS_FOLDER));
     const binds: Bind[] = [];
     for (const path of image === null ? hostImageFolders() : []) {
       binds.push({ source: await mount(encodeURIComponent(path), '--bind', path), destination: path });
@@ -83,10 +101,15 @@ export class SliceMounts {
       { source: this.devices, destination: DEVICES_FOLDER, hasDevices: true },
     );
     // A restore wants these mount points in the root itself, and cannot create them in an image's.
-    for (const path of SHARE_FILES) appendFileSync(join(this.folder.root, path), '');
+    for (const path of SHARE_FILES) appendFileSync(join(generated, path), '');
+    if (site) {
+      await this.ensureHome(poolFolder, site);
+      binds.push({ source: points.path(`home-${site.name}`), destination: homeOf(site), isWritable: true });
+      linkHome(generated, site);
+    }
     // Parents first.
     for (const folder of siteFolders.toSorted((a, b) => siteFolderPath(a).length - siteFolderPath(b).length))
-      binds.push(await this.#bindSiteFolder(folder));
+      binds.push(await this.#bindSiteFolder(folder, generated));
     if (image === null) {
       // A node without TeX binds an empty folder, so that it can restore the tasks of one that has it.
       const empty = join(this.folder.root, TEX_FOLDER);
@@ -96,14 +119,51 @@ export class SliceMounts {
       if (layer === undefined) return { root: this.folder.root, binds };
     }
     // The path of an image may hold characters that overlayfs takes for separators.
-    const layers = [layer, this.folder.root, image && (await mount('image', '--bind', image))]
+    const [ownRoot, ownImage = 'image'] = container ? containerPointsOf(container.pid) : [];
+    const layers = [layer, generated, image && (await mount(ownImage, '--bind', image))]
       .filter(Boolean)
       .join(':');
     // An overlay may not notice mount points that are added below it.
-    const added = siteFolders.concat(layer ?? []);
-    const name = added.length === 0 ? 'root' : `root-${hash('sha1', added.join('\0'))}`;
+    const added = siteFolders.concat(layer ?? [], site?.home ?? []);
+    const name = ownRoot ?? (added.length === 0 ? 'root' : `root-${hash('sha1', added.join('\0'))}`);
     const root = await mount(name, '-t', 'overlay', '-o', `ro,nosuid,nodev,lowerdir=${layers}`, 'overlay');
     return { root, binds };
+  }
+
+  get siteView(): string {
+    return this.#points.path(SITE_VIEW);
+  }
+
+  /** By path alone, as root may not enter a home. runc gets a mount of its own, since it cannot enter the view. */
+  async ensureHome(poolFolder: string, { name, realHome }: SiteAccount): Promise<void> {
+    const mounted = new Set(hostMounts().map(({ path }) => path));
+    const bind = (source: string, path: string): Promise<string> | undefined =>
+      mounted.has(path)
+        ? undefined
+        : unlessHung(
+            source,
+            execute('mount', ['--no-mtab', '--no-canonicalize', '--make-private', '--bind', source, path]),
+          );
+    await this.ensureSiteView(poolFolder);
+    const own = this.#points.path(`home-${name}`);
+    if (!mounted.has(own)) mkdirSync(own, { recursive: true });
+    await bind(realHome, own);
+    await bind(realHome, join(this.siteView, homeOf({ name })));
+  }
+
+  async ensureSiteView(poolFolder: string): Promise<void> {
+    if (!hostMounts().some(({ path }) => path === this.siteView))
+      await this.#points.mount(SITE_VIEW, ['--bind', poolFolder]);
+  }
+
+  /** Before its name passes to another account. Running tasks keep their own copy of the mount. */
+  async releaseHome(name: string): Promise<void> {
+    await this.#points.unmount(`home-${name}`);
+    await this.#points.unmount(join(SITE_VIEW, homeOf({ name })));
+  }
+
+  async removeContainer(pid: number): Promise<void> {
+    for (const name of containerPointsOf(pid)) await this.#points.removeOne(name);
   }
 
   /** Holds the nodes of attached devices. */
@@ -128,10 +188,10 @@ export class SliceMounts {
     return this.#points.remove();
   }
 
-  async #bindSiteFolder(folder: string): Promise<Bind> {
+  async #bindSiteFolder(folder: string, root: string): Promise<Bind> {
     const [source, destination] = [this.#points.path(sitePointOf(folder)), siteFolderPath(folder)];
     await requireSiteFolder(folder, this.privateFolders, source);
-    makePublicFolder(join(this.folder.root, destination));
+    makePublicFolder(join(root, destination));
     return { source, destination, isWritable: isWritableFolder(folder) };
   }
 
@@ -140,7 +200,7 @@ export class SliceMounts {
     const pool = mountOf(mounts, home);
     const bound = mounts.find(({ path }) => path === this.#points.path('home'));
     if (pool?.id !== this.#poolMountId && pool?.device !== bound?.device)
-      for (const name of ['home', 'applications']) await this.#points.unmount(name);
+      for (const name of ['home', 'applications', SITE_VIEW]) await this.#points.unmount(name);
     this.#poolMountId = pool?.id;
   }
 }

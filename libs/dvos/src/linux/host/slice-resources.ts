@@ -26,9 +26,10 @@ import { hostUid, networkSpecOf, poolClaimOf } from '../../supervisor/host/spec.
 import { unmountAll } from './mounts.js';
 import { fetchSources, type LinuxNode } from './node.js';
 import type { Bind } from './oci-spec.js';
+import { type SiteAccount, SiteAccounts } from './site-accounts.js';
 import { SliceDevices } from './slice-devices.js';
 import { attachedGpus, gpuFiles, gpuNodes, revokeGpus } from './slice-gpus.js';
-import { type MountSources, SliceMounts } from './slice-mounts.js';
+import { type MountSources, SliceMounts, type TaskMounts } from './slice-mounts.js';
 import { generateRoot, hostImageEnvironment, systemAccountsOf } from './task-root.js';
 
 interface Opened extends MountSources {
@@ -39,6 +40,7 @@ export class SliceResources {
   readonly folder: SliceFolder;
   readonly network: SliceNetwork;
   readonly devices: SliceDevices;
+  readonly accounts = new SiteAccounts(this);
   readonly #mounts: SliceMounts;
   readonly #queue = new SerialQueue();
   #spec: ContainerSpec | null = null;
@@ -138,6 +140,7 @@ export class SliceResources {
         settingsFolder: folder.settings,
         environment,
         systemAccounts,
+        hasQuota: node.pool.hasQuota(this.drvmId),
       };
     });
   }
@@ -147,20 +150,48 @@ export class SliceResources {
     siteFolders: readonly string[] = [],
     /** Those of the slice's GPUs that the task gets. */
     gpuKeys: readonly string[] | 'all' = [],
+    own: Pick<TaskMounts, 'site' | 'container'> = {},
   ): Promise<{ root: string; binds: Bind[]; environment?: string[] }> {
     return this.#enqueue(async () => {
       await this.node.pool.ensureUsable();
       if (this.#opened === null) throw this.#notOpen();
       await this.#openNetwork();
       const gpus = attachedGpus(this.spec, this.node.findGpus, gpuKeys === 'all' ? undefined : gpuKeys);
-      if (gpus.length === 0) return this.#mounts.ensure(this.#opened, siteFolders);
-      const { image } = this.#opened;
-      const files = gpuFiles(this.folder.path, gpus, { root: this.folder.root, image });
-      const { root, binds } = await this.#mounts.ensure(this.#opened, siteFolders, files.layer);
+      if (gpus.length === 0) return this.#mounts.ensure(this.#opened, { ...own, siteFolders });
+      const files = own.container
+        ? gpuFiles(dirname(own.container.root), gpus, own.container)
+        : gpuFiles(this.folder.path, gpus, { root: this.folder.root, image: this.#opened.image });
+      const { root, binds } = await this.#mounts.ensure(this.#opened, {
+        ...own,
+        siteFolders,
+        layer: files.layer,
+      });
       await this.#mounts.ensureDevices('gpus');
       const nodes = await gpuNodes(this.#mounts.gpus, gpus, hostUid(this.spec));
       return { root, binds: [...binds, ...files.binds, ...nodes], environment: files.environment };
     });
+  }
+
+  /** The DRVM's folder in the pool, with the homes of the site's accounts in it. */
+  get siteView(): string {
+    return this.#mounts.siteView;
+  }
+
+  /** Mounts `siteView`, and in it the home of `site`. */
+  mountHome(site: SiteAccount | undefined): Promise<void> {
+    return this.#enqueue(() =>
+      site
+        ? this.#mounts.ensureHome(this.sources.poolFolder, site)
+        : this.#mounts.ensureSiteView(this.sources.poolFolder),
+    );
+  }
+
+  releaseHome(name: string): Promise<void> {
+    return this.#enqueue(() => this.#mounts.releaseHome(name));
+  }
+
+  unmountContainer(pid: number): Promise<void> {
+    return this.#mounts.removeContainer(pid);
   }
 
   /** @throws DrvsError if the DRVM has a software environment that the pool lacks */

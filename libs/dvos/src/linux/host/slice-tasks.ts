@@ -13,6 +13,8 @@ import {
   takeOverFolder,
 } from '../../supervisor/host/slice-folder.js';
 import { hostUid } from '../../supervisor/host/spec.js';
+import { ContainerImages } from './containers/container-images.js';
+import { mountContainer } from './containers/container-root.js';
 import { DiskBrake } from './disk-brake.js';
 import { coresOf } from './job-cores.js';
 import { maxOpenFiles } from './node.js';
@@ -21,11 +23,13 @@ import { OomScores } from './oom-scores.js';
 import { removeRuncState } from './runc.js';
 import { ScratchDisks } from './scratch-disks.js';
 import { ShareView } from './share-view.js';
+import { drvmGidIn, type SiteAccount } from './site-accounts.js';
 import type { SliceResources } from './slice-resources.js';
 import { Task } from './task.js';
 import { freeze, thaw } from './task-freezer.js';
 import { TaskLimits } from './task-limits.js';
 import { nameTasks } from './task-names.js';
+import { siteGroupsOf, writeReadable } from './task-root.js';
 
 const MIB = 1_048_576;
 /** Not `tasks`, which is a file in each group of cgroup v1. */
@@ -35,9 +39,16 @@ const MAX_CONCURRENT_STARTS = 4;
 /** A thaw starts a process for each task. */
 const MAX_CONCURRENT_FREEZES = 16;
 
+/** What a task has of the site. It keeps that wherever it moves. */
+export interface SiteAccess {
+  folders: readonly string[];
+  site?: SiteAccount;
+}
+
 export class SliceTasks {
   readonly limits: TaskLimits;
   readonly scratch: ScratchDisks;
+  readonly images: ContainerImages;
   readonly #brake = new DiskBrake(() => this.all);
   readonly #view: ShareView;
   readonly #oomScores = new OomScores();
@@ -55,6 +66,7 @@ export class SliceTasks {
     );
     this.#view = new ShareView(slice.folder.path);
     this.scratch = new ScratchDisks(slice);
+    this.images = new ContainerImages(slice, () => this.all);
   }
 
   get all(): Task[] {
@@ -91,8 +103,13 @@ export class SliceTasks {
     return this.enqueue(identity.pid, async () => {
       if (this.#tasks.get(identity.pid)?.wasStarted) return;
       await this.slice.requireEnvironment();
+      const { spec, accounts } = this.slice;
+      const site =
+        identity.account && spec.linux!.accounts === 'site'
+          ? await accounts.require(identity.account)
+          : undefined;
       try {
-        const task = await this.prepare(identity, this.slice.spec.site?.folders ?? [], 'new');
+        const task = await this.prepare(identity, { folders: spec.site?.folders ?? [], site }, 'new');
         const options = ['--detach', '--no-new-keyring', '--bundle', task.bundle, '--pid-file', task.pidFile];
         const { signal } = this.slice;
         await this.#starts.run(() => task.runc(['run', ...options, task.id], { signal }), signal);
@@ -110,7 +127,7 @@ export class SliceTasks {
    */
   async prepare(
     identity: TaskIdentity,
-    siteFolders: readonly string[],
+    { folders, site }: SiteAccess,
     /** `kept`: it is restored where it was saved. */
     source: 'new' | 'copy' | 'kept',
   ): Promise<Task> {
@@ -118,16 +135,24 @@ export class SliceTasks {
     const { slice } = this;
     if (!slice.spec.linux!.accounts !== !identity.account)
       throw new DrvsError('InvalidInput', 'the task is from before the DRVM had personal accounts');
+    if ([slice.spec.linux!.accounts === 'site', identity.account?.gid !== undefined].includes(!site))
+      throw new DrvsError('InvalidInput', 'the task has another kind of account than the DRVM');
     const earlier = this.#tasks.get(identity.pid);
     if (earlier) await this.#destroy(earlier);
-    const { root, binds, environment } = await slice.ensure(
-      siteFolders,
-      isNew ? (identity.reservation?.gpus ?? 'all') : [],
-    );
+    const image = identity.container && (await this.images.rootOf(identity.container));
+    const gpus = isNew ? (identity.reservation?.gpus ?? 'all') : [];
+    const common = image === undefined ? await slice.ensure(folders, gpus, { site }) : undefined;
     this.#requireRoom(identity);
     const task = this.#add(identity);
     makeFolder(task.bundle, 0o711);
-    replaceJson(join(task.bundle, 'task.json'), { ...identity, environment });
+    const { root, binds, environment } =
+      common ?? (await mountContainer(slice, task, image!, { folders, gpus, site }));
+    replaceJson(join(task.bundle, 'task.json'), { ...identity, environment, site });
+    if (site) {
+      const groups = [...site.groups, { name: 'user', gid: drvmGidIn(site) }];
+      writeReadable(join(task.bundle, 'group'), siteGroupsOf(root, groups));
+      binds.push({ source: join(task.bundle, 'group'), destination: '/etc/group' });
+    }
     this.limits.admit(task, isNew);
     takeOverFolder(task.linkFolder, hostUid(slice.spec));
     this.#updateView();
@@ -141,6 +166,7 @@ export class SliceTasks {
       env: ['PATH=/.drvs/bin:/usr/local/bin:/usr/bin:/bin'],
       cwd: '/home',
       uid: identity.account?.uid,
+      site,
       firstUid: hostUid(slice.spec, 0),
       cgroupsPath: slice.node.hierarchies.pathOf(...this.#groupPath(identity.pid)),
       memoryBytes: this.limits.memoryMiB * MIB,
@@ -174,6 +200,7 @@ export class SliceTasks {
   async removeAll(): Promise<void> {
     await this.#removeGroups();
     await this.scratch.removeAll();
+    await this.images.removeUnpacked();
     this.#tasks.clear();
   }
 
@@ -202,7 +229,10 @@ export class SliceTasks {
 
   async pin(task: Task): Promise<void> {
     const pinned = usableCpus(this.slice.spec.tuning?.cpus);
-    const cpus = coresOf(task, pinned.length > 0 ? pinned : affinityOf(process.pid));
+    // A container shares the cores of its job.
+    const owner = task.identity.container ? this.#tasks.get(task.identity.container.caller) : task;
+    const usable = pinned.length > 0 ? pinned : affinityOf(process.pid);
+    const cpus = owner ? coresOf(owner, usable) : usable;
     // It fails for a process that has exited meanwhile.
     for (const pid of task.group.pids()) await pin(pid, cpus).catch(() => {});
   }
@@ -258,6 +288,7 @@ export class SliceTasks {
     await node.hierarchies.remove(...this.#groupPath(pid));
     await network.removeTask(slot);
     await removeRuncState(folder.runc, task.id);
+    if (task.identity.container) await this.slice.unmountContainer(pid);
     rmSync(task.bundle, { recursive: true, force: true });
     this.#tasks.delete(pid);
   }

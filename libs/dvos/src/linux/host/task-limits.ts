@@ -97,8 +97,8 @@ export class TaskLimits {
   set(memoryMiB: number): void {
     this.all.create();
     const unusedMiB = this.oldestFirst().reduce(
-      (sum, { identity: { reservation }, group }) =>
-        sum + (reservation ? reservation.memoryMiB - group.memoryBytes() / MIB : 0),
+      (sum, { identity: { reservation, container }, group }) =>
+        sum + (reservation && !container ? reservation.memoryMiB - group.memoryBytes() / MIB : 0),
       0,
     );
     const usedMiB = Math.ceil(this.usedBytes / MIB + unusedMiB);

@@ -14,7 +14,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, relative, resolve } from 'node:path';
 import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import { TASK_UID } from '@drvs/contracts';
 import { hostMounts } from '../../host/mount-table.js';
@@ -120,6 +120,30 @@ export async function generateRoot(
 }
 
 export const systemAccountsOf = (image: string | null): string => accounts('passwd', image);
+
+/** Tasks have these at the top of their root, whatever the image. */
+export const isReservedPath = (path: string): boolean =>
+  /^\/($|(\.drvs|dev|etc|home|proc|sys|tmp|var\/tmp)(\/|$))/.test(path);
+
+/** Makes the path that NSS gives for a home lead to `/home/NAME`. A path in `/home` has its link in the pool (personal-homes.ts). */
+export function linkHome(root: string, { name, home }: { name: string; home: string }): void {
+  const path = resolve(home);
+  const isTaken =
+    isReservedPath(path) || PROGRAM_FOLDERS.some((folder) => `${path}/`.startsWith(`${folder}/`));
+  if (isTaken || lstatSync(join(root, path), { throwIfNoEntry: false })) return;
+  makePublicFolder(join(root, dirname(path)));
+  symlinkSync(relative(dirname(path), `/home/${name}`), join(root, path));
+}
+
+/** The lines of a task's `/etc/group` with one of the site's accounts. */
+export function siteGroupsOf(root: string, groups: readonly { name: string; gid: number }[]): string {
+  const isHidden = ([name, , gid]: string[]): boolean =>
+    groups.some((own) => own.name === name || own.gid === Number(gid));
+  const others = readFileSync(join(root, 'etc/group'), 'utf8')
+    .split('\n')
+    .filter((line) => !isHidden(line.split(':')));
+  return [...groups.map(({ name, gid }) => `${name}:x:${gid}:`), ...others].join('\n');
+}
 
 async function addHostFiles(root: string): Promise<void> {
   for (const [name, content] of Object.entries(HOST_SETTINGS))

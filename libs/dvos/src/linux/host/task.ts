@@ -6,6 +6,7 @@ import type { SliceFolder } from '../../supervisor/host/slice-folder.js';
 import type { Bind } from './oci-spec.js';
 import { type RuncOptions, runc } from './runc.js';
 import { ShareView } from './share-view.js';
+import { type SiteAccount } from './site-accounts.js';
 import { siteFoldersIn } from './slice-mounts.js';
 
 /** One task's container on this node. It has no state of its own, so the next agent finds it as it is. */
@@ -54,6 +55,12 @@ export class Task {
   /** The variables that its devices need. */
   get environment(): string[] | undefined {
     return JSON.parse(readFileSync(join(this.bundle, 'task.json'), 'utf8')).environment;
+  }
+
+  get site(): SiteAccount | undefined {
+    return this.identity.account?.gid === undefined
+      ? undefined
+      : JSON.parse(readFileSync(join(this.bundle, 'task.json'), 'utf8')).site;
   }
 
   /** Those that its department had when it started. It keeps them wherever it moves. */

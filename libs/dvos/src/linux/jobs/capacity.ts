@@ -1,6 +1,9 @@
 /** What the slices have for jobs. */
+
 import type { JobRequest } from '@drvs/contracts';
+import { capabilitiesOf } from '@drvs/contracts';
 import { type NodeAmounts, placeJob } from '@drvs/policy';
+import { type Params } from '../../driver/methods.js';
 import { slotsOf } from '../../supervisor/init/settings.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import { JobError } from './job-error.js';
@@ -85,3 +88,26 @@ export function requireFit(deps: CapacityDeps, request: JobRequest): void {
 
 export const largestSliceCpus = (deps: CapacityDeps): number =>
   Math.max(1, ...jobSlices(deps).map(({ size }) => size.cpus));
+
+/** @returns whether a request fits the slices now, and would not after the drain */
+export function unfitAfterDrain(
+  deps: CapacityDeps,
+  { node, gains }: Params<'job.listUnfit'>,
+): (request: JobRequest) => boolean {
+  const before = jobSlices(deps).map(({ ceiling }) => ({ ...ceiling, parts: 0 }));
+  const after = before.filter((slice) => slice.node !== node).map((slice) => ({ ...slice }));
+  const emptyMiB = -capabilitiesOf('linux').memoryOverheadMiB - KEPT_MIB;
+  for (const [name, own] of Map.groupBy(gains, (gain) => gain.node)) {
+    if (!after.some((slice) => slice.node === name))
+      after.push({ node: name, cpus: 0, memoryMiB: emptyMiB, gpus: 0, parts: 0 });
+    const slice = after.find((each) => each.node === name)!;
+    slice.cpus = slotsOf({ cpuMilli: own.reduce((sum, gain) => sum + gain.cpuMilli, slice.cpus * 1_000) });
+    slice.memoryMiB += own.reduce((sum, gain) => sum + gain.memoryMiB, 0);
+  }
+  // As in the scheduler, a job is not held to a node that has left.
+  const withoutNode = (request: JobRequest): JobRequest => ({
+    ...request,
+    nodes: request.nodes?.filter((name) => name !== node),
+  });
+  return (request) => placeJob(request, before) !== null && placeJob(withoutNode(request), after) === null;
+}

@@ -1,5 +1,6 @@
 import type { Task } from '../../supervisor/primary/task.js';
 import type { TaskTable } from '../../supervisor/primary/task-table.js';
+import { containersOf } from '../apptainer/container-tasks.js';
 import type { JobDeps } from './job-deps.js';
 import type { Job } from './job-record.js';
 
@@ -14,7 +15,8 @@ export const tasksOf = (table: TaskTable, { id, run }: Job): (Task | undefined)[
 export function measure({ jobs, table }: JobDeps<'table'>, job: Job): void {
   const run = job.run!;
   const tasks = tasksOf(table, job).filter((task) => task !== undefined);
-  const sum = (of: (task: Task) => number): number => tasks.reduce((all, task) => all + of(task), 0);
+  const charged = tasks.flatMap((task) => [task, ...containersOf({ table }, task)]);
+  const sum = (of: (task: Task) => number): number => charged.reduce((all, task) => all + of(task), 0);
   for (const part of run.parts)
     part.node = tasks.find(({ pid }) => pid === part.pid)?.record.node ?? part.node;
   run.cpuMs = Math.max(run.cpuMs, Math.round(sum(({ record, usage }) => record.cpuMs + (usage?.cpuMs ?? 0))));
@@ -22,7 +24,7 @@ export function measure({ jobs, table }: JobDeps<'table'>, job: Job): void {
     run.peakBytes,
     sum(({ memoryBytes }) => memoryBytes),
   );
-  const isPaused = tasks.some(
+  const isPaused = charged.some(
     ({ state, record }) => state === 'migrating' || record.suspended || record.queued?.checkpoint,
   );
   if (isPaused === (run.pausedAt !== undefined)) return;

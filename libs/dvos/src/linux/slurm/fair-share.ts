@@ -93,7 +93,7 @@ export const sshare: SlurmCommand = (deps, { args, user: asker }) => {
     ]),
   );
   const usual = options.has('long')
-    ? 'ALL'
+    ? 'Account,User,RawShares,NormShares,RawUsage,NormUsage,EffectvUsage,FairShare,LevelFS,GrpTRESMins,TRESRunMins'
     : 'Account,User,RawShares,NormShares,RawUsage,EffectvUsage,FairShare';
   return {
     lines: tableLines(

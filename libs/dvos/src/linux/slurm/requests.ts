@@ -1,7 +1,9 @@
 /** Serves Slurm's commands in tasks. A command sends its invocation, and then the follow-up requests that responses name. */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import type { Task } from '../../supervisor/primary/task.js';
+import { apptainer } from '../apptainer/command.js';
 import { type Actions, ask } from '../jobs/actions.js';
 import { TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
@@ -24,6 +26,8 @@ import { followStep } from './step-follow.js';
 
 const COMMANDS = new Map<string, SlurmCommand>(
   Object.entries({
+    apptainer,
+    singularity: apptainer,
     sacct,
     sacctmgr,
     salloc,

@@ -53,7 +53,14 @@ export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
       const { cpus = 0, memoryMiB = 0, gpus = 0 } = slice?.size ?? {};
       const held = deps.table
         .alive()
-        .flatMap((task) => (task.index === index && task.state !== 'lost' && task.record.reservation) || []);
+        .flatMap(
+          (task) =>
+            (task.index === index &&
+              task.state !== 'lost' &&
+              !task.record.container &&
+              task.record.reservation) ||
+            [],
+        );
       const [takenCpus = 0, takenMiB = 0] = (['cpus', 'memoryMiB'] as const).map((key) =>
         held.reduce((sum, each) => sum + each[key], 0),
       );

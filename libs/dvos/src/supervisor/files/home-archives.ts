@@ -65,7 +65,7 @@ export class HomeArchives {
         return imports.enter(session, 'write');
       });
       await this.access.require('the restore cannot begin', INHERIT_FLAGS, this.home.folder, session);
-      this.#import = { session, tree: new HomeImport(staging, this.usage, this.home.firstUid) };
+      this.#import = { session, tree: new HomeImport(staging, this.usage, this.home) };
       return {};
     },
     'archive.write': async ({ session, pieces }, { body }) => {

@@ -9,11 +9,11 @@ import {
   type ArchivePiece,
   capabilitiesOf,
   DrvsError,
-  LINUX_UIDS_PER_DRVM,
   MAX_ARCHIVE_PATH_LENGTH,
   msg,
   TASK_UID,
 } from '@drvs/contracts';
+import { archiveUidOf, type Owners } from './archive-owners.js';
 import { Directory, type Inode, modeOf, readAt, unless } from './directory.js';
 import { kindOf, modifiedMsOf } from './file-operations.js';
 import { HOME, type HomeFolder } from './lookup.js';
@@ -40,10 +40,10 @@ export class HomeExport {
   #warningCount = 0;
   #next: Piece | undefined;
 
-  readonly #firstUid: number | undefined;
+  readonly #owners: Owners;
 
   constructor(home: HomeFolder) {
-    this.#firstUid = home.firstUid;
+    this.#owners = home;
     this.#pieces = this.#all(home);
   }
 
@@ -122,9 +122,7 @@ export class HomeExport {
   }
 
   #entryOf(path: string, stats: BigIntStats): ArchiveEntry {
-    const entry = entryOf(path, stats);
-    const uid = Number(stats.uid) - (this.#firstUid ?? Number.NaN);
-    return uid >= 0 && uid < LINUX_UIDS_PER_DRVM ? { ...entry, uid } : entry;
+    return { ...entryOf(path, stats), uid: archiveUidOf(this.#owners, Number(stats.uid)) };
   }
 
   #firstName({ dev, ino, nlink, size, mtimeNs }: BigIntStats, path: string): string {

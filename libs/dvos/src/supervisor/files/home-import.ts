@@ -1,14 +1,8 @@
 /** Unpacks a backup into a staging directory that no guest can reach. It follows no link, so an archive cannot leave it. */
 
 import { type FileHandle, link } from 'node:fs/promises';
-import {
-  type ArchiveBatch,
-  type ArchiveEntry,
-  DrvsError,
-  LINUX_UIDS_PER_DRVM,
-  msg,
-  TASK_UID,
-} from '@drvs/contracts';
+import { type ArchiveBatch, type ArchiveEntry, DrvsError, msg, TASK_UID } from '@drvs/contracts';
+import { type Owners, restoredUidOf } from './archive-owners.js';
 import { codeOf, type Directory, DirectoryStack, writeAt } from './directory.js';
 import type { HomeUsage } from './home-usage.js';
 import { HOME } from './lookup.js';
@@ -30,8 +24,7 @@ export class HomeImport {
   constructor(
     private readonly staging: Directory,
     private readonly usage: HomeUsage,
-    /** As in `HomeFolder`. */
-    private readonly firstUid?: number,
+    private readonly owners: Owners = {},
   ) {
     this.#stack = new DirectoryStack(staging);
   }
@@ -127,10 +120,10 @@ export class HomeImport {
   }
 
   async #setAttributes(name: string, { uid, mode, modifiedMs, modifiedNanos }: ArchiveEntry): Promise<void> {
-    const { firstUid } = this;
+    const { firstUid } = this.owners;
     const { top } = this.#stack;
     if (firstUid !== undefined)
-      await top.setOwner(name, firstUid + (uid < LINUX_UIDS_PER_DRVM ? uid : TASK_UID), firstUid + TASK_UID);
+      await top.setOwner(name, restoredUidOf(this.owners, uid), firstUid + TASK_UID);
     await top.setAttributes(name, mode, modifiedMs + Math.floor(modifiedNanos / 1_000) / 1_000);
   }
 

@@ -1,5 +1,6 @@
 import { fork } from 'node:child_process';
 import { RpcContext, RpcPeer, withBody } from '@drvs/contracts';
+import { type HostIds } from './acting-as.js';
 import { IDLE_MS } from './home-archives.js';
 import { peerOver } from './offline-files.js';
 
@@ -8,8 +9,8 @@ const IDLE_AFTER_FILES_MS = 60_000;
 export interface HomeRequest {
   method: string;
   params: unknown;
-  /** Inside a task. Absent for a method of backups. */
-  uid?: number;
+  /** Absent for a method of backups. */
+  ids?: HostIds;
   homeGiB: number;
 }
 
@@ -22,14 +23,14 @@ export class HomeServer {
 
   constructor(private readonly main: string) {}
 
-  /** @param home the DRVM's folder in the pool, and its number */
+  /** @param home the DRVM's folder in the pool, its number, and that folder with the site's homes in it */
   async call(
-    home: { folder: string; number: number },
+    home: { folder: string; number: number; siteView?: string },
     request: HomeRequest,
     { body, signal }: RpcContext,
   ): Promise<unknown> {
     if (this.#peer?.isClosed !== false) {
-      const args = [home.folder, String(home.number)];
+      const args = [home.folder, String(home.number), home.siteView ?? ''];
       this.#peer = peerOver(fork(this.main, args, { serialization: 'advanced', execArgv: [], cwd: '/' }));
     }
     this.#calls++;

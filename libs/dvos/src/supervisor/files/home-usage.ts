@@ -106,7 +106,10 @@ export class HomeUsage {
     const result = await measuring.catch(() => null);
     const [, mode, bytes] = /^(quota|measured) +(\d+)/.exec(result?.line ?? '') ?? [];
     if (bytes !== undefined)
-      Object.assign(this, { hasQuota: mode === 'quota', usedBytes: Number(bytes) + this.deletedBytes });
+      Object.assign(this, {
+        hasQuota: this.hasQuota || mode === 'quota',
+        usedBytes: Number(bytes) + this.deletedBytes,
+      });
     this.#isKnown ||= bytes !== undefined;
     if (!this.#isWatching) return;
     const delayMs = bytes === undefined ? 0 : (performance.now() - startedMs) / MEASURING_SHARE;

@@ -14,6 +14,7 @@ export interface HomeFolder {
   owner: number;
   /** With personal accounts: the first of the DRVM's host uids. Backups then keep the owner of each file. */
   firstUid?: number;
+  hasSiteAccounts?: boolean;
 }
 
 export interface LookupOptions {

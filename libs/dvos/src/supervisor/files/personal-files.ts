@@ -1,6 +1,6 @@
 /** A supervisor's end of the file server that its agent runs for personal accounts (home-server-main.ts). */
 
-import { ContainerMethods, LinuxServices, RpcHandler, withBody } from '@drvs/contracts';
+import { ContainerMethods, LinuxServices, NOBODY_UID, RpcHandler, TASK_UID, withBody } from '@drvs/contracts';
 import { CallAgent } from '../../driver/container.js';
 import { ArchiveMethods } from '../../driver/methods.js';
 import { RECOVER } from './home-archives.js';
@@ -12,16 +12,23 @@ const methodsOf = (prefix: string): string[] =>
 export class PersonalFiles {
   readonly methods: ArchiveMethods;
 
-  constructor(private readonly agent: CallAgent) {
+  constructor(
+    private readonly agent: CallAgent,
+    private readonly hasSiteAccounts: boolean,
+  ) {
     this.methods = this.#forward(methodsOf('archive.'));
   }
 
   readonly measure = async (): Promise<{ usedBytes: number }> =>
     LinuxServices['home.measure'].result.parse((await this.agent('home.measure', {})).result);
 
-  /** @param uid inside a task */
-  filesOf(uid: number): HomeFileMethods {
-    return this.#forward([...methodsOf('file.'), APPEND], uid);
+  /** @param uid inside a task; undefined for the shared account */
+  filesOf(uid: number | undefined): HomeFileMethods {
+    const isOfSite = this.hasSiteAccounts && uid !== undefined && uid !== NOBODY_UID;
+    return this.#forward(
+      [...methodsOf('file.'), APPEND],
+      isOfSite ? { siteUid: uid } : { uid: uid ?? TASK_UID },
+    );
   }
 
   async recover(): Promise<void> {
@@ -32,13 +39,13 @@ export class PersonalFiles {
     // The server drops an unfinished backup or restore when it has been idle.
   }
 
-  #forward<Methods>(names: readonly string[], uid?: number): Methods {
+  #forward<Methods>(names: readonly string[], user: { uid?: number; siteUid?: number } = {}): Methods {
     const handlerOf =
       (method: string): RpcHandler =>
       async (params, context) => {
         const { result, body } = await this.agent(
           'home.call',
-          { method, params, uid },
+          { method, params, ...user },
           { body: context.body, signal: context.signal },
         );
         return method.includes('.read') ? withBody(result, body) : result;

@@ -42,6 +42,8 @@ export interface PoolFilesOptions {
   restart?: (reason: string) => void;
   /** Needed with personal accounts. */
   agent?: CallAgent;
+  /** The pool's file system enforces the limit. */
+  hasQuota?: boolean;
 }
 
 export class PoolFiles {
@@ -57,12 +59,13 @@ export class PoolFiles {
   #linux: LinuxSpec;
   #sweep: NodeJS.Timeout | undefined;
 
-  constructor({ folder, linux, restart, agent }: PoolFilesOptions) {
+  constructor({ folder, linux, restart, agent, hasQuota = false }: PoolFilesOptions) {
     this.#linux = linux;
     this.#home = { folder, owner: hostUidOf(linux, TASK_UID) };
     this.#access = new PoolAccess(folder, restart);
-    this.#personal = linux.accounts && new PersonalFiles(agent!);
+    this.#personal = linux.accounts && new PersonalFiles(agent!, linux.accounts === 'site');
     this.#usage = new HomeUsage(this.#access, folder, () => this.#linux.homeGiB, this.#personal?.measure);
+    this.#usage.hasQuota = hasQuota;
     this.#archives = this.#personal ?? new HomeArchives(this.#home, this.#access, this.#usage);
     this.methods = { ...this.methodsAs(undefined), ...this.#archives.methods };
   }
@@ -285,7 +288,7 @@ export class PoolFiles {
 
   #filesOf(uid: number | undefined): HomeFileMethods {
     this.counters.operations++;
-    return this.#personal?.filesOf(uid ?? TASK_UID) ?? homeFileMethods(this.#home, this.#access);
+    return this.#personal?.filesOf(uid) ?? homeFileMethods(this.#home, this.#access);
   }
 
   async #read(

@@ -10,8 +10,10 @@ rm -rf --one-file-system "$name" 2>/dev/null && exit
 [ "$(id -u)" = 0 ] || find "$name" -xdev -type d ! -perm -700 -exec chmod u+rwx {} ';'
 rm -rf --one-file-system "$name"`;
 
-/** $3 and $4: the uid and gid. Only root can enter a folder through the descriptor of a process of root. */
-const REMOVE_AS = `cd "$1" && exec setpriv --reuid "$3" --regid "$4" --clear-groups sh -c "$5" sh . "$2"`;
+/** $3 to $5: the uid, gid and groups. The person has two capabilities until they have passed the descriptor of a process of root. */
+const REMOVE_AS = `caps=+sys_ptrace,+dac_read_search
+exec setpriv --reuid "$3" --regid "$4" --groups "$5" --inh-caps $caps --ambient-caps $caps \\
+  sh -c 'cd -P "$1" && exec setpriv --inh-caps -all --ambient-caps -all sh -c "$3" sh . "$2"' sh "$1" "$2" "$6"`;
 
 /** @param path as the user knows it */
 export function removeTree(
@@ -26,6 +28,15 @@ export function removeTree(
   const folder = parent.inode.path.replace('self', String(process.pid));
   const what = `${path} could not be removed`;
   return ids
-    ? access.require(what, REMOVE_AS, folder, escaped, String(ids.uid), String(ids.gid), REMOVE)
+    ? access.require(
+        what,
+        REMOVE_AS,
+        folder,
+        escaped,
+        String(ids.uid),
+        String(ids.gid),
+        [ids.gid, ...ids.groups].join(),
+        REMOVE,
+      )
     : access.require(what, REMOVE, folder, escaped);
 }

@@ -27,6 +27,8 @@ const OVERRIDES = [
   'ssh',
   'sshare',
   'sstat',
+  'apptainer',
+  'singularity',
 ];
 const COMPILE_TIMEOUT_MS = 300_000;
 
@@ -50,6 +52,7 @@ export function hostProgramFolder(): Promise<string> {
     await compile(join(folder, 'drvs-locked'), ['-static', source('locked.c')]);
     await compile(join(folder, 'drvs-revalidate'), ['-static', source('revalidate.c')]);
     await compile(join(folder, 'drvs-inodes'), ['-static', source('inodes.c')]);
+    await compile(join(folder, 'drvs-read-as'), ['-static', '-Werror', source('read-as.c')]);
     // CRIU loads every `.so` in this folder as a plugin.
     await compile(join(folder, 'criu-preload'), [
       '-shared',

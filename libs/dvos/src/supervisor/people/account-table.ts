@@ -66,11 +66,20 @@ export class AccountTable {
     );
   }
 
+  /** Adds one of the site's accounts, unless it is there. @throws DrvsError */
+  ensureOfSite(account: TaskAccount, personId: string): Promise<StoredAccount> {
+    return this.#changes.run(async () => {
+      if (!this.named(account.name))
+        await this.#store(withAccount(this.all, account.name, personId, account));
+      return this.named(account.name)!;
+    });
+  }
+
   /** @param personId null retires it under another name */
   reassign(account: StoredAccount, personId: string | null): Promise<StoredAccount> {
     const changed = { ...account, personId, name: personId === null ? retiredNameOf(account) : account.name };
     return this.#changes.run(async () => {
-      await this.#store(this.all.map((each) => (each.uid === account.uid ? changed : each)));
+      await this.#store(this.all.map((each) => (each.name === account.name ? changed : each)));
       return changed;
     });
   }
@@ -109,7 +118,12 @@ export class AccountTable {
 
 export const retiredNameOf = ({ name, uid }: TaskAccount): string => `${name.slice(0, 190)}.${uid}`;
 
-function withAccount(all: readonly StoredAccount[], name: string, personId: string | null): StoredAccount[] {
+function withAccount(
+  all: readonly StoredAccount[],
+  name: string,
+  personId: string | null,
+  ids?: TaskAccount,
+): StoredAccount[] {
   if (!AccountName.safeParse(name).success || RESERVED_NAMES.includes(name))
     throw new DrvsError('NotAllowed', msg`${name} cannot be the name of an account in a DRVM`, {
       hint: 'Ask an administrator for a user with another name. The names root, user, nobody and shared are reserved.',
@@ -130,5 +144,5 @@ function withAccount(all: readonly StoredAccount[], name: string, personId: stri
         hint: 'Use another DRVM.',
       },
     );
-  return [...all, { name, personId, uid: FIRST_PERSONAL_UID + all.length }];
+  return [...all, { name, personId, uid: FIRST_PERSONAL_UID + all.length, ...ids }];
 }

@@ -16,7 +16,7 @@ export function writePasswd(
     return line !== '' && !names.has(name) && !uids.has(uid);
   });
   const personal = accounts.map(
-    (account) => `${account.name}:x:${account.uid}:${TASK_UID}::${homeOf(account)}:/bin/bash`,
+    (account) => `${account.name}:x:${account.uid}:${account.gid ?? TASK_UID}::${homeOf(account)}:/bin/bash`,
   );
   replaceSetting(join(settingsFolder, 'passwd'), `${[...system, ...personal].join('\n')}\n`);
 }

@@ -13,25 +13,36 @@ export class People {
 
   /** @param table undefined where the people share an account */
   constructor(
-    private readonly deps: Pick<TermOptions, 'emit' | 'peers' | 'slice'>,
+    private readonly deps: Pick<TermOptions, 'emit' | 'peers' | 'slice' | 'spec'>,
     readonly table?: AccountTable,
   ) {
     this.rights = new Rights(deps);
+  }
+
+  get hasSiteAccounts(): boolean {
+    return this.deps.spec().linux?.accounts === 'site';
+  }
+
+  /** The person's account, if they have used the DRVM before. */
+  find({ id, siteAccount }: Asker): StoredAccount | undefined {
+    return this.hasSiteAccounts ? this.table!.named(siteAccount) : this.table?.ofPerson(id);
   }
 
   /** Undefined where the people share an account. @throws DrvsError */
   accountOf(user: string | undefined): TaskAccount | undefined {
     if (this.table === undefined) return undefined;
     const account = this.table.named(user);
-    if (account) return { name: account.name, uid: account.uid };
+    if (account) return { name: account.name, uid: account.uid, gid: account.gid };
     throw new DrvsError('InvalidInput', msg`${user ?? 'root'} has no account in this DRVM`, {
       hint: 'Start it again as a signed-in user.',
     });
   }
 
   /** A namesake of an account's person must not pass for that person. */
-  nameOf({ id, name }: Asker): string {
-    return this.table?.ofPerson(id)?.name ?? (this.table?.named(name) ? `${name} (${id})` : name);
+  nameOf(asker: Asker): string {
+    const { id, name, siteAccount } = asker;
+    if (this.hasSiteAccounts) return siteAccount ?? `${name} (${id})`;
+    return this.find(asker)?.name ?? (this.table?.named(name) ? `${name} (${id})` : name);
   }
 
   /**
@@ -39,7 +50,7 @@ export class People {
    * @param announce makes a new account known on all nodes
    */
   async admit(asker: Asker, announce: () => Promise<unknown>): Promise<StoredAccount> {
-    const account = await this.table!.ensure(asker);
+    const account = this.find(asker) ?? (await this.#create(asker));
     const home =
       this.#homes.get(account.uid) ??
       this.prepareHomes(account.name)
@@ -51,6 +62,22 @@ export class People {
       throw error;
     });
     return account;
+  }
+
+  async #create(asker: Asker): Promise<StoredAccount> {
+    if (!this.hasSiteAccounts) return this.table!.ensure(asker);
+    if (asker.siteAccount === undefined)
+      throw new DrvsError(
+        'NotAllowed',
+        msg`the DRVM uses the site's accounts, and ${asker.name} has none in its department`,
+        {
+          hint: 'Ask a supra-administrator to give you a site account.',
+        },
+      );
+    return this.table!.ensureOfSite(
+      await this.deps.slice.agent('account.resolve', { name: asker.siteAccount }),
+      asker.id,
+    );
   }
 
   /** Converts `/home` if it must, and updates its copy of the accounts. @param name whose home must exist */

@@ -13,6 +13,8 @@ export function archivesWithAccounts(people: People, methods: ArchiveMethods): A
 
   /** The copy of the accounts sorts before all homes. */
   async function withOwners(pieces: readonly ArchivePiece[], body: Uint8Array): Promise<ArchivePiece[]> {
+    // The site's uids mean the same people everywhere.
+    if (people.hasSiteAccounts) return [...pieces];
     const changed: ArchivePiece[] = [];
     let at = 0;
     for (const piece of pieces) {

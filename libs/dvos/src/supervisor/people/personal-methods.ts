@@ -8,6 +8,7 @@ import {
   DrvsError,
   homeOf,
   msg,
+  NOBODY_UID,
   RpcContext,
   SHARED_FOLDER,
 } from '@drvs/contracts';
@@ -18,9 +19,6 @@ import { Task } from '../primary/task.js';
 import { PrimaryMethods } from '../primary/task-system.js';
 import { TaskTable } from '../primary/task-table.js';
 import { workOfTask } from './rights.js';
-
-/** For a person who may only view the DRVM: `nobody`, in the group. */
-const VIEWER_UID = 65_534;
 
 type Rule =
   /** The API alone decides. */
@@ -67,6 +65,7 @@ const RULES: Record<Exclude<DrvmMethod, `${'archive' | 'guest'}.${string}`>, Rul
   'job.show': 'open',
   'job.usage': 'open',
   'job.pause': 'open',
+  'job.listUnfit': 'open',
   'account.list': 'open',
   'account.reassign': 'open',
   'file.write': 'file',
@@ -136,9 +135,7 @@ async function serveFor(deps: Deps, asker: Asker, call: Call): Promise<unknown> 
   const { method, rule, handler, params, context } = call;
   const needsAccount =
     asker.access !== 'view' && (rule === 'own' || rule === 'file') && !READS_ONLY.has(method);
-  const account = needsAccount
-    ? await people.admit(asker, () => nodes.sendSettings())
-    : people.table!.ofPerson(asker.id);
+  const account = needsAccount ? await people.admit(asker, () => nodes.sendSettings()) : people.find(asker);
   const person: Person = account ?? { name: people.nameOf(asker) };
   if (rule === 'file') return serveFile(deps, person, call);
   const require = (task: Task): void =>
@@ -173,7 +170,7 @@ async function serveFile(
   const owner = top === 'home' && people.rights.manages(person.name) ? people.table!.named(name) : undefined;
   people.rights.require(person, method, { owner, subject: homeOf(owner) });
   const isUpload = posix.dirname(path) === capabilitiesOf('linux').uploadFolder && params.mode !== undefined;
-  const methods = files.methodsAs(owner?.uid ?? person.uid ?? VIEWER_UID) as unknown as Record<
+  const methods = files.methodsAs(owner?.uid ?? person.uid ?? NOBODY_UID) as unknown as Record<
     string,
     Handler
   >;

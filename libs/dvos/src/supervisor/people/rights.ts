@@ -10,6 +10,9 @@ const MANAGES_FOR_MS = 60_000;
 const AUDITED_FOR_MS = 60_000;
 const MAX_REMEMBERED_ENTRIES = 1_000;
 
+/** The actions that give no way into a person's files. A site's home is not the DRVM's to manage. */
+const CONTROLS_ONLY = /^(process\.(kill|migrate)|job\.(?!output)\w+)$/;
+
 /** A task, a job or a file. */
 export interface Work {
   /** Absent where the people share an account, and for what was started before they had their own. */
@@ -22,7 +25,7 @@ export class Rights {
   readonly #managers = new Map<string, Deadline>();
   readonly #audited = new Map<string, Deadline>();
 
-  constructor(private readonly deps: Pick<TermOptions, 'emit' | 'peers'>) {}
+  constructor(private readonly deps: Pick<TermOptions, 'emit' | 'peers' | 'spec'>) {}
 
   note(name: string, access: Asker['access']): void {
     if (access === 'manage') this.#managers.set(name, new Deadline(MANAGES_FOR_MS));
@@ -39,6 +42,10 @@ export class Rights {
     if (!this.manages(by.name))
       throw new DrvsError('NotAllowed', msg`${subject} belongs to ${owner.name}`, {
         hint: 'Only its owner and the managers of the DRVM may do that.',
+      });
+    if (this.deps.spec().linux?.accounts === 'site' && !CONTROLS_ONLY.test(action))
+      throw new DrvsError('NotAllowed', msg`${subject} belongs to ${owner.name}`, {
+        hint: "With the site's accounts, a manager can end or move the work of others, and cannot look into it.",
       });
     const data = { by: by.name, action, owner: owner.name, subject: String(subject) };
     const key = JSON.stringify(data);

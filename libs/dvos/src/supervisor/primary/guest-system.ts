@@ -5,7 +5,17 @@ import type { Parts } from './parts.js';
 import { Task } from './task.js';
 
 export const guestSystem = (
-  deps: Parts<'table' | 'nodes' | 'tasks' | 'launcher' | 'places' | 'whileUnderWay' | 'people' | 'spec'>,
+  deps: Parts<
+    | 'table'
+    | 'nodes'
+    | 'tasks'
+    | 'launcher'
+    | 'places'
+    | 'whileUnderWay'
+    | 'people'
+    | 'spec'
+    | 'startContainer'
+  >,
   caller: Task,
   rows: () => ProcessRow[],
 ): GuestSystem => ({
@@ -32,6 +42,7 @@ export const guestSystem = (
       });
     return deps.whileUnderWay(() => deps.launcher.start({ ...request, user }));
   },
+  startContainer: deps.startContainer?.bind(null, caller),
   wait: (pid, signal) => deps.tasks.wait(pid, signal),
   async kill(pid, signal) {
     const { account } = caller.record;

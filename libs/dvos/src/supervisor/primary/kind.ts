@@ -1,5 +1,6 @@
 import type { ApplicationName, ProcessRow } from '@drvs/contracts';
 import type { PoolFiles } from '../files/pool-files.js';
+import { type GuestStart } from '../guest-commands.js';
 import type { Command } from '../init/command.js';
 import { People } from '../people/people.js';
 import type { NodeLoad } from './placement.js';
@@ -29,6 +30,8 @@ export interface TaskKind {
   resume?(task: Task): void;
   /** Serves a command of a task. @returns undefined for a command that is not the kind's own */
   serveCommand?(task: Task, fields: string[], signal: AbortSignal): Promise<string> | undefined;
+  /** Starts the task of an `apptainer` command. */
+  startContainer?(caller: Task, request: GuestStart): Promise<{ readonly pid: number }>;
   /** As `brake` of `task.usage`. */
   brake?(): number | undefined;
   /** Whether a suspension keeps all tasks from starting, moving and restarting. */

@@ -154,6 +154,8 @@ export class Launcher {
       account: this.deps.people.accountOf(request.user),
       loginKey: request.loginKey,
       application: request.application,
+      container: request.container,
+      reservation: request.reservation,
       index: node.index,
       node: node.name,
       // A copy: a slice of a string would keep the whole in memory.
@@ -192,7 +194,7 @@ export class Launcher {
     if (task.session !== session || task.state !== 'starting') return;
     const reserved = record.reservation && {
       cpuMilli: record.reservation.cpus * 1_000,
-      memoryLimitBytes: task.committedBytes,
+      memoryLimitBytes: record.reservation.memoryMiB * 1_048_576,
     };
     const env = {
       ...shareEnvironment(reserved ?? nodes.reportOf(index)),

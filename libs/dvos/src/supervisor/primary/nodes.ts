@@ -157,7 +157,7 @@ export class Nodes {
   async #sendHosts(): Promise<void> {
     const { places, signal } = this.deps;
     const nodes = this.usable().map(({ name, cpuMilli, isOpen }) => ({ name, cpuMilli, isOpen }));
-    const accounts = this.deps.people.table?.all.map(({ name, uid }) => ({ name, uid }));
+    const accounts = this.deps.people.table?.all.map(({ name, uid, gid }) => ({ name, uid, gid }));
     const settings = { nodes, disk: this.deps.files.disk, accounts, brake: this.deps.brake?.() };
     const hosts = JSON.stringify(settings);
     const sends = [...this.#members].map(async ([index, member]) => {

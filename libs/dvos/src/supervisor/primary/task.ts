@@ -46,7 +46,15 @@ export interface TaskRequest
   extends Pick<Command, 'argv' | 'terminals' | 'caller'>,
     Pick<
       TaskRecord,
-      'requestKey' | 'stdinPath' | 'temporaryFiles' | 'console' | 'user' | 'loginKey' | 'application'
+      | 'requestKey'
+      | 'stdinPath'
+      | 'temporaryFiles'
+      | 'console'
+      | 'user'
+      | 'loginKey'
+      | 'application'
+      | 'container'
+      | 'reservation'
     > {
   /** Added to the default environment. */
   readonly env?: Readonly<Record<string, string>>;
@@ -147,7 +155,9 @@ export class Task {
 
   /** What its slice must have for it. */
   get committedBytes(): number {
-    const { reservation } = this.record;
+    const { reservation, container } = this.record;
+    // A job's container uses the memory that its caller has reserved.
+    if (reservation && container) return 0;
     return reservation ? reservation.memoryMiB * 1_048_576 : this.memoryBytes;
   }
 
@@ -162,8 +172,8 @@ export class Task {
   }
 
   get identity(): TaskIdentity {
-    const { pid, slot, reservation, account, user } = this.record;
-    return { pid, slot, reservation, account, user };
+    const { pid, slot, reservation, account, user, container } = this.record;
+    return { pid, slot, reservation, account, user, container };
   }
 
   /** Blocks the task's output while the pool, the attached client or a console's viewers are behind. */

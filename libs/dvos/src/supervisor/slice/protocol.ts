@@ -64,6 +64,8 @@ export const PeerMethods = {
   },
   'slice.route': LinuxServices['slice.route'],
   'home.deletedFiles': LinuxServices['home.deletedFiles'],
+  'container.import': LinuxServices['container.import'],
+  'container.unpack': LinuxServices['container.unpack'],
   'slice.freeze': LinuxServices['slice.freeze'],
   'slice.thaw': LinuxServices['slice.thaw'],
   'task.start': LinuxServices['task.start'],

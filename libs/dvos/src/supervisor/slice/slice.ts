@@ -13,7 +13,7 @@ import { writePasswd } from '../people/passwd.js';
 import type { Agent } from './agent.js';
 import { LocalTasks } from './local-tasks.js';
 import type { Peers } from './peers.js';
-import { type Claim, callPeer, type SliceReport, servePeers } from './protocol.js';
+import { type Claim, callPeer, NO_TIMEOUT, type SliceReport, servePeers } from './protocol.js';
 import { Relay } from './relay.js';
 
 const OPEN_RETRY_MS = 2_000;
@@ -109,6 +109,7 @@ export class Slice {
             linux: spec().linux!,
             restart,
             agent: this.o.callAgent,
+            hasQuota: layout.hasQuota,
           }),
         };
         this.failure = null;
@@ -183,6 +184,8 @@ export class Slice {
       return {};
     });
     servePeers(peers, 'home.deletedFiles', () => agent('home.deletedFiles', {}));
+    servePeers(peers, 'container.import', (params) => agent('container.import', params, NO_TIMEOUT));
+    servePeers(peers, 'container.unpack', (params) => agent('container.unpack', params, NO_TIMEOUT));
     servePeers(peers, 'slice.route', (routes) => agent('slice.route', routes));
     servePeers(peers, 'task.start', (identity, from, { signal }) =>
       this.tasks.start(identity, () => {

@@ -1,4 +1,4 @@
-import { Reservation, TaskAccount } from '@drvs/contracts';
+import { Reservation, TaskAccount, TaskContainer } from '@drvs/contracts';
 import { z } from 'zod';
 import { EndingShape } from '../../processes/ending.js';
 
@@ -78,6 +78,7 @@ export const TaskRecord = z.object({
   application: z.string().optional(),
   job: z.int().optional(),
   reservation: Reservation.optional(),
+  container: TaskContainer.optional(),
   /** While it waits in the job queue, on no node: before its start, or saved in this checkpoint. */
   queued: z.object({ checkpoint: z.uuid().optional() }).optional(),
   /** Its job's record stands for the events of its start and its regular end. */

@@ -31,6 +31,7 @@ const NO_JOBS: Omit<OptionalMethods['slurmJobs'], 'job.submit'> = {
   'job.list': () => [],
   'job.usage': () => [],
   'job.pause': () => ({}),
+  'job.listUnfit': () => [],
   'job.show': unknownJob,
   'job.output': unknownJob,
   'job.control': unknownJob,

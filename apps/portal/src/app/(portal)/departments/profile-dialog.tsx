@@ -8,6 +8,7 @@ import { dayOf, endOfDay } from '@/parts/days';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
 import { type Profile, ProfileFields } from '@/parts/profile-fields';
+import { useViewer } from '@/session/session';
 
 /** Another user's profile and expiry. */
 export function ProfileDialog({
@@ -15,7 +16,7 @@ export function ProfileDialog({
   onClose,
   onDone,
 }: {
-  person: Profile & { name: string; expiresAt?: string | null };
+  person: Profile & { name: string; expiresAt?: string | null; siteAccount?: string | null };
   onClose: () => void;
   onDone: () => void;
 }) {
@@ -23,11 +24,14 @@ export function ProfileDialog({
   const tDepartments = useTranslations('departments');
   const [profile, setProfile] = useState<Profile>({ displayName: person.displayName, email: person.email });
   const [lastDay, setLastDay] = useState(dayOf(person.expiresAt));
+  const [siteAccount, setSiteAccount] = useState(person.siteAccount ?? '');
+  const { role } = useViewer();
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
   const submit = async () => {
     const expiresAt = lastDay === '' ? null : endOfDay(lastDay);
     const input = lastDay === dayOf(person.expiresAt) ? profile : { ...profile, expiresAt };
-    if (!(await change({ name: person.name, input })).error) onDone();
+    const mapping = siteAccount !== (person.siteAccount ?? '') && { siteAccount: siteAccount || null };
+    if (!(await change({ name: person.name, input: { ...input, ...mapping } })).error) onDone();
   };
   return (
     <Dialog onClose={onClose} title={tDepartments('editProfileOf', { name: person.name })}>
@@ -42,6 +46,16 @@ export function ProfileDialog({
           value={lastDay}
           onChange={(event) => setLastDay(event.currentTarget.value)}
         />
+        {(role === 'supra-admin' || siteAccount !== '') && (
+          <TextInput
+            label={t('siteAccount')}
+            name="siteAccount"
+            description={t('siteAccountHint')}
+            readOnly={role !== 'supra-admin'}
+            value={siteAccount}
+            onChange={(event) => setSiteAccount(event.currentTarget.value.trim())}
+          />
+        )}
         <FormEnd error={error} does={t('save')} isSending={fetching} onClose={onClose} />
       </Form>
     </Dialog>

@@ -29,6 +29,16 @@ export interface Provider {
   groups?: GroupRule[];
   newcomersTo?: string | null;
 }
+export interface Directory extends Pick<Provider, 'groups' | 'newcomersTo'> {
+  url: string;
+  caCertificate?: string;
+  bindDn?: string;
+  bindPassword?: string;
+  peopleBase: string;
+  nameAttribute?: string;
+  groupsBase?: string;
+  givesSiteAccounts?: boolean;
+}
 export type Setting =
   | { kind: 'number'; value: number }
   | { kind: 'url'; value: string | null }
@@ -37,6 +47,7 @@ export type Setting =
   /** The secrets that are kept are known to the API alone. */
   | { kind: 'smtp'; value: Smtp | null; hasPassword: boolean }
   | { kind: 'provider'; value: Provider | null; hasSecret: boolean }
+  | { kind: 'directory'; value: Directory | null }
   | { kind: 'json'; value: unknown };
 
 /** @param json the value as the API gives it. What a newer API has is shown and edited as JSON. */
@@ -51,6 +62,10 @@ export function settingOf(key: string, json: string): Setting {
     const provider = value as Provider | null;
     const hasSecret = provider?.clientSecret !== undefined;
     return { kind: 'provider', value: provider && { ...provider, clientSecret: undefined }, hasSecret };
+  }
+  if (key === 'signIn.directory') {
+    const directory = value as Directory | null;
+    return { kind: 'directory', value: directory && { ...directory, bindPassword: undefined } };
   }
   if (key === 'signIn.portalUrl') return { kind: 'url', value: value as string | null };
   if (key.startsWith('rateLimits.')) return { kind: 'rate', value: value as Rate | null };

@@ -3,6 +3,7 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { BASE_PATH } from '@/graphql/addresses';
 import { QuantityInput } from '@/parts/quantity-input';
+import { DirectoryFields } from './directory-fields';
 import { GroupRules } from './group-rules';
 import type { Provider, Rate, Setting, Smtp } from './kinds';
 
@@ -70,6 +71,10 @@ export function SettingFields({
           hasSecret={setting.hasSecret}
           onChange={(value) => onChange({ ...setting, value })}
         />
+      );
+    case 'directory':
+      return (
+        <DirectoryFields directory={setting.value} onChange={(value) => onChange({ ...setting, value })} />
       );
     case 'json':
       return <JsonField value={setting.value} onChange={(value) => onChange({ kind: 'json', value })} />;

@@ -3,7 +3,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { msg, type TaskIdentity } from '@drvs/contracts';
+import { msg, type TaskIdentity, type TaskProfile } from '@drvs/contracts';
 import { unlessAborted } from '@drvs/drvmm-core/async';
 import { program } from '../../../host/programs.js';
 import { requireSiteFolder } from '../../../host/site-folders.js';
@@ -12,11 +12,13 @@ import { hostUid } from '../../../supervisor/host/spec.js';
 import { type Bind, ociSpec } from '../oci-spec.js';
 import { removeRuncState, runc, runcDumpOptions } from '../runc.js';
 import { ScratchDisks } from '../scratch-disks.js';
+import { drvmGidIn, idsOf } from '../site-accounts.js';
 import type { SliceResources } from '../slice-resources.js';
-import type { SliceTasks } from '../slice-tasks.js';
+import type { SiteAccess, SliceTasks } from '../slice-tasks.js';
 import { type CheckpointFolder, type Runtime, STEPS } from './checkpoint-folder.js';
 import { CheckpointStore } from './checkpoint-store.js';
 import type { CriuEnvironment } from './criu-programs.js';
+import { type Home } from './home-commands.js';
 import { pinnedError } from './obstacles.js';
 import { Trials } from './trials.js';
 import { vforkObstacle } from './vfork.js';
@@ -46,6 +48,10 @@ export class CheckpointHost {
 
   get poolFolder(): string {
     return this.slice.sources.poolFolder;
+  }
+
+  get siteView(): string {
+    return this.slice.siteView;
   }
 
   get scratch(): ScratchDisks {
@@ -89,6 +95,31 @@ export class CheckpointHost {
     return this.tasks.get(pid).identity;
   }
 
+  homeOf(pid: number): Home {
+    const { identity, site } = this.tasks.get(pid);
+    return {
+      poolFolder: this.poolFolder,
+      uid: this.uid,
+      siteView: this.siteView,
+      account: identity.account,
+      site,
+    };
+  }
+
+  /** Makes CRIU open the task's files as its account. */
+  async runtimeFor({ account, site }: Pick<Home, 'account' | 'site'>): Promise<Runtime> {
+    const runtime = { ...(await this.runtime()), uid: account?.uid };
+    if (site === undefined) return runtime;
+    await this.slice.mountHome(site);
+    const { gid, groups } = idsOf(site, drvmGidIn(site));
+    return { ...runtime, poolFolder: this.siteView, gids: [gid, ...groups], hostGid: this.uid };
+  }
+
+  /** Before the pause, as it can take minutes. */
+  async unpack(container: TaskProfile['container']): Promise<void> {
+    if (container) await this.tasks.images.rootOf(container);
+  }
+
   siteFoldersOf(pid: number): string[] {
     return this.tasks.get(pid).siteFolders;
   }
@@ -130,20 +161,17 @@ export class CheckpointHost {
    */
   prepareRestore(
     task: TaskIdentity,
-    siteFolders: readonly string[],
+    access: SiteAccess,
     isReverting: boolean,
   ): Promise<{ bundle: string; pidFile: string }> {
     return this.tasks.enqueue(task.pid, () => {
       if (isReverting) this.tasks.get(task.pid);
-      return this.tasks.prepare(task, siteFolders, isReverting ? 'kept' : 'copy');
+      return this.tasks.prepare(task, access, isReverting ? 'kept' : 'copy');
     });
   }
 
   tryRestore(checkpoint: CheckpointFolder, pid: number, runtime: Runtime): Promise<void> {
-    return this.trials.run(checkpoint, this.tasks.get(pid), {
-      ...runtime,
-      uid: this.identityOf(pid).account?.uid,
-    });
+    return this.trials.run(checkpoint, this.tasks.get(pid), runtime);
   }
 
   /** Cuts the task's link. */

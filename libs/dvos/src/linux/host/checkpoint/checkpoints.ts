@@ -6,6 +6,7 @@ import {
   type CheckpointProgress,
   type CheckpointServices,
   DrvsError,
+  homeOf,
   type MoveCheck,
   msg,
   type TaskIdentity,
@@ -27,6 +28,7 @@ import {
 import type { CheckpointHost } from './checkpoint-host.js';
 import { mib } from './checkpoint-store.js';
 import { requireSavableRegisters } from './cpu-profile.js';
+import { runInHome } from './home-commands.js';
 import { explainRefusal, pinnedError } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
 import { RestoredFiles } from './restored-files.js';
@@ -80,7 +82,7 @@ export class Checkpoints {
       await this.host.requireMovable(pid);
       await this.host.runtime();
       await requireSavableRegisters(await this.#nodeProfile(), pids);
-      await requireSavableFiles(pids, 'move', this.host.siteFoldersOf(pid));
+      await requireSavableFiles(pids, 'move', this.host.siteFoldersOf(pid), this.host.homeOf(pid).site);
       return { obstacle: null };
     } catch (error) {
       if (!(error instanceof DrvsError)) throw error;
@@ -95,7 +97,12 @@ export class Checkpoints {
       const node = await this.#nodeProfile();
       const pids = this.host.processesOf(pid);
       if (pids.length === 0) throw new DrvsError('StateConflict', 'it has ended');
-      const profile = await taskProfile(node, pids, this.host.memoryOf(pid));
+      const profile = await taskProfile(
+        node,
+        pids,
+        this.host.memoryOf(pid),
+        this.host.identityOf(pid).container,
+      );
       profile.folders = this.host.siteFoldersOf(pid);
       profile.holdsLocks = holdsSharedLock(await openFilesOf(pids));
       return { folder: this.host.store.create(id, profile.bytes).images, profile };
@@ -104,7 +111,10 @@ export class Checkpoints {
 
   preDump(id: string, task: TaskIdentity): Promise<{ files: CheckpointFile[] }> {
     return this.#queue.run(id, async () => {
-      const [folder, runtime] = [this.host.store.existing(id), await this.host.runtime()];
+      const [folder, runtime] = [
+        this.host.store.existing(id),
+        await this.host.runtimeFor(this.host.homeOf(task.pid)),
+      ];
       this.host.hideFreezer(task.pid);
       await this.#withinRoom(id, folder, () => folder.preDump(runtime, this.host.containerOf(task.pid)));
       return { files: await packState(folder.images, await this.#readKey(), task) };
@@ -118,19 +128,16 @@ export class Checkpoints {
   ): Promise<{ files: CheckpointFile[]; holdsLocks: boolean }> {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
-      const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
-      const { poolFolder, uid } = this.host;
-      const files = new SourceFiles(
-        { poolFolder, uid, account: this.host.identityOf(task.pid).account },
-        folder,
-      );
+      const home = this.host.homeOf(task.pid);
+      const [runtime, key] = [await this.host.runtimeFor(home), await this.#readKey()];
+      const files = new SourceFiles(home, folder);
       const purpose: Purpose = keepsRunning ? 'checkpoint' : keepsLocks ? 'suspension' : 'move';
       const isTargetOlder = purpose === 'move' && !defersLocks;
       const variables = isTargetOlder ? { DRVS_OLDER_TARGET: 'yes' } : undefined;
       const parent = parentId === undefined ? undefined : this.host.store.existing(parentId);
       const siteFolders = this.host.siteFoldersOf(task.pid);
       if (!folder.hasBegun('dump')) {
-        await requireSavableFiles(this.host.processesOf(task.pid), purpose, siteFolders);
+        await requireSavableFiles(this.host.processesOf(task.pid), purpose, siteFolders, home.site);
         await this.host.prepareDump(task);
       }
       await this.#withinRoom(id, folder, () =>
@@ -198,6 +205,7 @@ export class Checkpoints {
       await this.host.runtime();
       await requireCompatible(profile, await this.#nodeProfile());
       await this.host.requireSiteFolders(profile.folders ?? []);
+      await this.host.unpack(profile.container);
       this.#requireMemory(id, profile.memoryBytes);
       const folder = this.host.store.create(id, profile.bytes);
       this.#arriving.set(id, profile.memoryBytes);
@@ -309,8 +317,9 @@ export class Checkpoints {
     task: TaskIdentity,
     { isReverting = false, defersLocks = false, isLate = false },
   ): Promise<void> {
-    const runtime = await this.host.runtime();
     const [files, processes] = [new RestoredFiles(this.host, folder), new SavedProcesses(folder)];
+    const { site } = files.saved.home;
+    const runtime = await this.host.runtimeFor({ account: task.account, site });
     let bundle: Bundle = { bundle: '', pidFile: '' };
     let plan: RestorePlan | undefined;
     if (!folder.hasBegun('restore')) {
@@ -318,12 +327,10 @@ export class Checkpoints {
         throw new DrvsError('StorageDamaged', 'the checkpoint is damaged: it is of another account');
       await files.beforeRestore();
       plan = processes.planRestore();
-      bundle = await this.host.prepareRestore(task, files.saved.siteFolders, isReverting);
+      bundle = await this.host.prepareRestore(task, { folders: files.saved.siteFolders, site }, isReverting);
     }
     this.#restoring.set(id, task.pid);
-    await folder
-      .restore({ ...runtime, uid: task.account?.uid }, this.host.containerOf(task.pid), bundle, plan)
-      .catch(failed('restore'));
+    await folder.restore(runtime, this.host.containerOf(task.pid), bundle, plan).catch(failed('restore'));
     if (folder.isReleased('restore')) return;
     const hasLockedSource = defersLocks && files.saved.holdsLocks;
     if (!hasLockedSource)
@@ -386,6 +393,8 @@ export class Checkpoints {
   async #syncFiles(pid: number): Promise<void> {
     const { poolFolder } = this.host;
     const pids = this.host.processesOf(pid).map(String);
+    const home = this.host.homeOf(pid);
+    if (home.site) await runInHome(home, 'sync -f "$@"', [homeOf(home.site)]);
     for (const path of ['/home', ...writablePathsOf(this.host.siteFoldersOf(pid))]) {
       const folder = path === '/home' ? join(poolFolder, 'home') : path;
       const syncing = runOnPool(SYNC_FOLDER, folder, `${path.replace(/[\\*?[]/g, '\\$&')}/*`, ...pids);

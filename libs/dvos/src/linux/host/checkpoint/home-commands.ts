@@ -1,11 +1,13 @@
 /** Commands on the files of a DRVM's `/home`. Their paths are a guest's, so they run as the tasks' user, who reaches no more than a task. */
+
 import { TASK_UID, TaskAccount } from '@drvs/contracts';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
+import { type Ids, idsOf, type SiteAccount, setprivOf } from '../site-accounts.js';
 import { HOME } from './shared-files.js';
 
 /** The parents of the pool may be closed to that user. */
-const AS_USER = `cd "$1/home" && uid=$2 gid=$3 && shift 3 && exec setpriv --reuid $uid --regid $gid --clear-groups xargs -0 sh -c "$@"`;
+const AS_USER = `cd "$1/home" && shift && exec "$@"`;
 
 export interface Home {
   readonly poolFolder: string;
@@ -13,7 +15,16 @@ export interface Home {
   readonly uid: number;
   /** That of the task, if it is a personal one. */
   readonly account?: TaskAccount;
+  readonly site?: SiteAccount;
+  /** `poolFolder` with the site's homes in it. */
+  readonly siteView?: string;
 }
+
+/** The folder whose `home` is what the task has as `/home`. */
+export const viewOf = ({ poolFolder, site, siteView }: Home): string => (site ? siteView! : poolFolder);
+
+export const hostIdsOf = ({ uid, account, site }: Omit<Home, 'poolFolder'>): Ids =>
+  site ? idsOf(site, uid) : { uid: uid - TASK_UID + (account?.uid ?? TASK_UID), gid: uid, groups: [uid] };
 
 /**
  * Runs `script` with the paths as its arguments, each as `./name`.
@@ -21,7 +32,7 @@ export interface Home {
  * @returns its output; nothing if there are no paths
  */
 export async function runInHome(
-  { poolFolder, uid, account }: Home,
+  home: Home,
   script: string,
   paths: readonly string[],
   zero = 'sh',
@@ -32,13 +43,16 @@ export async function runInHome(
     '-c',
     AS_USER,
     'sh',
-    poolFolder,
-    String(uid - TASK_UID + (account?.uid ?? TASK_UID)),
-    String(uid),
+    viewOf(home),
+    ...setprivOf(hostIdsOf(home)),
+    'xargs',
+    '-0',
+    'sh',
+    '-c',
     script,
     zero,
   ];
-  return unlessHung(poolFolder, execute('sh', args, { input }));
+  return unlessHung(home.poolFolder, execute('sh', args, { input }));
 }
 
 /** The task's paths for the arguments that a script has printed, each with a NUL after it. */

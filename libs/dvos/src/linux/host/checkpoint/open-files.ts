@@ -2,7 +2,7 @@
 
 import { constants } from 'node:fs';
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
-import { LINUX_UIDS_PER_DRVM } from '@drvs/contracts';
+import { FIRST_SITE_UID, LINUX_UIDS_PER_DRVM } from '@drvs/contracts';
 import { HOME } from './shared-files.js';
 
 const DELETED = ' (deleted)';
@@ -72,7 +72,17 @@ export async function processesOfUser(uid: number, except: readonly number[]): P
   const pids = (await readdir('/proc')).map(Number).filter((pid) => pid > 0 && !except.includes(pid));
   const owners = await Promise.all(pids.map((pid) => stat(`/proc/${pid}`).catch(() => null)));
   const rangeOf = (id = 0): number => Math.floor(id / LINUX_UIDS_PER_DRVM);
-  return pids.filter((_, at) => rangeOf(owners[at]?.uid) === rangeOf(uid));
+  // A process of one of the site's accounts has that uid, and only its namespace's root is the DRVM's.
+  const rootOf = async (pid: number): Promise<number> =>
+    Number((await readFile(`/proc/${pid}/uid_map`, 'utf8').catch(() => '')).trim().split(/\s+/)[1]);
+  const ids = await Promise.all(
+    owners.map((owner, at) =>
+      owner && owner.uid >= FIRST_SITE_UID && rangeOf(owner.uid) !== rangeOf(uid)
+        ? rootOf(pids[at]!)
+        : owner?.uid,
+    ),
+  );
+  return pids.filter((_, at) => rangeOf(ids[at]) === rangeOf(uid));
 }
 
 async function linked(

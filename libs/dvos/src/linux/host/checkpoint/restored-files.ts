@@ -39,7 +39,9 @@ export class RestoredFiles {
     // A source that takes its task back has nothing outdated, and must not fail here.
     if (!this.folder.hasBegun('dump')) {
       await this.#dropCachedNames(this.home.poolFolder);
-      for (const [path, host] of Object.entries(hostsOfWritableFolders(this.saved.siteFolders))) {
+      for (const [path, host] of Object.entries(
+        hostsOfWritableFolders(this.saved.withSiteHome(this.saved.siteFolders)),
+      )) {
         if (host !== this.saved.findings?.site?.hosts?.[path])
           throw pinnedError(
             msg`${path} is on a node's own disk, so a task that moves would lose what it wrote`,

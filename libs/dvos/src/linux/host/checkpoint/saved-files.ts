@@ -4,9 +4,10 @@
  */
 
 import { join } from 'node:path';
-import { homeOf, TaskAccount } from '@drvs/contracts';
+import { homeOf, siteFolderOf, TaskAccount } from '@drvs/contracts';
 import { z } from 'zod';
 import { hostMounts, isLocalFileSystem, mountOf } from '../../../host/mount-table.js';
+import { SiteAccount } from '../site-accounts.js';
 import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
 import { CheckpointImages } from './checkpoint-images.js';
@@ -35,6 +36,7 @@ export type Purpose = z.infer<typeof Purpose>;
 const Findings = z.object({
   purpose: Purpose,
   account: TaskAccount.optional(),
+  siteAccount: SiteAccount.optional(),
   holdsLocks: z.boolean(),
   /** The inode of `/home` itself, as the source sees it. */
   homeInode: z.string(),
@@ -75,8 +77,14 @@ export class SavedFiles {
 
   /** With the account of the saved task. */
   get home(): Home {
-    const { poolFolder, uid, account = this.findings?.account } = this.slice;
-    return { poolFolder, uid, account };
+    const {
+      poolFolder,
+      uid,
+      siteView,
+      account = this.findings?.account,
+      site = this.findings?.siteAccount,
+    } = this.slice;
+    return { poolFolder, uid, siteView, account, site };
   }
 
   get findings(): Findings | undefined {
@@ -99,6 +107,12 @@ export class SavedFiles {
     return this.findings?.site?.folders ?? [];
   }
 
+  /** Those on the site's servers that it can write, as `siteFolders` names them. */
+  withSiteHome(folders: readonly string[]): string[] {
+    const { site } = this.home;
+    return [...folders, ...(site ? [siteFolderOf(site.realHome, true)] : [])];
+  }
+
   get isOfMove(): boolean {
     return this.findings?.purpose === 'move';
   }
@@ -109,7 +123,9 @@ export class SavedFiles {
   }
 
   async homeDevice(): Promise<string> {
-    return (await statusesOf(this.home.poolFolder, [this.homeFolder])).get(this.homeFolder)?.device ?? '';
+    const { poolFolder, site } = this.home;
+    const folder = site?.realHome ?? this.homeFolder;
+    return (await statusesOf(poolFolder, [folder])).get(folder)?.device ?? '';
   }
 
   async identifySiteFiles(open: readonly OpenFile[], folders: readonly string[]): Promise<SavedFile[]> {

@@ -4,8 +4,10 @@ import { dirname } from 'node:path';
 import { homeOf, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { hostMounts, mountOf } from '../../../host/mount-table.js';
 import { hostsOfWritableFolders } from '../../../host/site-folders.js';
+import { type SiteAccount } from '../site-accounts.js';
 import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
+import { type SavedFile } from './file-identity.js';
 import { lostEventsOf, quietListings, unreadQueues } from './file-watches.js';
 import { type Home } from './home-commands.js';
 import { mappedLockObstacle } from './mapped-locks.js';
@@ -38,11 +40,18 @@ import { reopenedNames, socketPaths } from './shared-files.js';
 /** The kernel stamps files with a clock that lags by up to a tick. */
 const CLOCK_TICK_MS = 10;
 
+/** The folders that machines outside the DRVM can write too. Freezing the DRVM protects no lock there. */
+const openToOthers = (siteFolders: readonly string[], site: SiteAccount | undefined): string[] => [
+  ...writablePathsOf(siteFolders),
+  ...(site ? [homeOf(site)] : []),
+];
+
 /** Spares the task a pause that would be in vain. @throws DrvsError with `details.pinned` */
 export async function requireSavableFiles(
   pids: readonly number[],
   purpose: Purpose,
   siteFolders: string[],
+  site: SiteAccount | undefined,
 ): Promise<OpenFile[]> {
   const paths = siteFolders.map(siteFolderPath);
   const files = await openFilesOf(pids, paths);
@@ -52,7 +61,9 @@ export async function requireSavableFiles(
     walkObstacle((await walkedFiles(files.filter(({ path }) => isPrivate(path))))[0]?.path) ??
     leaseObstacle(files) ??
     siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
-    sharedUseObstacle(shared.find(({ path }) => isInAny(writablePathsOf(siteFolders), `${path}/`))?.path) ??
+    sharedUseObstacle(
+      shared.find(({ path }) => isInAny(openToOthers(siteFolders, site), `${path}/`))?.path,
+    ) ??
     (purpose === 'checkpoint' ? undefined : await connectionObstacle(pids[0]!));
   if (obstacle !== undefined) throw pinnedError(obstacle);
   return files;
@@ -76,11 +87,11 @@ export class SourceFiles {
   ): Promise<{ holdsLocks: boolean }> {
     const known = this.saved.findings;
     if (known !== undefined) return known;
-    const files = await requireSavableFiles(pids, purpose, siteFolders);
+    const files = await requireSavableFiles(pids, purpose, siteFolders, this.home.site);
     const hidden = await mappedLockObstacle(pids, files, this.home.uid, writablePathsOf(siteFolders));
     if (hidden !== undefined) throw pinnedError(hidden);
     const findings = await this.#examine(pids, files, purpose);
-    findings.site = await this.#examineSite(files, siteFolders);
+    findings.site = await this.#examineSite(files, findings.files, siteFolders);
     this.saved.record(findings);
     if (purpose === 'move') await this.saved.onSocketFiles('setAside');
     return findings;
@@ -122,6 +133,7 @@ export class SourceFiles {
     return {
       purpose,
       account: this.home.account,
+      siteAccount: this.home.site,
       holdsLocks: holdsSharedLock(open),
       homeInode,
       files,
@@ -133,13 +145,20 @@ export class SourceFiles {
     };
   }
 
-  async #examineSite(open: readonly OpenFile[], folders: string[]): Promise<Findings['site']> {
+  async #examineSite(
+    open: readonly OpenFile[],
+    inHome: readonly SavedFile[],
+    folders: string[],
+  ): Promise<Findings['site']> {
     const files = await this.saved.identifySiteFiles(open, folders.map(siteFolderPath));
-    const writable = writablePathsOf(folders);
-    const used = [...files.filter(({ isFifo }) => isFifo), ...this.saved.watches].find(({ path }) =>
-      isInAny(writable, `${path}/`),
+    const writable = openToOthers(folders, this.home.site);
+    const used = [...[...files, ...inHome].filter(({ isFifo }) => isFifo), ...this.saved.watches].find(
+      ({ path }) => isInAny(writable, `${path}/`),
     );
-    const onFuse = writable.filter((path) => mountOf(hostMounts(), path)?.type.startsWith('fuse'));
+    const { site } = this.home;
+    const onFuse = writable.filter((path) =>
+      mountOf(hostMounts(), site && path === homeOf(site) ? site.realHome : path)?.type.startsWith('fuse'),
+    );
     const obstacle =
       sharedUseObstacle(used?.path ?? socketPaths(this.saved.table, writable)[0]) ??
       (await hiddenLockObstacle(
@@ -147,7 +166,7 @@ export class SourceFiles {
         open.filter(({ path }) => isInAny(onFuse, path)),
       ));
     if (obstacle !== undefined) throw pinnedError(obstacle);
-    return { folders, files, hosts: hostsOfWritableFolders(folders) };
+    return { folders, files, hosts: hostsOfWritableFolders(this.saved.withSiteHome(folders)) };
   }
 
   async #sharing(

@@ -37,6 +37,7 @@ export async function taskProfile(
   node: NodeProfile,
   pids: readonly number[],
   memoryBytes: number,
+  container?: TaskProfile['container'],
 ): Promise<TaskProfile> {
   await requireSavableRegisters(node, pids);
   const paths = new Set<string>();
@@ -48,7 +49,8 @@ export async function taskProfile(
     const open = await filesOf(pid);
     // Some garbage collectors use the soft-dirty bits themselves. They and CRIU would each clear the other's.
     canPreCopy &&= !open.some((path) => /^\/proc\/.*\/(clear_refs|pagemap)$/.test(path));
-    if (node.image === HOST_IMAGE) for (const path of open) if (path.startsWith('/usr/')) paths.add(path);
+    if (node.image === HOST_IMAGE && !container)
+      for (const path of open) if (path.startsWith('/usr/')) paths.add(path);
   }
   const files: TaskProfile['files'] = [];
   for (const path of [...paths].slice(0, MAX_COMPARED_FILES)) {
@@ -60,6 +62,7 @@ export async function taskProfile(
   return {
     ...node,
     files,
+    container,
     canPreCopy,
     memoryBytes,
     // Pages shared by a fork are saved for each process, and temporary files both loose and packed.

@@ -60,6 +60,7 @@ export function NewDrvmScreen() {
   const [typedMemory, setMemory] = useState<Quantity | undefined>(Number(written('memory')) || undefined);
   const [typedDisk, setDisk] = useState<Quantity>();
   const [isPersonal, setPersonal] = useState<boolean>();
+  const [isSite, setSite] = useState(false);
   const [chosenPurpose, setPurpose] = useState<Purpose>();
   const [environment, setEnvironment] = useState({ tenant: '', name: '' });
   const [nodeCount, setNodeCount] = useState<Quantity>('');
@@ -111,7 +112,8 @@ export function NewDrvmScreen() {
     ...(dvos === 'linux' &&
       environment.tenant === tenant &&
       environment.name !== '' && { environment: environment.name }),
-    ...(dvos === 'linux' && (isPersonal ?? owner.trim() === '') && { accounts: 'personal' }),
+    ...(dvos === 'linux' &&
+      (isPersonal ?? owner.trim() === '') && { accounts: isSite ? 'site' : 'personal' }),
     ...(owner.trim() !== '' && { owner: owner.trim() }),
     ...(onDemand && { onDemand }),
   };
@@ -264,6 +266,15 @@ export function NewDrvmScreen() {
                 style={{ alignSelf: 'end' }}
                 checked={input.accounts !== undefined}
                 onChange={(event) => setPersonal(event.currentTarget.checked)}
+              />
+            )}
+            {input.accounts !== undefined && viewer.role === 'supra-admin' && (
+              <Checkbox
+                label={t('siteAccounts')}
+                description={t('siteAccountsHint')}
+                style={{ alignSelf: 'end' }}
+                checked={isSite}
+                onChange={(event) => setSite(event.currentTarget.checked)}
               />
             )}
             <Checkbox

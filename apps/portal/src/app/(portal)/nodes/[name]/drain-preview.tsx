@@ -67,6 +67,9 @@ function DrvmRow({ drvm }: { drvm: Drvm }): ReactNode {
         {drvm.reasons.map(({ what, reason, rule }) => (
           <Note key={`${what}/${reason}`}>{inWords(reason, rule)}</Note>
         ))}
+        {drvm.unfitJobs.slice(0, MAX_TASKS_SHOWN).map((job) => (
+          <Note key={job.job}>{t('unfitJob', { ...job, job: String(job.job) })}</Note>
+        ))}
       </td>
       <td style={{ overflowWrap: 'anywhere' }}>
         {tasks.length === 0 && t('noTasks')}

@@ -26,7 +26,7 @@ export function AccountsSection({
   const mayManage = allows(useDrvmAccess(drvm.id), 'manage');
   const [, convert] = useMutation(ConvertDrvmAccountsMutation);
   const [isConverting, setConverting] = useState(false);
-  const isPersonal = drvm.accounts === 'personal';
+  const isPersonal = Boolean(drvm.accounts);
   return (
     <Section
       title={t('title')}
@@ -35,7 +35,7 @@ export function AccountsSection({
         mayManage && <SmallButton onClick={() => setConverting(true)}>{t('convert')}</SmallButton>
       }
     >
-      <Note>{t(isPersonal ? 'personal' : 'shared')}</Note>
+      <Note>{t((drvm.accounts ?? 'shared') as 'site' | 'personal' | 'shared')}</Note>
       {isPersonal && drvm.state !== 'stopped' && <AccountTable drvm={drvm.id} mayManage={mayManage} />}
       {isConverting && (
         <ConfirmDialog
@@ -70,7 +70,7 @@ function AccountTable({ drvm, mayManage }: { drvm: string; mayManage: boolean })
         </thead>
         <tbody>
           {data.drvmAccounts.map(({ name, uid, home, state, isOwn }) => (
-            <tr key={uid}>
+            <tr key={name}>
               <td>{isOwn ? t('own', { name }) : name}</td>
               <td>{uid}</td>
               <td>{home}</td>

@@ -1,0 +1,59 @@
+import { DrvsError } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { systemActor } from '../../platform/access/actor.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database } from '../../platform/database/database.js';
+import type { Directory } from '../../platform/settings/settings.js';
+import { AuthService } from '../auth/auth.service.js';
+import type { UserRow } from '../auth/user.repository.js';
+import type { ProvenPerson } from './claims.js';
+import { knownPerson, withSiteAccount } from './known-person.js';
+
+const PROVIDER = systemActor('(identity provider)');
+
+type Rules = Pick<Directory, 'newcomersTo' | 'groups'> & { givesSiteAccounts?: boolean };
+
+/** Turns a person whom the identity provider or the directory has proven into a user. */
+@Injectable()
+export class Admissions {
+  constructor(
+    private readonly database: Database,
+    private readonly auth: AuthService,
+    private readonly audit: AuditService,
+  ) {}
+
+  /** @param source where the sign-in came from, for the audit. @throws DrvsError NotAllowed */
+  async admit(person: ProvenPerson, rules: Rules, source: { address: string; by: string }): Promise<UserRow> {
+    try {
+      return await this.#admit(person, rules);
+    } catch (error) {
+      if (error instanceof DrvsError)
+        await this.auth.recordFailedLogin(person.name, null, {
+          ...source,
+          subject: person.subject,
+          reason: error.message,
+        });
+      throw error;
+    }
+  }
+
+  async #admit(person: ProvenPerson, { newcomersTo, groups, givesSiteAccounts }: Rules): Promise<UserRow> {
+    const { user, refusal } = await this.database.system(async (tx) => {
+      const known = await knownPerson(tx, person, newcomersTo, groups);
+      const admission = givesSiteAccounts ? await withSiteAccount(tx, known, person.name) : known;
+      const { name, role, tenantId } = admission.user;
+      const { changes } = admission;
+      if (changes.length > 0) {
+        const action = changes.includes('create') ? 'user.create' : 'user.change';
+        await this.audit.append(tx, PROVIDER, action, `user/${name}`, tenantId, {
+          role,
+          changes,
+          subject: person.subject,
+        });
+      }
+      return admission;
+    });
+    if (refusal) throw refusal;
+    return user;
+  }
+}

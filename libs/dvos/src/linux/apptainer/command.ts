@@ -1,0 +1,222 @@
+/** `apptainer exec|run|shell`: reads the command line, and has the guest start a task whose root is the image. */
+
+import { resolve } from 'node:path/posix';
+import { type ContainerSpec, MAX_CONTAINER_BINDS, siteFolderPath } from '@drvs/contracts';
+import { type Actions, setAll } from '../jobs/actions.js';
+import { JobError } from '../jobs/job-error.js';
+import type { GuestInvocation, SlurmCommand } from '../slurm/invocation.js';
+import { EarlyOutput, OptionReader, type Options } from '../slurm/options.js';
+import type { ContainerRequest } from './container-tasks.js';
+
+/** The release whose options and variables this follows. */
+const VERSION = '1.4.5';
+const SUBCOMMANDS = ['exec', 'run', 'shell'];
+/** As Apptainer's own, for an error before the program runs. */
+const FATAL = 255;
+const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+/** They name files of the caller's image. */
+const NOT_PASSED = /^(LD_LIBRARY_PATH|LD_PRELOAD|BASH_ENV|BASH_FUNC_.*|(APPTAINER|SINGULARITY)(ENV)?_.*)$/;
+const KEPT_WHEN_CLEAN = /^(HOME|TERM|LANG|USER|LOGNAME|(https?|no|all|ftp)_proxy)$/i;
+const MAX_TITLE_CHARACTERS = 1_024;
+
+const reader = new OptionReader(
+  'apptainer exec|run|shell [OPTION...] FILE.sif|drvs://IMAGE [COMMAND...]',
+  'bind|B= cleanenv|e env= env-file= home|H= no-home pwd|cwd= shell|s= nv rocm pid|p ipc|i uts userns|u no-privs no-init no-eval no-umask unsquash disable-cache quiet|q silent',
+  {
+    refused:
+      'contain|c containall|C compat writable|w writable-tmpfs overlay|o= fakeroot|f mount= scratch|S= workdir|W= net|n network= hostname= app= no-mount= fusemount= add-caps= keep-privs security= cpus= memory= sharens nvccli',
+    repeated: ['bind', 'env'],
+    endsAtOperand: true,
+    exitCode: FATAL,
+  },
+);
+
+/** $1: the directory; then the variables that outrank the image's, `--`, and the command. */
+const ENTER = `for script in /.singularity.d/env/*.sh; do [ ! -f "$script" ] || . "$script"; done
+cd "$1" || exit ${FATAL}; shift
+while [ "$1" != -- ]; do case $1 in
+  PREPEND_PATH=*) PATH=\${1#*=}:$PATH ;; APPEND_PATH=*) PATH=$PATH:\${1#*=} ;; *) export "$1" ;;
+esac; shift; done
+shift; exec "$@"`;
+const SHELL = 'if [ -x /bin/bash ]; then exec /bin/bash --norc "$@"; fi; exec /bin/sh "$@"';
+const RUN = `if [ -x /.singularity.d/runscript ]; then exec /.singularity.d/runscript "$@"; fi
+echo 'apptainer: error: the image has no runscript; use exec' >&2; exit ${FATAL}`;
+
+const refusal = (message: string, hint?: string): JobError =>
+  new JobError(message, { hint, exitCode: FATAL });
+
+export const apptainer: SlurmCommand = async (deps, invocation) => {
+  const { name, env, cwd } = invocation;
+  const [subcommand, args] = readSubcommand(invocation);
+  const {
+    options,
+    operands: [image, ...words],
+  } = reader.read(args);
+  if (image === undefined || (subcommand === 'exec' && words.length === 0))
+    throw refusal(
+      `usage: ${name} ${subcommand} [OPTION...] IMAGE${subcommand === 'exec' ? ' COMMAND...' : ''}`,
+    );
+  if (
+    Number(env.OMPI_COMM_WORLD_SIZE ?? env.PMI_SIZE ?? 1) > 1 ||
+    (env.PMIX_RANK !== undefined && Number(env.SLURM_NTASKS ?? 2) > 1)
+  )
+    throw refusal(
+      'a container cannot be a rank of an MPI launcher outside it',
+      'Run mpirun inside the container, or use srun --mpi=none.',
+    );
+  const binds = await bindsOf(deps.spec(), invocation, options);
+  const [directory, home] = [resolve(cwd, options.get('pwd') ?? '.'), homeIn(options, cwd)];
+  const variables = await variablesOf(invocation, options);
+  refuseTemporaryFiles([
+    cwd,
+    directory,
+    ...words,
+    ...variables.filter((each) => !each.startsWith('TMPDIR=')),
+  ]);
+  const title = [name, subcommand, image, ...words].join(' ').slice(0, MAX_TITLE_CHARACTERS);
+  const request: ContainerRequest = { ...sourceOf(image, cwd), binds, title };
+  const shell = options.get('shell');
+  const command =
+    subcommand === 'exec'
+      ? words
+      : subcommand === 'shell' && shell
+        ? [shell, ...words]
+        : ['/bin/sh', '-c', subcommand === 'run' ? RUN : SHELL, name, ...words];
+  return [
+    ...environmentOf(invocation, options.has('cleanenv'), request.path ?? image),
+    ...(home === undefined ? [] : setAll({ HOME: home })),
+    ...[
+      'container',
+      JSON.stringify(request),
+      '/bin/sh',
+      '-c',
+      ENTER,
+      name,
+      directory,
+      ...variables,
+      '--',
+      ...command,
+    ],
+  ];
+};
+
+function readSubcommand({ name, args }: GuestInvocation): [string, readonly string[]] {
+  const at = args.findIndex((word) => !/^(-[qsvd]|--(quiet|silent|verbose|debug|nocolor))$/.test(word));
+  const word = args[at] ?? '--help';
+  if (word === '--version') throw new EarlyOutput(`apptainer version ${VERSION}\n`);
+  if (word === 'version') throw new EarlyOutput(`${VERSION}\n`);
+  if (['help', '--help', '-h'].includes(word)) return ['exec', ['--help']];
+  if (SUBCOMMANDS.includes(word)) return [word, args.slice(at + 1)];
+  throw refusal(
+    `${name} ${word} is not supported by DRVS, which has exec, run and shell`,
+    'Build or pull the SIF file elsewhere and copy it here, or use `drvs image`.',
+  );
+}
+
+function sourceOf(image: string, cwd: string): Pick<ContainerRequest, 'path' | 'image'> {
+  const [, scheme, rest] = /^([a-z-]+):\/\/(.*)$/s.exec(image) ?? [];
+  if (scheme === undefined) return { path: resolve(cwd, image) };
+  if (scheme === 'drvs') return { image: rest };
+  throw refusal(
+    `${scheme}:// is not supported by DRVS`,
+    'Get the image with `drvs image pull`, and name it as drvs://NAME.',
+  );
+}
+
+/** A container has `/home` and the site's folders anyway, so only a bind to another path needs work. */
+async function bindsOf(
+  { site }: ContainerSpec,
+  { env, cwd, isFolder, contains }: GuestInvocation,
+  options: Options,
+): Promise<ContainerRequest['binds']> {
+  const lists = [
+    env.APPTAINER_BIND ?? env.SINGULARITY_BIND,
+    env.APPTAINER_BINDPATH ?? env.SINGULARITY_BINDPATH,
+    options.get('bind'),
+    options.get('home'),
+  ];
+  const given = new Set(lists.flatMap((list) => list?.split(',') ?? []).filter(Boolean));
+  if (given.size > MAX_CONTAINER_BINDS) throw refusal(`more than ${MAX_CONTAINER_BINDS} binds`);
+  const folders = ['/home', ...(site?.folders ?? []).map(siteFolderPath)];
+  const binds = new Map<string, string>();
+  for (const bind of given) {
+    const [from = '', to, mode = 'rw'] = bind.split(':');
+    const [source, destination] = [resolve(cwd, from), resolve(cwd, to || from)];
+    refuseTemporaryFiles([`${source}/`]);
+    const folder = folders.findLast((each) => `${source}/`.startsWith(`${each}/`));
+    if (folder === undefined)
+      throw refusal(`${source} cannot be bound: it is neither in /home nor in one of the site's folders`);
+    if (mode !== 'rw' && !(mode === 'ro' && site?.folders.includes(folder)))
+      throw refusal(`the bind option ${mode} is not supported by DRVS for ${source}`);
+    if (!(await isFolder(source)) && !contains(source, ''))
+      throw refusal(`the bind source ${source} does not exist`);
+    if (source !== destination) binds.set(destination, source);
+  }
+  return [...binds].map(([destination, source]) => ({ source, destination }));
+}
+
+/** The container has a `/tmp` of its own, so it would miss these files, or write where the caller finds nothing. */
+function refuseTemporaryFiles(words: readonly string[]): void {
+  const found = words.find((word) =>
+    /(^|[\s=:,<>'"]|^-\w)(\/var\/tmp|\/tmp|\/dev\/shm|\/dev\/fd)(\/|$)/.test(word),
+  );
+  if (found !== undefined)
+    throw refusal(
+      `a container does not share /tmp, /dev/shm or /dev/fd with its caller: ${found.slice(0, 200)}`,
+      'Keep files that both need in /home. For files of its own, let the container expand $TMPDIR.',
+    );
+}
+
+/** `--no-home` keeps programs from finding the settings and packages in the home. */
+function homeIn(options: Options, cwd: string): string | undefined {
+  const home = options.get('home')?.split(':').at(-1);
+  return home === undefined ? (options.has('no-home') ? '/tmp' : undefined) : resolve(cwd, home);
+}
+
+/** In rising order of rank. */
+async function variablesOf({ env, read }: GuestInvocation, options: Options): Promise<string[]> {
+  const prefixed = ['SINGULARITYENV_', 'APPTAINERENV_'].flatMap((prefix) =>
+    Object.entries(env).flatMap(([name, value]) =>
+      name.startsWith(prefix) ? `${name.slice(prefix.length)}=${value}` : [],
+    ),
+  );
+  const path = options.get('env-file');
+  const file = path === undefined ? '' : (await read(path))?.toString();
+  if (file === undefined) throw refusal(`${path} cannot be read`);
+  const lines = file
+    .split(/\r?\n/)
+    .map((line) => line.trim().replace(/^export /, ''))
+    .filter((line) => line !== '' && !line.startsWith('#'));
+  if (lines.some((line) => /[$`\\]/.test(line)))
+    throw refusal(
+      `${path} needs a shell to evaluate it, which is not supported by DRVS`,
+      'Give such variables with --env.',
+    );
+  const all = [
+    ...prefixed,
+    ...lines.map((line) => line.replace(/^(\w+=)(["'])(.*)\2$/, '$1$3')),
+    ...(options.get('env')?.split(/,(?=\w+=)/) ?? []),
+  ];
+  const malformed = all.find((each) => !/^[A-Za-z_]\w*=/.test(each));
+  if (malformed !== undefined) throw refusal(`${malformed} is not of the form NAME=VALUE`);
+  return all;
+}
+
+function environmentOf({ env }: GuestInvocation, isClean: boolean, image: string): Actions {
+  const dropped = Object.keys(env).filter(
+    (name) => NOT_PASSED.test(name) || (isClean && !KEPT_WHEN_CLEAN.test(name)),
+  );
+  const name = image.split('/').at(-1);
+  return [
+    ...dropped.flatMap((each) => ['unset', each]),
+    ...setAll({
+      PATH: DEFAULT_PATH,
+      TMPDIR: '/tmp',
+      PS1: 'Apptainer> ',
+      APPTAINER_CONTAINER: image,
+      SINGULARITY_CONTAINER: image,
+      APPTAINER_NAME: name,
+      SINGULARITY_NAME: name,
+    }),
+  ];
+}

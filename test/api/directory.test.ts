@@ -1,0 +1,120 @@
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { proveByLdap } from '../../apps/api/src/identity/single-sign-on/ldap.js';
+import { startApi, type TestApi } from '../support/api.js';
+import { startDirectory } from '../support/directory-server.js';
+import { startPostgres, type TestPostgres } from '../support/postgres.js';
+import { describeWith } from '../support/requirements.js';
+
+let postgres: TestPostgres;
+let api: TestApi;
+let directory: Awaited<ReturnType<typeof startDirectory>>;
+
+const groups = [
+  { group: 'staff', role: 'tenant-admin', tenant: 'physics' },
+  { group: 'students', role: 'member', tenant: 'physics' },
+];
+const configure = (more = {}) =>
+  api.admin.send('PUT', '/settings/signIn.directory', {
+    value: { ...directory.setting, groups, givesSiteAccounts: true, ...more },
+  });
+const user = async (name) => (await api.admin.get(`/users/${name}`)).expect(200);
+
+async function signIn(name, password = name + name) {
+  const response = await fetch(`${api.url}/api/v1/auth/login`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ name, password }),
+  });
+  return response.ok ? 'ok' : (await response.json()).code;
+}
+
+describeWith('slapd')('Sign-in by LDAP', () => {
+  beforeAll(async () => {
+    postgres = await startPostgres();
+    api = await startApi(await postgres.createDatabase());
+    directory = await startDirectory({
+      staff: ['rosa'],
+      students: ['ana', 'beto', 'dora', 'chief'],
+      alumni: ['eva'],
+    });
+    (await api.admin.post('/tenants', { name: 'physics' })).expect(201);
+    expect((await configure()).expect(200)).toMatchObject({ value: { bindPassword: '(set)' } });
+  }, 120_000);
+  afterAll(async () => {
+    await directory?.stop();
+    await api?.stop();
+    await postgres?.stop();
+  });
+
+  it('gives people the role of their group, their profile and their site account', async () => {
+    expect([await signIn('Ana', 'anaana'), await signIn('rosa'), await signIn('eva')]).toEqual([
+      'ok',
+      'ok',
+      'NotAllowed',
+    ]);
+    expect(await user('ana')).toMatchObject({
+      role: 'member',
+      tenant: 'physics',
+      email: 'ana@example.org',
+      siteAccount: 'ana',
+    });
+    expect(await user('rosa')).toMatchObject({ role: 'tenant-admin', displayName: 'rosa campus' });
+  });
+
+  it('refuses a wrong or empty password, filter syntax, and other spellings of a name', async () => {
+    const setting = { ...directory.setting, nameAttribute: 'uid' } as never;
+    expect(await signIn('ana', 'wrong')).toBe('NotAuthenticated');
+    expect(await proveByLdap(setting, 'ana', '')).toBeNull();
+    for (const name of ['an*', '*', 'ana)(uid=*', 'an\\61', ' ana', 'ana\0'])
+      expect(await proveByLdap(setting, name, 'anaana')).toBeNull();
+  });
+
+  it('uses StartTLS, and trusts no other certificate', async () => {
+    (await configure({ url: directory.plainUrl })).expect(200);
+    expect(await signIn('ana')).toBe('ok');
+    for (const url of [directory.plainUrl, directory.setting.url]) {
+      (await configure({ url, caCertificate: undefined })).expect(200);
+      expect(await signIn('ana')).toBe('DirectoryUnreachable');
+    }
+    (await configure()).expect(200);
+  });
+
+  it('gives nobody the user of a former owner of the name, or an administrator’s', async () => {
+    expect(await signIn('dora')).toBe('ok');
+    await directory.replacePerson('dora');
+    (await api.admin.post('/users', { name: 'chief', role: 'supra-admin' })).expect(201);
+    expect([await signIn('dora'), await signIn('chief')]).toEqual(['NotAllowed', 'NotAllowed']);
+  });
+
+  it('lets no department’s administrator reach a site account', async () => {
+    const department = await api.clientFor('tenant-admin', 'physics');
+    const { password } = (await department.post('/users', { name: 'beto', role: 'member' })).expect(201);
+    (await department.patch('/users/beto', { siteAccount: 'rosa' })).expect(403);
+    expect([await signIn('beto', password), await signIn('beto'), await signIn('beto', password)]).toEqual([
+      'ok',
+      'ok',
+      'NotAuthenticated',
+    ]);
+    for (const change of [
+      { password: 'a long new password' },
+      { email: 'other@example.org' },
+      { oidcSubject: null },
+    ])
+      (await department.patch('/users/beto', change)).expect(403);
+    (await api.admin.patch('/tenants/physics', { allowedDvos: ['linux'] })).expect(200);
+    const drvm = { name: 'hpc', dvos: 'linux', accounts: 'site', cpu: 1, memoryMiB: 512, diskGiB: 1 };
+    expect((await department.post('/drvms', drvm)).expect(403).detail).toContain(
+      'only a supra-administrator',
+    );
+  });
+
+  it('says so when the directory is down, and local passwords still work', async () => {
+    const { password } = (await api.admin.post('/users', { name: 'local', role: 'supra-admin' })).expect(201);
+    await directory.stop();
+    expect([await signIn('ana'), await signIn('local', 'wrong'), await signIn('local', password)]).toEqual([
+      'DirectoryUnreachable',
+      'NotAuthenticated',
+      'ok',
+    ]);
+  });
+});

@@ -1,0 +1,128 @@
+// The accounts are real ones of this machine, which the tests add and remove. test/vm/campus.lab.test.ts has their homes on NFS.
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync } from 'node:fs';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { rest, run, SLOW_MS, stack, tokens } from '../interactive/site.js';
+import {
+  cli,
+  drvs,
+  ended,
+  gate,
+  move,
+  open,
+  outputOf,
+  printed,
+  sh,
+  start,
+  submit,
+  taskOf,
+  until,
+  untilJob,
+  untilOutput,
+} from './lab.js';
+
+jest.setTimeout(SLOW_MS);
+
+const [ANA, BETO, GROUP] = ['a', 'b', 'g'].map((letter) => `drvs-${letter}${process.pid}`);
+let homes: string;
+
+const onHost = (script) =>
+  execFileSync('sh', ['-ec', `PATH=$PATH:/usr/sbin; ${script}`], {
+    cwd: homes,
+    encoding: 'utf8',
+    stdio: 'pipe',
+  });
+const refusalOf = async (user) =>
+  (await stack.rest('POST', 'drvms/lab/processes', { program: 'true' }, tokens[user])).body.detail;
+
+export function siteAccountTests() {
+  beforeAll(async () => {
+    homes = mkdtempSync('/srv/drvs-test-homes-');
+    onHost(`chmod 755 .; groupadd -K GID_MIN=70000 -K GID_MAX=80000 ${GROUP}
+      for name in ${ANA} ${BETO}; do useradd -G ${GROUP},disk -d $PWD/$name $name; install -d -m 700 -o $name -g $name $name; done
+      echo thesis >${ANA}/draft; chown ${ANA}: ${ANA}/draft; echo table >${ANA}/of-group; chown ${BETO}:${GROUP} ${ANA}/of-group; chmod 640 ${ANA}/*`);
+    await drvs('drvm delete lab --yes');
+    await drvs(
+      'drvm create lab --accounts site --tenant fisica --owner carla --cpu 4 --memory 1600Mi --disk 2Gi --nodes node1,node2',
+    );
+    for (const name of ['ana', 'beto']) await rest('PUT', `drvms/lab/shares/${name}`, { access: 'use' });
+    await drvs(`user set ana --site-account ${ANA}`);
+    await drvs(`user set beto --site-account ${BETO}`);
+  });
+  afterAll(() => {
+    onHost(`userdel -f ${ANA} || :; userdel -f ${BETO} || :; groupdel ${GROUP} || :; rm -r ${homes}`);
+  });
+
+  test('people have their ids, groups and home, on every interface', async () => {
+    const ids = onHost(`id -u ${ANA}; id -g ${ANA}`);
+    expect(
+      await sh(
+        'ana',
+        `id -u; id -g; id -Gn | tr ' ' '\\n' | sort; echo $USER; cat draft ${homes}/${ANA}/of-group; echo new >made`,
+      ),
+    ).toBe(`${ids}${ANA}\n${GROUP}\nuser\n${ANA}\nthesis\ntable\n`);
+    expect(await run('ssh lab@drvs "mkdir -p old/deep; cat made"')).toBe('new\n');
+    expect(await cli('ana', 'cp', '/etc/hostname', `lab:/home/${ANA}/uploaded`)).toMatchObject({ code: 0 });
+    await rest('DELETE', `drvms/lab/files?path=/home/${ANA}/old&recursive=true`, undefined, 'ana');
+    expect(onHost(`cd ${ANA}; stat -c '%n %U %G' made uploaded; ls`)).toBe(
+      `made ${ANA} ${ANA}\nuploaded ${ANA} ${ANA}\ndraft\nmade\nof-group\nuploaded\n`,
+    );
+  });
+
+  test('neither a colleague nor a manager reaches that home', async () => {
+    expect(await sh('beto', `cat /home/${ANA}/draft`)).toContain('Permission denied');
+    const { pid } = await start('ana', 'sleep 600');
+    for (const token of [tokens.beto, tokens.carla, undefined])
+      for (const path of [`files/content?path=/home/${ANA}/draft`, `processes/${pid}/output`])
+        expect([path, (await stack.rest('GET', `drvms/lab/${path}`, undefined, token)).status]).toEqual([
+          path,
+          403,
+        ]);
+    await rest('POST', `drvms/lab/processes/${pid}/kill`, { signal: 'KILL' }, 'carla');
+  });
+
+  test('a person without an account, or with one of the system, is refused', async () => {
+    expect(await refusalOf('carla')).toContain('carla has none');
+    for (const [name, reason] of [
+      ['root', 'system account'],
+      ['daemon', 'system account'],
+      ['0', 'does not know'],
+      ['drvs-nobody', 'does not know'],
+    ]) {
+      await drvs(`user set carla --site-account ${name}`);
+      expect(await refusalOf('carla')).toContain(reason);
+    }
+  });
+
+  test('a job moves and is suspended with open, deleted and group files, and a lock keeps a task in place', async () => {
+    const id = await submit(
+      'ana',
+      '--mem=60',
+      `exec 3<of-group 4>kept 5<>gone; rm gone; echo ready; ${gate('site')}; cat <&3 >&4; cat kept; id -Gn | wc -w`,
+    );
+    await untilOutput('ana', id, /ready/);
+    await move(await taskOf(id));
+    await drvs('drvm suspend lab');
+    await drvs('drvm resume lab');
+    const locker = await start('ana', `exec 3>lock; flock 3; echo locked; ${gate('site')}`);
+    await until('it has the lock', () => printed('ana', locker.pid));
+    await expect(move(locker)).rejects.toThrow(`/home/${ANA}/lock`);
+    await open('site');
+    await ended(locker.pid);
+    await untilJob(id, { state: 'COMPLETED' });
+    expect(await outputOf('ana', id)).toBe('ready\ntable\n3\n');
+  });
+
+  test('a restore and a deletion leave the homes alone', async () => {
+    await sh('ana', 'umask 077; echo mine >/home/shared/private');
+    await drvs('backup create lab');
+    const [{ id }] = (await stack.list('backups')).toSorted((a, b) => b.createdAt.localeCompare(a.createdAt));
+    await sh('ana', 'echo later >later; rm /home/shared/private');
+    const listing = () => onHost("find . -printf '%p %U %G %m\\n' | sort");
+    const before = listing();
+    await drvs(`backup restore ${id} --into lab --yes`);
+    expect(await sh('ana', 'cat later /home/shared/private')).toBe('later\nmine\n');
+    await drvs('drvm delete lab --yes');
+    expect(listing()).toBe(before);
+  });
+}
