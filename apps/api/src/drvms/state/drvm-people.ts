@@ -7,6 +7,7 @@ import type { Prisma } from '../../gen/client.js';
 import { type Actor } from '../../platform/access/actor.js';
 import { mayDo } from '../../platform/access/permissions.js';
 import { Transaction } from '../../platform/database/database.js';
+import { drvmRepository } from './drvm.repository.js';
 
 export function peopleSettingsOf(request: Prisma.JsonValue): Pick<LinuxSpec, 'accounts' | 'queue'> {
   const { accounts, jobPolicy } = request as { accounts?: AccountMode; jobPolicy?: QueuePolicy };
@@ -20,9 +21,7 @@ export async function setPeopleSetting(
   name: 'accounts' | 'jobPolicy',
   value: unknown,
 ): Promise<void> {
-  await tx.$executeRaw`UPDATE drvm SET generation = generation + 1,
-      request = (request - ${name}::text) || ${JSON.stringify({ [name]: value })}::jsonb
-    WHERE id = ${id}::uuid`;
+  await drvmRepository.reviseRequest(tx, id, name, value);
   await sliceRepository.renewSpecsOfDrvm(tx, id);
 }
 

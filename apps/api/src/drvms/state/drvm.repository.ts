@@ -154,6 +154,13 @@ const STORAGE_VERSIONS = {
  * The caller owns the transaction. A method fails when the DRVM is gone, unless it says otherwise.
  */
 export const drvmRepository = {
+  /** Raises the generation. Undefined removes the field. */
+  async reviseRequest(tx: Transaction, id: string, field: string, value: unknown): Promise<void> {
+    await tx.$executeRaw`UPDATE drvm SET generation = generation + 1,
+        request = (request - ${field}::text) || ${JSON.stringify({ [field]: value })}::jsonb
+      WHERE id = ${id}::uuid`;
+  },
+
   /** It stays private, also without an owner. */
   async passOn(tx: Transaction, id: string, ownerId: string | null): Promise<void> {
     await tx.drvm.update({ where: { id }, data: { ownerId } });

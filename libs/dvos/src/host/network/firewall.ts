@@ -91,6 +91,7 @@ table ip slice {
 /**
  * Lets only the tasks of one person connect to each other. Only the first packet of a TCP connection is checked, so no
  * update disturbs an open one. A task that is not listed yet is not refused: its packets are dropped, and sent again.
+ * Linux 6.1 cannot use a map as a set, so the addresses stand in both.
  */
 export function peopleRules(tasks: readonly { slot: number; uid?: number }[]): string {
   const elements = (text: (address: string, uid: number) => string): string => {
@@ -105,6 +106,10 @@ table ip people {
     type ipv4_addr : mark
     ${elements((address, uid) => `${address} : ${uid}`)}
   }
+  set listed {
+    type ipv4_addr
+    ${elements((address) => address)}
+  }
   set tasks {
     type ipv4_addr . mark
     ${elements((address, uid) => `${address} . ${uid}`)}
@@ -115,7 +120,7 @@ table ip people {
     ip saddr != ${TASK_NETWORK} accept
     tcp flags & (syn | ack) != syn accept
     meta mark set ip saddr map @owner ip daddr . meta mark @tasks meta mark set 0 accept
-    meta l4proto tcp ip saddr @owner ip daddr @owner meta mark set 0 reject with tcp reset
+    meta l4proto tcp ip saddr @listed ip daddr @listed meta mark set 0 reject with tcp reset
     drop
   }
 }

@@ -2,6 +2,7 @@
 
 import {
   AccountName,
+  type ContainerSpec,
   DrvsError,
   FIRST_SITE_UID,
   LINUX_UIDS_PER_DRVM,
@@ -13,10 +14,10 @@ import {
 } from '@drvs/contracts';
 import { Deadline, poll, within } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
+import type { NodeResources } from '../../host/node-resources.js';
 import { runOnPool } from '../../host/pool/pool-command.js';
 import { execute } from '../../host/programs.js';
 import { hostUid } from '../../supervisor/host/spec.js';
-import type { SliceResources } from './slice-resources.js';
 
 /** `users`, the only system group that people keep: others, such as `disk`, are rights on the node. */
 const USERS_GID = 100;
@@ -108,7 +109,7 @@ export function parseAccount(
 export class SiteAccounts {
   readonly #cache = new Map<string, { account: Promise<SiteAccount>; until: Deadline }>();
 
-  constructor(private readonly slice: Pick<SliceResources, 'spec' | 'node'>) {}
+  constructor(private readonly slice: { spec: ContainerSpec; node: Pick<NodeResources, 'privateFolders'> }) {}
 
   /** @throws DrvsError */
   async resolve(name: string): Promise<SiteAccount> {
