@@ -102,9 +102,11 @@ describeWith(
       expect((await tasks()).map((task) => task.node === node)).toEqual([false, false]);
       await as('ana', 'PUT', 'drvms/lab/files/content?path=/home/ana/go', 'now', 'application/octet-stream');
       expect(await resultOf('ana', id)).toBe('ready\nkept\n500500\n');
-      expect(await site.server.sh(`cd /export/homes/ana; stat -c '%n %u %g' result tool.sif slurm-*`)).toBe(
-        `result 1000 1000\ntool.sif 1000 1000\nslurm-${id}.out 1000 1000\n`,
-      );
+      expect(
+        await site.server.sh(
+          `cd /export/homes/ana; stat -c '%n %u %g' result tool.sif slurm-*; ls -A | grep -c drvs- || :`,
+        ),
+      ).toBe(`result 1000 1000\ntool.sif 1000 1000\nslurm-${id}.out 1000 1000\n0\n`);
       await drvs(`node restore ${node}`);
     });
 

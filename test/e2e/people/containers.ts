@@ -28,12 +28,12 @@ export function containerTests() {
   });
 
   test('exec, run and shell see the image, the home, the binds and the variables', async () => {
-    const script = `mkdir -p input; echo 42 >input/table; export KEPT=yes
-      apptainer exec one.sif sh -c 'cat /opt/tool/version; whoami; pwd; echo $COLOR $KEPT \${PATH%%:*}; ls /usr; exit 3'; echo $?
+    const script = `mkdir -p input; echo 42 >input/table; export KEPT=yes; umask 027
+      apptainer exec one.sif sh -c 'cat /opt/tool/version; whoami; pwd; umask; echo $COLOR $KEPT \${PATH%%:*}; ls /usr; exit 3'; echo $?
       APPTAINERENV_COLOR=red singularity -q exec -e --env A=1,2,B=3 -B input:/data --pwd /data one.sif sh -c 'cat table; echo $COLOR $KEPT $A $B'
       apptainer run one.sif 'a b'; echo 'echo $((6 * 7))' | apptainer shell one.sif`;
     expect(await sh('ana', script)).toBe(
-      'one\nana\n/home/ana\nblue yes /opt/tool\nls: /usr: No such file or directory\n3\n42\nred 1,2 3\nruns a b\n42\n',
+      'one\nana\n/home/ana\n0027\nblue yes /opt/tool\nls: /usr: No such file or directory\n3\n42\nred 1,2 3\nruns a b\n42\n',
     );
   });
 

@@ -16,7 +16,7 @@
 enum { RESTORE_STAGE = 2 };
 
 /* criu-preload.c */
-HOOK __attribute__((weak)) int drvs_dump_as_site_account(void);
+HOOK __attribute__((weak)) int drvs_act_as_site_account(void);
 
 static bool is_dumping;
 
@@ -26,7 +26,7 @@ static void mark(const char *name) { close(open(in_checkpoint(name), O_WRONLY | 
 
 /* Without this mark, the action script fails a restore, which nothing would hold (criu-programs.ts). */
 HOOK int cr_plugin_init(int stage) {
-  if (stage != RESTORE_STAGE) return drvs_dump_as_site_account ? drvs_dump_as_site_account() : 0;
+  if (stage != RESTORE_STAGE) return drvs_act_as_site_account ? drvs_act_as_site_account() : 0;
   mark("restore.plugin");
   return 0;
 }

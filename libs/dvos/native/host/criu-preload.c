@@ -49,7 +49,7 @@ static size_t read_gids(gid_t gids[MAX_GIDS]) {
  * A server that squashes root lets only the person open their files. The plugin calls this when a dump begins, so CRIU's
  * own cache stays root's. CRIU keeps its capabilities, and a program that it executes is root again.
  */
-int drvs_dump_as_site_account(void) {
+int drvs_act_as_site_account(void) {
   gid_t gids[MAX_GIDS];
   if (!getenv("DRVS_SITE_GIDS")) return 0;
   size_t count = read_gids(gids);
@@ -95,6 +95,21 @@ int fchownat(int folder, const char *path, uid_t owner, gid_t group, int flags) 
   prctl(PR_SET_DUMPABLE, is_dumpable);
   return result;
 }
+
+/* CRIU removes the names that it has made for deleted files as the host's root, which a server may squash. */
+int unlinkat(int folder, const char *path, int flags) {
+  int result = syscall(SYS_unlinkat, folder, path, flags);
+  if (result == 0 || errno != EACCES || is_acting_as_task || !getenv("DRVS_SITE_GIDS")) return result;
+  int former = setfsuid(-1);
+  result = drvs_act_as_site_account() < 0 ? -1 : syscall(SYS_unlinkat, folder, path, flags);
+  int error = errno;
+  setfsuid(former);
+  errno = error;
+  return result;
+}
+
+int unlink(const char *path) { return unlinkat(AT_FDCWD, path, 0); }
+int rmdir(const char *path) { return unlinkat(AT_FDCWD, path, AT_REMOVEDIR); }
 
 /* How many of an open file's links are those that NFS keeps for a deleted file until it is closed. */
 static nlink_t count_silly_names(int fd) {

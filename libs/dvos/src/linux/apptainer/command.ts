@@ -31,9 +31,9 @@ const reader = new OptionReader(
   },
 );
 
-/** $1: the directory; then the variables that outrank the image's, `--`, and the command. */
+/** $1: the directory; $2: the umask; then the variables that outrank the image's, `--`, and the command. */
 const ENTER = `for script in /.singularity.d/env/*.sh; do [ ! -f "$script" ] || . "$script"; done
-cd "$1" || exit ${FATAL}; shift
+cd "$1" || exit ${FATAL}; umask "$2"; shift 2
 while [ "$1" != -- ]; do case $1 in
   PREPEND_PATH=*) PATH=\${1#*=}:$PATH ;; APPEND_PATH=*) PATH=$PATH:\${1#*=} ;; *) export "$1" ;;
 esac; shift; done
@@ -93,6 +93,7 @@ export const apptainer: SlurmCommand = async (deps, invocation) => {
       ENTER,
       name,
       directory,
+      invocation.umask.toString(8),
       ...variables,
       '--',
       ...command,
