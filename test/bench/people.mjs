@@ -39,7 +39,7 @@ async function compare(row, ours, peer) {
 /** A token without an owner has an account of its own. */
 async function admitPeople() {
   for (let person = 0; person < PEOPLE; person++) {
-    const { token } = await stack.rest('POST', '/tokens', {
+    const { id, token } = await stack.rest('POST', '/tokens', {
       name: `person-${person}`,
       role: 'tenant-admin',
       tenant: 'bench',
@@ -50,6 +50,7 @@ async function admitPeople() {
       body: JSON.stringify({ script: '#!/bin/sh\n', options: ['--hold'] }),
     });
     if (!response.ok) throw new Error(await response.text());
+    await stack.rest('DELETE', `/tokens/${id}`);
   }
   const { items } = await stack.rest('GET', '/drvms/personal/accounts');
   if (items.length < PEOPLE) throw new Error(`only ${items.length} accounts`);
@@ -67,7 +68,7 @@ async function compareContainers() {
     apptainer --quiet build tool.sif root`);
   await stack.drvs('cp', 'tool.sif', 'shared:/home/tool.sif');
   const second =
-    'set -e; apptainer -s exec tool.sif true; began=$(now); apptainer -s exec tool.sif true; echo $(($(now) - began))';
+    'set -e; apptainer -s exec -u tool.sif true; began=$(now); apptainer -s exec -u tool.sif true; echo $(($(now) - began))';
   await compare(
     { name: 'a second apptainer exec', peer: 'Apptainer', wanted: { most: 2 } },
     () => run('shared', second),

@@ -125,6 +125,7 @@ scontrol release $job
 await 'grep -qs ready enter.out'
 show 'squeue -s -o "%i %j %P %N"'
 show 'srun --jobid $job --overlap -n 1 printenv SLURM_JOB_ID'
+show 'sstat -P -j $job -o JobID,NTasks,MaxRSS,AveCPU | head -n 1; sstat -j $job -o JobID,MaxRSS | head -n 2'
 touch leave
 settle
 show 'sacct -P -X -j $job -o ALL | head -n 1'

@@ -1,5 +1,6 @@
 import { globSync } from 'node:fs';
 import { expect, jest, test } from '@jest/globals';
+import { labTest } from '../../support/lab.js';
 import { rest, run, SLOW_MS, stack } from '../interactive/site.js';
 import {
   drvs,
@@ -65,6 +66,19 @@ export function diskTests() {
     await untilState('running');
     expect(await printed('ana', pid)).toBe(`${400 * 2 ** 20}\n`);
     await sh('ana', 'rm large');
+  });
+
+  labTest('no job starts while a backup reads the files', async () => {
+    await sh('ana', 'head -c 600M /dev/urandom >ballast; touch /home/shared/log');
+    const { id } = await rest('POST', 'backups', { drvm: 'lab' });
+    const operation = () => rest('GET', `operations/${id}`);
+    await until('it reads', async () => (await operation()).progress > 0.02);
+    await untilJob(await submit('ana', '--mem=60', 'rm ballast; echo ran >/home/shared/log'), {
+      state: 'COMPLETED',
+    });
+    const backup = await until('it has ended', async () => (await operation()).result?.backup);
+    await drvs(`backup restore ${backup} --yes`);
+    expect(await sh('ana', 'cat /home/shared/log; rm -v ballast')).toBe("removed 'ballast'\n");
   });
 
   test('a deleted file that grows by fallocate counts too', async () => {
