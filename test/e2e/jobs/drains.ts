@@ -113,7 +113,7 @@ export function drainTests() {
       () =>
         sumSquares(
           'toil-run',
-          '/usr/bin/python3 with_toil.py store --batchSystem slurm --batchLogsDir $PWD --disableCaching',
+          '/usr/bin/python3 with_toil.py store --batchSystem slurm --workDir $PWD --disableCaching',
         ),
       SLOW_MS,
     );
