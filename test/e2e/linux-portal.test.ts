@@ -138,6 +138,44 @@ describeAsRoot('A linux DRVM in the portal', () => {
     );
 
     it(
+      'leaves the directory and the site’s accounts to a supra-administrator',
+      async () => {
+        const supra = await pageOf('sonia', 'supra-admin', '/settings');
+        const dialog = supra.getByRole('dialog');
+        const save = async (screenshot) => {
+          await keepScreenshot(supra, screenshot);
+          expect(await axeViolations(supra)).toEqual([]);
+          await dialog.getByRole('button', { name: 'Save' }).click();
+          await dialog.waitFor({ state: 'detached' });
+        };
+        await supra.getByRole('button', { name: /^Edit: LDAP directory/ }).click();
+        await dialog.getByLabel('Enable sign-in by LDAP').click();
+        await dialog.getByRole('textbox', { name: 'Server' }).fill('ldaps://127.0.0.1:1');
+        await dialog.getByLabel('Base DN of people').fill('dc=example');
+        await save('linux-directory');
+        await supra.getByText('ldaps://127.0.0.1:1').waitFor();
+        await stack.rest('DELETE', 'settings/signIn.directory');
+
+        await visit(supra, `${stack.url}/departments`);
+        await supra.getByRole('button', { name: 'Actions for rosa' }).click();
+        await supra.getByRole('menuitem', { name: 'Edit profile' }).click();
+        await dialog.getByLabel('Site account').fill('rgil');
+        await save('linux-site-account');
+        expect((await stack.rest('GET', 'users/rosa')).body.siteAccount).toBe('rgil');
+
+        await visit(supra, `${stack.url}/drvms/new`);
+        await supra.getByRole('combobox', { name: 'Operating system' }).selectOption('linux');
+        await supra.getByLabel('Use the site’s accounts').check();
+        await supra.getByRole('textbox', { name: 'Name' }).fill('hpc');
+        await supra.getByText('Equivalent CLI').click();
+        await supra.getByText('--accounts site').waitFor();
+        await keepScreenshot(supra, 'linux-new-site');
+        await supra.context().close();
+      },
+      SLOW_MS,
+    );
+
+    it(
       "offers, lists and deletes the department's images",
       async () => {
         const upload = stack.spawn(words('image import tools - --tenant fisica'));

@@ -59,6 +59,7 @@ export const pythonSif = (): Buffer =>
       `programs=$(for name in python3 bash sqlite3 flock timeout nohup setsid rm cat; do echo /usr/bin/$name; done)
       library=$(/usr/bin/python3 -c 'import os; print(os.path.dirname(os.__file__))')
       cp -L --parents $programs $(ldd $programs $library/lib-dynload/*.so | grep -o '[[:space:]]/[^ ]*' | sort -u) root
+      cp -L --parents /lib/*/libgcc_s.so.1 root
       cp -r --parents $library root; rm -rf root$library/test; mksquashfs root result -quiet -no-progress -noD -noF`,
     ),
   );

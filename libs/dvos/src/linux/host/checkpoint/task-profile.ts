@@ -63,6 +63,8 @@ export async function taskProfile(
     ...node,
     files,
     container,
+    // A target that knows no containers then refuses it.
+    image: container?.digest ?? node.image,
     canPreCopy,
     memoryBytes,
     // Pages shared by a fork are saved for each process, and temporary files both loose and packed.
@@ -82,7 +84,8 @@ export async function requireCompatible(task: TaskProfile, node: NodeProfile): P
   if (task.pool !== node.pool) {
     refuse('the target has another storage pool', 'Mount the same file system on both nodes.');
   }
-  if (task.image !== node.image) refuse(`the target has the image ${node.image}, not ${task.image}`, other);
+  if (!task.container && task.image !== node.image)
+    refuse(`the target has the image ${node.image}, not ${task.image}`, other);
   const different: string[] = [];
   for (const { path, sha256 } of task.files)
     if ((await hashOfHostFile(path)) !== sha256) different.push(path);
