@@ -176,6 +176,7 @@ describeWith('restic')('A backup', () => {
       image: 'tools',
       environment: 'science',
       applications: ['jupyterlab'],
+      accounts: 'personal',
       nodes: ['node6'],
     });
     await create('pair', { dvos: 'vm', guests: 2, shutdownSeconds: 300, memoryMiB: 1_024, nodes: ['node6'] });

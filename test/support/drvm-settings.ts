@@ -12,7 +12,7 @@ export const RESTORED = {
   Slice: list(`cpuMilli memoryMiB diskGiB networkMbps exclusive
     ceilingCpuMilli ceilingMemoryMiB ceilingDiskGiB ceilingNetworkMbps`),
   /** In the column `request`. */
-  NewDrvm: list('policy require forbid tolerate spreadOver applications guests shutdownSeconds'),
+  NewDrvm: list('policy require forbid tolerate spreadOver applications accounts guests shutdownSeconds'),
   tables: list('DeviceAllocation DrvmAffinity'),
 };
 

@@ -102,7 +102,8 @@ export function applicationTests() {
     const [ana, beto] = await Promise.all(['ana', 'beto'].map((user) => enter('jupyterlab', user)));
     const shell = async (app, line) => JSON.parse((await app.get('/', { 'x-run': line })).text).output;
     for (const app of [ana, beto]) await shell(app, 'sbatch --hold --mem=50M --wrap true');
-    expect(await shell(ana, 'squeue -h -o %u | sort')).toBe('ana\nbeto');
+    // One's own jobs stand under $USER.
+    expect(await shell(ana, 'squeue -h -o %u | sort')).toBe('beto\nuser');
     expect(await shell(beto, 'scancel --me; squeue -h -o %u')).toBe('ana');
     expect(await shell(beto, 'basename $JUPYTERLAB_WORKSPACES_DIR')).toBe('beto');
 

@@ -263,6 +263,13 @@ const COUNTERPARTS = {
     change: 'setTenant',
     remove: 'removeTenant',
   },
+  people: {
+    list: 'drvmAccounts',
+    convert: 'convertDrvmAccounts',
+    reassign: 'reassignDrvmAccount',
+    showPolicy: 'jobPolicy',
+    replacePolicy: 'setJobPolicy',
+  },
   tokens: { list: 'tokens', create: 'createToken', revoke: 'revokeToken' },
   totp: {
     setUp: 'setUpTotp',
