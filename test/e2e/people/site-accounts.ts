@@ -72,8 +72,13 @@ export function siteAccountTests() {
   test('neither a colleague nor a manager reaches that home', async () => {
     expect(await sh('beto', `cat /home/${ANA}/draft`)).toContain('Permission denied');
     const { pid } = await start('ana', 'sleep 600');
+    const { number } = (await stack.list('drvms/lab/runs')).find((each) => each.pid === pid);
     for (const token of [tokens.beto, tokens.carla, undefined])
-      for (const path of [`files/content?path=/home/${ANA}/draft`, `processes/${pid}/output`])
+      for (const path of [
+        `files/content?path=/home/${ANA}/draft`,
+        `processes/${pid}/output`,
+        `runs/${number}/output`,
+      ])
         expect([path, (await stack.rest('GET', `drvms/lab/${path}`, undefined, token)).status]).toEqual([
           path,
           403,
@@ -92,6 +97,15 @@ export function siteAccountTests() {
       await drvs(`user set carla --site-account ${name}`);
       expect(await refusalOf('carla')).toContain(reason);
     }
+  });
+
+  test('a manager cannot choose where the job of another writes', async () => {
+    await rest('PUT', 'drvms/lab/shares/beto', { access: 'manage' });
+    const id = await submit('ana', '--hold -o %x', 'true');
+    expect(await sh('beto', `scontrol update JobId=${id} JobName=draft; scancel ${id}`)).toContain(
+      'only its owner can rename',
+    );
+    await untilJob(id, { state: 'CANCELLED' });
   });
 
   test('a job moves and is suspended with open, deleted and group files, and a lock keeps a task in place', async () => {

@@ -7,6 +7,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { requireAccess } from '../../platform/grants/drvm-access.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
+import { peopleSettingsOf } from '../state/drvm-people.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { askerFor } from '../state/person.js';
 import { RunRecorder } from './run-recorder.js';
@@ -54,7 +55,7 @@ export class RunsService {
     return { name: `${found.name}-run-${number}.txt`, bytes: output?.bytes ?? new Uint8Array() };
   }
 
-  /** A manager may read the output of others, which is audited. */
+  /** A manager may read the output of others, which is audited, unless they have the site's accounts. */
   async #requireOwn(actor: Actor, drvm: DrvmRow, number: number): Promise<void> {
     const [run, asker] = await this.database.as(
       actor,
@@ -68,6 +69,10 @@ export class RunsService {
     if (asker?.access !== 'manage')
       throw new DrvsError('NotAllowed', msg`run ${number} belongs to ${run.startedBy}`, {
         hint: 'Only its owner and the managers of the DRVM may do that.',
+      });
+    if (peopleSettingsOf(drvm.request).accounts === 'site')
+      throw new DrvsError('NotAllowed', msg`run ${number} belongs to ${run.startedBy}`, {
+        hint: "With the site's accounts, a manager can end or move the work of others, and cannot look into it.",
       });
     const details = { action: 'run.output', owner: run.startedBy, subject: `run ${number}` };
     await this.audit.record(actor, 'account.override', `drvm/${drvm.name}`, drvm.tenantId, details);

@@ -28,6 +28,7 @@ const reader = new OptionReader(
     repeated: ['bind', 'env'],
     endsAtOperand: true,
     exitCode: FATAL,
+    product: { name: 'Apptainer', version: `apptainer version ${VERSION}` },
   },
 );
 

@@ -33,6 +33,8 @@ export class OptionReader {
       repeated?: string[];
       endsAtOperand?: boolean;
       exitCode?: number;
+      /** For `--help` and `--version`, if the command is not Slurm's. */
+      product?: { name: string; version: string };
     } = {},
   ) {
     const refused = optionsOf(more.refused ?? '');
@@ -50,7 +52,8 @@ export class OptionReader {
     }
     const refused = options.keys().find((name) => this.#refused.has(name));
     if (refused) throw new JobError(`--${refused} is not supported by DRVS`);
-    if (options.has('version')) throw new EarlyOutput(`slurm ${SLURM_VERSION}\n`);
+    if (options.has('version'))
+      throw new EarlyOutput(`${this.more.product?.version ?? `slurm ${SLURM_VERSION}`}\n`);
     if (options.has('help')) throw new EarlyOutput(this.#help());
     return { options, operands: [...operands, ...rest.reverse()] };
   }
@@ -106,7 +109,7 @@ export class OptionReader {
         const short = spellings.find((each) => each.length === 1);
         return `  ${short ? `-${short},` : '   '} --${name}${{ none: '', required: '=VALUE', optional: '[=VALUE]' }[value]}\n`;
       });
-    return `Usage: ${this.usage}\nThis is DRVS's version of Slurm's command. It accepts:\n${[...new Set(lines)].join('')}`;
+    return `Usage: ${this.usage}\nThis is DRVS's version of ${this.more.product?.name ?? 'Slurm'}'s command. It accepts:\n${[...new Set(lines)].join('')}`;
   }
 }
 

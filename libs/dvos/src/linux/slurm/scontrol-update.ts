@@ -34,6 +34,14 @@ export function updateJobs(
 ): Promise<void> {
   const selected = all.filter(({ job }) => !hasEnded(job));
   const names = [...settings.keys()].filter((name) => !SIZE_SETTINGS.includes(name));
+  // A job's name can be part of the path of its output, which is opened as its person.
+  const isRenaming = names.some((name) => ['jobname', 'name'].includes(name));
+  if (
+    isRenaming &&
+    deps.people.hasSiteAccounts &&
+    selected.some(({ submission }) => submission.user !== user)
+  )
+    throw new JobError("With the site's accounts, only its owner can rename a job", { code: 'NotAllowed' });
   const changes = names.map((name) =>
     name === 'timelimit' ? limitChange(deps, user, selected, settings) : changeOf(deps, settings, name),
   );
