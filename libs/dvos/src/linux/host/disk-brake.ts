@@ -1,4 +1,4 @@
-/** Stops the processes that go on writing while their DRVM is over its disk limit. The primary continues them. */
+/** Stops the processes that go on writing while their DRVM is over its disk limit.  */
 
 import { readlinkSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -20,7 +20,8 @@ const OWN_PROGRAM = /^(\/dev\/shm\/#|\/\.drvs\/bin\/)/;
 export class DiskBrake {
   /** By host pid, what it had written when the brake came on. */
   #written: Map<number, number> | undefined;
-  #braked = new WeakSet<Task>();
+  /** The host pids that it has stopped. They outlast a hold that lapses, or nobody would learn of them and continue them. */
+  #braked = new WeakMap<Task, Set<number>>();
   #round = 0;
   #until = new Deadline(0);
   #timer: NodeJS.Timeout | undefined;
@@ -47,13 +48,28 @@ export class DiskBrake {
     return this.#braked.has(task);
   }
 
+  /** The primary continues the tasks that it was told of, wherever they have moved. The last report may not have reached it. */
   #release(): void {
+    this.#stopWatching();
+    for (const task of this.tasks().filter((each) => this.#braked.has(each))) {
+      for (const pid of task.group.pids().filter((each) => this.#braked.get(task)!.has(each))) {
+        try {
+          process.kill(pid, 'SIGCONT');
+        } catch {
+          // It has exited meanwhile.
+        }
+      }
+    }
+    this.#braked = new WeakMap();
+  }
+
+  #stopWatching(): void {
     clearInterval(this.#timer);
-    [this.#timer, this.#written, this.#braked] = [undefined, undefined, new WeakSet()];
+    [this.#timer, this.#written] = [undefined, undefined];
   }
 
   #poll(): void {
-    if (this.#until.hasPassed) this.#release();
+    if (this.#until.hasPassed) this.#stopWatching();
     else this.#stop((pid) => writtenBytesOf(pid) - (this.#written!.get(pid) ?? 0) > ALLOWANCE_BYTES);
   }
 
@@ -63,7 +79,7 @@ export class DiskBrake {
         try {
           if (isNeededToDelete(pid)) continue;
           process.kill(pid, 'SIGSTOP');
-          this.#braked.add(task);
+          this.#braked.set(task, (this.#braked.get(task) ?? new Set()).add(pid));
         } catch {
           // It has exited meanwhile.
         }
