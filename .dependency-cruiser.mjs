@@ -53,9 +53,10 @@ const apiLayers = {
     'usage',
     'webhooks',
   ],
-  orchestration: ['failure', 'maintenance', 'refresh', 'schedules', 'plans', 'power'],
+  orchestration: ['failure', 'schedules', 'maintenance', 'refresh', 'plans', 'power'],
   courses: [],
-  interactive: ['applications', 'ssh', 'streams'],
+  interactive: ['gateways', 'applications', 'ssh', 'streams'],
+  gateway: [],
   backups: ['api', 'steps', 'control-plane', 'repository'],
   drvms: [
     'ports',
@@ -170,7 +171,7 @@ export default {
         path: '^libs/([^/]+)/(src|dist)/',
         pathNot: [
           '^libs/$2/',
-          '/(src|dist)/((async|loader|localizable|graphql|host|membership|node|storage|tables)/)?index\\.(ts|js)$',
+          '/(src|dist)/((async|loader|localizable|graphql|host|membership|node|pipes|storage|tables)/)?index\\.(ts|js)$',
         ],
       },
     },

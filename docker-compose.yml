@@ -66,6 +66,9 @@ services:
       DRVS_BASE_PATH: ${DRVS_BASE_PATH:-}
       DRVS_TLS: ${DRVS_TLS:-}
       DRVS_SSH_PORT: ${DRVS_SSH_PORT:-2222}
+      DRVS_GATEWAY: process
+      DRVS_GATEWAY_PORT: ${DRVS_GATEWAY_PORT:-3002}
+      DRVS_GATEWAY_LINK_PORT: ${DRVS_GATEWAY_LINK_PORT:-3003}
       DRVS_APPLICATIONS_URL: ${DRVS_APPLICATIONS_URL:-}
       DRVS_TLS_NAMES: ${DRVS_TLS_NAMES:-}
       # Paths below /certificates.
@@ -75,7 +78,6 @@ services:
       DRVS_PLAIN_HTTP_FROM: ${DRVS_SUBNET:-172.30.57.0/24}
     ports:
       - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_PORT:-3000}:3000"
-      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_SSH_PORT:-2222}:${DRVS_SSH_PORT:-2222}"
     volumes:
       - api:/data
       # Better a folder on another disk, owned by uid 1000: `down --volumes` deletes the volume.
@@ -95,6 +97,20 @@ services:
       interval: 10s
       timeout: 5s
       start_period: 30s
+
+  # SSH sessions and applications, which outlast a restart of the API. It gets its settings from the API.
+  gateway:
+    <<: *drvs
+    command: [node, apps/api/dist/gateway.js]
+    environment:
+      DRVS_API_URL: http://api:3000
+      DRVS_SECRET_FILE: /data/secret
+    ports:
+      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_SSH_PORT:-2222}:${DRVS_SSH_PORT:-2222}"
+      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_GATEWAY_PORT:-3002}:${DRVS_GATEWAY_PORT:-3002}"
+      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_GATEWAY_LINK_PORT:-3003}:${DRVS_GATEWAY_LINK_PORT:-3003}"
+    volumes:
+      - api:/data:ro
 
   portal:
     <<: *drvs

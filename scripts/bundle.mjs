@@ -15,6 +15,7 @@ export const apps = {
   'apps/api': {
     programs: {
       main: 'apps/api/src/main.ts',
+      gateway: 'apps/api/src/gateway-main.ts',
       portal: 'apps/api/src/portal-main.ts',
       restore: 'apps/api/src/backups/control-plane/restore-main.ts',
     },

@@ -10,17 +10,24 @@ drvs-server COMMAND
   recover NAME [--create]            give an administrator a new password
   rekey                              replace a lost secret file
   restore REPOSITORY [--backup ID]   restore the control plane into an empty database
-  run, portal                        what drvs-server.service and drvs-portal.service run
+  run, portal, gateway               what the three services run
 TEXT
 }
 
 case "${1:---help}" in
   run | check | recover | rekey) program=main ;;
-  portal | restore) program=$1 && shift ;;
+  portal | gateway | restore) program=$1 && shift ;;
   -h | --help | help) usage && exit ;;
   *) echo "there is no command $1" >&2 && usage >&2 && exit 2 ;;
 esac
 set -- /usr/lib/drvs/node/node "/usr/lib/drvs/apps/api/dist/$program.js" "$@"
+if [ "$program" = gateway ] && [ "$(id -u)" != 0 ]; then
+  # systemd waits for this shell alone, so the next gateway starts while this one finishes its sessions.
+  "$@" &
+  trap 'kill -USR2 $!; exit 0' TERM
+  wait $!
+  exit
+fi
 [ "$(id -u)" = 0 ] || exec "$@"
 
 # The database knows the service's user, who must also own the files that these commands write.

@@ -75,7 +75,7 @@ export function packagesWith({ node, nodeVersion, version }) {
       part: 'server',
       files: {
         ...documentsOf('drvs-server'),
-        ...units('drvs-server.service', 'drvs-portal.service'),
+        ...units('drvs-server.service', 'drvs-portal.service', 'drvs-gateway.service'),
         'usr/share/drvs/server.conf': 'deploy/debian/server.conf',
       },
       programs: {

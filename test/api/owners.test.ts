@@ -382,6 +382,12 @@ describe('the permission matrix', () => {
     await db.backup.deleteMany({ where: { drvmId: open } });
   }, 120_000);
 
+  async function keyOf({ id: userId }, drvm) {
+    const data = { userId, name: drvm, type: 'ssh-ed25519', fingerprint: `${userId} ${drvm}` };
+    const { id: keyId } = await site.database.unrestricted.sshKey.create({ data });
+    return { kind: 'key', keyId, drvm, address: '' };
+  }
+
   test('lets only those who may use a DRVM log in by SSH, from any of their departments', async () => {
     for (const [who, access] of Object.entries({ ...PEOPLE, abroad: 'owner' }).filter(
       ([name]) => name !== 'robot',
@@ -389,7 +395,7 @@ describe('the permission matrix', () => {
       const user = await site.database.unrestricted.user.findUniqueOrThrow({ where: { name: who } });
       const refusal = await site.api.app
         .get(SshLogins)
-        .admit({ userId: user.id, user }, 'matrix', '', new AbortController())
+        .admit(await keyOf(user, 'matrix'), new AbortController())
         .catch((error) => error);
       // Who is let through learns that this kind of DRVM has no logins.
       const code =
@@ -404,7 +410,7 @@ describe('the permission matrix', () => {
   ])('refuses the restricted %s SSH and ports of a DRVM without an owner', async (who, code) => {
     const user = await site.database.unrestricted.user.findUniqueOrThrow({ where: { name: who } });
     await expect(
-      site.api.app.get(SshLogins).admit({ userId: user.id, user }, 'commons', '', new AbortController()),
+      site.api.app.get(SshLogins).admit(await keyOf(user, 'commons'), new AbortController()),
     ).rejects.toMatchObject({ code });
     expect((await openSocket(who, 'port-forward?drvm=commons&port=80').closed).problem.code).toBe(code);
   });

@@ -18,7 +18,7 @@ export const RESTORED = {
 
 /** In the backup under these words. A restore names them: they give access, end the DRVM, or belong to one node. */
 export const NAMED = {
-  Drvm: { pinnedCpus: 'pinned CPUs' },
+  Drvm: { pinnedCpus: 'pinned CPUs', address: 'address', addressSettings: 'address' },
   tables: { Lease: 'lease', DrvmShare: 'shares', PublishedPort: 'published ports' },
 };
 

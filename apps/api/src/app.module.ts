@@ -32,6 +32,7 @@ import { TokensModule } from './identity/tokens/tokens.module.js';
 import { TotpModule } from './identity/totp/totp.module.js';
 import { UsersModule } from './identity/users/users.module.js';
 import { ApplicationsModule } from './interactive/applications/applications.module.js';
+import { GatewaysModule } from './interactive/gateways/gateways.module.js';
 import { SshModule } from './interactive/ssh/ssh.module.js';
 import { AlertsModule } from './monitoring/alerts/alerts.module.js';
 import { DiagnosisModule } from './monitoring/diagnosis/diagnosis.module.js';
@@ -112,6 +113,7 @@ export class AppModule {
         PortsModule,
         ApplicationsModule,
         SshModule,
+        GatewaysModule,
         DepartmentsModule,
         FilesModule,
         JobQueueModule,

@@ -60,7 +60,10 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   const fastify = adapter.getInstance() as unknown as FastifyInstance;
   closeIdleConnections(fastify);
   logAccess(fastify, logger.pino);
-  if (config.tls !== null) acceptTls(fastify, app.get(ServerCertificates).server, config.tls.plainFrom);
+  if (config.tls !== null) {
+    const endHandshakes = acceptTls(fastify.server, app.get(ServerCertificates).server, config.tls.plainFrom);
+    fastify.addHook('preClose', async () => endHandshakes());
+  }
   if (config.basePath !== '') serveBelow(fastify, config.basePath, config.trustProxy);
   acceptDeadlines(fastify);
   sendSecurityHeaders(fastify, REFERENCE_PATH);

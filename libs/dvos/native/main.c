@@ -88,6 +88,8 @@ int main(int count, char **arguments) {
   if (strcmp(name, "on-ssh") == 0) return remote_shell_main(arguments + 1);
   if (strcmp(name, "nodes") == 0 || strcmp(name, "tasks") == 0) return query_main(name, arguments + 1);
   if (strcmp(name, "drvs-job") == 0) return actions_main(arguments + 1);
+  /* The gateway runs it as the shell of a session, with the port as the command. */
+  if (strcmp(name, "drvs-login") == 0 && count == 3) return login_forward_main(arguments[2]);
   if (strcmp(name, "drvs-login") == 0) return login_server_main();
   if (strcmp(name, "drvs-terminal") == 0) return login_client_main(arguments + 1);
   return slurm_main(name, arguments + 1);

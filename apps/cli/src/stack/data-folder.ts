@@ -33,6 +33,8 @@ const StackFile = z.object({
   createdAt: z.iso.datetime(),
   port,
   portalPort: port.nullable(),
+  /** Where the gateway serves applications. */
+  gatewayPort: port.optional(),
   exposure: Exposure.optional(),
   nodes: z
     .array(

@@ -78,6 +78,7 @@ export function partsOf(settings: StackSettings): Part[] {
   const parts: Part[] = [];
   if (stack.database.kind === 'embedded') parts.push(postgresPart(settings, stack.database));
   parts.push(apiPart(settings));
+  if (stack.gatewayPort !== undefined) parts.push(gatewayPart(settings, stack.gatewayPort));
   if (settings.hasPortal && stack.portalPort !== null) parts.push(portalPart(settings, stack.portalPort));
   const nodes = new NodeStates(settings);
   stack.nodes.forEach((node, index) => {
@@ -160,6 +161,9 @@ function apiPart(settings: StackSettings): Part {
           DRVS_BASE_PATH: settings.env.DRVS_BASE_PATH || undefined,
           DRVS_TRUST_PROXY: settings.env.DRVS_TRUST_PROXY || undefined,
           ...exposureVariables(stack.exposure, settings.env),
+          DRVS_GATEWAY: 'process',
+          DRVS_GATEWAY_PORT: stack.gatewayPort?.toString(),
+          DRVS_GATEWAY_LINK_PORT: settings.env.DRVS_GATEWAY_LINK_PORT,
           PORTAL_URL:
             settings.hasPortal && stack.portalPort !== null
               ? urlOf(stack.portalPort)
@@ -180,6 +184,27 @@ function apiPart(settings: StackSettings): Part {
         isHealthy: false,
         detail: ready.status === null ? ready.text : `not ready: ${ready.text.slice(0, 300)}`,
       };
+    },
+  };
+}
+
+/** It waits for the API by itself. */
+function gatewayPart(settings: StackSettings, port: number): Part {
+  const { stack, folder, root } = settings;
+  return {
+    name: 'gateway',
+    after: [],
+    stopSignal: 'SIGTERM',
+    stopGraceMs: 5_000,
+    launch: async () => ({
+      command: serverNode(root),
+      args: [programs(root).gateway],
+      env: environment(settings, { DRVS_API_URL: urlOf(stack.port), DRVS_SECRET_FILE: folder.apiSecretFile }),
+    }),
+    async health() {
+      const { status, text } = await probe(`${urlOf(port)}/readyz`);
+      if (status === 200) return { isHealthy: true, detail: `SSH, and applications on port ${port}` };
+      return { isHealthy: false, detail: status === null ? text : 'it is not connected to the API' };
     },
   };
 }

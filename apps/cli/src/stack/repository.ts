@@ -15,6 +15,7 @@ export const programs = (root: string) => ({
   build: join(root, 'scripts/build.mjs'),
   findNode: join(root, 'scripts/find-node.mjs'),
   api: join(root, 'apps/api/dist/main.js'),
+  gateway: join(root, 'apps/api/dist/gateway.js'),
   restore: join(root, 'apps/api/dist/restore.js'),
   agent: join(root, 'apps/node-agent/dist/main.js'),
   portal: join(root, 'apps/portal/.next/standalone/apps/portal/server.js'),

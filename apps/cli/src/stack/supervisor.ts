@@ -261,7 +261,9 @@ export async function stopPart(
 /** Agents first (with their containers), side by side; then one after another what others need. */
 export function stopOrder(parts: readonly Part[]): Part[][] {
   const first = parts.filter(({ after }) => after.includes('api'));
-  const rest = ['api', 'portal', 'postgres'].flatMap((name) => parts.filter((part) => part.name === name));
+  const rest = ['gateway', 'api', 'portal', 'postgres'].flatMap((name) =>
+    parts.filter((part) => part.name === name),
+  );
   return [first, ...rest.map((part) => [part])];
 }
 

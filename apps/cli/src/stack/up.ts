@@ -354,7 +354,10 @@ async function settle(
   ) {
     await endProcess(api, 'SIGTERM', 15_000); // It knows the database by its former port.
   }
-  return { ...stack, port, exposure, portalPort, database };
+  const isKept = (api ?? liveProcessOf(run, 'gateway')) && stack.gatewayPort;
+  const gatewayPort =
+    Number(process.env.DRVS_GATEWAY_PORT) || isKept || (await portNear(stack.gatewayPort ?? null));
+  return { ...stack, port, exposure, portalPort, gatewayPort, database };
 }
 
 const isChanged = (before: Exposure | undefined, after: Exposure | undefined): boolean =>

@@ -11,9 +11,9 @@ import {
   type RpcReply,
 } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
+import { SocketPipe, withSocketPath } from '@drvs/drvmm-core/pipes';
 import type { EventBacklog } from '../channel/event-backlog.js';
 import { EventSender, isAboutProgram } from '../channel/event-sender.js';
-import { SocketPipe, withSocketPath } from '../pipes/unix-socket-pipe.js';
 
 /** An agent, its successor, and diagnostic tools. */
 const MAX_CONNECTIONS = 8;

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { ContainerSpec, DrvsError } from '@drvs/contracts';
+import { ContainerSpec, DrvsError, LinkTicket } from '@drvs/contracts';
 import { createTransport } from '@drvs/drvmm-core';
 import { createContainer } from '@drvs/dvos';
 import { EventBacklog } from '../channel/event-backlog.js';
@@ -13,6 +13,7 @@ import {
 } from '../supervisor/drvm-folder.js';
 import { keyOf } from '../supervisor/key-ring.js';
 import { AgentLink } from './agent-link.js';
+import { openDirectLink } from './direct-link.js';
 
 /**
  * The process that holds one DRVM's share of this node: it reads its spec and key, opens its control socket, and runs
@@ -89,6 +90,10 @@ async function run(files: Files): Promise<void> {
   };
   const backlog = new EventBacklog(files.events, (error) => say(`events not stored: ${error}`));
   const link: AgentLink = new AgentLink(backlog, async (method, params, context) => {
+    if (method === 'container.connect')
+      return openDirectLink(process.env[API_HOST_VARIABLE] ?? '', LinkTicket.parse(params), (...call) =>
+        container.call(...call),
+      );
     const result = await container.call(method, params, context);
     if (method === 'container.update') rotate(ContainerSpec.parse(params));
     // Respond before exiting: the agent's call must not end with the connection.

@@ -3,14 +3,16 @@ import {
   AgentMethods,
   type ContainerMethod,
   ContainerMethods,
+  LINK_METHODS,
   type RpcCallOptions,
   type RpcContext,
   withBody,
 } from '@drvs/contracts';
-import { Injectable } from '@nestjs/common';
+import { Inject, Injectable, Logger, type OnApplicationShutdown } from '@nestjs/common';
 import { z } from 'zod';
 import { ApiProcesses } from '../../platform/api-processes/api-processes.js';
 import { ApiRelay, notHere } from '../../platform/api-processes/api-relay.js';
+import { CONFIG, type Config } from '../../platform/config/config.js';
 import {
   AgentCalls,
   type AgentLink,
@@ -18,6 +20,7 @@ import {
   type ContainerResult,
   type Reply,
 } from './agent-link.js';
+import { DirectLinks, type Invite } from './direct-links.js';
 
 /** What one API process asks of the other that holds the channel of an agent. */
 const RELAYED = 'agent.call';
@@ -30,12 +33,17 @@ const StatusCall = z.object({ drvmId: z.string(), method: z.literal('container.s
 
 /** The agents whose channel this process holds, at most one link a node; and the way to those of other processes. */
 @Injectable()
-export class AgentLinks {
+export class AgentLinks implements OnApplicationShutdown {
+  readonly #direct = new DirectLinks(
+    () => ({ host: this.config.host, port: 0 }),
+    (message) => new Logger('Agents').log(message),
+  );
   readonly #links = new Map<string, AgentLink>();
 
   constructor(
     private readonly processes: ApiProcesses,
     private readonly relay: ApiRelay,
+    @Inject(CONFIG) private readonly config: Config,
   ) {
     relay.handle(RELAYED, (params, context) => this.#respond(params, context));
   }
@@ -89,6 +97,28 @@ export class AgentLinks {
   ): Promise<Reply<ContainerResult<M>>> {
     const agent = await this.reach(node.id, node.name);
     return agent.callContainer(drvmId, method, params, options);
+  }
+
+  /**
+   * The agent's calls to one of its containers, over a direct link where the container opens one.
+   * @param waits for a link that does not stand yet
+   */
+  async direct(agent: AgentCalls, drvmId: string, waits: boolean): Promise<AgentCalls | undefined> {
+    const container = `${drvmId} on ${agent.nodeName}`;
+    const invite: Invite = (ticket) => agent.callContainer(drvmId, 'container.connect', ticket);
+    const link = waits ? await this.#direct.connect(container, invite) : this.#direct.find(container, invite);
+    if (link === undefined) return undefined;
+    return new AgentCalls(agent.nodeId, agent.nodeName, (method, params, options) => {
+      const inner = params as { method?: string; params?: unknown };
+      const served = LINK_METHODS.find((each) => each === inner.method);
+      return served && !link.peer.isClosed
+        ? link.call(served, inner.params, options)
+        : agent.send(method, params, options);
+    });
+  }
+
+  onApplicationShutdown(): void {
+    this.#direct.close();
   }
 
   /** Hands on what another process asks: its own time limit and cancellation hold. */

@@ -60,7 +60,7 @@ import { NodeLiveness } from './node-liveness.js';
 import { NodeReports } from './node-reports.js';
 import { Reconciliation } from './reconciliation.js';
 
-/** Asked for every call to a container, and so for every piece of a stream. */
+/** Asked for most calls to a container. */
 const NODE_OF_SLICE = {
   name: 'node-of-slice',
   text: 'SELECT n.id, n.name FROM slice s JOIN node n ON n.id = s.node_id WHERE s.drvm_id = $1 AND s.slice_index = $2',
@@ -149,12 +149,17 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     params: ContainerParams<M>,
     options: RpcCallOptions = {},
   ): Promise<Reply<ContainerResult<M>>> {
+    return this.links.callContainer(await this.nodeOf(drvmId, index), drvmId, method, params, options);
+  }
+
+  /** @throws DrvsError NotFound */
+  async nodeOf(drvmId: string, index: number | 'primary'): Promise<{ id: string; name: string }> {
     const [query, values] =
       index === 'primary' ? [NODE_OF_PRIMARY, [drvmId]] : [NODE_OF_SLICE, [drvmId, index]];
     const [node] = await this.database.readSystem<{ id: string; name: string }>(query, values);
     if (!node && index === 'primary') throw new DrvsError('NotFound', 'The DRVM no longer exists');
     if (!node) throw new DrvsError('NotFound', msg`The DRVM has no container ${index}`);
-    return this.links.callContainer(node, drvmId, method, params, options);
+    return node;
   }
 
   async #open(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {

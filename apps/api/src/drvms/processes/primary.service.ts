@@ -21,6 +21,7 @@ import { refuseSuspended } from '../lifecycle/suspension.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { askerFor } from '../state/person.js';
 import { ACTIVE_METHODS, Activity } from './activity.js';
+import { BLOCK_METHODS, BlockRoutes } from './block-routes.js';
 import { type FileCall, PoolFiles } from './pool-files.js';
 
 /** A call may wait for a guest to boot or to shut down. */
@@ -45,6 +46,7 @@ export class PrimaryService {
     ledger: LedgerSession,
     readonly activity: Activity,
     private readonly poolFiles: PoolFiles,
+    private readonly blocks: BlockRoutes,
   ) {
     ledger.onNotice('drvs_takeover', (notice) => {
       const [id, index] = notice.split('/');
@@ -109,10 +111,11 @@ export class PrimaryService {
     // A transfer uses one row for all its calls, and a drain may move the primary between them.
     if (replicas === 1) {
       const asker = this.#askers.get(drvm);
-      return this.agents.containerCall(id, 'primary', method, asker ? { ...params, asker } : params, {
-        ...defaults,
-        ...options,
-      });
+      const sent: ContainerParams<M> = asker ? { ...params, asker } : params;
+      const all = { ...defaults, ...options };
+      return BLOCK_METHODS.has(method) && capabilitiesOf(drvm.dvos).logins
+        ? this.blocks.call(drvm, method, sent, all)
+        : this.agents.containerCall(id, 'primary', method, sent, all);
     }
     // A stream that is asked for again goes on behind its last chunk.
     let rest = params;

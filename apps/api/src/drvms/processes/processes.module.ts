@@ -7,6 +7,7 @@ import { RunsModule } from '../runs/runs.module.js';
 import { Activity } from './activity.js';
 import { AttachmentController } from './attachment.controller.js';
 import { AttachmentService } from './attachment.service.js';
+import { BlockRoutes } from './block-routes.js';
 import { PoolFiles } from './pool-files.js';
 import { PrimaryService } from './primary.service.js';
 import { ProcessesController } from './processes.controller.js';
@@ -15,7 +16,7 @@ import { ProcessesService } from './processes.service.js';
 @Module({
   imports: [AgentsModule, LinksModule, DrvmsModule, OperationsModule, RunsModule],
   controllers: [ProcessesController, AttachmentController],
-  providers: [Activity, AttachmentService, PoolFiles, PrimaryService, ProcessesService],
+  providers: [Activity, AttachmentService, BlockRoutes, PoolFiles, PrimaryService, ProcessesService],
   exports: [PoolFiles, PrimaryService, ProcessesService],
 })
 export class ProcessesModule {}

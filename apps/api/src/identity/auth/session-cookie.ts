@@ -5,19 +5,11 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance } from 'fastify';
+import { cookiePairs, isFromOtherPage } from '../../platform/http/browser-requests.js';
 import { SESSION_COOKIE } from './auth.service.js';
 
 /** Browsers let only the host itself set a cookie with this prefix, and only over HTTPS. */
 const HOST_SESSION_COOKIE = `__Host-${SESSION_COOKIE}`;
-
-export const cookiePairs = (header = ''): string[] => header.split(/;\s*/).filter(Boolean);
-
-/** A link that a person follows. It changes nothing by itself, and the other page cannot read its response. */
-export const isNavigation = ({ method, headers }: IncomingMessage): boolean =>
-  method === 'GET' && headers['sec-fetch-dest'] === 'document';
-
-export const isFromOtherPage = (request: IncomingMessage): boolean =>
-  ['same-site', 'cross-site'].includes(String(request.headers['sec-fetch-site'])) && !isNavigation(request);
 
 /**
  * Leaves a request only a session cookie that the portal has set, and that the portal's own page has sent.

@@ -1,13 +1,12 @@
 import { Module } from '@nestjs/common';
 import { StreamsModule } from '../streams/streams.module.js';
-import { ApplicationGateway } from './application-gateway.js';
 import { ApplicationsController } from './applications.controller.js';
 import { ApplicationsService } from './applications.service.js';
 
 @Module({
   imports: [StreamsModule],
   controllers: [ApplicationsController],
-  providers: [ApplicationGateway, ApplicationsService],
+  providers: [ApplicationsService],
   exports: [ApplicationsService],
 })
 export class ApplicationsModule {}

@@ -1,8 +1,12 @@
 import { ApplicationName, DrvsError, msg, StartProgressView } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { TICKET_PATH } from '../../gateway/applications/hosts.js';
+import { DrvmLink } from '../../gateway/drvm-link.js';
+import { DrvmStream } from '../../gateway/drvm-stream.js';
 import type { ApplicationSession } from '../../gen/client.js';
 import { AuthService } from '../../identity/auth/auth.service.js';
+import { CredentialWatch } from '../../identity/auth/credential-watch.js';
 import type { Actor, Authenticated } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { newSecret, sha256 } from '../../platform/access/secrets.js';
@@ -10,16 +14,14 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
 import { administersDrvms } from '../../platform/grants/drvm-access.js';
-import { DrvmLinks } from '../streams/drvm-link.js';
-import { DrvmStream } from '../streams/drvm-stream.js';
+import { type DrvmUse, DrvmUses } from '../streams/drvm-use.js';
 import { originOf } from './origins.js';
 
-export const TICKET_PATH = '/.drvs/enter';
 const TICKET_MS = 60_000;
 const SESSION_MS = 7 * 86_400_000;
 
 /** A name of the catalogue, or a port. @throws DrvsError NotFound */
-export function applicationNamed(text: string): ApplicationName | number {
+function applicationNamed(text: string): ApplicationName | number {
   if (/^[1-9]\d{0,4}$/.test(text) && Number(text) < 65_536) return Number(text);
   const { data } = ApplicationName.safeParse(text);
   if (data) return data;
@@ -35,13 +37,14 @@ export class ApplicationsService {
     @Inject(CONFIG) private readonly config: Config,
     private readonly database: Database,
     private readonly auth: AuthService,
-    private readonly links: DrvmLinks,
+    private readonly uses: DrvmUses,
+    private readonly credentials: CredentialWatch,
     private readonly audit: AuditService,
   ) {}
 
   async wake(actor: Actor, reference: string): Promise<StartProgressView> {
     requirePermission(actor, 'process:write');
-    return this.links.firstUse.advance(actor, await this.links.primary.find(actor, reference, 'use'));
+    return this.uses.firstUse.advance(actor, await this.uses.primary.find(actor, reference, 'use'));
   }
 
   /** One step towards a URL. @param portalUrl as the caller reached it */
@@ -52,13 +55,14 @@ export class ApplicationsService {
     application: string,
     portalUrl: string,
   ): Promise<StartProgressView> {
-    const link = await this.links.open(actor, reference, new AbortController().signal);
+    const use = await this.uses.open(actor, reference);
+    const link = new DrvmLink(use, new AbortController().signal);
     const name = applicationNamed(application);
-    const { id: drvmId, tenantId } = link.drvm;
+    const { id: drvmId, tenantId } = use.row;
     const { origin, host } = await this.database.system((tx) =>
-      originOf(tx, this.config.applicationsUrl, new URL(portalUrl), drvmId, application),
+      originOf(tx, this.config.applicationsUrl, this.#entranceFor(portalUrl), drvmId, application),
     );
-    const progress = await this.links.firstUse.advance(actor, link.drvm);
+    const progress = await use.advanceStart();
     if (progress.state !== 'ready') return progress;
     link.noteActivity();
     if (typeof name === 'number')
@@ -80,8 +84,15 @@ export class ApplicationsService {
     return { ...progress, url: `${origin}${TICKET_PATH}?ticket=${ticket}` };
   }
 
+  /** Without DRVS_APPLICATIONS_URL, a browser that has reached this process directly is sent to the gateway's port. */
+  #entranceFor(portalUrl: string): URL {
+    const [url, { port, gateway }] = [new URL(portalUrl), this.config];
+    if (gateway?.port && url.port === String(port)) url.port = String(gateway.port);
+    return url;
+  }
+
   async stop(actor: Actor, reference: string, application: string): Promise<void> {
-    const { drvm, user } = await this.links.open(actor, reference, new AbortController().signal);
+    const { row: drvm, user } = await this.uses.open(actor, reference);
     const { name } = z.object({ name: ApplicationName }).parse({ name: application });
     await this.audit.around(
       actor,
@@ -89,7 +100,7 @@ export class ApplicationsService {
       `drvm/${drvm.name}`,
       drvm.tenantId,
       { application },
-      () => this.links.primary.call(drvm, 'application.stop', { name, user, orAll: administersDrvms(actor) }),
+      () => this.uses.primary.call(drvm, 'application.stop', { name, user, orAll: administersDrvms(actor) }),
     );
   }
 
@@ -106,8 +117,26 @@ export class ApplicationsService {
     });
   }
 
+  /** `end` is aborted when the session or the access goes. @throws DrvsError NotAuthenticated, NotAllowed */
+  async admit(
+    cookie: string,
+    host: string,
+    end: AbortController,
+  ): Promise<{ use: DrvmUse; application: ApplicationName | number }> {
+    const { drvmId, application, authenticate } = await this.#sessionOf(cookie, host);
+    const authenticated = await authenticate();
+    const use = await this.uses.open(authenticated.actor, drvmId);
+    const other = { key: `${host} ${cookie}`, authenticate };
+    end.signal.throwIfAborted();
+    end.signal.addEventListener(
+      'abort',
+      this.credentials.watch({ other }, authenticated, (reason) => end.abort(reason)),
+    );
+    return { use, application: applicationNamed(application) };
+  }
+
   /** @throws DrvsError NotAuthenticated, now or from `authenticate` */
-  async sessionOf(
+  async #sessionOf(
     cookie: string,
     host: string,
   ): Promise<ApplicationSession & { authenticate(): Promise<Authenticated> }> {

@@ -4,21 +4,7 @@ import { DrvsError } from '@drvs/contracts';
 import { ApplicationsUrl } from '../../platform/config/applications-url.js';
 import type { Transaction } from '../../platform/database/database.js';
 
-const LABEL = /^[a-z0-9]+-[0-9a-f]{32}$/;
 const LOCAL_HOSTS = ['localhost', '127.0.0.1', '[::1]'];
-
-/** Whether a `Host` belongs to applications. The API and the portal never respond there. */
-export function isApplicationHost(setting: ApplicationsUrl | undefined, host = ''): boolean {
-  const hostname = host.toLowerCase().replace(/\.?(:\d*)?$/, '');
-  if (setting?.lastPort !== undefined) {
-    const port = Number(host.split(':')[1]);
-    if (hostname === setting.hostname && port >= setting.port && port <= setting.lastPort) return true;
-  }
-  const dot = hostname.indexOf('.');
-  return (
-    ['localhost', setting?.hostname].includes(hostname.slice(dot + 1)) && LABEL.test(hostname.slice(0, dot))
-  );
-}
 
 /** @param portal as the caller reached it. @throws DrvsError StateConflict if applications have no origin */
 export async function originOf(

@@ -1,6 +1,7 @@
 import { DrvsError, msg, SshKeyView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { readPublicKey } from '../../gateway/ssh/keys.js';
 import type { SshKey } from '../../gen/client.js';
 import { credentialRepository } from '../../identity/auth/credential.repository.js';
 import { lockIssuer } from '../../identity/auth/token-lineage.js';
@@ -13,7 +14,6 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
 import { byReference } from '../../platform/http/reference.js';
-import { readPublicKey } from './keys.js';
 
 const MAX_KEYS = 20;
 

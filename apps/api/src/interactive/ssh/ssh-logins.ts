@@ -1,6 +1,6 @@
 import { DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import type { PublicKeyAuthContext } from 'ssh2';
+import { type Credential } from '../../gateway/protocol.js';
 import type { SshKey, User } from '../../gen/client.js';
 import { isActive } from '../../identity/auth/account-state.js';
 import { ANONYMOUS, AuthService, actorOf } from '../../identity/auth/auth.service.js';
@@ -11,13 +11,13 @@ import type { Actor, Authenticated } from '../../platform/access/actor.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { TokenBuckets } from '../../platform/rate-limits/token-buckets.js';
-import { DrvmLink, DrvmLinks } from '../streams/drvm-link.js';
-import { parsedKey, sshFingerprint } from './keys.js';
+import { type DrvmUse, DrvmUses } from '../streams/drvm-use.js';
 
 /** Of one person, in each API process. A loop over files with scp must pass. */
 const LOGIN_RATE = { perSecond: 5, burst: 200 };
 const MAX_CONNECTIONS_PER_PERSON = 32;
 
+type KeyCredential = Extract<Credential, { kind: 'key' }>;
 type KeyOfUser = SshKey & { user: User };
 
 /** The key names the person, and the login name names the DRVM. */
@@ -30,50 +30,49 @@ export class SshLogins {
     private readonly database: Database,
     private readonly auth: AuthService,
     private readonly credentials: CredentialWatch,
-    private readonly links: DrvmLinks,
+    private readonly uses: DrvmUses,
     private readonly audit: AuditService,
   ) {}
 
-  /** A request without a signature only asks whether the key would do. */
-  async identify({ key, signature, blob, hashAlgo }: PublicKeyAuthContext): Promise<KeyOfUser | null> {
-    const found = await this.#find(sshFingerprint(key.data));
-    // Without a hash named, an RSA signature uses SHA-1.
-    if (found?.type !== key.algo || (key.algo === 'ssh-rsa' && !hashAlgo)) return null;
-    return !signature || parsedKey(key.data)?.verify(blob!, signature, hashAlgo) === true ? found : null;
-  }
-
   /** `end` is aborted when the key, the account or the access goes. @throws DrvsError why the person cannot use the DRVM */
-  async admit(key: KeyOfUser, reference: string, address: string, end: AbortController): Promise<DrvmLink> {
+  async admit(
+    { keyId, drvm: reference, address }: KeyCredential,
+    end: AbortController,
+    isResumed = false,
+  ): Promise<DrvmUse> {
+    const key = await this.findKey({ id: keyId });
+    if (key === null) throw new DrvsError('NotAuthenticated', 'the session has ended');
     const { userId, fingerprint, user } = key;
+    if (!isResumed) this.#requireRoom(userId);
     this.#count(userId, end.signal);
-    const link = await this.#findDrvm(userId, reference, end.signal).catch(async (error: unknown) => {
+    const use = await this.#findDrvm(userId, reference).catch(async (error: unknown) => {
       const details = { address, fingerprint, reason: DrvsError.from(error).code };
       await this.audit.record(actorOf(user), 'ssh.login.failed', `user/${user.name}`, user.tenantId, details);
       throw error;
     });
-    const { actor, drvm } = link;
-    await this.database.system(async (tx) => {
-      await credentialRepository.markSshKeyUsed(tx, key.id);
-      await this.audit.append(tx, actor, 'ssh.login', `drvm/${drvm.name}`, drvm.tenantId, {
-        address,
-        fingerprint,
+    const { actor, row } = use;
+    if (!isResumed)
+      await this.database.system(async (tx) => {
+        await credentialRepository.markSshKeyUsed(tx, key.id);
+        await this.audit.append(tx, actor, 'ssh.login', `drvm/${row.name}`, row.tenantId, {
+          address,
+          fingerprint,
+        });
       });
-    });
     const other = { key: `${key.id}/${actor.userId}`, authenticate: () => this.#recheck(key, actor.userId!) };
     end.signal.throwIfAborted();
     end.signal.addEventListener(
       'abort',
       this.credentials.watch({ other }, byKey(actor), (reason) => end.abort(reason)),
     );
-    return link;
+    return use;
   }
 
   recordFailure(address: string): Promise<void> {
     return this.audit.record(ANONYMOUS, 'ssh.login.failed', 'ssh', null, { address, reason: 'no known key' });
   }
 
-  #count(userId: string, signal: AbortSignal): void {
-    signal.throwIfAborted();
+  #requireRoom(userId: string): void {
     const hint = 'Close some, or share one with `ControlMaster auto` in ~/.ssh/config.';
     if (this.#rates.peek(userId, LOGIN_RATE).remaining < 1)
       throw new DrvsError(
@@ -88,26 +87,28 @@ export class SshLogins {
         msg`you have ${MAX_CONNECTIONS_PER_PERSON} SSH connections already`,
         { hint },
       );
+  }
+
+  #count(userId: string, signal: AbortSignal): void {
+    signal.throwIfAborted();
     const connection = { userId };
     this.#open.add(connection);
     signal.addEventListener('abort', () => this.#open.delete(connection));
   }
 
   /** In all of the person's departments. */
-  async #findDrvm(accountId: string, reference: string, signal: AbortSignal): Promise<DrvmLink> {
+  async #findDrvm(accountId: string, reference: string): Promise<DrvmUse> {
     if (!/^[!-~]{1,200}$/.test(reference))
       throw new DrvsError('InvalidInput', 'the login name must be the name of a DRVM');
     const users = await usersOfAccount(this.database.unrestricted, accountId);
-    const outcomes = await Promise.allSettled(
-      users.map((user) => this.links.open(actorOf(user), reference, signal)),
-    );
+    const outcomes = await Promise.allSettled(users.map((user) => this.uses.open(actorOf(user), reference)));
     const [link, other] = outcomes.flatMap((outcome) =>
       outcome.status === 'fulfilled' ? [outcome.value] : [],
     );
     if (link && !other) return link;
     if (link)
       throw new DrvsError('InvalidInput', msg`several tenants have a DRVM named ${reference}`, {
-        hint: msg`Name it with its tenant, for instance ${link.drvm.tenant.name}~${link.drvm.name}.`,
+        hint: msg`Name it with its tenant, for instance ${link.row.tenant.name}~${link.row.name}.`,
       });
     const errors = outcomes.map((outcome) => DrvsError.from((outcome as PromiseRejectedResult).reason));
     throw (
@@ -118,16 +119,17 @@ export class SshLogins {
     );
   }
 
-  async #find(fingerprint: string): Promise<KeyOfUser | null> {
+  /** Null unless its account is active. */
+  async findKey(where: { id: string } | { fingerprint: string }): Promise<KeyOfUser | null> {
     const key = await this.database.unrestricted.sshKey.findUnique({
-      where: { fingerprint },
+      where,
       include: { user: true },
     });
     return key?.user && isActive(key.user) ? key : null;
   }
 
   async #recheck({ id, fingerprint, userId }: KeyOfUser, actingUserId: string): Promise<Authenticated> {
-    const key = await this.#find(fingerprint);
+    const key = await this.findKey({ fingerprint });
     const actor =
       key?.id === id &&
       (actingUserId === userId ? actorOf(key.user) : await this.auth.linkedActor(userId, actingUserId));

@@ -5,8 +5,8 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, listResponse, RestController } from '../../platform/openapi/endpoint.js';
+import { SshEndpoint } from './ssh-endpoint.js';
 import { NewSshKey, SshKeysService } from './ssh-keys.service.js';
-import { SshServer } from './ssh-server.js';
 
 const OwnerQuery = z.object({
   user: z.string().max(100).optional().describe("For administrators; by default the caller's own"),
@@ -17,7 +17,7 @@ type OwnerQuery = z.infer<typeof OwnerQuery>;
 export class SshController {
   constructor(
     private readonly keys: SshKeysService,
-    private readonly server: SshServer,
+    private readonly server: SshEndpoint,
   ) {}
 
   @Get()

@@ -3,8 +3,8 @@ import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
+import { SshEndpoint } from './ssh-endpoint.js';
 import { NewSshKey, SshKeysService } from './ssh-keys.service.js';
-import { SshServer } from './ssh-server.js';
 
 const Key = objectType('SshKey', SshKeyView);
 const Server = objectType('SshServer', SshServerView);
@@ -14,7 +14,7 @@ const OPTIONAL = { type: () => String, nullable: true };
 export class SshResolver {
   constructor(
     private readonly keys: SshKeysService,
-    private readonly server: SshServer,
+    private readonly server: SshEndpoint,
   ) {}
 
   @Query(() => Server)

@@ -1,7 +1,8 @@
 import { Module } from '@nestjs/common';
+import { AgentsModule } from '../../drvms/agent-channel/agents.module.js';
 import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
 import { ProcessesModule } from '../../drvms/processes/processes.module.js';
-import { DrvmLinks } from './drvm-link.js';
+import { DrvmUses } from './drvm-use.js';
 
-@Module({ imports: [DrvmsModule, ProcessesModule], providers: [DrvmLinks], exports: [DrvmLinks] })
+@Module({ imports: [AgentsModule, DrvmsModule, ProcessesModule], providers: [DrvmUses], exports: [DrvmUses] })
 export class StreamsModule {}

@@ -28,6 +28,12 @@ const Environment = z.object({
   HOST: z.string().default('127.0.0.1'),
   /** SSH into DRVMs, on HOST. Without it there is none. */
   DRVS_SSH_PORT: port.optional(),
+  /** `process`: a gateway process serves SSH. Otherwise the API runs the gateway's code itself. */
+  DRVS_GATEWAY: z.enum(['api', 'process']).default('api'),
+  /** Where the gateway process serves applications, on HOST. Without it the API serves them. */
+  DRVS_GATEWAY_PORT: port.optional(),
+  /** Where the gateway process accepts the direct links of DRVMs; by default any free port. */
+  DRVS_GATEWAY_LINK_PORT: port.default(0),
   /** The origins of applications. Without it they work only in a browser on the API's own machine. */
   DRVS_APPLICATIONS_URL: ApplicationsUrl.optional(),
   /** `on` serves HTTPS with a certificate of the cluster's own authority. */
@@ -89,6 +95,8 @@ export interface Config {
   port: number;
   host: string;
   sshPort?: number;
+  /** Absent where the API runs the gateway's code itself. */
+  gateway?: { port?: number; linkPort: number };
   applicationsUrl?: ApplicationsUrl;
   tls: TlsConfig | null;
   portalUrl: string | null;
@@ -160,6 +168,10 @@ function configOf(env: z.infer<typeof Environment>): Config {
     redisUrl: env.REDIS_URL ?? null,
     port: env.PORT,
     sshPort: env.DRVS_SSH_PORT,
+    gateway:
+      env.DRVS_GATEWAY === 'process'
+        ? { port: env.DRVS_GATEWAY_PORT, linkPort: env.DRVS_GATEWAY_LINK_PORT }
+        : undefined,
     applicationsUrl: env.DRVS_APPLICATIONS_URL,
     // For `localhost`, Fastify would open a second server, without TLS.
     host: tls !== null && env.HOST === 'localhost' ? '127.0.0.1' : env.HOST,
@@ -188,4 +200,12 @@ function tlsOf(env: z.infer<typeof Environment>): TlsConfig | null {
   const site = certificateFile && keyFile ? { certificateFile, keyFile } : null;
   if (site === null && mode !== 'on') return null;
   return { site, names: env.DRVS_TLS_NAMES, plainFrom: env.DRVS_PLAIN_HTTP_FROM };
+}
+
+const LOOPBACK_OF: Record<string, string> = { '0.0.0.0': '127.0.0.1', '::': '::1' };
+
+/** Where another process of this machine reaches the API. */
+export function localApiUrl({ host, port }: Config): string {
+  const address = LOOPBACK_OF[host] ?? host;
+  return `http://${address.includes(':') ? `[${address}]` : address}:${port}`;
 }

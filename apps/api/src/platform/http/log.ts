@@ -6,10 +6,10 @@ import { currentRequestId } from '../access/request-id.js';
 export class PinoLogger implements LoggerService {
   readonly pino: Logger;
 
-  constructor(level: string) {
+  constructor(level: string, part = 'api') {
     this.pino = pino({
       level,
-      base: { part: 'api' },
+      base: { part },
       timestamp: pino.stdTimeFunctions.isoTime,
       mixin: () => ({ requestId: currentRequestId() }),
       redact: ['req.headers.authorization', 'req.headers.cookie', 'req.headers["x-csrf-token"]'],

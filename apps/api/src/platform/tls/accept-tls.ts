@@ -1,8 +1,7 @@
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { BlockList, isIPv6, type Socket } from 'node:net';
 import type { Server as TlsServer } from 'node:tls';
 import { DrvsError, isLoopback } from '@drvs/contracts';
-import type { FastifyInstance } from 'fastify';
 import { toProblem } from '../http/problem.filter.js';
 
 /** The first byte of a ClientHello (RFC 8446, section 5.1); no HTTP method begins with it. */
@@ -15,9 +14,9 @@ type Ends = Pick<Socket, 'remoteAddress' | 'localAddress'>;
 /**
  * Serves HTTPS on the API's port. Plain HTTP goes on working there from this machine, so the portal's server, health checks
  * and local agents need no certificate, and from the networks in `plainFrom`. Anyone else is sent to HTTPS.
+ * @returns a function that ends the connections which are still in their handshake
  */
-export function acceptTls(fastify: FastifyInstance, tls: TlsServer, plainFrom: readonly string[]): void {
-  const { server } = fastify;
+export function acceptTls(server: Server, tls: TlsServer, plainFrom: readonly string[]): () => void {
   const mayBePlain = plainPolicy(plainFrom);
   const refuser = createServer(sendToHttps);
   const listeners = server.listeners('connection');
@@ -50,9 +49,9 @@ export function acceptTls(fastify: FastifyInstance, tls: TlsServer, plainFrom: r
       else refuser.emit('connection', socket);
     });
   });
-  fastify.addHook('preClose', async () => {
+  return () => {
     for (const socket of greeting.values()) socket.destroy();
-  });
+  };
 }
 
 /** The same for a connection and for the TLS socket on top of it. */

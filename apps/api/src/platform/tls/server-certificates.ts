@@ -61,6 +61,16 @@ export class ServerCertificates extends RecurringService {
     return (tls === null || tls.plainFrom.length > 0) && !trustProxy && !isLoopback(host);
   }
 
+  /** What a gateway serves: the site's certificate, or one with a key of its own. Null without TLS. */
+  async forGateway(): Promise<ServerIdentity | null> {
+    const { tls, host } = this.config;
+    if (tls === null) return null;
+    return (
+      this.#site ??
+      issueServerIdentity(await this.authority.current(), ownNames(tls, host), new Date(), VALID_MS)
+    );
+  }
+
   async refresh(now = new Date()): Promise<void> {
     const { tls } = this.config;
     if (tls?.site) await this.#reloadSite(tls.site, now);

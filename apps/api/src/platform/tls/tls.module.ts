@@ -7,6 +7,6 @@ import { ServerCertificates } from './server-certificates.js';
 @Module({
   controllers: [AuthorityController],
   providers: [ApiAuthority, ServerCertificates],
-  exports: [ApiAuthority],
+  exports: [ApiAuthority, ServerCertificates],
 })
 export class TlsModule {}

@@ -2,10 +2,9 @@ import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import { APPLICATIONS_FOLDER, DrvsError, LoginFrame, loginFrame } from '@drvs/contracts';
 import type { ServerChannel, Session } from 'ssh2';
-import { isUp } from '../../drvms/lifecycle/first-use.js';
-import { toClientError } from '../streams/client-error.js';
-import { DrvmLink, hasStopped } from '../streams/drvm-link.js';
-import { DrvmStream } from '../streams/drvm-stream.js';
+import { toClientError } from '../client-error.js';
+import { DrvmLink, hasStopped } from '../drvm-link.js';
+import { DrvmStream } from '../drvm-stream.js';
 import { loginFrames } from './login-frames.js';
 import { UploadLimit } from './upload-limit.js';
 
@@ -152,9 +151,7 @@ export class ShellChannel {
       await write(type === LoginFrame.stderr ? channel.stderr : channel, body);
     }
     await link.refresh();
-    throw isUp(link.drvm)
-      ? new DrvsError('StateConflict', 'the login task has ended')
-      : hasStopped(link.drvm);
+    throw link.drvm.isUp ? new DrvsError('StateConflict', 'the login task has ended') : hasStopped(link.drvm);
   }
 
   #withinDiskLimit(link: DrvmLink, channel: ServerChannel, stream: DrvmStream): Readable {

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
-import { cookiePairs } from '../../identity/auth/session-cookie.js';
+import { cookiePairs } from '../../platform/http/browser-requests.js';
 
 const HOP_BY_HOP = /^(connection|keep-alive|proxy-.*|te|trailer|upgrade|expect)$/;
 /** With these a response could affect other origins of its site or host, or stay in a shared cache. */

@@ -9,10 +9,10 @@ import {
 import { type Duplex, pipeline } from 'node:stream';
 import { APPLICATIONS, type Application, ApplicationName, DrvsError } from '@drvs/contracts';
 import { refuseUpgrade } from '../../cluster/agents/upgrade-router.js';
-import { refuseSuspended } from '../../drvms/lifecycle/suspension.js';
-import { isNavigation } from '../../identity/auth/session-cookie.js';
-import { DrvmLink } from '../streams/drvm-link.js';
-import { DrvmStream } from '../streams/drvm-stream.js';
+import { isNavigation } from '../../platform/http/browser-requests.js';
+import { suspendedError } from '../../platform/resources/suspended-error.js';
+import { DrvmLink } from '../drvm-link.js';
+import { DrvmStream } from '../drvm-stream.js';
 import { PRESENCE_PATH, PRESENCE_TAG, sendPresenceScript } from './presence.js';
 import { requestHeaders, responseHeaders } from './proxy-headers.js';
 
@@ -66,7 +66,7 @@ export class ApplicationVisit {
     const { pages } = this.#traits;
     if (pages && request.url === PRESENCE_PATH) {
       await this.link.refresh();
-      if (this.link.drvm.suspendedAt !== null) await this.link.wake();
+      if (this.link.drvm.isSuspended) await this.link.wake();
       return sendPresenceScript(response);
     }
     const isPage = request.method === 'GET' && pages?.test(request.url!);
@@ -127,7 +127,7 @@ export class ApplicationVisit {
       this.#traits[request.method === 'GET' ? 'polls' : 'autosaves']?.test(request.url!) === true;
     if (isPoll) {
       await link.refresh();
-      refuseSuspended(link.drvm);
+      if (link.drvm.isSuspended && !link.drvm.isUp) throw suspendedError(link.drvm.name);
     } else link.noteActivity();
     if (isNavigation(request) && typeof name === 'string') {
       await link.wake();

@@ -1,6 +1,6 @@
 import { DrvsError } from '@drvs/contracts';
 import { Logger } from '@nestjs/common';
-import { toPublicError } from '../../platform/http/problem.filter.js';
+import { toPublicError } from '../platform/http/problem.filter.js';
 
 const logger = new Logger('Interactive');
 

@@ -1,20 +1,14 @@
-import { type AddressInfo, createServer, type Socket } from 'node:net';
-import { SshServerView } from '@drvs/contracts';
-import {
-  type BeforeApplicationShutdown,
-  Inject,
-  Injectable,
-  Logger,
-  type OnApplicationBootstrap,
-} from '@nestjs/common';
-import ssh2, { type Algorithms, type AuthContext, type Connection } from 'ssh2';
-import { CONFIG, type Config } from '../../platform/config/config.js';
-import { SecretBox } from '../../platform/config/secret-box.js';
+import type { Socket } from 'node:net';
+import { Logger } from '@nestjs/common';
+import ssh2, { type Algorithms, type AuthContext, type Connection, type PublicKeyAuthContext } from 'ssh2';
 import { clientNetwork } from '../../platform/http/client-network.js';
 import { TokenBuckets } from '../../platform/rate-limits/token-buckets.js';
-import { hostKeyOf, sshFingerprint } from './keys.js';
+import { DrvmLink } from '../drvm-link.js';
+import { Listener } from '../listener.js';
+import type { GatewaySettings } from '../protocol.js';
+import type { Sessions } from '../sessions.js';
+import { parsedKey, sshFingerprint } from './keys.js';
 import { SshConnection } from './ssh-connection.js';
-import { SshLogins } from './ssh-logins.js';
 
 const MAX_CONNECTIONS = 2_000;
 /** Connections from one network that have not logged in yet: a lecture hall behind one address. */
@@ -49,37 +43,31 @@ interface Peer {
   attempts: number;
 }
 
-@Injectable()
-export class SshServer implements OnApplicationBootstrap, BeforeApplicationShutdown {
+export class SshServer {
   readonly #logger = new Logger('SSH');
-  readonly #listener = createServer({ noDelay: true, highWaterMark: 512 * 1024 });
+  readonly #listener = new Listener(
+    { highWaterMark: 512 * 1024 },
+    (socket) => this.#admit(socket) && this.#server!.injectSocket(withBatchedWrites(socket)),
+  );
+  #server: ssh2.Server | undefined;
   readonly #failures = new TokenBuckets();
   /** By address and port. */
   readonly #peers = new Map<string, Peer>();
 
-  constructor(
-    @Inject(CONFIG) private readonly config: Config,
-    private readonly secrets: SecretBox,
-    private readonly logins: SshLogins,
-  ) {}
+  constructor(private readonly sessions: Sessions) {}
 
-  get #hostKey(): ReturnType<typeof hostKeyOf> {
-    return hostKeyOf(this.secrets.derive('ssh host key'));
+  get port(): number | null {
+    return this.#listener.port;
   }
 
-  describe(): SshServerView {
-    const { blob } = this.#hostKey;
-    const port = (this.#listener.address() as AddressInfo | null)?.port ?? null;
-    return { port, hostKey: `ssh-ed25519 ${blob.toString('base64')}`, fingerprint: sshFingerprint(blob) };
+  get connections(): number {
+    return this.#peers.size;
   }
 
-  /** A port that is taken must not keep the API down after an upgrade. */
-  async onApplicationBootstrap(): Promise<void> {
-    const { sshPort, host } = this.config;
-    if (sshPort === undefined) return;
-    const server = new ssh2.Server(
+  apply({ host, sshPort, hostKey }: GatewaySettings, onListening: () => void): Promise<void> {
+    this.#server = new ssh2.Server(
       {
-        hostKeys: [this.#hostKey.privateKey],
+        hostKeys: [hostKey],
         ident: 'DRVS',
         algorithms: { kex: KEY_EXCHANGES, cipher: [...CIPHERS], hmac: [...MACS], compress: ['none'] },
         keepaliveInterval: 60_000,
@@ -87,19 +75,30 @@ export class SshServer implements OnApplicationBootstrap, BeforeApplicationShutd
       },
       (client, { ip, port }) => this.#authenticate(client, this.#peers.get(`${ip} ${port}`)),
     );
-    this.#listener.on(
-      'connection',
-      (socket) => this.#admit(socket) && server.injectSocket(withBatchedWrites(socket)),
-    );
-    this.#listener.on('error', ({ message }) => this.#logger.warn(`${message}; check DRVS_SSH_PORT`));
-    await new Promise((settled) =>
-      this.#listener.once('error', settled).once('listening', settled).listen(sshPort, host),
-    );
+    return this.#listener.listen(host, sshPort, onListening);
   }
 
-  beforeApplicationShutdown(): void {
+  stopListening(): void {
     this.#listener.close();
+  }
+
+  disconnectAll(): void {
     for (const { socket } of this.#peers.values()) socket.destroy();
+  }
+
+  /** A request without a signature only asks whether the key would do. @returns the key's id */
+  async #identify(
+    { key, signature, blob, hashAlgo }: PublicKeyAuthContext,
+    signal: AbortSignal,
+  ): Promise<string | null> {
+    const found = await this.sessions.control.call(
+      'ssh.findKey',
+      { fingerprint: sshFingerprint(key.data) },
+      signal,
+    );
+    // Without a hash named, an RSA signature uses SHA-1.
+    if (found?.type !== key.algo || (key.algo === 'ssh-rsa' && !hashAlgo)) return null;
+    return !signature || parsedKey(key.data)?.verify(blob!, signature, hashAlgo) === true ? found.id : null;
   }
 
   #admit(socket: Socket): boolean {
@@ -117,7 +116,7 @@ export class SshServer implements OnApplicationBootstrap, BeforeApplicationShutd
       this.#peers.delete(`${address} ${remotePort}`);
       if (!peer.isPending || peer.attempts === 0) return;
       this.#failures.take(peer.network, FAILURE_RATE);
-      this.logins.recordFailure(address).catch(({ message }: Error) => this.#logger.warn(message));
+      this.sessions.control.notify('ssh.recordFailure', { address });
     });
     return true;
   }
@@ -144,17 +143,19 @@ export class SshServer implements OnApplicationBootstrap, BeforeApplicationShutd
     socket.once('close', () => end.abort());
     const attempt = async (context: AuthContext): Promise<void> => {
       if (++peer.attempts > MAX_ATTEMPTS) return void socket.destroy();
-      const key = context.method === 'publickey' ? await this.logins.identify(context) : null;
-      if (key === null || context.method !== 'publickey') return context.reject(['publickey']);
+      const keyId = context.method === 'publickey' ? await this.#identify(context, end.signal) : null;
+      if (keyId === null || context.method !== 'publickey') return context.reject(['publickey']);
       if (context.signature && peer.isPending) {
         peer.isPending = false;
+        const credential = {
+          kind: 'key',
+          keyId,
+          drvm: context.username,
+          address: socket.remoteAddress ?? '',
+        } as const;
+        const link = this.sessions.open(credential, end).then((session) => new DrvmLink(session, end.signal));
         // The protocol has no text for a refused login, so the first channel reports the cause.
-        new SshConnection(
-          client,
-          socket,
-          this.logins.admit(key, context.username, socket.remoteAddress ?? '', end),
-          end,
-        );
+        new SshConnection(client, socket, link, end);
       }
       context.accept();
     };

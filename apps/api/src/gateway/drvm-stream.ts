@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { Duplex } from 'node:stream';
-import { type ContainerMethod, STREAM_ABANDONED_MS, StreamTarget } from '@drvs/contracts';
-import type { ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
+import { STREAM_ABANDONED_MS, StreamTarget } from '@drvs/contracts';
+import type { ContainerParams, ContainerResult, Reply } from '../cluster/agents/agent-link.js';
 import { DrvmLink } from './drvm-link.js';
+import { type SessionMethod } from './protocol.js';
 
 const BUFFER_BYTES = 512 * 1024;
 
@@ -96,7 +97,7 @@ export class DrvmStream extends Duplex {
     );
   }
 
-  #call<M extends ContainerMethod>(
+  #call<M extends SessionMethod>(
     method: M,
     params: ContainerParams<M>,
     body?: Uint8Array,

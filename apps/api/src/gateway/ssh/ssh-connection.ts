@@ -3,13 +3,15 @@ import { isIP, type Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import { LoginFrame } from '@drvs/contracts';
 import type { Connection, ServerChannel, Session, TcpipRequestInfo } from 'ssh2';
-import { DrvmLink } from '../streams/drvm-link.js';
-import { DrvmStream } from '../streams/drvm-stream.js';
+import { DrvmLink } from '../drvm-link.js';
+import { DrvmStream } from '../drvm-stream.js';
 import { loginFrames } from './login-frames.js';
+import { listenInLogin, type RemoteForward } from './remote-forward.js';
 import { ShellChannel } from './shell-channel.js';
 
 const MAX_SESSIONS = 10;
 const MAX_FORWARDS = 64;
+const MAX_REMOTE_PORTS = 16;
 /** For the cause to reach the client. */
 const CLOSE_AFTER_MS = 2_000;
 const LOCAL_HOSTS = /^(localhost|127\.[\d.]+|::1|0\.0\.0\.0)$/i;
@@ -18,9 +20,12 @@ const LOCAL_HOSTS = /^(localhost|127\.[\d.]+|::1|0\.0\.0\.0)$/i;
 export class SshConnection {
   #sessions = 0;
   #forwards = 0;
+  /** By port. */
+  readonly #remote = new Map<number, RemoteForward>();
+  #listening = 0;
 
   constructor(
-    client: Connection,
+    private readonly client: Connection,
     private readonly socket: Socket,
     private readonly link: Promise<DrvmLink>,
     private readonly end: AbortController,
@@ -31,6 +36,15 @@ export class SshConnection {
     client.on('session', (accept, reject) =>
       this.#sessions < MAX_SESSIONS ? this.#session(accept()) : reject(),
     );
+    client.on('request', (accept, reject, name, { bindAddr, bindPort }) => {
+      if (name === 'cancel-tcpip-forward') {
+        this.#remote.get(bindPort)?.close();
+        return accept?.();
+      }
+      if (name !== 'tcpip-forward' || this.#listening >= MAX_REMOTE_PORTS) return reject?.();
+      this.#listening++;
+      void this.#serveRemote(bindAddr, bindPort, accept, reject).finally(() => this.#listening--);
+    });
     client.on('tcpip', (accept, reject, info) => {
       if (this.#forwards >= MAX_FORWARDS) return reject();
       this.#forwards++;
@@ -72,6 +86,39 @@ export class SshConnection {
       SSH_CONNECTION: `${from} ${socket.localAddress} ${socket.localPort}`,
     };
     new ShellChannel(session, { link, env, signal, write: (to, bytes) => this.#write(to, bytes, signal) });
+  }
+
+  /** As with OpenSSH's default, the port is on localhost whatever address the client names. */
+  async #serveRemote(
+    address: string,
+    wanted: number,
+    accept?: (port?: number) => void,
+    reject?: () => void,
+  ): Promise<void> {
+    let forward: RemoteForward | undefined;
+    try {
+      const link = await this.link;
+      forward = await listenInLogin(link, wanted);
+      const { port } = forward;
+      this.#remote.set(port, forward);
+      accept?.(port);
+      for await (const { pickUp, origin } of forward.connections) {
+        const stream = await DrvmStream.open(link, {
+          kind: 'host',
+          address: '127.0.0.1',
+          port: pickUp,
+          user: link.user,
+        }).catch(() => null);
+        if (stream === null) continue;
+        this.client.forwardOut(address, port, '127.0.0.1', origin, (error, channel) =>
+          error ? stream.destroy() : void this.#forward(link, stream, channel),
+        );
+      }
+    } catch {
+      // The protocol has no text for a refusal, and no message for a port that has closed.
+      if (forward === undefined) reject?.();
+    }
+    if (forward) this.#remote.delete(forward.port);
   }
 
   async #connect({ destIP: host, destPort: port }: TcpipRequestInfo): Promise<[DrvmLink, DrvmStream]> {

@@ -1,29 +1,20 @@
-import { once } from 'node:events';
 import { type IncomingMessage, ServerResponse } from 'node:http';
-import { createServer, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { DrvsError, msg } from '@drvs/contracts';
-import {
-  type BeforeApplicationShutdown,
-  Inject,
-  Injectable,
-  type OnApplicationBootstrap,
-} from '@nestjs/common';
-import { HttpAdapterHost } from '@nestjs/core';
-import type { FastifyInstance } from 'fastify';
+import { type ApplicationName, DrvsError, msg } from '@drvs/contracts';
 import { refuseUpgrade } from '../../cluster/agents/upgrade-router.js';
-import { CredentialWatch } from '../../identity/auth/credential-watch.js';
-import { cookiePairs, guardSessionCookie, isFromOtherPage } from '../../identity/auth/session-cookie.js';
-import { CONFIG, type Config } from '../../platform/config/config.js';
+import type { ApplicationsUrl } from '../../platform/config/applications-url.js';
+import { cookiePairs, isFromOtherPage } from '../../platform/http/browser-requests.js';
 import { toProblem } from '../../platform/http/problem.filter.js';
-import { toClientError } from '../streams/client-error.js';
-import { DrvmLinks } from '../streams/drvm-link.js';
+import { toClientError } from '../client-error.js';
+import { DrvmLink } from '../drvm-link.js';
+import type { Sessions } from '../sessions.js';
 import { ApplicationVisit } from './application-visit.js';
-import { ApplicationsService, applicationNamed, TICKET_PATH } from './applications.service.js';
-import { isApplicationHost } from './origins.js';
+import { isApplicationHost, TICKET_PATH } from './hosts.js';
 
 /** A visit without a request is forgotten after this, and its cookie is looked up again. */
 const FORGET_MS = 20_000;
+/** For an API that is away. A ticket is valid no longer. */
+const TICKET_WAIT_MS = 60_000;
 /** Requests and WebSockets of one browser at one application. */
 const MAX_OPEN = 256;
 
@@ -34,63 +25,38 @@ interface Admitted {
   idle: NodeJS.Timeout;
 }
 
-/** Takes the requests for applications' origins before the API or the portal sees them. */
-@Injectable()
-export class ApplicationGateway implements OnApplicationBootstrap, BeforeApplicationShutdown {
+/** Serves the origins of applications. */
+export class ApplicationProxy {
   /** By host and cookie. */
   readonly #admitted = new Map<string, Admitted>();
-  readonly #listeners: Server[] = [];
 
   constructor(
-    @Inject(CONFIG) private readonly config: Config,
-    private readonly adapter: HttpAdapterHost,
-    private readonly applications: ApplicationsService,
-    private readonly credentials: CredentialWatch,
-    private readonly links: DrvmLinks,
+    private readonly sessions: Sessions,
+    private readonly setting: () => ApplicationsUrl | undefined,
   ) {}
 
-  async onApplicationBootstrap(): Promise<void> {
-    const { applicationsUrl: setting, host, tls } = this.config;
-    const { server } = this.adapter.httpAdapter.getInstance<FastifyInstance>();
-    const emit = server.emit.bind(server) as (event: string, ...values: unknown[]) => boolean;
-    server.emit = (event: string, ...values: unknown[]): boolean => {
-      if (event !== 'request' && event !== 'upgrade') return emit(event, ...values);
-      const [request, to, head] = values as [IncomingMessage, ServerResponse | Duplex, Buffer];
-      if (isApplicationHost(setting, request.headers.host)) {
-        to.on('error', () => to.destroy());
-        this.#serve(request, to, head).catch((error: unknown) => refuse(to, toClientError(error)));
-        return true;
-      }
-      guardSessionCookie(request, setting !== undefined);
-      return emit(event, ...values);
-    };
-    // Without TLS here, a reverse proxy listens on them.
-    for (let port = setting?.port ?? 1; tls !== null && port <= (setting?.lastPort ?? 0); port++) {
-      const listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) =>
-        emit('connection', socket),
-      );
-      this.#listeners.push(listener);
-      await once(listener.listen(port, host), 'listening');
-    }
-  }
-
-  beforeApplicationShutdown(): void {
-    for (const listener of this.#listeners) listener.close();
-    for (const { end } of this.#admitted.values()) end.abort();
+  /** @returns false for a request to any other host */
+  take(request: IncomingMessage, to: ServerResponse | Duplex, head: Buffer = Buffer.alloc(0)): boolean {
+    if (!isApplicationHost(this.setting(), request.headers.host)) return false;
+    to.on('error', () => to.destroy());
+    this.#serve(request, to, head).catch((error: unknown) => refuse(to, toClientError(error)));
+    return true;
   }
 
   async #serve(request: IncomingMessage, to: ServerResponse | Duplex, head: Buffer): Promise<void> {
     const { headers, url = '' } = request;
-    const isSecure = this.config.applicationsUrl !== undefined || 'encrypted' in request.socket;
+    const isSecure = this.setting() !== undefined || 'encrypted' in request.socket;
     const own = new URL(`${isSecure ? 'https' : 'http'}://${headers.host}`);
     // Ports of one host share its cookies.
     const cookieName = `${isSecure ? '__Host-' : ''}drvs_app${own.port}`;
     if (isFromOtherPage(request) || (headers.origin ?? own.origin) !== own.origin || !url.startsWith('/'))
       throw new DrvsError('NotAllowed', 'a page of another origin cannot use this application');
     if (to instanceof ServerResponse && url.startsWith(`${TICKET_PATH}?`)) {
-      const cookie = await this.applications.redeem(
-        new URL(url, own).searchParams.get('ticket') ?? '',
-        own.host,
+      const ticket = new URL(url, own).searchParams.get('ticket') ?? '';
+      const { cookie } = await this.sessions.control.call(
+        'application.redeem',
+        { ticket, host: own.host },
+        AbortSignal.timeout(TICKET_WAIT_MS),
       );
       const attributes = `Path=/; HttpOnly; SameSite=Lax${isSecure ? '; Secure' : ''}`;
       to.writeHead(303, {
@@ -130,18 +96,14 @@ export class ApplicationGateway implements OnApplicationBootstrap, BeforeApplica
     const end = new AbortController();
     const open: Admitted['open'] = new Set();
     const begin = async (): Promise<ApplicationVisit> => {
-      const { drvmId, application, authenticate } = await this.applications.sessionOf(cookie, host);
-      const authenticated = await authenticate();
-      const link = await this.links.open(authenticated.actor, drvmId, end.signal);
-      end.signal.throwIfAborted();
-      const unwatch = this.credentials.watch({ other: { key, authenticate } }, authenticated, (reason) =>
-        end.abort(reason),
-      );
+      const session = await this.sessions.open({ kind: 'cookie', cookie, host }, end);
       end.signal.addEventListener('abort', () => {
-        unwatch();
         for (const each of open) each.destroy();
       });
-      return new ApplicationVisit(link, applicationNamed(application));
+      return new ApplicationVisit(
+        new DrvmLink(session, end.signal),
+        session.application as ApplicationName | number,
+      );
     };
     const admitted = {
       visit: begin(),

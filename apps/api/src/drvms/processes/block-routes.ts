@@ -1,0 +1,71 @@
+import { type ContainerMethod, DrvsError, type RpcCallOptions } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import type { AgentCalls, ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { AgentsService } from '../agent-channel/agents.service.js';
+import type { DrvmRow } from '../state/drvm-view.js';
+
+/** A former primary forwards calls, and no failover is this quick. */
+const ROUTE_KEPT_MS = 1_000;
+/** A transfer makes one for each block. */
+export const BLOCK_METHODS: ReadonlySet<ContainerMethod> = new Set([
+  'file.read',
+  'file.write',
+  'console.input',
+  'port.write',
+]);
+
+interface Route {
+  agent: Promise<AgentCalls>;
+  untilMs: number;
+}
+
+/** Sends the blocks of a transfer to the primary over a direct link, and looks the primary up once a second. */
+@Injectable()
+export class BlockRoutes {
+  /** By the row that a transfer uses for all its calls. Null after its first block. */
+  readonly #routes = new WeakMap<DrvmRow, Route | null>();
+
+  constructor(
+    private readonly agents: AgentsService,
+    private readonly links: AgentLinks,
+  ) {}
+
+  async call<M extends ContainerMethod>(
+    drvm: DrvmRow,
+    method: M,
+    params: ContainerParams<M>,
+    options: RpcCallOptions,
+  ): Promise<Reply<ContainerResult<M>>> {
+    const throughAgent = (): Promise<Reply<ContainerResult<M>>> =>
+      this.agents.containerCall(drvm.id, 'primary', method, params, options);
+    if (!this.#routes.has(drvm)) {
+      this.#routes.set(drvm, null);
+      return throughAgent();
+    }
+    try {
+      return await (await this.#route(drvm)).callContainer(drvm.id, method, params, options);
+    } catch (error) {
+      this.#routes.set(drvm, null);
+      // The former primary may have left meanwhile. Only the blocks of files name their offsets.
+      const isStale = ['NodeUnreachable', 'ContainerUnreachable', 'NotFound'].includes(
+        DrvsError.from(error).code,
+      );
+      if (isStale && method.startsWith('file.')) return throughAgent();
+      throw error;
+    }
+  }
+
+  #route(drvm: DrvmRow): Promise<AgentCalls> {
+    const known = this.#routes.get(drvm);
+    if (known && known.untilMs > performance.now()) return known.agent;
+    const find = async (): Promise<AgentCalls> => {
+      const { id, name } = await this.agents.nodeOf(drvm.id, 'primary');
+      const agent = await this.links.reach(id, name);
+      return (await this.links.direct(agent, drvm.id, false)) ?? agent;
+    };
+    const route = { agent: find(), untilMs: performance.now() + ROUTE_KEPT_MS };
+    this.#routes.set(drvm, route);
+    return route.agent;
+  }
+}

@@ -1,0 +1,82 @@
+import {
+  type LinkTicket,
+  type RpcCallOptions,
+  type RpcReply,
+  requireFeature,
+  type StartProgressView,
+} from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
+import { FirstUse, isUp } from '../../drvms/lifecycle/first-use.js';
+import { PrimaryService } from '../../drvms/processes/primary.service.js';
+import type { DrvmRow } from '../../drvms/state/drvm-view.js';
+import { personOf } from '../../drvms/state/person.js';
+import type { DrvmAccess } from '../../gateway/drvm-link.js';
+import type { DrvmFacts, SessionMethod } from '../../gateway/protocol.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+
+/** One person's use of a DRVM, as the API serves it to a gateway. */
+export class DrvmUse implements DrvmAccess {
+  constructor(
+    private readonly uses: DrvmUses,
+    readonly actor: Actor,
+    public row: DrvmRow,
+  ) {}
+
+  get user(): string {
+    return personOf(this.actor);
+  }
+
+  get drvm(): DrvmFacts {
+    const { id, name, suspendedAt, slices, homeIndex } = this.row;
+    const primary = slices.find(({ index }) => index === homeIndex)?.node.name ?? '';
+    return {
+      id,
+      name,
+      isUp: isUp(this.row),
+      isSuspended: suspendedAt !== null,
+      primary,
+      asker: this.uses.primary.askerOf(this.row),
+    };
+  }
+
+  async refresh(): Promise<void> {
+    this.row = await this.uses.primary.find(this.actor, this.row.id, 'use');
+  }
+
+  advanceStart(): Promise<StartProgressView> {
+    return this.uses.firstUse.advance(this.actor, this.row);
+  }
+
+  noteActivity(): void {
+    this.uses.primary.activity.note(this.row.id);
+  }
+
+  /** Has the container on that node open a direct link. */
+  async invite(node: string, ticket: LinkTicket): Promise<void> {
+    const slice = this.row.slices.find((each) => each.node.name === node);
+    await this.uses.agents.containerCall(this.row.id, slice?.index ?? -1, 'container.connect', ticket);
+  }
+
+  call(method: SessionMethod, params: object, options: RpcCallOptions): Promise<RpcReply> {
+    return this.uses.primary.call(this.row, method, params as never, options);
+  }
+}
+
+@Injectable()
+export class DrvmUses {
+  constructor(
+    readonly primary: PrimaryService,
+    readonly firstUse: FirstUse,
+    readonly agents: AgentsService,
+  ) {}
+
+  /** @throws DrvsError unless the actor may use the DRVM, and its kind has logins */
+  async open(actor: Actor, reference: string): Promise<DrvmUse> {
+    requirePermission(actor, 'process:write');
+    const drvm = await this.primary.find(actor, reference, 'use');
+    requireFeature(drvm.dvos, 'logins');
+    return new DrvmUse(this, actor, drvm);
+  }
+}

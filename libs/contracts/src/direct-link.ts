@@ -1,0 +1,41 @@
+/**
+ * A direct link: a TLS connection that a container opens to a gateway or an API process, for bulk data. It bypasses the
+ * agent. Both ends prove a pre-shared key that the container has received through its agent, and that is valid once.
+ */
+
+import { z } from 'zod';
+
+export const LinkTicket = z.object({
+  /** On the API's host. */
+  port: z.int().min(1).max(65_535),
+  identity: z.uuid(),
+  key: z.hex().length(64),
+});
+export type LinkTicket = z.infer<typeof LinkTicket>;
+
+/** OpenSSL takes external pre-shared keys only with SHA-256. */
+export const LINK_TLS = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const;
+
+export const LINK_PING = 'link.ping';
+export const LINK_PING_EVERY_MS = 5_000;
+/** Either end closes a link that has been silent for this long. */
+export const LINK_SILENCE_MS = 30_000;
+
+/** A container serves no other method on a direct link. */
+export const LINK_METHODS = [
+  'application.start',
+  'archive.beginExport',
+  'archive.beginImport',
+  'archive.commitImport',
+  'archive.endExport',
+  'archive.read',
+  'archive.write',
+  'console.input',
+  'file.read',
+  'file.write',
+  'port.write',
+  'stream.close',
+  'stream.open',
+  'stream.read',
+  'stream.write',
+] as const;
