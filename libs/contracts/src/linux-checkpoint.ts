@@ -10,6 +10,12 @@ import { LocalizableView } from './views/common.js';
 export const MAX_COMPARED_FILES = 8_192;
 /** A process with this much memory has its room at the target allocated before the task is frozen. */
 export const LARGE_PROCESS_BYTES = 16 * 1_048_576;
+/** A task with this much memory is streamed: the source frees what it has sent, and the target what it has restored. */
+export const STREAMED_FROM_BYTES = 1_024 * 1_048_576;
+
+/** In the source's folder of a streamed checkpoint: the number of a file of pages, and how much of it has been sent. */
+export const SENT_FILE = 'sent';
+
 /** All of a checkpoint but the memory pages, authenticated by the agent that made it. */
 export const STATE_FILE = 'state';
 
@@ -36,6 +42,8 @@ export const TaskProfile = CpuProfile.extend({
   holdsLocks: z.boolean().optional(),
   /** Its kernel tracks the pages that it writes. */
   canPreCopy: z.boolean().optional(),
+  /** The source keeps no checkpoint from which it could restore the task. */
+  isStreamed: z.boolean().optional(),
 });
 export type TaskProfile = z.infer<typeof TaskProfile>;
 
@@ -66,7 +74,10 @@ export const CheckpointServices = {
   /** Source: makes those checks of a move that need no pause, and changes nothing. */
   'checkpoint.check': { params: z.object({ task: TaskIdentity }), result: MoveCheck },
   /** Source: checks that the task can be saved here. The files will appear in `folder`. */
-  'checkpoint.prepare': { params: OfTask, result: z.object({ folder: z.string(), profile: TaskProfile }) },
+  'checkpoint.prepare': {
+    params: OfTask.extend({ mayStream: z.boolean().optional() }),
+    result: z.object({ folder: z.string(), profile: TaskProfile }),
+  },
   /** Source: saves only the memory, as checkpoint `id`, while the task runs on. Files of pages can be read while they grow. */
   'checkpoint.preDump': { params: OfTask, result: z.object({ files: z.array(CheckpointFile) }) },
   /**

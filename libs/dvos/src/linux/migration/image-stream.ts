@@ -3,10 +3,10 @@
  * sides, so synchronous I/O does not block.
  */
 
-import { closeSync, existsSync, openSync, readSync, statSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readSync, statSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, msg } from '@drvs/contracts';
+import { CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, msg, SENT_FILE } from '@drvs/contracts';
 import { pollIntervalMs, within } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 
@@ -28,6 +28,8 @@ export async function sendImages(
 ): Promise<CheckpointFile[]> {
   const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES);
   const offsets = new Map<string, number>();
+  const isStreamed = existsSync(join(folder, SENT_FILE));
+  let isDumping = true;
   const sendUpTo = async ({ name, bytes }: CheckpointFile): Promise<boolean> => {
     let offset = offsets.get(name) ?? 0;
     if (offset >= bytes) return false;
@@ -39,6 +41,7 @@ export async function sendImages(
         const body = buffer.subarray(0, length);
         await send({ name, bytes, offset, checksum: crc32(body) }, body);
         offset += length;
+        if (isDumping && isStreamed) noteSent(folder, name, offset);
       }
     } finally {
       closeSync(fd);
@@ -47,7 +50,6 @@ export async function sendImages(
     return true;
   };
 
-  let isDumping = true;
   const settle = (): void => {
     isDumping = false;
   };
@@ -65,6 +67,14 @@ export async function sendImages(
   const files = await dump;
   for (const file of files) await sendUpTo(file);
   return files;
+}
+
+/** Lets CRIU free those pages and write further ones. The record has a fixed length, and is overwritten in place. */
+function noteSent(folder: string, name: string, offset: number): void {
+  const number = name.replace(/\D/g, '');
+  writeFileSync(join(folder, SENT_FILE), `${number.padStart(10)} ${String(offset).padStart(20)}`, {
+    flag: 'r+',
+  });
 }
 
 /** Trusts neither names nor sizes. It writes only where the agent has allocated, so the slice is not charged. */

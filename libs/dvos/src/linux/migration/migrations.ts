@@ -161,7 +161,10 @@ export class Migrations {
     let [pausedAtMs, isCommitted, awaitsLocks] = [0, false, false];
     return {
       async check() {
-        const profile = await attempt.call(source, 'migration.prepare', { task: attempt.identity });
+        const profile = await attempt.call(source, 'migration.prepare', {
+          task: attempt.identity,
+          mayStream: true,
+        });
         if (profile.holdsLocks) move.freezesFor = 'its file locks';
         if (move.freezesFor) await turns.alone(task);
         move.mode = modeOf(profile, move.mode);

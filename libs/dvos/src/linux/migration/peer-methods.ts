@@ -12,7 +12,7 @@ const Done = z.object({});
 const MigrationMethods = {
   ...PeerMethods,
   'migration.check': CheckpointServices['checkpoint.check'],
-  'migration.prepare': { params: OfTask, result: TaskProfile },
+  'migration.prepare': { params: OfTask.extend({ mayStream: z.boolean().optional() }), result: TaskProfile },
   'migration.reserve': { params: OfTask.extend({ profile: TaskProfile }), result: Done },
   /** After `migration.reserve`: the target fetches the memory of the running task from `source`, as the checkpoint `parent`. */
   'migration.preCopy': {

@@ -111,9 +111,11 @@ export class SliceMigration {
   #serveMoves(): void {
     const { peers, agent } = this;
     servePeers(peers, 'migration.check', (params) => agent('checkpoint.check', params));
-    servePeers(peers, 'migration.prepare', async ({ id, task }) => {
+    servePeers(peers, 'migration.prepare', async ({ id, task, mayStream }) => {
       const attempt = this.#begin(id, task);
-      const { folder, profile } = await this.#track(attempt, () => agent('checkpoint.prepare', { id, task }));
+      const { folder, profile } = await this.#track(attempt, () =>
+        agent('checkpoint.prepare', { id, task, mayStream }),
+      );
       Object.assign(attempt, { folder, profile });
       return profile;
     });
@@ -165,7 +167,9 @@ export class SliceMigration {
       const attempt = this.#known(id);
       const params = { id: parent, task: attempt.task };
       attempt.parent = { id: parent, folder: '', files: [] };
-      const { folder } = await this.#track(attempt, () => agent('checkpoint.prepare', params));
+      const { folder } = await this.#track(attempt, () =>
+        agent('checkpoint.prepare', { ...params, mayStream: attempt.profile?.isStreamed }),
+      );
       const dump = this.#track(attempt, async () => (await agent('checkpoint.preDump', params)).files);
       return sendImages(folder, dump, chunksOf(attempt, context));
     });

@@ -13,12 +13,15 @@
  *     restore.{plugin,error}       the plugin is loaded; why it has given up
  *     restore.repairs              the plugin's work after CRIU's (native/host/restore-hold.c)
  *     restore.{locking,locked}     the held task may take its file locks; it has them
+ *     streamed                     the pages are freed once they are sent (native/host/criu-stream.c) or restored
  *     trial/                       a folder like this one, for a trial restore
  */
+
 import { spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
 import {
   chmodSync,
+  chownSync,
   existsSync,
   lstatSync,
   mkdirSync,
@@ -35,6 +38,7 @@ import {
 } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
+import { SENT_FILE } from '@drvs/contracts';
 import { poll, within } from '@drvs/drvmm-core/async';
 import { execute } from '../../../host/programs.js';
 import type { CriuEnvironment } from './criu-programs.js';
@@ -116,6 +120,17 @@ export class CheckpointFolder {
     }
   }
 
+  /** Its pages are freed as soon as they have been sent, or restored. */
+  get isStreamed(): boolean {
+    return this.#has('streamed');
+  }
+
+  markStreamed(supervisorUid: number): void {
+    writeFileSync(join(this.path, 'streamed'), '');
+    writeFileSync(join(this.images, SENT_FILE), '', { flag: 'a' });
+    chownSync(join(this.images, SENT_FILE), supervisorUid, 0);
+  }
+
   get trial(): CheckpointFolder {
     return new CheckpointFolder(join(this.path, 'trial'));
   }
@@ -131,7 +146,10 @@ export class CheckpointFolder {
 
   get bytes(): number {
     const parent = this.hasBegun('restore') ? [join(this.images, 'parent')] : [];
-    return statsIn(this.path, this.images, ...parent).reduce((sum, { size }) => sum + size, 0);
+    return statsIn(this.path, this.images, ...parent).reduce(
+      (sum, { size, blocks }) => sum + Math.min(size, 512 * blocks),
+      0,
+    );
   }
 
   /** When a file of the checkpoint or a log was last written, by the wall clock. */
@@ -223,7 +241,15 @@ export class CheckpointFolder {
     return this.#runUntilHeld(
       'restore',
       { ...runtime, variables },
-      ['restore', '--detach', '--bundle', bundle, '--pid-file', pidFile],
+      [
+        'restore',
+        ...(this.isStreamed ? ['--auto-dedup'] : []),
+        '--detach',
+        '--bundle',
+        bundle,
+        '--pid-file',
+        pidFile,
+      ],
       container,
     );
   }
@@ -252,7 +278,10 @@ export class CheckpointFolder {
   abort(step: Step): void {
     rmSync(join(this.path, `${step}.hold`), { force: true });
     this.#wake(step);
-    if (step === 'dump') this.trial.kill('restore');
+    if (step !== 'dump') return;
+    // A streamed dump may be waiting for its pages to be sent.
+    rmSync(join(this.images, SENT_FILE), { force: true });
+    this.trial.kill('restore');
   }
 
   /** Aborts a step, and waits for its end. Killing is the last resort: CRIU then leaves the task's TCP sockets in repair mode. */
@@ -340,6 +369,7 @@ export class CheckpointFolder {
           DRVS_HOST_GID: hostGid?.toString(),
           DRVS_PRE_DUMP: action.includes(PRE_DUMP) ? 'yes' : undefined,
           DRVS_POOL_FOLDER: poolFolder,
+          DRVS_STREAMED_IMAGES: step === 'dump' && this.isStreamed ? this.images : undefined,
           LC_ALL: 'C',
         },
         detached: true,

@@ -103,6 +103,7 @@ export class CheckpointHost {
       siteView: this.siteView,
       account: identity.account,
       site,
+      hasAddress: this.slice.spec.network?.address !== undefined,
     };
   }
 

@@ -9,6 +9,7 @@ import {
   homeOf,
   type MoveCheck,
   msg,
+  STREAMED_FROM_BYTES,
   type TaskIdentity,
   type TaskProfile,
   writablePathsOf,
@@ -82,7 +83,7 @@ export class Checkpoints {
       await this.host.requireMovable(pid);
       await this.host.runtime();
       await requireSavableRegisters(await this.#nodeProfile(), pids);
-      await requireSavableFiles(pids, 'move', this.host.siteFoldersOf(pid), this.host.homeOf(pid).site);
+      await requireSavableFiles(pids, 'move', this.host.siteFoldersOf(pid), this.host.homeOf(pid));
       return { obstacle: null };
     } catch (error) {
       if (!(error instanceof DrvsError)) throw error;
@@ -90,7 +91,11 @@ export class Checkpoints {
     }
   }
 
-  prepare(id: string, { pid }: TaskIdentity): Promise<{ folder: string; profile: TaskProfile }> {
+  prepare(
+    id: string,
+    { pid }: TaskIdentity,
+    mayStream = false,
+  ): Promise<{ folder: string; profile: TaskProfile }> {
     return this.#queue.run(id, async () => {
       await this.host.requireMovable(pid);
       await this.host.runtime();
@@ -105,7 +110,13 @@ export class Checkpoints {
       );
       profile.folders = this.host.siteFoldersOf(pid);
       profile.holdsLocks = holdsSharedLock(await openFilesOf(pids));
-      return { folder: this.host.store.create(id, profile.bytes).images, profile };
+      profile.isStreamed = mayStream && profile.memoryBytes >= STREAMED_FROM_BYTES;
+      const streamedBytes = profile.isStreamed
+        ? profile.largeProcessBytes.reduce((sum, bytes) => sum + bytes, 0)
+        : 0;
+      const folder = this.host.store.create(id, profile.bytes - streamedBytes);
+      if (profile.isStreamed) folder.markStreamed(this.host.uid);
+      return { folder: folder.images, profile };
     });
   }
 
@@ -137,7 +148,7 @@ export class Checkpoints {
       const parent = parentId === undefined ? undefined : this.host.store.existing(parentId);
       const siteFolders = this.host.siteFoldersOf(task.pid);
       if (!folder.hasBegun('dump')) {
-        await requireSavableFiles(this.host.processesOf(task.pid), purpose, siteFolders, home.site);
+        await requireSavableFiles(this.host.processesOf(task.pid), purpose, siteFolders, home);
         await this.host.prepareDump(task);
       }
       await this.#withinRoom(id, folder, () =>
@@ -150,6 +161,8 @@ export class Checkpoints {
         throw pinnedError('it holds a file lock that another task could take during the move', {
           holdsLocks,
         });
+      if (freesLocks && isTargetOlder && folder.isStreamed)
+        throw pinnedError('it is large and holds a file lock; it can move once the target is upgraded');
       await this.#saveScratch(task.pid, folder, purpose);
       if (purpose === 'suspension') await this.host.tryRestore(folder, task.pid, runtime);
       if (keepsRunning || (freesLocks && isTargetOlder)) await folder.release('dump').catch(failed('save'));
@@ -193,6 +206,8 @@ export class Checkpoints {
         return { isRestored: false };
       }
       if (!folder.isComplete) throw new DrvsError('MigrationFailed', 'it ended while it was being saved');
+      if (folder.isStreamed)
+        throw new DrvsError('MigrationFailed', 'its memory had left the node when the move failed');
       folder.takeParent();
       await this.#restore(id, folder, task, { isReverting: true });
       await this.#release(id, folder, task);
@@ -208,6 +223,7 @@ export class Checkpoints {
       await this.host.unpack(profile.container);
       this.#requireMemory(id, profile.memoryBytes);
       const folder = this.host.store.create(id, profile.bytes);
+      if (profile.isStreamed) folder.markStreamed(this.host.uid);
       this.#arriving.set(id, profile.memoryBytes);
       await this.host.store.allocateSpares(id, profile.largeProcessBytes);
       return { folder: folder.images };

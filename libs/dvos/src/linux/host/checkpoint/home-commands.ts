@@ -11,6 +11,8 @@ const AS_USER = `cd "$1/home" && shift && exec "$@"`;
 
 export interface Home {
   readonly poolFolder: string;
+  /** The DRVM has an address of its own, so its external connections move with its tasks. */
+  readonly hasAddress?: boolean;
   /** Of the shared account and the group, on the host. */
   readonly uid: number;
   /** That of the task, if it is a personal one. */

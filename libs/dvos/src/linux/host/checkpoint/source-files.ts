@@ -51,7 +51,7 @@ export async function requireSavableFiles(
   pids: readonly number[],
   purpose: Purpose,
   siteFolders: string[],
-  site: SiteAccount | undefined,
+  { site, hasAddress }: Pick<Home, 'site' | 'hasAddress'>,
 ): Promise<OpenFile[]> {
   const paths = siteFolders.map(siteFolderPath);
   const files = await openFilesOf(pids, paths);
@@ -64,7 +64,9 @@ export async function requireSavableFiles(
     sharedUseObstacle(
       shared.find(({ path }) => isInAny(openToOthers(siteFolders, site), `${path}/`))?.path,
     ) ??
-    (purpose === 'checkpoint' ? undefined : await connectionObstacle(pids[0]!));
+    (purpose === 'checkpoint' || (purpose === 'move' && hasAddress)
+      ? undefined
+      : await connectionObstacle(pids[0]!));
   if (obstacle !== undefined) throw pinnedError(obstacle);
   return files;
 }
@@ -87,7 +89,7 @@ export class SourceFiles {
   ): Promise<{ holdsLocks: boolean }> {
     const known = this.saved.findings;
     if (known !== undefined) return known;
-    const files = await requireSavableFiles(pids, purpose, siteFolders, this.home.site);
+    const files = await requireSavableFiles(pids, purpose, siteFolders, this.home);
     const hidden = await mappedLockObstacle(pids, files, this.home.uid, writablePathsOf(siteFolders));
     if (hidden !== undefined) throw pinnedError(hidden);
     const findings = await this.#examine(pids, files, purpose);
