@@ -8,7 +8,7 @@ import {
   type RpcPeer,
 } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
-import { hostsOfWritableFolders, requireSiteFolder, requireUplink } from '@drvs/dvos/host';
+import { checkAddress, hostsOfWritableFolders, requireSiteFolder, requireUplink } from '@drvs/dvos/host';
 import type { z } from 'zod';
 import { logCall } from './channel/call-log.js';
 import { checkNode } from './inventory/check.js';
@@ -94,6 +94,7 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
     return { hosts: hostsOfWritableFolders(folders) };
   });
   serve('node.checkOutbound', () => requireUplink().then(() => ({})));
+  serve('node.checkAddress', ({ probes, ...segment }) => checkAddress(segment, probes));
   serve('node.echo', ({ nonce, ...address }) => echo(address, nonce).then(() => ({})));
   serve('node.ping', ({ targets, nonce }) => Promise.all(targets.map((target) => ping(target, nonce))));
   serve('drvm.describe', ({ drvmId }) => ({ copy: supervisor.describe(drvmId) }));

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { CampusAddress } from './campus-address.js';
 import {
   ContainerEvent,
   ContainerMethods,
@@ -260,6 +261,11 @@ export const AgentMethods = {
   },
   /** Fails unless the node has, or can fetch, what outbound access from a private network needs. */
   'node.checkOutbound': { params: z.object({}), result: z.object({}) },
+  /** Fails unless the node is on the address's segment. `isInUse`: with `probes`, some host responds to it. */
+  'node.checkAddress': {
+    params: CampusAddress.omit({ ports: true }).extend({ probes: z.boolean() }),
+    result: z.object({ isInUse: z.boolean() }),
+  },
   /** For a minute, sends datagrams that consist of `nonce` back to their sender. */
   'node.echo': { params: UdpAddress.extend({ nonce: z.uuid() }), result: z.object({}) },
   /** Whether each target echoes `nonce`. */

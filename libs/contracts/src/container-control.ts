@@ -1,6 +1,8 @@
 import { z } from 'zod';
 import { Attach, AttachmentMethods } from './attachment.js';
 import { ArchiveMethods } from './backups.js';
+import { AllowedSources, CampusAddress } from './campus-address.js';
+import { LinkTicket } from './direct-link.js';
 import { DvosKind } from './dvos.js';
 import { FileTreeMethods } from './file-tree.js';
 import { JobCounts, JobMethods } from './job-queue.js';
@@ -35,6 +37,8 @@ export const ContainerPeer = z.object({
   port: z.int().min(1).max(65_535),
   /** Its node is being drained: no process begins there that could begin elsewhere. */
   isClosed: z.boolean().optional(),
+  /** When a schedule will drain its node, in ms since 1970. */
+  maintenanceAt: z.number().optional(),
   /** It is about to leave the DRVM: other containers take over its replica and its vote first. */
   isRetiring: z.boolean().optional(),
   /** Of its slice, until it says otherwise. Without it, files stay within the primary's slice. */
@@ -136,6 +140,14 @@ export const NetworkGrants = z.object({
   publish: z
     .array(z.object({ port: z.int().min(1).max(65_535), to: z.int().min(1).max(65_535) }))
     .max(PORTS_PER_CONTAINER),
+  /** Like `publish`, for some clients only. An earlier release knows no sources, and so opens none of these. */
+  restricted: z
+    .array(
+      z.object({ port: z.int().min(1).max(65_535), to: z.int().min(1).max(65_535), from: AllowedSources }),
+    )
+    .max(PORTS_PER_CONTAINER)
+    .optional(),
+  address: CampusAddress.optional(),
 });
 export type NetworkGrants = z.infer<typeof NetworkGrants>;
 
@@ -485,6 +497,8 @@ export const ContainerMethods = {
    * leaves out still has processes or is the primary.
    */
   'container.update': { params: ContainerSpec, result: z.object({}) },
+  /** Opens a direct link, and returns when it stands. */
+  'container.connect': { params: LinkTicket, result: z.object({}) },
   /** Ends guests (SIGTERM, then SIGKILL after graceMs), flushes the file system, responds, exits. */
   'container.stop': {
     params: z.object({

@@ -57,6 +57,7 @@ export const EVENT_DATA = {
   'lease.set': ['by', 'until'],
   'loan.lent': ['cpu', 'side'],
   'loan.returned': ['cpu', 'side'],
+  'maintenance.blocked': ['operation', 'until'],
   'maintenance.done': ['nodes'],
   'maintenance.waiting': ['operation'],
   'node.accept': ['by'],

@@ -163,6 +163,8 @@ export const JobMethods = {
     }),
     result: z.array(UnfitJob),
   },
+  /** Requeues the running jobs that have a task on the node, and may be requeued. Returns their numbers. */
+  'job.requeueOn': { params: z.object({ node: z.string() }), result: z.array(z.int()) },
   /** No job starts for this long from now, so that the room made for moving jobs stays free. */
   'job.pause': { params: z.object({ durationMs: z.int().min(0).max(60_000) }), result: z.object({}) },
 } as const;

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { ApplicationName } from './applications.js';
+import { AddressServices } from './campus-address.js';
 import { EnvironmentSpec } from './environments.js';
 import { AccountName, MAX_ACCOUNTS, StoredAccount, TaskAccount } from './people.js';
 import { MAX_SCRATCH_MIB, QueuePolicy } from './queue-policy.js';
@@ -146,6 +147,7 @@ export const LinuxServices = {
   /** The first request of a supervisor. It removes the tasks of any other incarnation. */
   'slice.open': { params: z.object({ incarnation: z.string().max(100) }), result: SliceLayout },
   /** Where the DRVM's tasks run, by container index, for the private network's routes and names. */
+  ...AddressServices,
   'slice.route': {
     params: z.object({
       tasks: z
@@ -209,3 +211,6 @@ export const LinuxServices = {
   'task.usage': { params: z.object({ brake: z.int().min(0).optional() }), result: z.array(TaskUsage) },
 } as const;
 export type LinuxService = keyof typeof LinuxServices;
+
+/** Begins the key of a device that a file of the Container Device Interface describes. Its qualified name follows. */
+export const CDI_PREFIX = 'cdi:';

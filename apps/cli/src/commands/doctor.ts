@@ -4,6 +4,9 @@ import { bodyOf, Exit } from '../failure.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 
+/** A node may have to fetch CRIU first. */
+const MOVES_MS = 1_800_000;
+
 export function registerDoctor(program: Command, shell: Shell): void {
   program
     .command('doctor')
@@ -11,13 +14,21 @@ export function registerDoctor(program: Command, shell: Shell): void {
       'check clocks, cgroups, ports, disks, certificates, the database, Redis, pools, images and backups',
     )
     .option('--all', 'list the checks that passed, too')
+    .option(
+      '--move <tenant>',
+      'also move a real task around the nodes, in a temporary DRVM of this department',
+    )
     .option('--bundle <file>', 'also write state and local logs, without secrets, as gzipped JSON')
     .option(
       '--data <dir>',
       'with --bundle: the data folder of `up`, for its logs (default: .drvs in the repository)',
     )
-    .action(async (options: { all?: boolean; bundle?: string; data?: string }) => {
-      const diagnosis = (async () => shell.api.post('/diagnosis'))();
+    .action(async (options: { all?: boolean; move?: string; bundle?: string; data?: string }) => {
+      const diagnosis = (async () =>
+        shell.api.post(
+          '/diagnosis',
+          options.move ? { body: { moveIn: options.move }, silenceMs: MOVES_MS } : {},
+        ))();
       if (options.bundle !== undefined) {
         // The logs are needed most when the API does not respond.
         const outcome = await diagnosis.catch(bodyOf);

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
+import { withSources } from './network.js';
 
 const listOf = (items: readonly string[]): string => items.join(', ') || '-';
 
@@ -19,15 +20,16 @@ export function registerGrants(program: Command, shell: Shell): void {
         listOf(outbound),
         proxy ?? '-',
       ]);
-      const ofDrvms = drvms.map(({ drvm, outbound, publish }) => [
+      const ofDrvms = drvms.map(({ drvm, outbound, publish, address }) => [
         drvm,
         listOf(outbound),
-        listOf(publish.map(({ node, port, to }) => `${node}:${port}:${to}`)),
+        listOf(publish.map(({ node, port, to, from }) => withSources(`${node}:${port}:${to}`, from))),
+        address ?? '-',
       ]);
       shell.result({ tenants, drvms }, () =>
         [
           renderTable(['TENANT', 'FOLDERS', 'OUTBOUND', 'PROXY'], ofTenants),
-          ...(drvms.length > 0 ? [renderTable(['DRVM', 'OUTBOUND', 'PUBLISHED'], ofDrvms)] : []),
+          ...(drvms.length > 0 ? [renderTable(['DRVM', 'OUTBOUND', 'PUBLISHED', 'ADDRESS'], ofDrvms)] : []),
         ].join('\n'),
       );
     });

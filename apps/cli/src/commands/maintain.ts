@@ -6,6 +6,7 @@ import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrained, renderRestored } from '../output/plan-text.js';
 import type { Shell } from '../shell.js';
+import { type AtLimit, drainLimit, drainWithinOption, thenOption } from './drain-limit.js';
 import { type RestoreMode, restoreMode, unprotectedOption } from './plan.js';
 
 /** Nodes that the API takes out of use at the same time. */
@@ -17,6 +18,8 @@ interface MaintainOptions {
   run?: string;
   powerCycle?: boolean;
   within?: number;
+  drainWithin?: number;
+  then?: AtLimit;
   yes?: boolean;
   wait?: boolean;
   mode: RestoreMode;
@@ -47,6 +50,8 @@ export function registerMaintain(node: Command, shell: Shell): void {
     )
     .addOption(restoreMode())
     .addOption(unprotectedOption())
+    .addOption(drainWithinOption('--drain-within'))
+    .addOption(thenOption())
     .action(async (nodes: string[], options: MaintainOptions) => {
       requireSense(nodes, options, shell.stdin.isTTY === true);
       const atOnce = options.rolling ? 1 : (options.parallel ?? nodes.length);
@@ -62,6 +67,7 @@ export function registerMaintain(node: Command, shell: Shell): void {
           work: workOf(options),
           mode: options.mode,
           allowUnprotected: options.allowUnprotected,
+          ...drainLimit(options.drainWithin, options.then),
         },
       });
       if (options.wait === false) return shell.result(operation, ({ id }) => `${id}\n`);

@@ -1,5 +1,5 @@
 import type { NeighboursView, NodeDetailView, OperationView, SightView } from '@drvs/contracts';
-import { DrvsError, isLoopback, parseJoinToken } from '@drvs/contracts';
+import { DrvsError, isLoopback, type MaintenanceOutcome, parseJoinToken } from '@drvs/contracts';
 import { parseDurationSeconds } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
@@ -9,6 +9,7 @@ import { renderFacts, renderTable } from '../output/table.js';
 import { versionsOf } from '../output/upgrade-text.js';
 import { formatAgo, formatBytes, formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
+import { type AtLimit, drainLimit, drainWithinOption, thenOption } from './drain-limit.js';
 import { registerFailure } from './failure.js';
 import { registerMaintain } from './maintain.js';
 import { noWait } from './no-wait.js';
@@ -109,26 +110,40 @@ export function registerNode(program: Command, shell: Shell): void {
     .argument('<node>')
     .addOption(noWait())
     .addOption(unprotectedOption())
+    .addOption(drainWithinOption('--within').conflicts('dryRun'))
+    .addOption(thenOption())
     .addOption(
       new Option(
         '--dry-run',
         'check its tasks, and show what would move and stay; nothing is changed',
       ).conflicts('allowUnprotected'),
     )
-    .action(async (name: string, options: { wait: boolean; allowUnprotected?: true; dryRun?: true }) => {
-      const { wait, allowUnprotected, dryRun } = options;
-      if (dryRun)
-        return shell.result(
-          await shell.api.post('/nodes/{node}/drain-preview', { node: name }),
-          renderDrainPreview,
-        );
-      const operation = await shell.api.post('/nodes/{node}/drain', {
-        node: name,
-        body: allowUnprotected && { allowUnprotected },
-      });
-      if (!wait) return shell.result(operation, ({ id }) => `${id}\n`);
-      await followPlan(shell, operation, (outcome) => shell.result(outcome, renderDrained));
-    });
+    .action(
+      async (
+        name: string,
+        options: { wait: boolean; allowUnprotected?: true; dryRun?: true; within?: number; then?: AtLimit },
+      ) => {
+        const { wait, allowUnprotected, dryRun } = options;
+        if (dryRun)
+          return shell.result(
+            await shell.api.post('/nodes/{node}/drain-preview', { node: name }),
+            renderDrainPreview,
+          );
+        const limit = drainLimit(options.within, options.then);
+        if (options.within !== undefined) {
+          const body = { nodes: [name], staysDrained: true, allowUnprotected, ...limit };
+          const ended = await shell.ended(await shell.api.post('/maintenances', { body }), wait);
+          if (ended) shell.result((ended.result as MaintenanceOutcome).nodes[0]!.drained!, renderDrained);
+          return;
+        }
+        const operation = await shell.api.post('/nodes/{node}/drain', {
+          node: name,
+          body: allowUnprotected && { allowUnprotected },
+        });
+        if (!wait) return shell.result(operation, ({ id }) => `${id}\n`);
+        await followPlan(shell, operation, (outcome) => shell.result(outcome, renderDrained));
+      },
+    );
 
   node
     .command('restore')

@@ -5,6 +5,7 @@ import { usage } from '../failure.js';
 import { renderFacts } from '../output/table.js';
 import { formatAgo } from '../quantities.js';
 import type { Shell } from '../shell.js';
+import { type AtLimit, drainWithinOption, thenOption } from './drain-limit.js';
 
 /** Kinds of plans that may be scheduled, and whether each names a node. */
 const KINDS: Readonly<Record<string, boolean>> = {
@@ -21,6 +22,8 @@ interface CreateOptions {
   cron: string;
   timeZone: string;
   mode?: string;
+  within?: number;
+  then?: AtLimit;
   missed: ScheduleView['missed'];
   disabled?: boolean;
 }
@@ -75,6 +78,8 @@ export function registerSchedule(program: Command, shell: Shell): void {
         .choices(['skip', 'run-once'])
         .default('skip'),
     )
+    .addOption(drainWithinOption('--within'))
+    .addOption(thenOption())
     .option('--disabled', 'create the schedule paused')
     .action(async (name: string, kind: string, node: string | undefined, options: CreateOptions) => {
       const namesNode = KINDS[kind];
@@ -90,7 +95,10 @@ export function registerSchedule(program: Command, shell: Shell): void {
           timeZone,
           missed,
           enabled: disabled !== true,
-          plan: { kind, node, mode } as RouteBody<'post', '/plans'>,
+          plan: { kind, node, mode, withinSeconds: options.within, atLimit: options.then } as RouteBody<
+            'post',
+            '/plans'
+          >,
         },
       });
       shell.result(made, render);
@@ -135,8 +143,10 @@ export function registerSchedule(program: Command, shell: Shell): void {
     });
 }
 
-const planText = ({ plan: { kind, node, mode } }: ScheduleView): string =>
-  [kind, node, mode].filter((word) => word !== undefined).join(' ');
+const planText = ({ plan: { kind, node, mode, withinSeconds, atLimit } }: ScheduleView): string =>
+  [kind, node, mode, withinSeconds && `within ${withinSeconds} s`, atLimit && `then ${atLimit}`]
+    .filter((word) => word !== undefined)
+    .join(' ');
 
 const render = (schedule: ScheduleView): string =>
   renderFacts([

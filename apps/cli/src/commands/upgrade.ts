@@ -11,6 +11,7 @@ import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { hasWork, renderRestarts, renderUpgraded, renderUpgradePlan } from '../output/upgrade-text.js';
 import type { Shell } from '../shell.js';
+import { type AtLimit, drainLimit, drainWithinOption, thenOption } from './drain-limit.js';
 import { runForNode } from './maintain.js';
 import { unprotectedOption } from './plan.js';
 
@@ -23,6 +24,8 @@ interface UpgradeOptions {
   run?: string;
   restart?: boolean;
   within?: number;
+  drainWithin?: number;
+  then?: AtLimit;
   wait: boolean;
   allowUnprotected?: boolean;
 }
@@ -45,6 +48,8 @@ export function registerUpgrade(program: Command, shell: Shell): void {
     )
     .option('--no-wait', "do not wait; print the operation's id")
     .addOption(unprotectedOption())
+    .addOption(drainWithinOption('--drain-within'))
+    .addOption(thenOption())
     .action(async (options: UpgradeOptions) => {
       if (options.run !== undefined && !options.wait)
         throw usage(
@@ -71,6 +76,7 @@ async function apply(shell: Shell, plan: UpgradePlanView, options: UpgradeOption
       confirmEach: options.run !== undefined,
       withinSeconds: options.within,
       allowUnprotected: options.allowUnprotected,
+      ...drainLimit(options.drainWithin, options.then),
     },
   });
   if (!options.wait) return shell.result(operation, ({ id }) => `${id}\n`);

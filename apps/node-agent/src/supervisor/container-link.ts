@@ -7,8 +7,8 @@ import {
   type RpcHandler,
   RpcPeer,
 } from '@drvs/contracts';
+import { connectSocket, SocketPipe } from '@drvs/drvmm-core/pipes';
 import type { z } from 'zod';
-import { connectSocket, SocketPipe } from '../pipes/unix-socket-pipe.js';
 
 export type ContainerStatus = z.infer<(typeof ContainerMethods)['container.status']['result']>;
 

@@ -3,6 +3,7 @@ import { DrvsError } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { DVOS_DRIVERS, type DvosHost, type HostSlice } from '@drvs/dvos';
 import {
+  checkAddress,
   diagnosePrograms,
   type ImageBuilder,
   type NodeResources,
@@ -73,6 +74,7 @@ export class Drivers {
     await this.#hosts.get(spec.dvos)?.admit(spec, signal);
     if (spec.linux && [spec.network, spec.site].some((grant) => grant?.outbound.length))
       await requireUplink();
+    if (spec.network?.address) await checkAddress(spec.network.address, false);
   }
 
   /** @throws DrvsError NotFound for a kind whose files only a container reaches */

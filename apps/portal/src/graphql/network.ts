@@ -8,11 +8,9 @@ graphql(`
     outbound
     tenantOutbound
     closedOn
-    publish {
-      node
-      port
-      to
-    }
+    address
+    open { port from }
+    publish { node port to from }
   }
 `);
 

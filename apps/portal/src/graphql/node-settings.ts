@@ -104,8 +104,8 @@ export const TestNodePowerMutation = graphql(`
 `);
 
 export const DiagnoseMutation = graphql(`
-  mutation Diagnose {
-    diagnose {
+  mutation Diagnose($moveIn: String) {
+    diagnose(moveIn: $moveIn) {
       findings {
         check
         subject

@@ -90,8 +90,8 @@ export const UndoPlanMutation = graphql(`
 `);
 
 export const MaintainNodesMutation = graphql(`
-  mutation MaintainNodes($nodes: [String!]!, $atOnce: Int, $work: String) {
-    maintainNodes(nodes: $nodes, atOnce: $atOnce, work: $work) {
+  mutation MaintainNodes($nodes: [String!]!, $atOnce: Int, $work: String, $drainWithinSeconds: Int, $atLimit: String, $staysDrained: Boolean) {
+    maintainNodes(nodes: $nodes, atOnce: $atOnce, work: $work, drainWithinSeconds: $drainWithinSeconds, atLimit: $atLimit, staysDrained: $staysDrained) {
       id
       state
     }

@@ -21,6 +21,7 @@ export const Finding = z.object({
     'backups',
     'images',
     'pool-capacity',
+    'moves',
   ]),
   subject: z.string().describe("A node's name, or `cluster`"),
   status: z.enum(['ok', 'warning', 'failed']),

@@ -92,7 +92,10 @@ export const PublishedPort = z.object({
   node: z.string(),
   port: z.int().describe('The port on the node'),
   to: z.int().describe('The port inside the DRVM'),
+  from: z.array(z.string()).optional().describe('The ranges that may connect; by default all'),
 });
+
+const OpenPortView = z.object({ port: z.int(), from: PublishedPort.shape.from });
 
 export const DrvmNetworkView = z.object({
   drvm: z.string(),
@@ -102,6 +105,8 @@ export const DrvmNetworkView = z.object({
     .describe('What its programs may connect to: internet, or ranges such as 10.1.0.0/16'),
   tenantOutbound: z.array(z.string()).describe('What its tenant is granted besides'),
   publish: z.array(PublishedPort),
+  address: z.string().nullable().describe('Its own address on the campus network, which moves with it'),
+  open: z.array(OpenPortView).describe('The TCP and UDP ports that clients reach at that address'),
   closedOn: z
     .array(z.string())
     .describe('Nodes whose published ports are closed until the DRVM has a slice there again'),

@@ -39,6 +39,8 @@ export const ScheduleView = z
         node: z.string().optional(),
         mode: z.string().optional(),
         remove: z.boolean().optional(),
+        withinSeconds: z.int().optional().describe('A drain waits this long for what cannot move yet'),
+        atLimit: z.string().optional().describe('Then: fail, or requeue'),
       })
       .describe('As the body of POST /api/v1/plans'),
     enabled: z.boolean(),

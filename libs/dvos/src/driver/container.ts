@@ -4,6 +4,7 @@ import {
   type ContainerMethods,
   type ContainerSpec,
   capabilitiesOf,
+  DrvsError,
   type RpcCallOptions,
   type RpcContext,
   type RpcReply,
@@ -77,6 +78,8 @@ export async function callContainer(
     case 'container.update':
       await container.update(parseParameters(method, params));
       return {};
+    case 'container.connect':
+      throw new DrvsError('NotFound', 'only the process of a container opens direct links');
     case 'container.stop': {
       const { graceMs, isAlone } = parseParameters(method, params);
       await container.stop(graceMs, isAlone);

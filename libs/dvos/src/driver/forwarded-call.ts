@@ -44,6 +44,7 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'job.output',
   'job.usage',
   'job.pause',
+  'job.requeueOn',
   'job.listUnfit',
   'file.read',
   'file.stat',

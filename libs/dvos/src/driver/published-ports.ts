@@ -1,4 +1,4 @@
-import { createServer, type Server, type Socket } from 'node:net';
+import { BlockList, createServer, isIPv6, type Server, type Socket } from 'node:net';
 import type { NetworkGrants } from '@drvs/contracts';
 
 /** A port that another process has is asked for again so often. */
@@ -9,19 +9,29 @@ export class PublishedPorts {
   /** By the port of the node. */
   readonly #published = new Map<number, Published>();
 
+  /** By the port of the node, for those that only some clients may use. */
+  readonly #sources = new Map<number, BlockList>();
+
   /** @param take gets each connection, paused, with the DRVM's port */
   constructor(
     private readonly host: string,
     private readonly take: (socket: Socket, to: number) => void,
   ) {}
 
+  #admits(port: number, { remoteAddress = '' }: Socket): boolean {
+    return this.#sources.get(port)?.check(remoteAddress, isIPv6(remoteAddress) ? 'ipv6' : 'ipv4') ?? true;
+  }
+
   /** Ports that could not be had. */
   get troubles(): string[] {
     return [...this.#published.values()].flatMap(({ problem }) => (problem === null ? [] : [problem]));
   }
 
-  set(publish: NetworkGrants['publish']): void {
-    const wanted = new Map(publish.map(({ port, to }) => [port, to]));
+  /** Open connections stay. */
+  set({ publish = [], restricted = [] }: Partial<NetworkGrants> = {}): void {
+    this.#sources.clear();
+    for (const { port, from } of restricted) this.#sources.set(port, listOf(from));
+    const wanted = new Map([...publish, ...restricted].map(({ port, to }) => [port, to]));
     for (const [port, published] of this.#published) {
       if (wanted.get(port) === published.to) continue;
       published.close();
@@ -29,9 +39,21 @@ export class PublishedPorts {
     }
     for (const [port, to] of wanted) {
       if (this.#published.has(port)) continue;
-      this.#published.set(port, new Published(this.host, port, to, (socket) => this.take(socket, to)));
+      this.#published.set(
+        port,
+        new Published(this.host, port, to, (socket) =>
+          this.#admits(port, socket) ? this.take(socket, to) : socket.resetAndDestroy(),
+        ),
+      );
     }
   }
+}
+
+function listOf(ranges: readonly string[]): BlockList {
+  const list = new BlockList();
+  for (const [address = '', prefix] of ranges.map((range) => range.split('/')))
+    list.addSubnet(address, Number(prefix));
+  return list;
 }
 
 /** A port of the node that leads to one of the DRVM. */

@@ -1,6 +1,3 @@
-/** Begins the key of a device that a file of the Container Device Interface describes. Its qualified name follows. */
-export const CDI_PREFIX = 'cdi:';
-
 /** What a container needs for one GPU. All paths are absolute and normal. */
 export interface Gpu {
   /** Such as `cdi:nvidia.com/gpu=0`. */

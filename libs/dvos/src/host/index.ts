@@ -1,4 +1,6 @@
 /** What the agent and the host halves of all drivers share. It knows no kind of DVOS. */
+
+export { CDI_PREFIX } from '@drvs/contracts';
 export { affinityOf, pin, usableCpus } from './cgroups/affinity.js';
 export { type Cgroup, CgroupTree } from './cgroups/cgroup-tree.js';
 export { commandInGroup } from './cgroups/command.js';
@@ -8,12 +10,13 @@ export { enterContainerScope } from './cgroups/systemd-scope.js';
 export { cpuFlags, listedCpu } from './cpu.js';
 export { checkDrvmId } from './drvm-id.js';
 export { EnvironmentJobs } from './environments/environment-jobs.js';
-export { CDI_PREFIX, type Gpu, type GpuFindings } from './gpu.js';
+export type { Gpu, GpuFindings } from './gpu.js';
 export type { ImageBuilder } from './images/image-job.js';
 export { ImageJobs } from './images/image-jobs.js';
 export { ImagePool } from './images/image-pool.js';
 export { ImageStore } from './images/image-store.js';
 export { NodeKey } from './network/node-key.js';
+export { checkAddress } from './network/segment.js';
 export { requireUplink } from './network/uplink.js';
 export type { NodeResources } from './node-resources.js';
 export { Pool } from './pool/pool.js';

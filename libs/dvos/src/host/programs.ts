@@ -54,6 +54,12 @@ const SOURCES = {
   },
   bridge: { debian: 'iproute2' },
   tc: { debian: 'iproute2' },
+  arping: {
+    debian: 'iputils-arping',
+    // Another program of that name has other options.
+    isUsable: async (path) => (await execute(path, ['-V'])).includes('iputils'),
+  },
+  conntrack: { debian: 'conntrack' },
   wg: { debian: 'wireguard-tools' },
   nft: { debian: 'nftables' },
   // conda-forge's is built with an outdated libslirp.

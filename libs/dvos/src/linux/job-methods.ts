@@ -9,7 +9,7 @@ import { unfitAfterDrain } from './jobs/capacity.js';
 import { changeJobs, controlJobs } from './jobs/job-control.js';
 import { JobError, unknownJob } from './jobs/job-error.js';
 import { outputOf } from './jobs/job-output.js';
-import { hasEnded } from './jobs/job-record.js';
+import { hasEnded, type Job } from './jobs/job-record.js';
 import { requireOwnJobs } from './jobs/job-rights.js';
 import { jobRow } from './jobs/job-row.js';
 import type { Selection } from './jobs/job-table.js';
@@ -70,6 +70,20 @@ export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
         .filter((job) => job.state === 'PENDING' && stopsFitting(table.submissionOf(job).request))
         .slice(0, MAX_UNFIT_JOBS)
         .map((job) => ({ job: job.id, name: job.name, user: table.submissionOf(job).user }));
+    },
+    async 'job.requeueOn'({ node }) {
+      const isHere = (job: Job): boolean =>
+        job.state === 'RUNNING' && !job.run!.stop && job.run!.parts.some((part) => part.node === node);
+      const there = table.active().filter((job) => isHere(job) && table.submissionOf(job).mayRequeue);
+      await changeJobs(
+        deps,
+        there.map((job) => ({ job })),
+        (job) => {
+          job.detail = `requeued for the maintenance of ${node}`;
+          deps.runs.stop(job, 'PENDING');
+        },
+      );
+      return there.map(({ id }) => id);
     },
     'job.pause'({ durationMs }) {
       deps.scheduling.pause(durationMs);

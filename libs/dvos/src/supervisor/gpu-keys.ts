@@ -1,5 +1,5 @@
 import type { ContainerSpec } from '@drvs/contracts';
-import { CDI_PREFIX } from '../host/gpu.js';
+import { CDI_PREFIX } from '@drvs/contracts';
 
 /** Of the GPUs that are attached to a slice. */
 export const gpuKeysOf = ({ definition }: ContainerSpec): string[] =>

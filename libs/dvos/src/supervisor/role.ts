@@ -6,7 +6,7 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type HomeMoveResult, type HomePlace, msg } from '@drvs/contracts';
-import { SerialQueue } from '@drvs/drvmm-core/async';
+import { SerialQueue, within } from '@drvs/drvmm-core/async';
 import { Changes } from '../driver/changes.js';
 import { redirectTo } from '../driver/forwarded-call.js';
 import type { DrvmMethod } from '../driver/methods.js';
@@ -19,6 +19,7 @@ import type { Slice } from './slice/slice.js';
 import { latestClaim, stakeClaim, successorOf } from './state/claims.js';
 
 const RETRY_MS = 2_000;
+const ON_PRIMARY_WAIT_MS = 15_000;
 /** How long a move waits for starts and migrations in progress. Other requests wait meanwhile. */
 const QUIESCE_TIMEOUT_MS = 20_000;
 /** How long a request waits for a change of the role. */
@@ -40,6 +41,8 @@ export interface Primary extends Pick<TaskSystem, 'open' | 'handOver' | 'stop'> 
 
 interface RoleOptions<P> extends Pick<TermOptions, 'peers' | 'spec' | 'emit' | 'isStorageOnly'> {
   readonly slice: Slice;
+  /** Runs beside the opening of a new primary, and never throws. */
+  onPrimary(): Promise<void>;
   /** Reads what else a primary needs of the state folder. */
   preparePrimary(state: StateFolder): Promise<(options: TermOptions, table: Handover) => P>;
 }
@@ -203,7 +206,8 @@ export class Role<P extends Primary = Primary> {
       this.primary.system.parts.table.alive().some(({ record }) => !record.suspended && !record.queued)
     )
       emit({ kind: 'system.restarted', pid: null, node, text: 'the primary container was restarted' });
-    await this.primary.open();
+    // Requests wait meanwhile, so the rest goes on in the background.
+    await Promise.all([this.primary.open(), within(ON_PRIMARY_WAIT_MS, this.o.onPrimary())]);
   }
 
   async #move(to: number): Promise<HomeMoveResult> {

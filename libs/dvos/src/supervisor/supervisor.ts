@@ -18,6 +18,7 @@ import { type DrvmMethod, type Params, type Reply, serveForwarded } from '../dri
 import { PublishedPorts } from '../driver/published-ports.js';
 import { commonStatus, type LifecycleState } from '../driver/status.js';
 import type { StateFolder } from '../processes/state-folder.js';
+import { AddressHolder } from './network/address-holder.js';
 import { servePublished } from './network/published.js';
 import type { Handover } from './primary/task-table.js';
 import type { TermOptions } from './primary/term.js';
@@ -62,6 +63,7 @@ export class Supervisor<P extends Primary> implements DvosContainer {
   readonly #kind: SupervisorKind<P>;
   readonly #requests: Requests;
   readonly #published: PublishedPorts;
+  readonly #address: AddressHolder;
   #spec: ContainerSpec;
   #state: LifecycleState = 'starting';
   #stopping: Promise<void> | null = null;
@@ -94,8 +96,10 @@ export class Supervisor<P extends Primary> implements DvosContainer {
       isStorageOnly: options.spec.storageOnly === true,
       emit: (event) => this.#emit(event),
       preparePrimary: (state) => this.#kind.preparePrimary(state),
+      onPrimary: () => this.#address.takeOver(),
     });
     this.#requests = new Requests(this.role, slice, peers, transport);
+    this.#address = new AddressHolder(peers, slice, this.role, spec);
     this.#kind = createKind({ peers, slice, role: this.role, spec });
     const host = spec().peers.find(({ index }) => index === peers.self)?.host ?? '127.0.0.1';
     this.#published = new PublishedPorts(host, (socket, port) => void servePublished(this, socket, port));
@@ -138,7 +142,11 @@ export class Supervisor<P extends Primary> implements DvosContainer {
     const problem = slice.failure?.message ?? failure?.message ?? slice.refusal ?? null;
     const isUndecided = problem === null && slice.refusal === undefined && this.peers.isUp(place.index);
     const isJoining = this.#state === 'running' && isUndecided;
-    const other = [...(slice.isOpen ? slice.files.troubles() : []), ...this.#published.troubles];
+    const other = [
+      ...(slice.isOpen ? slice.files.troubles() : []),
+      ...this.#published.troubles,
+      ...(this.#address.trouble ? [this.#address.trouble] : []),
+    ];
     return this.#kind.status({
       ...commonStatus(this.options, this.#spec, isJoining ? 'starting' : this.#state, {
         blocking: [problem, this.role.primary?.trouble ?? null],
@@ -202,6 +210,7 @@ export class Supervisor<P extends Primary> implements DvosContainer {
     const { primary } = this.role;
     await primary?.stop(graceMs, isAlone);
     await this.#kind.stopSlice(primary ? 0 : graceMs);
+    this.#address.close();
     this.role.close();
     this.slice.close();
     await this.options.transport.close();
@@ -209,7 +218,7 @@ export class Supervisor<P extends Primary> implements DvosContainer {
 
   #publish(): void {
     const { network, storageOnly } = this.#spec;
-    this.#published.set(this.#state === 'running' && !storageOnly ? (network?.publish ?? []) : []);
+    this.#published.set(this.#state === 'running' && !storageOnly ? network : undefined);
   }
 
   #peerUp(index: number): void {

@@ -60,7 +60,11 @@ export class BackupStep {
   async primary(): Promise<Primary> {
     const drvm = await this.drvm();
     const { node } = primarySliceOf(drvm);
-    return { agent: await this.agentOf(node), drvmId: drvm.id, signal: this.signal };
+    const agent = await this.agentOf(node);
+    const direct = capabilitiesOf(drvm.dvos).logins
+      ? await this.links.direct(agent, drvm.id, true)
+      : undefined;
+    return { agent: direct ?? agent, drvmId: drvm.id, signal: this.signal };
   }
 
   /** Maps this step's progress to a range of the operation's. */

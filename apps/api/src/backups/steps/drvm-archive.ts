@@ -1,4 +1,4 @@
-/** Moves a DRVM's files between its primary container and the API, over the agent's channel. */
+/** Moves a DRVM's files between its primary container and the API. */
 import { randomUUID } from 'node:crypto';
 import type { ArchiveBatch, ArchiveTotals } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';

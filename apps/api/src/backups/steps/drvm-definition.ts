@@ -70,7 +70,7 @@ export function definitionOf(drvm: DrvmRow): Definition {
 /** The settings that tie a DRVM to other things of its cluster. */
 export async function relatedSettingsOf(
   tx: Transaction,
-  { id, pinnedCpus, request }: DrvmRow,
+  { id, address, pinnedCpus, request }: DrvmRow,
 ): Promise<Pick<Definition, 'bindings' | 'manual'>> {
   const { devices, affinities, affinityOfOthers, ports, lease, shares } = await tx.drvm.findUniqueOrThrow({
     where: { id },
@@ -105,6 +105,7 @@ export async function relatedSettingsOf(
       : [],
     shares: shares.map(({ user, group, access }) => `${user?.name ?? `group ${group?.name}`} (${access})`),
     'published ports': ports.map(({ port, target }) => `${port} to ${target}`),
+    address: address === null ? [] : [address],
     'job policy': Object.entries(peopleSettingsOf(request).queue ?? {}).map(
       ([name, value]) => `${name} ${JSON.stringify(value)}`,
     ),

@@ -33,6 +33,9 @@ export const DISCONNECT_NODES = `UPDATE node SET last_seen_at = last_seen_at - i
 
 /** The writes to the table `node`, except the grace period that `ApiProcesses` grants after an outage. The caller owns the transaction. */
 export const nodeRepository = {
+  setMaintenanceAt: (tx: Transaction, id: string, maintenanceAt: Date | null): Promise<unknown> =>
+    tx.node.updateMany({ where: { id }, data: { maintenanceAt } }),
+
   create(tx: Writer, data: Prisma.NodeCreateInput): Promise<{ id: string }> {
     return tx.node.create({ data, select: { id: true } });
   },

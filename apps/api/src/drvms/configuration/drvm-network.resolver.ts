@@ -15,15 +15,18 @@ import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DrvmNetwork, DrvmNetworkChange } from './drvm-network.service.js';
 
-const DrvmNetworkObject = objectType('DrvmNetwork', DrvmNetworkView, { publish: 'PublishedPort' });
+const DrvmNetworkObject = objectType('DrvmNetwork', DrvmNetworkView, {
+  publish: 'PublishedPort',
+  open: 'OpenPort',
+});
 const DrvmNetworkConnection = connectionOf(DrvmNetworkObject);
 
 const DrvmNetworkInput = inputType(
   'DrvmNetworkInput',
-  DrvmNetworkView.pick({ outbound: true, publish: true })
+  DrvmNetworkView.pick({ outbound: true, publish: true, address: true, open: true })
     .partial()
-    .describe('Each list that is given replaces the current one'),
-  { publish: 'PublishedPortInput' },
+    .describe('Each list that is given replaces the current one. `address` may also be auto or none'),
+  { publish: 'PublishedPortInput', open: 'OpenPortInput' },
 );
 type DrvmNetworkInput = InstanceType<typeof DrvmNetworkInput>;
 
@@ -32,7 +35,7 @@ export class DrvmNetworkResolver {
   constructor(private readonly network: DrvmNetwork) {}
 
   @Query(() => DrvmNetworkConnection, {
-    description: 'The DRVMs that have outbound access of their own, or published ports',
+    description: 'The DRVMs that have outbound access of their own, published ports or an address',
   })
   async drvmGrants(
     @Reader() actor: Actor,
@@ -56,7 +59,13 @@ export class DrvmNetworkResolver {
     return this.network.change(
       actor,
       drvm,
-      DrvmNetworkChange.parse(withoutNulls(network)),
+      DrvmNetworkChange.parse(
+        withoutNulls({
+          ...network,
+          publish: network.publish?.map(withoutNulls),
+          open: network.open?.map(withoutNulls),
+        }),
+      ),
       generation ?? null,
     );
   }

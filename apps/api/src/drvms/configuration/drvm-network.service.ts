@@ -1,7 +1,10 @@
 import {
+  AllowedSources,
   type DrvmNetworkView,
   DrvsError,
+  MAX_OPEN_PORTS,
   msg,
+  OpenPort,
   OutboundRange,
   type Page,
   PORTS_PER_CONTAINER,
@@ -13,15 +16,17 @@ import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
+import { sqlState, UNIQUE_VIOLATION, violates } from '../../platform/database/sql-state.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { addressColumns, addressOf } from '../state/drvm-address.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { portRepository } from '../state/port.repository.js';
 import { SpecPush } from '../state/spec-push.js';
+import { AddressChoice } from './address-choice.js';
 import { addsRange, requireOutboundOn } from './outbound-check.js';
 
 const Port = z.int().min(1).max(65_535);
@@ -30,9 +35,27 @@ const Port = z.int().min(1).max(65_535);
 export const DrvmNetworkChange = z.strictObject({
   outbound: z.array(OutboundRange).max(64).optional(),
   publish: z
-    .array(z.strictObject({ node: z.string().min(1).max(100), port: Port, to: Port }))
+    .array(
+      z.strictObject({
+        node: z.string().min(1).max(100),
+        port: Port,
+        to: Port,
+        from: AllowedSources.optional(),
+      }),
+    )
     .max(PORTS_PER_CONTAINER)
     .optional(),
+  address: z
+    .union([z.enum(['auto', 'none']), z.ipv4()], 'must be auto, none or an IPv4 address')
+    .optional()
+    .describe(
+      'An address of the setting `network.addresses`, `auto` for any, or `none`. A change ends the external connections',
+    ),
+  open: z
+    .array(OpenPort)
+    .max(MAX_OPEN_PORTS)
+    .optional()
+    .describe('The ports that clients reach at that address'),
 });
 export type DrvmNetworkChange = z.infer<typeof DrvmNetworkChange>;
 
@@ -47,6 +70,7 @@ export class DrvmNetwork {
     private readonly audit: AuditService,
     private readonly links: AgentLinks,
     private readonly specs: SpecPush,
+    private readonly addresses: AddressChoice,
   ) {}
 
   async list(actor: Actor, query: PageQuery): Promise<Page<DrvmNetworkView>> {
@@ -55,7 +79,10 @@ export class DrvmNetwork {
     const drvms = await this.database.as(actor, (tx) =>
       tx.drvm.findMany({
         ...page.args,
-        where: { ...page.where, OR: [{ outbound: { isEmpty: false } }, { ports: { some: {} } }] },
+        where: {
+          ...page.where,
+          OR: [{ outbound: { isEmpty: false } }, { ports: { some: {} } }, { address: { not: null } }],
+        },
         include: { tenant: true, slices: { select: { nodeId: true } } },
       }),
     );
@@ -79,11 +106,15 @@ export class DrvmNetwork {
   async change(
     actor: Actor,
     reference: string,
-    { outbound, publish }: DrvmNetworkChange,
+    { outbound, publish, address, open }: DrvmNetworkChange,
     generation: number | null,
   ): Promise<DrvmNetworkView> {
     requirePermission(actor, 'node:write');
-    const { id, ...before } = await this.database.as(actor, (tx) => findDrvm(tx, reference));
+    const before = await this.database.as(actor, (tx) => findDrvm(tx, reference));
+    const { id } = before;
+    const isKept =
+      address === undefined || address === before.address || (address === 'auto' && before.address !== null);
+    const chosen = isKept || address === 'none' ? undefined : await this.addresses.choose(before, address);
     if (before.linuxNumber !== null && addsRange(before.outbound, outbound)) {
       const nodes = before.slices.map(({ node }) => node);
       await requireOutboundOn(this.links, nodes);
@@ -93,15 +124,23 @@ export class DrvmNetwork {
         await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
         const drvm = await findDrvm(tx, id);
         requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
-        await drvmRepository.revise(tx, id, outbound ? { outbound: [...new Set(outbound)] } : {});
+        const former = addressOf(drvm);
+        const segment = isKept ? former : chosen;
+        if (segment === undefined && open?.length) throw noAddress(drvm.name);
+        const ports = [...new Map((open ?? former?.ports ?? []).map((each) => [each.port, each])).values()];
+        await drvmRepository.revise(tx, id, {
+          ...(outbound && { outbound: [...new Set(outbound)] }),
+          ...addressColumns(segment && { ...segment, ports }),
+        });
         if (publish !== undefined) {
           const owner = { drvmId: id, tenantId: drvm.tenantId };
           const present = await portsOf(tx, id);
           await portRepository.unpublish(tx, { drvmId: id });
           await portRepository.publish(
             tx,
-            publish.map(({ node, port, to }) => ({
+            publish.map(({ node, port, to, from }) => ({
               ...owner,
+              sources: from ?? [],
               nodeId: nodeOf(drvm, present, node, port),
               port,
               target: to,
@@ -118,6 +157,8 @@ export class DrvmNetwork {
         await this.audit.append(tx, actor, 'drvm.network', `drvm/${drvm.name}`, drvm.tenantId, {
           outbound: after.outbound,
           publish: after.publish,
+          address: after.address,
+          open: after.open,
         });
         return { view: after, nodes: drvm.slices.map(({ nodeId }) => nodeId) };
       });
@@ -125,6 +166,11 @@ export class DrvmNetwork {
       return view;
     } catch (error) {
       if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
+      if (violates(error, 'drvm_address_key'))
+        throw new DrvsError('StateConflict', 'another DRVM has just taken that address', {
+          field: 'address',
+          hint: 'Try again.',
+        });
       throw new DrvsError('StateConflict', 'a port is published already, for this DRVM or another one', {
         field: 'publish',
         hint: 'Choose another port of the node.',
@@ -133,6 +179,12 @@ export class DrvmNetwork {
     }
   }
 }
+
+const noAddress = (drvm: string): DrvsError =>
+  new DrvsError('StateConflict', msg`${drvm} has no address at which to open a port`, {
+    field: 'open',
+    hint: msg`Give it one: drvs drvm network ${drvm} --address auto`,
+  });
 
 const portsOf = (tx: Transaction, ...drvmIds: string[]) =>
   tx.publishedPort.findMany({
@@ -160,7 +212,12 @@ function viewOf(
   drvm: Omit<DrvmRow, 'slices' | 'owner'> & { slices: { nodeId: string }[] },
   ports: Awaited<ReturnType<typeof portsOf>>,
 ): DrvmNetworkView {
-  const publish = ports.map(({ node, port, target }) => ({ node: node.name, port, to: target }));
+  const publish = ports.map(({ node, port, target, sources }) => ({
+    node: node.name,
+    port,
+    to: target,
+    ...(sources.length > 0 && { from: sources }),
+  }));
   const closed = ports.filter(({ nodeId }) => !drvm.slices.some((slice) => slice.nodeId === nodeId));
   return {
     drvm: drvm.name,
@@ -168,12 +225,14 @@ function viewOf(
     outbound: drvm.outbound,
     tenantOutbound: drvm.linuxNumber === null ? [] : drvm.tenant.outbound,
     publish: publish.sort((a, b) => a.node.localeCompare(b.node) || a.port - b.port),
+    address: drvm.address,
+    open: addressOf(drvm)?.ports ?? [],
     closedOn: [...new Set(closed.map(({ node }) => node.name))].sort(),
     generation: drvm.generation,
   };
 }
 
-function wordsOf({ outbound, publish }: DrvmNetworkView): string {
+function wordsOf({ outbound, publish, address }: DrvmNetworkView): string {
   const ports = publish.map(({ node, port, to }) => `${node}:${port} to ${to}`);
-  return `outbound access: ${outbound.join(', ') || 'none'}; published ports: ${ports.join(', ') || 'none'}`;
+  return `outbound access: ${outbound.join(', ') || 'none'}; published ports: ${ports.join(', ') || 'none'}${address ? `; address: ${address}` : ''}`;
 }

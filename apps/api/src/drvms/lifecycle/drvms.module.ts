@@ -1,5 +1,6 @@
 import { Module } from '@nestjs/common';
 import { OperationsModule } from '../../operations/operations.module.js';
+import { AddressChoice } from '../configuration/address-choice.js';
 import { DrvmContainersController } from '../configuration/drvm-containers.controller.js';
 import { DrvmKeys } from '../configuration/drvm-keys.service.js';
 import { DrvmLimits } from '../configuration/drvm-limits.service.js';
@@ -25,6 +26,7 @@ import { LifecycleExecutor } from './lifecycle-executor.js';
 import { QueueService } from './queue.service.js';
 
 const SERVICES = [
+  AddressChoice,
   DrvmsService,
   DrvmCreationService,
   DrvmCommandsService,

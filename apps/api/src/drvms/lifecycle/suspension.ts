@@ -1,6 +1,8 @@
 /** The rules of suspending a DRVM. Resuming is a start: the containers find the image by themselves. */
+
 import { DrvsError, msg, type ResumeRefusal, requireFeature } from '@drvs/contracts';
 import { transferTimeMs } from '../../operations/transfer-time.js';
+import { suspendedError } from '../../platform/resources/suspended-error.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 
 /** For the first GiB of memory; the step's deadline leaves time to report that it was exceeded. */
@@ -36,11 +38,7 @@ export function requireSuspended({ name, state, suspendedAt }: DrvmRow): void {
 }
 
 export function refuseSuspended({ name, state, suspendedAt }: DrvmRow): void {
-  if (state !== 'stopped' || suspendedAt === null) return;
-  throw new DrvsError('StateConflict', msg`${name} is suspended`, {
-    hint: msg`Resume it with \`drvs drvm resume ${name}\`.`,
-    details: { reason: 'suspended' },
-  });
+  if (state === 'stopped' && suspendedAt !== null) throw suspendedError(name);
 }
 
 /** The primary tries again by itself, so only a refusal that waiting cannot end fails the start at once. */

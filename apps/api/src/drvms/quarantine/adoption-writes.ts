@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { type ContainerSpec, pemBlocks } from '@drvs/contracts';
+import { type CampusAddress, type ContainerSpec, pemBlocks } from '@drvs/contracts';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Prisma } from '../../gen/client.js';
 import type { SecretBox } from '../../platform/config/secret-box.js';
@@ -7,6 +7,7 @@ import type { Transaction } from '../../platform/database/database.js';
 import { type SpecifiedDrvm, termColumns } from '../state/container-spec.js';
 import { deviceRepository } from '../state/device.repository.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { addressColumns } from '../state/drvm-address.js';
 import { leaseRepository } from '../state/lease.repository.js';
 import { portRepository } from '../state/port.repository.js';
 import { replacementAuthority } from '../state/sealed-authority.js';
@@ -104,6 +105,7 @@ async function writeDrvm(tx: Transaction, secrets: SecretBox, adoption: Adoption
         replicas: latest.replication?.replicas ?? 1,
       },
       outbound: latest.network?.outbound ?? [],
+      ...addressColumns(await unlessTaken(tx, id, latest.network?.address)),
       cpuWeight: latest.tuning?.cpuWeight ?? null,
       pinnedCpus: latest.tuning?.cpus ?? [],
       diskMiBps: latest.tuning?.diskMiBps ?? null,
@@ -128,8 +130,9 @@ async function writeGrants(
 ): Promise<string[]> {
   const warnings: string[] = [];
   const owner = { drvmId, tenantId, nodeId };
-  for (const { port, to } of spec.network?.publish ?? []) {
-    const isPublished = await portRepository.publishIfFree(tx, { ...owner, port, target: to });
+  const { publish = [], restricted = [] } = spec.network ?? {};
+  for (const { port, to, from } of [...publish.map((each) => ({ ...each, from: [] })), ...restricted]) {
+    const isPublished = await portRepository.publishIfFree(tx, { ...owner, port, target: to, sources: from });
     if (!isPublished) warnings.push(`port ${port} of ${node} is published by another DRVM`);
   }
   for (const key of spec.definition?.deviceKeys ?? spec.devices?.map((device) => device.key) ?? []) {
@@ -144,3 +147,14 @@ const isSignedBy = (certificate: string, authorities: string): boolean =>
   pemBlocks(authorities).some((authority) =>
     new X509Certificate(certificate).verify(new X509Certificate(authority).publicKey),
   );
+
+/** The restored database may have given a copy's address to another DRVM. */
+async function unlessTaken(
+  tx: Transaction,
+  id: string,
+  campus: CampusAddress | undefined,
+): Promise<CampusAddress | undefined> {
+  const isTaken =
+    campus && (await tx.drvm.count({ where: { address: campus.address, id: { not: id } } })) > 0;
+  return isTaken ? undefined : campus;
+}

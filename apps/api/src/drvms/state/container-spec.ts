@@ -8,6 +8,7 @@ import {
   isDiskImage,
   isWritableFolder,
   type LinuxSpec,
+  type NetworkGrants,
   type ResourceAmounts,
   StorageVersion,
   type Tuning,
@@ -17,6 +18,7 @@ import { isFenced } from '../../cluster/nodes/fenced.js';
 import { isOldContainer } from '../../cluster/nodes/mixed-releases.js';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { addressOf } from './drvm-address.js';
 import { environmentSpecOf, WITH_CURRENT_VERSION } from './drvm-environment.js';
 import { digestOf } from './drvm-image.js';
 import { recordedOwnerId } from './drvm-owner.js';
@@ -51,6 +53,7 @@ export const WITH_SPEC = {
           agentVersion: true,
           wantedState: true,
           lastSeenAt: true,
+          maintenanceAt: true,
           wireGuardKey: true,
           failure: { select: { phase: true } },
         },
@@ -134,12 +137,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     devices: drvm.devices
       .flatMap(({ nodeId, device }) => (nodeId === own.nodeId ? givenOf(device) : []))
       .slice(0, DEVICES_PER_CONTAINER),
-    network: {
-      outbound: drvm.outbound,
-      publish: drvm.ports
-        .filter(({ nodeId }) => nodeId === own.nodeId)
-        .map(({ port, target }) => ({ port, to: target })),
-    },
+    network: networkOf(drvm, own.nodeId),
     peers: drvm.slices
       .filter(({ leaving, host, port }) => !leaving && host !== null && port !== null)
       .filter((peer) => peer === own || !isEvicted(drvm, peer))
@@ -153,11 +151,27 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         ...(drvm.linuxNumber !== null && peer.node.wireGuardKey
           ? { wireGuardKey: peer.node.wireGuardKey }
           : {}),
+        ...(capabilitiesOf(drvm.dvos).slurmJobs &&
+          peer.node.maintenanceAt && { maintenanceAt: peer.node.maintenanceAt.getTime() }),
         ...(peer.retiring ? { isRetiring: true, isClosed: true } : {}),
         ...(capabilitiesOf(drvm.dvos).spreadFiles ? { diskGiB: peer.heldDiskGiB } : {}),
       })),
     authorityCertificate: drvm.authorityCertificate,
     certificate: own.certificate,
+  };
+}
+
+function networkOf(drvm: SpecifiedDrvm, nodeId: string): NetworkGrants {
+  const ports = drvm.ports.filter((port) => port.nodeId === nodeId);
+  const restricted = ports.flatMap(({ port, target: to, sources: from }) =>
+    from.length > 0 ? { port, to, from } : [],
+  );
+  const address = addressOf(drvm);
+  return {
+    outbound: drvm.outbound,
+    publish: ports.flatMap(({ port, target: to, sources }) => (sources.length === 0 ? { port, to } : [])),
+    ...(restricted.length > 0 && { restricted }),
+    ...(address && { address }),
   };
 }
 

@@ -1,9 +1,9 @@
 import { DiagnosisView } from '@drvs/contracts';
-import { Mutation, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
-import { DiagnosisService } from './diagnosis.service.js';
+import { DiagnosisRequest, DiagnosisService } from './diagnosis.service.js';
 
 const Diagnosis = objectType('Diagnosis', DiagnosisView, { findings: 'Finding' });
 
@@ -14,7 +14,15 @@ export class DiagnosisResolver {
   @Mutation(() => Diagnosis, {
     description: 'Checks the set-up of the nodes and the control plane; nothing is changed',
   })
-  diagnose(@Changer() actor: Actor): Promise<DiagnosisView> {
-    return this.service.diagnose(actor);
+  diagnose(
+    @Changer() actor: Actor,
+    @Args('moveIn', {
+      type: () => String,
+      nullable: true,
+      description: DiagnosisRequest.shape.moveIn.description,
+    })
+    moveIn?: string | null,
+  ): Promise<DiagnosisView> {
+    return this.service.diagnose(actor, DiagnosisRequest.parse({ moveIn: moveIn ?? undefined }));
   }
 }

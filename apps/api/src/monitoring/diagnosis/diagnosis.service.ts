@@ -1,5 +1,6 @@
 import type { DiagnosisView, Finding } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
+import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { nodeState } from '../../cluster/nodes/node-view.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -11,6 +12,7 @@ import { checkCourseAccounts } from './account-check.js';
 import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } from './cluster-checks.js';
 import type { Verdict } from './findings.js';
 import { checkImages } from './image-check.js';
+import { MoveCheck } from './move-check.js';
 import { agentIsDown, type CheckedNode, checkDownNode, checkNode } from './node-checks.js';
 import { checkPoolCapacity } from './pool-check.js';
 import { checkPorts } from './port-check.js';
@@ -24,16 +26,27 @@ const findingsOf = (subject: string, verdicts: Partial<Record<Finding['check'], 
     verdict ? { check: check as Finding['check'], subject, ...verdict } : [],
   );
 
-/** Checks the set-up of the cluster. It changes nothing. */
+export const DiagnosisRequest = z.strictObject({
+  moveIn: z
+    .string()
+    .min(1)
+    .max(100)
+    .optional()
+    .describe('Also move a task around up to 8 nodes, in a temporary DRVM of this tenant'),
+});
+export type DiagnosisRequest = z.infer<typeof DiagnosisRequest>;
+
+/** Checks the set-up of the cluster. It leaves nothing changed. */
 @Injectable()
 export class DiagnosisService {
   constructor(
     private readonly database: Database,
     private readonly links: AgentLinks,
+    private readonly moves: MoveCheck,
     @Inject(CONFIG) private readonly config: Config,
   ) {}
 
-  async diagnose(actor: Actor): Promise<DiagnosisView> {
+  async diagnose(actor: Actor, { moveIn }: DiagnosisRequest = {}): Promise<DiagnosisView> {
     requirePermission(actor, 'node:write');
     const { unrestricted: tx } = this.database;
     const { databasePool, redisUrl } = this.config;
@@ -49,6 +62,7 @@ export class DiagnosisService {
         images: await checkImages(tx, this.links),
       }),
       ...(await this.#ofNodes()),
+      ...(moveIn === undefined ? [] : await this.moves.run(actor, moveIn)),
     ];
     return { isHealthy: findings.every(({ status }) => status !== 'failed'), findings };
   }

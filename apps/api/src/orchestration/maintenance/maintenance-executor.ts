@@ -33,6 +33,7 @@ import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { leftBusy } from '../plans/departures.js';
 import { PlansService } from '../plans/plans.service.js';
+import { DrainWaits } from './drain-waits.js';
 import { awaitedOf } from './maintenance-awaits.js';
 import {
   DEADLINE_MS,
@@ -54,6 +55,9 @@ const POLL_INTERVAL_MS = 1_000;
 const ASK_AGAIN_MS = 2_000;
 /** A DRVM that is being changed now keeps a node from being empty: drained again after this. */
 const BUSY_PAUSE_MS = 5_000;
+const TRANSIENT_RETRY_MS = 60_000;
+/** For requeued jobs to end, after SIGTERM and then SIGKILL. */
+const REQUEUE_MS = 90_000;
 const RESTORE_ATTEMPTS = 5;
 /** An upgrade goes on without a DRVM that stays busy: its container outlives the agent. */
 const UPGRADE_DRAIN_ATTEMPTS = 12;
@@ -84,6 +88,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     private readonly power: PowerService,
     private readonly plans: PlansService,
     private readonly upgrades: UpgradeSteps,
+    private readonly waits: DrainWaits,
     handlers: OperationHandlers,
   ) {
     handlers.register(this);
@@ -94,8 +99,8 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     return maintenance === null ? [] : maintenanceSteps(maintenance);
   }
 
-  deadlineMs({ action }: MaintenanceStep): number {
-    return DEADLINE_MS[action];
+  deadlineMs({ action, waitsMs = 0 }: MaintenanceStep): number {
+    return DEADLINE_MS[action] + waitsMs;
   }
 
   mayFailAlone({ action }: MaintenanceStep): boolean {
@@ -120,7 +125,9 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     if (failed !== null) return { skipped: `the step "${failed.name}" failed` };
     switch (step.action) {
       case 'maintain-drain':
-        return this.#drain(node, step, context, options);
+        return step.waitsMs
+          ? this.#drainWithin(node, step, context, options)
+          : this.#drain(node, step, context, options);
       case 'maintain-work':
         return workOf(context).work.kind === 'wait'
           ? this.#await(node, step, context, options)
@@ -225,6 +232,63 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         `${stays.map(({ what }) => what).join(', ')}: another change is in progress; retrying the drain`,
       );
       await delay(BUSY_PAUSE_MS, undefined, { signal: options.signal });
+    }
+  }
+
+  /** Moves what it can, and tries again as the rest becomes movable. An upgrade goes on at the limit, and all else fails. */
+  async #drainWithin(
+    node: MaintainedNode,
+    { position, waitsMs = 0 }: MaintenanceStep,
+    context: OperationContext,
+    { signal }: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    const { operationId, log } = context;
+    const cause = causeOf(context, position);
+    const { allowUnprotected, upgrade, atLimit } = workOf(context);
+    const begin = (): Promise<{ id: string }> =>
+      this.plans.drain(actorOf(context), node.id, false, cause, allowUnprotected, true);
+    let untilMs = (await this.#begunAt(operationId, position)) + waitsMs;
+    let mayRequeue = atLimit === 'requeue';
+    let id = await this.#childOf(cause, operationId);
+    if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
+      return { skipped: 'it has no container that a drain can replace' };
+    for (let logged = ''; ; id = null) {
+      const deadline = new Deadline(Math.max(untilMs - Date.now(), UPGRADE_AWAY_MS));
+      if (id === null) await this.#untilUp(node, deadline, signal);
+      const before = await this.waits.observe(node);
+      const child = await this.#ended(id ?? (await this.#begin(begin, deadline, context, signal)), signal);
+      if (child.state === 'succeeded') return { output: childOutput(child) };
+      if (child.state !== 'failed' || child.result === null || (child.lostProcesses as unknown[]).length > 0)
+        throw notDone(`${node.name} could not be drained`, child);
+      const { stays, notDone: failed } = outcomeIn(child);
+      const summary = [
+        ...stays.map(({ what, reason }) => `${what} (${reason})`),
+        ...failed.map(({ reason }) => reason),
+      ].join(', ');
+      if (Date.now() < untilMs) {
+        if (summary !== logged) log(`waits for ${summary}`);
+        logged = summary;
+        await this.waits.tellOwners(node, operationId, new Date(untilMs), mayRequeue);
+        // A slice that was busy, or a move that failed, shows in no check.
+        const isTransient = failed.length > 0 || stays.some(({ rule }) => rule === 'busy');
+        await this.waits.untilChanged(
+          node,
+          before,
+          isTransient ? Math.min(untilMs, Date.now() + TRANSIENT_RETRY_MS) : untilMs,
+          signal,
+        );
+        continue;
+      }
+      const requeued = mayRequeue ? await this.waits.requeue(node) : [];
+      for (const line of requeued) log(line);
+      mayRequeue = false;
+      if (requeued.length > 0) untilMs = Date.now() + REQUEUE_MS;
+      else if (upgrade) return { output: childOutput(child) };
+      else
+        throw new DrvsError('StateConflict', msg`${node.name} is not empty: ${summary}`, {
+          hint: msg`See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
+          details: { stays },
+        });
     }
   }
 
@@ -415,15 +479,19 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   async #conclude({ position }: MaintenanceStep, context: OperationContext): Promise<StepOutcome> {
     await this.#requireNoneFailed(context, position);
     const outcome = await this.#outcome(context);
-    const { upgrade } = workOf(context);
+    const { upgrade, staysDrained } = workOf(context);
     const names = outcome.nodes.map(({ node }) => node).join(', ');
     return {
       result: outcome as unknown as Prisma.InputJsonObject,
-      event: {
-        kind: 'maintenance.done',
-        text: upgrade ? `the upgrade to ${upgrade.version} is done` : `the maintenance of ${names} is done`,
-        data: { nodes: names },
-      },
+      event: staysDrained
+        ? undefined
+        : {
+            kind: 'maintenance.done',
+            text: upgrade
+              ? `the upgrade to ${upgrade.version} is done`
+              : `the maintenance of ${names} is done`,
+            data: { nodes: names },
+          },
     };
   }
 

@@ -1,7 +1,7 @@
 import { RESTORE_MODES } from '@drvs/contracts';
 import { z } from 'zod';
 import { AllowUnprotected } from '../plans/plan-request.js';
-import { NodeWork, WithinSeconds } from './maintenance-work.js';
+import { DrainLimit, NodeWork, WithinSeconds } from './maintenance-work.js';
 
 const MAX_NODES = 100;
 /** Out of use at the same time: as many steps as an operation does side by side. */
@@ -9,6 +9,15 @@ const MAX_AT_ONCE = 16;
 const MAX_FAILURE_LENGTH = 500;
 const MAX_RESTARTS = 10_000;
 const NodeReference = z.string().min(1).max(100);
+
+const hasLimit = ({
+  atLimit,
+  drainWithinSeconds,
+}: {
+  atLimit?: string;
+  drainWithinSeconds?: number;
+}): boolean => atLimit === undefined || drainWithinSeconds !== undefined;
+const NEEDS_LIMIT = { path: ['atLimit'], message: 'atLimit needs drainWithinSeconds' };
 
 export const MaintenanceRequest = z
   .strictObject({
@@ -20,7 +29,10 @@ export const MaintenanceRequest = z
     work: NodeWork.default({ kind: 'wait', withinSeconds: 86_400 }),
     mode: z.enum(RESTORE_MODES).default('return'),
     allowUnprotected: AllowUnprotected,
+    ...DrainLimit,
+    staysDrained: z.boolean().optional().describe('Only drain the nodes: no work follows, and no restore'),
   })
+  .refine(hasLimit, NEEDS_LIMIT)
   .refine(({ nodes }) => new Set(nodes).size === nodes.length, {
     path: ['nodes'],
     message: 'a node is named twice',
@@ -43,7 +55,8 @@ export const UpgradeRequest = UpgradePlanRequest.extend({
     .default(false)
     .describe('Wait at each node for `operations/{id}/continue`, as well as for its new agent'),
   withinSeconds: WithinSeconds.describe('How long each node waits for its new agent'),
-});
+  ...DrainLimit,
+}).refine(hasLimit, NEEDS_LIMIT);
 export type UpgradeRequest = z.infer<typeof UpgradeRequest>;
 
 export const ContinueRequest = z.strictObject({

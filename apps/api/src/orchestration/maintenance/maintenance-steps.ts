@@ -17,13 +17,22 @@ export interface MaintenanceStep extends PlannedStep<MaintenanceAction> {
   nodes: readonly MaintainedNode[];
   /** Of a restart. */
   drvmId?: string;
+  /** Of a drain that waits for what cannot move yet. */
+  waitsMs?: number;
 }
 
 /**
  * Group after group of nodes: a group is closed whole, so that nothing moves from one of its nodes to another; drained
  * and restored one by one, because each of these plans counts on the rest of the cluster; and worked on side by side.
  */
-export function maintenanceSteps({ nodes, atOnce, work, upgrade }: MaintenanceWork): MaintenanceStep[] {
+export function maintenanceSteps({
+  nodes,
+  atOnce,
+  work,
+  upgrade,
+  staysDrained,
+  drainWithinSeconds,
+}: MaintenanceWork): MaintenanceStep[] {
   const steps: MaintenanceStep[] = [];
   let phase = 0;
   const add = (
@@ -32,7 +41,9 @@ export function maintenanceSteps({ nodes, atOnce, work, upgrade }: MaintenanceWo
     about: readonly MaintainedNode[],
     drvmId?: string,
   ): void => {
-    steps.push({ position: steps.length, phase, action, name, slice: null, nodes: about, drvmId });
+    const waitsMs =
+      action === 'maintain-drain' && drainWithinSeconds ? drainWithinSeconds * 1_000 : undefined;
+    steps.push({ position: steps.length, phase, action, name, slice: null, nodes: about, drvmId, waitsMs });
   };
   const oneByOne = (action: MaintenanceAction, verb: string, group: readonly MaintainedNode[]): void => {
     for (const node of group) {
@@ -53,6 +64,7 @@ export function maintenanceSteps({ nodes, atOnce, work, upgrade }: MaintenanceWo
     add('maintain-close', `cordon ${group.map(({ name }) => name).join(', ')}`, group);
     phase++;
     oneByOne('maintain-drain', 'drain', group);
+    if (staysDrained) continue;
     if (upgrade) sideBySide('maintain-work', (node) => `wait until ${node} runs ${upgrade.version}`, group);
     else if (work.kind === 'wait')
       sideBySide('maintain-work', (node) => `wait until the work on ${node} is done`, group);

@@ -7,6 +7,22 @@ export const WithinSeconds = z
   .max(7 * 86_400)
   .default(86_400);
 
+/** How long the drain of each node may take. */
+export const DrainLimit = {
+  drainWithinSeconds: z
+    .int()
+    .min(1)
+    .max(7 * 86_400)
+    .optional()
+    .describe(
+      'Wait this long for what cannot move yet, tell its owners, and try again. By default one attempt is made',
+    ),
+  atLimit: z
+    .enum(['fail', 'requeue'])
+    .optional()
+    .describe('At that limit, fail (the default), or requeue the jobs that are left'),
+};
+
 const Named = z.object({ id: z.string(), name: z.string() });
 
 /** What is done to each node once it is empty. */
@@ -28,6 +44,8 @@ export const MaintenanceWork = z.object({
   work: NodeWork,
   mode: z.enum(RESTORE_MODES),
   allowUnprotected: z.boolean().optional(),
+  ...DrainLimit,
+  staysDrained: z.boolean().optional(),
   /** The work on a node is to replace its agent with this version. */
   upgrade: z
     .object({

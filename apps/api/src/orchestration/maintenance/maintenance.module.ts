@@ -1,7 +1,9 @@
 import { Module } from '@nestjs/common';
 import { PowerCoreModule } from '../../cluster/power/power-core.module.js';
+import { AgentsModule } from '../../drvms/agent-channel/agents.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
 import { PlansModule } from '../plans/plans.module.js';
+import { DrainWaits } from './drain-waits.js';
 import { MaintenanceController } from './maintenance.controller.js';
 import { MaintenanceExecutor } from './maintenance-executor.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
@@ -11,9 +13,9 @@ import { UpgradeSteps } from './upgrade-steps.js';
 
 /** Rolling maintenance of nodes, and the rolling upgrade that is built on it. */
 @Module({
-  imports: [OperationsModule, PlansModule, PowerCoreModule],
+  imports: [AgentsModule, OperationsModule, PlansModule, PowerCoreModule],
   controllers: [MaintenanceController, UpgradeController],
-  providers: [MaintenanceExecutor, NodeMaintenance, Upgrades, UpgradeSteps],
+  providers: [DrainWaits, MaintenanceExecutor, NodeMaintenance, Upgrades, UpgradeSteps],
   exports: [NodeMaintenance, Upgrades],
 })
 export class MaintenanceModule {}

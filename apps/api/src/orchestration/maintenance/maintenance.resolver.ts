@@ -5,6 +5,7 @@ import { Changer } from '../../platform/graphql/current-actor.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
+import { DrainLimit } from './maintenance-work.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
 
 @Resolver()
@@ -23,6 +24,15 @@ export class MaintenanceResolver {
     @Args('withinSeconds', { type: () => Int, nullable: true }) withinSeconds?: number,
     @Args('mode', { type: () => String, nullable: true }) mode?: string,
     @Args('allowUnprotected', { type: () => Boolean, nullable: true }) allowUnprotected?: boolean,
+    @Args('drainWithinSeconds', {
+      type: () => Int,
+      nullable: true,
+      description: DrainLimit.drainWithinSeconds.description,
+    })
+    drainWithinSeconds?: number,
+    @Args('atLimit', { type: () => String, nullable: true, description: DrainLimit.atLimit.description })
+    atLimit?: string,
+    @Args('staysDrained', { type: () => Boolean, nullable: true }) staysDrained?: boolean,
   ): Promise<Operation> {
     const kind = work ?? (withinSeconds == null ? undefined : 'wait');
     const given = {
@@ -30,6 +40,9 @@ export class MaintenanceResolver {
       atOnce,
       mode,
       allowUnprotected,
+      drainWithinSeconds,
+      atLimit,
+      staysDrained,
       work: kind && withoutNulls({ kind, withinSeconds }),
     };
     const request = MaintenanceRequest.parse(withoutNulls(given));

@@ -31,10 +31,7 @@ export class NodeMaintenance {
    * @throws DrvsError StateConflict for a node that is not up, or that is to be switched and has no driver;
    * OperationUnderWay when one of them is being maintained already
    */
-  async begin(
-    actor: Actor,
-    { nodes, atOnce, work, mode, allowUnprotected }: MaintenanceRequest,
-  ): Promise<OperationView> {
+  async begin(actor: Actor, { nodes, ...request }: MaintenanceRequest): Promise<OperationView> {
     requirePermission(actor, 'node:write');
     const found = await this.database.as(actor, async (tx) => {
       const rows = [];
@@ -57,9 +54,9 @@ export class NodeMaintenance {
         details: { nodes: away },
       });
     }
-    if (work.kind === 'power-cycle') await this.#requireDrivers(found);
+    if (request.work.kind === 'power-cycle') await this.#requireDrivers(found);
     const named = found.map(({ id, name }) => ({ id, name }));
-    return this.accept(actor, { nodes: named, atOnce, work, mode, allowUnprotected });
+    return this.accept(actor, { ...request, nodes: named });
   }
 
   /** @throws DrvsError OperationUnderWay when one of the nodes is being maintained already */
@@ -85,6 +82,10 @@ export class NodeMaintenance {
         atOnce,
         work: work.kind,
         mode,
+        ...(request.drainWithinSeconds && {
+          drainWithinSeconds: request.drainWithinSeconds,
+          atLimit: request.atLimit ?? 'fail',
+        }),
         ...(upgrade && { version: upgrade.version, restarts: upgrade.restarts.map((drvm) => drvm.name) }),
       });
       return operation.id;

@@ -77,7 +77,7 @@ export class Upgrades {
     const unfinished = await this.#unfinished();
     if (unfinished?.state === 'failed') return this.operations.retry(actor, unfinished.id);
     if (unfinished) return this.operations.show(actor, unfinished.id);
-    const { restart, confirmEach, withinSeconds, allowUnprotected } = request;
+    const { restart, confirmEach, withinSeconds, allowUnprotected, drainWithinSeconds, atLimit } = request;
     const plan = await this.plan(actor, allowUnprotected);
     if (plan.restarts.length > 0 && restart === undefined) {
       const names = plan.restarts.map(({ drvm }) => drvm).join(', ');
@@ -103,6 +103,8 @@ export class Upgrades {
       work: { kind: 'wait', withinSeconds },
       mode: 'return',
       allowUnprotected,
+      drainWithinSeconds,
+      atLimit,
       upgrade: {
         version: plan.version,
         confirmEach,

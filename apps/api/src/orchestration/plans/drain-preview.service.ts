@@ -25,7 +25,7 @@ export class DrainPreviewService {
     private readonly agents: AgentsService,
   ) {}
 
-  async preview(actor: Actor, reference: string): Promise<DrainPreviewView> {
+  async preview(actor: Actor, reference: string, leavesGpus = false): Promise<DrainPreviewView> {
     requirePermission(actor, 'node:write');
     const node = await this.database.as(actor, (tx) => findNode(tx, reference));
     const drvms = await this.database.unrestricted.drvm.findMany({
@@ -49,8 +49,13 @@ export class DrainPreviewService {
     const owners = drvms.map(
       ({ id, tenant, owner }) => [id, { tenant: tenant.name, owner: owner?.name ?? null }] as const,
     );
-    return previewDrain(seen, policyOf(kept), node.id, checks, new Map(owners), (id, gains) =>
-      this.#unfitJobs(id, node.name, gains),
+    return previewDrain(
+      { ...seen, leavesGpus },
+      policyOf(kept),
+      node.id,
+      checks,
+      new Map(owners),
+      (id, gains) => this.#unfitJobs(id, node.name, gains),
     );
   }
 

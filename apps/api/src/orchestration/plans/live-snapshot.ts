@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import {
+  CDI_PREFIX,
   capabilitiesOf,
   DEFAULT_DVOS,
   hasOldProcessFormat,
@@ -75,6 +76,8 @@ export type LiveDrvm = Pick<
   };
 
 export interface LiveState {
+  /** A GPU does not keep its slice on a node: it stays attached, and is there again when the slice returns. */
+  leavesGpus?: boolean;
   atMs: number;
   nodes: LiveNode[];
   drvms: LiveDrvm[];
@@ -202,7 +205,7 @@ function sliceRecord(
   slice: Slice,
   drvm: LiveDrvm | undefined,
   inside: readonly { cpuMilli: number; imageBytes: number }[],
-  { processes, movedAtMs, busy }: LiveState,
+  { processes, movedAtMs, busy, leavesGpus = false }: LiveState,
   hasNodeDown: boolean,
 ): SliceRecord {
   const { drvmId, nodeId, diskGiB, isReleased, pool } = slice;
@@ -226,7 +229,9 @@ function sliceRecord(
   };
   // With its files in a pool, the primary is a slice like any other.
   const isHome = drvm?.homeIndex === slice.index && !pooledFiles;
-  const stays = busy.has(drvmId) ? 'busy' : whyItStays(slice, drvm, hasNodeDown, inside.length > 0);
+  const stays = busy.has(drvmId)
+    ? 'busy'
+    : whyItStays(slice, drvm, hasNodeDown, inside.length > 0, leavesGpus);
   return {
     drvmId,
     nodeId,
@@ -254,9 +259,13 @@ function whyItStays(
   drvm: LiveDrvm | undefined,
   hasNodeDown: boolean,
   hasProcesses: boolean,
+  leavesGpus: boolean,
 ): NonNullable<SliceRecord['stays']> | null {
   if (drvm === undefined) return null;
-  if (drvm.devices.some((device) => device.nodeId === nodeId)) return 'pinned-process';
+  const isLeft = (key: string): boolean =>
+    leavesGpus && capabilitiesOf(drvm.dvos).slurmJobs === true && key.startsWith(CDI_PREFIX);
+  if (drvm.devices.some(({ device, ...given }) => given.nodeId === nodeId && !isLeft(device.key)))
+    return 'pinned-process';
   const { switchover, migration } = capabilitiesOf(drvm.dvos);
   if (!switchover && drvm.state !== 'stopped' && drvm.homeIndex === index) return 'batch-primary';
   if (migration === null && hasProcesses) return 'no-migration';

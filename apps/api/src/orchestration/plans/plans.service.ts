@@ -102,6 +102,7 @@ export class PlansService {
     request: PlanRequest,
     origin: ClusterPlanView['origin'] = 'request',
     retriesPinned = false,
+    leavesGpus = false,
   ): Promise<ClusterPlanView> {
     requirePermission(actor, 'plan:write');
     if (request.kind !== 'balance') requirePermission(actor, 'node:write');
@@ -120,7 +121,7 @@ export class PlansService {
         : null;
     const wish = await this.#wish(request, node);
     const observed = await this.states.observe(actor);
-    const seen = retriesPinned ? withoutPins(observed) : observed;
+    const seen = { ...(retriesPinned ? withoutPins(observed) : observed), leavesGpus };
     const planned = clusterPlan(seen, policyOf(kept), wish, seesWholeCluster(actor));
     const { kind, ...asked } = request;
     const question = { kind, node, tenantId: actor.tenantId, request: asked, origin };
@@ -282,6 +283,7 @@ export class PlansService {
    * stopped half way goes on with what is left.
    * @param remove the node is removed for good once it is empty
    * @param cause the step of another operation that wants it
+   * @param leavesGpus a slice leaves without its GPUs, once no task uses them
    */
   async drain(
     actor: Actor,
@@ -289,6 +291,7 @@ export class PlansService {
     remove = false,
     cause?: string,
     allowUnprotected?: boolean,
+    leavesGpus = false,
   ): Promise<OperationView> {
     requirePermission(actor, 'node:write');
     const node = await this.database.as(actor, async (tx) =>
@@ -315,7 +318,12 @@ export class PlansService {
       return closed;
     });
     try {
-      return await this.#planned(actor, { kind: 'drain', node: node.id, remove, allowUnprotected }, cause);
+      return await this.#planned(
+        actor,
+        { kind: 'drain', node: node.id, remove, allowUnprotected },
+        cause,
+        leavesGpus,
+      );
     } catch (error) {
       // Nothing was begun: it takes work again, as before.
       if (isClosed) await this.database.system((tx) => uncordon(tx, node.id, actorLabel(actor)));
@@ -354,9 +362,9 @@ export class PlansService {
   }
 
   /** A plan made and carried out at once; made anew where the cluster changed in that moment. */
-  #planned(actor: Actor, request: PlanRequest, cause?: string): Promise<OperationView> {
+  #planned(actor: Actor, request: PlanRequest, cause?: string, leavesGpus = false): Promise<OperationView> {
     const make = (): Promise<ClusterPlanView> =>
-      this.make(actor, request, 'request', request.kind === 'drain');
+      this.make(actor, request, 'request', request.kind === 'drain', leavesGpus);
     return this.#fresh(async () => this.apply(actor, (await make()).id, cause));
   }
 

@@ -1,4 +1,5 @@
 import { Module } from '@nestjs/common';
+import { MaintenanceModule } from '../maintenance/maintenance.module.js';
 import { PlansModule } from '../plans/plans.module.js';
 import { ScheduleClock } from './schedule-clock.js';
 import { SchedulesController } from './schedules.controller.js';
@@ -6,7 +7,7 @@ import { SchedulesService } from './schedules.service.js';
 
 /** Plans at given times. */
 @Module({
-  imports: [PlansModule],
+  imports: [MaintenanceModule, PlansModule],
   controllers: [SchedulesController],
   providers: [SchedulesService, ScheduleClock],
   exports: [SchedulesService],

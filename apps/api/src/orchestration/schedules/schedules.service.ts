@@ -12,8 +12,12 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byReference } from '../../platform/http/reference.js';
 import { type DueTimes, decide, dueTimes } from '../../platform/jobs/due-times.js';
+import { MaintenanceRequest } from '../maintenance/maintenance-request.js';
+import { NodeMaintenance } from '../maintenance/node-maintenance.service.js';
 import { PlanRequest } from '../plans/plan-request.js';
 import { PlansService } from '../plans/plans.service.js';
+import { noteMaintenanceTimes } from './maintenance-times.js';
+import { ScheduledPlan } from './scheduled-plan.js';
 
 /** Times to come that are shown. */
 const SHOWN_RUNS = 5;
@@ -27,7 +31,7 @@ export const NewSchedule = z.strictObject({
   name: Name,
   cron: z.string().max(MAX_CRON_LENGTH),
   timeZone: z.string().max(64).default('UTC'),
-  plan: PlanRequest,
+  plan: ScheduledPlan,
   missed: z.enum(['skip', 'run-once']).default('skip'),
   enabled: z.boolean().default(true),
 });
@@ -36,7 +40,7 @@ export type NewSchedule = z.infer<typeof NewSchedule>;
 export const ScheduleChange = z.strictObject({
   cron: z.string().max(MAX_CRON_LENGTH).optional(),
   timeZone: z.string().max(64).optional(),
-  plan: PlanRequest.optional(),
+  plan: ScheduledPlan.optional(),
   missed: z.enum(['skip', 'run-once']).optional(),
   enabled: z.boolean().optional(),
 });
@@ -50,6 +54,7 @@ export class SchedulesService {
   constructor(
     private readonly database: Database,
     private readonly plans: PlansService,
+    private readonly maintenance: NodeMaintenance,
     private readonly audit: AuditService,
   ) {}
 
@@ -165,6 +170,7 @@ export class SchedulesService {
       where: { enabled: true },
       orderBy: { nextDueAt: 'asc' },
     });
+    await noteMaintenanceTimes(this.database, rows);
     for (const row of rows) {
       const due = {
         nextDueMs: row.nextDueAt?.getTime() ?? null,
@@ -211,9 +217,15 @@ export class SchedulesService {
     actor: Actor,
   ): Promise<{ outcome: Outcome; detail: string; operationId: string | null }> {
     try {
-      const request = PlanRequest.parse(row.request);
+      const request = ScheduledPlan.parse(row.request);
       if (request.kind === 'drain') {
-        const operation = await this.plans.drain(actor, request.node, request.remove);
+        const { node, remove, withinSeconds: drainWithinSeconds, atLimit } = request;
+        const operation = await (drainWithinSeconds === undefined
+          ? this.plans.drain(actor, node, remove)
+          : this.maintenance.begin(
+              actor,
+              MaintenanceRequest.parse({ nodes: [node], drainWithinSeconds, atLimit, staysDrained: true }),
+            ));
         return { outcome: 'started', detail: `drain of ${request.node}`, operationId: operation.id };
       }
       const plan = await this.plans.make(actor, request, 'schedule');

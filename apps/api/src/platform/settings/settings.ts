@@ -1,5 +1,6 @@
 import { ROLES } from '@drvs/contracts';
 import { z } from 'zod';
+import { AddressRange } from './address-range.js';
 import { BackupSchedule, RepositorySetting, withoutCredentials } from './backup-settings.js';
 
 /** A token bucket: so many requests a second on average, so many at once. */
@@ -225,6 +226,12 @@ export const SETTINGS = {
     schema: z.int().min(64).max(1_048_576),
     default: 2_048,
     about: 'memory limit of an image build, in MiB',
+  }),
+  'network.addresses': setting({
+    schema: AddressRange.nullable(),
+    default: null,
+    about:
+      'the addresses of the campus network that DRVMs may take: first, last, prefixLength and router; null: none',
   }),
   'usage.keptDays': setting({
     schema: days(3650),

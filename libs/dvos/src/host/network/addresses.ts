@@ -5,6 +5,7 @@ export const TUNNEL = 'tunnel';
 export const BRIDGE = 'wire';
 export const ENCRYPTED = 'encrypted';
 export const UPLINK = 'uplink';
+export const CAMPUS = 'campus';
 
 /** Fixed, because a connection keeps its segment size when it moves. With VXLAN's header it fits any link of 1280 bytes. */
 export const TASK_MTU = 1210;

@@ -1,7 +1,19 @@
 /** The nftables rules of a slice's own namespace: what it forwards between tasks, the tunnel and the uplink. */
-import { INTERNET, NOT_INTERNET, TASK_NETWORK, taskAddress } from '@drvs/contracts';
+
+import {
+  type CampusAddress,
+  INTERNET,
+  ipv4ToNumber,
+  MAX_FLOWS,
+  NOT_INTERNET,
+  numberToIpv4,
+  type PortServers,
+  TASK_NETWORK,
+  taskAddress,
+} from '@drvs/contracts';
 import {
   BRIDGE,
+  CAMPUS,
   DNS_ADDRESS,
   ENCRYPTED,
   ENCRYPTED_VXLAN_PORT,
@@ -19,19 +31,29 @@ const NEVER = ['0.0.0.0/8', '127.0.0.0/8', '198.18.0.0/15'];
 /** nft reads a number with a leading zero as octal, and rejects host bits in a range. */
 function normalRange(range: string): string {
   const [address, prefix] = range.split('/') as [string, string];
-  const size = 2 ** (32 - Number(prefix));
-  const value = address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
-  const first = value - (value % size);
-  return `${[24, 16, 8, 0].map((shift) => (first >>> shift) & 255).join('.')}/${Number(prefix)}`;
+  const value = ipv4ToNumber(address);
+  return `${numberToIpv4(value - (value % 2 ** (32 - Number(prefix))))}/${Number(prefix)}`;
 }
 
-function grantRules(outbound: readonly string[], ofCluster: readonly string[]): string[] {
+/** Of a DRVM with an address. */
+export interface CampusRules extends Pick<CampusAddress, 'address' | 'ports'> {
+  isHeld: boolean;
+  servers: PortServers;
+}
+
+function grantRules(
+  outbound: readonly string[],
+  ofCluster: readonly string[],
+  hasAddress: boolean,
+): string[] {
   if (outbound.length === 0) return [];
   const ranges = outbound.filter((range) => range !== INTERNET).map(normalRange);
   return [
-    `ct count over ${MAX_CONNECTIONS} return`,
+    hasAddress
+      ? `ct state new ct count over ${MAX_FLOWS / 2} return`
+      : `ct count over ${MAX_CONNECTIONS} return`,
     `ip daddr ${DNS_ADDRESS} meta l4proto { tcp, udp } th dport 53 accept`,
-    'meta l4proto != tcp return',
+    hasAddress ? 'meta l4proto != { tcp, udp, icmp } return' : 'meta l4proto != tcp return',
     ...NEVER.map((range) => `ip daddr ${range} return`),
     ...ranges.map((range) => `ip daddr ${range} accept`),
     ...(outbound.includes(INTERNET)
@@ -79,11 +101,83 @@ table ip slice {
     reject with icmp type admin-prohibited
   }
   chain grants {
-    ${grantRules(outbound, ofCluster).join('\n')}
+    ${grantRules(outbound, ofCluster, false).join('\n')}
   }
   chain translate {
     type nat hook postrouting priority srcnat
     oifname ${UPLINK} snat to ${UPLINK_ADDRESS}
+  }
+}
+`;
+
+function openPortRules({ address, ports, servers }: CampusRules): string[] {
+  return ports.flatMap(({ port, from }) => {
+    const server = servers.find((each) => each.port === port);
+    const sources = from.length === 0 ? [''] : from.map((range) => `ip saddr ${normalRange(range)}`);
+    const match = `iifname ${CAMPUS} ip daddr ${address} meta l4proto { tcp, udp } th dport ${port}`;
+    return server ? sources.map((source) => `${match} ${source} dnat to ${taskAddress(server.slot)}`) : [];
+  });
+}
+
+/**
+ * For a DRVM with an address. Only its holder tracks and translates external connections, so a task's move does not
+ * concern them. The other slices check the first packet of a TCP connection too, so that a refusal comes at once.
+ * The uplink serves DNS alone.
+ */
+export const campusFirewallRules = (
+  outbound: readonly string[],
+  ofCluster: readonly string[],
+  campus: CampusRules,
+): string => `
+add table ip slice
+delete table ip slice
+table ip slice {
+  chain raw {
+    type filter hook prerouting priority raw
+    iifname ${BRIDGE} drop
+    iifname ${CAMPUS} ip daddr != ${campus.address} drop
+    iifname ${CAMPUS} ip saddr 198.18.0.0/15 drop
+    iifname ${TUNNEL} meta pkttype set host meta mark set 0
+    ip saddr ${TASK_NETWORK} ip daddr ${TASK_NETWORK} notrack
+    ${campus.isHeld ? '' : `iifname ${CAMPUS} drop\n    iifname != ${UPLINK} ip daddr != ${DNS_ADDRESS} notrack`}
+  }
+  chain open {
+    type nat hook prerouting priority dstnat
+    ${openPortRules(campus).join('\n')}
+  }
+  chain input {
+    type filter hook input priority filter; policy drop
+    iifname ${ENCRYPTED} udp dport ${ENCRYPTED_VXLAN_PORT} accept
+    iifname ${CAMPUS} icmp type echo-request accept
+  }
+  chain forward {
+    type filter hook forward priority filter; policy drop
+    iifname ${ENCRYPTED} drop
+    oifname ${ENCRYPTED} drop
+    iifname ${TUNNEL} oifname ${TUNNEL} drop
+    iifname ${CAMPUS} oifname { ${CAMPUS}, ${UPLINK} } drop
+    iifname ${CAMPUS} ct state new ct count over ${MAX_FLOWS / 2} drop
+    iifname ${CAMPUS} ct state != { established, related } ct status & dnat == 0 drop
+    iifname ${CAMPUS} ct state invalid drop
+    iifname ${UPLINK} ct state != { established, related } drop
+    iifname "task*" oifname ${TUNNEL} ip daddr != ${TASK_NETWORK} tcp flags & (syn | ack) == syn goto check
+    oifname != { lo, ${UPLINK}, ${CAMPUS} } accept
+    ip daddr ${TASK_NETWORK} meta l4proto tcp reject with tcp reset
+    oifname != lo ct state { established, related } accept
+    oifname != lo ct state new goto check
+    oifname ${CAMPUS} ct state invalid meta l4proto tcp reject with tcp reset
+  }
+  chain check {
+    jump grants
+    reject with icmp type admin-prohibited
+  }
+  chain grants {
+    ${grantRules(outbound, ofCluster, true).join('\n')}
+  }
+  chain translate {
+    type nat hook postrouting priority srcnat
+    oifname ${UPLINK} snat to ${UPLINK_ADDRESS}
+    oifname ${CAMPUS} snat to ${campus.address}
   }
 }
 `;

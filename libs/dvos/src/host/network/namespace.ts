@@ -61,7 +61,7 @@ export class Namespace {
 }
 
 /** @param settings by path below /proc/sys/net. Those that this kernel lacks are skipped. */
-export const sysctlScript = (settings: Readonly<Record<string, number>>): string =>
+export const sysctlScript = (settings: Readonly<Record<string, number | string>>): string =>
   Object.entries(settings)
     .map(([name, value]) => `[ ! -e /proc/sys/net/${name} ] || echo ${value} >/proc/sys/net/${name}`)
     .join('\n');

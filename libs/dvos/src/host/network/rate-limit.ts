@@ -1,4 +1,4 @@
-import { TUNNEL, UPLINK } from './addresses.js';
+import { CAMPUS, TUNNEL, UPLINK } from './addresses.js';
 import type { Namespace } from './namespace.js';
 
 const SHAPER = 'shaper';
@@ -7,10 +7,10 @@ const QUEUE_MS = 100;
 /** A burst must hold a few packets, and tc takes no more than 32 bits. */
 const BURST_BYTES = { min: 16_384, max: 1 << 30 };
 
-/** Limits what leaves the slice through the tunnel and the uplink together. @param mbps 0: unlimited */
+/** Limits what leaves the slice through the tunnel, the uplink and the campus link together. @param mbps 0: unlimited */
 export async function setRateLimit(namespace: Namespace, mbps: number): Promise<void> {
   const devices = namespace.devices();
-  const exits = [TUNNEL, UPLINK].filter((device) => devices.has(device));
+  const exits = [TUNNEL, UPLINK, CAMPUS].filter((device) => devices.has(device));
   if (exits.length === 0 || (mbps === 0 && !devices.has(SHAPER))) return;
   const detach = exits.flatMap((device) => [
     `qdisc replace dev ${device} clsact`,

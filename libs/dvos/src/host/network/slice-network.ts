@@ -13,11 +13,20 @@ import { lookup } from 'node:dns/promises';
 import { mkdir, rm } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { type ContainerSpec, DrvsError, hostUidOf, taskAddress } from '@drvs/contracts';
+import {
+  type AddressRoute,
+  type ContainerSpec,
+  DrvsError,
+  type Flow,
+  hostUidOf,
+  type PortServers,
+  taskAddress,
+} from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { Cgroup } from '../cgroups/cgroup-tree.js';
 import { execute, program } from '../programs.js';
 import {
+  CAMPUS,
   DNS_ADDRESS,
   ENCRYPTED,
   MOVED_MARK,
@@ -29,8 +38,9 @@ import {
   taskMac,
   UPLINK,
 } from './addresses.js';
+import { CampusLink } from './campus-link.js';
 import { Daemon } from './daemon.js';
-import { firewallRules, peopleRules } from './firewall.js';
+import { campusFirewallRules, firewallRules, peopleRules } from './firewall.js';
 import { Namespace } from './namespace.js';
 import type { NodeKey } from './node-key.js';
 import { setRateLimit } from './rate-limit.js';
@@ -47,6 +57,7 @@ const UPLINK_UID = 65_533;
 /** How often helpers that died are restarted, and the cluster's addresses are resolved again. */
 const CHECK_EVERY_MS = 10_000;
 
+const EXITS = [TUNNEL, UPLINK, CAMPUS];
 const ROUTER_SYSCTLS = {
   'ipv4/ip_forward': 1,
   'ipv4/conf/all/rp_filter': 0,
@@ -94,11 +105,22 @@ export class SliceNetwork {
   readonly #holder: Daemon;
   readonly #slirp: Daemon;
   readonly #tunnel: Tunnel;
-  #open: { namespace: Namespace; routes: TaskRoutes; ip: string; spec: NetworkSpec } | null = null;
+  #open: {
+    namespace: Namespace;
+    routes: TaskRoutes;
+    campus: CampusLink;
+    ip: string;
+    spec: NetworkSpec;
+  } | null = null;
   #tasks: readonly RoutedTask[] = [];
+  #servers: PortServers = [];
+  /** Those that the grant `internet` excludes, as last resolved. */
+  #ofCluster: readonly string[] = [];
   /** The configuration that each part has now. */
   readonly #applied = new Map<string, string>();
   #failure: string | null = null;
+  /** A former agent may have set up an address in the namespace. */
+  #isAdopted = false;
   readonly #queue = new SerialQueue();
   #timer: NodeJS.Timeout | undefined;
 
@@ -133,6 +155,46 @@ export class SliceNetwork {
   route(tasks: readonly RoutedTask[]): Promise<void> {
     this.#tasks = tasks;
     return this.#queue.run(() => this.#route());
+  }
+
+  /** @throws DrvsError StateConflict if the address cannot be taken */
+  routeAddress({ holder, servers, take }: AddressRoute): Promise<{ isHeld: boolean }> {
+    return this.#queue.run(async () => {
+      const { namespace, campus, spec } = this.#opened();
+      const address = spec.network?.address;
+      if (address === undefined) return { isHeld: false };
+      this.#servers = servers;
+      if (holder !== spec.index) await this.#withdrawAddress();
+      const isTaking = holder === spec.index && take !== undefined && campus.held === undefined;
+      if (isTaking) {
+        this.#applied.delete('holder');
+        this.#applied.delete('rate');
+        await campus.take(address, take);
+      } else if (holder !== null && holder !== spec.index && namespace.devices().has(TUNNEL))
+        await this.#ifChanged('holder', holder, () => campus.routeTo(holder));
+      await this.#applyFirewall();
+      if (isTaking) {
+        // It ends with an error when the address is withdrawn meanwhile.
+        campus.announce().catch(() => {});
+        await this.#applyRate();
+      }
+      return { isHeld: campus.held !== undefined };
+    });
+  }
+
+  listFlows(): Promise<Flow[]> {
+    return this.#queue.run(async () => {
+      const { campus, spec } = this.#opened();
+      return spec.network?.address ? campus.flows(spec.network.address.address) : [];
+    });
+  }
+
+  /** The firewall changes first. Otherwise it would reset the packets that find no way out. */
+  async #withdrawAddress(): Promise<void> {
+    const { campus } = this.#opened();
+    if (campus.held === undefined) return;
+    await this.#applyFirewall(false);
+    await campus.withdraw();
   }
 
   /** A task that is being restored must stay disconnected until its sockets exist, or it would reply with resets. */
@@ -187,7 +249,7 @@ export class SliceNetwork {
   status(): NetworkStatus {
     const devices = Namespace.heldBy(this.#holder)?.devices();
     const sum = (counter: 'sentBytes' | 'receivedBytes') =>
-      (devices?.get(TUNNEL)?.[counter] ?? 0) + (devices?.get(UPLINK)?.[counter] ?? 0);
+      EXITS.reduce((all, device) => all + (devices?.get(device)?.[counter] ?? 0), 0);
     return { sentBytes: sum('sentBytes'), receivedBytes: sum('receivedBytes'), failure: this.#failure };
   }
 
@@ -212,8 +274,11 @@ export class SliceNetwork {
   }
 
   async #removeAll(): Promise<void> {
+    // The kernel removes a namespace only some time after its last process, and the address must go now.
+    const namespace = Namespace.heldBy(this.#holder);
+    if (namespace?.devices().has(CAMPUS)) await namespace.batch('ip', [`link delete ${CAMPUS}`]);
     await this.#slirp.stop();
-    await this.#tunnel.close(Namespace.heldBy(this.#holder));
+    await this.#tunnel.close(namespace);
     await this.#holder.stop();
   }
 
@@ -227,12 +292,9 @@ export class SliceNetwork {
       await this.#openNamespace(spec);
       this.#timer ??= setInterval(() => this.#check(), CHECK_EVERY_MS).unref();
       await this.#applyPeers(spec);
+      await this.#applyAddress(spec);
       const obstacle = await this.#applyGrants(spec);
-      const { namespace } = this.#opened();
-      const exits = [TUNNEL, UPLINK].filter((device) => namespace.devices().has(device));
-      await this.#ifChanged('rate', [spec.limits.networkMbps, exits], () =>
-        setRateLimit(namespace, spec.limits.networkMbps),
-      );
+      await this.#applyRate();
       this.#failure = obstacle;
     } catch (error) {
       this.#failure = `the private network cannot be set up: ${(error as Error).message}`;
@@ -270,10 +332,11 @@ export class SliceNetwork {
     }
     const ip = await program('ip');
     const namespace = held ?? (await this.#createNamespace(spec));
+    this.#isAdopted = held !== null;
     const routes = new TaskRoutes(namespace);
     await routes.load();
     this.#applied.clear();
-    this.#open = { namespace, routes, ip, spec };
+    this.#open = { namespace, routes, campus: await CampusLink.load(namespace), ip, spec };
   }
 
   async #createNamespace(spec: NetworkSpec): Promise<Namespace> {
@@ -309,12 +372,41 @@ export class SliceNetwork {
     });
   }
 
+  async #applyAddress({ network }: NetworkSpec): Promise<void> {
+    const { campus } = this.#opened();
+    const address = network?.address?.address;
+    if (campus.held !== undefined && campus.held !== address) await campus.withdraw();
+    if (address === undefined && !this.#applied.has('address') && !this.#isAdopted) return;
+    await this.#ifChanged('address', address ?? null, async () => {
+      this.#applied.delete('holder');
+      await (address === undefined ? campus.disable() : campus.enable());
+    });
+  }
+
+  async #applyFirewall(mayHold = true): Promise<void> {
+    const { namespace, campus, spec } = this.#opened();
+    const { outbound = [], address } = spec.network ?? {};
+    const isHeld = mayHold && campus.held !== undefined;
+    const rules = address
+      ? campusFirewallRules(outbound, this.#ofCluster, { ...address, isHeld, servers: this.#servers })
+      : firewallRules(outbound, this.#ofCluster);
+    await this.#ifChanged('firewall', rules, () => namespace.run('nft', ['--file', '-'], rules));
+  }
+
+  async #applyRate(): Promise<void> {
+    const { namespace, spec } = this.#opened();
+    const exits = EXITS.filter((device) => namespace.devices().has(device));
+    await this.#ifChanged('rate', [spec.limits.networkMbps, exits], () =>
+      setRateLimit(namespace, spec.limits.networkMbps),
+    );
+  }
+
   /** @returns why granted outbound access does not work yet, or null */
   async #applyGrants({ network }: NetworkSpec): Promise<string | null> {
     const { namespace } = this.#opened();
     const outbound = network?.outbound ?? [];
-    const rules = firewallRules(outbound, outbound.length > 0 ? await this.#clusterAddresses() : []);
-    await this.#ifChanged('firewall', rules, () => namespace.run('nft', ['--file', '-'], rules));
+    this.#ofCluster = outbound.length > 0 ? await this.#clusterAddresses() : [];
+    await this.#applyFirewall();
     if (outbound.length > 0 && this.#slirp.running === null) {
       this.#applied.delete('uplink');
       const obstacle = await uplinkObstacle();

@@ -12,6 +12,7 @@ export interface OciHook {
 
 const TASK_SYSCTLS = {
   'ipv4/ip_unprivileged_port_start': 0,
+  'ipv4/ping_group_range': '0 2147483647',
   // Packets to a paused task are dropped. Retransmit soon after the pause, and tolerate one of 8 minutes.
   'ipv4/tcp_thin_linear_timeouts': 1,
   'ipv4/tcp_rto_max_ms': 2_000,

@@ -14,6 +14,7 @@ import { installSftpServer } from '../../supervisor/host/sftp-server.js';
 import type { Checkpoints } from './checkpoint/checkpoints.js';
 import { deletedFilesOf } from './disk-brake.js';
 import { PersonalHomes } from './personal-homes.js';
+import { findServers } from './port-servers.js';
 import type { SliceResources } from './slice-resources.js';
 import type { SliceTasks } from './slice-tasks.js';
 import { nameTasks } from './task-names.js';
@@ -42,6 +43,12 @@ const HANDLERS: Handlers = {
     nameTasks(resources.folder.hosts, tasks);
     return resources.network.route(tasks);
   },
+  'address.route': async ({ resources }, route) => {
+    await resources.ensureNetwork();
+    return resources.network.routeAddress(route);
+  },
+  'address.listFlows': ({ resources }) => resources.network.listFlows(),
+  'address.findServers': ({ tasks }, { ports }) => findServers(tasks.all, ports),
   'slice.freeze': ({ tasks }, { except }) => tasks.freeze(except),
   'slice.thaw': ({ tasks }, { except }) => tasks.thaw(except),
   'task.start': async ({ tasks }, identity) => {
@@ -69,7 +76,8 @@ const HANDLERS: Handlers = {
   'scratch.discard': ({ tasks }, { pid }) => tasks.scratch.discardCopy(pid),
   'task.usage': ({ tasks }, { brake }) => tasks.usage(brake),
   'checkpoint.check': ({ checkpoints }, { task }) => checkpoints.check(task),
-  'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),
+  'checkpoint.prepare': ({ checkpoints }, { id, task, mayStream }) =>
+    checkpoints.prepare(id, task, mayStream),
   'checkpoint.preDump': ({ checkpoints }, { id, task }) => checkpoints.preDump(id, task),
   'checkpoint.dump': ({ checkpoints }, { id, task, ...options }) => checkpoints.dump(id, task, options),
   'checkpoint.retire': ({ checkpoints }, { id }) => checkpoints.retire(id),

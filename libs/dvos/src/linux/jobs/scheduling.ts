@@ -20,6 +20,7 @@ import { countOf, isRunning, type Job, leftMsOf } from './job-record.js';
 import { type StartDeps, startJob } from './job-start.js';
 import type { JobTable } from './job-table.js';
 import { chargeOf } from './job-usage.js';
+import { nodesDueBefore } from './maintenance.js';
 import { Allowances, Demand, demandOf } from './queue-limits.js';
 import type { Runs } from './runs.js';
 
@@ -34,6 +35,8 @@ export class Scheduling {
   counts: JobCounts = { active: 0, waiting: 0 };
   /** As of the last pass. The jobs that only wait for their turn are not listed. */
   readonly #reasons = new Map<number, string>();
+  /** As of the last pass, the jobs that are kept off a node until its maintenance is over. */
+  readonly #awaitingMaintenance = new Set<number>();
   readonly #movedAtMs = new WeakMap<Task, number>();
   /** By node on which a start has failed. Otherwise the whole queue would fail there, one job after another. */
   readonly #avoidedUntil = new Map<string, number>();
@@ -69,13 +72,18 @@ export class Scheduling {
     const { table, deps } = this;
     const active = table.active();
     this.#reasons.clear();
+    this.#awaitingMaintenance.clear();
     const state = this.#stateOf(active);
     this.#forecast = undefined;
     const isPaused = this.#isMoving || performance.now() < this.#pausedUntilMs;
     const { starts, moves, first, tooLarge } = scheduleJobs(isPaused ? { ...state, waiting: [] } : state);
     this.#commonReason = isPaused ? 'Resources' : first ? 'Priority' : 'None';
     const lacksNodes = state.nodes.length < deps.peers.all().length;
-    for (const id of tooLarge) this.#reasons.set(id, lacksNodes ? 'ReqNodeNotAvail' : 'Resources');
+    for (const id of tooLarge)
+      this.#reasons.set(
+        id,
+        lacksNodes || this.#awaitingMaintenance.has(id) ? 'ReqNodeNotAvail' : 'Resources',
+      );
     if (first) this.#reasons.set(first.id, 'Resources');
     this.counts = {
       active: active.reduce(
@@ -163,12 +171,16 @@ export class Scheduling {
       this.deps.peers.all().some(({ nodeName }) => nodeName === name),
     );
     const saved = job.run && { memoryMiB: job.run.parts[0]!.memoryMiB };
+    const due = nodesDueBefore(this.deps.peers.all(), request, leftMsOf(job), Date.now());
+    const avoiding =
+      due.length > 0 ? { excludedNodes: [...(request.excludedNodes ?? []), ...due] } : undefined;
+    if (avoiding) this.#awaitingMaintenance.add(job.id);
     return {
       id: job.id,
       user,
       count,
       limitMs: leftMsOf(job),
-      request: nodes || saved ? { ...request, nodes, ...saved } : request,
+      request: nodes || saved || avoiding ? { ...request, nodes, ...saved, ...avoiding } : request,
     };
   }
 

@@ -57,9 +57,14 @@ export function hostProgramFolder(): Promise<string> {
     await compile(join(folder, 'criu-preload'), [
       '-shared',
       '-fPIC',
-      ...['criu-preload.c', 'criu-process-tree.c', 'criu-ptrace.c', 'criu-terminals.c', 'waits.c'].map(
-        source,
-      ),
+      ...[
+        'criu-preload.c',
+        'criu-process-tree.c',
+        'criu-ptrace.c',
+        'criu-stream.c',
+        'criu-terminals.c',
+        'waits.c',
+      ].map(source),
       '-ldl',
     ]);
     await compile(join(folder, 'drvs-thaw'), ['-static', source('thaw.c'), source('waits.c')]);

@@ -65,6 +65,7 @@ const RULES: Record<Exclude<DrvmMethod, `${'archive' | 'guest'}.${string}`>, Rul
   'job.show': 'open',
   'job.usage': 'open',
   'job.pause': 'open',
+  'job.requeueOn': 'open',
   'job.listUnfit': 'open',
   'account.list': 'open',
   'account.reassign': 'open',

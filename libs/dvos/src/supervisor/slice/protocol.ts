@@ -1,5 +1,6 @@
 /** What the supervisors of one DRVM send to each other, besides forwarded ContainerMethods. */
 import {
+  Flows,
   HomePlace,
   LinuxServices,
   type RpcCallOptions,
@@ -63,6 +64,9 @@ export const PeerMethods = {
     result: Done,
   },
   'slice.route': LinuxServices['slice.route'],
+  /** The slice withdraws the DRVM's address for the primary that asks. `term` is the latest in which it has held it, or 0. */
+  'address.release': { params: Claim, result: z.object({ term: z.int(), flows: Flows }) },
+  'address.findServers': LinuxServices['address.findServers'],
   'home.deletedFiles': LinuxServices['home.deletedFiles'],
   'container.import': LinuxServices['container.import'],
   'container.unpack': LinuxServices['container.unpack'],

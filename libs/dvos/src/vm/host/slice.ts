@@ -11,6 +11,7 @@
 import { chmodSync, copyFileSync, existsSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
+  AddressRoute,
   type ContainerSpec,
   DrvsError,
   msg,
@@ -43,7 +44,14 @@ const MAKE_FOLDERS =
 export class VmHostSlice implements HostSlice {
   readonly isolation = 'guests in QEMU without privileges or network, under seccomp';
   readonly processGroup: Cgroup;
-  readonly services: Record<string, RpcHandler> = { 'slice.open': () => this.#inTurn(() => this.#open()) };
+  readonly services: Record<string, RpcHandler> = {
+    'slice.open': () => this.#inTurn(() => this.#open()),
+    'address.route': (route) => this.#network.routeAddress(AddressRoute.parse(route)),
+    'address.listFlows': () => this.#network.listFlows(),
+    // The first guest serves all ports, behind its own firewall.
+    'address.findServers': () =>
+      (this.#spec.network?.address?.ports ?? []).map(({ port }) => ({ port, slot: 1 })),
+  };
   readonly #jails: Jails;
   readonly #network: SliceNetwork;
   readonly #queue = new SerialQueue();

@@ -32,6 +32,7 @@ const NO_JOBS: Omit<OptionalMethods['slurmJobs'], 'job.submit'> = {
   'job.usage': () => [],
   'job.pause': () => ({}),
   'job.listUnfit': () => [],
+  'job.requeueOn': () => [],
   'job.show': unknownJob,
   'job.output': unknownJob,
   'job.control': unknownJob,

@@ -1,4 +1,4 @@
-/** An outbound connection has the address of the node where it was opened, so a drain of that node would end it. */
+/** An outbound connection has the address of the node where it was opened, so a drain of that node would end it, unless the DRVM has an address of its own. */
 
 import { DrvsError, msg, taskAddress } from '@drvs/contracts';
 import { poll, within } from '@drvs/drvmm-core/async';
@@ -36,7 +36,7 @@ export async function awaitDisconnected(
   const guest = running.find(
     ({ record, instance }) => record.number === pid && slices.nameOf(instance.qemu.index) !== to,
   );
-  if (!guest || ![network, site].some((grant) => grant?.outbound.length)) return;
+  if (!guest || network?.address || ![network, site].some((grant) => grant?.outbound.length)) return;
   let peer: string | undefined;
   const isDisconnected = async (): Promise<boolean> => {
     peer = await findPeer(guest);

@@ -1,5 +1,5 @@
 'use client';
-import { Textarea } from '@mantine/core';
+import { Textarea, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { useMutation } from 'urql';
@@ -8,10 +8,25 @@ import { SetDrvmNetworkMutation } from '@/graphql/network';
 import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 
-const PORT = /^(.+):(\d{1,5}):(\d{1,5})$/;
+const PORT = /^(.+):(\d{1,5}):(\d{1,5})(?:@(.+))?$/;
+const OPEN_PORT = /^(\d{1,5})(?:@(.+))?$/;
+
+/** Commas part the ranges of one port. */
+const entriesOf = (text: string): string[] =>
+  text
+    .replace(/,\s*(?![\d.]+\.\d+(\/|,|\s|$))/g, ' ')
+    .replace(/,\s+/g, ',')
+    .split(/\s+/)
+    .filter(Boolean);
+const sourcesOf = (text?: string): string[] =>
+  text?.split(',').map((range) => (range.includes('/') ? range : `${range}/32`)) ?? [];
+const withSources = (port: string | number, from?: readonly string[] | null): string =>
+  from?.length ? `${port}@${from.join(',')}` : String(port);
 
 export const portsOf = ({ publish }: Gql.NetworkFieldsFragment): string[] =>
-  publish.map(({ node, port, to }) => `${node}:${port}:${to}`);
+  publish.map(({ node, port, to, from }) => withSources(`${node}:${port}:${to}`, from));
+export const openPortsOf = ({ open }: Gql.NetworkFieldsFragment): string[] =>
+  open.map(({ port, from }) => withSources(port, from));
 
 export function NetworkDialog({
   network,
@@ -23,21 +38,26 @@ export function NetworkDialog({
   const t = useTranslations('network');
   const tConfirm = useTranslations('confirm');
   const [, save] = useMutation(SetDrvmNetworkMutation);
-  const act = ({ words }: FormValues) =>
+  const act = ({ words, text }: FormValues) =>
     save({
       drvm: network.drvmId,
       generation: network.generation,
       network: {
         outbound: words('outbound'),
-        publish: words('publish').map((word) => {
-          const [, node = '', port, to] = PORT.exec(word) ?? [];
-          return { node, port: Number(port), to: Number(to) };
+        publish: entriesOf(text('publish')).map((word) => {
+          const [, node = '', port, to, from] = PORT.exec(word) ?? [];
+          return { node, port: Number(port), to: Number(to), from: sourcesOf(from) };
+        }),
+        address: text('address') || 'none',
+        open: entriesOf(text('open')).map((word) => {
+          const [, port, from] = OPEN_PORT.exec(word) ?? [];
+          return { port: Number(port), from: sourcesOf(from) };
         }),
       },
     });
-  const check = (input: HTMLTextAreaElement): void => {
-    const wrong = input.value.split(/[\s,]+/).find((word) => word !== '' && !PORT.test(word));
-    input.setCustomValidity(wrong === undefined ? '' : `${wrong}: ${t('portsHint')}`);
+  const check = (input: HTMLTextAreaElement, form: RegExp, hint: string): void => {
+    const wrong = entriesOf(input.value).find((word) => !form.test(word));
+    input.setCustomValidity(wrong === undefined ? '' : `${wrong}: ${hint}`);
   };
   return (
     <FormDialog title={`${t('title')}: ${network.drvm}`} does={tConfirm('save')} act={act} onClose={onClose}>
@@ -55,7 +75,21 @@ export function NetworkDialog({
         description={t('portsHint')}
         rows={3}
         defaultValue={portsOf(network).join('\n')}
-        onChange={(event) => check(event.currentTarget)}
+        onChange={(event) => check(event.currentTarget, PORT, t('portsHint'))}
+      />
+      <TextInput
+        name="address"
+        label={t('address')}
+        description={t('addressHint')}
+        defaultValue={network.address ?? ''}
+      />
+      <Textarea
+        name="open"
+        label={t('open')}
+        description={t('openHint')}
+        rows={2}
+        defaultValue={openPortsOf(network).join('\n')}
+        onChange={(event) => check(event.currentTarget, OPEN_PORT, t('openHint'))}
       />
     </FormDialog>
   );

@@ -14,7 +14,7 @@ import { Note, SmallButton } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
-import { NetworkDialog, portsOf } from './network-dialog';
+import { NetworkDialog, openPortsOf, portsOf } from './network-dialog';
 import { TenantGrants } from './tenant-grants';
 
 const REFRESH_MS = 10_000;
@@ -37,7 +37,9 @@ export function NetworkScreen(): ReactNode {
         <Note>{t('ofDrvms')}</Note>
         {!data && <Awaited error={error} onRetry={refresh} height={60} />}
         {!!data?.drvmGrants.nodes.length && (
-          <Table heads={['DRVM', t('outbound'), t('ports'), isSupra ? tConfirm('actions') : null]}>
+          <Table
+            heads={['DRVM', t('outbound'), t('ports'), t('address'), isSupra ? tConfirm('actions') : null]}
+          >
             <tbody>
               {data.drvmGrants.nodes.map((network) => (
                 <tr key={network.drvmId}>
@@ -50,6 +52,10 @@ export function NetworkScreen(): ReactNode {
                     {network.closedOn.length > 0 && (
                       <Note>{t('closedOn', { nodes: network.closedOn.join(', ') })}</Note>
                     )}
+                  </td>
+                  <td>
+                    {network.address ?? '–'}
+                    {network.open.length > 0 && <Note>{openPortsOf(network).join(' ')}</Note>}
                   </td>
                   {isSupra && (
                     <td>

@@ -1,5 +1,5 @@
 'use client';
-import { Checkbox, Group, Radio, Stack, Text } from '@mantine/core';
+import { Checkbox, Group, Radio, Stack, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { useEffect, useState } from 'react';
@@ -22,6 +22,7 @@ export function HealthPanel(): ReactNode {
   const t = useTranslations('nodes.health');
   const [{ data, error, fetching }, diagnose] = useMutation(DiagnoseMutation);
   const translate = useErrorText();
+  const [asksMove, setAsksMove] = useState(false);
   const [showsAll, setShowsAll] = useState(false);
   useEffect(() => void diagnose({}), [diagnose]);
   const findings = Object.entries(STATUSES).flatMap(([status, color]) =>
@@ -36,9 +37,12 @@ export function HealthPanel(): ReactNode {
       <Section
         title={t('title')}
         aside={
-          <SmallButton loading={fetching} onClick={() => diagnose({})}>
-            {t('again')}
-          </SmallButton>
+          <Group gap="xs">
+            <SmallButton onClick={() => setAsksMove(true)}>{t('move')}</SmallButton>
+            <SmallButton loading={fetching} onClick={() => diagnose({})}>
+              {t('again')}
+            </SmallButton>
+          </Group>
         }
       >
         {!data ? (
@@ -75,6 +79,20 @@ export function HealthPanel(): ReactNode {
           </Table>
         )}
       </Section>
+      {asksMove && (
+        <FormDialog
+          title={t('move')}
+          what={t('moveHint')}
+          does={t('move')}
+          act={({ text }) => {
+            setShowsAll(true);
+            return diagnose({ moveIn: text('tenant') });
+          }}
+          onClose={() => setAsksMove(false)}
+        >
+          <TextInput name="tenant" label={t('moveIn')} required data-autofocus />
+        </FormDialog>
+      )}
       <FailureMode />
     </Stack>
   );

@@ -7,6 +7,7 @@ import { useMutation } from 'urql';
 import { UpgradeNodesMutation, UpgradePlanQuery } from '@/graphql/node-settings';
 import { Awaited } from '@/parts/awaited';
 import { Dialog } from '@/parts/dialog';
+import { useDrainLimit } from '@/parts/drain-limit';
 import type { FormValues } from '@/parts/form-values';
 import { FormDialog } from '@/parts/lazy-form-dialog';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -21,11 +22,12 @@ export function UpgradeDialog({ onClose }: { onClose: () => void }): ReactNode {
   });
   const [, upgrade] = useMutation(UpgradeNodesMutation);
   const plan = data?.upgradePlan;
+  const { limit, fields } = useDrainLimit();
   const due = plan?.nodes.filter(({ action }) => action !== 'none') ?? [];
   const submit = async ({ isChecked }: FormValues) => {
     const restart = plan?.restarts.map(({ drvmId }) => drvmId).filter(isChecked);
     const response = await upgrade({
-      input: { allowUnprotected, confirmEach: isChecked('confirmEach'), restart },
+      input: { allowUnprotected, confirmEach: isChecked('confirmEach'), restart, ...limit },
     });
     return { error: response.error, operationId: response.data?.upgradeNodes.id };
   };
@@ -59,6 +61,7 @@ export function UpgradeDialog({ onClose }: { onClose: () => void }): ReactNode {
           description={reason}
         />
       ))}
+      {fields}
       <Checkbox name="confirmEach" label={t('confirmEach')} />
       <Checkbox
         label={t('allowUnprotected')}

@@ -5,6 +5,7 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import { MaintainNodesMutation } from '@/graphql/plans';
 import { Dialog } from '@/parts/dialog';
+import { useDrainLimit } from '@/parts/drain-limit';
 import { DialogButtons } from '@/parts/form';
 import { Trouble } from '@/parts/trouble';
 
@@ -17,13 +18,14 @@ export function MaintenanceDialog({ nodes, onClose }: { nodes: readonly string[]
   const [chosen, setChosen] = useState<string[]>([]);
   const [work, setWork] = useState<string>(WORKS[0]);
   const [atOnce, setAtOnce] = useState(1);
+  const { limit, fields } = useDrainLimit();
   const [operation, setOperation] = useState<string | null>(null);
   const [{ error, fetching }, maintain] = useMutation(MaintainNodesMutation);
 
   const begin = async () => {
     // In the order of the list, whatever the order in which they were ticked.
     const order = nodes.filter((name) => chosen.includes(name));
-    const { data } = await maintain({ nodes: order, atOnce: Math.min(atOnce, order.length), work });
+    const { data } = await maintain({ nodes: order, atOnce: Math.min(atOnce, order.length), work, ...limit });
     setOperation(data?.maintainNodes.id ?? null);
   };
   return (
@@ -63,6 +65,7 @@ export function MaintenanceDialog({ nodes, onClose }: { nodes: readonly string[]
           value={String(Math.min(atOnce, Math.max(1, chosen.length)))}
           onChange={(event) => setAtOnce(Number(event.currentTarget.value))}
         />
+        {fields}
         {error && <Trouble error={error} />}
         <DialogButtons onClose={onClose} onClick={begin} loading={fetching} disabled={chosen.length === 0}>
           {t('begin', { count: chosen.length })}

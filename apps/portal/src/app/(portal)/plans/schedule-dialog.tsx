@@ -4,6 +4,7 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import { CreateScheduleMutation } from '@/graphql/schedules';
 import { Dialog } from '@/parts/dialog';
+import { useDrainLimit } from '@/parts/drain-limit';
 import { Form, FormEnd } from '@/parts/form';
 import { NameInput } from '@/parts/name-input';
 
@@ -37,9 +38,14 @@ export function ScheduleDialog({
   const [cron, setCron] = useState<string>(TIMES.night);
   const [timeZone, setTimeZone] = useState(() => Intl.DateTimeFormat().resolvedOptions().timeZone);
   const [missed, setMissed] = useState('skip');
+  const { limit, fields } = useDrainLimit();
   const [{ error, fetching }, create] = useMutation(CreateScheduleMutation);
   const submit = async () => {
-    const plan = { kind, node: OF_A_NODE.includes(kind) ? node : null };
+    const plan = {
+      kind,
+      node: OF_A_NODE.includes(kind) ? node : null,
+      ...(kind === 'drain' && { withinSeconds: limit.drainWithinSeconds, atLimit: limit.atLimit }),
+    };
     const response = await create({ input: { name: name.trim(), cron, timeZone, missed, plan } });
     if (!response.error) onDone();
   };
@@ -100,6 +106,7 @@ export function ScheduleDialog({
           value={missed}
           onChange={(event) => setMissed(event.currentTarget.value)}
         />
+        {kind === 'drain' && fields}
         <FormEnd error={error} does={t('create')} isSending={fetching} onClose={onClose} />
       </Form>
     </Dialog>

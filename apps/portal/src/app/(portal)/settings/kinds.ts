@@ -39,6 +39,12 @@ export interface Directory extends Pick<Provider, 'groups' | 'newcomersTo'> {
   groupsBase?: string;
   givesSiteAccounts?: boolean;
 }
+export interface AddressRange {
+  first: string;
+  last: string;
+  prefixLength: number;
+  router: string;
+}
 export type Setting =
   | { kind: 'number'; value: number }
   | { kind: 'url'; value: string | null }
@@ -48,6 +54,7 @@ export type Setting =
   | { kind: 'smtp'; value: Smtp | null; hasPassword: boolean }
   | { kind: 'provider'; value: Provider | null; hasSecret: boolean }
   | { kind: 'directory'; value: Directory | null }
+  | { kind: 'addresses'; value: AddressRange | null }
   | { kind: 'json'; value: unknown };
 
 /** @param json the value as the API gives it. What a newer API has is shown and edited as JSON. */
@@ -67,6 +74,7 @@ export function settingOf(key: string, json: string): Setting {
     const directory = value as Directory | null;
     return { kind: 'directory', value: directory && { ...directory, bindPassword: undefined } };
   }
+  if (key === 'network.addresses') return { kind: 'addresses', value: value as AddressRange | null };
   if (key === 'signIn.portalUrl') return { kind: 'url', value: value as string | null };
   if (key.startsWith('rateLimits.')) return { kind: 'rate', value: value as Rate | null };
   if (typeof value === 'number') return { kind: 'number', value };

@@ -3,6 +3,7 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { BASE_PATH } from '@/graphql/addresses';
 import { QuantityInput } from '@/parts/quantity-input';
+import { AddressFields } from './address-fields';
 import { DirectoryFields } from './directory-fields';
 import { GroupRules } from './group-rules';
 import type { Provider, Rate, Setting, Smtp } from './kinds';
@@ -76,6 +77,8 @@ export function SettingFields({
       return (
         <DirectoryFields directory={setting.value} onChange={(value) => onChange({ ...setting, value })} />
       );
+    case 'addresses':
+      return <AddressFields range={setting.value} onChange={(value) => onChange({ ...setting, value })} />;
     case 'json':
       return <JsonField value={setting.value} onChange={(value) => onChange({ kind: 'json', value })} />;
   }

@@ -122,6 +122,7 @@ function useValueWords(): (setting: Setting) => string {
     if (kind === 'rate') return t('rate', { ...value });
     if (kind === 'smtp') return `${value.host}:${value.port}`;
     if (kind === 'provider') return `${value.label} (${value.issuer})`;
+    if (kind === 'addresses') return `${value.first} – ${value.last}`;
     if (kind === 'directory') return value.url;
     return JSON.stringify(value);
   };

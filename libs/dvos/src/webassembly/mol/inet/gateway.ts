@@ -89,9 +89,9 @@ export class Gateway {
     for (const socket of this.#sockets) if (!socket.destroyed) socket.resetAndDestroy();
   }
 
-  setGrants({ outbound, publish }: NetworkGrants): void {
-    this.#rules = new OutboundRules(outbound);
-    this.#published.set(publish);
+  setGrants(grants: NetworkGrants): void {
+    this.#rules = new OutboundRules(grants.outbound);
+    this.#published.set(grants);
   }
 
   #called(socket: Socket, to: number): void {
@@ -178,7 +178,7 @@ export class Gateway {
   }
 
   close(): void {
-    this.#published.set([]);
+    this.#published.set();
     for (const socket of this.#sockets) socket.destroy();
   }
 }

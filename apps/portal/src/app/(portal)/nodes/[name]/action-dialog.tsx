@@ -10,7 +10,9 @@ import {
   RetireNodeMutation,
   SwitchNodeMutation,
 } from '@/graphql/node';
+import { MaintainNodesMutation } from '@/graphql/plans';
 import { Dialog } from '@/parts/dialog';
+import { useDrainLimit } from '@/parts/drain-limit';
 import { DialogButtons } from '@/parts/form';
 import { Outages } from '@/parts/outages';
 import { Trouble } from '@/parts/trouble';
@@ -40,6 +42,8 @@ export function ActionDialog({
   const [operation, setOperation] = useState<string | null>(null);
   const [error, setError] = useState<CombinedError | null>(null);
   const [draining, drain] = useMutation(DrainNodeMutation);
+  const [maintaining, maintain] = useMutation(MaintainNodesMutation);
+  const { limit, fields } = useDrainLimit();
   const [restoring, restore] = useMutation(RestoreNodeMutation);
   const [retiring, retire] = useMutation(RetireNodeMutation);
   const [switching, switchPower] = useMutation(SwitchNodeMutation);
@@ -58,7 +62,11 @@ export function ActionDialog({
 
   const submit = async () => {
     setError(null);
-    if (action === 'drain') {
+    if (action === 'drain' && limit.drainWithinSeconds) {
+      const response = await maintain({ nodes: [name], staysDrained: true, ...limit });
+      if (response.error) setError(response.error);
+      else setOperation(response.data?.maintainNodes.id ?? null);
+    } else if (action === 'drain') {
       const response = await drain({ name });
       if (response.error) setError(response.error);
       else setOperation(response.data?.drainNode.id ?? null);
@@ -98,6 +106,7 @@ export function ActionDialog({
         <Text size="sm">{t(`${action}.what`, { name })}</Text>
         <Outages of={outages} />
         {action === 'drain' && <DrainPreview node={name} />}
+        {action === 'drain' && fields}
         {action === 'restore' && (
           <Radio.Group value={mode} onChange={setMode} label={t('restore.mode')}>
             <Stack gap="xs" mt="xs">
@@ -130,7 +139,7 @@ export function ActionDialog({
           onClose={onClose}
           color={action === 'off' || action === 'remove' ? 'red' : undefined}
           onClick={submit}
-          loading={[draining, restoring, retiring, switching].some(({ fetching }) => fetching)}
+          loading={[draining, maintaining, restoring, retiring, switching].some(({ fetching }) => fetching)}
           disabled={isTyped && typed !== name}
         >
           {t(`${action}.do`)}

@@ -1,0 +1,146 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { capabilitiesOf, type DrainPreviewView, DrvsError } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
+import { Injectable } from '@nestjs/common';
+import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
+import { SYSTEM } from '../../platform/access/actor.js';
+import { Database } from '../../platform/database/database.js';
+import { recordEvent } from '../../platform/events/record-event.js';
+import { queueMail } from '../../platform/mail/mail-dispatcher.js';
+import { DrainPreviewService } from '../plans/drain-preview.service.js';
+import type { MaintainedNode } from './maintenance-work.js';
+
+/** A check reads every task on the node, so the pause between two grows with the wait. */
+const POLL = { leastMs: 2_000, mostMs: 30_000, ofWait: 0.1 };
+/** Only a move shows whether some obstacles have gone, and it pauses the task. */
+const RETRY_ANYWAY_MS = 600_000;
+const MAX_TASKS_NAMED = 10;
+
+type Staying = DrainPreviewView['drvms'][number];
+
+/** Changes when a task or a slice may have become movable, or has ended. */
+const markOf = ({ drvms }: DrainPreviewView): string =>
+  JSON.stringify(
+    drvms.map(({ id, stays, tasks }) => [
+      id,
+      stays,
+      tasks.flatMap(({ pid, obstacle }) => (obstacle ? pid : [])),
+    ]),
+  );
+
+/** What a drain with a time limit does between its attempts. */
+@Injectable()
+export class DrainWaits {
+  constructor(
+    private readonly database: Database,
+    private readonly previews: DrainPreviewService,
+    private readonly agents: AgentsService,
+  ) {}
+
+  /** Null if the node cannot be asked now. */
+  async observe({ id }: MaintainedNode): Promise<DrainPreviewView | null> {
+    return this.previews.preview(SYSTEM, id, true).catch((error: unknown) => {
+      if (error instanceof DrvsError && error.code === 'StateConflict') return null;
+      throw error;
+    });
+  }
+
+  /** Resolves when another attempt is worthwhile, or at `untilMs`. @param before as observed before the last attempt */
+  async untilChanged(
+    node: MaintainedNode,
+    before: DrainPreviewView | null,
+    untilMs: number,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const [retry, beganMs] = [new Deadline(RETRY_ANYWAY_MS), Date.now()];
+    while (!retry.hasPassed && Date.now() < untilMs) {
+      const pauseMs = Math.min(POLL.mostMs, Math.max(POLL.leastMs, POLL.ofWait * (Date.now() - beganMs)));
+      await delay(Math.min(pauseMs, untilMs - Date.now()), undefined, { signal });
+      const now = await this.observe(node);
+      if (now && (before === null || markOf(now) !== markOf(before))) return;
+    }
+  }
+
+  /** Records an event for each DRVM that stays, and mails its owner and the people whose tasks stay. Once for each operation. */
+  async tellOwners(node: MaintainedNode, operation: string, until: Date, requeues: boolean): Promise<void> {
+    for (const drvm of (await this.observe(node))?.drvms ?? []) {
+      const where = {
+        kind: 'maintenance.blocked',
+        drvmId: drvm.id,
+        nodeId: node.id,
+        data: { path: ['operation'], equals: operation },
+      };
+      if (!drvm.stays || (await this.database.unrestricted.event.count({ where })) > 0) continue;
+      const then = requeues
+        ? 'Batch jobs that are still there then are requeued, and run again from their beginning.'
+        : '';
+      const text = `${node.name} is being drained until ${until.toISOString()}, and waits for ${drvm.name}`;
+      await this.database.system(async (tx) => {
+        const row = await tx.drvm.findUnique({
+          where: { id: drvm.id },
+          select: { tenantId: true, ownerId: true },
+        });
+        if (row === null) return;
+        const { tenantId, ownerId } = row;
+        const about = {
+          tenantId,
+          tenant: drvm.tenant,
+          drvmId: drvm.id,
+          drvm: drvm.name,
+          nodeId: node.id,
+          node: node.name,
+        };
+        await recordEvent(tx, {
+          kind: 'maintenance.blocked',
+          ...about,
+          text,
+          data: { operation, until: until.toISOString() },
+        });
+        const names = drvm.tasks.flatMap(({ user, to }) => (user && to === null ? user : []));
+        const owners = ownerId === null ? { role: 'tenant_admin' as const } : { id: ownerId };
+        const people = await tx.user.findMany({
+          where: { tenantId, disabled: false, email: { not: null }, OR: [owners, { name: { in: names } }] },
+          select: { name: true, email: true },
+        });
+        for (const { name, email } of people)
+          await queueMail(
+            tx,
+            tenantId,
+            [email!],
+            `[DRVS] ${node.name} waits for ${drvm.name}`,
+            [`${text}.`, ...causesFor(drvm, name), then].join('\n').toWellFormed(),
+          );
+      });
+    }
+  }
+
+  /** @returns a line about each DRVM that has requeued jobs */
+  async requeue({ id, name: node }: MaintainedNode): Promise<string[]> {
+    const drvms = await this.database.unrestricted.drvm.findMany({
+      where: { slices: { some: { nodeId: id } }, wantedState: 'running' },
+      select: { id: true, name: true, dvos: true },
+    });
+    const lines: string[] = [];
+    for (const drvm of drvms.filter(({ dvos }) => capabilitiesOf(dvos).slurmJobs)) {
+      try {
+        const { result } = await this.agents.containerCall(drvm.id, 'primary', 'job.requeueOn', { node });
+        if (result.length > 0) lines.push(`${drvm.name}: requeued job ${result.join(', ')}`);
+      } catch (error) {
+        lines.push(`${drvm.name}: no job was requeued: ${DrvsError.from(error).message}`);
+      }
+    }
+    return lines;
+  }
+}
+
+/** A reason may name files, so only a task's own person gets it. */
+function causesFor({ tasks }: Staying, person: string): string[] {
+  return tasks
+    .filter(({ to }) => to === null)
+    .slice(0, MAX_TASKS_NAMED)
+    .map(({ pid, user, obstacle }) =>
+      user === person && obstacle
+        ? `Your task ${pid}: ${obstacle}`
+        : `Task ${pid}${user ? ` of ${user}` : ''} cannot move now.`,
+    );
+}

@@ -1,0 +1,21 @@
+import { z } from 'zod';
+import { DrainLimit } from '../maintenance/maintenance-work.js';
+import { PlanRequest } from '../plans/plan-request.js';
+
+const [balance, consolidate, reallocate, power, drain, ...others] = PlanRequest.options;
+
+/** A plan, or a drain that waits for what cannot move yet. */
+export const ScheduledPlan = z.discriminatedUnion('kind', [
+  balance,
+  consolidate,
+  reallocate,
+  power,
+  drain
+    .extend({ withinSeconds: DrainLimit.drainWithinSeconds, atLimit: DrainLimit.atLimit })
+    .refine(
+      ({ remove, withinSeconds }) => !(remove && withinSeconds),
+      'a drain that waits does not remove its node',
+    )
+    .refine(({ atLimit, withinSeconds }) => !atLimit || withinSeconds, 'atLimit needs withinSeconds'),
+  ...others,
+]);

@@ -1,0 +1,38 @@
+/** Reads and loads the connections of a DRVM's address, in the formats of conntrack(8). */
+
+import { Flow, MAX_FLOWS } from '@drvs/contracts';
+
+const TUPLE = String.raw`src=(\S+) dst=(\S+) sport=(\d+) dport=(\d+)`;
+const ENTRY = new RegExp(String.raw`^(?:tcp|udp) +\d+ (\d+) (?:([A-Z_]+) )?${TUPLE}.*? ${TUPLE}`, 'gm');
+
+/** @param listing of `conntrack -L`. Connections that have closed are left out. */
+export function parseFlows(listing: string, address: string): Flow[] {
+  const flows = [...listing.matchAll(ENTRY)].flatMap(([, seconds, state = 'udp', ...tuples]) => {
+    const [source, target, sourcePort, targetPort, replier, repliedTo, replierPort, repliedToPort] = tuples;
+    const isInbound = target === address;
+    if (!isInbound && repliedTo !== address) return [];
+    const ends = isInbound
+      ? { task: [replier, Number(replierPort)], peer: [source, Number(sourcePort)], port: Number(targetPort) }
+      : {
+          task: [source, Number(sourcePort)],
+          peer: [target, Number(targetPort)],
+          port: Number(repliedToPort),
+        };
+    return Flow.safeParse({ state, seconds: Number(seconds), isInbound, ...ends }).data ?? [];
+  });
+  return flows.sort((a, b) => b.seconds - a.seconds).slice(0, MAX_FLOWS);
+}
+
+/** The input of `conntrack --load-file`. */
+export function formatFlows(flows: readonly Flow[], address: string): string {
+  const lines = flows.map(({ state, seconds, isInbound, task, peer, port }) => {
+    const own = [address, port];
+    const [from, to, translation] = isInbound
+      ? [peer, own, `-g ${task.join(':')}`]
+      : [task, peer, `-n ${own.join(':')}`];
+    const [protocol, extra] = state === 'udp' ? ['udp', ''] : ['tcp', ` --state ${state}`];
+    const status = state === 'SYN_SENT' ? 'UNSET' : 'SEEN_REPLY,ASSURED';
+    return `-I -t ${seconds} -u ${status} -s ${from[0]} -d ${to[0]} ${translation} -p ${protocol} --sport ${from[1]} --dport ${to[1]}${extra}\n`;
+  });
+  return lines.join('');
+}
