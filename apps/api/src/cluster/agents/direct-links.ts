@@ -15,8 +15,8 @@ import {
 import { within } from '@drvs/drvmm-core/async';
 import { SocketPipe } from '@drvs/drvmm-core/pipes';
 
-/** A container that is too old, or behind a firewall, is invited again after this. */
-const RETRY_MS = 30_000;
+/** After a failed invitation. The pause doubles, for a container that is too old or behind a firewall. */
+const RETRY = { firstMs: 1_000, mostMs: 60_000 };
 const IDLE_MS = 60_000;
 const HANDSHAKE_MS = 10_000;
 /** Links, and connections that have not proven a key yet. */
@@ -52,6 +52,7 @@ export class DirectLink {
 export class DirectLinks {
   readonly #links = new Map<string, DirectLink>();
   readonly #attempts = new Map<string, Promise<DirectLink | undefined>>();
+  readonly #pausesMs = new Map<string, number>();
   /** By identity. */
   readonly #tickets = new Map<string, { key: Buffer; accept(socket: TLSSocket): void }>();
   readonly #claimed = new WeakMap<TLSSocket, string>();
@@ -97,8 +98,11 @@ export class DirectLinks {
     const attempt = this.#attempt(container, invite);
     this.#attempts.set(container, attempt);
     const link = await attempt;
+    const pauseMs = Math.min(RETRY.mostMs, 2 * (this.#pausesMs.get(container) ?? RETRY.firstMs / 2));
+    if (link || this.#pausesMs.size >= MAX_CONNECTIONS) this.#pausesMs.delete(container);
+    else this.#pausesMs.set(container, pauseMs);
     if (link) this.#attempts.delete(container);
-    else setTimeout(() => this.#attempts.delete(container), RETRY_MS).unref();
+    else setTimeout(() => this.#attempts.delete(container), pauseMs).unref();
     return link;
   }
 
@@ -127,7 +131,8 @@ export class DirectLinks {
       await invite({ port: await this.#listen(), identity, key: key.toString('hex') });
       return await within(HANDSHAKE_MS, accepted.promise);
     } catch (error) {
-      this.warn(`data goes through the agent of ${container}: ${(error as Error).message}`);
+      if (!this.#pausesMs.has(container))
+        this.warn(`data goes through the agent of ${container}: ${(error as Error).message}`);
       return undefined;
     } finally {
       this.#tickets.delete(identity);

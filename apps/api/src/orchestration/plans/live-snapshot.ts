@@ -76,7 +76,7 @@ export type LiveDrvm = Pick<
   };
 
 export interface LiveState {
-  /** A GPU does not keep its slice on a node: it stays attached, and is there again when the slice returns. */
+  /** A GPU does not keep its slice on a node: it is detached, and attached again when the slice returns. */
   leavesGpus?: boolean;
   atMs: number;
   nodes: LiveNode[];

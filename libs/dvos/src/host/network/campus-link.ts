@@ -80,8 +80,7 @@ export class CampusLink {
           hint: 'The DRVM takes it as soon as that host has let it go.',
         });
       await namespace.run('conntrack', ['--flush']);
-      if (flows.length > 0)
-        await namespace.run('conntrack', ['--load-file', '-'], formatFlows(flows, address));
+      if (flows.length > 0) await this.#load(flows, address);
       await namespace.batch('ip', [
         `address add ${address}/${prefixLength} dev ${CAMPUS}`,
         `route replace default via ${router} dev ${CAMPUS} table ${TABLE}`,
@@ -91,6 +90,14 @@ export class CampusLink {
       throw error;
     }
     this.held = address;
+  }
+
+  /** Node gives a child a socket as its input, which conntrack cannot open by name. */
+  async #load(flows: readonly Flow[], address: string): Promise<void> {
+    const command = ['sh', '-c', 'cat | "$0" --load-file -', await program('conntrack')];
+    await execute('nsenter', [`--net=${this.namespace.path}`, ...command], {
+      input: formatFlows(flows, address),
+    });
   }
 
   /** Gratuitous ARP. Without it, a peer that only sends would keep the former holder's MAC address. */

@@ -16,12 +16,15 @@ const CHECK_EVERY_MS = 1_000;
 const LEASE_MS = 10_000;
 const FIND_TIMEOUT_MS = 2_000;
 const RELEASE_TIMEOUT_MS = 10_000;
+const NOTHING = { term: 0, flows: [] };
 
 export class AddressHolder {
   /** Why the DRVM lacks its address. */
   trouble: string | null = null;
   /** The latest term in which this slice has held the address. */
   #heldTerm = 0;
+  /** Kept until the address is held, as the former holder's slice may be gone by the next attempt. */
+  #collected: PeerResult<'address.release'> = NOTHING;
   #servers: PortServers = [];
   #lease: { claim: Claim; confirmedAtMs: number; isChecking: boolean } | undefined;
   #updating: Promise<void> | undefined;
@@ -75,7 +78,9 @@ export class AddressHolder {
     const isHeld = await this.#route();
     if (claim === undefined) return;
     if (!this.#hasLease) throw new Error('the primary cannot reach the storage pool');
-    if (isHeld || (await this.#route(await this.#collect(claim)))) this.#heldTerm = claim.term;
+    if (!isHeld && !(await this.#route(await this.#collect(claim)))) return;
+    this.#heldTerm = claim.term;
+    this.#collected = NOTHING;
   }
 
   get #hasLease(): boolean {
@@ -128,7 +133,11 @@ export class AddressHolder {
         callPeer(peers, index, 'address.release', claim, { timeoutMs: RELEASE_TIMEOUT_MS }).catch(() => null),
       ),
     ]);
-    const latest = responses.reduce((a, b) => (b && b.term > a!.term ? b : a))!;
+    const latest = responses.reduce<PeerResult<'address.release'>>(
+      (a, b) => (b && b.term > a.term ? b : a),
+      this.#collected,
+    );
+    this.#collected = latest;
     const isHandedOver = latest.term > 0 && latest.term === claim.term - 1 && !responses.includes(null);
     return { flows: latest.flows, probes: !isHandedOver };
   }

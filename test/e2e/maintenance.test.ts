@@ -1,0 +1,27 @@
+import { describe, jest } from '@jest/globals';
+import { describeAsRoot, describeWith } from '../support/requirements.js';
+import { addressTests, holderTests } from './maintenance/addresses.js';
+import { gatewayTests } from './maintenance/gateway.js';
+import { largeTaskTests } from './maintenance/large-task.js';
+import { SLOW_MS, setUpSite } from './maintenance/site.js';
+import { drainLimitTests, upgradeTests } from './maintenance/upgrade.js';
+
+jest.setTimeout(SLOW_MS);
+
+describeAsRoot('Maintenance in network namespaces', () => {
+  describeWith(
+    'machines',
+    'redis',
+    'curl',
+    'jq',
+    'ssh',
+  )('with a gateway', () => {
+    setUpSite();
+    describe('a large task', largeTaskTests);
+    describe("a DRVM's address", addressTests);
+    describe('the gateway', gatewayTests);
+    describe('an upgrade', upgradeTests);
+    describe('a drain', drainLimitTests);
+    describe("a DRVM's address, after a fault,", holderTests);
+  });
+});
