@@ -101,10 +101,12 @@ services:
   # SSH sessions and applications, which outlast a restart of the API. It gets its settings from the API.
   gateway:
     <<: *drvs
-    command: [node, apps/api/dist/gateway.js]
+    command: [node, --max-semi-space-size=1, --initial-old-space-size=128, apps/api/dist/gateway.js]
     environment:
       DRVS_API_URL: http://api:3000
       DRVS_SECRET_FILE: /data/secret
+      MALLOC_MMAP_THRESHOLD_: "4000000"
+      MALLOC_TRIM_THRESHOLD_: "64000000"
     ports:
       - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_SSH_PORT:-2222}:${DRVS_SSH_PORT:-2222}"
       - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_GATEWAY_PORT:-3002}:${DRVS_GATEWAY_PORT:-3002}"

@@ -23,7 +23,8 @@ esac
 set -- /usr/lib/drvs/node/node "/usr/lib/drvs/apps/api/dist/$program.js" "$@"
 if [ "$program" = gateway ] && [ "$(id -u)" != 0 ]; then
   # systemd waits for this shell alone, so the next gateway starts while this one finishes its sessions.
-  "$@" &
+  node=$1 && shift
+  MALLOC_MMAP_THRESHOLD_=4000000 MALLOC_TRIM_THRESHOLD_=64000000 "$node" --max-semi-space-size=1 --initial-old-space-size=128 "$@" &
   trap 'kill -USR2 $!; exit 0' TERM
   wait $!
   exit

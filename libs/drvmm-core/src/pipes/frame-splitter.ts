@@ -44,7 +44,7 @@ export class FrameSplitter {
       else this.#pieces[0] = first.subarray(length);
       return first.subarray(0, length);
     }
-    const whole = new Uint8Array(length);
+    const whole = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
     let filled = 0;
     let used = 0;
     while (filled < length) {

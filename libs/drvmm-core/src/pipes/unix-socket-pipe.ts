@@ -20,7 +20,14 @@ export class SocketPipe implements FramePipe {
   onClose: ((reason: string) => void) | null = null;
   #reason: string | null = null;
 
-  constructor(private readonly socket: Socket) {
+  readonly sendPieces?: FramePipe['sendPieces'];
+
+  /** @param keepsBodies its user never changes a body that it has sent, so none is copied */
+  constructor(
+    private readonly socket: Socket,
+    { keepsBodies = false } = {},
+  ) {
+    if (keepsBodies) this.sendPieces = (head, body) => this.#write(head, body);
     const splitter = new FrameSplitter((frame) => {
       if (this.#reason === null) this.onFrame?.(frame);
     });
@@ -36,16 +43,21 @@ export class SocketPipe implements FramePipe {
   }
 
   send(frame: Uint8Array): void {
+    this.#write(frame);
+  }
+
+  #write(...pieces: Uint8Array[]): void {
     if (this.#reason !== null) return;
-    if (this.socket.writableLength + frame.length > MAX_UNSENT_BYTES) {
+    const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0);
+    if (this.socket.writableLength + bytes > MAX_UNSENT_BYTES) {
       this.close(`the other end has not read ${this.socket.writableLength} bytes`);
       return;
     }
     const length = new Uint8Array(LENGTH_BYTES);
-    new DataView(length.buffer).setUint32(0, frame.length);
+    new DataView(length.buffer).setUint32(0, bytes);
     this.socket.cork();
     this.socket.write(length);
-    this.socket.write(frame);
+    for (const piece of pieces) this.socket.write(piece);
     this.socket.uncork();
   }
 

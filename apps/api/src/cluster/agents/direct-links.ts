@@ -121,7 +121,9 @@ export class DirectLinks {
     const [identity, key] = [randomUUID(), randomBytes(32)];
     const accepted = Promise.withResolvers<DirectLink>();
     const accept = (socket: TLSSocket): void => {
-      const link = new DirectLink(new RpcPeer(new SocketPipe(socket.unref()), 'the DRVM'));
+      const link = new DirectLink(
+        new RpcPeer(new SocketPipe(socket.unref(), { keepsBodies: true }), 'the DRVM'),
+      );
       this.#links.set(container, link);
       link.peer.onClosed(() => this.#links.delete(container));
       accepted.resolve(link);
