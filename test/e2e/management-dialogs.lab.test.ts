@@ -85,6 +85,41 @@ describeWith('chromium', 'conda')('In the portal', () => {
       await dialog().getByText('The keys were replaced').waitFor();
     });
 
+    test('prepares for maintenance: a range of addresses, a real move, and a drain with a limit', async () => {
+      await go('/settings');
+      await page.getByRole('button', { name: /Addresses for DRVMs/ }).click();
+      await dialog().getByText(say('settings.addresses.isUsed')).click();
+      const range = { first: '203.0.113.10', last: '203.0.113.19', router: '203.0.113.1' };
+      for (const [name, address] of Object.entries(range))
+        await field(`settings.addresses.${name}`).fill(address);
+      await inspect('addresses');
+      await save();
+      await go('/drvms/lab/configuration');
+      await press('Edit Network');
+      await field('network.address').first().fill('auto');
+      await field('network.open').fill('443\n5432@10.1.0.0/16');
+      await send();
+      await dialog().getByText('the node is not on the segment of 203.0.113.10/24').waitFor();
+      await inspect('own-address');
+
+      await go('/nodes?view=health');
+      await press('Try a move');
+      await dialog().getByRole('textbox').fill('fisica');
+      await send();
+      await page.getByText('a task has moved here from node1').waitFor({ timeout: 300_000 });
+      await inspect('moves');
+
+      await go('/nodes/node1');
+      await press('Drain');
+      await field('drainLimit.hours').fill('8');
+      await field('drainLimit.requeue').check();
+      await inspect('drain-limit');
+      await press('Drain');
+      await ended('succeeded');
+      expect((await get('nodes/node1')).state).toBe('drained');
+      await drvs('node restore node1');
+    });
+
     test('builds an environment from a file, assigns it, reinstalls it and deletes it', async () => {
       await go('/software');
       await press(say('software.create'));

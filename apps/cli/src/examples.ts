@@ -102,6 +102,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs drvm network aula',
     'drvs drvm network aula --outbound internet --publish node1:8080:80',
     'drvs drvm network aula --no-outbound --unpublish node1:8080',
+    'drvs drvm network lab --address auto --open 443 --open 5432@10.1.0.0/16',
   ],
   'drvm limits': [
     'drvs drvm limits aula',

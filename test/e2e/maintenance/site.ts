@@ -26,7 +26,7 @@ export const inLab = (script: string, node = '') =>
   sh(`drvs run ${node && `--node ${node}`} lab /bin/sh -c '${script}'`).then((text) => text.trim());
 export const deskFile = (name: string) => readFileSync(join(machines.folder, 'desk', name), 'utf8');
 export const until = (what: string, condition: () => Promise<unknown>) =>
-  eventually(what, condition, 100_000);
+  eventually(what, condition, 180_000);
 
 /** It writes `NAME.out`, and its exit code into `NAME.code`. */
 export const background = (name: string, command: string) =>

@@ -34,13 +34,13 @@ export class AddressChoice {
   /** @param wanted an address, or `auto`. @throws DrvsError StateConflict */
   async choose(drvm: DrvmRow, wanted: string): Promise<Candidate> {
     if (drvm.linuxNumber === null)
-      throw refusal('only linux and vm DRVMs can have an address', {
-        hint: 'Publish a port of a node instead.',
+      throw refusal(msg`only linux and vm DRVMs can have an address`, {
+        hint: msg`Publish a port of a node instead.`,
       });
     const range = await this.settings.get('network.addresses');
     if (range === null)
-      throw refusal('DRVS has no range of addresses', {
-        hint: 'Give it one: the setting network.addresses.',
+      throw refusal(msg`DRVS has no range of addresses`, {
+        hint: msg`Give it one: the setting network.addresses.`,
       });
     const { first, last, ...segment } = range;
     const rows = await this.database.unrestricted.drvm.findMany({
@@ -57,13 +57,13 @@ export class AddressChoice {
         wanted === 'auto'
           ? msg`all addresses from ${first} to ${last} are taken`
           : msg`${wanted} is not a free address from ${first} to ${last}`,
-        { hint: 'See `drvs grants`. Take one from another DRVM, or widen the setting network.addresses.' },
+        { hint: msg`Take one from another DRVM, or widen the setting network.addresses.` },
       );
     const tried = free.slice(0, MAX_TRIED);
     for (const address of tried)
       if (!(await this.#isInUse(drvm, { address, ...segment }))) return { address, ...segment };
     throw refusal(msg`other hosts on the segment use ${tried.join(', ')}`, {
-      hint: 'Name another address, or leave these out of the setting network.addresses.',
+      hint: msg`Name another address, or leave these out of the setting network.addresses.`,
     });
   }
 
