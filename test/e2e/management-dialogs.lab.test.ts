@@ -88,7 +88,7 @@ describeWith('chromium', 'conda')('In the portal', () => {
     test('prepares for maintenance: a range of addresses, a real move, and a drain with a limit', async () => {
       await go('/settings');
       await page.getByRole('button', { name: /Addresses for DRVMs/ }).click();
-      await dialog().getByText(say('settings.addresses.isUsed')).click();
+      await dialog().getByRole('switch').check();
       const range = { first: '203.0.113.10', last: '203.0.113.19', router: '203.0.113.1' };
       for (const [name, address] of Object.entries(range))
         await field(`settings.addresses.${name}`).fill(address);
