@@ -1,5 +1,5 @@
-// `drvs backup` against restic alone on the same files, and the memory of both at a tenth of the size.
-// BENCH_BACKUP_MIB sets the size (1000), BENCH_ROUNDS the rounds (3).
+// `drvs backup` of a `linux` DRVM against restic alone on the same files, and the memory of both at a tenth of the size.
+// BENCH_BACKUP_MIB sets the size (1000), BENCH_ROUNDS the rounds (3). Needs root.
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -66,7 +66,7 @@ async function measure(pids, run) {
 try {
   await stack.drvs('tenant', 'create', 'bench');
   await stack.drvs(
-    ...`drvm create bench --tenant bench --cpu 1 --memory 512Mi --disk ${Math.ceil(MIB / 1_000) + 1}Gi`.split(
+    ...`drvm create bench --tenant bench --dvos linux --cpu 1 --memory 512Mi --disk ${Math.ceil(MIB / 1_000) + 1}Gi`.split(
       ' ',
     ),
   );
@@ -89,7 +89,7 @@ try {
     ours: rates(ours),
     peer: 'restic alone',
     peers: rates(alone),
-    wanted: { least: 0.5 },
+    wanted: { least: 0.6 },
   });
   report.add({
     name: 'peak memory of API, restic, agent and container',

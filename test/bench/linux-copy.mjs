@@ -48,7 +48,7 @@ async function compareFile(home) {
     ours,
     peer: 'a TLS relay',
     peers,
-    wanted: { least: 0.5 },
+    wanted: { least: 0.6 },
   });
 }
 
