@@ -128,7 +128,7 @@ describe('the configuration of DRVMs and nodes', () => {
     expect(await codeOf(set('{outbound:["nowhere"]}'), admin)).toBe('InvalidInput');
     expect(await ask(grant, by(admin))).toEqual({ data: { setDrvmNetwork: { outbound: ['internet'] } } });
     const show =
-      '{drvmNetwork(drvm:"fisica"){drvm drvmId outbound tenantOutbound publish{node port to} closedOn generation}}';
+      '{drvmNetwork(drvm:"fisica"){drvm drvmId outbound tenantOutbound publish{node port to} address open{port from} closedOn generation}}';
     expect((await ask(show, by(member))).data).toEqual({
       drvmNetwork: await cluster.rest(admin, 'GET', 'drvms/fisica/network'),
     });

@@ -383,7 +383,7 @@ describe('the permission matrix', () => {
   }, 120_000);
 
   async function keyOf({ id: userId }, drvm) {
-    const data = { userId, name: drvm, type: 'ssh-ed25519', fingerprint: `${userId} ${drvm}` };
+    const data = { userId, name: 'laptop', type: 'ssh-ed25519', fingerprint: crypto.randomUUID() };
     const { id: keyId } = await site.database.unrestricted.sshKey.create({ data });
     return { kind: 'key', keyId, drvm, address: '' };
   }

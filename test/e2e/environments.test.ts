@@ -233,7 +233,7 @@ describeAsRoot('A software environment', () => {
         return queues.length > 0 && queues;
       });
       expect(queue).toMatchObject({ drvm: 'lab', active: 1, jobs: [{ name: 'fit' }] });
-      expect((await stack.drvs('grants')).stdout).toMatch(/^fisica .*^lab +198\.51\.100\.0\/24 +-$/ms);
+      expect((await stack.drvs('grants')).stdout).toMatch(/^fisica .*^lab +198\.51\.100\.0\/24 +- +-$/ms);
       const [pool] = await stack.list('pools');
       expect(pool).toMatchObject({
         nodes: 2,

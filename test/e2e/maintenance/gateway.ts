@@ -38,6 +38,10 @@ s = socket.create_connection((\\"localhost\\", 6000)); sent = open(\\"r\\", \\"r
 threading.Thread(target=lambda: (s.sendall(sent), s.shutdown(1))).start()
 print(s.makefile(\\"rb\\").read().split(b\\"\\\\n\\", 1)[1] == sent)"'`;
     expect(await sh(`${SSH} ${back} lab@drvs ${echo}`)).toBe('True\n');
+    // The port stands before the command starts.
+    expect(
+      await sh(`${SSH} ${back.replace('6000', '6001')} lab@drvs 'grep -c 0100007F:1771 /proc/net/tcp'`),
+    ).toBe('1\n');
     await until(
       'the port is free',
       async () => (await sh(`${SSH} lab@drvs ./peer.py ask tcp localhost 6000`)) === 'refused\n',

@@ -23,6 +23,8 @@ export class SshConnection {
   /** By port. */
   readonly #remote = new Map<number, RemoteForward>();
   #listening = 0;
+  /** Resolves when each `-R` so far has been granted or refused. */
+  #remoteSettled: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly client: Connection,
@@ -43,7 +45,9 @@ export class SshConnection {
       }
       if (name !== 'tcpip-forward' || this.#listening >= MAX_REMOTE_PORTS) return reject?.();
       this.#listening++;
-      void this.#serveRemote(bindAddr, bindPort, accept, reject).finally(() => this.#listening--);
+      const listening = this.link.then((link) => listenInLogin(link, bindPort));
+      this.#remoteSettled = Promise.all([this.#remoteSettled, listening.catch(() => {})]).then(() => {});
+      void this.#serveRemote(bindAddr, listening, accept, reject).finally(() => this.#listening--);
     });
     client.on('tcpip', (accept, reject, info) => {
       if (this.#forwards >= MAX_FORWARDS) return reject();
@@ -72,7 +76,10 @@ export class SshConnection {
   }
 
   #session(session: Session): void {
-    const { socket, link } = this;
+    const { socket } = this;
+    // A client does not wait for the replies to its `-R`, and its command expects the ports.
+    const link = this.#remoteSettled.then(() => this.link);
+    link.catch(() => {});
     const closed = new AbortController();
     const signal = AbortSignal.any([closed.signal, this.end.signal]);
     this.#sessions++;
@@ -91,14 +98,14 @@ export class SshConnection {
   /** As with OpenSSH's default, the port is on localhost whatever address the client names. */
   async #serveRemote(
     address: string,
-    wanted: number,
+    listening: Promise<RemoteForward>,
     accept?: (port?: number) => void,
     reject?: () => void,
   ): Promise<void> {
     let forward: RemoteForward | undefined;
     try {
+      forward = await listening;
       const link = await this.link;
-      forward = await listenInLogin(link, wanted);
       const { port } = forward;
       this.#remote.set(port, forward);
       accept?.(port);
