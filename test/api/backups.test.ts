@@ -205,7 +205,14 @@ describeWith('restic')('A backup', () => {
     await create('alone', { exclusive: true, policy: 'spread' });
     await db.drvm.update({
       where: { id },
-      data: { outbound: ['internet'], cpuWeight: 200, diskMiBps: 5, pinnedCpus: [0] },
+      data: {
+        outbound: ['internet'],
+        cpuWeight: 200,
+        diskMiBps: 5,
+        pinnedCpus: [0],
+        address: '203.0.113.10',
+        addressSettings: { prefixLength: 24, router: '203.0.113.1', ports: [] },
+      },
     });
     await db.drvmShare.create({ data: { drvmId: id, userId: user.id, access: 'view' } });
     await db.publishedPort.create({
@@ -230,7 +237,7 @@ describeWith('restic')('A backup', () => {
       isReleased: true,
     });
     const named = restored[0].result.warnings.map((text) => /its (.*?) \(/.exec(text)[1]);
-    expect(named.sort()).toEqual(Object.values(NAMED).flatMap(Object.values).sort());
+    expect(named.sort()).toEqual([...new Set(Object.values(NAMED).flatMap(Object.values))].sort());
     expect(restored[1].result.warnings).toBeUndefined();
     await removeAll();
     await db.image.deleteMany();
