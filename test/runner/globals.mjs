@@ -1,6 +1,8 @@
 // What `import … from '@jest/globals'` gives a test file: Jest's functions, with a limit to how long each test and hook may
-// take. Every file has its own copy of this module, hence its own limit.
+// take. Every module has its own copy of this one. A module that sets no limit has that of the test file which runs it.
+import { fileURLToPath } from 'node:url';
 import { isInSkippedBlock } from './skipped-blocks.mjs';
+import { limitsMs } from './time-limits.mjs';
 
 const { describe, expect } = globalThis;
 const SECOND_MS = 1000;
@@ -8,12 +10,14 @@ const SLOW_SECONDS = 10;
 /** Limits are written for an idle machine. The whole suite runs several clusters at once, even on two processors. */
 const LOAD_FACTOR = 3;
 /** A test waits for what it wants to see: this only ends what hangs, on a machine that does much else, too. */
-let limitMs = 60 * SECOND_MS;
+const DEFAULT_LIMIT_MS = 60 * SECOND_MS;
+const importer = fileURLToPath(new URL(import.meta.url).searchParams.get('for'));
+const limitMs = () => limitsMs.get(importer) ?? limitsMs.get(expect.getState().testPath) ?? DEFAULT_LIMIT_MS;
 
 /** `run`, refused after `ownLimitMs` (or the file's limit). Takes any arguments, so that Jest never waits for a callback. */
 function limited(run, ownLimitMs) {
   return async (...values) => {
-    const ms = LOAD_FACTOR * (ownLimitMs ?? limitMs);
+    const ms = LOAD_FACTOR * (ownLimitMs ?? limitMs());
     let timer;
     const late = new Promise((_, reject) => {
       timer = setTimeout(() => reject(new Error(`not done after ${ms / SECOND_MS} s`)), ms);
@@ -57,7 +61,7 @@ const test = Object.assign(
 const jest = {
   ...globalThis.jest,
   setTimeout(ms) {
-    limitMs = ms;
+    limitsMs.set(importer, ms);
   },
 };
 const afterAll = limitedHook(globalThis.afterAll);
