@@ -22,6 +22,7 @@ import { scopeOf } from '../support/linux-host.js';
 import { startLinuxStack, startTask, supervisorPidOf } from '../support/linux-stack.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, untilNodesReport, words } from '../support/stack.js';
+import { hostUpgradeTests } from './linux-migration/host-upgrade.js';
 import { unchangedTests } from './linux-migration/unchanged.js';
 
 const SLOW_MS = 900_000;
@@ -229,6 +230,9 @@ describeAsRoot('The migration of linux tasks', () => {
       expect([await ending(client), await ending(server)]).toMatchObject([{ exitCode: 0 }, { exitCode: 0 }]);
       expect(await stack.printed('lab', client)).toBe('connected\nintact\n');
     });
+
+    describe('after an upgrade of its host, a task', () =>
+      hostUpgradeTests({ stack: () => stack, prints, ending, start, move, touch }));
 
     describe('behaves as if it had only been slow:', () =>
       unchangedTests({

@@ -4,6 +4,7 @@ import {
   existsSync,
   linkSync,
   openSync,
+  readdirSync,
   readFileSync,
   readSync,
   renameSync,
@@ -22,6 +23,12 @@ export class CheckpointImages {
   read(name: string): Buffer {
     const path = [`${name}.saved`, name].map((each) => join(this.folder, each)).find(existsSync);
     return path === undefined ? Buffer.alloc(0) : readFileSync(path);
+  }
+
+  /** The mount points of the task's namespace, whose number is in the file's name. */
+  readMounts(): Buffer {
+    const name = readdirSync(this.folder).find((each) => /^mountpoints-\d+\.img$/.test(each));
+    return name === undefined ? Buffer.alloc(0) : this.read(name);
   }
 
   /** The beginning of a file that may be large. */

@@ -69,6 +69,13 @@ export function tableOfEntries(table: Buffer, entries: readonly Message[]): Buff
   return tableOf(table, records);
 }
 
+/** For a table whose first entry is followed by raw data. */
+export const editFirstEntry = (table: Buffer, edit: (entry: Message) => Message): Buffer =>
+  Buffer.concat([
+    tableOfEntries(table, [edit(firstEntryOf(table))]),
+    table.subarray(MAGIC_BYTES + 4 + table.readUInt32LE(MAGIC_BYTES)),
+  ]);
+
 /** @param values by the numbers of their fields */
 export const messageOf = (values: Record<number, number | string | Message>): Message =>
   Object.entries(values).flatMap(([key, value]) => {

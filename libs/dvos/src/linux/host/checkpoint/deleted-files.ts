@@ -1,17 +1,28 @@
 /**
  * CRIU restores a deleted file or folder by creating it under its former name, opening it and removing it. That name may be
  * another file's by now, and other tasks would see it meanwhile. So each gets a hidden name that belongs to this restore alone.
+ * The programs and libraries that an upgrade of the host has replaced in the read-only `/usr` are created in `/tmp`.
  */
 
 import { lstatSync } from 'node:fs';
 import { posix } from 'node:path';
-import { homeOf } from '@drvs/contracts';
+import { homeOf, TASK_UID } from '@drvs/contracts';
 import type { CheckpointImages } from './checkpoint-images.js';
 import { type Home, printedPaths, runInHome } from './home-commands.js';
 import { isInHome } from './open-files.js';
-import { isRemovedFolder, type RemappedFile, remappedFiles, withNames } from './shared-files.js';
+import {
+  isRemovedFolder,
+  onMount,
+  type RemappedFile,
+  remappedFiles,
+  withNames,
+  withOwner,
+} from './shared-files.js';
 
 const USABLE_FOLDERS = String.raw`for path; do [ ! -d "$path" ] || [ -L "$path" ] || [ ! -w "$path" ] || printf '%s\0' "$path"; done`;
+
+const ghostOf = ({ remapId }: RemappedFile): string => `ghost-file-${remapId.toString(16)}.img`;
+const isOfHost = ({ path, link }: RemappedFile): boolean => path.startsWith('/usr/') && link === undefined;
 
 /** From the nearest one up to the top folder, such as `/home`. */
 function ancestorsOf(path: string): string[] {
@@ -26,17 +37,16 @@ export class DeletedFiles {
   /** @param token unique to this restore */
   constructor(
     private readonly home: Home,
-    images: CheckpointImages,
+    private readonly images: CheckpointImages,
     token: string,
   ) {
     this.#prefix = `.drvs-${token}-`;
     this.#files = remappedFiles(images.read('files.img'), images.read('remap-fpath.img'))
       .map((file) => ({
         ...file,
-        isFolder:
-          !file.link && isRemovedFolder(images.readStart(`ghost-file-${file.remapId.toString(16)}.img`)),
+        isFolder: !file.link && isRemovedFolder(images.readStart(ghostOf(file))),
       }))
-      .filter((file) => file.isFolder || isInHome(file));
+      .filter((file) => file.isFolder || isInHome(file) || isOfHost(file));
   }
 
   get #top(): string {
@@ -76,16 +86,27 @@ export class DeletedFiles {
     const found = printedPaths(await runInHome(this.home, USABLE_FOLDERS, candidates));
     const usable = new Set([this.#top, ...found, ...(privateFolders ?? [])]);
     const names = new Map<number, string>();
+    const replaced = new Set(this.#files.filter(isOfHost).map(({ id }) => id));
     for (const { id, remapId, path, isFolder, link } of this.#files) {
       const nearest = isFolder ? ancestorsOf(path).find((each) => usable.has(each)) : undefined;
-      const folder = nearest ?? (isInHome({ path }) ? this.#top : undefined);
+      const folder = replaced.has(id) ? '/tmp' : (nearest ?? (isInHome({ path }) ? this.#top : undefined));
       names.set(id, `${folder ?? posix.dirname(path)}/${this.#prefix}${id}`);
       if (link === undefined) continue;
       // CRIU removes the link from which it restores, and a later restore of the same checkpoint needs it too.
       names.set(remapId, `${this.#top}/${this.#prefix}${remapId}`);
       await runInHome(this.home, '[ -e "$2" ] || ln -T "$1" "$2"', [link, names.get(remapId)!]);
     }
-    return withNames(table, names);
+    const renamed = withNames(table, names);
+    if (replaced.size === 0) return renamed;
+    this.#giveReplacedToTask();
+    return onMount(renamed, replaced, this.images.readMounts(), '/tmp');
+  }
+
+  /** Their owner, the host's root, has no id in the task's user namespace. */
+  #giveReplacedToTask(): void {
+    const { uid = TASK_UID, gid = TASK_UID } = this.home.account ?? {};
+    for (const ghost of new Set(this.#files.filter(isOfHost).map(ghostOf)))
+      this.images.override(ghost, withOwner(this.images.read(ghost), uid, gid));
   }
 
   /** After a restore that has failed or was killed. */

@@ -5,6 +5,7 @@ import { posix } from 'node:path';
 import { SHARE_FILES } from '../share-view.js';
 import {
   editEntries,
+  editFirstEntry,
   entriesOf,
   find,
   firstEntryOf,
@@ -19,10 +20,11 @@ import {
 
 export const HOME = '/home/';
 const FILE = { regular: 3, inotify: 13, unixSocket: 16 };
-const REGULAR = { id: 1, name: 6, size: 8, buildId: 11 };
+const REGULAR = { id: 1, name: 6, mount: 7, size: 8, buildId: 11 };
 const REMAP = { originalId: 1, remapId: 2, type: 3 };
 const [REMAP_LINKED, REMAP_GHOST] = [0, 1];
-const GHOST_MODE = 3;
+const GHOST = { uid: 1, gid: 2, mode: 3 };
+const MOUNT = { id: 2, path: 7 };
 const INOTIFY = { watch: 5, inode: 2, mask: 3, handle: 7, path: 4 };
 const SOCKET = { name: 11, permissions: 13, folder: 14, isDeleted: 15, mount: 17 };
 const PIPE_DATA = { inode: 1, bytes: 2 };
@@ -74,7 +76,11 @@ export function remappedFiles(files: Buffer, remaps: Buffer): RemappedFile[] {
 
 /** @param ghost the beginning of the saved contents of a RemappedFile */
 export const isRemovedFolder = (ghost: Buffer): boolean =>
-  (integerIn(firstEntryOf(ghost), GHOST_MODE) & constants.S_IFMT) === constants.S_IFDIR;
+  (integerIn(firstEntryOf(ghost), GHOST.mode) & constants.S_IFMT) === constants.S_IFDIR;
+
+/** @param ghost the saved contents of a RemappedFile */
+export const withOwner = (ghost: Buffer, uid: number, gid: number): Buffer =>
+  editFirstEntry(ghost, (entry) => withValues(entry, { [GHOST.uid]: uid, [GHOST.gid]: gid }));
 
 /** @param names by the ids of files */
 export const withNames = (files: Buffer, names: ReadonlyMap<number, string>): Buffer =>
@@ -83,6 +89,17 @@ export const withNames = (files: Buffer, names: ReadonlyMap<number, string>): Bu
     : editEntries(files, FILE.regular, (file) =>
         withValues(file, { [REGULAR.name]: names.get(integerIn(file, REGULAR.id)) }),
       );
+
+/** Puts files on the mount at `path`. A file names its mount by a sint32, which doubles it. @param mounts a table of mount points */
+export function onMount(files: Buffer, ids: ReadonlySet<number>, mounts: Buffer, path: string): Buffer {
+  const mount = entriesOf(mounts).findLast((each) => textIn(each, MOUNT.path) === path);
+  if (mount === undefined) throw new RangeError(`${path} is not mounted`);
+  return editEntries(files, FILE.regular, (file) =>
+    ids.has(integerIn(file, REGULAR.id))
+      ? withValues(file, { [REGULAR.mount]: 2 * integerIn(mount, MOUNT.id) })
+      : file,
+  );
+}
 
 /** The files that a restore opens by the name that the task knows, and those that it opens by a link that the dump has made. */
 export function reopenedNames(files: Buffer, remaps: Buffer): { direct: string[]; links: string[] } {
