@@ -116,6 +116,21 @@ describeWith('qemu', 'conda')('A site with NFS', () => {
       expect(await outputOf(pid)).toBe('ready\nintact\n');
     });
 
+    test.each([
+      ['kept at the source', '50%'],
+      ['streamed for lack of room', '70m'],
+    ])('a pre-copy that is %s is repeated for the pages that the task keeps writing', async (_, room) => {
+      const name = `hot${Number.parseInt(room, 10)}`;
+      const pid = await start('node1', `python3 memory.py ${name} 80 6000`);
+      await site.nodes[0].sh(`mount -o remount,size=${room} /dev/shm`);
+      const moved = await drvs(`migrate lab ${pid} --to node2 --json`).finally(() =>
+        site.nodes[0].sh('mount -o remount,size=50% /dev/shm'),
+      );
+      expect(JSON.parse(moved.stdout).rounds).toBe(3);
+      await touch(`${name}.go`);
+      expect(await outputOf(pid)).toBe('ready\nintact\n');
+    });
+
     test('private, mapped and deleted files move, suspend and checkpoint', async () => {
       const pid = await start('node1', 'python3 files.py files', { checkpointEverySeconds: 30 });
       await move(pid, 'node2');

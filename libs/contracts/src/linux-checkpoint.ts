@@ -10,7 +10,7 @@ import { LocalizableView } from './views/common.js';
 export const MAX_COMPARED_FILES = 8_192;
 /** A process with this much memory has its room at the target allocated before the task is frozen. */
 export const LARGE_PROCESS_BYTES = 16 * 1_048_576;
-/** A task with this much memory is streamed: the source frees what it has sent, and the target what it has restored. */
+/** A task with this much memory, or too much for its host's free room, is streamed: the source frees what it has sent, and the target what it has restored. */
 export const STREAMED_FROM_BYTES = 1_024 * 1_048_576;
 
 /** In the source's folder of a streamed checkpoint: the number of a file of pages, and how much of it has been sent. */
@@ -63,6 +63,7 @@ export type CheckpointProgress = z.infer<typeof CheckpointProgress>;
 
 const Checkpoint = z.object({ id: z.uuid() });
 const OfTask = Checkpoint.extend({ task: TaskIdentity });
+const Parent = Checkpoint.extend({ stateBytes: Bytes });
 const Done = z.object({});
 
 /** Why a task cannot leave its node now; null if nothing is known to keep it. */
@@ -75,11 +76,20 @@ export const CheckpointServices = {
   'checkpoint.check': { params: z.object({ task: TaskIdentity }), result: MoveCheck },
   /** Source: checks that the task can be saved here. The files will appear in `folder`. */
   'checkpoint.prepare': {
-    params: OfTask.extend({ mayStream: z.boolean().optional() }),
+    params: OfTask.extend({
+      mayStream: z.boolean().optional(),
+      /** Of a repeated pre-dump, which saves only part of the memory. */
+      expectedBytes: Bytes.optional(),
+    }),
     result: z.object({ folder: z.string(), profile: TaskProfile }),
   },
   /** Source: saves only the memory, as checkpoint `id`, while the task runs on. Files of pages can be read while they grow. */
-  'checkpoint.preDump': { params: OfTask, result: z.object({ files: z.array(CheckpointFile) }) },
+  'checkpoint.preDump': {
+    params: OfTask.extend({ parent: z.uuid().optional() }),
+    result: z.object({ files: z.array(CheckpointFile) }),
+  },
+  /** Source: the private memory that the task has written since its latest pre-dump. */
+  'checkpoint.measureDirty': { params: z.object({ task: TaskIdentity }), result: z.object({ bytes: Bytes }) },
   /**
    * Source: saves the task. Unless `keepsRunning` it stays frozen, or ends if it holds file locks that an older target
    * must take. Files of pages can be read while they grow. After an error the task needs `checkpoint.revert`; `details.pinned`
@@ -120,7 +130,9 @@ export const CheckpointServices = {
   'checkpoint.restore': {
     params: OfTask.extend({
       stateBytes: Bytes,
-      parent: Checkpoint.extend({ stateBytes: Bytes }).optional(),
+      parent: Parent.optional(),
+      /** The pre-dumps before `parent`, oldest first. */
+      ancestors: z.array(Parent).max(16).optional(),
       /** The source still holds the task's file locks. */
       defersLocks: z.boolean().optional(),
       /** Other tasks have run since it was suspended, and may have taken its locks. */

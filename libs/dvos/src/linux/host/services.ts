@@ -76,9 +76,9 @@ const HANDLERS: Handlers = {
   'scratch.discard': ({ tasks }, { pid }) => tasks.scratch.discardCopy(pid),
   'task.usage': ({ tasks }, { brake }) => tasks.usage(brake),
   'checkpoint.check': ({ checkpoints }, { task }) => checkpoints.check(task),
-  'checkpoint.prepare': ({ checkpoints }, { id, task, mayStream }) =>
-    checkpoints.prepare(id, task, mayStream),
-  'checkpoint.preDump': ({ checkpoints }, { id, task }) => checkpoints.preDump(id, task),
+  'checkpoint.prepare': ({ checkpoints }, { id, task, ...options }) => checkpoints.prepare(id, task, options),
+  'checkpoint.preDump': ({ checkpoints }, { id, task, parent }) => checkpoints.preDump(id, task, parent),
+  'checkpoint.measureDirty': ({ checkpoints }, { task }) => checkpoints.measureDirty(task),
   'checkpoint.dump': ({ checkpoints }, { id, task, ...options }) => checkpoints.dump(id, task, options),
   'checkpoint.retire': ({ checkpoints }, { id }) => checkpoints.retire(id),
   'checkpoint.progress': ({ checkpoints }, { id }) => checkpoints.progress(id),

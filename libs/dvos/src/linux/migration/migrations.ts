@@ -1,5 +1,5 @@
 /** `process.migrate` at the primary: it carries out the steps of move-protocol.ts, and reports the outcome. */
-import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   DrvsError,
   type MigrationMode,
@@ -14,17 +14,23 @@ import type { Task } from '../../supervisor/primary/task.js';
 import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
 import type { Freeze } from './freeze.js';
 import { type MoveOutcome, type MoveSteps, runMove } from './move-protocol.js';
+import { PreCopyFailed, preCopy } from './pre-copy.js';
 import type { Turns } from './turns.js';
 
 const MAX_REMEMBERED = 1_024;
 /** Some obstacles last only a moment: a connection that waits to be accepted, a lock that was not foreseen. */
 const MAX_DUMPS = 4;
 
+/** For a step after which the target has the only copy. Together they outlast a restart of an agent or a broken link. */
+const REPEAT_DELAYS_MS = [500, 1_000, 2_000, 4_000, 8_000, 16_000];
+
 interface Move {
   readonly task: Task;
   readonly source: number;
   readonly target: number;
   bytes: number;
+  /** The pre-copies and the final copy. */
+  rounds: number;
   pauseMs: number;
   /** Why the other tasks are frozen while it moves: they could take its locks, or change what it watches unnoticed. */
   freezesFor?: 'its file locks' | 'the files that it watches';
@@ -112,7 +118,7 @@ export class Migrations {
 
   async #move(task: Task, target: number, mode: MigrationMode | undefined): Promise<MigrationResult> {
     const startedMs = performance.now();
-    const move: Move = { task, source: task.index, target, bytes: 0, pauseMs: 0, mode };
+    const move: Move = { task, source: task.index, target, bytes: 0, rounds: 1, pauseMs: 0, mode };
     const [from, to] = [task.record.node, this.deps.peers.nameOf(target)];
     let formerFailure: string | undefined;
     for (let rounds = 1; ; rounds++) {
@@ -149,7 +155,7 @@ export class Migrations {
         bytes,
         pauseMs,
         totalMs: performance.now() - startedMs,
-        rounds: move.mode === 'pre-copy' ? 2 : 1,
+        rounds: move.rounds,
       };
     }
   }
@@ -158,20 +164,23 @@ export class Migrations {
     const { tasks, freeze, table } = this.deps;
     const { turns } = this;
     const { task, source, target } = move;
-    let [pausedAtMs, isCommitted, awaitsLocks] = [0, false, false];
+    let [pausedAtMs, isCommitted, awaitsLocks, isStreamed] = [0, false, false, false];
     return {
       async check() {
         const profile = await attempt.call(source, 'migration.prepare', {
           task: attempt.identity,
           mayStream: true,
         });
+        isStreamed = profile.isStreamed === true;
         if (profile.holdsLocks) move.freezesFor = 'its file locks';
         if (move.freezesFor) await turns.alone(task);
         move.mode = modeOf(profile, move.mode);
         const isPreCopy = move.mode === 'pre-copy';
         const room = isPreCopy ? { ...profile, largeProcessBytes: [] } : profile;
         await attempt.call(target, 'migration.reserve', { task: attempt.identity, profile: room });
-        move.bytes = isPreCopy ? await preCopy(move, attempt, profile) : 0;
+        const copied = isPreCopy ? await preCopy(move, attempt, profile) : [];
+        move.bytes = copied.reduce((sum, bytes) => sum + bytes, 0);
+        move.rounds = copied.length + 1;
         if (move.freezesFor) await freeze.begin(task);
       },
       async begin() {
@@ -204,6 +213,12 @@ export class Migrations {
         } finally {
           isCommitted = task.index === target;
         }
+      },
+      async mayRepeat(nth) {
+        const delayMs = REPEAT_DELAYS_MS[nth - 1];
+        if (!isStreamed || delayMs === undefined || attempt.isObsolete) return false;
+        await sleep(delayMs);
+        return !attempt.isObsolete;
       },
       async release() {
         await attempt.call(target, 'migration.release', {});
@@ -276,24 +291,11 @@ function modeOf({ canPreCopy, memoryBytes }: TaskProfile, wanted: MigrationMode 
   return canPreCopy && isWanted ? 'pre-copy' : 'stop-and-copy';
 }
 
-class PreCopyFailed extends Error {}
-
 const mayBeDueToPreCopy = ({ kind, error }: Exclude<MoveOutcome, { kind: 'moved' }>): boolean =>
   error instanceof PreCopyFailed ||
   (kind === 'stayed' &&
     (!pinnedBy(error) || DrvsError.from(error).details?.stage === 'restore') &&
     ['MigrationFailed', 'InsufficientResources'].includes(DrvsError.from(error).code));
-
-/** @returns the bytes that it has sent */
-async function preCopy({ source, target }: Move, attempt: Attempt, profile: TaskProfile): Promise<number> {
-  const parent = randomUUID();
-  try {
-    const copying = attempt.call(target, 'migration.preCopy', { source, parent, profile });
-    return (await attempt.watch([source, target], copying, parent)).bytes;
-  } catch (cause) {
-    throw new PreCopyFailed(DrvsError.from(cause).message, { cause });
-  }
-}
 
 const alreadyExited = ({ pid, record }: Task): DrvsError =>
   new DrvsError('NotFound', msg`process ${pid} has already exited (exit code ${record.ending?.exitCode})`);

@@ -22,7 +22,8 @@ const ACTIONS = [
 ];
 
 /** Two nodes as the protocol assumes them, with the invariants checked after each action. */
-async function simulate(faults: Record<string, Fault | undefined>) {
+async function simulate(faults: Record<string, Fault | undefined>, { isStreamed = false } = {}) {
+  const seen = new Set();
   const copies = { source: 'running', target: 'none' };
   const images = { source: false, target: false };
   const crashed = new Set<Node>();
@@ -31,7 +32,9 @@ async function simulate(faults: Record<string, Fault | undefined>) {
 
   const act = async (name: string, node: Node | null, action: () => void): Promise<void> => {
     await Promise.resolve();
-    const fault = faults[name];
+    // A streamed task's steps are repeated, and only the first of each has the fault.
+    const fault = seen.has(name) ? undefined : faults[name];
+    if (isStreamed) seen.add(name);
     if (fault === 'source' || fault === 'target') {
       crashed.add(fault);
       copies[fault] = 'none';
@@ -52,7 +55,7 @@ async function simulate(faults: Record<string, Fault | undefined>) {
     begin: () => act('begin', 'source', () => {}),
     async transfer() {
       await act('dump', 'source', () => {
-        images.source = true;
+        images.source = !isStreamed;
         copies.source = 'frozen';
       });
       await act('send', 'source', () => {
@@ -83,9 +86,10 @@ async function simulate(faults: Record<string, Fault | undefined>) {
       }),
     revert: () =>
       act('revert', 'source', () => {
-        need(copies.source === 'running' || images.source);
+        need(copies.source !== 'none' || images.source);
         copies.source = 'running';
       }),
+    mayRepeat: async (nth) => isStreamed && nth < 3,
     discard: (node) =>
       act(node, node, () => {
         images[node] = false;
@@ -123,6 +127,16 @@ test('a target that crashes before the commit costs the task nothing', async () 
   for (const action of ['check', 'begin', 'dump', 'send', 'restore', 'retire', 'lock']) {
     expect((await simulate({ [action]: 'target' })).copies).toEqual({ source: 'running', target: 'none' });
   }
+});
+
+test('a streamed task survives a transient fault of any step before its release, and never runs twice', async () => {
+  for (const action of ACTIONS.slice(0, ACTIONS.indexOf('release')))
+    for (const fault of FAULTS) {
+      const { outcome, violations } = await simulate({ [action]: fault }, { isStreamed: true });
+      expect(violations).toEqual([]);
+      if (fault === 'refuse' || fault === 'silence')
+        expect([action, outcome.kind]).not.toEqual([action, 'lost']);
+    }
 });
 
 test('any fault at any step leaves one copy, or reports the loss', async () => {

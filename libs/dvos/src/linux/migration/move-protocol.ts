@@ -9,6 +9,7 @@
  * Never two copies: the target's copy is held until `release`, which follows the end of the source's copy and the commit.
  * The source is reverted only if there was no commit. So a rollback need not wait for a target that is unreachable.
  * No silent loss: the source keeps its checkpoint until the commit, and every other end is returned as `lost`.
+ * A streamed task leaves no checkpoint at the source, so from `retire` on a step that fails is repeated before a rollback.
  */
 
 /** A step that throws may have been carried out all the same, except `commit`. */
@@ -29,6 +30,8 @@ export interface MoveSteps {
   release(): Promise<void>;
   /** The source runs the task again, wherever the transfer has stopped. */
   revert(): Promise<void>;
+  /** Waits before the `nth` repetition of a failed `retire`, `lock` or `commit`. @returns false to roll back instead */
+  mayRepeat(nth: number): Promise<boolean>;
   /** Removes the checkpoint and what else the move has left on that node. Never throws, and does not wait long. */
   discard(node: 'source' | 'target'): Promise<void>;
 }
@@ -49,9 +52,7 @@ export async function runMove(steps: MoveSteps): Promise<MoveOutcome> {
   try {
     await steps.begin();
     await steps.transfer();
-    await steps.retire();
-    await steps.lock();
-    await steps.commit();
+    for (const step of ['retire', 'lock', 'commit'] as const) await repeated(steps, step);
   } catch (cause) {
     return rollBack(steps, cause);
   }
@@ -62,6 +63,16 @@ export async function runMove(steps: MoveSteps): Promise<MoveOutcome> {
     return { kind: 'lost', on: 'target', cause: error, error };
   } finally {
     await Promise.all([steps.discard('source'), steps.discard('target')]);
+  }
+}
+
+async function repeated(steps: MoveSteps, step: 'retire' | 'lock' | 'commit'): Promise<void> {
+  for (let nth = 1; ; nth++) {
+    try {
+      return await steps[step]();
+    } catch (error) {
+      if (!(await steps.mayRepeat(nth))) throw error;
+    }
   }
 }
 

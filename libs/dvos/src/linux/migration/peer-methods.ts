@@ -14,13 +14,20 @@ const MigrationMethods = {
   'migration.check': CheckpointServices['checkpoint.check'],
   'migration.prepare': { params: OfTask.extend({ mayStream: z.boolean().optional() }), result: TaskProfile },
   'migration.reserve': { params: OfTask.extend({ profile: TaskProfile }), result: Done },
-  /** After `migration.reserve`: the target fetches the memory of the running task from `source`, as the checkpoint `parent`. */
+  /**
+   * After `migration.reserve`: the target fetches the memory of the running task from `source`, as the checkpoint `parent`.
+   * If it returns `dirtyBytes`, both nodes can repeat that for the pages written since.
+   */
   'migration.preCopy': {
     params: Attempt.extend({ source: z.int(), parent: z.uuid(), profile: TaskProfile }),
-    result: z.object({ bytes: z.number() }),
+    result: z.object({ bytes: z.number(), dirtyBytes: z.number().optional() }),
   },
   /** Like `migration.send`, for that. */
-  'migration.sendMemory': { params: Attempt.extend({ parent: z.uuid() }), result: z.array(CheckpointFile) },
+  'migration.sendMemory': {
+    params: Attempt.extend({ parent: z.uuid(), expectedBytes: z.int().min(0).optional() }),
+    result: z.array(CheckpointFile),
+  },
+  'migration.measureDirty': { params: Attempt, result: CheckpointServices['checkpoint.measureDirty'].result },
   /** The target fetches the task from `source`, restores it and holds it. */
   'migration.receive': {
     params: Deferring.extend({ source: z.int() }),

@@ -32,8 +32,8 @@ interface Attempt extends Checkpoint {
   /** Aborted when it is reverted or discarded. */
   readonly ended: AbortController;
   profile?: TaskProfile;
-  /** The memory that was copied before the pause. */
-  parent?: Checkpoint;
+  /** The rounds of memory that were copied before the pause, oldest first. */
+  readonly parents: Checkpoint[];
   /** This copy of the task may run only when the primary says so. */
   isHeld?: boolean;
   isDiscarded?: boolean;
@@ -157,18 +157,25 @@ export class SliceMigration {
     const { peers, agent } = this;
     servePeers(peers, 'migration.preCopy', async ({ id, source, parent, profile }) => {
       const attempt = this.#known(id);
-      attempt.parent = { id: parent, folder: '', files: [] };
+      const round: Checkpoint = { id: parent, folder: '', files: [] };
+      const expectedBytes = attempt.parents.push(round) > 1 ? profile.bytes : undefined;
       // The attempt has reserved the task's memory already.
       const room = { id: parent, profile: { ...profile, memoryBytes: 0 } };
-      attempt.parent.folder = (await this.#track(attempt, () => agent('checkpoint.reserve', room))).folder;
-      return this.#fetch(attempt, attempt.parent, source);
+      round.folder = (await this.#track(attempt, () => agent('checkpoint.reserve', room))).folder;
+      const { bytes } = await this.#fetch(attempt, round, source, expectedBytes);
+      // A source of an earlier release does not know the request.
+      const dirty = await callPeer(peers, source, 'migration.measureDirty', { id }).catch(() => undefined);
+      return { bytes, dirtyBytes: dirty?.bytes };
     });
-    servePeers(peers, 'migration.sendMemory', async ({ id, parent }, _from, context) => {
+    servePeers(peers, 'migration.measureDirty', ({ id }) =>
+      agent('checkpoint.measureDirty', { task: this.#known(id).task }),
+    );
+    servePeers(peers, 'migration.sendMemory', async ({ id, parent, expectedBytes }, _from, context) => {
       const attempt = this.#known(id);
-      const params = { id: parent, task: attempt.task };
-      attempt.parent = { id: parent, folder: '', files: [] };
+      const params = { id: parent, task: attempt.task, parent: attempt.parents.at(-1)?.id };
+      attempt.parents.push({ id: parent, folder: '', files: [] });
       const { folder } = await this.#track(attempt, () =>
-        agent('checkpoint.prepare', { ...params, mayStream: attempt.profile?.isStreamed }),
+        agent('checkpoint.prepare', { ...params, mayStream: attempt.profile?.isStreamed, expectedBytes }),
       );
       const dump = this.#track(attempt, async () => (await agent('checkpoint.preDump', params)).files);
       return sendImages(folder, dump, chunksOf(attempt, context));
@@ -230,6 +237,7 @@ export class SliceMigration {
       task,
       calls: new Set<Promise<unknown>>(),
       ended: new AbortController(),
+      parents: [],
       folder: '',
       files: [],
     };
@@ -276,7 +284,7 @@ export class SliceMigration {
       keepsRunning,
       keepsLocks,
       defersLocks: attempt.defersLocks,
-      parent: attempt.parent?.id,
+      parent: attempt.parents.at(-1)?.id,
       areOthersFrozen: this.#frozenFor === task.pid,
     };
     const { files, holdsLocks } = await this.#track(attempt, () => this.agent('checkpoint.dump', params));
@@ -293,8 +301,13 @@ export class SliceMigration {
     return { ...received, ...(await this.#restore(attempt)) };
   }
 
-  /** @param checkpoint the attempt's own, or its parent */
-  async #fetch(attempt: Attempt, checkpoint: Checkpoint, source: number): Promise<{ bytes: number }> {
+  /** @param checkpoint the attempt's own, or one of its parents */
+  async #fetch(
+    attempt: Attempt,
+    checkpoint: Checkpoint,
+    source: number,
+    expectedBytes?: number,
+  ): Promise<{ bytes: number }> {
     const { peers } = this;
     const { id, ended, defersLocks } = attempt;
     using receiver = new ImageReceiver(checkpoint.folder, (file) =>
@@ -307,7 +320,13 @@ export class SliceMigration {
     const options = { ...NO_TIMEOUT, signal: ended.signal, onChunk };
     checkpoint.files = await (checkpoint === attempt
       ? callPeer(peers, source, 'migration.send', { id, defersLocks }, options)
-      : callPeer(peers, source, 'migration.sendMemory', { id, parent: checkpoint.id }, options));
+      : callPeer(
+          peers,
+          source,
+          'migration.sendMemory',
+          { id, parent: checkpoint.id, expectedBytes },
+          options,
+        ));
     await receiver.finish(checkpoint.files);
     return { bytes: checkpoint.files.reduce((sum, { bytes }) => sum + bytes, 0) };
   }
@@ -317,8 +336,10 @@ export class SliceMigration {
   }
 
   #restore(attempt: Attempt, isLate?: boolean): Promise<{ awaitsLocks?: boolean }> {
-    const { task, parent, defersLocks } = attempt;
-    const params = { ...stateOf(attempt), task, parent: parent && stateOf(parent), defersLocks, isLate };
+    const { task, parents, defersLocks } = attempt;
+    const ancestors = parents.map(stateOf);
+    const parent = ancestors.pop();
+    const params = { ...stateOf(attempt), task, parent, ancestors, defersLocks, isLate };
     return this.#track(attempt, () => this.agent('checkpoint.restore', params));
   }
 
@@ -358,8 +379,8 @@ export class SliceMigration {
     ended.abort(new DrvsError('Cancelled', 'it was removed from the node'));
     const pending = [...calls];
     const discard = async (): Promise<void> => {
-      await this.agent('checkpoint.discard', { id });
-      if (attempt.parent) await this.agent('checkpoint.discard', { id: attempt.parent.id });
+      for (const each of [attempt, ...attempt.parents])
+        await this.agent('checkpoint.discard', { id: each.id });
     };
     await discard();
     await Promise.allSettled(pending);

@@ -145,8 +145,9 @@ export class CheckpointFolder {
   }
 
   get bytes(): number {
-    const parent = this.hasBegun('restore') ? [join(this.images, 'parent')] : [];
-    return statsIn(this.path, this.images, ...parent).reduce(
+    const nested = [this.images];
+    while (isFolder(join(nested.at(-1)!, 'parent'))) nested.push(join(nested.at(-1)!, 'parent'));
+    return statsIn(this.path, ...nested).reduce(
       (sum, { size, blocks }) => sum + Math.min(size, 512 * blocks),
       0,
     );
@@ -198,19 +199,27 @@ export class CheckpointFolder {
 
   /** Resolves when the task is saved and held. Its release ends it, unless `keepsRunning`. @throws StepFailed */
   dump(runtime: Runtime, container: string, keepsRunning: boolean, parent?: CheckpointFolder): Promise<void> {
-    const since = parent ? ['--parent-path', relative(this.images, parent.images)] : [];
     return this.#runUntilHeld(
       'dump',
       runtime,
-      ['checkpoint', ...(runtime.dumpOptions ?? []), ...since, ...(keepsRunning ? ['--leave-running'] : [])],
+      [
+        'checkpoint',
+        ...(runtime.dumpOptions ?? []),
+        ...this.#since(parent),
+        ...(keepsRunning ? ['--leave-running'] : []),
+      ],
       container,
     );
   }
 
   /** Saves the memory of a task that runs on. @throws StepFailed */
-  preDump(runtime: Runtime, container: string): Promise<void> {
+  preDump(runtime: Runtime, container: string, parent?: CheckpointFolder): Promise<void> {
     writeFileSync(join(this.path, 'dump.container'), container);
-    return this.#run('dump', runtime, ['checkpoint', PRE_DUMP], container);
+    return this.#run('dump', runtime, ['checkpoint', PRE_DUMP, ...this.#since(parent)], container);
+  }
+
+  #since(parent?: CheckpointFolder): string[] {
+    return parent ? ['--parent-path', relative(this.images, parent.images)] : [];
   }
 
   /**
@@ -218,11 +227,8 @@ export class CheckpointFolder {
    * So they are moved there. @param from by default, where the link leads that a dump has left
    */
   takeParent(from?: string): void {
-    const inside = join(this.images, 'parent');
-    const isLinked = lstatSync(inside, { throwIfNoEntry: false })?.isSymbolicLink();
-    const source = isLinked ? realpathSync(inside) : from;
-    if (isLinked) unlinkSync(inside);
-    if (source !== undefined) renameSync(source, inside);
+    if (from === undefined) nestLinkedParents(this.images);
+    else renameSync(from, join(this.images, 'parent'));
   }
 
   get hasParent(): boolean {
@@ -396,6 +402,19 @@ export class CheckpointFolder {
   #read(name: string): string {
     return this.#has(name) ? readFileSync(join(this.path, name), 'utf8') : '';
   }
+}
+
+const isFolder = (path: string): boolean =>
+  lstatSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+
+/** The oldest goes first, as a link is relative. */
+function nestLinkedParents(images: string): void {
+  const link = join(images, 'parent');
+  if (!lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink()) return;
+  const parent = realpathSync(link);
+  nestLinkedParents(parent);
+  unlinkSync(link);
+  renameSync(parent, link);
 }
 
 const statsIn = (...folders: string[]): Stats[] =>

@@ -86,8 +86,8 @@ export class CheckpointStore {
     return folder;
   }
 
-  /** For `moreBytes` beyond what checkpoint `id` takes now. @throws DrvsError InsufficientResources */
-  requireRoom(id: string, moreBytes: number): void {
+  /** How much more checkpoint `id` can take. */
+  roomFor(id: string): number {
     let [used, pending] = [0, 0];
     for (const other of this.ids) {
       const { bytes } = this.folder(other);
@@ -95,13 +95,21 @@ export class CheckpointStore {
       if (other !== id) pending += Math.max(0, (this.#promised.get(other) ?? 0) - bytes);
     }
     const { bavail, bsize } = statfsSync(join(this.path, '..'));
-    const room =
-      Math.min(limitOf(this.slice().memoryBytes) - used, bavail * bsize, availableMemoryBytes()) - pending;
+    return (
+      Math.min(limitOf(this.slice().memoryBytes) - used, bavail * bsize, availableMemoryBytes()) - pending
+    );
+  }
+
+  /** For `moreBytes` beyond what checkpoint `id` takes now. @throws DrvsError InsufficientResources */
+  requireRoom(id: string, moreBytes: number): void {
+    const room = this.roomFor(id);
     if (moreBytes <= room) return;
     throw new DrvsError(
       'InsufficientResources',
       `its checkpoint needs ${mib(moreBytes)} more of the host's /dev/shm, and there is room for ${mib(Math.max(0, room))}`,
-      { hint: 'Move one task at a time, or free memory on the host.' },
+      {
+        hint: 'Move one task at a time, free memory on the host, or enlarge its /dev/shm: `mount -o remount,size=95% /dev/shm`.',
+      },
     );
   }
 

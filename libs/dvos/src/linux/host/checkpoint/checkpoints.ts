@@ -29,6 +29,7 @@ import {
 import type { CheckpointHost } from './checkpoint-host.js';
 import { mib } from './checkpoint-store.js';
 import { requireSavableRegisters } from './cpu-profile.js';
+import { dirtyBytesOf } from './dirty-memory.js';
 import { runInHome } from './home-commands.js';
 import { explainRefusal, pinnedError } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
@@ -94,7 +95,7 @@ export class Checkpoints {
   prepare(
     id: string,
     { pid }: TaskIdentity,
-    mayStream = false,
+    { mayStream = false, expectedBytes }: Options<'checkpoint.prepare'> = {},
   ): Promise<{ folder: string; profile: TaskProfile }> {
     return this.#queue.run(id, async () => {
       await this.host.requireMovable(pid);
@@ -110,24 +111,34 @@ export class Checkpoints {
       );
       profile.folders = this.host.siteFoldersOf(pid);
       profile.holdsLocks = holdsSharedLock(await openFilesOf(pids));
-      profile.isStreamed = mayStream && profile.memoryBytes >= STREAMED_FROM_BYTES;
+      const { store } = this.host;
+      const bytes = expectedBytes ?? profile.bytes;
+      profile.isStreamed =
+        mayStream && (profile.memoryBytes >= STREAMED_FROM_BYTES || bytes > store.roomFor(id));
       const streamedBytes = profile.isStreamed
-        ? profile.largeProcessBytes.reduce((sum, bytes) => sum + bytes, 0)
+        ? profile.largeProcessBytes.reduce((sum, each) => sum + each, 0)
         : 0;
-      const folder = this.host.store.create(id, profile.bytes - streamedBytes);
+      const folder = store.create(id, Math.max(0, bytes - streamedBytes));
       if (profile.isStreamed) folder.markStreamed(this.host.uid);
       return { folder: folder.images, profile };
     });
   }
 
-  preDump(id: string, task: TaskIdentity): Promise<{ files: CheckpointFile[] }> {
+  async measureDirty({ pid }: TaskIdentity): Promise<{ bytes: number }> {
+    return { bytes: await dirtyBytesOf(this.host.processesOf(pid)) };
+  }
+
+  preDump(id: string, task: TaskIdentity, parentId?: string): Promise<{ files: CheckpointFile[] }> {
     return this.#queue.run(id, async () => {
       const [folder, runtime] = [
         this.host.store.existing(id),
         await this.host.runtimeFor(this.host.homeOf(task.pid)),
       ];
+      const parent = parentId === undefined ? undefined : this.host.store.existing(parentId);
       this.host.hideFreezer(task.pid);
-      await this.#withinRoom(id, folder, () => folder.preDump(runtime, this.host.containerOf(task.pid)));
+      await this.#withinRoom(id, folder, () =>
+        folder.preDump(runtime, this.host.containerOf(task.pid), parent),
+      );
       return { files: await packState(folder.images, await this.#readKey(), task) };
     });
   }
@@ -237,17 +248,13 @@ export class Checkpoints {
   restore(
     id: string,
     task: TaskIdentity,
-    { stateBytes, parent, ...options }: Options<'checkpoint.restore'>,
+    { stateBytes, parent, ancestors = [], ...options }: Options<'checkpoint.restore'>,
   ): Promise<{ awaitsLocks: boolean }> {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       if (!folder.hasBegun('restore'))
         await unpackState(folder.images, await this.#readKey(), task, stateBytes);
-      if (parent && !folder.hasParent) {
-        const earlier = this.host.store.existing(parent.id);
-        await unpackState(earlier.images, await this.#readKey(), task, parent.stateBytes);
-        folder.takeParent(earlier.images);
-      }
+      if (parent && !folder.hasParent) await this.#nestParents(folder, task, [...ancestors, parent]);
       await this.#restore(id, folder, task, options);
       this.#arriving.delete(id);
       return { awaitsLocks: folder.awaitsLocks };
@@ -311,6 +318,24 @@ export class Checkpoints {
     await this.host.store.removeAll();
     this.#restoring.clear();
     this.#arriving.clear();
+  }
+
+  /** Moves each pre-dump into the next checkpoint. A repeated request finds the first ones moved already. */
+  async #nestParents(
+    folder: CheckpointFolder,
+    task: TaskIdentity,
+    parents: readonly { id: string; stateBytes: number }[],
+  ): Promise<void> {
+    const chain = [...parents.map(({ id }) => this.host.store.folder(id)), folder];
+    const first = Math.max(
+      0,
+      chain.findLastIndex(({ hasParent }) => hasParent),
+    );
+    for (const [nth, { id, stateBytes }] of parents.entries().drop(first)) {
+      const { images } = this.host.store.existing(id);
+      await unpackState(images, await this.#readKey(), task, stateBytes);
+      chain[nth + 1]!.takeParent(images);
+    }
   }
 
   #requireMemory(id: string, bytes: number): void {
