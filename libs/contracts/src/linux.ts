@@ -45,6 +45,12 @@ export const LinuxSpec = z.object({
   /** The department's images, for `apptainer`. */
   images: z.array(z.object({ name: z.string(), digest: z.string() })).optional(),
   queue: z.object(QueuePolicy.shape).optional(),
+  /** The slices that drains have taken from their nodes, and that a restore brings back. */
+  drained: z
+    .array(
+      z.object({ node: z.string(), nowOn: z.string(), cpuMilli: z.int(), memoryMiB: z.int(), gpus: z.int() }),
+    )
+    .optional(),
 });
 export type LinuxSpec = z.infer<typeof LinuxSpec>;
 

@@ -113,7 +113,7 @@ export function upgradeTests() {
 }
 
 export function drainLimitTests() {
-  test('fails at its limit, or requeues the job, which runs again when the node is back', async () => {
+  test('fails at its limit, or requeues the job, which runs with those submitted meanwhile when the node is back', async () => {
     await until('the GPU is back after the upgrade', () =>
       inLab('test -e /dev/nvidia0', 'node1').then(() => true),
     );
@@ -132,9 +132,14 @@ export function drainLimitTests() {
       restarts: 1,
       detail: 'requeued for the maintenance of node1',
     });
+    const meanwhile = await until('the queue accepts a job for the drained GPU', () =>
+      submit('--gpus=1', 'true'),
+    );
+    await untilJob(meanwhile, { state: 'PENDING', reason: 'ReqNodeNotAvail' });
+    await expect(submit('--gpus=9', 'true')).rejects.toThrow('Requested node configuration is not available');
     await inLab('touch again-done');
     await sh('drvs node restore node1');
-    await untilJob(id, { state: 'COMPLETED' });
+    for (const each of [id, meanwhile]) await untilJob(each, { state: 'COMPLETED' });
     expect(await inLab('cat again.out')).toMatch(/^began\n.*DUE TO JOB REQUEUE.*\nbegan$/);
   });
 

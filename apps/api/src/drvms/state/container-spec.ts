@@ -1,4 +1,5 @@
 import {
+  CDI_PREFIX,
   type ContainerSpec,
   capabilitiesOf,
   DEVICES_PER_CONTAINER,
@@ -18,6 +19,7 @@ import { isFenced } from '../../cluster/nodes/fenced.js';
 import { isOldContainer } from '../../cluster/nodes/mixed-releases.js';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+
 import { addressOf } from './drvm-address.js';
 import { environmentSpecOf, WITH_CURRENT_VERSION } from './drvm-environment.js';
 import { digestOf } from './drvm-image.js';
@@ -63,6 +65,15 @@ export const WITH_SPEC = {
   },
   devices: { include: { device: true }, orderBy: { id: 'asc' } },
   ports: { orderBy: { port: 'asc' } },
+  departures: {
+    select: {
+      ceiling: true,
+      deviceKeys: true,
+      node: { select: { name: true } },
+      toNode: { select: { name: true } },
+    },
+    orderBy: { id: 'asc' },
+  },
   shares: WITH_GROUP,
   owner: { select: { role: true, restricted: true } },
   seat: { select: { id: true } },
@@ -117,6 +128,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         homeGiB: pooledDiskGiB(drvm),
         ...peopleSettingsOf(drvm.request),
         ...grantsOf(drvm),
+        ...drainedSlicesOf(drvm),
         ...(drvm.environment !== null && {
           environment: environmentSpecOf(drvm.environment, drvm.environmentRow),
         }),
@@ -173,6 +185,16 @@ function networkOf(drvm: SpecifiedDrvm, nodeId: string): NetworkGrants {
     ...(restricted.length > 0 && { restricted }),
     ...(address && { address }),
   };
+}
+
+function drainedSlicesOf({ dvos, departures }: SpecifiedDrvm): Pick<LinuxSpec, 'drained'> {
+  if (!capabilitiesOf(dvos).slurmJobs || departures.length === 0) return {};
+  const drained = departures.map(({ node, toNode, ceiling, deviceKeys }) => {
+    const { cpuMilli, memoryMiB } = ceiling as ResourceAmounts;
+    const gpus = deviceKeys.filter((key) => key.startsWith(CDI_PREFIX)).length;
+    return { node: node.name, nowOn: toNode.name, cpuMilli, memoryMiB, gpus };
+  });
+  return { drained };
 }
 
 /** The department's site accounts and images, for a DRVM that can use them. */

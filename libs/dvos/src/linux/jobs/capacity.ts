@@ -11,6 +11,8 @@ import { JobError } from './job-error.js';
 const MIB = 1_048_576;
 /** Of each slice, so that a shell and `squeue` can run beside a full queue. Tasks outside jobs use half of it before they count. */
 const KEPT_MIB = 32;
+/** What jobs get of a slice without memory. */
+const EMPTY_MIB = -capabilitiesOf('linux').memoryOverheadMiB - KEPT_MIB;
 /** Tasks outside jobs take a CPU from the queue when they use this much of it. */
 const BUSY_CPU = 0.75;
 
@@ -71,10 +73,36 @@ export function defaultMemoryPerCpuMiB(deps: CapacityDeps): number {
   return Math.max(KEPT_MIB, shares.length > 0 ? Math.min(...shares) : 0);
 }
 
+type Ceiling = NodeAmounts & { parts: number };
+
+/** Adds to a node's slice, which it creates if need be. */
+function grow(slices: Ceiling[], node: string, cpuMilli: number, memoryMiB: number, gpus = 0): void {
+  const at = slices.findIndex((slice) => slice.node === node);
+  const before = slices[at] ?? { cpus: 0, memoryMiB: EMPTY_MIB, gpus: 0 };
+  slices[at < 0 ? slices.length : at] = {
+    node,
+    cpus: slotsOf({ cpuMilli: before.cpus * 1_000 + cpuMilli }),
+    memoryMiB: before.memoryMiB + memoryMiB,
+    gpus: before.gpus + gpus,
+    parts: 0,
+  };
+}
+
+/** The slices as they will be once the drained nodes are restored. */
+function afterRestore({ spec }: Parts<'spec'>, now: readonly Ceiling[]): Ceiling[] {
+  const slices = [...now];
+  for (const { node, nowOn, cpuMilli, memoryMiB, gpus } of spec().linux?.drained ?? []) {
+    grow(slices, nowOn, -cpuMilli, -memoryMiB);
+    grow(slices, node, cpuMilli, memoryMiB, gpus);
+  }
+  return slices.filter(({ memoryMiB }) => memoryMiB > 0);
+}
+
 /** A slice that does not respond may be large enough, so nothing is refused meanwhile. @throws JobError */
-export function requireFit(deps: CapacityDeps, request: JobRequest): void {
+export function requireFit(deps: CapacityDeps & Parts<'spec'>, request: JobRequest): void {
   const ceilings = jobSlices(deps).map(({ ceiling }) => ({ ...ceiling, parts: 0 }));
   if (ceilings.length < deps.peers.all().length || placeJob(request, ceilings)) return;
+  if (placeJob(request, afterRestore(deps, ceilings))) return;
   const describe = ({ cpus, memoryMiB, gpus }: NodeAmounts): string =>
     `${cpus} CPUs, ${memoryMiB}M and ${gpus} GPUs`;
   const sizes = [...Map.groupBy(ceilings, describe)].map(
@@ -95,14 +123,11 @@ export function unfitAfterDrain(
   { node, gains }: Params<'job.listUnfit'>,
 ): (request: JobRequest) => boolean {
   const before = jobSlices(deps).map(({ ceiling }) => ({ ...ceiling, parts: 0 }));
-  const after = before.filter((slice) => slice.node !== node).map((slice) => ({ ...slice }));
-  const emptyMiB = -capabilitiesOf('linux').memoryOverheadMiB - KEPT_MIB;
+  const after = before.filter((slice) => slice.node !== node);
   for (const [name, own] of Map.groupBy(gains, (gain) => gain.node)) {
-    if (!after.some((slice) => slice.node === name))
-      after.push({ node: name, cpus: 0, memoryMiB: emptyMiB, gpus: 0, parts: 0 });
-    const slice = after.find((each) => each.node === name)!;
-    slice.cpus = slotsOf({ cpuMilli: own.reduce((sum, gain) => sum + gain.cpuMilli, slice.cpus * 1_000) });
-    slice.memoryMiB += own.reduce((sum, gain) => sum + gain.memoryMiB, 0);
+    const sum = (amount: 'cpuMilli' | 'memoryMiB'): number =>
+      own.reduce((total, gain) => total + gain[amount], 0);
+    grow(after, name, sum('cpuMilli'), sum('memoryMiB'));
   }
   // As in the scheduler, a job is not held to a node that has left.
   const withoutNode = (request: JobRequest): JobRequest => ({

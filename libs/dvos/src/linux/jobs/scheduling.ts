@@ -78,7 +78,8 @@ export class Scheduling {
     const isPaused = this.#isMoving || performance.now() < this.#pausedUntilMs;
     const { starts, moves, first, tooLarge } = scheduleJobs(isPaused ? { ...state, waiting: [] } : state);
     this.#commonReason = isPaused ? 'Resources' : first ? 'Priority' : 'None';
-    const lacksNodes = state.nodes.length < deps.peers.all().length;
+    const lacksNodes =
+      state.nodes.length < deps.peers.all().length || deps.spec().linux?.drained !== undefined;
     for (const id of tooLarge)
       this.#reasons.set(
         id,
