@@ -37,6 +37,23 @@ export function addressTests() {
     await sh('drvs drvm delete other --yes');
   });
 
+  test('keeps its DRVM on the nodes of its segment, in a drain and a resize', async () => {
+    // Of the nodes, only node2 and node3 are in this network.
+    const range = { first: '10.0.0.14', last: '10.0.0.14', prefixLength: 30, router: '10.0.0.13' };
+    await sh(`drvs setting set network.addresses '${JSON.stringify(range)}'
+      drvs drvm create near --tenant fisica --dvos linux --cpu 0.2 --memory 256Mi --nodes node2
+      drvs drvm network near --address auto`);
+    const targets = async () =>
+      (await json('node drain node2 --dry-run')).drvms.find(({ name }) => name === 'near').to;
+    expect(await targets()).toEqual(['node3']);
+    await sh('drvs node cordon node3');
+    expect(await targets()).toEqual([]);
+    await sh('drvs node uncordon node3');
+    expect(await refusalOf('drvm resize near nodes=+node1')).toContain('it is not on 10.0.0.12/30');
+    await sh('drvs drvm delete near --yes');
+    await setRange(ADDRESS, ADDRESS);
+  });
+
   test('is the source of TCP, UDP and ICMP from every node, within the grants', async () => {
     for (const [kind, port] of Object.entries({ echo: 7000, tick: 7001, udp: 7000 }))
       await background(kind, `./peer.py serve ${kind} ${port}`);

@@ -12,7 +12,8 @@ export function discoverInterfaces(): NetworkInterface[] {
   } catch {
     names = Object.keys(addresses);
   }
-  return names.sort().map((name) => {
+  // In a network namespace, /sys may be that of the host.
+  return [...new Set([...names, ...Object.keys(addresses)])].sort().map((name) => {
     const folder = `/sys/class/net/${name}`;
     const speed = Number(readText(`${folder}/speed`) ?? Number.NaN);
     const state = readText(`${folder}/operstate`) ?? 'unknown';

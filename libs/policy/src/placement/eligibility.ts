@@ -77,6 +77,12 @@ export function brokenTerms(
 function rejectAsHost(node: NodeSnapshot, host: HostNeeds): RejectedNode | null {
   const missing = missingOf(node, host);
   if (missing.length > 0) return because(node, 'dvos-unsupported', `it lacks ${missing.join(', ')}`);
+  if (host.segment?.nodeIds.includes(node.id) === false)
+    return because(
+      node,
+      'other-group',
+      `it is not on ${host.segment.name}, the segment of the DRVM's address`,
+    );
   const other = host.chosen?.filter((trait) => !node.traits?.includes(trait)) ?? [];
   return other.length > 0
     ? because(node, 'other-group', `it lacks ${other.join(', ')}, which the DRVM's other nodes have`)

@@ -36,6 +36,8 @@ export interface HostNeeds {
   alike: readonly string[];
   /** Those traits, once they are chosen. */
   chosen?: readonly string[];
+  /** The network of the DRVM's own address, and the nodes that are on it. */
+  segment?: { name: string; nodeIds: readonly string[] };
   /** Its disk is in the nodes' storage pool. */
   isPooled?: boolean;
 }

@@ -3,6 +3,7 @@ import type { PlacementPlan, PlacementRequest } from '@drvs/policy';
 import type { Actor } from '../../platform/access/actor.js';
 import type { Database, Transaction } from '../../platform/database/database.js';
 import { deviceRepository } from '../state/device.repository.js';
+import { segmentOf } from '../state/drvm-segment.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { type Affinities, hostOf, nodeTermsOf, type PlacementTerms } from './placement-terms.js';
 
@@ -34,11 +35,15 @@ export async function resolveAffinities(
 /** What an existing DRVM demands of a node that it comes to, amounts aside. */
 export async function rulesOf(
   tx: Transaction,
-  drvm: Pick<DrvmRow, 'id' | 'dvos' | 'replicas' | 'request'> & { slices: { exclusive: boolean }[] },
+  drvm: Pick<DrvmRow, 'id' | 'dvos' | 'replicas' | 'request' | 'address' | 'addressSettings'> & {
+    slices: { exclusive: boolean }[];
+  },
 ): Promise<PlacementRequest> {
   const rules = await tx.drvmAffinity.findMany({ where: { drvmId: drvm.id } });
   const others = (kind: string): string[] =>
     rules.filter((rule) => rule.kind === kind).map(({ otherId }) => otherId);
+  const [host, segment] = [hostOf(drvm), segmentOf(drvm)];
+  const nodes = segment ? await tx.node.findMany({ select: { id: true, inventory: true } }) : [];
   return {
     total: NO_RESOURCES,
     replicas: drvm.replicas,
@@ -46,7 +51,10 @@ export async function rulesOf(
     exclusive: drvm.slices.some(({ exclusive }) => exclusive),
     policy: 'spread',
     ...nodeTermsOf(drvm.request),
-    host: hostOf(drvm),
+    host: host && {
+      ...host,
+      segment: segment && { name: segment.name, nodeIds: nodes.filter(segment.includes).map(({ id }) => id) },
+    },
     togetherWith: others('together'),
     apartFrom: others('apart'),
   };

@@ -25,6 +25,7 @@ import { isReadOff } from '../../cluster/power/power-state.js';
 import type { NodeBindings } from '../../cluster/slices/outages.js';
 import { hostOf, nodeTermsOf } from '../../drvms/placement/placement-terms.js';
 import { ceilingOf, heldOf } from '../../drvms/state/container-spec.js';
+import { type Segment, segmentOf } from '../../drvms/state/drvm-segment.js';
 import { isImageOnPrimary } from '../../drvms/state/image-node.js';
 import { isReplicated, replicasOf } from '../../drvms/state/protection.js';
 import type { Drvm, DrvmAffinity, Inventory, Node, NodeFailure, NodePower, Slice } from '../../gen/client.js';
@@ -69,6 +70,8 @@ export type LiveDrvm = Pick<
   | 'replicas'
   | 'dvos'
   | 'suspendedAt'
+  | 'address'
+  | 'addressSettings'
 > &
   NodeBindings & {
     affinities: Pick<DrvmAffinity, 'otherId' | 'kind'>[];
@@ -136,6 +139,10 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
     ),
   );
   const taints = new Set(nodes.flatMap((node) => node.taints));
+  const segments = new Map(drvms.map((drvm) => [drvm.id, segmentOf(drvm)]));
+  const inUse = [
+    ...new Map(segments.values().flatMap((each) => (each ? [[each.name, each] as const] : []))).values(),
+  ];
   const isAnyCurrent = hasCurrentAgent(nodes);
   const outdated = new Set(
     (isAnyCurrent ? nodes : []).flatMap(({ slices }) =>
@@ -151,12 +158,13 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
       .slice(0, 16),
     atMs,
     nodes: nodes.map((node) => ({
-      ...nodeRecord(node, forbidden, state),
+      ...nodeRecord(node, forbidden, inUse, state),
       taints: taintsOf(node, isAnyCurrent),
     })),
     drvms: drvms.map((drvm): DrvmRecord => {
       const { require, forbid, tolerate } = demands.get(drvm.id)!;
       const { traits = [], chosen = [] } = hostOf(drvm) ?? {};
+      const segment = segments.get(drvm.id);
       const of = (kind: string): string[] =>
         drvm.affinities.filter((rule) => rule.kind === kind).map(({ otherId }) => otherId);
       return {
@@ -170,7 +178,14 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
           slices.some((slice) => slice.drvmId === drvm.id && slice.exclusive),
         ),
         // A DRVM is a trait of the nodes that it is on, and what a node lacks is one too.
-        requires: [...traits, ...chosen, ...require, ...forbid.map(lacking), ...of('together').map(holding)],
+        requires: [
+          ...traits,
+          ...chosen,
+          ...require,
+          ...forbid.map(lacking),
+          ...of('together').map(holding),
+          ...(segment ? [onSegment(segment)] : []),
+        ],
         tolerates: [...taints].filter((taint) => isTolerated(taint, tolerate)),
         avoids: of('apart'),
         replicasApart: 'node',
@@ -283,6 +298,7 @@ export function generationsOf({ nodes, drvms }: Pick<LiveState, 'nodes' | 'drvms
 }
 
 const lacking = (trait: string): string => `not:${trait}`;
+const onSegment = ({ name }: Segment): string => `segment:${name}`;
 const holding = (drvmId: string): string => `holds:${drvmId}`;
 
 const POWER: Readonly<Record<ReturnType<typeof nodeState>, NodePowerState>> = {
@@ -296,6 +312,7 @@ const POWER: Readonly<Record<ReturnType<typeof nodeState>, NodePowerState>> = {
 function nodeRecord(
   node: LiveNode,
   forbidden: ReadonlySet<string>,
+  segments: readonly Segment[],
   { atMs, switchable }: LiveState,
 ): NodeRecord {
   const { total, heldBack } = ledgerOf(node.inventories);
@@ -318,6 +335,7 @@ function nodeRecord(
       ...traits,
       ...[...forbidden].filter((trait) => !traits.includes(trait)).map(lacking),
       ...node.slices.map(({ drvmId }) => holding(drvmId)),
+      ...segments.filter((segment) => segment.includes(node)).map(onSegment),
     ],
     cpu: cpuOf(node.inventory),
     taints: node.taints,

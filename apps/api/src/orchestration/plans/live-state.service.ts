@@ -147,6 +147,8 @@ function readDrvms(tx: Transaction): Promise<LiveDrvm[]> {
       dvos: true,
       suspendedAt: true,
       request: true,
+      address: true,
+      addressSettings: true,
       affinities: { select: { otherId: true, kind: true } },
       ...NODE_BINDINGS,
       tenant: { select: { weight: true } },
