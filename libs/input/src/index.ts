@@ -10,6 +10,7 @@ export {
 export { parseInstant } from './dates.js';
 export { InputError } from './input-error.js';
 export { parseNumber, parsePercent, parseWholeNumber } from './numbers.js';
+export { parseSources, withSources } from './port-sources.js';
 export { SettingsError, SettingsFile } from './settings-file.js';
 export { suggestName } from './spelling.js';
 export { decodeText, parseJsonFile } from './text-files.js';

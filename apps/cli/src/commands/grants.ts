@@ -1,7 +1,7 @@
+import { withSources } from '@drvs/input';
 import type { Command } from 'commander';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
-import { withSources } from './network.js';
 
 const listOf = (items: readonly string[]): string => items.join(', ') || '-';
 

@@ -1,4 +1,5 @@
 import type { DrvmNetworkView } from '@drvs/contracts';
+import { parseSources, withSources } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderFacts, renderTable } from '../output/table.js';
@@ -100,19 +101,12 @@ export function parsePublished(text: string, before: PublishedPort[] = []): Publ
   return [...before, { node, port: Number(port), to: Number(to), ...(from && { from: parseSources(from) }) }];
 }
 
-const parseSources = (text: string): string[] =>
-  parseRanges(text).map((range) => (range.includes('/') ? range : `${range}/32`));
-
 function parseOpened(text: string, before: OpenPort[] = []): OpenPort[] {
   const [, port, from] = /^(\d+)(?:@(.+))?$/.exec(text) ?? [];
   if (port === undefined)
     throw usage(`"${text}" is not a port`, 'Write PORT or PORT@RANGES, as 5432@10.1.0.0/16.');
-  return [...before, { port: Number(port), from: from ? parseSources(from) : [] }];
+  return [...before, { port: Number(port), from: parseSources(from) }];
 }
-
-/** As `--open` and `--publish` take it. */
-export const withSources = (port: string | number, from: readonly string[] = []): string =>
-  from.length > 0 ? `${port}@${from.join(',')}` : String(port);
 
 function parseUnpublished(text: string, before: { node: string; port: number }[] = []) {
   const [, node, port] = /^([^:]+):(\d+)$/.exec(text) ?? [];

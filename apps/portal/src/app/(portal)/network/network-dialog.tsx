@@ -1,4 +1,5 @@
 'use client';
+import { parseSources, withSources } from '@drvs/input';
 import { Textarea, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
@@ -18,10 +19,6 @@ const entriesOf = (text: string): string[] =>
     .replace(/,\s+/g, ',')
     .split(/\s+/)
     .filter(Boolean);
-const sourcesOf = (text?: string): string[] =>
-  text?.split(',').map((range) => (range.includes('/') ? range : `${range}/32`)) ?? [];
-const withSources = (port: string | number, from?: readonly string[] | null): string =>
-  from?.length ? `${port}@${from.join(',')}` : String(port);
 
 export const portsOf = ({ publish }: Gql.NetworkFieldsFragment): string[] =>
   publish.map(({ node, port, to, from }) => withSources(`${node}:${port}:${to}`, from));
@@ -46,12 +43,12 @@ export function NetworkDialog({
         outbound: words('outbound'),
         publish: entriesOf(text('publish')).map((word) => {
           const [, node = '', port, to, from] = PORT.exec(word) ?? [];
-          return { node, port: Number(port), to: Number(to), from: sourcesOf(from) };
+          return { node, port: Number(port), to: Number(to), from: parseSources(from) };
         }),
         address: text('address') || 'none',
         open: entriesOf(text('open')).map((word) => {
           const [, port, from] = OPEN_PORT.exec(word) ?? [];
-          return { port: Number(port), from: sourcesOf(from) };
+          return { port: Number(port), from: parseSources(from) };
         }),
       },
     });
