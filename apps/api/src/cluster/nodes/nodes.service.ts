@@ -13,6 +13,7 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { decodeCursor, keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byReference } from '../../platform/http/reference.js';
 import { ApiAuthority } from '../../platform/tls/api-authority.js';
+import { sliceRepository } from '../slices/slice.repository.js';
 import { requireLost } from './lost-node.js';
 import { nodeRepository } from './node.repository.js';
 import { NodeReads } from './node-reads.js';
@@ -158,6 +159,7 @@ export class NodesService {
         requireLost(row, holders, loss);
         for (const handler of this.#lostNodeHandlers) await handler(tx, row, actorLabel(actor));
       }
+      await sliceRepository.renewSpecsOfDrvmsDrainedFrom(tx, id);
       await nodeRepository.remove(tx, id);
       await recordEvent(tx, {
         kind: 'node.removed',

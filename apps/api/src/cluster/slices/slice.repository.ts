@@ -228,6 +228,13 @@ export const sliceRepository = {
     WHERE drvm_id IN (SELECT drvm_id FROM slice WHERE node_id = ${nodeId}::uuid)`;
   },
 
+  /** Before the node's departures are deleted: a job queue then stops counting on that node. */
+  async renewSpecsOfDrvmsDrainedFrom(tx: Writer, nodeId: string): Promise<void> {
+    await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation')
+    WHERE drvm_id IN (SELECT d.id FROM departure p JOIN drvm d ON d.id = p.drvm_id
+      WHERE p.node_id = ${nodeId}::uuid AND d.linux_number IS NOT NULL)`;
+  },
+
   /** Only of running containers that have applied their current spec. */
   async renewAppliedSpecs(pool: pg.Pool, ids: readonly string[]): Promise<void> {
     await pool.query(

@@ -1,4 +1,5 @@
 import {
+  Amounts,
   CDI_PREFIX,
   type ContainerSpec,
   capabilitiesOf,
@@ -19,6 +20,7 @@ import { isFenced } from '../../cluster/nodes/fenced.js';
 import { isOldContainer } from '../../cluster/nodes/mixed-releases.js';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { fromAmounts } from '../../platform/resources/amounts.js';
 
 import { addressOf } from './drvm-address.js';
 import { environmentSpecOf, WITH_CURRENT_VERSION } from './drvm-environment.js';
@@ -190,7 +192,7 @@ function networkOf(drvm: SpecifiedDrvm, nodeId: string): NetworkGrants {
 function drainedSlicesOf({ dvos, departures }: SpecifiedDrvm): Pick<LinuxSpec, 'drained'> {
   if (!capabilitiesOf(dvos).slurmJobs || departures.length === 0) return {};
   const drained = departures.map(({ node, toNode, ceiling, deviceKeys }) => {
-    const { cpuMilli, memoryMiB } = ceiling as ResourceAmounts;
+    const { cpuMilli, memoryMiB } = fromAmounts(Amounts.parse(ceiling));
     const gpus = deviceKeys.filter((key) => key.startsWith(CDI_PREFIX)).length;
     return { node: node.name, nowOn: toNode.name, cpuMilli, memoryMiB, gpus };
   });

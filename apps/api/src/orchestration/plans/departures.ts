@@ -24,8 +24,10 @@ export async function noteMove(
   const { drvmId, fromId, toId } = move;
   await returnDevices(tx, drvmId, toId);
   // It is back on its original node, or that part of it which once left.
-  const { count } = await tx.departure.deleteMany({ where: { drvmId, nodeId: toId, toNodeId: fromId } });
-  if (count > 0 || fromId === drained) await announceDepartures(tx, [drvmId]);
+  await tx.departure.deleteMany({ where: { drvmId, nodeId: toId, toNodeId: fromId } });
+  // A job queue accepts the jobs that will fit once its slices are back.
+  const drvm = await tx.drvm.findUnique({ where: { id: drvmId }, select: { dvos: true } });
+  if (capabilitiesOf(drvm?.dvos).slurmJobs) await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
   // What was away, and here for the time being, has moved on.
   if (!move.isPart)
     await tx.departure.updateMany({ where: { drvmId, toNodeId: fromId }, data: { toNodeId: toId } });
@@ -85,23 +87,8 @@ async function returnDevices(tx: Transaction, drvmId: string, nodeId: string): P
 
 /** What left a node stays where it is: nobody waits for it to come back any more. */
 export async function forgetDepartures(tx: Transaction, nodeId: string): Promise<void> {
-  const departures = await tx.departure.findMany({ where: { nodeId }, select: { drvmId: true } });
+  await sliceRepository.renewSpecsOfDrvmsDrainedFrom(tx, nodeId);
   await tx.departure.deleteMany({ where: { nodeId } });
-  await announceDepartures(
-    tx,
-    departures.map(({ drvmId }) => drvmId),
-  );
-}
-
-/** A job queue accepts the jobs that will fit once its slices are back. */
-async function announceDepartures(tx: Transaction, drvmIds: string[]): Promise<void> {
-  const drvms = await tx.drvm.findMany({
-    where: { id: { in: drvmIds } },
-    select: { id: true, dvos: true },
-    orderBy: { id: 'asc' },
-  });
-  for (const { id, dvos } of drvms)
-    if (capabilitiesOf(dvos).slurmJobs) await sliceRepository.renewSpecsOfDrvm(tx, id);
 }
 
 /** The slices, as `drvm@node`, that a restore left away only because their DRVM was busy. */

@@ -188,6 +188,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     }
     return {
       settle: async (tx) => {
+        await forgetDepartures(tx, nodeId);
         await nodeRepository.remove(tx, nodeId);
         await recordEvent(tx, {
           kind: 'node.removed',
