@@ -30,7 +30,9 @@ export const until = (what: string, condition: () => Promise<unknown>) =>
 
 /** It writes `NAME.out`, and its exit code into `NAME.code`. */
 export const background = (name: string, command: string) =>
-  sh(`rm -f ${name}.code; (set +e; ${command}; echo $? >${name}.code) >${name}.out 2>&1 </dev/null &`);
+  sh(
+    `rm -f ${name}.code; (set +e; ${command}; echo $? >${name}.code) >${name}.out 2>&1 </dev/null & echo $! >>shells`,
+  );
 
 export async function outcomeOf(name: string) {
   const code = await until(`${name} ends`, async () => deskFile(`${name}.code`));
@@ -140,6 +142,8 @@ export function setUpSite(): void {
     const stop = (node) =>
       `ssh ${node} 'service agent stop; cd /srv/drvs; DRVS_AGENT_CONFIG=$PWD/agent.conf node current/apps/node-agent/dist/main.js stop-containers'`;
     await Promise.all(NODES.map((node) => machines.run(stop(node))));
+    // The desk has no process namespace that would end its servers.
+    await machines.run('for pid in $(cat shells); do [ ! /proc/$pid/cwd -ef . ] || pkill -P $pid; done');
     await machines.stop();
   }, SLOW_MS);
 }
