@@ -26,7 +26,7 @@ export const inLab = (script: string, node = '') =>
   sh(`drvs run ${node && `--node ${node}`} lab /bin/sh -c '${script}'`).then((text) => text.trim());
 export const deskFile = (name: string) => readFileSync(join(machines.folder, 'desk', name), 'utf8');
 export const until = (what: string, condition: () => Promise<unknown>) =>
-  eventually(what, condition, 180_000);
+  eventually(what, condition, SLOW_MS / 2);
 
 /** It writes `NAME.out`, and its exit code into `NAME.code`. */
 export const background = (name: string, command: string) =>
