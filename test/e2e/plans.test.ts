@@ -33,12 +33,16 @@ describe('plans over a running cluster', () => {
   };
 
   it('a balance moves one of two programs that compete on a node, and says why', async () => {
-    // Not the home: its servers need the CPU too.
-    const pids = [await computations.start('reactor', 'node2'), await computations.start('reactor', 'node2')];
+    // Not on the primary, whose servers need the CPU too. A program that prints waits for the primary, and on a busy
+    // host can do so for most of a measurement. This one is always runnable.
+    const request = { program: '/bin/burn', args: ['1000000000'], node: 'node2' };
+    const pids = [];
+    while (pids.length < 2)
+      pids.push((await stack.rest<{ pid: number }>('POST', 'drvms/reactor/processes', request)).body.pid);
     const dry = await stack.drvs('plan', 'balance');
     expect(dry).toMatchObject({ code: 0 });
     expect(dry.stdout).toMatch(
-      /move .*reactor\/\d+ .*primes.* node2 -> node[13] .* the run queue shrinks by/,
+      /move .*reactor\/\d+ .*burn.* node2 -> {2}node[13] .* the run queue shrinks by/,
     );
     expect(dry.stdout).toMatch(/Nothing has been done/);
     expect([...(await places()).values()]).toEqual(['node2', 'node2']);
@@ -50,9 +54,14 @@ describe('plans over a running cluster', () => {
     ]);
     const after = await places();
     expect(new Set(pids.map((pid) => after.get(pid))).size).toBe(2);
+    for (const pid of pids) {
+      await stack.rest('POST', `drvms/reactor/processes/${pid}/kill`, { signal: 'SIGKILL' });
+      await stack.rest('GET', `drvms/reactor/processes/${pid}/wait?timeoutSeconds=30`);
+    }
   }, 60_000);
 
   it('a drain moves all that a DRVM holds off a node, nothing new comes to it, and a restore brings it back', async () => {
+    for (const node of ['node2', 'node3']) await computations.start('reactor', node);
     const request = { program: '/bin/sleep', args: ['3600'], node: 'node2' };
     while (waiting.length < 4)
       waiting.push((await stack.rest<{ pid: number }>('POST', 'drvms/reactor/processes', request)).body.pid);
