@@ -138,7 +138,11 @@ export function drainLimitTests() {
     await untilJob(meanwhile, { state: 'PENDING', reason: 'ReqNodeNotAvail' });
     await expect(submit('--gpus=9', 'true')).rejects.toThrow('Requested node configuration is not available');
     await inLab('touch again-done');
-    await sh('drvs node restore node1');
+    expect((await json('node restore node1')).stays).toEqual([]);
+    expect((await json('drvm show lab')).nodes.map(({ node, cpu }) => `${node} ${cpu}`).sort()).toEqual([
+      'node1 3',
+      'node2 3',
+    ]);
     for (const each of [id, meanwhile]) await untilJob(each, { state: 'COMPLETED' });
     expect(await inLab('cat again.out')).toMatch(/^began\n.*DUE TO JOB REQUEUE.*\nbegan$/);
   });

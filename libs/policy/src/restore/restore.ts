@@ -1,9 +1,10 @@
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
 import { planBalance } from '../balance/balance.js';
 import { ClusterState } from '../plan/cluster-state.js';
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
 import type { Plan, PlanStep } from '../plan/plan.js';
 import { Rejections } from '../plan/rejections.js';
+import { mapAmounts } from '../snapshot/amounts.js';
 import { bringBack, type Departure } from './bring-back.js';
 
 /** After maintenance: what left comes back, or stays where it went, or load comes as a balance finds it. */
@@ -59,7 +60,7 @@ export function planRestore(
   }
   const steps = [...open];
   if (mode === 'return') {
-    for (const departure of [...departures].reverse()) {
+    for (const departure of combined(departures).reverse()) {
       const drvm = state.drvms.get(departure.drvm)?.name ?? departure.drvm;
       const where = state.nodes.get(departure.to)?.name ?? departure.to;
       const back = bringBack(state, { ...departure, from: nodeId }, policy.migration, {
@@ -71,4 +72,14 @@ export function planRestore(
     }
   }
   return completePlan('restore', input, steps, rejections);
+}
+
+/** A drain that waits for some tasks moves a slice in several parts. Those that are on the same node return as one. */
+function combined(departures: readonly Departure[]): Departure[] {
+  return [...Map.groupBy(departures, ({ drvm, to }) => `${drvm}@${to}`).values()].map((parts) => {
+    const sumOf = (kind: 'guaranteed' | 'ceiling'): ResourceAmounts =>
+      mapAmounts((name) => parts.reduce((sum, part) => sum + part[kind][name], 0));
+    const pids = parts.flatMap((part) => part.pids);
+    return { ...parts[0]!, guaranteed: sumOf('guaranteed'), ceiling: sumOf('ceiling'), pids };
+  });
 }

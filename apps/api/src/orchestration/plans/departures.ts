@@ -36,7 +36,7 @@ export async function noteMove(
     guaranteed: move.guaranteed as unknown as Prisma.InputJsonObject,
     ceiling: move.ceiling as unknown as Prisma.InputJsonObject,
     pids: move.pids,
-    merged: move.merges || move.isPart,
+    merged: move.merges,
     deviceKeys: move.isPart
       ? []
       : (move.outages ?? []).flatMap(({ kind, name }) => (kind === 'device.released' ? name : [])),

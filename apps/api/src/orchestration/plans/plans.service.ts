@@ -1,4 +1,5 @@
 import {
+  Amounts,
   ClusterPlanStep,
   ClusterPlanView,
   DrvsError,
@@ -52,12 +53,6 @@ const Basis = z.object({
   slices: z.record(z.string(), z.string().nullable()).default({}),
 });
 type Basis = z.infer<typeof Basis>;
-const Terms = z.object({
-  cpu: z.number(),
-  memoryMiB: z.number(),
-  diskGiB: z.number(),
-  networkMbps: z.number(),
-});
 
 const WITH_STATE = { operation: { select: { state: true } } } as const;
 type PlanRow = Plan & { operation?: { state: string } | null };
@@ -417,8 +412,8 @@ export class PlansService {
       drvm: drvmId,
       from: nodeId,
       to: toNodeId,
-      guaranteed: fromAmounts(Terms.parse(guaranteed)),
-      ceiling: fromAmounts(Terms.parse(ceiling)),
+      guaranteed: fromAmounts(Amounts.parse(guaranteed)),
+      ceiling: fromAmounts(Amounts.parse(ceiling)),
       pids: z.array(z.int()).parse(pids),
       merges: merged,
     }));
