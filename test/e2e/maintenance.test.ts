@@ -3,6 +3,7 @@ import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { addressTests, holderTests } from './maintenance/addresses.js';
 import { gatewayTests } from './maintenance/gateway.js';
 import { largeTaskTests } from './maintenance/large-task.js';
+import { packageTests } from './maintenance/packages.js';
 import { SLOW_MS, setUpSite } from './maintenance/site.js';
 import { drainLimitTests, upgradeTests } from './maintenance/upgrade.js';
 
@@ -18,6 +19,7 @@ describeAsRoot('Maintenance in network namespaces', () => {
   )('with a gateway', () => {
     setUpSite();
     describe('a large task', largeTaskTests);
+    describe('a task with files of the host', packageTests);
     describe("a DRVM's address", addressTests);
     describe('the gateway', gatewayTests);
     describe('an upgrade', upgradeTests);

@@ -29,7 +29,11 @@ export const TaskProfile = CpuProfile.extend({
   image: z.string().max(100),
   container: TaskContainer.pick({ kind: true, digest: true }).optional(),
   /** With the `host` image, the files of `/usr` that it has mapped or open. */
-  files: z.array(z.object({ path: z.string().max(4096), sha256: Sha256 })).max(MAX_COMPARED_FILES),
+  files: z
+    .array(z.object({ path: z.string().max(4096), sha256: Sha256, bytes: Bytes.optional() }))
+    .max(MAX_COMPARED_FILES),
+  /** Its checkpoint can contain those of `files` of which the target has another version. */
+  canCopyFiles: z.boolean().optional(),
   /** The site's folders that it has mounted. */
   folders: z.array(SiteFolder).max(MAX_SITE_FOLDERS).optional(),
   /** With its temporary files. */
@@ -65,6 +69,8 @@ const Checkpoint = z.object({ id: z.uuid() });
 const OfTask = Checkpoint.extend({ task: TaskIdentity });
 const Parent = Checkpoint.extend({ stateBytes: Bytes });
 const Done = z.object({});
+/** Of `TaskProfile.files`, the paths of those that the target needs from the source. */
+export const WantedFiles = z.array(z.string().max(4096)).max(MAX_COMPARED_FILES);
 
 /** Why a task cannot leave its node now; null if nothing is known to keep it. */
 export const MoveCheck = z.object({ obstacle: LocalizableView.nullable() });
@@ -106,8 +112,13 @@ export const CheckpointServices = {
       areOthersFrozen: z.boolean().optional(),
       /** The task's latest pre-dump. Only the pages that were written since are saved. */
       parent: z.uuid().optional(),
+      wantedFiles: WantedFiles.optional(),
     }),
-    result: z.object({ holdsLocks: z.boolean().optional(), files: z.array(CheckpointFile) }),
+    result: z.object({
+      holdsLocks: z.boolean().optional(),
+      hasHostFiles: z.boolean().optional(),
+      files: z.array(CheckpointFile),
+    }),
   },
   /** Source: ends the frozen task. It fails if the task has run since it was saved. */
   'checkpoint.retire': { params: Checkpoint, result: Done },
@@ -119,7 +130,7 @@ export const CheckpointServices = {
   /** Target: checks that such a task can be restored here, and makes room for its files in `folder`. */
   'checkpoint.reserve': {
     params: Checkpoint.extend({ profile: TaskProfile }),
-    result: z.object({ folder: z.string() }),
+    result: z.object({ folder: z.string(), wantedFiles: WantedFiles.optional() }),
   },
   /** Target: gives a file at least this size, at the agent's expense. The supervisor then overwrites it. */
   'checkpoint.allocate': {

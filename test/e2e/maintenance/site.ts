@@ -18,6 +18,9 @@ export const DESK = '10.0.0.2';
 export const SSH = '/usr/bin/ssh -F config';
 export const [OLD, NEW] = ['0.90.0', '0.91.0'];
 
+/** Each node has its own contents here. */
+export const PACKAGES = '/usr/local/src';
+
 export let machines: Machines;
 export const sh = (script: string) => machines.sh(script);
 export const json = async (command: string) => JSON.parse(await sh(`drvs ${command} --json`));
@@ -92,7 +95,8 @@ async function install(): Promise<void> {
       printf '%s\\n' DRVS_API_URL=https://10.0.0.1:3000 DRVS_HOST=10.0.0.1$n DRVS_DATA=${folder}/node$n/agent DRVS_POOL=${folder}/pool \\
         DRVS_CDI=${folder}/cdi DRVS_ENROL_TOKEN=$(drvs node enroll-token --json | jq -r .token) >../node$n/agent.conf
       [ $n != 1 ] || node ../node1/current/apps/node-agent/dist/main.js init-pool ../pool
-      ssh node$n service agent
+      mkdir ../node$n/packages
+      ssh node$n 'mount --bind /srv/drvs/packages ${PACKAGES} && service agent'
     done`);
   await until(
     'the nodes are ready',

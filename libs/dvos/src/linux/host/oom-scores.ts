@@ -9,7 +9,7 @@
 import { writeFileSync } from 'node:fs';
 import type { TaskUsage } from '@drvs/contracts';
 import { readText } from '../../host/sysfs.js';
-import { kibibytes } from './checkpoint/task-profile.js';
+import { kibibytes } from './checkpoint/proc-fields.js';
 import type { Task } from './task.js';
 
 const MAX_ADJUSTMENT = 1_000;

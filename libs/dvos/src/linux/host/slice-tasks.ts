@@ -43,6 +43,8 @@ const MAX_CONCURRENT_FREEZES = 16;
 export interface SiteAccess {
   folders: readonly string[];
   site?: SiteAccount;
+  /** The memory of the host's programs and libraries that it has brought along. */
+  replacedMiB?: number;
 }
 
 export class SliceTasks {
@@ -89,7 +91,9 @@ export class SliceTasks {
     const folder = this.slice.folder.tasks;
     for (const name of readdirSync(folder)) {
       const file = join(folder, name, 'task.json');
-      if (existsSync(file)) this.#add(TaskIdentity.parse(JSON.parse(readFileSync(file, 'utf8'))));
+      if (!existsSync(file)) continue;
+      const stored = JSON.parse(readFileSync(file, 'utf8'));
+      this.#add(TaskIdentity.parse(stored), stored.replacedMiB);
     }
   }
 
@@ -127,7 +131,7 @@ export class SliceTasks {
    */
   async prepare(
     identity: TaskIdentity,
-    { folders, site }: SiteAccess,
+    { folders, site, replacedMiB }: SiteAccess,
     /** `kept`: it is restored where it was saved. */
     source: 'new' | 'copy' | 'kept',
   ): Promise<Task> {
@@ -143,11 +147,11 @@ export class SliceTasks {
     const gpus = isNew ? (identity.reservation?.gpus ?? 'all') : [];
     const common = image === undefined ? await slice.ensure(folders, gpus, { site }) : undefined;
     this.#requireRoom(identity);
-    const task = this.#add(identity);
+    const task = this.#add(identity, replacedMiB);
     makeFolder(task.bundle, 0o711);
     const { root, binds, environment } =
       common ?? (await mountContainer(slice, task, image!, { folders, gpus, site }));
-    replaceJson(join(task.bundle, 'task.json'), { ...identity, environment, site });
+    replaceJson(join(task.bundle, 'task.json'), { ...identity, environment, site, replacedMiB });
     if (site) {
       const groups = [...site.groups, { name: 'user', gid: drvmGidIn(site) }];
       writeReadable(join(task.bundle, 'group'), siteGroupsOf(root, groups));
@@ -264,8 +268,13 @@ export class SliceTasks {
     if (other) throw new DrvsError('StateConflict', `slot ${slot} belongs to task ${other.identity.pid}`);
   }
 
-  #add(identity: TaskIdentity): Task {
-    const task = new Task(identity, this.slice.group(TASKS_GROUP, String(identity.pid)), this.slice.folder);
+  #add(identity: TaskIdentity, replacedMiB?: number): Task {
+    const task = new Task(
+      identity,
+      this.slice.group(TASKS_GROUP, String(identity.pid)),
+      this.slice.folder,
+      replacedMiB,
+    );
     this.#tasks.set(identity.pid, task);
     return task;
   }

@@ -121,10 +121,7 @@ export class TaskLimits {
 
   /** Creates the group of a new task. @throws DrvsError InsufficientResources */
   admit(task: Task, isNew: boolean): void {
-    const {
-      group,
-      identity: { reservation },
-    } = task;
+    const { group, allowance: reservation } = task;
     const leftMiB = this.#leftMiB(this.usedBytes);
     if (leftMiB < MIN_TASK_MEMORY_MIB) {
       throw new DrvsError(
@@ -151,10 +148,7 @@ export class TaskLimits {
     const pids = maxProcesses(this.#memoryMiB);
     let olderBytes = 0;
     for (const task of this.oldestFirst()) {
-      const {
-        group,
-        identity: { reservation },
-      } = task;
+      const { group, allowance: reservation } = task;
       const usedBytes = group.memoryBytes();
       const cap = task.wasStarted
         ? this.#capOf(task)

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { TaskIdentity, TaskUsage } from '@drvs/contracts';
+import type { Reservation, TaskIdentity, TaskUsage } from '@drvs/contracts';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import type { SliceFolder } from '../../supervisor/host/slice-folder.js';
 import type { Bind } from './oci-spec.js';
@@ -24,12 +24,19 @@ export class Task {
     readonly identity: TaskIdentity,
     readonly group: Cgroup,
     private readonly folder: SliceFolder,
+    private readonly replacedMiB = 0,
   ) {
     this.id = `task-${identity.pid}`;
     this.bundle = join(folder.tasks, String(identity.pid));
     this.pidFile = join(this.bundle, 'init.pid');
     this.linkFolder = join(folder.link, String(identity.pid));
     this.view = identity.reservation && new ShareView(this.bundle);
+  }
+
+  /** A job's reservation, and the memory of the libraries that a move has brought along, for which it did not ask. */
+  get allowance(): Reservation | undefined {
+    const { reservation } = this.identity;
+    return reservation && { ...reservation, memoryMiB: reservation.memoryMiB + this.replacedMiB };
   }
 
   updateView(): void {

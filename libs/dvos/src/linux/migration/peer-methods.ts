@@ -1,5 +1,5 @@
 /** What the primary asks of the slices to move, save and resume a task. `id` names one attempt on all nodes. */
-import { CheckpointFile, CheckpointServices, TaskIdentity, TaskProfile } from '@drvs/contracts';
+import { CheckpointFile, CheckpointServices, TaskIdentity, TaskProfile, WantedFiles } from '@drvs/contracts';
 import { z } from 'zod';
 import { PeerMethods, peerProtocol } from '../../supervisor/slice/protocol.js';
 
@@ -34,7 +34,10 @@ const MigrationMethods = {
     result: z.object({ bytes: z.number(), awaitsLocks: z.boolean().optional() }),
   },
   /** Target to source, which saves the task. Chunks: see image-stream.ts. */
-  'migration.send': { params: Deferring, result: z.array(CheckpointFile) },
+  'migration.send': {
+    params: Deferring.extend({ wantedFiles: WantedFiles.optional() }),
+    result: z.array(CheckpointFile),
+  },
   /** The source ends its frozen copy. */
   'migration.retire': { params: Attempt, result: Done },
   /** After that, if the target `awaitsLocks`: its held copy takes them. */

@@ -42,6 +42,9 @@ interface Attempt extends Checkpoint {
   /** The source keeps the task's file locks until it retires its copy. */
   defersLocks?: boolean;
   isRetiring?: boolean;
+  /** The host's files of which the target has other versions. */
+  wantedFiles?: string[];
+  hasHostFiles?: boolean;
 }
 
 export class SliceMigration {
@@ -125,8 +128,8 @@ export class SliceMigration {
     servePeers(peers, 'migration.receive', ({ id, source, defersLocks }) =>
       this.#receive(Object.assign(this.#known(id), { defersLocks }), source),
     );
-    servePeers(peers, 'migration.send', ({ id, defersLocks }, _from, context) =>
-      this.#send(Object.assign(this.#known(id), { defersLocks }), context),
+    servePeers(peers, 'migration.send', ({ id, ...options }, _from, context) =>
+      this.#send(Object.assign(this.#known(id), options), context),
     );
     servePeers(peers, 'migration.retire', ({ id }) => {
       const attempt = this.#known(id);
@@ -160,7 +163,7 @@ export class SliceMigration {
       const round: Checkpoint = { id: parent, folder: '', files: [] };
       const expectedBytes = attempt.parents.push(round) > 1 ? profile.bytes : undefined;
       // The attempt has reserved the task's memory already.
-      const room = { id: parent, profile: { ...profile, memoryBytes: 0 } };
+      const room = { id: parent, profile: { ...profile, memoryBytes: 0, files: [] } };
       round.folder = (await this.#track(attempt, () => agent('checkpoint.reserve', room))).folder;
       const { bytes } = await this.#fetch(attempt, round, source, expectedBytes);
       // A source of an earlier release does not know the request.
@@ -198,10 +201,13 @@ export class SliceMigration {
       };
     });
     servePeers(peers, 'checkpoint.store', async ({ id }) => {
-      const { folder, profile, files } = this.#known(id);
+      const { folder, profile, files, hasHostFiles } = this.#known(id);
       const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
       // Nothing waits for a resumed task, so no room is allocated ahead.
-      await this.#stored.store(id, folder, { files, profile: { ...profile!, bytes, largeProcessBytes: [] } });
+      await this.#stored.store(id, folder, {
+        files,
+        profile: { ...profile!, bytes, largeProcessBytes: [], canCopyFiles: hasHostFiles },
+      });
       return {};
     });
     servePeers(peers, 'checkpoint.reserve', async ({ id, task, stored }, _from, { signal }) => {
@@ -269,9 +275,10 @@ export class SliceMigration {
     if (signal.aborted) await this.slice.tasks.remove(task.pid);
     const attempt = this.#begin(id, task);
     attempt.isHeld = true;
-    attempt.folder = (
-      await this.#track(attempt, () => this.agent('checkpoint.reserve', { id, profile }))
-    ).folder;
+    const { folder, wantedFiles } = await this.#track(attempt, () =>
+      this.agent('checkpoint.reserve', { id, profile }),
+    );
+    Object.assign(attempt, { folder, wantedFiles });
     return {};
   }
 
@@ -284,11 +291,14 @@ export class SliceMigration {
       keepsRunning,
       keepsLocks,
       defersLocks: attempt.defersLocks,
+      wantedFiles: attempt.wantedFiles,
       parent: attempt.parents.at(-1)?.id,
       areOthersFrozen: this.#frozenFor === task.pid,
     };
-    const { files, holdsLocks } = await this.#track(attempt, () => this.agent('checkpoint.dump', params));
-    attempt.holdsLocks = holdsLocks;
+    const { files, holdsLocks, hasHostFiles } = await this.#track(attempt, () =>
+      this.agent('checkpoint.dump', params),
+    );
+    Object.assign(attempt, { holdsLocks, hasHostFiles });
     return files;
   }
 
@@ -309,7 +319,7 @@ export class SliceMigration {
     expectedBytes?: number,
   ): Promise<{ bytes: number }> {
     const { peers } = this;
-    const { id, ended, defersLocks } = attempt;
+    const { id, ended, defersLocks, wantedFiles } = attempt;
     using receiver = new ImageReceiver(checkpoint.folder, (file) =>
       this.#allocate(attempt, file, checkpoint.id),
     );
@@ -319,7 +329,7 @@ export class SliceMigration {
     };
     const options = { ...NO_TIMEOUT, signal: ended.signal, onChunk };
     checkpoint.files = await (checkpoint === attempt
-      ? callPeer(peers, source, 'migration.send', { id, defersLocks }, options)
+      ? callPeer(peers, source, 'migration.send', { id, defersLocks, wantedFiles }, options)
       : callPeer(
           peers,
           source,

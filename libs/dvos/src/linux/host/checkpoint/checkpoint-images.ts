@@ -1,6 +1,8 @@
 import {
   chmodSync,
   closeSync,
+  createReadStream,
+  createWriteStream,
   existsSync,
   linkSync,
   openSync,
@@ -8,9 +10,11 @@ import {
   readFileSync,
   readSync,
   renameSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
 
 /** More than the first entry of any table that `readStart` is used for. */
 const START_BYTES = 8_192;
@@ -54,6 +58,19 @@ export class CheckpointImages {
     writeFileSync(`${path}.part`, contents);
     chmodSync(`${path}.part`, 0o644);
     renameSync(`${path}.part`, path);
+  }
+
+  /** Writes `header`, and then the contents of the file at `source`. */
+  async writeWithFile(name: string, header: Buffer, source: string): Promise<void> {
+    this.write(name, header);
+    await pipeline(
+      createReadStream(source, { highWaterMark: 1_048_576 }),
+      createWriteStream(join(this.folder, name), { flags: 'a' }),
+    );
+  }
+
+  bytesOf(name: string): number {
+    return statSync(join(this.folder, name)).size;
   }
 
   isOverridden(name: string): boolean {

@@ -18,7 +18,7 @@ import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, MAX_TASKS, STATE_FILE } from '@drvs/contracts';
 import { CheckpointFolder } from './checkpoint-folder.js';
-import { kibibytes } from './task-profile.js';
+import { kibibytes } from './proc-fields.js';
 
 const MIB = 1_048_576;
 /** Left to the host. */

@@ -139,6 +139,16 @@ describe("CRIU's table of files", () => {
     await requireCompatible(task, node);
   }, 120_000);
 
+  test('asks for the files of which it has another version, up to a limit', async () => {
+    const { node, task } = await profiles();
+    const other = { ...task.files[0], sha256: '0'.repeat(64) };
+    const wanted = (...files) => requireCompatible({ ...task, canCopyFiles: true, files }, node);
+    expect(await wanted(other, ...task.files.slice(1))).toEqual([other]);
+    await expect(wanted({ ...other, bytes: 257 * MIB })).rejects.toThrow(other.path);
+    for (const path of ['/usr/lib/libabsent.so.1.2', '/usr/../etc/passwd', '/etc/passwd'])
+      await expect(wanted({ ...other, path })).rejects.toThrow(path);
+  }, 120_000);
+
   test('is refused by the name of what differs', async () => {
     const { node, task } = await profiles();
     const [file] = task.files;

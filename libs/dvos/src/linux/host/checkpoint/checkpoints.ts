@@ -31,6 +31,7 @@ import { mib } from './checkpoint-store.js';
 import { requireSavableRegisters } from './cpu-profile.js';
 import { dirtyBytesOf } from './dirty-memory.js';
 import { runInHome } from './home-commands.js';
+import { bytesOf, HostFileCopies, MAX_COPIED_BYTES } from './host-files.js';
 import { explainRefusal, pinnedError } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
 import { RestoredFiles } from './restored-files.js';
@@ -46,6 +47,8 @@ import { type NodeProfile, nodeProfile, requireCompatible, taskProfile } from '.
 const RESTORE_OVERHEAD_BYTES = 16 * 1_048_576;
 /** A task that resumes late is tried again, so it need not wait for the locks that others have taken meanwhile. */
 const LATE_LOCK_WAIT_MS = 5_000;
+/** Of a file that a task brings along: packed, unpacked, and with its new owner. */
+const COPIES_AT_TARGET = 3;
 const ROOM_CHECK_MS = 250;
 const SYNC_TIMEOUT_MS = 120_000;
 /** Prints the DRVM's key. Of two nodes that create it at once, one's link fails. */
@@ -110,6 +113,7 @@ export class Checkpoints {
         this.host.identityOf(pid).container,
       );
       profile.folders = this.host.siteFoldersOf(pid);
+      profile.canCopyFiles = mayStream;
       profile.holdsLocks = holdsSharedLock(await openFilesOf(pids));
       const { store } = this.host;
       const bytes = expectedBytes ?? profile.bytes;
@@ -146,8 +150,15 @@ export class Checkpoints {
   dump(
     id: string,
     task: TaskIdentity,
-    { keepsRunning, keepsLocks, defersLocks, areOthersFrozen, parent: parentId }: Options<'checkpoint.dump'>,
-  ): Promise<{ files: CheckpointFile[]; holdsLocks: boolean }> {
+    {
+      keepsRunning,
+      keepsLocks,
+      defersLocks,
+      areOthersFrozen,
+      parent: parentId,
+      wantedFiles,
+    }: Options<'checkpoint.dump'>,
+  ): Promise<{ files: CheckpointFile[]; holdsLocks: boolean; hasHostFiles: boolean }> {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       const home = this.host.homeOf(task.pid);
@@ -174,6 +185,7 @@ export class Checkpoints {
         });
       if (freesLocks && isTargetOlder && folder.isStreamed)
         throw pinnedError('it is large and holds a file lock; it can move once the target is upgraded');
+      const hasHostFiles = await this.#saveHostFiles(id, task.pid, purpose, wantedFiles);
       await this.#saveScratch(task.pid, folder, purpose);
       if (purpose === 'suspension') await this.host.tryRestore(folder, task.pid, runtime);
       if (keepsRunning || (freesLocks && isTargetOlder)) await folder.release('dump').catch(failed('save'));
@@ -181,7 +193,7 @@ export class Checkpoints {
         await this.host.connect(task);
         await this.#syncFiles(task.pid);
       }
-      return { files: await packState(folder.images, key, task), holdsLocks };
+      return { files: await packState(folder.images, key, task), holdsLocks, hasHostFiles };
     });
   }
 
@@ -226,18 +238,19 @@ export class Checkpoints {
     });
   }
 
-  reserve(id: string, profile: TaskProfile): Promise<{ folder: string }> {
+  reserve(id: string, profile: TaskProfile): Promise<{ folder: string; wantedFiles: string[] }> {
     return this.#queue.run(id, async () => {
       await this.host.runtime();
-      await requireCompatible(profile, await this.#nodeProfile());
+      const wanted = await requireCompatible(profile, await this.#nodeProfile());
+      const memoryBytes = profile.memoryBytes + bytesOf(wanted);
       await this.host.requireSiteFolders(profile.folders ?? []);
       await this.host.unpack(profile.container);
-      this.#requireMemory(id, profile.memoryBytes);
-      const folder = this.host.store.create(id, profile.bytes);
+      this.#requireMemory(id, memoryBytes);
+      const folder = this.host.store.create(id, profile.bytes + COPIES_AT_TARGET * bytesOf(wanted));
       if (profile.isStreamed) folder.markStreamed(this.host.uid);
-      this.#arriving.set(id, profile.memoryBytes);
+      this.#arriving.set(id, memoryBytes);
       await this.host.store.allocateSpares(id, profile.largeProcessBytes);
-      return { folder: folder.images };
+      return { folder: folder.images, wantedFiles: wanted.map(({ path }) => path) };
     });
   }
 
@@ -368,7 +381,14 @@ export class Checkpoints {
         throw new DrvsError('StorageDamaged', 'the checkpoint is damaged: it is of another account');
       await files.beforeRestore();
       plan = processes.planRestore();
-      bundle = await this.host.prepareRestore(task, { folders: files.saved.siteFolders, site }, isReverting);
+      const replacedMiB = Math.ceil(
+        Math.min(files.saved.deleted.replacedBytes, MAX_COPIED_BYTES) / 1_048_576,
+      );
+      bundle = await this.host.prepareRestore(
+        task,
+        { folders: files.saved.siteFolders, site, replacedMiB },
+        isReverting,
+      );
     }
     this.#restoring.set(id, task.pid);
     await folder.restore(runtime, this.host.containerOf(task.pid), bundle, plan).catch(failed('restore'));
@@ -391,6 +411,25 @@ export class Checkpoints {
     await folder.release('restore').catch(failed('restore'));
     this.#restoring.delete(id);
     await this.#discardScratch(task);
+  }
+
+  /** A suspension saves all that fit, as any node may be upgraded before the task resumes. */
+  async #saveHostFiles(
+    id: string,
+    pid: number,
+    purpose: Purpose,
+    wanted: readonly string[] = [],
+  ): Promise<boolean> {
+    const { image, store } = this.host;
+    if (image !== null || this.host.identityOf(pid).container) return false;
+    const copies = new HostFileCopies(store.existing(id));
+    if (purpose === 'suspension') return copies.save(store.roomFor(id));
+    if (wanted.length === 0) return false;
+    if (await copies.save(store.roomFor(id), wanted)) return true;
+    throw new DrvsError(
+      'InsufficientResources',
+      "the host's /dev/shm has no room for the libraries that the target lacks",
+    );
   }
 
   async #saveScratch(pid: number, folder: CheckpointFolder, purpose: Purpose): Promise<void> {

@@ -3,6 +3,7 @@
  * (u32, little-endian). Fields that are not edited keep their bytes. Every function throws a RangeError for malformed input.
  */
 const MAGIC_BYTES = 8;
+const COMMON_MAGIC = 0x5456_4319;
 const [VARINT, FIXED_64, DELIMITED, FIXED_32] = [0, 1, 2, 5];
 
 export interface Field {
@@ -53,6 +54,12 @@ export const entriesOf = (table: Buffer): Message[] => recordsOf(table).map(({ e
 /** A table of the same kind as `table`. */
 export const tableOf = (table: Buffer, records: readonly Buffer[]): Buffer =>
   Buffer.concat([table.subarray(0, MAGIC_BYTES), ...records]);
+
+export function emptyTable(magic: number): Buffer {
+  const table = Buffer.alloc(MAGIC_BYTES);
+  table.writeUInt32LE(magic, table.writeUInt32LE(COMMON_MAGIC));
+  return table;
+}
 
 export const firstEntryOf = (table: Buffer): Message =>
   fieldsOf(slice(table, MAGIC_BYTES + 4, table.readUInt32LE(MAGIC_BYTES)));

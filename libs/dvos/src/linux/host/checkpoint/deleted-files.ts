@@ -1,7 +1,7 @@
 /**
  * CRIU restores a deleted file or folder by creating it under its former name, opening it and removing it. That name may be
  * another file's by now, and other tasks would see it meanwhile. So each gets a hidden name that belongs to this restore alone.
- * The programs and libraries that an upgrade of the host has replaced in the read-only `/usr` are created in `/tmp`.
+ * The programs and libraries that an upgrade of the host has replaced in the read-only `/usr` (host-files.ts) are created in `/tmp`.
  */
 
 import { lstatSync } from 'node:fs';
@@ -11,6 +11,7 @@ import type { CheckpointImages } from './checkpoint-images.js';
 import { type Home, printedPaths, runInHome } from './home-commands.js';
 import { isInHome } from './open-files.js';
 import {
+  ghostName,
   isRemovedFolder,
   onMount,
   type RemappedFile,
@@ -21,8 +22,12 @@ import {
 
 const USABLE_FOLDERS = String.raw`for path; do [ ! -d "$path" ] || [ -L "$path" ] || [ ! -w "$path" ] || printf '%s\0' "$path"; done`;
 
-const ghostOf = ({ remapId }: RemappedFile): string => `ghost-file-${remapId.toString(16)}.img`;
-const isOfHost = ({ path, link }: RemappedFile): boolean => path.startsWith('/usr/') && link === undefined;
+/** A replaced file of the host that an earlier restore has created. */
+const FORMERLY_OF_HOST = /^\/tmp\/\.drvs-\w+-usr-\d+/;
+
+const ghostOf = ({ remapId }: RemappedFile): string => ghostName(remapId);
+const isOfHost = ({ path, link }: RemappedFile): boolean =>
+  (path.startsWith('/usr/') || FORMERLY_OF_HOST.test(path)) && link === undefined;
 
 /** From the nearest one up to the top folder, such as `/home`. */
 function ancestorsOf(path: string): string[] {
@@ -90,7 +95,7 @@ export class DeletedFiles {
     for (const { id, remapId, path, isFolder, link } of this.#files) {
       const nearest = isFolder ? ancestorsOf(path).find((each) => usable.has(each)) : undefined;
       const folder = replaced.has(id) ? '/tmp' : (nearest ?? (isInHome({ path }) ? this.#top : undefined));
-      names.set(id, `${folder ?? posix.dirname(path)}/${this.#prefix}${id}`);
+      names.set(id, `${folder ?? posix.dirname(path)}/${this.#prefix}${replaced.has(id) ? 'usr-' : ''}${id}`);
       if (link === undefined) continue;
       // CRIU removes the link from which it restores, and a later restore of the same checkpoint needs it too.
       names.set(remapId, `${this.#top}/${this.#prefix}${remapId}`);
@@ -102,10 +107,19 @@ export class DeletedFiles {
     return onMount(renamed, replaced, this.images.readMounts(), '/tmp');
   }
 
+  get #replacedGhosts(): string[] {
+    return [...new Set(this.#files.filter(isOfHost).map(ghostOf))];
+  }
+
+  /** The memory that the host's replaced files take in the task's `/tmp`. */
+  get replacedBytes(): number {
+    return this.#replacedGhosts.reduce((sum, ghost) => sum + this.images.bytesOf(ghost), 0);
+  }
+
   /** Their owner, the host's root, has no id in the task's user namespace. */
   #giveReplacedToTask(): void {
     const { uid = TASK_UID, gid = TASK_UID } = this.home.account ?? {};
-    for (const ghost of new Set(this.#files.filter(isOfHost).map(ghostOf)))
+    for (const ghost of this.#replacedGhosts)
       this.images.override(ghost, withOwner(this.images.read(ghost), uid, gid));
   }
 

@@ -1,6 +1,6 @@
 /** Counts the pages with the soft-dirty bit, which a pre-dump clears (the kernel's admin-guide/mm/pagemap). */
 import { open, readFile } from 'node:fs/promises';
-import { kibibytes } from './task-profile.js';
+import { kibibytes } from './proc-fields.js';
 
 const PAGE_BYTES = 4_096;
 const ENTRY_BYTES = 8;

@@ -11,6 +11,7 @@ import type { CheckpointFolder } from './checkpoint-folder.js';
 import { differenceOf, isSameFile, SavedFile, statusesOf } from './file-identity.js';
 import { replayEvents } from './file-watches.js';
 import { type Home } from './home-commands.js';
+import { HostFileCopies } from './host-files.js';
 import { pinnedError, walkObstacle, watchObstacle } from './obstacles.js';
 import { isInHome, openFilesOf } from './open-files.js';
 import { isRepairing } from './repairs.js';
@@ -49,6 +50,7 @@ export class RestoredFiles {
         await this.#dropCachedNames(path);
       }
     }
+    await new HostFileCopies(this.folder).useDiffering();
     await this.#editTables(this.saved.table);
     // Another task may have bound these names since, and needs its sockets back if this restore fails.
     if (!this.saved.isOfMove) await this.saved.onSocketFiles('setAside');

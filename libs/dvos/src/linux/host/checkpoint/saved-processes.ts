@@ -2,10 +2,12 @@
  * Records the saved task's processes, plans the repairs of their restore, and compares the result. A checkpoint of release 0.3.0 or
  * earlier has no snapshot: it is repaired as far as CRIU's own tables allow, and is not compared.
  */
+
 import { msg } from '@drvs/contracts';
 import type { CheckpointFolder, RestorePlan } from './checkpoint-folder.js';
 import { CheckpointImages } from './checkpoint-images.js';
 import { type FileLock, savedLocks, withoutLocks } from './file-locks.js';
+import { HostFileCopies } from './host-files.js';
 import { pinnedError } from './obstacles.js';
 import {
   savedProcesses,
@@ -15,7 +17,7 @@ import {
   writeProcesses,
 } from './process-tree.js';
 import { isRepairing } from './repairs.js';
-import { differencesOf } from './snapshot-comparison.js';
+import { differencesOf, isOnlyDeleted } from './snapshot-comparison.js';
 import { TaskSnapshot, takeSnapshot } from './task-snapshot.js';
 import { controllingMasters, reopenings } from './terminals.js';
 
@@ -85,7 +87,10 @@ export class SavedProcesses {
     if (saved === undefined || facts === undefined) return;
     const restored = await takeSnapshot(facts);
     if (this.folder.awaitsLocks) restored.locks = this.#plannedLocks;
-    const [difference] = differencesOf(saved, restored, (pid) => timerSignalsOf(this.#images, pid));
+    const differences = differencesOf(saved, restored, (pid) => timerSignalsOf(this.#images, pid));
+    const difference = differences.find(
+      (each) => !isOnlyDeleted(each, new HostFileCopies(this.folder).paths),
+    );
     if (difference === undefined) return;
     const [before, after] = [difference.saved, difference.restored].map((value) =>
       value.slice(0, MAX_VALUE_CHARACTERS),

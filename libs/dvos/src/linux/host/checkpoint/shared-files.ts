@@ -6,14 +6,17 @@ import { SHARE_FILES } from '../share-view.js';
 import {
   editEntries,
   editFirstEntry,
+  emptyTable,
   entriesOf,
   find,
   firstEntryOf,
   integerIn,
   type Message,
+  messageOf,
   messagesIn,
   recordsOf,
   tableOf,
+  tableOfEntries,
   textIn,
   withValues,
 } from './criu-tables.js';
@@ -25,6 +28,8 @@ const REMAP = { originalId: 1, remapId: 2, type: 3 };
 const [REMAP_LINKED, REMAP_GHOST] = [0, 1];
 const GHOST = { uid: 1, gid: 2, mode: 3 };
 const MOUNT = { id: 2, path: 7 };
+/** From CRIU's include/magic.h. */
+const MAGIC = { remaps: 0x5913_3954, ghost: 0x5258_3605 };
 const INOTIFY = { watch: 5, inode: 2, mask: 3, handle: 7, path: 4 };
 const SOCKET = { name: 11, permissions: 13, folder: 14, isDeleted: 15, mount: 17 };
 const PIPE_DATA = { inode: 1, bytes: 2 };
@@ -73,6 +78,23 @@ export function remappedFiles(files: Buffer, remaps: Buffer): RemappedFile[] {
     return type === REMAP_GHOST ? file : [];
   });
 }
+
+export const ghostName = (id: number): string => `ghost-file-${id.toString(16)}.img`;
+
+/** What precedes the contents of a deleted regular file. It has no owner yet. */
+export const ghostHeader = (mode: number): Buffer =>
+  tableOfEntries(emptyTable(MAGIC.ghost), [
+    messageOf({ [GHOST.uid]: 0, [GHOST.gid]: 0, [GHOST.mode]: constants.S_IFREG | (mode & 0o777) }),
+  ]);
+
+/** Marks files as deleted. @param ghosts the ids of their saved contents, by the ids of files */
+export const withGhosts = (remaps: Buffer, ghosts: ReadonlyMap<number, number>): Buffer =>
+  tableOfEntries(emptyTable(MAGIC.remaps), [
+    ...entriesOf(remaps).filter((remap) => !ghosts.has(integerIn(remap, REMAP.originalId))),
+    ...[...ghosts].map(([id, ghostId]) =>
+      messageOf({ [REMAP.originalId]: id, [REMAP.remapId]: ghostId, [REMAP.type]: REMAP_GHOST }),
+    ),
+  ]);
 
 /** @param ghost the beginning of the saved contents of a RemappedFile */
 export const isRemovedFolder = (ghost: Buffer): boolean =>

@@ -6,12 +6,13 @@
  *     NOTIFICATIONS                    the restore itself raises them, and they only ask a program to check again
  *     a foreground group               if it had no members, which a terminal cannot be given
  *     a controlling terminal           if the process had lost that of its session, as in a move by release 0.3.0
+ *     the names of open files in /usr  if the task has brought them along (host-files.ts)
  *     IN_EXCL_UNLINK of a watch        without it, a watch only reports more events (task-snapshot.ts leaves it out)
  *
  * docs/internals/linux-migration.md lists what a snapshot does not contain.
  */
 import { constants } from 'node:os';
-import type { ProcessSnapshot, TaskSnapshot } from './task-snapshot.js';
+import { DELETED_FILE, type ProcessSnapshot, type TaskSnapshot } from './task-snapshot.js';
 
 const { SIGCHLD, SIGIO, SIGURG, SIGWINCH, SIGCONT, SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU, SIGPROF, SIGVTALRM } =
   constants.signals;
@@ -55,6 +56,10 @@ export function* differencesOf(
   yield* factDifferences(locksOf(saved), locksOf(restored));
   yield* factDifferences(saved.facts, restored.facts);
 }
+
+/** Whether a descriptor of one of these files differs in nothing but the file's name. */
+export const isOnlyDeleted = ({ saved, restored }: Difference, paths: readonly string[]): boolean =>
+  paths.some((path) => saved.startsWith(`${path},`) && restored === DELETED_FILE + saved.slice(path.length));
 
 function* factDifferences(
   saved: Record<string, string>,

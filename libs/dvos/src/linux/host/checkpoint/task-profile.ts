@@ -1,7 +1,7 @@
 /** What a running task needs of a node, and whether this node has it. */
+
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { readdir, readFile, readlink, realpath, stat, statfs } from 'node:fs/promises';
+import { readdir, readFile, readlink, statfs } from 'node:fs/promises';
 import {
   cpuMismatch,
   DrvsError,
@@ -12,8 +12,16 @@ import {
 } from '@drvs/contracts';
 import { hasSoftDirty } from '../../../host/soft-dirty.js';
 import { measuredCpu, requireSavableRegisters } from './cpu-profile.js';
+import {
+  bytesOf,
+  differingFiles,
+  type HostFile,
+  hasAnyVersion,
+  hostFileAt,
+  MAX_COPIED_BYTES,
+} from './host-files.js';
+import { kibibytes } from './proc-fields.js';
 
-const MAX_CACHED_HASHES = 2 * MAX_COMPARED_FILES;
 /** A scratch disk does not travel in memory. */
 const TMPFS_MAGIC = 0x0102_1994;
 const MAX_NAMED_DIFFERENCES = 5;
@@ -21,8 +29,6 @@ const MAX_NAMED_DIFFERENCES = 5;
 const PROCESS_OVERHEAD_BYTES = 256 * 1024;
 
 export type NodeProfile = Omit<TaskProfile, 'files' | 'memoryBytes' | 'bytes' | 'largeProcessBytes'>;
-
-const hashes = new Map<string, string>();
 
 export async function nodeProfile(key: string, image: string | null): Promise<NodeProfile> {
   return {
@@ -54,8 +60,8 @@ export async function taskProfile(
   }
   const files: TaskProfile['files'] = [];
   for (const path of [...paths].slice(0, MAX_COMPARED_FILES)) {
-    const sha256 = await hashOfHostFile(path);
-    if (sha256 !== null) files.push({ path, sha256 });
+    const file = await hostFileAt(path);
+    if (file !== null) files.push(file);
   }
   const privateBytes = sizes.reduce((sum, bytes) => sum + bytes + PROCESS_OVERHEAD_BYTES, 0);
   const temporary = await temporaryBytes(pids[0]);
@@ -73,8 +79,11 @@ export async function taskProfile(
   };
 }
 
-/** @throws DrvsError MigrationFailed, naming the difference */
-export async function requireCompatible(task: TaskProfile, node: NodeProfile): Promise<void> {
+/**
+ * @returns the files that the task must bring along
+ * @throws DrvsError MigrationFailed, naming the difference
+ */
+export async function requireCompatible(task: TaskProfile, node: NodeProfile): Promise<HostFile[]> {
   const refuse = (message: string, hint: string): never => {
     throw new DrvsError('MigrationFailed', message, { hint });
   };
@@ -86,24 +95,22 @@ export async function requireCompatible(task: TaskProfile, node: NodeProfile): P
   }
   if (!task.container && task.image !== node.image)
     refuse(`the target has the image ${node.image}, not ${task.image}`, other);
-  const different: string[] = [];
-  for (const { path, sha256 } of task.files)
-    if ((await hashOfHostFile(path)) !== sha256) different.push(path);
-  if (different.length > 0) {
+  const different = await differingFiles(task.files);
+  const canCopy = task.canCopyFiles && bytesOf(different) <= MAX_COPIED_BYTES;
+  const lacking = different.map(({ path }) => path).filter((path) => !canCopy || !hasAnyVersion(path));
+  if (lacking.length > 0) {
     refuse(
-      `the target has no identical copy of ${some(different)}`,
+      `the target has no identical copy of ${some(lacking)}`,
       'Install the same packages on both nodes, or give the DRVM an image of its own.',
     );
   }
+  return different;
 }
 
 function some(names: readonly string[]): string {
   const rest = names.length - MAX_NAMED_DIFFERENCES;
   return names.slice(0, MAX_NAMED_DIFFERENCES).join(', ') + (rest > 0 ? ` and ${rest} more` : '');
 }
-
-export const kibibytes = (text: string, name: string): number =>
-  1024 * Number(new RegExp(`^${name}:\\s*(\\d+)`, 'm').exec(text)?.[1] ?? 0);
 
 async function filesOf(pid: number): Promise<string[]> {
   const maps = await readFile(`/proc/${pid}/maps`, 'utf8').catch(() => '');
@@ -121,24 +128,4 @@ async function temporaryBytes(pid: number | undefined): Promise<number> {
     if (usage?.type === TMPFS_MAGIC) bytes += (usage.blocks - usage.bfree) * usage.bsize;
   }
   return bytes;
-}
-
-/** Null unless it is a regular file of `/usr` that anyone may read: the path comes from a guest or a peer. */
-async function hashOfHostFile(path: string): Promise<string | null> {
-  if (!path.startsWith('/usr/') || (await realpath(path).catch(() => null)) !== path) return null;
-  const status = await stat(path);
-  return status.isFile() && (status.mode & 0o004) !== 0 ? hashOf(path) : null;
-}
-
-async function hashOf(path: string): Promise<string> {
-  const { dev, ino, size, ctimeMs } = await stat(path);
-  const version = `${dev}:${ino}:${size}:${ctimeMs}`;
-  const known = hashes.get(version);
-  if (known !== undefined) return known;
-  const hash = createHash('sha256');
-  for await (const chunk of createReadStream(path, { highWaterMark: 1_048_576 })) hash.update(chunk);
-  const sha256 = hash.digest('hex');
-  if (hashes.size >= MAX_CACHED_HASHES) hashes.clear();
-  hashes.set(version, sha256);
-  return sha256;
 }

@@ -26,6 +26,7 @@ const STAT = { state: 0, terminal: 4, foreground: 5, policy: 38, exitStatus: 49 
 const DETAILS =
   /^(eventfd-count:.*|eventfd-semaphore: 1|sigmask:.*|clockid:.*|it_interval:.*|tty-index:.*|tfd:.* data: +\w+)|^inotify (wd:\w+) .*? mask:(\w+)/gm;
 const MAPPING = /^(\w+)-(\w+) (\S+) (\w+) (\S+ \d+) *(.*)$/gm;
+export const DELETED_FILE = 'a deleted file';
 const KERNEL_MAPPING = /^\[(vdso|vvar|vsyscall|uprobes)/;
 /** Reading is synchronous, since /proc of a stopped task never blocks. The agent's other work gets a turn this often. */
 const TURN_MS = 20;
@@ -204,7 +205,7 @@ class SnapshotReader {
 /** A deleted file is restored under another name. A file in /proc looks deleted only in some states of its process. */
 function nameOf(target: string): string {
   if (target.startsWith('/proc/')) return target.replace(' (deleted)', '');
-  return isDeletedTarget(target) ? 'a deleted file' : target;
+  return isDeletedTarget(target) ? DELETED_FILE : target;
 }
 
 /** A one-shot entry of an epoll set that has fired lacks these events, which the kernel adds to any new entry. */
