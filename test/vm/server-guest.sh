@@ -1,6 +1,12 @@
 # Runs inside the guest of server-package.mjs.
 browse() { curl -sSf --cacert authority.crt -b cookies -c cookies "$@"; }
 
+# One gateway runs, and it responds on the SSH port.
+gateway_serves() {
+  pid=$(pgrep -u drvs-server -f dist/gateway.js) && [ "$pid" = "$(pgrep -P "$(main_pid drvs-gateway)")" ] &&
+    ss -Hltnp 'sport = 2222' | grep -q "pid=$pid," && [ "$(timeout 20 bash -c 'head -c 7 </dev/tcp/127.0.0.1/2222')" = SSH-2.0 ]
+}
+
 step 'install'
 systemctl start postgresql@15-main
 dpkg -i ./*-1_*.deb
@@ -17,11 +23,21 @@ drvs login --token "$(jq -r .token /var/lib/drvs-server/bootstrap.json)"
 drvs tenant create physics
 drvs backup create --all
 
-step 'an upgrade restarts the API, and keeps the session'
+step 'a restart of the API leaves the gateway running'
+eventually gateway_serves
+gateway=$(main_pid drvs-gateway)
+systemctl restart drvs-server
+eventually curl -sf http://localhost:3000/readyz
+eventually gateway_serves
+[ "$(main_pid drvs-gateway)" = "$gateway" ]
+
+step 'an upgrade restarts the API and the gateway, and keeps the session'
 before=$(main_pid drvs-server)
 dpkg -i drvs-server_*-2_*.deb
 [ "$(main_pid drvs-server)" != "$before" ]
 eventually browse https://node1:3000/api/v1/tenants/physics
+[ "$(main_pid drvs-gateway)" != "$gateway" ]
+eventually gateway_serves
 
 step 'purge stops everything, and keeps data'
 dpkg --purge drvs-server
