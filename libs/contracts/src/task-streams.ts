@@ -1,5 +1,5 @@
 /**
- * Byte streams into a DRVM, for SSH and applications. Every call names its offset and can be repeated, so a stream outlasts
+ * Byte streams into a DRVM, for SSH, applications and forwarded ports. Every call names its offset and can be repeated, so a stream outlasts
  * a migration, a move of the primary, a suspension and a restart of an agent. It ends when its task or the primary is lost.
  */
 import { z } from 'zod';
@@ -15,6 +15,8 @@ const Instance = z.object({ name: ApplicationName, user: Person.optional() });
 export const StreamTarget = z.discriminatedUnion('kind', [
   /** The task that listens on the port; the person's login task is tried first. */
   z.object({ kind: z.literal('port'), port: Port, user: Person }),
+  /** As `port.connect` chooses the task. A container up to release 0.3.0 refuses this kind. */
+  z.object({ kind: z.literal('forward'), port: Port, pid: z.int().optional() }),
   /** Another host, from the person's login task and so within the DRVM's network grants. */
   z.object({ kind: z.literal('host'), address: z.union([z.ipv4(), z.ipv6()]), port: Port, user: Person }),
   Instance.extend({ kind: z.literal('application') }),
@@ -35,7 +37,10 @@ export type StreamTarget = z.infer<typeof StreamTarget>;
 export const STREAM_ABANDONED_MS = 180_000;
 
 export const StreamMethods = {
-  'stream.open': { params: Stream.extend({ target: StreamTarget }), result: z.object({}) },
+  'stream.open': {
+    params: Stream.extend({ target: StreamTarget }),
+    result: z.object({ pid: z.int().optional() }),
+  },
   /** Acknowledges the bytes before `offset`. The body has the next ones, or none after some seconds. */
   'stream.read': { params: Position, result: z.object({ isEnd: z.boolean() }) },
   /** Takes what fits of the body within some seconds. `isEnd` holds once all of it is taken. */
@@ -45,7 +50,8 @@ export const StreamMethods = {
       /** Counts an upload of this size against the disk limit first, and fails if it does not fit. */
       reserveBytes: z.int().min(0).optional(),
     }),
-    result: z.object({ nextOffset: z.int() }),
+    /** With `isClosed`, the task has closed the connection, and the bytes were discarded. */
+    result: z.object({ nextOffset: z.int(), isClosed: z.boolean().optional() }),
   },
   'stream.close': { params: Stream, result: z.object({}) },
   /** Starts the person's instance unless it runs, and waits some seconds for it to listen. Call it again until it is `ready`. */

@@ -140,6 +140,23 @@ export const portTests = () =>
       socket.destroy();
     });
 
+    test('a forwarded connection ends when its client writes to a server that has closed it', async () => {
+      const { pid } = await startTask(stack, 'lab', [
+        'perl',
+        '-MIO::Socket::INET',
+        '-e',
+        '$| = 1; $s = IO::Socket::INET->new(LocalPort => 82, Listen => 1); print "listening\\n"; close $s->accept; sleep',
+      ]);
+      await prints(pid, 'listening');
+      const socket = open((await forward('0:82')).ports[0]).on('error', () => {});
+      await once(socket.resume(), 'end');
+      await until('it is closed', async () => {
+        socket.write('more');
+        return socket.destroyed;
+      });
+      await kill(pid);
+    });
+
     test('mistakes get a clear error', async () => {
       const { ports, errors } = await forward('0:81');
       await expect(buffer(open(ports[0]))).rejects.toThrow('ECONNRESET');

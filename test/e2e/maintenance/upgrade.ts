@@ -67,6 +67,12 @@ export function upgradeTests() {
       'the upgrade drains the nodes of the DRVM',
       async () => (await json('upgrade')).nodes.filter(({ action }) => action === 'drain').length === 2,
     );
+    // It would have ended with the API.
+    await background('forwarder', 'drvs port-forward lab 9000:8000');
+    await untilPrinted('forwarder', 'forwarding');
+    clients.forwards = 'talk 127.0.0.1 9000';
+    await background('forwards', `./peer.py ${clients.forwards}`);
+    await untilPrinted('forwards', 'running');
     await background(
       'upgrade',
       `drvs upgrade --apply --no-restart --drain-within 10m --run 'ssh $DRVS_NODE "ln -sfn ${NEW} /srv/drvs/current && service agent"'`,

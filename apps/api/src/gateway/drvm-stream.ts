@@ -10,6 +10,10 @@ const BUFFER_BYTES = 512 * 1024;
 
 /** A connection into a DRVM (contracts, task-streams.ts) as a Node.js stream. */
 export class DrvmStream extends Duplex {
+  /** Of the task that has accepted the connection. */
+  pid: number | undefined;
+  /** The task has closed the connection, and discards what is written. */
+  isClosedByTask = false;
   readonly #stream = randomUUID();
   readonly #closed = new AbortController();
   readonly #abort = (): void => void this.destroy(this.link.signal.reason);
@@ -43,7 +47,8 @@ export class DrvmStream extends Duplex {
   }
 
   override _construct(done: (error?: Error) => void): void {
-    this.link.call('stream.open', { stream: this.#stream, target: this.target }).then(() => {
+    this.link.call('stream.open', { stream: this.#stream, target: this.target }).then(({ result }) => {
+      this.pid = result.pid;
       this.#calls--;
       done();
       this.emit('connect');
@@ -87,6 +92,7 @@ export class DrvmStream extends Duplex {
         bytes.subarray(offset - start),
       );
       this.#writeOffset = result.nextOffset;
+      this.isClosedByTask = result.isClosed === true;
     } while (this.#writeOffset < start + bytes.length);
   }
 

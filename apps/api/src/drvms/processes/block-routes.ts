@@ -13,6 +13,8 @@ export const BLOCK_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'file.write',
   'console.input',
   'port.write',
+  'stream.read',
+  'stream.write',
 ]);
 
 interface Route {
@@ -47,11 +49,11 @@ export class BlockRoutes {
       return await (await this.#route(drvm)).callContainer(drvm.id, method, params, options);
     } catch (error) {
       this.#routes.set(drvm, null);
-      // The former primary may have left meanwhile. Only the blocks of files name their offsets.
+      // The former primary may have left meanwhile. Only the blocks of files and streams name their offsets.
       const isStale = ['NodeUnreachable', 'ContainerUnreachable', 'NotFound'].includes(
         DrvsError.from(error).code,
       );
-      if (isStale && method.startsWith('file.')) return throughAgent();
+      if (isStale && /^(file|stream)\./.test(method)) return throughAgent();
       throw error;
     }
   }

@@ -19,7 +19,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 /** One person's use of a DRVM, as the API serves it to a gateway. */
 export class DrvmUse implements DrvmAccess {
   constructor(
-    private readonly uses: DrvmUses,
+    readonly uses: DrvmUses,
     readonly actor: Actor,
     public row: DrvmRow,
   ) {}

@@ -1,4 +1,4 @@
-/** The primary's end of SSH sessions and applications: resumable streams into tasks. */
+/** The primary's end of SSH sessions, applications and forwarded ports: resumable streams into tasks. */
 import {
   APPLICATIONS,
   APPLICATIONS_FOLDER,
@@ -12,6 +12,7 @@ import {
 } from '@drvs/contracts';
 import type { OptionalMethods } from '../../driver/methods.js';
 import { type ResumableChannel, streamEnded } from '../init/resumable-channel.js';
+import type { TaskPorts } from '../network/task-ports.js';
 import type { Parts } from '../primary/parts.js';
 import type { Task } from '../primary/task.js';
 import { type ApplicationDeps, Applications, servesAnotherPerson } from './applications.js';
@@ -42,7 +43,8 @@ export class Interactive {
   #sftpServerName: string | undefined;
 
   readonly methods: OptionalMethods['logins'] = {
-    'stream.open': ({ stream, target }, { signal }) => this.#open(stream, target, signal).then(() => ({})),
+    'stream.open': ({ stream, target }, { signal }) =>
+      this.#open(stream, target, signal).then((pid) => ({ pid })),
     'stream.read': async ({ stream, offset }, context) => {
       const channel = this.#require(stream);
       channel.acknowledge(offset);
@@ -54,7 +56,7 @@ export class Interactive {
       const channel = this.#require(stream);
       if (reserveBytes) await this.deps.uploads.reserveUpload(reserveBytes);
       await this.#until(channel, context, () => channel.write(offset, context.body, isEnd));
-      return { nextOffset: channel.state.writeOffset };
+      return { nextOffset: channel.state.writeOffset, isClosed: channel.state.phase === 'closed' };
     },
     'stream.close': ({ stream }) => {
       this.#close(this.#find(stream));
@@ -65,7 +67,10 @@ export class Interactive {
       this.#applications.stop(name, user, orAll).then(() => ({})),
   };
 
-  constructor(private readonly deps: InteractiveDeps) {
+  constructor(
+    private readonly deps: InteractiveDeps,
+    private readonly ports: TaskPorts,
+  ) {
     this.logins = new Logins(deps);
     this.#applications = new Applications(deps);
     const sweep = setInterval(() => {
@@ -125,10 +130,13 @@ export class Interactive {
     if (channel) this.#known.delete(channel.state.name);
   }
 
-  async #open(name: string, target: StreamTarget, signal: AbortSignal): Promise<void> {
+  /** @returns the pid of the task that has accepted it, unless that has ended since */
+  async #open(name: string, target: StreamTarget, signal: AbortSignal): Promise<number | undefined> {
     // A repeated call must not run a command twice.
     const earlier = this.#find(name);
-    if (earlier && (await this.#connects(earlier, signal))) return;
+    if (earlier && (await this.#connects(earlier, signal)))
+      return this.deps.table.alive().find(({ session }) => session.connections.resumable.includes(earlier))
+        ?.pid;
     // The login task may be older than the current version of the software environment.
     const command =
       target.kind === 'session' &&
@@ -147,7 +155,9 @@ export class Interactive {
         signal.throwIfAborted();
         const channel = task.session.connections.openResumable(name, this.#nextWindowBytes(), address, port);
         if (greeting) channel.greet(greeting);
-        if (await this.#connects(channel, signal)) return;
+        if (!(await this.#connects(channel, signal))) continue;
+        if (target.kind === 'forward') this.ports.noteServed(task, port);
+        return task.pid;
       }
     }
     if (target.kind === 'application') this.#applications.requireNotKilled(target.name, target.user);
@@ -184,6 +194,18 @@ export class Interactive {
       const task = this.#applications.find(target.name, target.user);
       return task ? [{ task, addresses: LOOPBACK, port: APPLICATIONS[target.name].port }] : [];
     }
+    const routeTo = (task: Task, port: number): Route => ({
+      task,
+      addresses: [...LOOPBACK, '::1', this.deps.addressOf(task)],
+      port,
+    });
+    if (target.kind === 'forward') {
+      // A task that has served the port is waited for, as another one would be another server.
+      return this.ports
+        .tasksFor(target)
+        .filter((task) => places.isUp(task.index) || this.ports.hasServed(task, target.port))
+        .map((task) => routeTo(task, target.port));
+    }
     if (target.kind === 'port') {
       const own = this.logins.find(target.user);
       const rank = (task: Task): number => (task === own ? 0 : task.record.user === target.user ? 1 : 2);
@@ -193,11 +215,7 @@ export class Interactive {
         .filter(({ record }) => !record.account || record.account.name === target.user)
         .filter((task) => !servesAnotherPerson(task, target.port, target.user))
         .sort((a, b) => rank(a) - rank(b))
-        .map((task) => ({
-          task,
-          addresses: [...LOOPBACK, '::1', this.deps.addressOf(task)],
-          port: target.port,
-        }));
+        .map((task) => routeTo(task, target.port));
     }
     const task = await this.logins.ensure(target.user, signal);
     return target.kind === 'host'

@@ -54,20 +54,18 @@ export class TaskPorts {
     signal: AbortSignal,
   ): Promise<{ pid: number; stream: Duplex }> {
     let refusal: DrvsError | undefined;
-    // With personal accounts, a forwarded port leads only to the person's own tasks.
-    const isOffered = ({ record }: Task): boolean => isPublic === true || record.account?.uid === uid;
-    for (const task of pid === undefined ? this.#candidates(port).filter(isOffered) : [this.#running(pid)]) {
+    for (const task of this.tasksFor({ port, pid, isPublic, uid })) {
       signal.throwIfAborted();
       const addresses = [...(isPublic ? [] : ['127.0.0.1', '::1']), this.addressOf(task)];
       try {
         const stream = await task.session.connect(port, addresses);
-        this.#served.set(task, (this.#served.get(task) ?? new Set<number>()).add(port));
+        this.noteServed(task, port);
         return { pid: task.pid, stream };
       } catch (cause) {
         const error = DrvsError.from(cause);
         if (error.code === 'NotFound') continue;
         // Another task that serves this port would be another server.
-        if (pid !== undefined || this.#served.get(task)?.has(port)) throw error;
+        if (pid !== undefined || this.hasServed(task, port)) throw error;
         refusal = error;
       }
     }
@@ -80,9 +78,33 @@ export class TaskPorts {
     );
   }
 
+  /** In the order in which they are tried. With personal accounts, a forwarded port leads only to the person's own tasks. */
+  tasksFor({
+    port,
+    pid,
+    isPublic,
+    uid,
+  }: {
+    port: number;
+    pid?: number;
+    isPublic?: boolean;
+    uid?: number;
+  }): Task[] {
+    const isOffered = ({ record }: Task): boolean => isPublic === true || record.account?.uid === uid;
+    return pid === undefined ? this.#candidates(port).filter(isOffered) : [this.#running(pid)];
+  }
+
+  hasServed(task: Task, port: number): boolean {
+    return this.#served.get(task)?.has(port) === true;
+  }
+
+  noteServed(task: Task, port: number): void {
+    this.#served.set(task, (this.#served.get(task) ?? new Set<number>()).add(port));
+  }
+
   /** Oldest first, but a task that is moving responds only afterwards. */
   #candidates(port: number): Task[] {
-    const rank = (task: Task) => (this.#served.get(task)?.has(port) ? 0 : task.state === 'running' ? 1 : 2);
+    const rank = (task: Task) => (this.hasServed(task, port) ? 0 : task.state === 'running' ? 1 : 2);
     return this.table
       .alive()
       .filter(isReachable)

@@ -93,7 +93,7 @@ interface AnyParams {
   path?: string;
   from?: string;
   mode?: number;
-  target?: object;
+  target?: { kind?: string; pid?: number };
   isPublic?: boolean;
 }
 type Handler = (params: AnyParams, context: RpcContext) => unknown;
@@ -141,7 +141,8 @@ async function serveFor(deps: Deps, asker: Asker, call: Call): Promise<unknown> 
   if (rule === 'file') return serveFile(deps, person, call);
   const require = (task: Task): void =>
     people.rights.require(person, params.action ?? method, workOfTask(task.record));
-  if (params.pid !== undefined) require(table.known(params.pid));
+  const pid = params.pid ?? params.target?.pid;
+  if (pid !== undefined) require(table.known(pid));
   if (rule === 'console') for (const task of consolesOf(table, params.console)) require(task);
   const own = { user: person.name, uid: person.uid };
   const reply = await handler(

@@ -52,12 +52,13 @@ export class TaskSystem {
     const streams = new TaskStreams({ ...basics, table, tasks });
     const launcher = new Launcher({ ...basics, table, nodes, tasks, streams });
     this.parts = { ...basics, table, links, nodes, tasks, streams, launcher };
-    this.interactive = new Interactive(this.parts);
+    const ports = new TaskPorts(table, kind.addressOf);
+    this.interactive = new Interactive(this.parts, ports);
     this.consoles = taskConsoles(this.parts);
     this.recovery = new Recovery(this.parts);
     this.methods = {
       ...files.methods,
-      ...new TaskPorts(table, kind.addressOf).methods,
+      ...ports.methods,
       ...this.interactive.methods,
       ...processMethods(this.parts, this.#rows),
       ...this.consoles.methods,

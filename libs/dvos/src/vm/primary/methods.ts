@@ -73,7 +73,7 @@ export function vmMethods(
       return guests.change(() => migratePart(guests, params));
     },
     async 'stream.open'({ stream, target }, context) {
-      if (target.kind === 'port') await ensureLogin(context.signal);
+      if (target.kind === 'port' || target.kind === 'forward') await ensureLogin(context.signal);
       return base['stream.open']!(
         { stream, target: 'user' in target ? { ...target, user: USER } : target },
         context,

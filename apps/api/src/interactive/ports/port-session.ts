@@ -1,10 +1,8 @@
-import { randomUUID } from 'node:crypto';
-import { DrvsError, PORT_FORWARD_WINDOW_BYTES, PortChunk, PortForwardMessage } from '@drvs/contracts';
+import { DrvsError, PORT_FORWARD_WINDOW_BYTES, PortForwardMessage } from '@drvs/contracts';
 import type { WebSocket } from 'ws';
 import { toDrvsError, toProblem } from '../../platform/http/problem.filter.js';
 import { parseJson } from '../../platform/http/valid-input.js';
-import type { PrimaryService } from '../processes/primary.service.js';
-import type { DrvmRow } from '../state/drvm-view.js';
+import { connectToTask, type PortTarget, type TaskConnection } from './task-connection.js';
 
 /** Also keeps proxies from closing an idle connection. A slow client's pong waits behind a full window. */
 const PING_EVERY_MS = 30_000;
@@ -12,18 +10,12 @@ const MAX_MISSED_PINGS = 4;
 const POLICY_VIOLATION = 1008;
 const INTERNAL_ERROR = 1011;
 
-export interface PortTarget {
-  drvm: DrvmRow;
-  port: number;
-  pid?: number;
-}
-
 /** One WebSocket that carries one TCP connection. */
 export class PortSession {
   readonly #stop = new AbortController();
-  readonly #connection = randomUUID();
+
   /** Set once the task has accepted. */
-  #drvm: DrvmRow | null = null;
+  #connection: TaskConnection | null = null;
   #missedPings = 0;
   /** From the client, for the next write. */
   readonly #queued: Buffer[] = [];
@@ -35,7 +27,7 @@ export class PortSession {
 
   constructor(
     private readonly socket: WebSocket,
-    private readonly primary: PrimaryService,
+
     target: Promise<PortTarget | null>,
   ) {
     const ping = setInterval(() => {
@@ -72,33 +64,24 @@ export class PortSession {
     this.socket.send(JSON.stringify(message));
   }
 
-  get #untilStopped() {
-    return { signal: this.#stop.signal, timeoutMs: Number.POSITIVE_INFINITY };
-  }
-
   async #run(admitted: Promise<PortTarget | null>): Promise<void> {
     const target = await admitted;
     if (target !== null) {
-      const { drvm, port, pid } = target;
-      await this.primary.call(
-        drvm,
-        'port.connect',
-        { connection: this.#connection, port, pid },
-        { ...this.#untilStopped, onChunk: (params, bytes) => this.#pass(drvm, params, bytes) },
-      );
+      const connection = await connectToTask(target, this.#stop.signal);
+      await connection.run({
+        onConnected: (pid) => {
+          this.#connection = connection;
+          this.#sendControl({ connected: { pid } });
+        },
+        onData: (bytes) => this.#pass(bytes),
+        onEnd: () => this.#sendControl({ end: true }),
+      });
     }
     this.#stop.abort();
     this.socket.close(1000);
   }
 
-  async #pass(drvm: DrvmRow, params: unknown, bytes: Uint8Array): Promise<void> {
-    const { pid, isEnd } = PortChunk.parse(params);
-    this.primary.activity.note(drvm.id);
-    if (pid !== undefined) {
-      this.#drvm = drvm;
-      return this.#sendControl({ connected: { pid } });
-    }
-    if (isEnd) return this.#sendControl({ end: true });
+  async #pass(bytes: Uint8Array): Promise<void> {
     for (let rest = bytes; rest.length > 0 && !this.#stop.signal.aborted; ) {
       const part = rest.subarray(0, PORT_FORWARD_WINDOW_BYTES - this.#unacknowledgedOut);
       rest = rest.subarray(part.length);
@@ -121,22 +104,27 @@ export class PortSession {
       return;
     }
     if (isBinary) this.#unacknowledgedIn += data.length;
-    if (this.#drvm === null || this.#isInputEnded || this.#unacknowledgedIn > PORT_FORWARD_WINDOW_BYTES) {
+    if (
+      this.#connection === null ||
+      this.#isInputEnded ||
+      this.#unacknowledgedIn > PORT_FORWARD_WINDOW_BYTES
+    ) {
       throw new DrvsError('InvalidInput', 'data came before `connected`, after `end`, or beyond the window');
     }
     if (!isBinary) this.#isInputEnded = true;
     else if (data.length > 0) this.#queued.push(data);
-    if (!this.#isWriting) this.#writeAll(this.#drvm).catch((error: unknown) => this.end(toDrvsError(error)));
+    if (!this.#isWriting)
+      this.#writeAll(this.#connection).catch((error: unknown) => this.end(toDrvsError(error)));
   }
 
   /** One call at a time keeps the order. What arrives meanwhile goes into the next. */
-  async #writeAll(drvm: DrvmRow): Promise<void> {
+  async #writeAll(connection: TaskConnection): Promise<void> {
     this.#isWriting = true;
     while (this.#queued.length > 0 || this.#isInputEnded) {
       const body = Buffer.concat(this.#queued.splice(0));
-      const params = { connection: this.#connection, isEnd: this.#isInputEnded };
-      await this.primary.call(drvm, 'port.write', params, { ...this.#untilStopped, body });
-      if (params.isEnd) return;
+      const isEnd = this.#isInputEnded;
+      await connection.write(body, isEnd);
+      if (isEnd || this.#stop.signal.aborted) return;
       this.#unacknowledgedIn -= body.length;
       this.#sendControl({ ack: body.length });
     }

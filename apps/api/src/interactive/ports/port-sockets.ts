@@ -2,13 +2,14 @@ import { PORT_FORWARD_WINDOW_BYTES, requireFeature } from '@drvs/contracts';
 import { type BeforeApplicationShutdown, Injectable, type OnModuleInit } from '@nestjs/common';
 import { WebSocketServer } from 'ws';
 import { z } from 'zod';
+import { closeAtShutdown, SocketAdmission } from '../../drvms/consoles/socket-admission.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { RateLimits } from '../../platform/rate-limits/rate-limits.js';
-import { closeAtShutdown, SocketAdmission } from '../consoles/socket-admission.js';
-import { PrimaryService } from '../processes/primary.service.js';
-import { PortSession, type PortTarget } from './port-session.js';
+import { DrvmUse, DrvmUses } from '../streams/drvm-use.js';
+import { PortSession } from './port-session.js';
+import type { PortTarget } from './task-connection.js';
 
 const PATH = '/api/v1/port-forward';
 
@@ -32,7 +33,7 @@ export class PortSockets implements OnModuleInit, BeforeApplicationShutdown {
 
   constructor(
     private readonly admission: SocketAdmission,
-    private readonly primary: PrimaryService,
+    private readonly uses: DrvmUses,
     private readonly limits: RateLimits,
     private readonly audit: AuditService,
   ) {}
@@ -42,7 +43,7 @@ export class PortSockets implements OnModuleInit, BeforeApplicationShutdown {
       PATH,
       'a forwarded port',
       this.#server,
-      async (actor, query) => (socket) => new PortSession(socket, this.primary, this.#admit(actor, query)),
+      async (actor, query) => (socket) => new PortSession(socket, this.#admit(actor, query)),
     );
   }
 
@@ -55,10 +56,10 @@ export class PortSockets implements OnModuleInit, BeforeApplicationShutdown {
     await this.limits.charge(actor, undefined);
     requirePermission(actor, 'process:write');
     const { drvm: reference, port, pid } = Query.parse(Object.fromEntries(query));
-    const drvm = await this.primary.use(actor, reference, 'use');
+    const drvm = await this.uses.primary.use(actor, reference, 'use');
     requireFeature(drvm.dvos, 'portForwarding');
     if (port === undefined) return null;
     await this.audit.record(actor, 'port.forward', `drvm/${drvm.name}`, drvm.tenantId, { port, pid });
-    return { drvm, port, pid };
+    return { use: new DrvmUse(this.uses, actor, drvm), port, pid };
   }
 }
