@@ -73,10 +73,10 @@ export function diskTests() {
     const { id } = await rest('POST', 'backups', { drvm: 'lab' });
     const operation = () => rest('GET', `operations/${id}`);
     await until('it reads', async () => (await operation()).progress > 0.02);
-    await untilJob(await submit('ana', '--mem=60', 'rm ballast; echo ran >/home/shared/log'), {
-      state: 'COMPLETED',
-    });
-    const backup = await until('it has ended', async () => (await operation()).result?.backup);
+    const job = await submit('ana', '--mem=60', 'rm ballast; echo ran >/home/shared/log');
+    await drvs(`op wait ${id}`);
+    await untilJob(job, { state: 'COMPLETED' });
+    const { backup } = (await operation()).result;
     await drvs(`backup restore ${backup} --yes`);
     expect(await sh('ana', 'cat /home/shared/log; rm -v ballast')).toBe("removed 'ballast'\n");
   });
