@@ -1,6 +1,8 @@
+import { on } from 'node:events';
 import { beforeAll, expect, jest, test } from '@jest/globals';
+import { WebSocket } from 'ws';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
-import { ROOT, untilRunning } from '../support/stack.js';
+import { eventually, ROOT, untilRunning } from '../support/stack.js';
 import { VERSIONS } from './release.js';
 import { NODES, ReleaseStack } from './release-stack.js';
 
@@ -59,6 +61,26 @@ describeAsRoot('A cluster', () => {
           nodes: NODES.map(() => ({ action: 'drain' })),
           restarts: [],
         });
+      });
+
+      test('forwards a port into its containers', async () => {
+        const { stack } = site;
+        const server =
+          '$| = 1; $s = IO::Socket::INET->new(LocalPort => 80, Listen => 1); print "ready"; print { $s->accept } "served"';
+        const request = { program: '/usr/bin/perl', args: ['-MIO::Socket::INET', '-e', server] };
+        const { pid } = (await stack.rest('POST', 'drvms/native/processes', request)).body;
+        await eventually('it listens', () => stack.printed('native', pid));
+        const socket = new WebSocket(
+          `${stack.url.replace('http', 'ws')}/api/v1/port-forward?drvm=native&port=80`,
+          {
+            headers: { authorization: `Bearer ${stack.token}` },
+          },
+        );
+        const messages = await Array.fromAsync(on(socket, 'message', { close: ['close'] }));
+        expect(messages.slice(0, 2).map(([data]) => String(data))).toEqual([
+          `{"connected":{"pid":${pid}}}`,
+          'served',
+        ]);
       });
 
       test('is upgraded node by node, while `linux` tasks and replicated processes print exactly what they should', async () => {
