@@ -113,6 +113,13 @@ export class CheckpointStore {
     );
   }
 
+  /** Keeps `bytes` more for checkpoint `id`, if that leaves `spareBytes`. */
+  claim(id: string, bytes: number, spareBytes = 0): boolean {
+    if (bytes + spareBytes > this.roomFor(id)) return false;
+    this.#promised.set(id, Math.max(this.#promised.get(id) ?? 0, this.folder(id).bytes) + bytes);
+    return true;
+  }
+
   /** Allocating memory takes longer than filling it, so it is done for the large processes before the task is frozen. */
   async allocateSpares(id: string, sizes: readonly number[]): Promise<void> {
     for (const [index, bytes] of sizes.entries()) await this.#extend(id, this.#spare(id, index), bytes);

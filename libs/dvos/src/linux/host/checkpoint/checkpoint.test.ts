@@ -181,6 +181,11 @@ describe("CRIU's table of files", () => {
     );
     await store.remove('first');
     store.create('second', 200 * MIB);
+    expect([store.claim('second', 300 * MIB, 256 * MIB), store.claim('second', 300 * MIB)]).toEqual([
+      false,
+      true,
+    ]);
+    expect(() => store.create('third', 200 * MIB)).toThrow('there is room for 12 MiB');
     await store.removeAll();
     expect(readdirSync(parent)).toEqual([]);
   }, 60_000);

@@ -49,6 +49,8 @@ const RESTORE_OVERHEAD_BYTES = 16 * 1_048_576;
 const LATE_LOCK_WAIT_MS = 5_000;
 /** Of a file that a task brings along: packed, unpacked, and with its new owner. */
 const COPIES_AT_TARGET = 3;
+/** The optional copies of a suspension leave this to tasks whose checkpoints turn out larger than expected. */
+const SUSPENSION_SPARE_BYTES = 256 * 1_048_576;
 const ROOM_CHECK_MS = 250;
 const SYNC_TIMEOUT_MS = 120_000;
 /** Prints the DRVM's key. Of two nodes that create it at once, one's link fails. */
@@ -423,9 +425,10 @@ export class Checkpoints {
     const { image, store } = this.host;
     if (image !== null || this.host.identityOf(pid).container) return false;
     const copies = new HostFileCopies(store.existing(id));
-    if (purpose === 'suspension') return copies.save(store.roomFor(id));
+    if (purpose === 'suspension')
+      return copies.save((bytes) => store.claim(id, bytes, SUSPENSION_SPARE_BYTES));
     if (wanted.length === 0) return false;
-    if (await copies.save(store.roomFor(id), wanted)) return true;
+    if (await copies.save((bytes) => store.claim(id, bytes), wanted)) return true;
     throw new DrvsError(
       'InsufficientResources',
       "the host's /dev/shm has no room for the libraries that the target lacks",

@@ -78,12 +78,12 @@ export class HostFileCopies {
 
   /**
    * At the source, while the saved task is held.
+   * @param claim asks for room; each copy is in the folder twice, loose and packed
    * @param wanted by default, all that the task uses
-   * @param roomBytes what the copies may take; each is in the folder twice, loose and packed
    * @returns false if they are too large, and none was saved
    * @throws DrvsError with `details.pinned`
    */
-  async save(roomBytes: number, wanted?: readonly string[]): Promise<boolean> {
+  async save(claim: (bytes: number) => boolean, wanted?: readonly string[]): Promise<boolean> {
     if (this.#images.readJson(INDEX) !== undefined) return true;
     const table = this.#images.read('files.img');
     const remapped = remappedFiles(table, this.#images.read(REMAPS));
@@ -94,7 +94,7 @@ export class HostFileCopies {
       if (status) files.push({ path, status, fileIds: entries.map(([id]) => id) });
     }
     const bytes = files.reduce((sum, { status }) => sum + status.size, 0);
-    if (bytes > MAX_COPIED_BYTES || 2 * bytes > roomBytes) return false;
+    if (bytes > MAX_COPIED_BYTES || !claim(2 * bytes)) return false;
     const firstId = 1 + Math.max(0, ...remapped.map(({ remapId }) => remapId));
     const index: z.infer<typeof Index> = [];
     for (const [nth, { path, status, fileIds }] of files.entries()) {
