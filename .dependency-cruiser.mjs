@@ -55,11 +55,10 @@ const apiLayers = {
   ],
   orchestration: ['failure', 'schedules', 'maintenance', 'refresh', 'plans', 'power'],
   courses: [],
-  interactive: ['gateways', 'applications', 'ssh', 'streams'],
+  interactive: ['gateways', 'ports', 'applications', 'ssh', 'streams'],
   gateway: [],
   backups: ['api', 'steps', 'control-plane', 'repository'],
   drvms: [
-    'ports',
     'job-queue',
     'people',
     'guests',
