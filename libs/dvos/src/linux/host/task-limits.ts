@@ -28,6 +28,8 @@ export class TaskLimits {
   #generation = 0;
   /** What `share` last wrote. */
   readonly #written = new WeakMap<Cgroup, string>();
+  /** Admitted to start, not to be restored. Their person's cap holds from the beginning. */
+  readonly #new = new WeakSet<Task>();
   #timer: NodeJS.Timeout | undefined;
   /** Of each person's tasks outside the queue. */
   #cap: Pick<QueuePolicy, 'outsideCpu' | 'outsideMemoryMiB'> = {};
@@ -132,6 +134,7 @@ export class TaskLimits {
         },
       );
     }
+    if (isNew) this.#new.add(task);
     group.create();
     const own = reservation && limitsOf(reservation, isNew ? JOB_OVERHEAD_MIB : RESTORE_OVERHEAD_MIB);
     // A person at their cap can still log in to end something, and a move needs more for a moment.
@@ -150,9 +153,10 @@ export class TaskLimits {
     for (const task of this.oldestFirst()) {
       const { group, allowance: reservation } = task;
       const usedBytes = group.memoryBytes();
-      const cap = task.wasStarted
-        ? this.#capOf(task)
-        : { cpuMilli: undefined, memoryMiB: Number.POSITIVE_INFINITY };
+      const cap =
+        task.wasStarted || this.#new.has(task)
+          ? this.#capOf(task)
+          : { cpuMilli: undefined, memoryMiB: Number.POSITIVE_INFINITY };
       const memoryMiB = Math.max(
         MIN_TASK_MEMORY_MIB,
         Math.ceil(usedBytes / MIB) + 1,
