@@ -3,8 +3,12 @@
 import { z } from 'zod';
 
 export const MAX_OPEN_PORTS = 64;
-/** Inbound and outbound connections together. They are handed over in one message. */
-export const MAX_FLOWS = 16_384;
+/** Inbound connections, and outbound ones. */
+export const MAX_FLOWS_EACH_WAY = 8_192;
+/** Connections of tasks to their own DRVM's address. */
+export const MAX_HAIRPIN_FLOWS = 1_024;
+/** All are handed over in one message. */
+export const MAX_FLOWS = 2 * MAX_FLOWS_EACH_WAY + MAX_HAIRPIN_FLOWS;
 
 const Port = z.int().min(1).max(65_535);
 
@@ -53,6 +57,8 @@ export const Flow = z.object({
   peer: Endpoint,
   /** At the DRVM's address. */
   port: z.int().min(0).max(65_535),
+  /** When the peer is a task of the same DRVM: the port at the DRVM's address that the server sees it at. */
+  hairpinPort: z.int().min(0).max(65_535).optional(),
 });
 export type Flow = z.infer<typeof Flow>;
 export const Flows = z.array(Flow).max(MAX_FLOWS);

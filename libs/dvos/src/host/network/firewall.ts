@@ -4,7 +4,9 @@ import {
   type CampusAddress,
   INTERNET,
   ipv4ToNumber,
-  MAX_FLOWS,
+  isSameNetwork,
+  MAX_FLOWS_EACH_WAY,
+  MAX_HAIRPIN_FLOWS,
   NOT_INTERNET,
   numberToIpv4,
   type PortServers,
@@ -27,6 +29,8 @@ import {
 const MAX_CONNECTIONS = 1_024;
 /** No grant includes these: they would mean the node itself, or the uplink's own addresses. */
 const NEVER = ['0.0.0.0/8', '127.0.0.0/8', '198.18.0.0/15'];
+/** Matches a connection of a task to an open port of its own DRVM. */
+const HAIRPIN = `ct status dnat ct original ip saddr ${TASK_NETWORK}`;
 
 /** nft reads a number with a leading zero as octal, and rejects host bits in a range. */
 function normalRange(range: string): string {
@@ -50,7 +54,7 @@ function grantRules(
   const ranges = outbound.filter((range) => range !== INTERNET).map(normalRange);
   return [
     hasAddress
-      ? `ct state new ct count over ${MAX_FLOWS / 2} return`
+      ? `ct state new ct count over ${MAX_FLOWS_EACH_WAY} return`
       : `ct count over ${MAX_CONNECTIONS} return`,
     `ip daddr ${DNS_ADDRESS} meta l4proto { tcp, udp } th dport 53 accept`,
     hasAddress ? 'meta l4proto != { tcp, udp, icmp } return' : 'meta l4proto != tcp return',
@@ -110,12 +114,21 @@ table ip slice {
 }
 `;
 
+function includes(range: string, address: string): boolean {
+  const [first, prefix] = range.split('/') as [string, string];
+  return isSameNetwork(first, address, Number(prefix));
+}
+
+/** The DRVM's own tasks count as clients with its address, which is also what the server sees (hairpin NAT). */
 function openPortRules({ address, ports, servers }: CampusRules): string[] {
   return ports.flatMap(({ port, from }) => {
     const server = servers.find((each) => each.port === port);
     const sources = from.length === 0 ? [''] : from.map((range) => `ip saddr ${normalRange(range)}`);
-    const match = `iifname ${CAMPUS} ip daddr ${address} meta l4proto { tcp, udp } th dport ${port}`;
-    return server ? sources.map((source) => `${match} ${source} dnat to ${taskAddress(server.slot)}`) : [];
+    const clients = sources.map((source) => `iifname ${CAMPUS} ${source}`);
+    if (from.length === 0 || from.some((range) => includes(range, address)))
+      clients.push(`ip saddr ${TASK_NETWORK}`);
+    const match = `ip daddr ${address} meta l4proto { tcp, udp } th dport ${port}`;
+    return server ? clients.map((client) => `${client} ${match} dnat to ${taskAddress(server.slot)}`) : [];
   });
 }
 
@@ -148,19 +161,22 @@ table ip slice {
   chain input {
     type filter hook input priority filter; policy drop
     iifname ${ENCRYPTED} udp dport ${ENCRYPTED_VXLAN_PORT} accept
-    iifname ${CAMPUS} icmp type echo-request accept
+    ip daddr ${campus.address} icmp type echo-request accept
+    ip saddr ${TASK_NETWORK} ip daddr ${campus.address} meta l4proto tcp ct state new reject with tcp reset
   }
   chain forward {
     type filter hook forward priority filter; policy drop
     iifname ${ENCRYPTED} drop
     oifname ${ENCRYPTED} drop
+    ${HAIRPIN} ct state new ct count over ${MAX_HAIRPIN_FLOWS} drop
+    ${HAIRPIN} oifname != lo accept
     iifname ${TUNNEL} oifname ${TUNNEL} drop
     iifname ${CAMPUS} oifname { ${CAMPUS}, ${UPLINK} } drop
-    iifname ${CAMPUS} ct state new ct count over ${MAX_FLOWS / 2} drop
+    iifname ${CAMPUS} ct state new ct count over ${MAX_FLOWS_EACH_WAY} drop
     iifname ${CAMPUS} ct state != { established, related } ct status & dnat == 0 drop
     iifname ${CAMPUS} ct state invalid drop
     iifname ${UPLINK} ct state != { established, related } drop
-    iifname "task*" oifname ${TUNNEL} ip daddr != ${TASK_NETWORK} tcp flags & (syn | ack) == syn goto check
+    iifname "task*" oifname ${TUNNEL} ip daddr != { ${TASK_NETWORK}, ${campus.address} } tcp flags & (syn | ack) == syn goto check
     oifname != { lo, ${UPLINK}, ${CAMPUS} } accept
     ip daddr ${TASK_NETWORK} meta l4proto tcp reject with tcp reset
     oifname != lo ct state { established, related } accept
@@ -178,6 +194,7 @@ table ip slice {
     type nat hook postrouting priority srcnat
     oifname ${UPLINK} snat to ${UPLINK_ADDRESS}
     oifname ${CAMPUS} snat to ${campus.address}
+    ${HAIRPIN} snat to ${campus.address}
   }
 }
 `;
@@ -212,6 +229,7 @@ table ip people {
     type filter hook forward priority filter - 1
     oifname != "task*" accept
     ip saddr != ${TASK_NETWORK} accept
+    ${HAIRPIN} accept
     tcp flags & (syn | ack) != syn accept
     meta mark set ip saddr map @owner ip daddr . meta mark @tasks meta mark set 0 accept
     meta l4proto tcp ip saddr @listed ip daddr @listed meta mark set 0 reject with tcp reset

@@ -16,6 +16,13 @@ test('the open connections of an address are handed over with their translated p
   ]);
 });
 
+test("a task's connection to its own DRVM keeps both translations", () => {
+  const entry = `tcp      6 99 ESTABLISHED src=198.18.1.2 dst=${ADDRESS} sport=40000 dport=80 src=198.18.1.4 dst=${ADDRESS} sport=80 dport=1026`;
+  expect(formatFlows(parseFlows(entry, ADDRESS), ADDRESS)).toContain(
+    `-s 198.18.1.2 -d ${ADDRESS} -g 198.18.1.4:80 -n ${ADDRESS}:1026 -p tcp --sport 40000 --dport 80`,
+  );
+});
+
 test('the connections of a former address are not', () => {
   expect(parseFlows(LISTING, '10.0.0.20')).toEqual([]);
 });

@@ -18,17 +18,19 @@ export function parseFlows(listing: string, address: string): Flow[] {
           peer: [target, Number(targetPort)],
           port: Number(repliedToPort),
         };
-    return Flow.safeParse({ state, seconds: Number(seconds), isInbound, ...ends }).data ?? [];
+    const hairpinPort = isInbound && repliedTo === address ? Number(repliedToPort) : undefined;
+    return Flow.safeParse({ state, seconds: Number(seconds), isInbound, hairpinPort, ...ends }).data ?? [];
   });
   return flows.sort((a, b) => b.seconds - a.seconds).slice(0, MAX_FLOWS);
 }
 
 /** The input of `conntrack --load-file`. */
 export function formatFlows(flows: readonly Flow[], address: string): string {
-  const lines = flows.map(({ state, seconds, isInbound, task, peer, port }) => {
+  const lines = flows.map(({ state, seconds, isInbound, task, peer, port, hairpinPort }) => {
+    const hairpin = hairpinPort === undefined ? '' : ` -n ${address}:${hairpinPort}`;
     const own = [address, port];
     const [from, to, translation] = isInbound
-      ? [peer, own, `-g ${task.join(':')}`]
+      ? [peer, own, `-g ${task.join(':')}${hairpin}`]
       : [task, peer, `-n ${own.join(':')}`];
     const [protocol, extra] = state === 'udp' ? ['udp', ''] : ['tcp', ` --state ${state}`];
     const status = state === 'SYN_SENT' ? 'UNSET' : 'SEEN_REPLY,ASSURED';
