@@ -78,6 +78,46 @@ async function given(): Promise<Record<string, Record<string, number>>> {
   );
 }
 
+describe('a drain that waits for room', () => {
+  let id: string;
+  beforeEach(async () => {
+    for (const node of ['node1', 'node2', 'node3']) await drvm(`on-${node}`, 3, 3000, [node]);
+    ({ id } = await maintain({
+      nodes: ['node1'],
+      staysDrained: true,
+      drainWithinSeconds: 3600,
+      atLimit: 'requeue',
+    }));
+    await until('it waits', () =>
+      database.unrestricted.event.count({ where: { kind: 'maintenance.blocked' } }),
+    );
+  });
+
+  test('ends when its node is uncordoned, and finishes after a retry once there is room', async () => {
+    await rest('POST', 'nodes/node1/restore', {});
+    expect(await rest('GET', `operations/${id}/wait?timeoutSeconds=40`)).toMatchObject({
+      state: 'failed',
+      error: { message: expect.stringContaining('node1 was uncordoned') },
+    });
+    expect(await stateOf('node1')).toBe('up');
+
+    const attempts = () =>
+      database.unrestricted.operation.count({ where: { kind: 'plan.apply', state: 'failed' } });
+    const before = await attempts();
+    await rest('POST', `operations/${id}/retry`);
+    await until('it waits again', async () => (await attempts()) > before);
+    await ended((await rest<OperationView>('DELETE', 'drvms/on-node2')).id);
+    expect(await ended(id)).toMatchObject({ state: 'succeeded', error: null });
+    expect(await stateOf('node1')).toBe('drained');
+  });
+
+  test('uncordons its node when it is cancelled', async () => {
+    await rest('POST', `operations/${id}/cancel`);
+    expect(await ended(id)).toMatchObject({ state: 'cancelled' });
+    expect(await stateOf('node1')).toBe('up');
+  });
+});
+
 describe('the maintenance of a list of nodes', () => {
   test('takes one after another, empties it, and brings back all that was on it', async () => {
     const a = await drvm('aula', 1, 512, ['node1']);

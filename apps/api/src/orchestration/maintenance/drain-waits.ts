@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { capabilitiesOf, type DrainPreviewView, DrvsError } from '@drvs/contracts';
+import { capabilitiesOf, type DrainPreviewView, DrvsError, msg } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
@@ -45,6 +45,14 @@ export class DrainWaits {
     });
   }
 
+  /** An operator who has returned the node to service expects no further attempt, and no requeued job. */
+  async requireCordoned({ id, name }: MaintainedNode): Promise<void> {
+    if ((await this.database.unrestricted.node.count({ where: { id, wantedState: 'active' } })) === 0) return;
+    throw new DrvsError('StateConflict', msg`${name} was uncordoned, so its drain has ended`, {
+      hint: 'To go on with the drain, retry its operation.',
+    });
+  }
+
   /** Resolves when another attempt is worthwhile, or at `untilMs`. @param before as observed before the last attempt */
   async untilChanged(
     node: MaintainedNode,
@@ -57,6 +65,7 @@ export class DrainWaits {
       const pauseMs = Math.min(POLL.mostMs, Math.max(POLL.leastMs, POLL.ofWait * (Date.now() - beganMs)));
       await delay(Math.min(pauseMs, untilMs - Date.now()), undefined, { signal });
       const now = await this.observe(node);
+      await this.requireCordoned(node);
       if (now && (before === null || markOf(now) !== markOf(before))) return;
     }
   }

@@ -260,6 +260,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       if (child.state === 'succeeded') return { output: childOutput(child) };
       if (child.state !== 'failed' || child.result === null || (child.lostProcesses as unknown[]).length > 0)
         throw notDone(`${node.name} could not be drained`, child);
+      await this.waits.requireCordoned(node);
       const { stays, notDone: failed } = outcomeIn(child);
       const summary = [
         ...stays.map(({ what, reason }) => `${what} (${reason})`),
