@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { RELEASES } from '../../scripts/releases.mjs';
@@ -12,5 +13,5 @@ export async function releaseCheckout(version: string): Promise<string> {
   const { commit } = RELEASES.find((release) => release.version === version);
   const folder = join(ROOT, '.cache/releases', commit);
   await promisify(execFile)(join(import.meta.dirname, 'build-release.sh'), [commit], { cwd: ROOT });
-  return folder;
+  return realpath(folder);
 }
