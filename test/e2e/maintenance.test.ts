@@ -1,6 +1,8 @@
 import { describe, jest } from '@jest/globals';
+import { labDescribe } from '../support/lab.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { addressTests, holderTests } from './maintenance/addresses.js';
+import { everydayTests } from './maintenance/everyday.js';
 import { gatewayTests } from './maintenance/gateway.js';
 import { largeTaskTests } from './maintenance/large-task.js';
 import { packageTests } from './maintenance/packages.js';
@@ -22,6 +24,7 @@ describeAsRoot('Maintenance in network namespaces', () => {
     describe('a task with files of the host', packageTests);
     describe("a DRVM's address", addressTests);
     describe('the gateway', gatewayTests);
+    labDescribe('in everyday use,', everydayTests);
     describe('an upgrade', upgradeTests);
     describe('a drain', drainLimitTests);
     describe("a DRVM's address, after a fault,", holderTests);

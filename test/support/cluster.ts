@@ -6,6 +6,7 @@ import { AgentPeer } from './agent-peer.js';
 import { startApi, type TestApi } from './api.js';
 import { DocumentedResponses } from './documented-responses.js';
 import { exclusively } from './exclusive-database.js';
+import { pollPause } from './poll-pause.js';
 import { startPostgres } from './postgres.js';
 
 /** Reads until what it waits for is there. */
@@ -14,11 +15,11 @@ export async function until<T>(
   look: () => Promise<T | undefined | null | false> | T | undefined | null | false,
   withinMs = 60_000,
 ): Promise<T> {
-  for (const end = Date.now() + withinMs; ; ) {
+  for (const beganMs = Date.now(); ; ) {
     const seen = await look();
     if (seen) return seen;
-    if (Date.now() > end) throw new Error(`not seen in time: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    if (Date.now() > beganMs + withinMs) throw new Error(`not seen in time: ${what}`);
+    await pollPause(beganMs, 50);
   }
 }
 

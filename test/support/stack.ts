@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { dataFolder } from '../../apps/cli/src/stack/data-folder.js';
 import { statusOf } from '../../apps/cli/src/stack/status.js';
 import { canRunInProcess, runInProcess } from './in-process-command.js';
+import { pollPause } from './poll-pause.js';
 import { freePort } from './ports.js';
 
 /** The whole of DRVS as `./drvs up` starts it, on a port and in a data folder of its own, driven as a user would. */
@@ -220,8 +221,10 @@ export async function eventually<T>(
   what: string,
   condition: () => Promise<T | null | undefined | false>,
   timeoutMs = 90_000,
+  pauseMs = 200,
 ): Promise<T> {
-  const deadline = Date.now() + timeoutMs;
+  const beganMs = Date.now();
+  const deadline = beganMs + timeoutMs;
   let last: unknown = null;
   for (;;) {
     try {
@@ -231,6 +234,6 @@ export async function eventually<T>(
       last = error;
     }
     if (Date.now() > deadline) throw new Error(`${what}: not within ${timeoutMs} ms`, { cause: last });
-    await new Promise((resolve) => setTimeout(resolve, 200));
+    await pollPause(beganMs, pauseMs);
   }
 }

@@ -79,7 +79,11 @@ export class Machines {
     ];
     const child = spawn('nsenter', [desk, '--net', 'bash', '-e', '-o', 'pipefail', '-c', script], {
       cwd: join(this.folder, 'desk'),
-      env: { PATH: PATH.join(':'), HOME: join(this.folder, 'desk') },
+      env: {
+        PATH: PATH.join(':'),
+        HOME: join(this.folder, 'desk'),
+        NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE,
+      },
       stdio: ['ignore', 'pipe', 'pipe'],
       detached: true,
     });

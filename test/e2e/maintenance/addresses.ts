@@ -1,10 +1,11 @@
 import { expect, test } from '@jest/globals';
 import { program } from '../../../libs/dvos/src/host/programs.js';
+import { labTest } from '../../support/lab.js';
 import { background, DESK, inLab, json, refusalOf, sh, until } from './site.js';
 
 export const ADDRESS = '10.0.0.201';
 
-const setRange = (first, last, router = DESK) =>
+export const setRange = (first, last, router = DESK) =>
   sh(`drvs setting set network.addresses '${JSON.stringify({ first, last, prefixLength: 24, router })}'`);
 const ask = (line) => sh(`./peer.py ask ${line}`).then((text) => text.trim());
 
@@ -37,7 +38,7 @@ export function addressTests() {
     await sh('drvs drvm delete other --yes');
   });
 
-  test('keeps its DRVM on the nodes of its segment, in a drain and a resize', async () => {
+  labTest('keeps its DRVM on the nodes of its segment, in a drain and a resize', async () => {
     // Of the nodes, only node2 and node3 are in this network.
     const range = { first: '10.0.0.14', last: '10.0.0.14', prefixLength: 30, router: '10.0.0.13' };
     await sh(`drvs setting set network.addresses '${JSON.stringify(range)}'
@@ -97,6 +98,19 @@ export function addressTests() {
     expect(await Promise.all(Object.keys(asks).map(ask))).toEqual(Object.values(asks));
     expect(await inLab('grep -c 091E12C6 /proc/net/tcp || :', 'node2')).toBe('0');
     await sh('drvs drvm network lab --unpublish node1:9001');
+  });
+
+  test('is reached by its own tasks, on the ports that are open to it', async () => {
+    const asks = ['tcp 8000', 'udp 8002', 'tcp 8001', 'tcp 8003'].map(
+      (to) => `./peer.py ask ${to.replace(' ', ` ${ADDRESS} `)}`,
+    );
+    for (const node of ['node1', 'node2'])
+      expect((await inLab(asks.join('; '), node)).split('\n')).toEqual([
+        ADDRESS,
+        ADDRESS,
+        'refused',
+        'refused',
+      ]);
   });
 }
 

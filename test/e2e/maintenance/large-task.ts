@@ -32,7 +32,7 @@ export function largeTaskTests() {
 
     await background('move', `drvs migrate lab ${pid} --to node2`);
     const { stdout: samples } = await machines.run(
-      `set +e; until test -e move.code; do ${staged('node1')}; sleep 0.05; done`,
+      `set +e; until test -e move.code; do ${staged('node1')}; sleep 0.2; done`,
     );
     expect(await outcomeOf('move')).toMatchObject({ code: 0 });
     const peakMiB = Math.max(...samples.trim().split('\n').map(Number));

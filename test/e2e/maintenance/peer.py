@@ -10,7 +10,7 @@ import sys
 import time
 import urllib.parse
 
-PAUSE = 0.05
+PAUSE = 0.2
 
 
 def measure(exchange):
@@ -61,7 +61,7 @@ def serve(kind, port):
 def ask(kind, host, port, source=''):
     """Prints the address that the server sees, or why there is no response."""
     peer = socket.socket(type=socket.SOCK_DGRAM if kind == 'udp' else socket.SOCK_STREAM)
-    peer.settimeout(2)
+    peer.settimeout(4)
     try:
         peer.bind((source, 0))
         peer.connect((host, int(port)))
@@ -76,6 +76,27 @@ def talk(host, port):
     lines = peer.makefile('rb')
     lines.readline()
     echoed(peer.sendall, lines)
+
+
+def idle(host, port, source_port=0):
+    peer = socket.create_connection((host, int(port)), 60, ('', int(source_port)))
+    lines = peer.makefile('rb')
+    lines.readline()
+    measure(lambda _: time.sleep(PAUSE))
+    peer.sendall(b'still here\n')
+    assert lines.readline() == b'still here\n'
+
+
+def bulk(host, tcp_port, udp_port):
+    """Prints whether a long line comes back whole, and the response to a datagram of several fragments."""
+    peer = socket.create_connection((host, int(tcp_port)), 60)
+    lines, sent = peer.makefile('rb'), os.urandom(2_000_000).hex().encode() + b'\n'
+    lines.readline()
+    peer.sendall(sent)
+    datagrams = socket.socket(type=socket.SOCK_DGRAM)
+    datagrams.settimeout(20)
+    datagrams.sendto(bytes(4_000), (host, int(udp_port)))
+    print(lines.readline() == sent, datagrams.recv(100).decode())
 
 
 def listen(host, port):

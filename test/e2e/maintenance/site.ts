@@ -28,8 +28,9 @@ export const refusalOf = async (command: string) => (await machines.run(`drvs ${
 export const inLab = (script: string, node = '') =>
   sh(`drvs run ${node && `--node ${node}`} lab /bin/sh -c '${script}'`).then((text) => text.trim());
 export const deskFile = (name: string) => readFileSync(join(machines.folder, 'desk', name), 'utf8');
+/** Most conditions start the CLI, which takes half a second of CPU time. */
 export const until = (what: string, condition: () => Promise<unknown>) =>
-  eventually(what, condition, SLOW_MS / 2);
+  eventually(what, condition, SLOW_MS / 2, 1_000);
 
 /** It writes `NAME.out`, and its exit code into `NAME.code`. */
 export const background = (name: string, command: string) =>
@@ -56,7 +57,7 @@ export DRVS_SERVER_CONFIG=$PWD/server.conf DRVS_AGENT_CONFIG=$PWD/agent.conf
 case $1 in api) main=api/dist/main.js ;; gateway) main=api/dist/gateway.js ;; agent) main='node-agent/dist/main.js run' ;; esac
 start-stop-daemon --start --background --make-pidfile --pidfile /run/$1.pid --output $PWD/$1.log --startas "$(command -v node)" -- $PWD/current/apps/$main
 case $1 in api) port=3000 ;; gateway) port=3002 ;; *) exit 0 ;; esac
-until curl -sf -o /dev/null http://127.0.0.1:$port/readyz; do sleep 0.1; done`;
+until curl -sf -o /dev/null http://127.0.0.1:$port/readyz; do sleep 0.5; done`;
 
 const SERVER_CONF = `DATABASE_URL=postgresql://drvs:secret@127.0.0.1/drvs
 HOST=0.0.0.0

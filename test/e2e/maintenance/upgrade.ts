@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { labTest } from '../../support/lab.js';
 import { ADDRESS } from './addresses.js';
 import {
   background,
@@ -153,7 +154,7 @@ export function drainLimitTests() {
     expect(await inLab('cat again.out')).toMatch(/^began\n.*DUE TO JOB REQUEUE.*\nbegan$/);
   });
 
-  test('that is scheduled keeps off its node the jobs with a GPU that would outlast it', async () => {
+  labTest('that is scheduled keeps off its node the jobs with a GPU that would outlast it', async () => {
     const at = new Date(Date.now() + 3 * 3_600_000);
     await sh(`drvs schedule create monthly drain node1 --cron '0 ${at.getUTCHours()} * * *' --within 1h`);
     await until(
@@ -170,7 +171,7 @@ export function drainLimitTests() {
     await untilJob(long, { state: 'COMPLETED' });
   });
 
-  test('is tried out by doctor, which leaves no DRVM', async () => {
+  labTest('is tried out by doctor, which leaves no DRVM', async () => {
     const { findings } = JSON.parse((await machines.run('drvs doctor --move fisica --json')).stdout);
     expect(
       findings.filter(({ check }) => check === 'moves').map(({ subject, status }) => `${subject} ${status}`),
