@@ -18,6 +18,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { readTaskJournal } from '../../libs/dvos/src/supervisor/state/task-journal.js';
 import { operate, putFile } from '../support/drvm-files.js';
+import { scaled } from '../support/lab.js';
 import { scopeOf } from '../support/linux-host.js';
 import { startLinuxStack, startTask, supervisorPidOf } from '../support/linux-stack.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
@@ -178,7 +179,7 @@ describeAsRoot('The migration of linux tasks', () => {
       }
     }, SLOW_MS);
 
-    it('gives the same output as the host for NumPy, R, make with gcc and sqlite3, each moved five times', async () => {
+    it('gives the same output as the host for NumPy, R, make with gcc and sqlite3, each moved between its stages', async () => {
       const commands = [
         [PYTHON, 'matrices.py'],
         ['/usr/bin/Rscript', 'regression.R'],
@@ -202,7 +203,7 @@ describeAsRoot('The migration of linux tasks', () => {
         await Promise.all(
           pids.map(async (pid, index) => {
             await prints(pid, `stage ${stage}`);
-            await move(pid, NODES[(index + stage) % 3]!);
+            if (stage <= scaled({ ci: 2, lab: 5 })) await move(pid, NODES[(index + stage) % 3]!);
           }),
         );
         await touch(`gate-${stage}`);

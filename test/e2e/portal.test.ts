@@ -1,4 +1,5 @@
 import { describe } from '@jest/globals';
+import { labDescribe } from '../support/lab.js';
 import { describeWith } from '../support/requirements.js';
 import { administrationTests } from './portal/administration.js';
 import { backupTests } from './portal/backups.js';
@@ -24,14 +25,14 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
   describe('programs:', programTests);
   // The rest needs `./drvs test --all`, or this file's path.
   if (process.env.TEST_QUICK) return;
-  describe('results:', resultTests);
-  describe('monitoring:', monitoringTests);
+  labDescribe('results:', resultTests);
+  labDescribe('monitoring:', monitoringTests);
   describe('departments:', departmentTests);
   describe('screens:', screenTests);
-  describe('kinds:', dvosKindTests);
-  describe('operations:', operationTests);
+  labDescribe('kinds:', dvosKindTests);
+  labDescribe('operations:', operationTests);
   describe('backups:', backupTests);
-  describe('administration:', administrationTests);
-  describe('courses:', courseTests);
+  labDescribe('administration:', administrationTests);
+  labDescribe('courses:', courseTests);
   describe('failover:', failoverTests);
 });

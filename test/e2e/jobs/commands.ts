@@ -109,7 +109,7 @@ export function commandTests() {
     await untilJob(id, { state: 'COMPLETED', restarts: 0 });
   });
 
-  test('the queue takes 200,000 jobs, lists them, and refuses more', async () => {
+  labTest('the queue takes 200,000 jobs, lists them, and refuses more', async () => {
     const { stdout, stderr } = await bash(
       'for n in 1 2 3; do sbatch -QH -a 1-100000 --wrap true; done; squeue -hr -o %i | sort -u | wc -l; scancel --me',
     );

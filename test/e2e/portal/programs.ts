@@ -6,6 +6,7 @@ import { dataFolder } from '../../../apps/cli/src/stack/data-folder.js';
 import { readRunFile } from '../../../apps/cli/src/stack/run-file.js';
 import { axeViolations, keepScreenshot, untilHydrated } from '../../support/browser.js';
 import { cCompiler, compileC } from '../../support/c-program.js';
+import { labTest } from '../../support/lab.js';
 import { testWith } from '../../support/requirements.js';
 import { eventually, ROOT, untilNodesReport } from '../../support/stack.js';
 import {
@@ -73,32 +74,36 @@ export function programTests() {
     await printedBeyond((await output.textContent())!.length);
   }, 90_000);
 
-  it('moves several processes at once, after a look at what it takes, and back', async () => {
-    await startSleeper('node1');
-    const { pid } = await startSleeper('node2');
-    const page = await open(member, '/drvms/aula');
-    const here = await processes();
-    for (const each of here) await page.getByLabel(`Select process ${each.pid}`, { exact: true }).check();
-    await page.getByRole('button', { name: `Migrate ${here.length} processes` }).click();
-    const dialog = page.getByRole('dialog');
-    await dialog.getByRole('radio', { name: 'node2' }).click();
-    await dialog.getByText(`Process ${pid} is already on this node`).waitFor();
-    expect(await dialog.getByRole('button', { name: 'Migrate' }).isDisabled()).toBe(true);
-    await dialog.getByRole('radio', { name: 'node3' }).click();
-    await dialog.getByText(/^About .* will be transferred, with a pause of/).waitFor();
-    await dialog.getByRole('button', { name: 'Migrate' }).click();
-    const nodes = async () => new Set((await processes()).map(({ node }) => node));
-    await eventually('all are there', async () => [...(await nodes())].join() === 'node3');
-    const untilAllReport = (text: RegExp) =>
-      dialog
-        .getByText(text)
-        .nth(here.length - 1)
-        .waitFor();
-    await untilAllReport(/Moved from node\d to node3/);
-    await dialog.getByRole('button', { name: 'Move all back' }).click();
-    await untilAllReport(/Moved from node3 to/);
-    await eventually('they are apart again', async () => (await nodes()).size === 2);
-  }, 90_000);
+  labTest(
+    'moves several processes at once, after a look at what it takes, and back',
+    async () => {
+      await startSleeper('node1');
+      const { pid } = await startSleeper('node2');
+      const page = await open(member, '/drvms/aula');
+      const here = await processes();
+      for (const each of here) await page.getByLabel(`Select process ${each.pid}`, { exact: true }).check();
+      await page.getByRole('button', { name: `Migrate ${here.length} processes` }).click();
+      const dialog = page.getByRole('dialog');
+      await dialog.getByRole('radio', { name: 'node2' }).click();
+      await dialog.getByText(`Process ${pid} is already on this node`).waitFor();
+      expect(await dialog.getByRole('button', { name: 'Migrate' }).isDisabled()).toBe(true);
+      await dialog.getByRole('radio', { name: 'node3' }).click();
+      await dialog.getByText(/^About .* will be transferred, with a pause of/).waitFor();
+      await dialog.getByRole('button', { name: 'Migrate' }).click();
+      const nodes = async () => new Set((await processes()).map(({ node }) => node));
+      await eventually('all are there', async () => [...(await nodes())].join() === 'node3');
+      const untilAllReport = (text: RegExp) =>
+        dialog
+          .getByText(text)
+          .nth(here.length - 1)
+          .waitFor();
+      await untilAllReport(/Moved from node\d to node3/);
+      await dialog.getByRole('button', { name: 'Move all back' }).click();
+      await untilAllReport(/Moved from node3 to/);
+      await eventually('they are apart again', async () => (await nodes()).size === 2);
+    },
+    90_000,
+  );
 
   it('takes files in, shows them, gives them out, and runs a program that came so', async () => {
     const page = await open(member, '/drvms/aula');

@@ -3,7 +3,7 @@ import { beforeAll, expect, it } from '@jest/globals';
 import { lighthouse } from '../../bench/support/lighthouse.mjs';
 import { aProcess } from '../../portal/support/fixtures.js';
 import { axeViolations, keepScreenshot, navigate, visit } from '../../support/browser.js';
-import { labTest } from '../../support/lab.js';
+import { labTest, scaled } from '../../support/lab.js';
 import { contextOf, hasArrived, open, stack, startSleeper, supra, withAula } from './site.js';
 
 /**
@@ -116,7 +116,7 @@ export function screenTests() {
     '/account',
     '/nodes/node1',
   ];
-  it('has no fault of accessibility on any screen, in both languages and themes, and asks nothing of any other host', async () => {
+  it('has no fault of accessibility on its screens, in both languages and themes, and asks nothing of any other host', async () => {
     const hosts = new Set<string>();
     const faults: object[] = [];
     // The flows above are looked at in English. Of a theme only the contrast depends.
@@ -124,7 +124,7 @@ export function screenTests() {
     const page = await context.newPage();
     page.on('request', (request) => hosts.add(new URL(request.url()).host));
     await visit(page, stack.url);
-    for (const path of screens) {
+    for (const path of scaled({ ci: ['/drvms/new', '/network', '/settings'], lab: screens })) {
       await navigate(page, `${stack.url}${path}`);
       await page.getByRole('heading', { level: 1 }).waitFor();
       await hasArrived(page);

@@ -8,7 +8,6 @@ import { promisify } from 'node:util';
 import type { MigrationResult, NodeView, ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { snapshotCheckout } from '../support/git-snapshot.js';
-import { labDescribe, labTest } from '../support/lab.js';
 import { runUnderNodeWasi } from '../support/node-wasi.js';
 import { OrdinaryUser } from '../support/ordinary-user.js';
 import { freePort } from '../support/ports.js';
@@ -197,29 +196,25 @@ describe('the tarball, installed in a read-only folder', () => {
     );
   }, 120_000);
 
-  labTest(
-    'is replaced by a newer package while it runs; files and programs outlast the restart',
-    async () => {
-      await drvs.run('run -i aula /bin/tee /home/kept', 'from before\n');
-      const [demo] = await drvs.json<[ProcessRow]>('ps aula');
-      const newer = version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
-      await user.run(['chmod', '-R', 'u+w', drvs.prefix]);
-      await drvs.install(await repackAs(newer));
-      await drvs.run('down');
-      await drvs.up();
+  it('is replaced by a newer package while it runs; files and programs outlast the restart', async () => {
+    await drvs.run('run -i aula /bin/tee /home/kept', 'from before\n');
+    const [demo] = await drvs.json<[ProcessRow]>('ps aula');
+    const newer = version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
+    await user.run(['chmod', '-R', 'u+w', drvs.prefix]);
+    await drvs.install(await repackAs(newer));
+    await drvs.run('down');
+    await drvs.up();
 
-      const nodes = await drvs.json<NodeView[]>('node list');
-      expect(nodes.map(({ agentVersion }) => agentVersion)).toEqual([newer, newer]);
-      expect(await drvs.run('run aula /bin/cat /home/kept')).toBe('from before\n');
-      expect(await drvs.json('ps aula')).toContainEqual(
-        expect.objectContaining({ pid: demo.pid, startedAt: demo.startedAt }),
-      );
-    },
-    400_000,
-  );
+    const nodes = await drvs.json<NodeView[]>('node list');
+    expect(nodes.map(({ agentVersion }) => agentVersion)).toEqual([newer, newer]);
+    expect(await drvs.run('run aula /bin/cat /home/kept')).toBe('from before\n');
+    expect(await drvs.json('ps aula')).toContainEqual(
+      expect.objectContaining({ pid: demo.pid, startedAt: demo.startedAt }),
+    );
+  }, 400_000);
 });
 
-labDescribe('the git URL', () => {
+describe('the git URL', () => {
   let drvs: Installation;
 
   beforeAll(async () => {

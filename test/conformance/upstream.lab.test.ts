@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MigrationMode } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { scaled } from '../support/lab.js';
 import { describeWith } from '../support/requirements.js';
 import { Drvm } from './drvm.js';
 
@@ -74,7 +73,7 @@ describeWith('clang', 'debian-sources')('programs from elsewhere', () => {
 
   const passes = (name: string, check: () => Promise<void>): void => test(name, check, 120_000);
 
-  for (const [how, isMoved] of scaled({ ci: [MOVED], lab: [UNMOVED, MOVED] })) {
+  for (const [how, isMoved] of [UNMOVED, MOVED]) {
     passes(`bzip2 makes and unpacks its samples as its makefile asks, ${how}`, async () => {
       const from = sources('bzip2');
       const samples = [1, 2, 3].flatMap((n) => [`sample${n}.ref`, `sample${n}.bz2`]);

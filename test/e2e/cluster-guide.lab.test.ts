@@ -2,10 +2,9 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from '../compatibility/release.js';
 import { COUNTER, expectSequence } from '../support/counter.js';
-import { labDescribe } from '../support/lab.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, ROOT } from '../support/stack.js';
 import { isAsWritten, parseTaskPage } from '../support/task-page.js';
@@ -133,7 +132,7 @@ describeAsRoot('A cluster in network namespaces', () => {
     });
   });
 
-  labDescribe('with real old code', () => {
+  describe('with real old code', () => {
     describeWith(
       'machines',
       'redis',
