@@ -11,7 +11,8 @@ import { freePort } from './ports.js';
 
 /** The whole of DRVS as `./drvs up` starts it, on a port and in a data folder of its own, driven as a user would. */
 export const ROOT = join(dirname(fileURLToPath(import.meta.url)), '../..');
-const UP_TIMEOUT_MS = 240_000;
+/** Longer than `up` itself waits, so that it can say which part is not healthy. */
+const UP_TIMEOUT_MS = 360_000;
 
 export interface CommandResult {
   code: number | null;
@@ -112,8 +113,11 @@ export async function startStackFrom(checkout: string, args: string[], variables
   const result = await collect(up);
   clearTimeout(timer);
   if (result.code !== 0) {
+    const log = await readFile(dataFolder(data).logOf('api'), 'utf8').catch(() => '');
     await down();
-    throw new Error(`drvs up exited with ${result.code}\n${result.stdout}\n${result.stderr}`);
+    throw new Error(
+      `drvs up exited with ${result.code}\n${result.stdout}\n${result.stderr}\n${log.slice(-2_000)}`,
+    );
   }
   const config = JSON.parse(await readFile(join(folder, '.config/drvs/config.json'), 'utf8')) as {
     url: string;

@@ -3,8 +3,10 @@ import { createServer } from 'node:net';
 /** Below the ports that hosts give to outgoing connections: one of those could have it before it is listened on. */
 const FIRST = 10_000;
 const COUNT = 22_000;
+/** `fetch` and browsers refuse to connect to it. */
+const BLOCKED_PORT = 10_080;
 
-const given = new Set();
+const given = new Set([BLOCKED_PORT]);
 const isForContainers = (port) => port >= 20_000 && port < 30_000;
 
 /** Never the same port twice, and none that an agent of another test may choose before the caller listens on it. */
