@@ -34,4 +34,4 @@ RUN mkdir -p /data /backups && chown node:node /data /backups && ln -s /drvs/app
 USER node
 VOLUME /data
 EXPOSE 3000 3001
-CMD ["node", "apps/api/dist/main.js"]
+CMD ["node", "--external-memory-accounted-in-global-limit", "apps/api/dist/main.js"]

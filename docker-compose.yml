@@ -49,7 +49,7 @@ services:
 
   api:
     <<: *drvs
-    command: [node, apps/api/dist/main.js]
+    command: [node, --external-memory-accounted-in-global-limit, apps/api/dist/main.js]
     environment:
       DATABASE_URL: postgresql://drvs:${POSTGRES_PASSWORD}@postgres:5432/drvs
       REDIS_URL: redis://redis:6379

@@ -20,7 +20,10 @@ case "${1:---help}" in
   -h | --help | help) usage && exit ;;
   *) echo "there is no command $1" >&2 && usage >&2 && exit 2 ;;
 esac
-set -- /usr/lib/drvs/node/node "/usr/lib/drvs/apps/api/dist/$program.js" "$@"
+set -- "/usr/lib/drvs/apps/api/dist/$program.js" "$@"
+# Frees the buffers of backups and copies without full garbage collections.
+[ "$program" != main ] || set -- --external-memory-accounted-in-global-limit "$@"
+set -- /usr/lib/drvs/node/node "$@"
 if [ "$program" = gateway ] && [ "$(id -u)" != 0 ]; then
   # systemd waits for this shell alone, so the next gateway starts while this one finishes its sessions.
   node=$1 && shift

@@ -1,6 +1,5 @@
 import type { Server } from 'node:http';
 import { DrvsError } from '@drvs/contracts';
-import { collectBuffersCheaply } from '@drvs/drvmm-core/pipes';
 import { createApp } from './app.js';
 import { recoverAdministrator } from './identity/users/recover-administrator.js';
 import { type Config, readConfig } from './platform/config/config.js';
@@ -57,7 +56,6 @@ async function main(): Promise<void> {
   await app.listen(config.port, config.host).catch((cause: unknown) => {
     throw busyPort(config, cause);
   });
-  collectBuffersCheaply();
   const url = await app.getUrl();
   log.info(`listening on ${config.tls === null ? url : url.replace('http:', 'https:')}`);
 }

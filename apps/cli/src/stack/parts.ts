@@ -139,6 +139,14 @@ function postgresPart(settings: StackSettings, database: { folder: string; port:
   };
 }
 
+/**
+ * Otherwise Node 24 marks the whole heap after every 64 MiB of new buffers, which costs more than the backup or the copy
+ * that they carry. Other versions may not know the flag. The packages set it too.
+ */
+const API_FLAGS = process.versions.node.startsWith('24.')
+  ? ['--external-memory-accounted-in-global-limit']
+  : [];
+
 function apiPart(settings: StackSettings): Part {
   const { stack, folder, root } = settings;
   return {
@@ -153,7 +161,7 @@ function apiPart(settings: StackSettings): Part {
           : settings.env.DATABASE_URL;
       return {
         command: serverNode(root),
-        args: [programs(root).api],
+        args: [...API_FLAGS, programs(root).api],
         env: environment(settings, {
           DATABASE_URL: url,
           REDIS_URL: settings.env.REDIS_URL || undefined,
