@@ -3,7 +3,6 @@ import { readFile } from 'node:fs/promises';
 import type { AllocationView, DrvmView, NodeDetailView, OperationView, ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { describeFiles, operate, putFile, succeed } from '../support/drvm-files.js';
-import { scaled } from '../support/lab.js';
 import { describeWith } from '../support/requirements.js';
 import {
   eventually,
@@ -184,10 +183,7 @@ describeWith('ps')('kill -9 in the middle of a creation and of a migration', () 
       await untilRunning(stack, 'banco');
     }
 
-    it.each([
-      ['the API', 'api'],
-      ...scaled({ ci: NODES.slice(0, 1), lab: NODES }).map((node) => [`the agent of ${node}`, node]),
-    ])(
+    it.each([['the API', 'api'], ...NODES.map((node) => [`the agent of ${node}`, node])])(
       'of %s: the process arrives, and runs only there',
       async (_, victim) => {
         const { pid, id, container } = await heldMigration('node3');

@@ -98,7 +98,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+labTest(
   'a node that is enrolled again with an empty disk gets its slice back, and the replica has the files',
   async () => {
     const { nodes } = await createReplicated('kept');
@@ -139,7 +139,7 @@ labTest(
   TIMEOUT_MS,
 );
 
-test(
+labTest(
   'a node with the only copy of extents is not rebuilt elsewhere, and gives them back after a forced removal',
   async () => {
     const drvm = await site.create('spread', ['a', 'b']);
@@ -170,7 +170,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+labTest(
   'an evacuated replica that returns as the last copy is kept, and can be adopted',
   async () => {
     await createReplicated('last');

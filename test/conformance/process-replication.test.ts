@@ -12,7 +12,7 @@ import type { ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { type ProcessDrvm, startDrvm } from '../bench/support/drvm.mjs';
 import { cCompiler, moduleOfC } from '../support/c-program.js';
-import { labTest, scaled } from '../support/lab.js';
+import { scaled } from '../support/lab.js';
 import { describeWith } from '../support/requirements.js';
 import { Drvm } from './drvm.js';
 import { assemble, walker } from './programs.js';
@@ -258,7 +258,7 @@ describeWith('clang')('replicated processes', () => {
 
   if (ROUNDS > 0)
     describeWith('debian-sources')('built by others', () => {
-      labTest(
+      test(
         'CPython and SQLite leave the output, the journal and the database of an undisturbed run',
         async () => {
           const source = join(import.meta.dirname, 'upstream');

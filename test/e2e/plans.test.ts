@@ -2,7 +2,6 @@ import type { ClusterPlanView, DrvmView, NodeView, PlanOutcome, ProcessRow } fro
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Computations } from '../support/computations.js';
 import { describeFiles, putFile, succeed } from '../support/drvm-files.js';
-import { labTest } from '../support/lab.js';
 import { type Stack, startStack } from '../support/stack.js';
 
 describe('plans over a running cluster', () => {
@@ -33,41 +32,33 @@ describe('plans over a running cluster', () => {
     return new Map(rows.map(({ pid, node }) => [pid, node]));
   };
 
-  labTest(
-    'a balance moves one of two programs that compete on a node, and says why',
-    async () => {
-      // Not on the primary, whose servers need the CPU too. A program that prints waits for the primary, and on a busy
-      // host can do so for most of a measurement. This one is always runnable.
-      const request = { program: '/bin/burn', args: ['1000000000'], node: 'node2' };
-      const pids = [];
-      while (pids.length < 2)
-        pids.push((await stack.rest<{ pid: number }>('POST', 'drvms/reactor/processes', request)).body.pid);
-      const dry = await stack.drvs('plan', 'balance');
-      expect(dry).toMatchObject({ code: 0 });
-      expect(dry.stdout).toMatch(
-        /move .*reactor\/\d+ .*burn.* node2 -> {2}node[13] .* the run queue shrinks by/,
-      );
-      expect(dry.stdout).toMatch(/Nothing has been done/);
-      expect([...(await places()).values()]).toEqual(['node2', 'node2']);
+  it('a balance moves one of two programs that compete on a node, and says why', async () => {
+    // Not on the primary, whose servers need the CPU too. A program that prints waits for the primary, and on a busy
+    // host can do so for most of a measurement. This one is always runnable.
+    const request = { program: '/bin/burn', args: ['1000000000'], node: 'node2' };
+    const pids = [];
+    while (pids.length < 2)
+      pids.push((await stack.rest<{ pid: number }>('POST', 'drvms/reactor/processes', request)).body.pid);
+    const dry = await stack.drvs('plan', 'balance');
+    expect(dry).toMatchObject({ code: 0 });
+    expect(dry.stdout).toMatch(
+      /move .*reactor\/\d+ .*burn.* node2 -> {2}node[13] .* the run queue shrinks by/,
+    );
+    expect(dry.stdout).toMatch(/Nothing has been done/);
+    expect([...(await places()).values()]).toEqual(['node2', 'node2']);
 
-      const applied = await stack.json<ClusterPlanView & { result: PlanOutcome }>(
-        'plan',
-        'balance',
-        '--apply',
-      );
-      expect(applied.steps).toHaveLength(1);
-      expect(applied.result.moved).toEqual([
-        expect.objectContaining({ drvm: 'reactor', from: 'node2', pid: expect.any(Number) }),
-      ]);
-      const after = await places();
-      expect(new Set(pids.map((pid) => after.get(pid))).size).toBe(2);
-      for (const pid of pids) {
-        await stack.rest('POST', `drvms/reactor/processes/${pid}/kill`, { signal: 'SIGKILL' });
-        await stack.rest('GET', `drvms/reactor/processes/${pid}/wait?timeoutSeconds=30`);
-      }
-    },
-    60_000,
-  );
+    const applied = await stack.json<ClusterPlanView & { result: PlanOutcome }>('plan', 'balance', '--apply');
+    expect(applied.steps).toHaveLength(1);
+    expect(applied.result.moved).toEqual([
+      expect.objectContaining({ drvm: 'reactor', from: 'node2', pid: expect.any(Number) }),
+    ]);
+    const after = await places();
+    expect(new Set(pids.map((pid) => after.get(pid))).size).toBe(2);
+    for (const pid of pids) {
+      await stack.rest('POST', `drvms/reactor/processes/${pid}/kill`, { signal: 'SIGKILL' });
+      await stack.rest('GET', `drvms/reactor/processes/${pid}/wait?timeoutSeconds=30`);
+    }
+  }, 60_000);
 
   it('a drain moves all that a DRVM holds off a node, nothing new comes to it, and a restore brings it back', async () => {
     for (const node of ['node2', 'node3']) await computations.start('reactor', node);
@@ -113,55 +104,47 @@ describe('plans over a running cluster', () => {
     );
   }, 120_000);
 
-  labTest(
-    'a list of nodes is maintained one after another, and one whose work fails stays drained',
-    async () => {
-      const words = ['node', 'maintain', 'node2', 'node3', '--rolling'];
-      const done = await stack.drvs('--json', ...words, '--run', 'echo "at $DRVS_NODE"');
-      expect(done).toMatchObject({ code: 0, stderr: expect.stringMatching(/at node2\n[\s\S]*at node3\n/) });
-      expect(JSON.parse(done.stdout)).toMatchObject([
-        { node: 'node2', state: 'done', drained: { kind: 'drain' }, restored: { kind: 'restore' } },
-        { node: 'node3', state: 'done' },
-      ]);
-      const failed = await stack.drvs(...words, '--run', 'exit 3');
-      expect(failed).toMatchObject({
-        code: 1,
-        stderr: expect.stringContaining('the work on node2 failed: the command ended with 3'),
-      });
-      expect(await states()).toEqual(['up', 'drained', 'up']);
-      await stack.json('node', 'restore', 'node2');
-      expect(await states()).toEqual(['up', 'up', 'up']);
-      expect(new Set((await places()).keys())).toEqual(new Set(waiting));
-    },
-    180_000,
-  );
+  it('a list of nodes is maintained one after another, and one whose work fails stays drained', async () => {
+    const words = ['node', 'maintain', 'node2', 'node3', '--rolling'];
+    const done = await stack.drvs('--json', ...words, '--run', 'echo "at $DRVS_NODE"');
+    expect(done).toMatchObject({ code: 0, stderr: expect.stringMatching(/at node2\n[\s\S]*at node3\n/) });
+    expect(JSON.parse(done.stdout)).toMatchObject([
+      { node: 'node2', state: 'done', drained: { kind: 'drain' }, restored: { kind: 'restore' } },
+      { node: 'node3', state: 'done' },
+    ]);
+    const failed = await stack.drvs(...words, '--run', 'exit 3');
+    expect(failed).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('the work on node2 failed: the command ended with 3'),
+    });
+    expect(await states()).toEqual(['up', 'drained', 'up']);
+    await stack.json('node', 'restore', 'node2');
+    expect(await states()).toEqual(['up', 'up', 'up']);
+    expect(new Set((await places()).keys())).toEqual(new Set(waiting));
+  }, 180_000);
 
-  labTest(
-    'several DRVMs come at once, and are kept apart from then on',
-    async () => {
-      const made = await stack.json<{ name: string; state: string; nodes: string[] }[]>(
-        ...['drvm', 'create', 'alumno', '--tenant', 'fisica', '--cpu', '0.05', '--memory', '192Mi'],
-        ...['--nodes', 'node2', '--count', '2'],
-      );
-      expect(made).toMatchObject([
-        { name: 'alumno-1', state: 'succeeded', nodes: ['node2'] },
-        { name: 'alumno-2', state: 'succeeded', nodes: ['node2'] },
-      ]);
-      const rules = await stack.drvs('drvm', 'rules', 'alumno-2', 'anti-affinity=alumno-1');
-      expect(rules).toMatchObject({
-        code: 0,
-        stdout: expect.stringMatching(/node2 +not-apart +alumno-1 is there too/),
-      });
-      expect((await stack.drvs('plan', 'balance')).stdout).toContain('violates a placement rule on node2');
-      await stack.json('plan', 'balance', '--apply');
-      expect(await stack.json('drvm', 'rules', 'alumno-2')).toMatchObject({
-        antiAffinity: ['alumno-1'],
-        broken: [],
-      });
-      for (const { name } of made) await stack.json('drvm', 'delete', name, '--yes');
-    },
-    180_000,
-  );
+  it('several DRVMs come at once, and are kept apart from then on', async () => {
+    const made = await stack.json<{ name: string; state: string; nodes: string[] }[]>(
+      ...['drvm', 'create', 'alumno', '--tenant', 'fisica', '--cpu', '0.05', '--memory', '192Mi'],
+      ...['--nodes', 'node2', '--count', '2'],
+    );
+    expect(made).toMatchObject([
+      { name: 'alumno-1', state: 'succeeded', nodes: ['node2'] },
+      { name: 'alumno-2', state: 'succeeded', nodes: ['node2'] },
+    ]);
+    const rules = await stack.drvs('drvm', 'rules', 'alumno-2', 'anti-affinity=alumno-1');
+    expect(rules).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(/node2 +not-apart +alumno-1 is there too/),
+    });
+    expect((await stack.drvs('plan', 'balance')).stdout).toContain('violates a placement rule on node2');
+    await stack.json('plan', 'balance', '--apply');
+    expect(await stack.json('drvm', 'rules', 'alumno-2')).toMatchObject({
+      antiAffinity: ['alumno-1'],
+      broken: [],
+    });
+    for (const { name } of made) await stack.json('drvm', 'delete', name, '--yes');
+  }, 180_000);
 
   it('what was moved about prints exactly what one prints that stays where it is', async () => {
     await computations.expectExactOutputs(2);

@@ -16,7 +16,7 @@ import { screenTests } from './portal/screens.js';
 import { signInTests } from './portal/sign-in.js';
 import { setUpSite } from './portal/site.js';
 
-// One stack serves all groups. Each prepares the DRVMs that it needs, so `-t 'backups:'` runs one alone.
+// One stack serves all groups. Each prepares the DRVMs that it needs, so `-t 'programs:'` runs one alone.
 // Checks that need no cluster are component tests, in test/portal.
 describeWith('chromium')('the portal, in a real browser on the real stack', () => {
   setUpSite();
@@ -31,7 +31,7 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
   describe('screens:', screenTests);
   labDescribe('kinds:', dvosKindTests);
   labDescribe('operations:', operationTests);
-  describe('backups:', backupTests);
+  labDescribe('backups:', backupTests);
   labDescribe('administration:', administrationTests);
   labDescribe('courses:', courseTests);
   describe('failover:', failoverTests);

@@ -11,6 +11,7 @@ import { unzipSync } from 'fflate';
 import { guestPath } from '../conformance/drvm.js';
 import { cCompiler, compileC } from '../support/c-program.js';
 import { putFile, succeed } from '../support/drvm-files.js';
+import { labDescribe } from '../support/lab.js';
 import { testWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStack, untilNodesReport, words } from '../support/stack.js';
 
@@ -87,7 +88,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 }, LONG_MS);
 
-describe('drvs run, attached', () => {
+labDescribe('drvs run, attached', () => {
   test(
     'delivers 100 MB',
     async () => {

@@ -16,26 +16,30 @@ export function screenTests() {
   withAula();
   beforeAll(() => startSleeper('node1'));
 
-  it('has no fault of accessibility in a list of processes that needs several pages', async () => {
-    const processes = Array.from({ length: 25 }, (_, at) =>
-      aProcess({ pid: at + 1, pinned: null, checkpoints: null }),
-    );
-    const data = { processPage: { all: 10_001, found: 10_001, processes, chosen: null } };
-    await using context = await contextOf(supra);
-    const page = await context.newPage();
-    await page.routeWebSocket(/\/graphql$/, (socket) => {
-      const server = socket.connectToServer();
-      socket.onMessage((message) => {
-        const { id, type, payload } = JSON.parse(String(message));
-        if (type !== 'subscribe' || !payload.query.includes('processPage')) return server.send(message);
-        socket.send(JSON.stringify({ id, type: 'next', payload: { data } }));
+  labTest(
+    'has no fault of accessibility in a list of processes that needs several pages',
+    async () => {
+      const processes = Array.from({ length: 25 }, (_, at) =>
+        aProcess({ pid: at + 1, pinned: null, checkpoints: null }),
+      );
+      const data = { processPage: { all: 10_001, found: 10_001, processes, chosen: null } };
+      await using context = await contextOf(supra);
+      const page = await context.newPage();
+      await page.routeWebSocket(/\/graphql$/, (socket) => {
+        const server = socket.connectToServer();
+        socket.onMessage((message) => {
+          const { id, type, payload } = JSON.parse(String(message));
+          if (type !== 'subscribe' || !payload.query.includes('processPage')) return server.send(message);
+          socket.send(JSON.stringify({ id, type: 'next', payload: { data } }));
+        });
       });
-    });
-    await page.goto(`${stack.url}/drvms/aula`);
-    await page.getByText('1–25 of 10,001').waitFor();
-    expect(await axeViolations(page)).toEqual([]);
-    await keepScreenshot(page, 'crowd-light-en');
-  }, 60_000);
+      await page.goto(`${stack.url}/drvms/aula`);
+      await page.getByText('1–25 of 10,001').waitFor();
+      expect(await axeViolations(page)).toEqual([]);
+      await keepScreenshot(page, 'crowd-light-en');
+    },
+    60_000,
+  );
 
   it('speaks Spanish, on a phone, in the dark', async () => {
     await using context = await contextOf(supra, {
@@ -58,30 +62,34 @@ export function screenTests() {
     expect(await axeViolations(page)).toEqual([]);
   }, 60_000);
 
-  it('is walked through by keys alone', async () => {
-    const page = await open(supra);
-    await page.getByRole('heading', { name: 'Cluster' }).waitFor();
-    await page.getByText('live', { exact: true }).waitFor();
-    // With one timestamp: the second key counts only shortly after the first, however busy the machine is.
-    const devtools = await page.context().newCDPSession(page);
-    const timestamp = Date.now() / 1000;
-    for (const key of ['g', 'd'])
-      for (const type of ['keyDown', 'keyUp'] as const)
-        await devtools.send('Input.dispatchKeyEvent', { type, key, timestamp });
-    await devtools.detach();
-    await page.waitForURL(/\/drvms$/);
-    await page.keyboard.press('Control+k');
-    const search = page.getByPlaceholder('Go to a page, node or DRVM…');
-    await search.and(page.locator(':focus')).waitFor();
-    await page.keyboard.type('node2');
-    await page.getByRole('dialog').getByText('node2', { exact: true }).first().waitFor();
-    await page.keyboard.press('ArrowDown');
-    await page.keyboard.press('Enter');
-    await page.waitForURL(/\/nodes\/node2$/);
-    await search.waitFor({ state: 'hidden' });
-    await page.keyboard.press('?');
-    await page.getByRole('dialog', { name: 'Keyboard shortcuts' }).waitFor();
-  }, 60_000);
+  labTest(
+    'is walked through by keys alone',
+    async () => {
+      const page = await open(supra);
+      await page.getByRole('heading', { name: 'Cluster' }).waitFor();
+      await page.getByText('live', { exact: true }).waitFor();
+      // With one timestamp: the second key counts only shortly after the first, however busy the machine is.
+      const devtools = await page.context().newCDPSession(page);
+      const timestamp = Date.now() / 1000;
+      for (const key of ['g', 'd'])
+        for (const type of ['keyDown', 'keyUp'] as const)
+          await devtools.send('Input.dispatchKeyEvent', { type, key, timestamp });
+      await devtools.detach();
+      await page.waitForURL(/\/drvms$/);
+      await page.keyboard.press('Control+k');
+      const search = page.getByPlaceholder('Go to a page, node or DRVM…');
+      await search.and(page.locator(':focus')).waitFor();
+      await page.keyboard.type('node2');
+      await page.getByRole('dialog').getByText('node2', { exact: true }).first().waitFor();
+      await page.keyboard.press('ArrowDown');
+      await page.keyboard.press('Enter');
+      await page.waitForURL(/\/nodes\/node2$/);
+      await search.waitFor({ state: 'hidden' });
+      await page.keyboard.press('?');
+      await page.getByRole('dialog', { name: 'Keyboard shortcuts' }).waitFor();
+    },
+    60_000,
+  );
 
   const screens = [
     '/',
