@@ -61,10 +61,10 @@ const apiLayers = {
   drvms: [
     'job-queue',
     'people',
-    'guests',
     'consoles',
     'environments',
     'images',
+    'guests',
     'files',
     'leases',
     'processes',

@@ -29,7 +29,8 @@ async function main(): Promise<void> {
     return;
   }
   if (command === 'fetch-programs') {
-    for (const driver of Object.values(DVOS_DRIVERS)) await driver.fetchPrograms?.();
+    for (const [kind, driver] of Object.entries(DVOS_DRIVERS))
+      await driver.fetchPrograms?.(args.includes(kind));
     return console.log(programsFolder());
   }
   const parsed = parseCommand(args, process.env);

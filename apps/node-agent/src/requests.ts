@@ -58,11 +58,11 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
   serve('drvm.provision', async (spec, { signal }) => {
     await drivers.admit(spec, signal);
     await supervisor.get(spec.drvmId).provision(spec);
-    await drivers.offlineStorageOf(spec.dvos).provision(spec);
+    await drivers.offlineStorageOf(spec.dvos, 'provision').provision(spec);
     return {};
   });
   serve('pool.callFiles', ({ drvmId, dvos, method, params }, context) =>
-    drivers.offlineStorageOf(dvos).callFiles(drvmId, method, params, context),
+    drivers.offlineStorageOf(dvos, 'callFiles').callFiles(drvmId, method, params, context),
   );
   serve('image.upload', ({ id, offset }, { body }) => imageJobs.upload(id, offset, body).then(() => ({})));
   serve('image.create', (creation, context) => imageJobs.create(creation, context));

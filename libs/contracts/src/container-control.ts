@@ -693,6 +693,7 @@ export const ContainerEvent = z.object({
     /** For the API alone, which audits it: a manager has acted on the work of another person. Data: `by`, `action`, `owner` and `subject`. */
     'account.overridden',
     'guest.power-cut',
+    'guest.powered-off',
     'guest.not-frozen',
     'peer.lost',
     'peer.back',

@@ -44,6 +44,7 @@ export const EVENT_DATA = {
   'drvm.suspended': [],
   'drvm.unshared': ['by', 'grantee'],
   'guest.not-frozen': ['guest'],
+  'guest.powered-off': ['guest'],
   'guest.power-cut': ['guest', 'cause'],
   'home.moved': [],
   'image.created': ['by', 'image'],

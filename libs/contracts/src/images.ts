@@ -1,5 +1,6 @@
 /** Images of the `linux` DVOS: their limits, and what the API asks of an agent. */
 import { z } from 'zod';
+import { DiskFacts } from './guest-hardware.js';
 import { ImageDigest } from './linux.js';
 
 /** Files, folders and links of one image, over all its layers. */
@@ -14,6 +15,8 @@ export const ImageFacts = z.object({
   architecture: z.string(),
   /** `NAME=value`. */
   environment: z.array(z.string()),
+  /** Of a disk image, unless 0.3.0 imported it. */
+  disk: DiskFacts.optional(),
 });
 export type ImageFacts = z.infer<typeof ImageFacts>;
 

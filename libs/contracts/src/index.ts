@@ -13,6 +13,7 @@ export * from './environments.js';
 export * from './errors.js';
 export * from './event-data.js';
 export * from './file-tree.js';
+export * from './guest-hardware.js';
 export * from './images.js';
 export * from './job-queue.js';
 export * from './jobs.js';

@@ -6,8 +6,15 @@ export const CpuProfile = z.object({
   cpuFeatures: z.array(z.string().max(50)).max(500),
   /** Of x86: the register state that `xsave` stores. `components` is XCR0. Absent from 0.2.0 and its checkpoints. */
   xsave: z.object({ components: z.int().min(0), bytes: z.int().min(0).optional() }).optional(),
-  /** What its guests boot with. `model` is absent for the default one, which every node has. */
-  guests: z.object({ hasKvm: z.boolean(), model: z.string().optional() }).optional(),
+  /** What its guests boot with. `model` is absent for the default one, which has the `flags` that all nodes share. */
+  guests: z
+    .object({
+      hasKvm: z.boolean(),
+      model: z.string().optional(),
+      vendor: z.string().optional(),
+      flags: z.array(z.string()).optional(),
+    })
+    .optional(),
 });
 export type CpuProfile = z.infer<typeof CpuProfile>;
 
@@ -43,7 +50,9 @@ function missingFeatures(source: CpuProfile, target: CpuProfile): string | null 
 export function guestCpuMismatch(source: CpuProfile, target: CpuProfile): string | null {
   if (!source.guests?.hasKvm || !target.guests) return null;
   if (!target.guests.hasKvm) return 'the target has no KVM';
-  const { model } = source.guests;
+  const { model, vendor } = source.guests;
+  if (vendor && target.guests.vendor && vendor !== target.guests.vendor)
+    return `the target's CPU is from ${target.guests.vendor}, not ${vendor}`;
   return model === undefined || model === target.guests.model ? null : missingFeatures(source, target);
 }
 

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { DrvsError } from './errors.js';
+import { GuestHardware, UserData } from './guest-hardware.js';
 import { TASK_HEADROOM_MIB } from './linux.js';
 import { msg } from './localizable/index.js';
 import { DVOS_MEMORY_MIB } from './resources.js';
@@ -30,15 +31,30 @@ export const ShutdownSeconds = z
     `For vm: how long a guest may take to shut down before its power is cut; by default ${DEFAULT_SHUTDOWN_SECONDS}`,
   );
 
-/** The settings of a DRVM's guests that can change after its creation. */
-export const GuestSettings = z.strictObject({ shutdownSeconds: ShutdownSeconds });
+/** What a creation may say of guests, besides their number. */
+export const GuestOptions = GuestHardware.extend({
+  shutdownSeconds: ShutdownSeconds,
+  userData: UserData,
+}).partial();
+export type GuestOptions = z.infer<typeof GuestOptions>;
+
+/** The settings that can change later. Hardware changes at a guest's next boot, and user data applies after its reset. */
+export const GuestSettingsChange = GuestOptions.omit({ cdrom: true }).strict();
+export type GuestSettingsChange = z.infer<typeof GuestSettingsChange>;
+
+/** User data may hold secrets, and is never shown. */
+export const GuestSettings = GuestSettingsChange.omit({ userData: true }).extend({
+  shutdownSeconds: ShutdownSeconds,
+});
 export type GuestSettings = z.infer<typeof GuestSettings>;
 
 export const VmSpec = z.object({
   guests: z.int().min(1).max(MAX_GUESTS).default(1),
   /** Of each part of the remote memory. */
   memoryReplicas: z.int().min(1).max(2).default(1),
-  shutdownSeconds: ShutdownSeconds.optional(),
+  ...GuestOptions.shape,
+  /** The flags that all nodes with KVM offered when the DRVM was last started. */
+  cpuFlags: z.array(z.string()).optional(),
 });
 export type VmSpec = z.infer<typeof VmSpec>;
 
@@ -80,7 +96,7 @@ export function layOutGuests(rooms: readonly VmRoom[], spec: VmSpec, count = spe
   const next = ({ freeMiB, guests }: (typeof places)[number]): number => freeMiB / (guests + 1);
   const chosen = Array.from({ length: count }, () => {
     const [best = { index: 0, cpuMilli: 0, freeMiB: 0, guests: 0 }] = places.toSorted(
-      (a, b) => next(b) - next(a),
+      (a, b) => next(b) - next(a) || b.cpuMilli - a.cpuMilli,
     );
     best.guests++;
     return best;
@@ -135,7 +151,8 @@ export const GuestRow = z.object({
   remoteMemoryMiB: z.int().describe('On other slices; the guest uses it as swap'),
   pagingBytesPerSecond: z.number().describe('To and from its remote memory'),
   diskGiB: z.number(),
-  warning: z.string().optional().describe('Present if its last restart cut its power'),
+  hasAgent: z.boolean().optional().describe('Commands, files and SSH through DRVS need the agent'),
+  warning: z.string().optional().describe('Its last restart cut its power, or a setting has no effect'),
 });
 export type GuestRow = z.infer<typeof GuestRow>;
 
@@ -143,7 +160,29 @@ export type GuestRow = z.infer<typeof GuestRow>;
 export const GuestAction = z.enum(['restart', 'reset']);
 export type GuestAction = z.infer<typeof GuestAction>;
 
+export const DiskCopy = z.object({
+  isReady: z.boolean(),
+  warnings: z.array(z.string()),
+  hasAgent: z.boolean().optional(),
+});
+export type DiskCopy = z.infer<typeof DiskCopy>;
+export const DiskPart = z.enum(['disk', 'firmware']);
+export type DiskPart = z.infer<typeof DiskPart>;
+const CopyOfGuest = z.object({ guest: z.string().max(100), copy: z.uuid() });
+
 export const GuestMethods = {
+  /** As `port.connect`, to the VNC server of the guest's screen. `port.write` carries the input. */
+  'guest.connectScreen': {
+    params: z.object({ guest: z.string().max(100), connection: z.uuid() }),
+    result: z.object({}),
+  },
+  /** Copies the guest's disk within the pool. Call it again until the copy is ready. */
+  'guest.copyDisk': { params: CopyOfGuest, result: DiskCopy },
+  /** Gives the running guests their parts of this total. */
+  'guest.growDisks': {
+    params: z.object({ diskGiB: z.int() }),
+    result: z.object({ warnings: z.array(z.string()) }),
+  },
   'guest.list': { params: z.object({}), result: z.array(GuestRow) },
   'guest.control': {
     params: z.object({ guest: z.string().max(100), action: GuestAction, force: z.boolean().optional() }),
@@ -158,3 +197,19 @@ export const GuestMethods = {
     result: z.object({ warnings: z.array(z.string()).optional() }),
   },
 } as const;
+
+/** The methods of `pool.callFiles` for a `vm` DRVM. Their parameters also have the fields of `PoolDisksOwner`. */
+export const PoolDiskMethods = {
+  'guest.listSnapshots': GuestMethods['guest.listSnapshots'],
+  'guest.snapshot': GuestMethods['guest.snapshot'],
+  'guest.copyDisk': GuestMethods['guest.copyDisk'],
+  /** The first chunk has `sizeBytes`, and the others have the file. The disk can be read once. */
+  'guest.readCopy': { params: CopyOfGuest.extend({ part: DiskPart }), result: z.object({}) },
+  'guest.removeCopy': { params: CopyOfGuest, result: z.object({}) },
+} as const;
+export const PoolDisksOwner = z.object({
+  number: z.int().min(0),
+  guests: VmSpec.shape.guests,
+  homeGiB: z.number(),
+});
+export type PoolDisksOwner = z.infer<typeof PoolDisksOwner>;

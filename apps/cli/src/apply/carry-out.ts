@@ -120,12 +120,15 @@ async function setDrvm(shell: Shell, change: Change, wanted: Drvm, current: Curr
     await shell.follow(await api.delete('/drvms/{drvm}', { drvm }));
     return;
   }
-  const { owner, shutdownSeconds, ...size } = Object.fromEntries(
+  const { owner, shutdownSeconds, firmware, diskBus, networkCard, ...size } = Object.fromEntries(
     change.differences.map(({ key, to }) => [key, to]),
   ) as Drvm;
   if (owner !== undefined) await api.put('/drvms/{drvm}/owner', { drvm, body: { owner } });
-  if (shutdownSeconds !== undefined)
-    await api.patch('/drvms/{drvm}/guests', { drvm, body: { shutdownSeconds } });
+  if (shutdownSeconds ?? firmware ?? diskBus ?? networkCard)
+    await api.patch('/drvms/{drvm}/guests', {
+      drvm,
+      body: { shutdownSeconds, firmware, diskBus, networkCard },
+    });
   if (Object.keys(size).length === 0) return;
   const response = await api.patch('/drvms/{drvm}', { drvm, body: toApi(size) });
   if (!('rejected' in response)) await shell.follow(response);

@@ -1,5 +1,5 @@
 /** The file of `drvs apply`: its schema, and the lines that its errors name. Amounts are read as on the command line. */
-import { PLANNER_KINDS, PLANNER_MODES, ShutdownSeconds } from '@drvs/contracts';
+import { GuestHardware, PLANNER_KINDS, PLANNER_MODES, ShutdownSeconds } from '@drvs/contracts';
 import {
   decodeText,
   InputError,
@@ -74,6 +74,7 @@ const Drvm = z.strictObject({
   image: z.string().optional(),
   guests: quoted(z.int().min(1)).optional(),
   shutdownSeconds: quoted(ShutdownSeconds).optional(),
+  ...GuestHardware.omit({ cdrom: true }).partial().shape,
   replicas: quoted(z.int().min(1)).optional(),
   onDemand: quoted(z.boolean()).optional(),
 });

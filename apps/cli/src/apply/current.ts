@@ -86,7 +86,13 @@ function drvmOf(view: DrvmView, slices: readonly AllocationView[]): Drvm {
     owner: view.owner,
     dvos: view.dvos,
     image: view.image?.split('@')[0],
-    ...(view.guests && { guests: view.guests, shutdownSeconds: view.shutdownSeconds }),
+    ...(view.guests && {
+      guests: view.guests,
+      shutdownSeconds: view.shutdownSeconds,
+      firmware: view.firmware,
+      diskBus: view.diskBus,
+      networkCard: view.networkCard,
+    }),
     replicas: view.memoryReplicas ?? view.replicas,
     onDemand: view.onDemand,
   };

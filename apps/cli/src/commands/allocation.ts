@@ -23,6 +23,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
     drvm
       .command('candidates')
       .description('list possible placements of a DRVM, best first, without changing anything'),
+    shell,
   )
     .option('--seed <number>', 'random seed for breaking ties', parseWholeNumber)
     .option('--limit <count>', 'maximum number of candidates', parseWholeNumber)
@@ -36,6 +37,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
     drvm
       .command('explain')
       .description('check whether a DRVM would fit; if not, show why and what to change'),
+    shell,
   ).action(async (options: PlacementOptions) => {
     shell.result(
       await shell.api.post('/allocation-explanations', { body: hypothetical(options) }),

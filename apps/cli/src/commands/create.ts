@@ -37,7 +37,7 @@ interface CreateOptions extends PlacementOptions, LeaseOptions {
 
 export function registerCreate(drvm: Command, shell: Shell): void {
   const command = drvm.command('create').description('create and start a DRVM').argument('[name]');
-  addPlacementOptions(command)
+  addPlacementOptions(command, shell)
     .option('--dvos <kind>', 'its operating system: mol (default), batch, linux or vm')
     .option(
       '--image <image>',

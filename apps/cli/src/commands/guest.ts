@@ -1,9 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { GuestAction } from '@drvs/contracts';
 import type { Command } from 'commander';
+import { usage } from '../failure.js';
 import { renderGuests } from '../output/drvm-text.js';
 import { Shell } from '../shell.js';
-import { shutdownTimeout } from './placement-options.js';
+import { registerGuestExport } from './guest-export.js';
+import { addGuestOptions, type GuestOptions, guestSettings } from './guest-options.js';
 
 const POLL_MS = 1_000;
 
@@ -49,20 +51,23 @@ export function registerGuest(program: Command, shell: Shell): void {
       control(drvm, guest, 'restart', force),
     );
 
-  group
-    .command('set')
-    .description('set how long the guests may take to shut down before their power is cut')
+  addGuestOptions(group.command('set'), shell)
+    .description("change the guests' shutdown timeout, hardware or cloud-init data")
     .argument('<drvm>')
-    .addOption(shutdownTimeout().makeOptionMandatory())
-    .action(async (drvm: string, options: { shutdownTimeout: number }) =>
-      shell.result(
-        await shell.api.patch('/drvms/{drvm}/guests', {
-          drvm,
-          body: { shutdownSeconds: options.shutdownTimeout },
-        }),
-        ({ shutdownSeconds }) => `the guests of ${drvm} have ${shutdownSeconds} s to shut down\n`,
-      ),
-    );
+    .action(async (drvm: string, options: GuestOptions) => {
+      const body = guestSettings(options);
+      const lines = [
+        body.shutdownSeconds !== undefined &&
+          `the guests of ${drvm} have ${body.shutdownSeconds} s to shut down\n`,
+        (body.firmware ?? body.diskBus ?? body.networkCard) &&
+          'the hardware changes at `drvs guest restart`, or at the next start\n',
+        body.userData !== undefined && 'the user data applies after `drvs guest reset`\n',
+      ].filter(Boolean);
+      if (lines.length === 0) throw usage('no setting was given', 'For instance: --shutdown-timeout 5m');
+      shell.result(await shell.api.patch('/drvms/{drvm}/guests', { drvm, body }), () => lines.join(''));
+    });
+
+  registerGuestExport(group, shell);
 
   group
     .command('reset')

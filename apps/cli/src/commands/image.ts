@@ -7,11 +7,13 @@ import type { ImageView, OperationView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { isLocalFile } from '../api/upload.js';
 import { Failure, usage } from '../failure.js';
+import { hardwareText } from '../output/drvm-text.js';
 import { renderFacts } from '../output/table.js';
 import { formatAgo, formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { printLog } from './build-log.js';
 import { noWait } from './no-wait.js';
+import { noteWarnings } from './warnings.js';
 
 interface CreateOptions {
   tenant?: string;
@@ -28,7 +30,7 @@ interface BuildOptions extends CreateOptions {
 const collect = (value: string, before: string[] = []): string[] => [...before, value];
 
 export function registerImage(program: Command, shell: Shell): void {
-  const image = program.command('image').description('manage the images of linux DRVMs');
+  const image = program.command('image').description('manage the images of linux and vm DRVMs');
   const creating = (name: string, description: string): Command =>
     image
       .command(name)
@@ -37,10 +39,13 @@ export function registerImage(program: Command, shell: Shell): void {
       .addOption(new Option('--tenant <tenant>', 'the department (default: your own)'))
       .addOption(noWait());
 
-  creating('import', 'import an OCI layout, a `docker save` archive, a root tarball, or a qcow2 or raw disk')
+  creating(
+    'import',
+    'import an OCI layout, a `docker save` archive, a root tarball, a disk, an OVA or an ISO',
+  )
     .argument(
       '<file>',
-      'a tar archive (plain, gzip, xz or zstd), the folder of an OCI layout, or - for standard input',
+      'a file (plain, gzip, xz or zstd), the folder of an OCI layout, or - for standard input',
     )
     .action(async (name: string, file: string, { tenant, wait }: CreateOptions) => {
       const archive = await archiveAt(shell, file);
@@ -51,6 +56,29 @@ export function registerImage(program: Command, shell: Shell): void {
       });
       await showCreated(shell, operation, wait);
     });
+
+  image
+    .command('capture')
+    .description("make an image of a guest's disk; each copy gets its own host keys and machine id")
+    .argument('<name>', 'the name of the new image')
+    .argument('<drvm>')
+    .argument('[guest]', 'its name', 'guest1')
+    .option('--as-is', 'accept a guest without an agent, whose copies keep its host keys and machine id')
+    .addOption(noWait())
+    .action(
+      async (
+        name: string,
+        from: string,
+        guest: string,
+        { asIs, wait }: { asIs?: boolean; wait: boolean },
+      ) => {
+        await showCreated(
+          shell,
+          await shell.api.post('/images/capture', { body: { name, from, guest, asIs } }),
+          wait,
+        );
+      },
+    );
 
   creating('pull', 'pull an image from an allowed registry')
     .argument('<reference>', 'HOST[:PORT]/PATH, and :TAG or @DIGEST')
@@ -134,7 +162,10 @@ async function archiveAt(
     );
   }
   if (!(await isLocalFile(path))) throw new Failure('FileUnreadable', `${path} does not exist`);
-  return { bytes: () => createReadStream(path), headers: { 'content-length': String(info!.size) } };
+  return {
+    bytes: () => createReadStream(path, { highWaterMark: 2 ** 20 }),
+    headers: { 'content-length': String(info!.size) },
+  };
 }
 
 function packed(folder: string): Readable {
@@ -155,6 +186,7 @@ async function showCreated(
   const [outcome] = await Promise.allSettled([shell.ended(operation, wait), following]);
   if (outcome.status === 'rejected') throw outcome.reason;
   if (!outcome.value) return;
+  noteWarnings(shell, outcome.value.result);
   const { imageId } = outcome.value.result as { imageId: string };
   shell.result(await shell.api.get('/images/{image}', { image: imageId }), render);
 }
@@ -164,7 +196,11 @@ const render = (view: ImageView): string =>
     ['Name', view.name],
     ['Tenant', view.tenant],
     ['Digest', view.digest],
-    ['Size', `${formatBytes(view.sizeBytes)}, ${view.files} files`],
+    [
+      'Size',
+      `${formatBytes(view.sizeBytes)}, ${view.disk ? `a ${view.disk.cdrom ? 'CD' : 'disk'} of ${formatBytes(view.disk.virtualBytes)}` : `${view.files} files`}`,
+    ],
+    ['Hardware', view.disk ? hardwareText(view.disk) : null],
     ['Platform', `linux/${view.architecture}`],
     ['Source', `${view.source} ${view.origin}`.trim()],
     ...view.commands.map((command) => ['Command', command] as const),

@@ -1,20 +1,15 @@
 import type { RouteBody } from '@drvs/client';
-import {
-  parseCpu,
-  parseDiskGiB,
-  parseDurationSeconds,
-  parseMemoryMiB,
-  parseNetworkMbps,
-  parseWholeNumber,
-} from '@drvs/input';
+import { parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps, parseWholeNumber } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { parseAmounts } from '../quantities.js';
+import { type Shell } from '../shell.js';
+import { addGuestOptions, type GuestOptions, guestSettings } from './guest-options.js';
 
 export type Placement = Partial<RouteBody<'post', '/allocation-explanations'>>;
 
 /** What a DRVM is to be and where, as it is said on the command line. */
-export interface PlacementOptions {
+export interface PlacementOptions extends GuestOptions {
   tenant?: string;
   cpu?: number;
   memory?: number;
@@ -25,7 +20,6 @@ export interface PlacementOptions {
   onDemand?: boolean;
   replicas?: number;
   guests?: number;
-  shutdownTimeout?: number;
   replicate?: boolean;
   policy?: Placement['policy'];
   maxCpu?: number;
@@ -47,14 +41,8 @@ const words = (text: string, before: string[] = []): string[] => [
     .filter((word) => word !== ''),
 ];
 
-export const shutdownTimeout = (): Option =>
-  new Option(
-    '--shutdown-timeout <duration>',
-    'how long a guest of a vm DRVM may take to shut down, up to 15m; a new DRVM has 2m',
-  ).argParser((text) => parseDurationSeconds(text));
-
-export function addPlacementOptions(command: Command): Command {
-  return command
+export function addPlacementOptions(command: Command, shell: Shell): Command {
+  command
     .option('--tenant <tenant>', 'the department (default: your own, if you have one)')
     .option('--cpu <cpus>', 'total vCPUs, such as 2, 0.5 or 500m', (text) => parseCpu(text))
     .option('--memory <size>', 'total memory, such as 512Mi or 4Gi', (text) => parseMemoryMiB(text))
@@ -77,8 +65,8 @@ export function addPlacementOptions(command: Command): Command {
       '--guests <count>',
       'with --dvos vm: how many guests share its slices (default: 1)',
       parseWholeNumber,
-    )
-    .addOption(shutdownTimeout())
+    );
+  return addGuestOptions(command, shell)
     .option('--replicate', 'replicate the programs that are run in it by default (needs --replicas)')
     .addOption(new Option('--policy <policy>', 'placement policy').choices(['spread', 'pack']))
     .option('--max-cpu <cpus>', 'total vCPUs it may reach by borrowing', (text) => parseCpu(text))
@@ -111,7 +99,7 @@ export function placementBody(options: PlacementOptions): Placement {
     onDemand: options.onDemand,
     replicas: options.replicas,
     guests: options.guests,
-    shutdownSeconds: options.shutdownTimeout,
+    ...guestSettings(options),
     replicate: options.replicate,
     policy: options.policy,
     ceiling: ceilingOf(options),

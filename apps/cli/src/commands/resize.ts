@@ -5,6 +5,7 @@ import { usage } from '../failure.js';
 import { renderDrvm, renderDrvmPlan } from '../output/drvm-text.js';
 import type { Shell } from '../shell.js';
 import { noWait } from './no-wait.js';
+import { noteWarnings } from './warnings.js';
 
 type ResizeBody = RouteBody<'patch', '/drvms/{drvm}'>;
 
@@ -36,7 +37,9 @@ export function registerResize(drvm: Command, shell: Shell): void {
       const { api } = shell;
       const response = await api.patch('/drvms/{drvm}', { drvm: name, body });
       if ('rejected' in response) return shell.result(response, renderDrvmPlan);
-      if ((await shell.ended(response, options.wait)) === null) return;
+      const ended = await shell.ended(response, options.wait);
+      if (ended === null) return;
+      noteWarnings(shell, ended.result);
       shell.result(await api.get('/drvms/{drvm}', { drvm: name }), renderDrvm);
     });
 }

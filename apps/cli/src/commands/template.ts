@@ -25,8 +25,8 @@ const systemOf = ({ dvos, image, environment, applications }: TemplateOptions) =
     .filter((name) => name !== 'none'),
 });
 
-const addTemplateOptions = (command: Command): Command =>
-  addPlacementOptions(command)
+const addTemplateOptions = (shell: Shell, command: Command): Command =>
+  addPlacementOptions(command, shell)
     .option('--description <text>', 'a description of the template')
     .option('--dvos <kind>', 'the operating system: mol (default), batch, linux or vm')
     .option('--image <image>', 'the root file system; implies --dvos linux')
@@ -45,27 +45,29 @@ export function registerTemplate(program: Command, shell: Shell): void {
     .command('template')
     .description('manage templates of common DRVM settings, such as for a course');
 
-  addTemplateOptions(template.command('create').description('create a template').argument('<name>')).action(
-    async (name: string, options: TemplateOptions) => {
-      const { tenant, ...given } = placementBody(options);
-      const made = await shell.api.post('/templates', {
+  addTemplateOptions(
+    shell,
+    template.command('create').description('create a template').argument('<name>'),
+  ).action(async (name: string, options: TemplateOptions) => {
+    const { tenant, ...given } = placementBody(options);
+    const made = await shell.api.post('/templates', {
+      body: {
+        name,
+        tenant,
+        description: options.description,
         body: {
-          name,
-          tenant,
-          description: options.description,
-          body: {
-            ...given,
-            ...systemOf(options),
-            lease: options.idle ? leaseBody(options) : wholeLease(options),
-          },
+          ...given,
+          ...systemOf(options),
+          lease: options.idle ? leaseBody(options) : wholeLease(options),
         },
-      });
-      noteLease(shell, options);
-      shell.result(made, () => `${name} created\n`);
-    },
-  );
+      },
+    });
+    noteLease(shell, options);
+    shell.result(made, () => `${name} created\n`);
+  });
 
   addTemplateOptions(
+    shell,
     template
       .command('change')
       .description('change the given settings of a template; existing DRVMs stay as they are')

@@ -1,6 +1,6 @@
 import type { Schema } from '@drvs/client';
 import type { DrvmView } from '@drvs/contracts';
-import { GuestRow } from '@drvs/contracts';
+import { GuestHardware, GuestRow } from '@drvs/contracts';
 import { formatAgo, formatCpu, formatMiB } from '../quantities.js';
 import { renderOutages } from './plan-text.js';
 import { renderFacts, renderTable } from './table.js';
@@ -22,6 +22,7 @@ export function renderDrvm(view: DrvmView): string {
       ['Disk', view.usableDiskGiB === undefined ? null : `${view.usableDiskGiB} GiB usable`],
       ...(view.replicas > 1 ? [['Protected', protection(view)] as [string, string]] : []),
       ...(view.replicate ? [['Programs', 'replicated by default'] as [string, string]] : []),
+      ['Hardware', view.firmware ? hardwareText(view) : null],
       ['Shutdown timeout', view.shutdownSeconds === undefined ? null : `${view.shutdownSeconds} s`],
       ['Created', formatAgo(view.createdAt, Date.now())],
     ]) +
@@ -65,7 +66,7 @@ const REMOTE_MEMORY_USE =
 
 export function renderGuests(guests: readonly GuestRow[]): string {
   const table = renderTable(
-    ['GUEST', 'STATE', 'NODE', 'ADDRESS', 'RUNS BY', 'CPUS', 'LOCAL', 'REMOTE', 'PAGING', 'DISK'],
+    ['GUEST', 'STATE', 'NODE', 'ADDRESS', 'RUNS BY', 'CPUS', 'LOCAL', 'REMOTE', 'PAGING', 'DISK', 'AGENT'],
     guests.map((guest) => [
       guest.name,
       guest.state,
@@ -77,6 +78,7 @@ export function renderGuests(guests: readonly GuestRow[]): string {
       formatMiB(guest.remoteMemoryMiB),
       `${(guest.pagingBytesPerSecond / 2 ** 20).toFixed(1)} MiB/s`,
       `${guest.diskGiB} GiB`,
+      guest.hasAgent === false ? 'no' : 'yes',
     ]),
   );
   const details = renderFacts(
@@ -118,3 +120,6 @@ export function renderDrvmPlan(plan: Schema<'Plan'>): string {
         )}`)
   );
 }
+
+export const hardwareText = ({ firmware, diskBus, networkCard }: Partial<GuestHardware>): string =>
+  `${firmware} firmware, ${diskBus} disk, ${networkCard} network card`;

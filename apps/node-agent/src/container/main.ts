@@ -130,6 +130,8 @@ async function run(files: Files): Promise<void> {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
     say(`failed: ${text}`);
     const summary = `failed: ${DrvsError.from(error).message}`;
+    // A stop would cut the power of guests that can outlive this process.
+    if (spec.vm) end(CONTAINER_EXIT.failed, summary);
     setTimeout(() => end(CONTAINER_EXIT.failed, summary), FAILED_FLUSH_MS);
     if (isEnding) return;
     stop(0, CONTAINER_EXIT.failed, summary).catch(() => end(CONTAINER_EXIT.failed, summary));

@@ -81,9 +81,9 @@ export class ContainerWatch {
   }
 
   /** Removes what is left of a process that has exited. */
-  async cleanUp(): Promise<void> {
+  async cleanUp(isRestart = false): Promise<void> {
     await this.process.killStrays();
-    await this.#closeSlice();
+    await this.#closeSlice(isRestart);
     this.store.clearRuntime();
   }
 
@@ -139,7 +139,7 @@ export class ContainerWatch {
       if (aborted.aborted) return;
       this.running?.link?.peer.close('the container has exited');
       this.running = null;
-      await this.cleanUp();
+      await this.cleanUp(true);
       this.restarts++;
       isFirst = false;
       const { delayMs, hasGivenUp } = this.policy.died(performance.now() - beganAt);
@@ -160,7 +160,7 @@ export class ContainerWatch {
     const slice = this.confinement.slice();
     if (slice) {
       this.setState('starting', 'fetching its programs and its image');
-      await this.#closeSlice();
+      await this.#closeSlice(true);
       // Outside the semaphore and the start timeout, as a download can take minutes.
       await unlessAborted(slice.prepare(this.owner.spec()), aborted);
     }
@@ -170,8 +170,9 @@ export class ContainerWatch {
     }, aborted);
   }
 
-  /** Guests do not outlive their container. The next launch tries again, and fails while one is left. */
-  async #closeSlice(): Promise<void> {
+  /** Tasks do not outlive their container. The next launch tries again, and fails while one is left. */
+  async #closeSlice(isRestart: boolean): Promise<void> {
+    if (isRestart && this.confinement.slice()?.outlivesContainer) return;
     try {
       await this.confinement.slice()?.close();
     } catch (error) {

@@ -78,9 +78,12 @@ export class Drivers {
   }
 
   /** @throws DrvsError NotFound for a kind whose files only a container reaches */
-  offlineStorageOf(kind: string): Required<Pick<DvosHost, 'provision' | 'callFiles'>> {
+  offlineStorageOf<Use extends 'provision' | 'callFiles'>(
+    kind: string,
+    use: Use,
+  ): Pick<Required<DvosHost>, Use> {
     const host = this.#hosts.get(kind);
-    if (host?.provision && host.callFiles) return host as Required<DvosHost>;
+    if (host?.[use]) return host as Required<DvosHost>;
     throw new DrvsError('NotFound', `the files of a ${kind} DRVM need its container`);
   }
 

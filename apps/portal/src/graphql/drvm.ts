@@ -74,6 +74,10 @@ export const DrvmQuery = graphql(`
       usableDiskGiB
       guests
       shutdownSeconds
+      image
+      firmware
+      diskBus
+      networkCard
       protection {
         reason
         detail

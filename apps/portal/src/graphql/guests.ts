@@ -11,14 +11,15 @@ export const GuestsQuery = graphql(`
       localMemoryMiB
       remoteMemoryMiB
       pagingBytesPerSecond
+      hasAgent
       warning
     }
   }
 `);
 
 export const ConfigureGuestsMutation = graphql(`
-  mutation ConfigureGuests($drvm: ID!, $shutdownSeconds: Int!) {
-    configureGuests(drvm: $drvm, shutdownSeconds: $shutdownSeconds) {
+  mutation ConfigureGuests($drvm: ID!, $shutdownSeconds: Int, $firmware: String, $diskBus: String, $networkCard: String, $userData: String) {
+    configureGuests(drvm: $drvm, shutdownSeconds: $shutdownSeconds, firmware: $firmware, diskBus: $diskBus, networkCard: $networkCard, userData: $userData) {
       shutdownSeconds
     }
   }

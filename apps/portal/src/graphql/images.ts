@@ -10,6 +10,12 @@ export const ImagesQuery = graphql(`
         source
         origin
         sizeBytes
+        files
+        disk {
+          firmware
+          cdrom
+          virtualBytes
+        }
         drvms
         createdAt
       }
@@ -39,6 +45,14 @@ export const PullImageMutation = graphql(`
 export const BuildImageMutation = graphql(`
   mutation BuildImage($input: BuildImageInput!) {
     buildImage(input: $input) {
+      id
+    }
+  }
+`);
+
+export const CaptureImageMutation = graphql(`
+  mutation CaptureImage($input: CaptureImageInput!) {
+    captureImage(input: $input) {
       id
     }
   }

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { GuestHardware } from '../guest-hardware.js';
 import { Timestamp } from './common.js';
 import { DRVM_STATES, IDLE_ACTIONS } from './enumerations.js';
 import { OperationView } from './operations.js';
@@ -54,6 +55,7 @@ export const DrvmView = z.object({
       'The number of nodes that keep its state once all are in sync; with 1, it is lost with its node',
     ),
   guests: z.int().optional().describe('Of a vm DRVM'),
+  ...GuestHardware.partial().shape,
   shutdownSeconds: z.int().optional().describe('Of a vm DRVM: how long a guest may take to shut down'),
   memoryReplicas: z.int().optional().describe('Of a vm DRVM: the copies of its remote memory'),
   usableDiskGiB: z

@@ -7,11 +7,30 @@ PATH=/usr/sbin:/usr/bin:/sbin:/bin
 # The firmware leaves the terminal with its own colours, and without line wrap.
 printf '\033[0m\033[?7h' >/dev/console
 
+# A disk that was set up under another identity is a copy of another guest.
+if [ -n "$IDENTITY" ] && [ "$(cat /etc/drvs-identity 2>/dev/null)" != "$IDENTITY" ]; then
+  is_copy=$(cat /etc/drvs-identity /etc/sudoers.d/drvs 2>/dev/null)
+  if [ -n "$is_copy" ]; then
+    echo "$IDENTITY" >/etc/machine-id
+    [ ! -f /var/lib/dbus/machine-id ] || ln -sf /etc/machine-id /var/lib/dbus/machine-id
+    rm /etc/ssh/ssh_host_* 2>/dev/null && ssh-keygen -A
+    echo "$NAME" | tee /etc/hostname >/proc/sys/kernel/hostname
+    sed -i '/^198\.18\.1\.[0-9]* guest[0-9]*$/d' /etc/hosts
+    grep guest hosts >>/etc/hosts
+    sync
+  fi
+  # Running services have read the former machine id.
+  echo "$IDENTITY" >/etc/drvs-identity && sync && [ -n "$is_copy" ] && [ -d /run/systemd/system ] &&
+    systemctl reboot --force && sleep 600
+fi
+
 mkdir -p /.drvs
 mount -t tmpfs -o mode=755 drvs /.drvs
 mkdir /.drvs/bin /.drvs/link
 cp agent /.drvs/bin/drvs-guest
 chmod 755 /.drvs/bin/drvs-guest
+# With the label of tmpfs, SELinux would keep the agent in init_t, and out of /home.
+[ ! -e /sys/fs/selinux/enforce ] || chcon -R -t bin_t /.drvs/bin
 for name in login terminal; do ln -s drvs-guest /.drvs/bin/drvs-$name; done
 
 if ! grep -q '^[^:]*:[^:]*:1000:' /etc/passwd; then
@@ -57,7 +76,7 @@ cd /
 if [ -d /run/systemd/system ]; then
   systemd-run --quiet --no-block --unit drvs-guest -p Restart=always -p OOMScoreAdjust=-900 -p OOMPolicy=continue \
     -p TasksMax=infinity -p TimeoutStopSec=5 /.drvs/bin/drvs-guest "$port"
-  # The default image masks logind to boot faster, so nothing else listens to ACPI's power button.
+  # The default image of 0.3.0 masks logind, so nothing else listens to ACPI's power button.
   if [ "$(readlink /etc/systemd/system/systemd-logind.service)" = /dev/null ]; then
     cat >/.drvs/power-button <<'END'
 modprobe -a button evdev

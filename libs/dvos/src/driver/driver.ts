@@ -21,6 +21,6 @@ export interface DvosDriver {
   launch(limits: ResourceAmounts, spec?: ContainerSpec): Launch;
   /** Called once, when the agent starts. A kind whose container needs no privileges has none. */
   createHost?(node: NodeResources): DvosHost;
-  /** Fills the programs folder now, as a node otherwise does at its first need. */
-  fetchPrograms?(): Promise<void>;
+  /** Fills the programs folder now, as a node otherwise does at its first need. @param isNamed also with the large parts */
+  fetchPrograms?(isNamed?: boolean): Promise<void>;
 }

@@ -52,6 +52,9 @@ export interface HostSlice {
   /** Reads the state of a container that a former agent started. */
   adopt(spec: ContainerSpec): Promise<void>;
 
+  /** Its guests run on when the container crashes, so only a stop closes the slice. */
+  readonly outlivesContainer?: boolean;
+
   /** For the container's own process, below the slice's cgroup. */
   readonly processGroup: Cgroup;
   /** The host user of the container, which also opens its devices. */

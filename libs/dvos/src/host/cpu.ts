@@ -8,6 +8,14 @@ const X86_INSTRUCTIONS =
 export const cpuFlags = (): string[] =>
   /^(?:flags|Features)\s*: (.*)/m.exec(readText('/proc/cpuinfo') ?? '')?.[1]?.split(' ') ?? [];
 
+export const cpuVendor = (): string =>
+  /^vendor_id\s*: (\S+)/m.exec(readText('/proc/cpuinfo') ?? '')?.[1] ?? '';
+
+export function physicalAddressBits(): number | undefined {
+  const bits = /(\d+) bits physical/.exec(readText('/proc/cpuinfo') ?? '')?.[1];
+  return bits === undefined ? undefined : Number(bits);
+}
+
 /** As far as the kernel's flags tell. For the inventory, which must not need a compiler. */
 export function listedCpu(): CpuProfile {
   const flags = cpuFlags();

@@ -23,6 +23,8 @@ interface Source {
   condaUpTo?: string;
   /** The package of the host's Debian or Ubuntu release. */
   debian?: string;
+  /** The package that has the program in other releases. */
+  otherDebian?: string;
   /** Rejects a build that is too old. */
   isUsable?(path: string): Promise<boolean>;
 }
@@ -43,6 +45,8 @@ const SOURCES = {
   ip: { debian: 'iproute2' },
   skopeo: { conda: 'skopeo', debian: 'skopeo' },
   xz: { conda: 'xz', debian: 'xz-utils' },
+  gzip: { debian: 'gzip' },
+  bzip2: { conda: 'bzip2', debian: 'bzip2' },
   zstd: { conda: 'zstd', debian: 'zstd' },
   unsquashfs: {
     conda: 'squashfs-tools',
@@ -65,7 +69,7 @@ const SOURCES = {
   // conda-forge's is built with an outdated libslirp.
   slirp4netns: { debian: 'slirp4netns' },
   'qemu-system-x86_64': { debian: 'qemu-system-x86' },
-  'qemu-storage-daemon': { debian: 'qemu-system-common' },
+  'qemu-storage-daemon': { debian: 'qemu-utils', otherDebian: 'qemu-system-common' },
   'qemu-img': { debian: 'qemu-utils' },
   mmdebstrap: { debian: 'mmdebstrap' },
 } satisfies Record<string, Source>;
@@ -80,8 +84,8 @@ const found = new Map<string, Promise<string>>();
 
 /** @returns its absolute path. @throws DrvsError when the host has none and none can be fetched; the next call tries again. */
 export function program(name: ProgramName): Promise<string> {
-  const { conda, debian }: Source = SOURCES[name];
-  const key = [name, conda && condaFolder(conda), debian && debianFolder(debian)].join();
+  const { conda }: Source = SOURCES[name];
+  const key = [name, conda && condaFolder(conda), ...debianPackages(name).map(debianFolder)].join();
   let path = found.get(key);
   if (path === undefined) {
     path = findOrFetch(name);
@@ -106,6 +110,11 @@ const debianBase = (debian: string): string => join(programsFolder(), `${debian}
 const condaFolder = (conda: string): string => currentGeneration(condaBase(conda));
 const debianFolder = (debian: string): string => currentGeneration(debianBase(debian));
 
+function debianPackages(name: ProgramName): string[] {
+  const { debian, otherDebian }: Source = SOURCES[name];
+  return [debian, otherDebian].filter((each) => each !== undefined);
+}
+
 function condaSpec(name: ProgramName): string {
   const { conda, condaUpTo }: Source = SOURCES[name];
   return condaUpTo === undefined ? conda! : `${conda}<=${condaUpTo}.999`;
@@ -124,13 +133,18 @@ export interface InstalledProgram {
 
 /** What `program` would return, without fetching anything. */
 export async function installedProgram(name: ProgramName): Promise<InstalledProgram | undefined> {
-  const { conda, debian }: Source = SOURCES[name];
+  const { conda }: Source = SOURCES[name];
   const path = (await find(name)) ?? candidates(name).find((each) => each.startsWith(programsFolder()));
   if (path === undefined) return undefined;
-  const isDebian = debian !== undefined && path.startsWith(debianBase(debian));
+  const debian = debianPackages(name).find((each) => path.startsWith(debianBase(each)));
+  const isDebian = debian !== undefined;
   if (!isDebian && (conda === undefined || !path.startsWith(condaBase(conda)))) return { path };
   const fetchInto = async (folder: string, allowUntested: boolean): Promise<string> => {
-    if (isDebian) await fetchFromDebian(name, debian, folder);
+    // A generation replaces the folder for every program of that package.
+    const siblings = (Object.keys(SOURCES) as ProgramName[]).filter((each) =>
+      debianPackages(each).includes(debian!),
+    );
+    if (isDebian) for (const each of siblings) await fetchFromDebian(each, debian, folder);
     else await fromCondaForge(folder, allowUntested ? conda! : condaSpec(name), name, () => {});
     if (!isComplete(folder))
       throw new Error(`the node has no ${isDebian ? 'apt' : 'micromamba'} to fetch it with`);
@@ -140,10 +154,10 @@ export async function installedProgram(name: ProgramName): Promise<InstalledProg
 }
 
 function candidates(name: ProgramName): string[] {
-  const { conda, debian }: Source = SOURCES[name];
+  const { conda }: Source = SOURCES[name];
   const folders = [...searched(), ...SYSTEM_FOLDERS].filter((folder) => folder.startsWith('/'));
   if (conda && isComplete(condaFolder(conda))) folders.push(join(condaFolder(conda), 'bin'));
-  if (debian && isComplete(debianFolder(debian))) folders.push(debianFolder(debian));
+  folders.push(...debianPackages(name).map(debianFolder).filter(isComplete));
   return [...new Set(folders)].map((folder) => join(folder, name)).filter((path) => existsSync(path));
 }
 
@@ -156,11 +170,11 @@ async function find(name: ProgramName): Promise<string | undefined> {
 }
 
 async function findOrFetch(name: ProgramName): Promise<string> {
-  const { conda, debian }: Source = SOURCES[name];
+  const { conda }: Source = SOURCES[name];
   const fetches = [
     async () => {},
     async () => conda && fromCondaForge(condaFolder(conda), condaSpec(name), name, () => {}),
-    async () => debian && fetchFromDebian(name, debian, debianFolder(debian)),
+    ...debianPackages(name).map((debian) => () => fetchFromDebian(name, debian, debianFolder(debian))),
   ];
   const reasons: string[] = [];
   for (const fetch of fetches) {

@@ -13,7 +13,19 @@ const Done = z.object({});
 
 /** A command runs without privileges, and sees only the DRVM's own files, so the agent need not understand it. */
 export const VmServices = {
-  'vm.describe': { params: Done, result: z.object({ accelerator: Accelerator, cpu: z.string() }) },
+  /** What a guest would boot with here. An agent of 0.3.0 omits the optional fields; emulation has no vendor or address limit. */
+  'vm.describe': {
+    params: z.object({ cpuFlags: z.array(z.string().max(50)).max(100).optional() }),
+    result: z.object({
+      accelerator: Accelerator,
+      cpu: z.string(),
+      machines: z.array(z.string()).optional(),
+      vendor: z.string().optional(),
+      addressBits: z.int().optional(),
+    }),
+  },
+  /** The files of OVMF that make up a flash image, in their order. */
+  'vm.findFirmware': { params: Done, result: z.array(z.string()) },
   /** Returns when the process listens on the socket `<name>.main`. With a slot it gets a tap. */
   'vm.start': {
     params: Named.extend({ command: Words, memoryMiB: z.int().min(1), slot: Slot.optional() }),
@@ -40,11 +52,15 @@ export const VmMethods = {
     params: Named.extend({ index: z.int(), socket: SocketName, isSingleUse: z.boolean() }),
     result: Done,
   },
-  /** The single-use sockets whose connections from that process have ended. */
-  'vm.listBroken': { params: Named, result: z.array(SocketName) },
+  /** The single-use sockets whose connections from that process have ended, and the `expected` ones that a former supervisor had. */
+  'vm.listBroken': {
+    params: Named.extend({ expected: z.array(SocketName).default([]) }),
+    result: z.array(SocketName),
+  },
 } as const;
 export type VmMethod = keyof typeof VmMethods;
 export type VmParams<M extends VmMethod> = z.output<(typeof VmMethods)[M]['params']>;
 export type VmResult<M extends VmMethod> = z.output<(typeof VmMethods)[M]['result']>;
 
+export const ROUTER_SOCKET = 'router';
 export const forwardedSocket = (socket: string): string => `to-${socket}`;

@@ -3,7 +3,14 @@
 import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Accelerator, ApplicationName, lenderChargeMiB } from '@drvs/contracts';
+import {
+  Accelerator,
+  ApplicationName,
+  DrvsError,
+  GuestHardware,
+  lenderChargeMiB,
+  msg,
+} from '@drvs/contracts';
 import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { ifMissing, type StateFolder } from '../processes/state-folder.js';
@@ -31,6 +38,8 @@ const Instance = z.object({
   chargedMiB: z.int(),
   /** The pool supports O_DIRECT. */
   isDirect: z.boolean(),
+  /** Absent if 0.3.0 booted the guest, which then has no screen. */
+  hardware: GuestHardware.extend({ isOverlay: z.boolean(), hasUserData: z.boolean() }).optional(),
   applications: z.array(ApplicationName),
   shares: z.array(MemoryShare),
   /** A copy that is being replaced. QEMU knows which of the two it uses. */
@@ -40,8 +49,12 @@ export type Instance = z.infer<typeof Instance>;
 
 const GuestRecord = z.object({
   number: z.int(),
-  /** The machine type is that of its first boot, and the CPU that of its last. */
-  model: z.object({ machine: z.string(), cpu: z.string() }).optional(),
+  /** Of its last boot. */
+  model: z.object({ machine: z.string(), cpu: z.string(), vendor: z.string().optional() }).optional(),
+  /** Absent until its agent has responded, or a whole boot has passed without that. */
+  hasAgent: z.boolean().optional(),
+  /** Its last QEMU ended with a node that was fenced, whose lock on the disk may remain. */
+  wasFenced: z.boolean().optional(),
   diskBytes: z.number().optional(),
   /** As in the spec when it last booted. */
   stops: z.int().optional(),
@@ -61,9 +74,14 @@ export type GuestRecord = z.infer<typeof GuestRecord>;
 
 const Stored = z.object({ version: z.literal(1), guests: z.array(GuestRecord) });
 
+export const parseGuestRecords = (text: string): GuestRecord[] => Stored.parse(JSON.parse(text)).guests;
+
+export const noSuchGuest = (name: string): DrvsError =>
+  new DrvsError('NotFound', msg`the DRVM has no guest named ${name}`, { hint: 'See `drvs guest list`.' });
+
 export async function readGuestRecords(state: StateFolder): Promise<GuestRecord[]> {
   const text = await state.guard(() => readFile(join(state.path, FILE), 'utf8').catch(ifMissing(null)));
-  return text === null ? [] : Stored.parse(JSON.parse(text)).guests;
+  return text === null ? [] : parseGuestRecords(text);
 }
 
 export async function writeGuestRecords(state: StateFolder, guests: readonly GuestRecord[]): Promise<void> {

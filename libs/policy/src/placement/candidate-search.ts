@@ -1,6 +1,7 @@
 import { RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import { randomFrom } from '../plan/seed.js';
 import { matchDevices } from './device-match.js';
+import { giveCpuToGuest } from './lender-cpu.js';
 import { compareNames } from './node-choice.js';
 import {
   MAX_SLICES,
@@ -589,6 +590,10 @@ class NodeTable {
       );
       if (parts === null) return null;
       for (const [place, part] of parts.entries()) (amounts[place] as ResourceAmounts)[name] = part;
+    }
+    if (this.request.hasLenders) {
+      const step = chosen.reduce((all, { step }) => (all % step.cpuMilli ? all * step.cpuMilli : all), 1);
+      giveCpuToGuest(amounts, (place) => chosen[place]!.free.cpuMilli, step);
     }
     const given = matchDevices(devices, chosen);
     if (given === null) return null;

@@ -5,6 +5,8 @@ export type PlacementPolicy = 'spread' | 'pack';
 export interface PlacementRequest {
   /** Copies of its files; default 1. With more, every node needs free disk, and disk is split evenly under any policy. */
   replicas?: number;
+  /** One slice runs a guest, and the others only lend it memory. */
+  hasLenders?: boolean;
   total: ResourceAmounts;
   /** How many nodes, or which ones by name; null leaves the number to the policy. */
   nodes: number | readonly string[] | null;

@@ -1,6 +1,7 @@
 import { DrvsError, msg, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import { searchSets } from './candidate-search.js';
 import { reject } from './eligibility.js';
+import { giveCpuToGuest } from './lender-cpu.js';
 import { chooseNodes, compareNames, coversAll } from './node-choice.js';
 import { inSomeGroup } from './node-groups.js';
 import {
@@ -216,6 +217,7 @@ function slicesOn(chosen: NodeSnapshot[], request: PlacementRequest): PlannedSli
     );
     for (const [place, part] of parts.entries()) (shares[place] as ResourceAmounts)[name] = part;
   }
+  if (request.hasLenders) giveCpuToGuest(shares, (place) => chosen[place]!.free.cpuMilli);
   const slices = chosen.map((node, place) => ({ node, amounts: shares[place] as ResourceAmounts }));
   // Where the user named nodes, the first named is the primary; else the one with the most memory, which the servers use.
   if (request.nodes === null || typeof request.nodes === 'number') {

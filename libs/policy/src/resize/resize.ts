@@ -8,6 +8,7 @@ import {
   type ResourceAmounts,
   type ResourceClass,
 } from '@drvs/contracts';
+import { giveCpuToGuest } from '../placement/lender-cpu.js';
 import { MAX_SLICES, type RejectedNode, type RejectionRule } from '../placement/placement-request.js';
 import { amountsText, describeAmounts, mapAmounts } from '../snapshot/amounts.js';
 import { minNodesFor } from '../snapshot/replication.js';
@@ -46,6 +47,8 @@ export interface ResizeRequest {
   nodes: number | { add: readonly string[]; remove: readonly string[] } | null;
   /** Copies that the DRVM keeps of its files; default 1. */
   replicas?: number;
+  /** Of a DRVM with one guest: the id of the node where that runs, or null. The other slices only lend it memory. */
+  guestNode?: string | null;
 }
 
 export interface ResizedSlice {
@@ -95,6 +98,13 @@ export function planResize(
   for (const name of RESOURCE_CLASSES) {
     const amounts = distributeClass(name, request, slices, stays, comes, byId);
     for (const [index, amount] of amounts.entries()) guaranteed[index]![name] = amount;
+  }
+  const { guestNode } = request;
+  // A running guest whose slice is removed may go to any other.
+  if (guestNode === null || (guestNode !== undefined && parts.includes(guestNode))) {
+    const maxMilli = (at: number): number =>
+      (stays[at]?.guaranteed.cpuMilli ?? 0) + Math.max(0, byId.get(parts[at]!)?.free.cpuMilli ?? 0);
+    giveCpuToGuest(guaranteed, maxMilli, 1, guestNode === null ? undefined : parts.indexOf(guestNode));
   }
   requireReplicaDisks(request, slices, guaranteed);
   const ceilings = ceilingsOf(request, slices, stays, guaranteed, parts, byId);

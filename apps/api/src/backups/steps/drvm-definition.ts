@@ -1,4 +1,4 @@
-import { capabilitiesOf } from '@drvs/contracts';
+import { capabilitiesOf, GuestOptions } from '@drvs/contracts';
 import { z } from 'zod';
 import { NewDrvm } from '../../drvms/placement/drvm-request.js';
 import { ceilingOf } from '../../drvms/state/container-spec.js';
@@ -55,7 +55,7 @@ export function definitionOf(drvm: DrvmRow): Definition {
         asked.filter(([field]) => ['applications', 'environment', 'accounts'].includes(field)),
       ),
       replicas: drvm.replicas,
-      ...(vm && { guests: vm.guests, replicas: vm.memoryReplicas, shutdownSeconds: vm.shutdownSeconds }),
+      ...(vm && { guests: vm.guests, replicas: vm.memoryReplicas, ...GuestOptions.parse(vm) }),
       ...(drvm.replicate && { replicate: true }),
       ...(drvm.onDemand && { onDemand: true }),
       nodes: slices.length,

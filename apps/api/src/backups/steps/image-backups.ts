@@ -1,5 +1,5 @@
 import { PassThrough } from 'node:stream';
-import { DrvsError, msg } from '@drvs/contracts';
+import { DiskFacts, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import { inPieces } from '../../drvms/files/files.service.js';
@@ -62,6 +62,7 @@ export class ImageBackups {
       source,
       origin,
       sizeBytes: Number(row.sizeBytes),
+      disk: DiskFacts.safeParse(row.disk).data,
       ...description,
     };
     const [copy] = await this.catalog.copiesOf(digest, { isForeign: false });

@@ -8,6 +8,7 @@ import {
   PackageSpec,
   packageName,
 } from '@drvs/contracts';
+import { isMap, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
 
 export interface RequestedPackage {
   spec: string;
@@ -63,7 +64,6 @@ export function readPackages(texts: readonly string[]): PackageList {
 }
 
 export async function readEnvironmentFile(text: string): Promise<PackageList> {
-  const { isMap, isScalar, isSeq, LineCounter, parseDocument } = await import('yaml');
   const lineCounter = new LineCounter();
   const document = parseDocument(text, { lineCounter, schema: 'failsafe', prettyErrors: false });
   const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;

@@ -1,4 +1,4 @@
-import { GuestAction, GuestRow, GuestSettings, Page } from '@drvs/contracts';
+import { GuestAction, GuestRow, GuestSettings, GuestSettingsChange, Page } from '@drvs/contracts';
 import { Get, Param, Patch, Post } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -28,14 +28,15 @@ export class GuestsController {
 
   @Patch()
   @Endpoint({
-    summary: 'Set how long the guests of a vm DRVM may take to shut down',
+    summary: 'Change the shutdown timeout, hardware or user data of the guests of a vm DRVM',
+    description: 'Hardware changes at the next boot, and user data applies after a reset.',
     response: GuestSettings,
     problems: ['OperationUnderWay'],
   })
   configure(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @ParsedBody(GuestSettings) settings: GuestSettings,
+    @ParsedBody(GuestSettingsChange) settings: GuestSettingsChange,
   ): Promise<GuestSettings> {
     return this.guests.configure(actor, drvm, settings);
   }

@@ -3,11 +3,12 @@ import {
   GuestAction,
   GuestRow,
   GuestSettings,
+  type GuestSettingsChange,
   requireFeature,
   SnapshotView,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
+import { ContainerParams } from '../../cluster/agents/agent-link.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -15,13 +16,17 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { requireAccess } from '../../platform/grants/drvm-access.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
+import { refuseSuspended } from '../lifecycle/suspension.js';
+import { checkedUserData } from '../placement/user-data.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import { drvmRepository } from '../state/drvm.repository.js';
-import { findDrvm } from '../state/drvm-view.js';
+import { requireDefaultHardware } from '../state/drvm-image.js';
+import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { SpecPush } from '../state/spec-push.js';
 import { vmSpecOf } from '../state/vm-spec.js';
+import { GuestDisks } from './guest-disks.js';
 
-/** The guests of a `vm` DRVM, and the snapshots of their disks. Its primary keeps both. */
+/** The guests of a `vm` DRVM, and the snapshots of their disks. */
 @Injectable()
 export class GuestsService {
   constructor(
@@ -29,6 +34,7 @@ export class GuestsService {
     private readonly audit: AuditService,
     private readonly database: Database,
     private readonly specs: SpecPush,
+    private readonly disks: GuestDisks,
   ) {}
 
   async hasGuests(actor: Actor, drvm: string): Promise<boolean> {
@@ -42,7 +48,7 @@ export class GuestsService {
     return (await this.primary.call(found, 'guest.list', {})).result;
   }
 
-  control(
+  async control(
     actor: Actor,
     drvm: string,
     guest: string,
@@ -51,36 +57,58 @@ export class GuestsService {
   ): Promise<GuestRow> {
     requirePermission(actor, 'process:write');
     if (action === 'reset') requirePermission(actor, 'file:write');
-    return this.#change(actor, drvm, 'guest.control', { guest, action, ...(force && { force }) });
+    requireFeature((await this.primary.find(actor, drvm, 'use')).dvos, 'guests');
+    const found = await this.primary.use(actor, drvm, 'use');
+    const params = { guest, action, ...(force && { force }) };
+    return this.#change(
+      actor,
+      found,
+      'guest.control',
+      params,
+      async () => (await this.primary.call(found, 'guest.control', params)).result,
+    );
   }
 
   /** Whoever may stop the DRVM may change these. A shutdown that is under way keeps its limit. */
-  async configure(actor: Actor, reference: string, settings: GuestSettings): Promise<GuestSettings> {
+  async configure(actor: Actor, reference: string, change: GuestSettingsChange): Promise<GuestSettings> {
     requirePermission(actor, actor.role === 'member' ? 'drvm:read' : 'drvm:write');
-    const { id, name, dvos, tenantId, slices } = await this.database.as(actor, async (tx) => {
+    const { id, name, dvos, image, tenantId, slices } = await this.database.as(actor, async (tx) => {
       const drvm = await findDrvm(tx, reference);
       if (!drvm.isPrivate) requirePermission(actor, 'drvm:write');
       await requireAccess(tx, actor, drvm, 'manage');
       return drvm;
     });
     requireFeature(dvos, 'guests');
-    await this.database.system(async (tx) => {
+    const { userData, ...settings } = change;
+    if (image === null) requireDefaultHardware(settings);
+    const vm = await this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
       await requireNothingUnderWay(tx, id, null);
       const drvm = await findDrvm(tx, id);
-      const request = { ...(drvm.request as object), vm: { ...vmSpecOf(drvm), ...settings } };
+      const request = {
+        ...(drvm.request as object),
+        vm: {
+          ...vmSpecOf(drvm),
+          ...settings,
+          ...(userData !== undefined && { userData: checkedUserData(userData) }),
+        },
+      };
       await drvmRepository.revise(tx, id, { request });
       await sliceRepository.renewSpecsOfDrvm(tx, id);
-      await this.audit.append(tx, actor, 'guest.configure', `drvm/${name}`, tenantId, settings);
+      await this.audit.append(tx, actor, 'guest.configure', `drvm/${name}`, tenantId, {
+        ...settings,
+        ...(userData !== undefined && { hasUserData: userData !== '' }),
+      });
+      return request.vm;
     });
     await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
-    return settings;
+    return GuestSettings.strip().parse(vm);
   }
 
   async listSnapshots(actor: Actor, drvm: string): Promise<SnapshotView[]> {
     requirePermission(actor, 'file:read');
-    const { result } = await this.primary.call(
-      await this.primary.use(actor, drvm, 'view'),
+    const result = await this.disks.call(
+      await this.primary.find(actor, drvm, 'view'),
       'guest.listSnapshots',
       {},
     );
@@ -93,21 +121,23 @@ export class GuestsService {
     params: ContainerParams<'guest.snapshot'>,
   ): Promise<SnapshotView> {
     requirePermission(actor, 'file:write');
-    return { name: params.name, ...(await this.#change(actor, drvm, 'guest.snapshot', params)) };
+    let found = await this.primary.find(actor, drvm, 'use');
+    // The saved memory of a guest belongs to its disk as that is now.
+    if (found.suspendedAt !== null) found = await this.primary.use(actor, drvm, 'use');
+    refuseSuspended(found);
+    const call = (): Promise<object> => this.disks.call(found, 'guest.snapshot', params);
+    return { name: params.name, ...(await this.#change(actor, found, 'guest.snapshot', params, call)) };
   }
 
-  async #change<M extends 'guest.control' | 'guest.snapshot'>(
+  async #change<T>(
     actor: Actor,
-    drvm: string,
-    method: M,
-    params: ContainerParams<M>,
-  ): Promise<ContainerResult<M>> {
-    requireFeature((await this.primary.find(actor, drvm, 'use')).dvos, 'guests');
-    const found = await this.primary.use(actor, drvm, 'use');
+    { id, name, tenantId }: DrvmRow,
+    action: 'guest.control' | 'guest.snapshot',
+    params: Record<string, string | boolean>,
+    call: () => Promise<T>,
+  ): Promise<T> {
     // A guest that boots while a slice moves would take both places.
-    await this.database.system((tx) => requireNothingUnderWay(tx, found.id, null));
-    const call = async (): Promise<ContainerResult<M>> =>
-      (await this.primary.call(found, method, params)).result;
-    return this.audit.around(actor, method, `drvm/${found.name}`, found.tenantId, params, call);
+    await this.database.system((tx) => requireNothingUnderWay(tx, id, null));
+    return this.audit.around(actor, action, `drvm/${name}`, tenantId, params, call);
   }
 }

@@ -15,9 +15,11 @@ import { lockTenant } from '../../platform/database/lock-tenant.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { imageRepository, nameTaken } from './image.repository.js';
+import { Capture, ImageCapture } from './image-capture.js';
 import { type ImageNode, imageNodes } from './image-nodes.js';
 import { roomFor } from './image-room.js';
 import { IMAGE_OPERATIONS, imageSteps } from './image-steps.js';
+import { uploadImage } from './image-upload.js';
 
 export const ImageWork = z.object({
   id: z.string(),
@@ -26,6 +28,8 @@ export const ImageWork = z.object({
   node: z.object({ id: z.string(), name: z.string() }),
   source: ImageSource,
   origin: z.string(),
+  /** Of an import whose upload is a guest's disk. */
+  capture: Capture.optional(),
 });
 export type ImageWork = z.infer<typeof ImageWork>;
 
@@ -45,6 +49,7 @@ export class ImageExecutor implements StepExecutor {
     private readonly database: Database,
     private readonly links: AgentLinks,
     private readonly settings: SettingsService,
+    private readonly captures: ImageCapture,
     handlers: OperationHandlers,
   ) {
     handlers.register(this);
@@ -87,11 +92,14 @@ export class ImageExecutor implements StepExecutor {
   }
 
   async #create(work: ImageWork, context: OperationContext, signal: AbortSignal): Promise<StepOutcome> {
-    const { id, name, tenant, node, source, origin } = work;
+    const { id, name, tenant, node, source, origin, capture } = work;
     const maxMiB = await this.settings.get('images.maxMiB');
     const timeoutMs = (await this.settings.get('images.timeoutMinutes')) * 60_000;
     const room = await roomFor(this.database.unrestricted, tenant.id, maxMiB);
     const agent = await this.links.reach(node.id, node.name);
+    const warnings =
+      capture &&
+      (await this.captures.run(capture, (bytes) => uploadImage(agent, id, bytes, room, signal), signal));
     const onChunk = (chunk: unknown) => context.log(LogChunk.parse(chunk).line);
     const { result: facts } = await agent
       .call(
@@ -103,7 +111,7 @@ export class ImageExecutor implements StepExecutor {
         throw error instanceof DrvsError && error.details?.maxBytes === room.bytes ? room.exceeded() : error;
       });
     return {
-      result: { image: name, imageId: id, digest: facts.digest },
+      result: { image: name, imageId: id, digest: facts.digest, ...(warnings?.length && { warnings }) },
       event: {
         kind: 'image.created',
         tenant: tenant.name,
@@ -118,6 +126,7 @@ export class ImageExecutor implements StepExecutor {
         if (facts.sizeBytes > left.bytes) throw left.exceeded();
         await imageRepository.create(tx, {
           ...facts,
+          disk: facts.disk && { ...facts.disk, ...capture?.hardware },
           id,
           name,
           tenantId: tenant.id,

@@ -39,3 +39,19 @@ export const BuildImage = NewImage.extend({
     .describe('A DRVM of the same tenant, whose outbound grant applies'),
 }).meta({ example: { name: 'science', from: 'base', commands: ['pip install numpy'], networkOf: 'lab' } });
 export type BuildImage = z.infer<typeof BuildImage>;
+
+export const CaptureImage = NewImage.omit({ tenant: true })
+  .extend({
+    from: z.string().max(200).describe("A vm DRVM; the image belongs to the DRVM's tenant"),
+    guest: z
+      .string()
+      .regex(/^guest\d{1,2}$/)
+      .optional()
+      .describe('By default guest1'),
+    asIs: z
+      .boolean()
+      .optional()
+      .describe('Accept a guest without an agent, whose copies keep its host keys and machine id'),
+  })
+  .meta({ example: { name: 'course', from: 'lab' } });
+export type CaptureImage = z.infer<typeof CaptureImage>;

@@ -1,4 +1,4 @@
-import { DrvsError, type ImageView, msg } from '@drvs/contracts';
+import { DiskFacts, DrvsError, type ImageView, msg } from '@drvs/contracts';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Image, Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -46,6 +46,7 @@ export async function imageViews(tx: Transaction, rows: readonly ImageRow[]): Pr
   });
   return rows.map(({ tenantId, tenant, sizeBytes, createdAt, ...row }) => ({
     ...row,
+    disk: DiskFacts.safeParse(row.disk).data,
     tenant: tenant.name,
     sizeBytes: Number(sizeBytes),
     drvms: drvms

@@ -8,7 +8,7 @@ import { OCTET_STREAM, requireOctetStream } from '../../platform/http/binary-bod
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { ParsedBody, ParsedQuery } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
-import { BuildImage, ImageQuery, NewImage, PullImage } from './image-requests.js';
+import { BuildImage, CaptureImage, ImageQuery, NewImage, PullImage } from './image-requests.js';
 import { ImagesService } from './images.service.js';
 
 const problems = ['AlreadyExists', 'NodeUnreachable', 'NotFound', 'OperationUnderWay'] as const;
@@ -27,7 +27,7 @@ export class ImagesController {
   @ApiConsumes(OCTET_STREAM)
   @Endpoint({
     summary: 'Import an image',
-    description: `The body (${OCTET_STREAM}) is a tar archive of an OCI layout, of \`docker save\`, or of a root: plain, gzip, xz or zstd.`,
+    description: `The body (${OCTET_STREAM}) is a tar archive of an OCI layout, of \`docker save\`, or of a root: plain, gzip, xz or zstd. For vm it is a disk, an OVA or an ISO.`,
     ...STARTS_OPERATION,
     idempotent: false,
     problems: [...problems, 'PayloadTooLarge', 'QuotaExceeded', 'InsufficientResources', 'Timeout'],
@@ -53,6 +53,15 @@ export class ImagesController {
       // A client that is still sending would see a reset connection instead of the refusal.
       raw.resume();
     }
+  }
+
+  @Post('capture')
+  @Endpoint({ summary: "Make an image of a guest's disk", ...STARTS_OPERATION, problems })
+  capture(
+    @CurrentActor() actor: Actor,
+    @ParsedBody(CaptureImage) request: CaptureImage,
+  ): Promise<OperationView> {
+    return this.images.capture(actor, request);
   }
 
   @Post('pull')

@@ -13,16 +13,22 @@ import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
-import { BuildImage, PullImage } from './image-requests.js';
+import { BuildImage, CaptureImage, PullImage } from './image-requests.js';
 import { ImagesService } from './images.service.js';
 
-const Image = objectType('Image', ImageView.describe('A root file system for linux DRVMs'), {
-  sizeBytes: Float,
-});
+const Image = objectType(
+  'Image',
+  ImageView.describe('A root file system for linux DRVMs, or a disk for vm DRVMs'),
+  {
+    sizeBytes: Float,
+    disk: 'ImageDisk',
+  },
+);
 type Image = InstanceType<typeof Image>;
 const ImageConnection = connectionOf(Image);
 
 const PullImageInput = inputType('PullImageInput', PullImage);
+const CaptureImageInput = inputType('CaptureImageInput', CaptureImage);
 const BuildImageInput = inputType('BuildImageInput', BuildImage);
 
 @ArgsType()
@@ -45,6 +51,14 @@ export class ImagesResolver {
   @Query(() => Image)
   image(@Reader() actor: Actor, @IdArg('image') image: string): Promise<Image> {
     return this.service.show(actor, image);
+  }
+
+  @Mutation(() => Operation)
+  async captureImage(
+    @Changer() actor: Actor,
+    @Args('input', { type: () => CaptureImageInput }) input: object,
+  ): Promise<Operation> {
+    return operationObject(await this.service.capture(actor, CaptureImage.parse(withoutNulls(input))));
   }
 
   @Mutation(() => Operation)

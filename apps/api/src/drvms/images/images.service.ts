@@ -1,11 +1,13 @@
 import {
   DrvsError,
   HOST_IMAGE,
+  hardwareOf,
   type ImageSource,
   type ImageView,
   msg,
   type OperationView,
   type Page,
+  requireFeature,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
@@ -20,16 +22,18 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { newId } from '../../platform/database/new-id.js';
 import { recordEvent } from '../../platform/events/record-event.js';
+import { requireAccess } from '../../platform/grants/drvm-access.js';
 import { keyset } from '../../platform/http/paging.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
-import { inPieces } from '../files/files.service.js';
 import { pinnedName, requireImageFor } from '../state/drvm-image.js';
 import { findDrvm } from '../state/drvm-view.js';
+import { vmSpecOf } from '../state/vm-spec.js';
 import { findImage, imageRepository, imageViews, nameTaken, WITH_TENANT } from './image.repository.js';
 import { ImageExecutor, type ImageWork } from './image-executor.js';
 import { imageNodes } from './image-nodes.js';
-import type { BuildImage, ImageQuery, NewImage, PullImage } from './image-requests.js';
+import type { BuildImage, CaptureImage, ImageQuery, NewImage, PullImage } from './image-requests.js';
 import { roomFor } from './image-room.js';
+import { uploadImage } from './image-upload.js';
 import { pullSourceOf } from './registry-reference.js';
 
 /** Per department. They use a node's CPU and disk beside what the ledger allocates. */
@@ -89,18 +93,29 @@ export class ImagesService {
     const work = await this.#workOf(request, tenant, { kind: 'import' }, '');
     const agent = await this.links.reach(work.node.id, work.node.name);
     try {
-      let offset = 0;
-      for await (const body of inPieces(archive)) {
-        if (offset + body.length > room.bytes) throw room.exceeded();
-        const { length } = body;
-        await agent.call('image.upload', { id: work.id, offset }, { body, signal });
-        offset += length;
-      }
+      await uploadImage(agent, work.id, archive, room, signal);
       return await this.#start(actor, work);
     } catch (error) {
       await this.executor.deleteOn(work.node, work.id).catch(() => undefined);
       throw error;
     }
+  }
+
+  async capture(
+    actor: Actor,
+    { name, from, guest = 'guest1', asIs = false }: CaptureImage,
+  ): Promise<OperationView> {
+    requirePermission(actor, 'image:write');
+    const drvm = await this.database.as(actor, async (tx) => {
+      const found = await findDrvm(tx, from);
+      await requireAccess(tx, actor, found, 'use');
+      return found;
+    });
+    requireFeature(drvm.dvos, 'guests', 'from');
+    const tenant = await this.#ownerOf(actor, { name, tenant: drvm.tenantId });
+    const work = await this.#workOf({ name }, tenant, { kind: 'import' }, `${drvm.name}/${guest}`);
+    const hardware = hardwareOf({ ...vmSpecOf(drvm), cdrom: false });
+    return this.#start(actor, { ...work, capture: { drvmId: drvm.id, guest, asIs, hardware } });
   }
 
   async pull(actor: Actor, request: PullImage): Promise<OperationView> {

@@ -17,6 +17,7 @@ import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { requireImageNode } from '../state/image-node.js';
 import { isReplicated } from '../state/protection.js';
+import { listOffGuests } from './guest-start.js';
 import { guestStopParams, type StopDrvm, skipShutdown } from './guest-stop.js';
 import { type ResumeDrvm, withoutParams } from './resume-without.js';
 import { movesToStart, noteRefusedStart } from './room-to-start.js';
@@ -24,8 +25,8 @@ import { refuseUnfinishedRestore, requireDiscardable, resetParams, type StartDrv
 import { memoryBytesOf, requireSuspendable, requireSuspended } from './suspension.js';
 
 type LifecycleCommand = 'drvm.start' | 'drvm.stop' | 'drvm.suspend' | 'drvm.delete';
-/** `resume`: it is refused unless the DRVM is suspended. */
-type StartRequest = StartDrvm & ResumeDrvm & { resume?: boolean };
+/** `resume`: it is refused unless the DRVM is suspended. `bootsGuests`: it runs, and has guests that are off. */
+type StartRequest = StartDrvm & ResumeDrvm & { resume?: boolean; bootsGuests?: boolean };
 
 /** Accepts the operations that start, stop, suspend, resume and delete a DRVM. `LifecycleExecutor` runs them. */
 @Injectable()
@@ -92,8 +93,12 @@ export class DrvmCommandsService {
     kind: LifecycleCommand,
     request: StartRequest = {},
   ): Promise<OperationView> {
-    const { id } = await this.#findToCommand(actor, reference, kind, request);
-    return this.operations.show(actor, await this.#accept(actor, id, generation, kind, request));
+    const drvm = await this.#findToCommand(actor, reference, kind, request);
+    const isPlainStart = kind === 'drvm.start' && !Object.values(request).includes(true);
+    const bootsGuests =
+      isPlainStart && drvm.state === 'running' && (await listOffGuests(this.links, drvm)).length > 0;
+    const asked = bootsGuests ? { bootsGuests } : request;
+    return this.operations.show(actor, await this.#accept(actor, drvm.id, generation, kind, asked));
   }
 
   /** @throws DrvsError NotAllowed unless the actor may give the DRVM this command */
@@ -144,7 +149,7 @@ export class DrvmCommandsService {
       if (request.resume) requireSuspended(drvm);
       if (kind === 'drvm.start' && !request.fresh) refuseUnfinishedRestore(drvm);
       if (kind === 'drvm.start') await refuseWhenLeaseEnded(tx, drvm);
-      if (kind === 'drvm.start' && drvm.state === 'running') {
+      if (kind === 'drvm.start' && drvm.state === 'running' && !request.bootsGuests) {
         throw new DrvsError('StateConflict', msg`${drvm.name} is running already`, {
           hint: msg`See \`drvs drvm show ${drvm.name}\`.`,
         });
@@ -178,6 +183,7 @@ export class DrvmCommandsService {
           wantedBefore: drvm.wantedState,
           ...(wasReleased && { wasReleased, needsRoom }),
           ...(isResume && { isResume }),
+          ...(request.bootsGuests && drvm.state === 'running' && { bootsGuests: true }),
           ...((isResume || kind === 'drvm.suspend') && { memoryBytes: memoryBytesOf(drvm) }),
           ...(kind === 'drvm.stop' && (await guestStopParams(tx, drvm))),
           ...resetParams(request, drvm),

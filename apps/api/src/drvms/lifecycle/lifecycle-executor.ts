@@ -53,6 +53,7 @@ import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
 import { sendSpec } from '../state/send-spec.js';
 import { recordDeletion, recordFailedCreation } from '../state/tombstones.js';
 import { readGuestStopMs } from '../state/vm-spec.js';
+import { bootOffGuests, recordSharedCpu } from './guest-start.js';
 import { powerCutsDuring } from './guest-stop.js';
 import {
   DEADLINE_MS,
@@ -137,6 +138,10 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         return endUnwantedTasks(this.containers, context, options).then(() =>
           this.#awaitRunning(context, options),
         );
+      case 'boot-guests':
+        return this.#drvm(context.drvmId)
+          .then((drvm) => bootOffGuests(this.links, drvm, options.signal))
+          .then(() => ({}));
       case 'stop':
         return this.#stop(context, slice!, options);
       case 'suspend':
@@ -342,6 +347,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         for (const { sliceId, certificate } of signed) {
           await sliceRepository.setContainer(tx, sliceId, { certificate });
         }
+        if (['creating', 'stopped'].includes(drvm.state) && drvm.suspendedAt === null)
+          await recordSharedCpu(tx, drvm);
         // The containers start anew: what the former primary reported holds no longer.
         await drvmRepository.revise(tx, context.drvmId, { replicaReport: {} });
       },

@@ -15,6 +15,7 @@ export const DEADLINE_MS = {
   sign: 30_000,
   start: 120_000,
   'await-running': 120_000,
+  'boot-guests': 300_000,
   stop: 60_000,
   suspend: 180_000,
   'settle-stopped': 30_000,
@@ -70,18 +71,22 @@ export interface LifecycleParams {
   needsRoom?: boolean;
   /** Of a start: all containers are stopped first. */
   isRestart?: boolean;
+  /** Of a start: the containers run, and some guests are off. */
+  bootsGuests?: boolean;
 }
 
 export function lifecycleSteps(
   kind: OperationKind,
   slices: readonly PlannedSlice[],
-  { storageOnly, needsRoom, isRestart }: LifecycleParams = {},
+  { storageOnly, needsRoom, isRestart, bootsGuests }: LifecycleParams = {},
 ): LifecycleStep[] {
   if (needsRoom)
     return stepsOf(
       [once('make-room', 'move to nodes with room'), once('start-moved', 'start the containers')],
       [],
     );
+  if (bootsGuests)
+    return stepsOf([once('boot-guests', 'boot the guests'), PHASES['drvm.start']!.at(-1)!], slices);
   if (isRestart) return stepsOf([PHASES['drvm.stop']![0]!, ...PHASES['drvm.start']!], slices);
   if (storageOnly) return stepsOf([...PHASES['drvm.create']!, ...PHASES['drvm.stop']!], slices);
   return stepsOf(PHASES[kind] ?? [], slices);

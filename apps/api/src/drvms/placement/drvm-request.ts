@@ -6,13 +6,13 @@ import {
   DEFAULT_DVOS,
   DrvsError,
   DvosKind,
+  GuestOptions,
   MAX_GUESTS,
   MIN_SLICE_CPU_MILLI,
   MIN_SLICE_MEMORY_MIB,
   msg,
   type PlanView,
   requireFeature,
-  ShutdownSeconds,
   usableDiskGiB,
 } from '@drvs/contracts';
 import {
@@ -57,7 +57,7 @@ export const NewDrvm = z.strictObject({
     .max(MAX_GUESTS)
     .optional()
     .describe('For vm: how many guests share its slices; by default 1'),
-  shutdownSeconds: ShutdownSeconds.optional(),
+  ...GuestOptions.shape,
   applications: z
     .array(ApplicationName)
     .max(10)
@@ -116,6 +116,7 @@ export function placementRequestOf(input: NewDrvm, affinities = NO_AFFINITIES): 
   return {
     ...placementRules(input, total, affinities),
     host: hostNeedsOf(input.dvos),
+    ...(vm?.guests === 1 && { hasLenders: true }),
     total,
     nodes,
     replicas,

@@ -3,6 +3,7 @@
 import {
   capabilitiesOf,
   DrvsError,
+  GuestOptions,
   layOutGuests,
   PlanView,
   requireFeature,
@@ -10,18 +11,19 @@ import {
   vmRoomMiB,
 } from '@drvs/contracts';
 import { PlacementPlan } from '@drvs/policy';
+import { checkedUserData } from './user-data.js';
 
-interface Asked {
+interface Asked extends GuestOptions {
   dvos: string;
   replicas: number;
   guests?: number;
-  shutdownSeconds?: number;
 }
 
 /** @returns undefined for a kind without guests. @throws DrvsError InvalidInput */
-export function vmSpecAsked({ dvos, replicas, guests, shutdownSeconds }: Asked): VmSpec | undefined {
-  if (guests !== undefined) requireFeature(dvos, 'guests', 'guests');
-  if (shutdownSeconds !== undefined) requireFeature(dvos, 'guests', 'shutdownSeconds');
+export function vmSpecAsked(asked: Asked): VmSpec | undefined {
+  const { dvos, replicas, guests } = asked;
+  for (const field of ['guests', ...GuestOptions.keyof().options] as const)
+    if (asked[field] !== undefined) requireFeature(dvos, 'guests', field);
   if (!capabilitiesOf(dvos).guests) return undefined;
   if (replicas > ((guests ?? 1) > 1 ? 1 : 2)) {
     throw new DrvsError(
@@ -30,7 +32,12 @@ export function vmSpecAsked({ dvos, replicas, guests, shutdownSeconds }: Asked):
       { field: 'replicas' },
     );
   }
-  return { guests: guests ?? 1, memoryReplicas: replicas, shutdownSeconds };
+  return {
+    guests: guests ?? 1,
+    memoryReplicas: replicas,
+    ...GuestOptions.parse(asked),
+    userData: checkedUserData(asked.userData),
+  };
 }
 
 /** Of all guests together. @throws DrvsError if the slices are too small for them */

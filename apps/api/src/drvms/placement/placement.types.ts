@@ -47,6 +47,12 @@ export class CreateDrvmInput {
   @Field(() => Int, { nullable: true, description: 'For vm' }) guests?: number;
   @Field(() => Int, { nullable: true, description: 'For vm: how long a guest may take to shut down' })
   shutdownSeconds?: number;
+  @Field(() => String, { nullable: true, description: 'For vm: bios or uefi' }) firmware?: string;
+  @Field(() => String, { nullable: true, description: 'For vm: virtio or sata' }) diskBus?: string;
+  @Field(() => String, { nullable: true, description: 'For vm: virtio or e1000' }) networkCard?: string;
+  @Field(() => Boolean, { nullable: true, description: 'For vm: the image is an installation CD' })
+  cdrom?: boolean;
+  @Field(() => String, { nullable: true, description: "For vm: cloud-init's user data" }) userData?: string;
   @Field(() => Float) cpu!: number;
   @Field(() => Int) memoryMiB!: number;
   @Field(() => Int, { nullable: true }) diskGiB?: number;

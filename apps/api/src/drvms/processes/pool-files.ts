@@ -39,7 +39,7 @@ export class PoolFiles {
     if (!hasOfflineFiles(dvos) || drvm.state === 'creating' || drvm.awaitsRestore) return null;
     // Only its primary knows who may read what.
     if (peopleSettingsOf(drvm.request).accounts) return null;
-    for await (const node of this.#nodesOf(drvm)) {
+    for await (const node of this.nodesOf(drvm)) {
       const call: FileCall = async (method, params, options) => {
         const agent = await this.links.reach(node.id, node.name);
         const { result, body } = await agent.call(
@@ -55,7 +55,7 @@ export class PoolFiles {
   }
 
   /** The primary's node first, whose cache of the pool is the newest. */
-  async *#nodesOf(drvm: DrvmRow): AsyncGenerator<{ id: string; name: string }> {
+  async *nodesOf(drvm: DrvmRow): AsyncGenerator<{ id: string; name: string }> {
     const { node } = primarySliceOf(drvm);
     const upSince = new Date(Date.now() - NODE_DOWN_AFTER_MS);
     if (node.lastSeenAt !== null && node.lastSeenAt > upSince) yield node;
@@ -65,6 +65,7 @@ export class PoolFiles {
     yield* await nodes.findMany({
       where: { id: { not: node.id }, lastSeenAt: { gt: upSince }, traits: { hasSome: pools } },
       select: { id: true, name: true },
+      orderBy: { name: 'asc' },
       take: MAX_OTHER_NODES,
     });
   }

@@ -14,6 +14,7 @@ import { SliceChanges } from '../containers/slice-changes.js';
 import { takeIndex, writeTerms } from '../containers/slice-terms.js';
 import { findSpecifiedDrvm, guaranteedOf, specifiedDrvm } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { GROW_TIMEOUT_MS, growGuestDisks } from './guest-resize.js';
 import { PrimaryLife, primaryLossSince } from './primary-loss.js';
 import { DEADLINE_MS, type ResizeStep, resizeSteps } from './resize-steps.js';
 import { changesOf, type ResizeChange } from './resize-work.js';
@@ -42,9 +43,10 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
   }
 
   deadlineMs({ action, change }: ResizeStep): number {
-    const memoryMiB = change?.kind === 'remove' ? change.before.held.memoryMiB : 0;
-    const beforeGiB = change === undefined || change.kind === 'add' ? 0 : change.before.held.diskGiB;
-    const afterGiB = change?.kind === 'resize' ? change.after.held.diskGiB : 0;
+    if (change === undefined) return DEADLINE_MS[action] + GROW_TIMEOUT_MS;
+    const memoryMiB = change.kind === 'remove' ? change.before.held.memoryMiB : 0;
+    const beforeGiB = change.kind === 'add' ? 0 : change.before.held.diskGiB;
+    const afterGiB = change.kind === 'resize' ? change.after.held.diskGiB : 0;
     return DEADLINE_MS[action] + transferTimeMs(memoryMiB * 2 ** 20) + vacateTimeMs(beforeGiB - afterGiB);
   }
 
@@ -86,6 +88,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     const untouched = drvm.slices.filter(({ id }) => !changes.some((change) => change.sliceId === id));
     const total = toAmounts(sumAmounts([...after, ...untouched.map(guaranteedOf)]));
     const nodes = drvm.slices.filter(({ id }) => !gone.has(id)).map(({ node }) => node.name);
+    const warnings = await growGuestDisks(links, drvm, total.diskGiB);
     return {
       settle: async (tx) => {
         for (const change of changes) {
@@ -95,7 +98,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
         await drvmRepository.revise(tx, drvmId);
       },
       loss,
-      result: { drvm: drvm.name, drvmId, ...total, nodes },
+      result: { drvm: drvm.name, drvmId, ...total, nodes, ...(warnings.length > 0 && { warnings }) },
       event: {
         kind: 'drvm.resized',
         text: `${drvm.name} has ${total.cpu} vCPU, ${total.memoryMiB} MiB, ${total.diskGiB} GiB of disk and ${total.networkMbps} Mbit/s on ${nodes.join(', ')}`,

@@ -53,6 +53,8 @@ import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { replicasOf } from '../state/protection.js';
+import { vmSpecOf } from '../state/vm-spec.js';
+import { requireRoomToResume } from './guest-resize.js';
 import { primaryLifeOf } from './primary-loss.js';
 import { type ResizeDrvm, totalsOf } from './resize-request.js';
 import type { ResizeChange } from './resize-work.js';
@@ -62,7 +64,7 @@ const MIB = 1_048_576;
 const GIB = 1_024 * MIB;
 
 /** What the programs of a DRVM use on each of its nodes, by the node's name; null for one that is stopped. */
-type Use = ReadonlyMap<string, { memoryMiB: number; processes: number }> | null;
+type Use = ReadonlyMap<string, { memoryMiB: number; processes: number; hasGuest: boolean }> | null;
 
 type BoundDrvm = DrvmRow & NodeBindings;
 
@@ -172,6 +174,10 @@ export class ResizeService {
       ceiling: totalsOf(input.ceiling ?? {}),
       nodes: nodesOf(input, nodes),
       replicas: replicasOf(drvm),
+      ...(vmSpecOf(drvm)?.guests === 1 &&
+        drvm.suspendedAt === null && {
+          guestNode: drvm.slices.find(({ node }) => use?.get(node.name)?.hasGuest)?.nodeId ?? null,
+        }),
     };
     requireKnownDisk(drvm, request.total.diskGiB, use);
     const plan = planFor(actor, () => planResize(request, slicesOf(drvm, use), nodes));
@@ -180,6 +186,7 @@ export class ResizeService {
         hint: msg`See \`drvs drvm show ${drvm.name}\`.`,
       });
     }
+    requireRoomToResume(drvm, plan);
     await requireQuotaFor(tx, drvm, plan);
     return { drvm, plan, nodes };
   }
@@ -228,7 +235,7 @@ export class ResizeService {
     const use = new Map(
       drvm.slices.map(({ node }) => [
         node.name,
-        { memoryMiB: memoryOverheadMiB + headroomMiB, processes: 0 },
+        { memoryMiB: memoryOverheadMiB + headroomMiB, processes: 0, hasGuest: false },
       ]),
     );
     for (const { node, state, ...memory } of result as ProcessRow[]) {
@@ -236,6 +243,7 @@ export class ResizeService {
       if (!there || state === 'zombie') continue;
       there.memoryMiB += Math.ceil(committedBytes(memory) / MIB);
       there.processes++;
+      there.hasGuest ||= memory.pid === 1;
     }
     return use;
   }

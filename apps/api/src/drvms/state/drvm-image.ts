@@ -1,10 +1,25 @@
 /** A DRVM names its image as `name@digest`, so that a backup or an adoption never gets other files under the same name. */
-import { capabilitiesOf, DrvsError, HOST_IMAGE, isDiskImage, msg } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DiskFacts,
+  DrvsError,
+  type GuestHardware,
+  HOST_IMAGE,
+  isDiskImage,
+  msg,
+} from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
 
 export const pinnedName = ({ name, digest }: { name: string; digest: string }): string => `${name}@${digest}`;
 
 export const digestOf = (image: string | null): string | null => image?.split('@')[1] ?? null;
+
+interface ImageRequest extends Partial<GuestHardware> {
+  dvos: string;
+  image?: string;
+  diskGiB?: number;
+  guests?: number;
+}
 
 export const noImage = (tenant: string, image: string): DrvsError =>
   new DrvsError('NotFound', msg`the department ${tenant} has no image ${image}`, {
@@ -18,12 +33,13 @@ export const noImage = (tenant: string, image: string): DrvsError =>
  * The request with its image as `name@digest`, or without one for the built-in image. With a digest, the name may differ.
  * @throws DrvsError NotFound, InvalidInput
  */
-export async function withPinnedImage<Request extends { dvos: string; image?: string }>(
+export async function withPinnedImage<Request extends ImageRequest>(
   tx: Pick<Transaction, 'image'>,
   tenant: { id: string; name: string },
   request: Request,
 ): Promise<Request> {
   const { dvos, image } = request;
+  if (capabilitiesOf(dvos).guests && (image ?? HOST_IMAGE) === HOST_IMAGE) requireDefaultHardware(request);
   if (image === undefined) return request;
   if (!capabilitiesOf(dvos).nativePrograms) {
     throw new DrvsError('InvalidInput', msg`a ${dvos} DRVM has no image`, {
@@ -39,7 +55,37 @@ export async function withPinnedImage<Request extends { dvos: string; image?: st
   const row = rows.find((one) => one.name === name) ?? rows[0];
   if (row === undefined) throw noImage(tenant.name, image);
   requireImageFor(dvos, row);
-  return { ...request, image: pinnedName(row) };
+  const disk = DiskFacts.safeParse(row.disk).data;
+  return { ...request, ...(disk && hardwareFor(request, disk)), image: pinnedName(row) };
+}
+
+export function requireDefaultHardware({
+  firmware,
+  diskBus,
+  networkCard,
+  cdrom,
+}: Partial<GuestHardware>): void {
+  if (firmware !== 'uefi' && diskBus !== 'sata' && networkCard !== 'e1000' && !cdrom) return;
+  throw new DrvsError('InvalidInput', 'the default image boots only with BIOS and virtio', {
+    field: 'image',
+    hint: 'Choose an image that you have imported.',
+  });
+}
+
+/** The image's hardware, unless the request names other. @throws DrvsError InvalidInput if its disk is too small */
+function hardwareFor(request: ImageRequest, disk: DiskFacts): GuestHardware {
+  const {
+    firmware = disk.firmware,
+    diskBus = disk.diskBus,
+    networkCard = disk.networkCard,
+    cdrom = disk.cdrom,
+  } = request;
+  const neededGiB = Math.ceil((disk.virtualBytes * (request.guests ?? 1)) / 2 ** 30);
+  if (cdrom || (request.diskGiB ?? neededGiB) >= neededGiB) return { firmware, diskBus, networkCard, cdrom };
+  throw new DrvsError('InvalidInput', msg`the image needs ${neededGiB} GiB of disk`, {
+    field: 'diskGiB',
+    hint: msg`Add --disk ${neededGiB}Gi.`,
+  });
 }
 
 export function requireImageFor(dvos: string, image: { name: string; files: number }): void {

@@ -5,7 +5,7 @@ import type { Transaction } from '../../platform/database/database.js';
 import { environmentOf } from './drvm-environment.js';
 import { protectionOf } from './protection.js';
 import type { sealedAuthority } from './sealed-authority.js';
-import { vmSpecOf } from './vm-spec.js';
+import { guestSettingsOf } from './vm-spec.js';
 
 /** A transaction, or the client itself for a write that stands alone. */
 type Writer = Pick<Transaction, 'drvm'>;
@@ -93,7 +93,7 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
       heldCpu: slice.heldCpuMilli / 1000,
     })),
     replicas: row.replicas,
-    ...vmSpecOf(row),
+    ...guestSettingsOf(row),
     usableDiskGiB: usableDiskGiB(row, row.slices),
     protection: protectionOf(row, Date.now()),
     createdAt: row.createdAt.toISOString(),

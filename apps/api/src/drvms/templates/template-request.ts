@@ -4,6 +4,7 @@ import { Name } from '../../identity/tenants/tenants.service.js';
 import { MAX_IMPORT_ROWS, TableFile } from '../../platform/http/table-file.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 import { changedTerms } from '../placement/lease-request.js';
+import { checkedUserData } from '../placement/user-data.js';
 
 /** What a creation takes, each of it optional: what is not said here is said when the template is used. */
 const Part = NewDrvm.omit({ name: true, tenant: true, owner: true, dryRun: true, candidate: true });
@@ -88,6 +89,6 @@ export function changedBody(before: Fields, change: Fields): Fields {
     }),
     ...(isFields(ceiling) && { ceiling: merged(before.ceiling, ceiling) }),
   });
-  TemplateBody.parse(body);
+  checkedUserData(TemplateBody.parse(body).userData);
   return body;
 }

@@ -17,6 +17,7 @@ import { toDrvsError } from '../../platform/http/problem.filter.js';
 import { QueueService } from '../lifecycle/queue.service.js';
 import type { NewDrvm } from '../placement/drvm-request.js';
 import { leaseColumns } from '../placement/lease-request.js';
+import { checkedUserData } from '../placement/user-data.js';
 import { type ImportRow, readImportFile } from './import-file.js';
 import { type ForkedLedger, ImportPlanner } from './import-planner.js';
 import {
@@ -61,7 +62,7 @@ export class TemplatesService {
     { name, tenant, description, body }: z.infer<typeof NewTemplate>,
   ): Promise<TemplateView> {
     requirePermission(actor, 'template:write');
-    TemplateBody.parse(body);
+    checkedUserData(TemplateBody.parse(body).userData);
     const reference = tenant ?? actor.tenantId;
     try {
       return await this.database.as(actor, async (tx) => {

@@ -28,6 +28,7 @@ import { ceilingOf, heldOf } from '../../drvms/state/container-spec.js';
 import { type Segment, segmentOf } from '../../drvms/state/drvm-segment.js';
 import { isImageOnPrimary } from '../../drvms/state/image-node.js';
 import { isReplicated, replicasOf } from '../../drvms/state/protection.js';
+import { vmSpecOf } from '../../drvms/state/vm-spec.js';
 import type { Drvm, DrvmAffinity, Inventory, Node, NodeFailure, NodePower, Slice } from '../../gen/client.js';
 import { chargedOf, eachClass, sumAmounts } from '../../platform/resources/amounts.js';
 import type { MeasuredProcess } from './measured-load.js';
@@ -143,6 +144,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
   const inUse = [
     ...new Map(segments.values().flatMap((each) => (each ? [[each.name, each] as const] : []))).values(),
   ];
+  const guestFlags = [...new Set(drvms.flatMap(guestFlagsOf))];
   const isAnyCurrent = hasCurrentAgent(nodes);
   const outdated = new Set(
     (isAnyCurrent ? nodes : []).flatMap(({ slices }) =>
@@ -158,7 +160,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
       .slice(0, 16),
     atMs,
     nodes: nodes.map((node) => ({
-      ...nodeRecord(node, forbidden, inUse, state),
+      ...nodeRecord(node, forbidden, inUse, guestFlags, state),
       taints: taintsOf(node, isAnyCurrent),
     })),
     drvms: drvms.map((drvm): DrvmRecord => {
@@ -182,6 +184,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
           ...traits,
           ...chosen,
           ...require,
+          ...guestFlagsOf(drvm).map(withFlag),
           ...forbid.map(lacking),
           ...of('together').map(holding),
           ...(segment ? [onSegment(segment)] : []),
@@ -299,6 +302,10 @@ export function generationsOf({ nodes, drvms }: Pick<LiveState, 'nodes' | 'drvms
 
 const lacking = (trait: string): string => `not:${trait}`;
 const onSegment = ({ name }: Segment): string => `segment:${name}`;
+const withFlag = (flag: string): string => `guest-cpu:${flag}`;
+/** Stopped guests boot with the flags of their next start. */
+const guestFlagsOf = (drvm: LiveDrvm): string[] =>
+  drvm.state === 'stopped' && !drvm.suspendedAt ? [] : (vmSpecOf(drvm)?.cpuFlags ?? []);
 const holding = (drvmId: string): string => `holds:${drvmId}`;
 
 const POWER: Readonly<Record<ReturnType<typeof nodeState>, NodePowerState>> = {
@@ -313,6 +320,7 @@ function nodeRecord(
   node: LiveNode,
   forbidden: ReadonlySet<string>,
   segments: readonly Segment[],
+  guestFlags: readonly string[],
   { atMs, switchable }: LiveState,
 ): NodeRecord {
   const { total, heldBack } = ledgerOf(node.inventories);
@@ -320,6 +328,7 @@ function nodeRecord(
   const ratio = { cpuMilli: 1, memoryMiB: 1, diskGiB: 1, networkMbps: 1 };
   for (const row of node.inventories) ratio[row.class] = row.allocationRatio;
   const traits = traitsOf(node);
+  const cpu = cpuOf(node.inventory);
   const phase = node.failure?.phase ?? 'well';
   const isSwitched = (node.power !== null && node.power.driver !== 'none') || switchable.has(node.name);
   return {
@@ -336,8 +345,10 @@ function nodeRecord(
       ...[...forbidden].filter((trait) => !traits.includes(trait)).map(lacking),
       ...node.slices.map(({ drvmId }) => holding(drvmId)),
       ...segments.filter((segment) => segment.includes(node)).map(onSegment),
+      // An emulated guest gets none of the flags.
+      ...guestFlags.filter((flag) => !cpu?.guests?.hasKvm || cpu.guests.flags?.includes(flag)).map(withFlag),
     ],
-    cpu: cpuOf(node.inventory),
+    cpu,
     taints: node.taints,
     domain: placeOf(node).rack ?? node.id,
     power: plannerPower(node.power, node.inventory, isSwitched),

@@ -76,8 +76,11 @@ export class LiveStates {
             .map(({ cpuMilli, ceilingCpuMilli }) => [name, Math.max(cpuMilli, ceilingCpuMilli)] as const),
         ),
       );
-      const maxMilli = capabilitiesOf(dvos).migration?.unit === 'task' ? Number.POSITIVE_INFINITY : undefined;
-      processes.set(id, measuredLoad(first.rows, second.rows, second.atMs - first.atMs, reach, maxMilli));
+      const { nativePrograms } = capabilitiesOf(dvos);
+      processes.set(
+        id,
+        measuredLoad(first.rows, second.rows, second.atMs - first.atMs, reach, nativePrograms),
+      );
     }
     const busy = new Set([
       ...changing,

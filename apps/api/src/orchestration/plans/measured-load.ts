@@ -22,14 +22,14 @@ const ONE_VCPU = 1_000;
  * begun, which use up what their slice had saved: together they want no more than it may have for good, or the load
  * would seem to fit nowhere else.
  * @param reachMilli CPU that the DRVM's slice may have at most, by the node's name
- * @param maxMilli the most that one of them can use; a task, with its threads and children, has no such limit
+ * @param isNative they are tasks or guests. These are `running` also while they sleep, so only their use counts, and they have many threads
  */
 export function measuredLoad(
   before: readonly ProcessRow[],
   after: readonly ProcessRow[],
   elapsedMs: number,
   reachMilli: ReadonlyMap<string, number>,
-  maxMilli = ONE_VCPU,
+  isNative = false,
 ): MeasuredProcess[] {
   const earlier = new Map(before.map((row) => [row.pid, row]));
   const isReady = (row: ProcessRow): boolean =>
@@ -46,7 +46,7 @@ export function measuredLoad(
     for (const row of rows) {
       const usedMs = Math.max(0, row.cpuMs - (earlier.get(row.pid)?.cpuMs ?? row.cpuMs));
       const used = Math.min(reach, (usedMs / Math.max(1, elapsedMs)) * 1_000);
-      const wanted = Math.min(maxMilli, isReady(row) ? Math.max(used, Math.min(share, ONE_VCPU)) : used);
+      const wanted = isNative ? used : Math.min(ONE_VCPU, isReady(row) ? Math.max(used, share) : used);
       wants.set(row.pid, wanted);
       sum += wanted;
     }

@@ -20,7 +20,7 @@ import {
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import type { z } from 'zod';
 import { packFolder, removeFolder } from './child.js';
-import { convertDisk } from './disk-image.js';
+import { convertDisk } from './disk/convert-disk.js';
 import { requireFreeDisk, watched } from './disk-watch.js';
 import { type ImageBuilder, type ImageJob, printable } from './image-job.js';
 import type { ImageStore } from './image-store.js';

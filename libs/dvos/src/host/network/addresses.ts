@@ -45,3 +45,7 @@ export interface Endpoint {
   /** Its node's public WireGuard key. */
   key?: string;
 }
+
+/** A vm slice connects to its guests from here. No slice has a route to it, so the responses are flooded. */
+export const RELAY_NETWORK = '198.18.128.0/22';
+export const relayAddress = (index: number): string => `198.18.${128 + (index >> 8)}.${index & 255}`;

@@ -20,6 +20,7 @@ import {
   ENCRYPTED,
   ENCRYPTED_VXLAN_PORT,
   MOVED_MARK,
+  RELAY_NETWORK,
   TUNNEL,
   UPLINK,
   UPLINK_ADDRESS,
@@ -31,6 +32,9 @@ const MAX_CONNECTIONS = 1_024;
 const NEVER = ['0.0.0.0/8', '127.0.0.0/8', '198.18.0.0/15'];
 /** Matches a connection of a task to an open port of its own DRVM. */
 const HAIRPIN = `ct status dnat ct original ip saddr ${TASK_NETWORK}`;
+/** Only a vm slice has sockets for these (native/router). */
+const ROUTER_SERVICES = `iifname "task*" udp dport { 67, 123 } accept
+    ip saddr ${TASK_NETWORK} ip daddr ${RELAY_NETWORK} meta l4proto tcp accept`;
 
 /** nft reads a number with a leading zero as octal, and rejects host bits in a range. */
 function normalRange(range: string): string {
@@ -89,6 +93,7 @@ table ip slice {
   chain input {
     type filter hook input priority filter; policy drop
     iifname ${ENCRYPTED} udp dport ${ENCRYPTED_VXLAN_PORT} accept
+    ${ROUTER_SERVICES}
   }
   chain forward {
     type filter hook forward priority filter; policy drop
@@ -161,6 +166,7 @@ table ip slice {
   chain input {
     type filter hook input priority filter; policy drop
     iifname ${ENCRYPTED} udp dport ${ENCRYPTED_VXLAN_PORT} accept
+    ${ROUTER_SERVICES}
     ip daddr ${campus.address} icmp type echo-request accept
     ip saddr ${TASK_NETWORK} ip daddr ${campus.address} meta l4proto tcp ct state new reject with tcp reset
   }

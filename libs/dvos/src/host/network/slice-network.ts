@@ -144,6 +144,11 @@ export class SliceNetwork {
     });
   }
 
+  /** Undefined before `open`. */
+  get namespace(): Namespace | undefined {
+    return this.#open?.namespace;
+  }
+
   /** Applies new peers, grants and limits. Does nothing before `open`. */
   update(spec: NetworkSpec): Promise<void> {
     return this.#queue.run(async () => {

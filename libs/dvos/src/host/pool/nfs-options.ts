@@ -28,6 +28,12 @@ const PROBLEMS: readonly [
     msg`a task that waits for a file from another node may see it a minute late`,
     msg`Mount it with lookupcache=positive.`,
   ],
+  [
+    /^vers=3$/,
+    'warning',
+    msg`the locks of a failed node remain, so its guests restart only after their disks are copied`,
+    msg`Mount it with vers=4.2.`,
+  ],
 ];
 
 /** @param options as the kernel lists them, and `root_squash` if the server does that. @returns the worst problem */

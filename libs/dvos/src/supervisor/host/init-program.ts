@@ -86,6 +86,14 @@ export function sftpPreloadFolder(): Promise<string> {
   );
 }
 
+/** @returns the path of the program of native/router */
+export async function routerProgram(): Promise<string> {
+  const name = 'drvs-router';
+  const make = (folder: string, files: string[]): Promise<void> =>
+    compile(join(folder, name), ['-static', ...files]);
+  return join(await build(name, join(SOURCES, 'router'), make), name);
+}
+
 /** The folder is named after the sources, and is made once. */
 async function build(
   name: string,

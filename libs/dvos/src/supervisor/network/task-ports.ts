@@ -23,11 +23,17 @@ export class TaskPorts {
   ) {}
 
   readonly methods: OptionalMethods['portForwarding'] = {
-    'port.connect': (params, context) => this.#connect(params, context).then(() => ({})),
+    'port.connect': (params, context) =>
+      this.serve(params, context, () => this.#open(params, context.signal)).then(() => ({})),
     'port.write': (params, { body }) => this.#write(params, body).then(() => ({})),
   };
 
-  async #connect(params: Params<'port.connect'>, context: RpcContext): Promise<void> {
+  /** Carries the connection that `open` makes, until it ends. */
+  async serve(
+    params: { connection: string; isPublic?: boolean },
+    context: RpcContext,
+    open: () => Promise<{ pid: number; stream: Duplex }>,
+  ): Promise<void> {
     const kind = params.isPublic ? 'published' : 'forwarded';
     if (this.#counts[kind] >= MAX_CONNECTIONS) {
       throw new DrvsError(
@@ -40,7 +46,7 @@ export class TaskPorts {
     }
     this.#counts[kind]++;
     try {
-      const { pid, stream } = await this.#open(params, context.signal);
+      const { pid, stream } = await open();
       this.#streams.set(params.connection, stream);
       await relay(pid, stream, context);
     } finally {

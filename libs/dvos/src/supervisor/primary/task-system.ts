@@ -36,6 +36,7 @@ export class TaskSystem {
   readonly parts: TaskParts;
   readonly consoles: ConsoleManager;
   readonly interactive: Interactive;
+  readonly ports: TaskPorts;
   readonly recovery: Recovery;
   readonly methods: PrimaryMethods;
 
@@ -52,13 +53,13 @@ export class TaskSystem {
     const streams = new TaskStreams({ ...basics, table, tasks });
     const launcher = new Launcher({ ...basics, table, nodes, tasks, streams });
     this.parts = { ...basics, table, links, nodes, tasks, streams, launcher };
-    const ports = new TaskPorts(table, kind.addressOf);
-    this.interactive = new Interactive(this.parts, ports);
+    this.ports = new TaskPorts(table, kind.addressOf);
+    this.interactive = new Interactive(this.parts, this.ports);
     this.consoles = taskConsoles(this.parts);
     this.recovery = new Recovery(this.parts);
     this.methods = {
       ...files.methods,
-      ...ports.methods,
+      ...this.ports.methods,
       ...this.interactive.methods,
       ...processMethods(this.parts, this.#rows),
       ...this.consoles.methods,

@@ -110,7 +110,7 @@ export class GuestAgent {
 
   notResponding(): DrvsError {
     return new DrvsError('StateConflict', msg`the agent in ${this.name} does not respond`, {
-      hint: 'See its serial console (`drvs console`). An imported image needs cloud-init. `drvs guest restart` restarts it.',
+      hint: 'See its serial console (`drvs console`). `drvs guest restart` restarts it.',
     });
   }
 

@@ -4,11 +4,14 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ContainerSpec } from '@drvs/contracts';
 import type { DvosHost } from '../../driver/host.js';
+import { cpuFlags, cpuVendor } from '../../host/cpu.js';
 import type { NodeResources } from '../../host/node-resources.js';
 import { installedProgram, isObtainable } from '../../host/programs.js';
 import { TESTED_VERSIONS } from '../../host/tested-versions.js';
 import { missingSupport } from '../../supervisor/host/support.js';
-import { diagnoseDefaultImage, refreshDefaultImage } from './pool-images.js';
+import { offeredFlags } from '../qemu/cpu-model.js';
+import { PoolDisks } from './pool-disks.js';
+import { diagnoseDefaultImage, refreshDefaultImage, requireDefaultImageSource } from './pool-images.js';
 import { hasKvm, QEMU_PROGRAMS } from './qemu.js';
 import { VmHostSlice } from './slice.js';
 
@@ -22,10 +25,13 @@ export class VmHost implements DvosHost {
     diagnose: async () => diagnoseDefaultImage(await this.node.pool.imagesFolder()),
     refresh: async () => refreshDefaultImage(await this.node.pool.imagesFolder()),
   };
+  readonly callFiles: DvosHost['callFiles'] = (...request) => this.#disks.call(...request);
+  readonly #disks: PoolDisks;
   readonly #folder: string;
   readonly #slices = new Map<string, VmHostSlice>();
 
   constructor(private readonly node: NodeResources) {
+    this.#disks = new PoolDisks(node);
     this.#folder = join('/run/drvs-vm', node.scope);
   }
 
@@ -37,15 +43,28 @@ export class VmHost implements DvosHost {
     const notes = QEMU_PROGRAMS.filter((name) => !isObtainable(name)).map(
       (name) => `vm: ${name} is missing. Install QEMU 7.2 or later.`,
     );
+    if (notes.length > 0 && existsSync('/usr/libexec/qemu-kvm'))
+      notes.push(
+        "vm: Red Hat's qemu-kvm is not used, because it shares no machine type with other builds of QEMU.",
+      );
+    const vendor = cpuVendor();
     return {
       isUsable: notes.length === 0,
       notes,
-      cpu: { guests: { hasKvm: hasKvm(), model: this.node.guestCpu } },
+      cpu: {
+        guests: {
+          hasKvm: hasKvm(),
+          model: this.node.guestCpu,
+          vendor,
+          flags: offeredFlags(cpuFlags(), vendor),
+        },
+      },
     };
   }
 
-  async admit(): Promise<void> {
+  async admit({ linux }: ContainerSpec): Promise<void> {
     await this.node.pool.check();
+    if (linux?.image === null) await requireDefaultImageSource(await this.node.pool.imagesFolder());
   }
 
   sliceOf({ drvmId, linux }: ContainerSpec): VmHostSlice | null {

@@ -1,7 +1,8 @@
 /** The QEMU processes of a slice, each in a jail (native/vm/jail.sh) and a cgroup of its own. They outlive the agent. */
 
 import { existsSync, readdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { type ContainerSpec, DrvsError, msg } from '@drvs/contracts';
 import { programsFolder } from '@drvs/drvmm-core/host';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
@@ -17,8 +18,35 @@ import type { VmParams, VmResult } from '../protocol.js';
 import { qemuCommand } from './qemu.js';
 
 const MAX_THREADS = 1_024;
-const RUN_TIMEOUT_MS = 6 * 3_600_000;
+export const RUN_TIMEOUT_MS = 6 * 3_600_000;
 const NAMESPACES = ['--mount', '--pid', '--net', '--ipc', '--uts', '--kill-child'];
+
+export async function jailedCommand(
+  { folder, poolFolder, uid }: { folder: string; poolFolder: string; uid: number },
+  [first, ...rest]: readonly string[],
+  slot?: number,
+): Promise<string[]> {
+  const tap = slot === undefined ? '' : taskDevice(slot);
+  const jail = [
+    join(SOURCES, 'vm/jail.sh'),
+    folder,
+    poolFolder,
+    programsFolder(),
+    String(uid),
+    tap,
+    await program('ip'),
+  ];
+  const path = `PATH=/guest:${dirname(await program('qemu-img'))}:/usr/bin:/bin`;
+  const start = first === 'qemu' ? await qemuCommand() : [first!];
+  return ['unshare', ...NAMESPACES, 'sh', ...jail, 'env', path, ...start, ...rest];
+}
+
+/** Stands in for a slice's folder, for a jail that only runs qemu-img. It stays empty. */
+export async function toolsFolder(): Promise<string> {
+  const folder = '/run/drvs-vm-tools';
+  for (const name of ['root', 'guest', 'sockets']) await mkdir(join(folder, name), { recursive: true });
+  return folder;
+}
 
 export class Jails {
   readonly #records: string;
@@ -76,7 +104,7 @@ export class Jails {
       : '';
     await this.#daemon(name).stop();
     await this.node.hierarchies.remove('drvms', this.spec().drvmId, 'guests', name);
-    const sockets = ['main', 'agent', 'serial', 'lan', 'state'].map((kind) =>
+    const sockets = ['main', 'agent', 'serial', 'lan', 'state', 'screen'].map((kind) =>
       join(this.folder, 'sockets', `${name}.${kind}`),
     );
     for (const path of [log, ...sockets]) rmSync(path, { force: true });
@@ -91,18 +119,10 @@ export class Jails {
     return execute(file!, args, { signal, timeoutMs: RUN_TIMEOUT_MS });
   }
 
-  async #jailed([first, ...rest]: readonly string[], slot?: number): Promise<string[]> {
+  async #jailed(command: readonly string[], slot?: number): Promise<string[]> {
     const spec = this.spec();
-    const folders = [this.folder, await this.node.pool.pathOf(spec.drvmId), programsFolder()];
-    const jail = [
-      join(SOURCES, 'vm/jail.sh'),
-      ...folders,
-      String(hostUid(spec)),
-      slot === undefined ? '' : taskDevice(slot),
-      await program('ip'),
-    ];
-    const start = first === 'qemu' ? await qemuCommand() : [first!];
-    return ['unshare', ...NAMESPACES, 'sh', ...jail, 'env', 'PATH=/guest:/usr/bin:/bin', ...start, ...rest];
+    const poolFolder = await this.node.pool.pathOf(spec.drvmId);
+    return jailedCommand({ folder: this.folder, poolFolder, uid: hostUid(spec) }, command, slot);
   }
 
   #names(): string[] {

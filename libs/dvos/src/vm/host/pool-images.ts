@@ -8,6 +8,7 @@ import {
   debianMirror,
   debianSecurityMirror,
   installOnce,
+  isComplete,
   programsFolder,
   reasonOf,
 } from '@drvs/drvmm-core/host';
@@ -68,16 +69,21 @@ async function buildInto(folder: string, packages: readonly string[]): Promise<s
       env: { ...process.env, ...hostEnvironment() },
       timeout: BUILD_TIMEOUT_MS,
     }).done;
-  }).catch((error: unknown) => {
-    throw new DrvsError(
-      'StateConflict',
-      msg`the default image of guests cannot be built: ${reasonOf(error)}`,
-      {
-        hint: 'Give the node a Debian mirror, or import a cloud image (`drvs image import`).',
-      },
-    );
-  });
+  }).catch(refuseBuild);
   return join(folder, 'image.qcow2');
+}
+
+function refuseBuild(error: unknown): never {
+  throw new DrvsError('StateConflict', msg`the default image of guests cannot be built: ${reasonOf(error)}`, {
+    hint: 'Copy the output of `drvs-agent fetch-programs vm` from a Debian machine, or import a cloud image (`drvs image import`).',
+  });
+}
+
+/** @throws DrvsError at once on a node, such as one with Ubuntu, that neither has the image nor could build it */
+export async function requireDefaultImageSource(images: string): Promise<void> {
+  if (isComplete(currentGeneration(await buildBase([]))) || (await existsInPool(join(images, DEFAULT_IMAGE))))
+    return;
+  await debianMirror().catch(refuseBuild);
 }
 
 const defaultImageOf = (drvmFolder: string): string => join(drvmFolder, '../../images', DEFAULT_IMAGE);

@@ -1,15 +1,15 @@
 /** This node's QEMU. */
 
 import { existsSync } from 'node:fs';
-import { dirname } from 'node:path';
-import type { Accelerator } from '@drvs/contracts';
-import { programsFolder } from '@drvs/drvmm-core/host';
-import { cpuFlags } from '../../host/cpu.js';
+import { dirname, join } from 'node:path';
+import { type Accelerator, DrvsError, msg } from '@drvs/contracts';
+import { fromDebian, programsFolder, reasonOf } from '@drvs/drvmm-core/host';
+import { cpuFlags, cpuVendor, physicalAddressBits } from '../../host/cpu.js';
 import { execute, program } from '../../host/programs.js';
+import { type VmResult } from '../protocol.js';
+import { BASE_CPU, cpuWith, parseMachineTypes } from '../qemu/cpu-model.js';
 
 export const QEMU_PROGRAMS = ['qemu-system-x86_64', 'qemu-storage-daemon', 'qemu-img'] as const;
-/** x86-64-v2 with AES, which Intel's and AMD's servers have in common. */
-export const DEFAULT_GUEST_CPU = 'qemu64,+aes,+pclmulqdq,+popcnt,+pni,+sse4.1,+sse4.2,+ssse3,-svm';
 /** The firmware finds no disk, and ends the machine. */
 const KVM_PROBE = '-accel kvm -nodefaults -display none -no-reboot -boot reboot-timeout=0'.split(' ');
 
@@ -36,12 +36,51 @@ let probed: Accelerator | undefined;
 /** As far as is known without running QEMU. */
 export const hasKvm = (): boolean => probed !== 'tcg' && offersKvm();
 
-/** Some virtual nodes have a /dev/kvm that runs no guest. */
-export async function findAccelerator(): Promise<Accelerator> {
-  if (!offersKvm()) return 'tcg';
-  probed = await execute('env', [...(await qemuCommand()), ...KVM_PROBE], { timeoutMs: 20_000 }).then(
-    (): Accelerator => 'kvm',
-    (): Accelerator => 'tcg',
+const runQemu = async (...args: string[]): Promise<string> =>
+  execute('env', [...(await qemuCommand()), ...args], { timeoutMs: 20_000 });
+
+const runsWithKvm = (...args: string[]): Promise<boolean> =>
+  runQemu(...KVM_PROBE, ...args).then(
+    () => true,
+    () => false,
   );
-  return probed;
+
+/** @param model the node's DRVS_GUEST_CPU. @param flags those that the cluster's nodes share */
+export async function describeQemu(
+  model?: string,
+  flags?: readonly string[],
+): Promise<VmResult<'vm.describe'>> {
+  const machines = parseMachineTypes(await runQemu('-machine', 'help'));
+  // Some virtual nodes have a /dev/kvm that runs no guest.
+  if (offersKvm()) probed = (await runsWithKvm()) ? 'kvm' : 'tcg';
+  if (!hasKvm()) return { accelerator: 'tcg', cpu: model ?? BASE_CPU, machines };
+  const vendor = cpuVendor();
+  const best = flags && cpuWith(flags, vendor);
+  const cpu = model ?? (best && (await runsWithKvm('-cpu', `${best},enforce`)) ? best : BASE_CPU);
+  return { accelerator: 'kvm', cpu, machines, vendor, addressBits: physicalAddressBits() };
+}
+
+/** Finds or fetches OVMF. @returns its variables and its code */
+export async function findFirmware(): Promise<string[]> {
+  const fetched = join(programsFolder(), 'ovmf-debian');
+  const find = (): string[] | undefined =>
+    ['', fetched]
+      .flatMap((root) =>
+        ['_4M', ''].map((size) =>
+          ['VARS', 'CODE'].map((part) => `${root}/usr/share/OVMF/OVMF_${part}${size}.fd`),
+        ),
+      )
+      .find((files) => files.every((file) => existsSync(file)));
+  const reason = find()
+    ? ''
+    : await fromDebian(fetched, 'ovmf', 'OVMF', () => {}).then(() => 'no apt', reasonOf);
+  const files = find();
+  if (files) return files;
+  throw new DrvsError(
+    'StateConflict',
+    msg`this node has no UEFI firmware, and could not fetch it (${reason})`,
+    {
+      hint: 'Install the package ovmf on the node.',
+    },
+  );
 }

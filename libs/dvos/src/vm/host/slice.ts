@@ -23,18 +23,20 @@ import { SerialQueue } from '@drvs/drvmm-core/async';
 import type { HostSlice } from '../../driver/host.js';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import { SYSTEM_PATH } from '../../host/images/child.js';
+import { Daemon } from '../../host/network/daemon.js';
 import { type NetworkStatus, SliceNetwork } from '../../host/network/slice-network.js';
 import type { NodeResources } from '../../host/node-resources.js';
 import { execute, program } from '../../host/programs.js';
 import { applicationsFolderOf } from '../../supervisor/host/application-store.js';
-import { initProgramFolder, SOURCES } from '../../supervisor/host/init-program.js';
+import { initProgramFolder, routerProgram, SOURCES } from '../../supervisor/host/init-program.js';
 import { installSftpServer } from '../../supervisor/host/sftp-server.js';
 import { makeFolder, removeUntrusted } from '../../supervisor/host/slice-folder.js';
 import { hostUid, networkSpecOf, poolClaimOf, taskMemoryMiB } from '../../supervisor/host/spec.js';
 import { type VmParams, VmServices } from '../protocol.js';
 import { Jails } from './jails.js';
 import { ensureDefaultImage, packApplication, pinImage } from './pool-images.js';
-import { DEFAULT_GUEST_CPU, findAccelerator, QEMU_PROGRAMS } from './qemu.js';
+import { describeQemu, findFirmware, QEMU_PROGRAMS } from './qemu.js';
+import { ensureRouter } from './router.js';
 
 type Handlers = { [S in keyof typeof VmServices]: (params: VmParams<S>, context: RpcContext) => unknown };
 
@@ -43,6 +45,7 @@ const MAKE_FOLDERS =
 
 export class VmHostSlice implements HostSlice {
   readonly isolation = 'guests in QEMU without privileges or network, under seccomp';
+  readonly outlivesContainer = true;
   readonly processGroup: Cgroup;
   readonly services: Record<string, RpcHandler> = {
     'slice.open': () => this.#inTurn(() => this.#open()),
@@ -54,6 +57,7 @@ export class VmHostSlice implements HostSlice {
   };
   readonly #jails: Jails;
   readonly #network: SliceNetwork;
+  readonly #router: Daemon;
   readonly #queue = new SerialQueue();
   #spec!: ContainerSpec;
   #isClosed = true;
@@ -65,6 +69,7 @@ export class VmHostSlice implements HostSlice {
   ) {
     this.processGroup = this.#group('supervisor');
     this.#jails = new Jails(folder, node, () => this.#spec);
+    this.#router = new Daemon(join(folder, 'network'), 'router', this.#group('network'));
     this.#network = new SliceNetwork({
       folder: join(folder, 'network'),
       group: this.#group('network'),
@@ -78,13 +83,21 @@ export class VmHostSlice implements HostSlice {
     }
   }
 
-  async prepare({ linux }: ContainerSpec): Promise<void> {
-    await Promise.all([initProgramFolder(), ...[...QEMU_PROGRAMS, ...(['ip', 'nft'] as const)].map(program)]);
+  async prepare({ linux, vm }: ContainerSpec): Promise<void> {
+    await Promise.all([
+      initProgramFolder(),
+      routerProgram(),
+      ...[...QEMU_PROGRAMS, ...(['ip', 'nft'] as const)].map(program),
+    ]);
+    // Only a first boot needs the firmware, and reports its absence.
+    if (vm?.firmware === 'uefi') await Promise.allSettled([findFirmware()]);
     if (linux!.image === null) await ensureDefaultImage(await this.node.pool.pathOf(this.drvmId));
   }
 
+  /** The guests and lenders of a supervisor that has crashed run on, and the primary decides about them. */
   async reset(spec: ContainerSpec): Promise<void> {
-    await this.close();
+    this.#spec = spec;
+    if (this.#jails.chargedMiB === 0) await this.close();
     await this.adopt(spec);
   }
 
@@ -130,19 +143,22 @@ export class VmHostSlice implements HostSlice {
     const kill = (): Promise<void> => this.node.hierarchies.remove('drvms', this.drvmId, 'guests');
     await kill();
     await this.#queue.run(kill);
+    await this.#router.stop();
     await this.#network.close();
     await removeUntrusted(this.folder);
   }
 
   #handlers(): Handlers {
     return {
-      'vm.describe': async () => ({
-        accelerator: await findAccelerator(),
-        cpu: this.node.guestCpu ?? DEFAULT_GUEST_CPU,
-      }),
+      'vm.describe': ({ cpuFlags }) => describeQemu(this.node.guestCpu, cpuFlags),
+      'vm.findFirmware': findFirmware,
       'vm.start': (params) => this.#inTurn(() => this.#jails.start(params)),
       'vm.kill': ({ name }) => this.#inTurn(() => this.#jails.kill(name)),
-      'vm.list': () => this.#jails.list(),
+      'vm.list': () => {
+        // The primary asks every few seconds, so this restarts a router that has died.
+        if (!this.#isClosed) this.#inTurn(() => this.#ensureRouter()).catch(this.#warn);
+        return this.#jails.list();
+      },
       'vm.run': async ({ command }, { signal }) => ({ output: await this.#jails.run(command, signal) }),
       'vm.attachTap': ({ name, slot }) => this.#network.adoptTap(slot, this.#jails.pidOf(name)),
       'vm.route': async ({ guests }) => {
@@ -170,7 +186,13 @@ export class VmHostSlice implements HostSlice {
     await this.#fillGuestFolder(join(folder, 'guest'));
     this.#group('network').create();
     await this.#network.open(networkSpecOf(spec));
+    await this.#ensureRouter();
     return { poolFolder, linkFolder: sockets, settingsFolder: sockets, environment: [`PATH=${SYSTEM_PATH}`] };
+  }
+
+  async #ensureRouter(): Promise<void> {
+    const { namespace } = this.#network;
+    if (namespace) await ensureRouter(this.#router, namespace, join(this.folder, 'sockets'), this.#spec);
   }
 
   async #fillGuestFolder(path: string): Promise<void> {

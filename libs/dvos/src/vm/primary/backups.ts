@@ -8,10 +8,8 @@ import type { ArchiveMethods } from '../../driver/methods.js';
 import { RESTORED } from '../../driver/suspension.js';
 import { IDLE_MS, restarted } from '../../supervisor/files/home-archives.js';
 import { HomeExport } from '../../supervisor/files/home-export.js';
-import { diskPath, qcow2Node } from '../qemu/command-line.js';
-import type { Qmp } from '../qemu/qmp.js';
-import { cancelBackup, cancelledBackups, warnNotFrozen, whileFrozen } from './disks.js';
-import type { Guest } from './guest.js';
+import { copyDisks } from './disk-copies.js';
+import { cancelBackup } from './disks.js';
 import type { Guests } from './guests.js';
 import { powerOff } from './power.js';
 import { discardSaved } from './suspension.js';
@@ -62,7 +60,7 @@ export class GuestBackups {
           for (const guest of this.guests.all) {
             await powerOff(this.guests, guest, RESTORED);
             // The backup may be from before its first boot.
-            guest.record.diskBytes = undefined;
+            Object.assign(guest.record, { diskBytes: undefined, hasAgent: undefined });
           }
           await discardSaved(this.guests, RESTORED);
           return this.guests.deps.files.methods['archive.commitImport'](params, context);
@@ -71,7 +69,9 @@ export class GuestBackups {
 
   #begin(session: string): Export {
     const { slice, spec } = this.guests.deps;
-    const copied = this.#end().then(() => this.#copy(`/pool/${FOLDER}/${session}/home`));
+    const copied = this.#end().then(() =>
+      copyDisks(this.guests, this.guests.all, `/pool/${FOLDER}/${session}/home`, 'its backup'),
+    );
     const tree = new HomeExport({
       folder: join(slice.layout.poolFolder, FOLDER, session),
       owner: hostUidOf(spec().linux!, TASK_UID),
@@ -79,62 +79,6 @@ export class GuestBackups {
     const idle = setTimeout(() => this.#end().catch(logFailure('ending a backup')), IDLE_MS).unref();
     this.#export = { session, sequence: 0, copied, tree, idle };
     return this.#export;
-  }
-
-  async #copy(folder: string): Promise<string[]> {
-    const { guests } = this;
-    const { slices } = guests;
-    const pathOf = ({ name }: Guest): string => `${folder}/${name}.qcow2`;
-    const jobs: Qmp[] = [];
-    const unfrozen = await guests.change(async () => {
-      await slices.run(slices.peers.self, 'mkdir -p "$1"', folder);
-      for (const guest of guests.all) {
-        const { instance, number, diskBytes } = guest.record;
-        if (instance) {
-          await slices.run(
-            instance.qemu.index,
-            'qemu-img create -q -f qcow2 "$@"',
-            pathOf(guest),
-            diskBytes!,
-          );
-          await guest.qmp.call('blockdev-add', {
-            ...qcow2Node('backup', pathOf(guest), instance.isDirect),
-            'detect-zeroes': 'unmap',
-          });
-          cancelledBackups.delete(guest.qmp);
-          jobs.push(guest.qmp);
-        } else {
-          const script = '[ ! -e "$1" ] && [ -z "$3" ] || qemu-img convert -f qcow2 -O qcow2 "$1" "$2"';
-          await slices.run(slices.peers.self, script, diskPath(number), pathOf(guest), diskBytes ?? '');
-        }
-      }
-      // Each worker has a buffer in QEMU's memory.
-      const job = {
-        'job-id': 'backup',
-        device: 'disk',
-        target: 'backup',
-        sync: 'full',
-        'auto-dismiss': false,
-        'x-perf': { 'max-workers': 4 },
-      };
-      return whileFrozen(guests.running, async () => {
-        for (const qmp of jobs) await qmp.call('blockdev-backup', job);
-      });
-    });
-    for (const qmp of jobs) {
-      try {
-        await qmp.finishJob('backup');
-        await qmp.call('blockdev-del', { 'node-name': 'backup' });
-      } catch (error) {
-        // A move or a suspension removes the job, at any of these steps.
-        throw qmp.isClosed || cancelledBackups.has(qmp) ? restarted('backup') : error;
-      }
-    }
-    return warnNotFrozen(
-      guests,
-      [...unfrozen, ...guests.all.filter(({ record }) => record.saved)],
-      'its backup',
-    );
   }
 
   #end(): Promise<void> {

@@ -6,13 +6,16 @@
 import { layOutGuests } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
 import { GuestAgent } from '../agent/guest-agent.js';
-import { diskPath, guestCommand } from '../qemu/command-line.js';
+import { guestStem } from '../disks/disk-set.js';
+import { guestCommand } from '../qemu/command-line.js';
 import { type Jail, newJail } from '../record.js';
 import { EMULATED_BOOT_MS, type Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { SAVED_FOLDER } from './suspension.js';
 
 const OVERLAY = `${SAVED_FOLDER}/overlay`;
+const CREATE_OVERLAY = `qemu-img create -q -f qcow2 -F qcow2 -b "$1.qcow2" "$2.qcow2"
+[ ! -e "$1.firmware" ] || cp "$1.firmware" "$2.firmware"`;
 
 export class DiskReader {
   readonly agent: GuestAgent;
@@ -54,8 +57,10 @@ export class DiskReader {
     const { record } = this.guest;
     const { index, ...size } = layOutGuests(this.guests.rooms(), spec, 1)[0]!;
     const qemu = newJail(index);
-    const instance = { ...record.saved!, ...size, qemu, shares: [], applications: [] };
-    await slices.run(index, 'qemu-img create -q -f qcow2 -F qcow2 -b "$@"', diskPath(record.number), OVERLAY);
+    // This overlay rests on the guest's disk, not on the image.
+    const hardware = record.saved!.hardware && { ...record.saved!.hardware, isOverlay: false };
+    const instance = { ...record.saved!, ...size, qemu, hardware, shares: [], applications: [] };
+    await slices.run(index, CREATE_OVERLAY, guestStem(record.number), OVERLAY);
     await slices.call(index, 'vm.start', {
       name: qemu.name,
       command: guestCommand(record, instance, false, OVERLAY),

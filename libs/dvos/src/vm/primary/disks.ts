@@ -1,54 +1,131 @@
 /** The guests' disks: their creation and growth, and what backups and snapshots share. */
 
-import { diskPath, seedPath } from '../qemu/command-line.js';
+import { randomBytes } from 'node:crypto';
+import { hardwareOf } from '@drvs/contracts';
+import { type GuestDisk, guestStem, type RunScript } from '../disks/disk-set.js';
+import { PREPARE_DISK } from '../disks/prepare.js';
+import { diskFileNode, diskLinkNode, seedPath } from '../qemu/command-line.js';
 import type { Qmp } from '../qemu/qmp.js';
 import { seedFiles } from '../qemu/seed.js';
+import type { Instance } from '../record.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 
 const MIB = 2 ** 20;
-/**
- * $1: the disk; $2: its limit; $3: the size to grow to; $4: whether it has existed; $5: the seed; then the names and texts of
- * its files. Prints the size, and whether O_DIRECT works.
- */
-const PREPARE = `size() { qemu-img info -U -f qcow2 "$1" | sed -n 's/^virtual size:.*(\\([0-9]*\\) bytes)/\\1/p'; }
-true </pool/home
-if [ ! -e "$1" ]; then
-  [ "$4" = false ] || { echo 'its disk is missing from the storage pool; restore a backup, or reset the guest' >&2; exit 1; }
-  needed=$(size /pool/image)
-  [ "$needed" -le "$2" ] || { echo "the image needs $((needed >> 20)) MiB of disk, and each guest has $(($2 >> 20))" >&2; exit 1; }
-  qemu-img create -q -f qcow2 -F qcow2 -b ../image "$1.part"; mv "$1.part" "$1"; sync /pool/home
-fi
-bytes=$(size "$1")
-[ "$bytes" -ge "$3" ] || { qemu-img resize -q -f qcow2 "$1" "$3"; bytes=$3; }
-echo $bytes $(dd if="$1" of=/dev/null bs=4k count=1 iflag=direct 2>/dev/null && echo direct)
-mkdir -p "$5"; cd "$5"; cp /guest/agent /guest/setup .; shift 5
-while [ $# -gt 0 ]; do printf %s "$2" >"$1"; shift 2; done`;
+/** $1: the folder; then the names of its files, each with a piece of its text. */
+const WRITE_SEED = `mkdir -p "$1"; cd "$1"; cp /guest/agent /guest/setup .; shift
+while [ $# -gt 0 ]; do [ "$1" = "$last" ] || : >"$1"; printf %s "$2" >>"$1"; last=$1; shift 2; done`;
+/** One file has the firmware and its variables, so that no move or restore depends on a node's OVMF. */
+const WRITE_FLASH = 'flash=$1; shift; cat "$@" >"$flash.part"; sync "$flash.part"; mv "$flash.part" "$flash"';
+/** Does what the guest would do at its next boot. */
+const GROW_ROOT = `for disk in /sys/block/sd*/device/rescan; do [ ! -e "$disk" ] || echo 1 >"$disk"; done
+if [ -e /etc/systemd/system/drvs-setup.service ]; then
+  echo ,+ | sfdisk -q --no-reread --no-tell-kernel -N 1 /dev/vda && partx -u /dev/vda && resize2fs /dev/vda1
+else cloud-init single --name growpart && cloud-init single --name resizefs; fi`;
+
+export function diskOf({ slices }: Guests, guest: Guest): GuestDisk {
+  const { number, instance } = guest.record;
+  const run: RunScript = (...script) =>
+    slices.run(guest.record.instance?.qemu.index ?? slices.peers.self, ...script);
+  return { number, run, qmp: instance && guest.qmp };
+}
+
+function sizesOf({ all }: Guests, totalGiB: number): { limitBytes: number; wantedBytes: number } {
+  const limitMiB = Math.floor((totalGiB * 1024) / all.length);
+  // The rest is for qcow2's tables.
+  return { limitBytes: limitMiB * MIB, wantedBytes: Math.floor(limitMiB * 0.998) * MIB };
+}
 
 export async function prepareDisk(
   guests: Guests,
   { record }: Guest,
   index: number,
-): Promise<{ isDirect: boolean }> {
-  const { number, diskBytes, stops } = record;
-  const limitMiB = Math.floor((guests.deps.spec().linux!.homeGiB * 1024) / guests.all.length);
+): Promise<Pick<Instance, 'isDirect' | 'hardware'>> {
+  const { slices, spec } = guests;
+  const { number, diskBytes, stops, wasFenced = false } = record;
+  const hardware = hardwareOf(spec);
+  const { limitBytes, wantedBytes } = sizesOf(guests, guests.deps.spec().linux!.homeGiB);
   // While a slice moves, its disk counts twice. So a disk grows only at a boot that a user has asked for.
-  const mayGrow = stops !== guests.stops;
-  // The rest is for qcow2's tables.
-  const wantedMiB = mayGrow ? Math.floor(limitMiB * 0.998) : 0;
-  const seed = Object.entries(seedFiles(number, guests.all.length)).flat();
-  const output = await guests.slices.run(
+  const mayGrow = stops !== guests.stops || diskBytes === undefined;
+  const output = await slices.run(
     index,
-    PREPARE,
-    diskPath(number),
-    limitMiB * MIB,
-    wantedMiB * MIB,
-    String(diskBytes !== undefined),
-    seedPath(number),
-    ...seed,
+    PREPARE_DISK,
+    guestStem(number),
+    limitBytes,
+    mayGrow ? wantedBytes : 0,
+    randomBytes(16).toString('hex'),
+    ...[diskBytes !== undefined, hardware.cdrom, wasFenced].map(String),
   );
-  record.diskBytes = Number.parseInt(output, 10);
-  return { isDirect: output.includes('direct') };
+  const [bytes, identity = '', ...facts] = output.split('\n');
+  Object.assign(record, { diskBytes: Number(bytes), wasFenced: undefined });
+  const seed = Object.entries(seedFiles(number, spec, /^[0-9a-f]{32}$/.exec(identity)?.[0])).flatMap(
+    ([name, text]) => text.match(/.{1,8000}/gs)!.flatMap((piece) => [name, piece]),
+  );
+  await slices.run(index, WRITE_SEED, seedPath(number), ...seed);
+  if (hardware.firmware === 'uefi' && !facts.includes('flash'))
+    await slices.run(
+      index,
+      WRITE_FLASH,
+      `${guestStem(number)}.firmware`,
+      ...(await slices.call(index, 'vm.findFirmware', {})),
+    );
+  return {
+    isDirect: facts.includes('direct'),
+    hardware: { ...hardware, isOverlay: facts.includes('overlay'), hasUserData: !!spec.userData },
+  };
+}
+
+/** @returns a warning for each guest whose disk or root file system has not grown */
+export async function growDisks(guests: Guests, totalGiB: number): Promise<string[]> {
+  const { wantedBytes } = sizesOf(guests, totalGiB);
+  const grown: Guest[] = [];
+  await guests.change(async () => {
+    for (const guest of guests.running) {
+      const [disk] = await queryDisk(guest.qmp);
+      if (disk!.inserted.image['virtual-size'] >= wantedBytes) continue;
+      await cancelBackup(guest.qmp);
+      await guest.qmp.call('block_resize', { 'node-name': 'disk', size: wantedBytes });
+      guest.record.diskBytes = wantedBytes;
+      await guests.store();
+      grown.push(guest);
+    }
+  });
+  const outcomes = await Promise.allSettled(
+    grown.map(({ agent }) => (agent.isUp ? agent.runScript(GROW_ROOT) : Promise.reject())),
+  );
+  return grown
+    .filter((_, nth) => outcomes[nth]!.status === 'rejected')
+    .map(
+      ({ name }) => `the disk of ${name} has grown; extend its partition and file system inside the guest`,
+    );
+}
+
+interface BlockDevice {
+  'io-status': string;
+  inserted: { 'node-name': string; image: { 'virtual-size': number } };
+}
+
+export async function queryDisk(qmp: Qmp): Promise<BlockDevice[]> {
+  return (await qmp.call<BlockDevice[]>('query-block')).filter(
+    ({ inserted }) => inserted?.['node-name'] === 'disk',
+  );
+}
+
+/**
+ * Opens the disk's file again, because NFS 4 fails all I/O on a file whose lock has expired. The old lock must be released
+ * before the new one is taken, so an unlocked descriptor stands in between. The guest must be paused.
+ * @throws DrvsError if another process has the lock by now
+ */
+export async function reopenDisk(qmp: Qmp, path: string, isDirect: boolean): Promise<void> {
+  for (const [name, locking] of [
+    ['unlocked', 'off'],
+    ['file', 'auto'],
+  ] as const) {
+    if ((await qmp.removeNodes('file', 'unlocked')).includes(name)) continue;
+    await qmp.call('blockdev-add', { ...diskFileNode(name, path, isDirect), locking });
+    await qmp.call('blockdev-reopen', { options: [diskLinkNode(name, isDirect)] });
+  }
+  await qmp.removeNodes('unlocked');
 }
 
 /** @returns the guests whose file systems were not frozen throughout. Their disks were as after a power cut. */

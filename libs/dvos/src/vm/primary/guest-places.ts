@@ -24,7 +24,7 @@ export function guestPlaces(slices: Places, guests: () => Guests): Places {
     isUp(index) {
       const guest = guestAt(index);
       return guest
-        ? guest.agent.isUp || guest.state === 'running' || guest.state === 'migrating'
+        ? guest.agent.isUp || (guest.hasAgent && (guest.state === 'running' || guest.state === 'migrating'))
         : slices.isUp(index);
     },
     unreachable: (index) => guestAt(index)?.agent.notResponding() ?? slices.unreachable(index),

@@ -14,6 +14,8 @@ import type { Slices } from './slices.js';
 
 /** An agent that is silent for longer is no longer waited for. */
 const AGENT_WAIT_MS = 90_000;
+/** A record of 0.3.0 does not say whether there is an agent, so a new primary gives one this long. */
+const ADOPTION_MS = 10_000;
 export const EMULATED_BOOT_MS = 240_000;
 /** Guests are the places of tasks, with indexes above those of slices. */
 const FIRST_INDEX = 2_000;
@@ -26,11 +28,13 @@ export interface Shutdown {
   deadline: Deadline | null;
 }
 
-interface GuestDeps extends Parts<'table' | 'links' | 'nodes' | 'tasks'> {
+interface GuestDeps extends Parts<'table' | 'links' | 'nodes' | 'tasks' | 'spec'> {
   readonly slices: Slices;
   readonly lan: Lan | null;
   /** Asks for a reconciliation. */
   wake(): void;
+  /** Has the next reconciliation store the records. */
+  storeLater(): void;
 }
 
 export class Guest {
@@ -45,10 +49,13 @@ export class Guest {
   shutdown: Shutdown | null = null;
   /** Says that the last shutdown ended in a power cut. */
   warning: string | undefined;
+  /** It has user data, and nothing that reads them. */
+  lacksCloudInit = false;
   pagingBytesPerSecond = 0;
   #qmp: Qmp | null = null;
   #lan: Duplex | null = null;
   #identity: number | null = null;
+  readonly #adoption = new Deadline(ADOPTION_MS);
   #agentDeadline = new Deadline(AGENT_WAIT_MS);
 
   constructor(
@@ -68,7 +75,11 @@ export class Guest {
   /** @throws DrvsError if it is off */
   get instance(): Instance {
     if (this.record.instance) return this.record.instance;
-    throw new DrvsError('StateConflict', msg`${this.name} is not running`, {
+    throw this.notRunning();
+  }
+
+  notRunning(): DrvsError {
+    return new DrvsError('StateConflict', msg`${this.name} is not running`, {
       hint: '`drvs guest list` shows why, and `drvs guest restart` starts it.',
     });
   }
@@ -81,6 +92,25 @@ export class Guest {
 
   get tasks(): Task[] {
     return this.deps.table.alive().filter(({ index }) => index === this.index);
+  }
+
+  /** An imported guest counts as one without an agent until an agent responds. */
+  get hasAgent(): boolean {
+    return this.record.hasAgent ?? !this.deps.spec().linux?.image;
+  }
+
+  /** It has run long enough for an agent to have responded. */
+  get hasBooted(): boolean {
+    const { instance } = this.record;
+    return (
+      !!instance &&
+      Date.now() - instance.startedAt > (instance.accelerator === 'tcg' ? EMULATED_BOOT_MS : AGENT_WAIT_MS)
+    );
+  }
+
+  /** No agent has responded since its boot, or since this primary's start. */
+  get hasLostAgent(): boolean {
+    return this.#identity === null && this.#agentDeadline.hasPassed;
   }
 
   get isUsable(): boolean {
@@ -96,7 +126,7 @@ export class Guest {
     if (instance && (this.shutdown || this.record.isRestarting)) return 'stopping';
     if (this.moving === instance?.qemu.name) return 'migrating';
     if (this.problem !== null) return 'paused';
-    if (this.isUsable) return 'running';
+    if (this.isUsable || (instance && !this.hasAgent)) return 'running';
     if (this.#agentDeadline.hasPassed) return 'unreachable';
     return this.#identity === null ? 'booting' : 'running';
   }
@@ -108,9 +138,24 @@ export class Guest {
 
   /** @throws DrvsError if that takes long, or cannot be expected */
   async untilUsable(signal: AbortSignal): Promise<void> {
-    const isSettled = (): boolean => this.isUsable || this.state === 'off' || this.state === 'unreachable';
+    const isSettled = (): boolean =>
+      this.isUsable ||
+      this.state === 'off' ||
+      this.state === 'unreachable' ||
+      (!this.hasAgent && this.hasBooted && this.#adoption.hasPassed);
     await poll(isSettled, { timeoutMs: EMULATED_BOOT_MS, intervalMs: 20, signal });
-    if (this.instance && !this.isUsable) throw this.agent.notResponding();
+    if (this.instance && !this.isUsable) throw this.notUsable();
+  }
+
+  notUsable(): DrvsError {
+    if (this.hasAgent) return this.agent.notResponding();
+    return new DrvsError(
+      'StateConflict',
+      msg`${this.name} has no agent, which commands, files and SSH through DRVS need`,
+      {
+        hint: 'Use its screen in the portal, or its own SSH server through `drvs port-forward`. With cloud-init installed, it gets the agent at its next boot.',
+      },
+    );
   }
 
   /** Opens the connections that are missing. @param qmp that of a new process */
@@ -155,6 +200,13 @@ export class Guest {
     if (identity === this.#identity) return;
     if (this.#identity !== null) this.loseTasks(`the agent in ${this.name} has restarted`);
     this.#identity = identity;
+    if (!this.record.hasAgent) this.deps.storeLater();
+    this.record.hasAgent = true;
     void this.deps.nodes.join(this.index);
+    this.lacksCloudInit = false;
+    if (!this.record.instance?.hardware?.hasUserData) return;
+    this.agent.runScript('command -v cloud-init >/dev/null').catch((error: unknown) => {
+      this.lacksCloudInit = !(error instanceof DrvsError);
+    });
   }
 }

@@ -7,25 +7,24 @@
 import {
   type ContainerEvent,
   type DiskCounters,
-  DrvsError,
   DVOS_MEMORY_MIB,
-  msg,
   type ResumeRefusal,
   type VmRoom,
   type VmSpec,
   vmRoomMiB,
 } from '@drvs/contracts';
-import { Deadline, SerialQueue } from '@drvs/drvmm-core/async';
+import { Deadline, SerialQueue, within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Basics } from '../../supervisor/primary/kind.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { VmResult } from '../protocol.js';
-import { type GuestRecord, type Jail, partsOf, writeGuestRecords } from '../record.js';
+import { type GuestRecord, type Jail, noSuchGuest, partsOf, writeGuestRecords } from '../record.js';
 import { Guest } from './guest.js';
 import { Lan } from './lan.js';
 import type { Slices } from './slices.js';
 
+const MEASURE_MS = 1_500;
 const CHECK_EVERY_MS = 2_000;
 /** A start of the DRVM waits this long for its guests to boot. Requests wait on. */
 const START_WAIT_MS = 30_000;
@@ -54,12 +53,15 @@ export class Guests {
   nextBoot = new Deadline(0);
   /** While a boot waits for slices to join. */
   slicesAwaited: Deadline | null = null;
+  /** QEMU makes one copy of a disk at a time. */
+  readonly copying = new SerialQueue();
   readonly #queue = new SerialQueue();
   readonly #routes = new Map<number, string>();
   readonly #changes = new Changes();
   readonly #startWait = new Deadline(START_WAIT_MS);
   #isDue = true;
   #isStored = true;
+  #isOutdated = false;
 
   constructor(
     readonly deps: GuestsDeps,
@@ -69,7 +71,10 @@ export class Guests {
   ) {
     this.isHeld = isStorageOnly;
     this.lan = this.spec.guests > 1 ? new Lan() : null;
-    const guestDeps = { ...deps, slices, lan: this.lan, wake: () => this.wake() };
+    const storeLater = (): void => {
+      this.#isOutdated = true;
+    };
+    const guestDeps = { ...deps, slices, storeLater, lan: this.lan, wake: () => this.wake() };
     this.all = Array.from(
       { length: this.spec.guests },
       (_, nth) => new Guest(records[nth] ?? { number: nth + 1 }, guestDeps),
@@ -106,9 +111,7 @@ export class Guests {
   named(name: string): Guest {
     const guest = this.all.find((each) => each.name === name);
     if (guest) return guest;
-    throw new DrvsError('NotFound', msg`the DRVM has no guest named ${name}`, {
-      hint: 'See `drvs guest list`.',
-    });
+    throw noSuchGuest(name);
   }
 
   /** What the slices have free. Those that are being drained come last. */
@@ -158,6 +161,7 @@ export class Guests {
   async store(): Promise<void> {
     this.deps.signal.throwIfAborted();
     this.#isStored = false;
+    this.#isOutdated = false;
     await writeGuestRecords(
       this.deps.stateFolder,
       this.all.map(({ record }) => record),
@@ -194,7 +198,7 @@ export class Guests {
   /** Kills the processes that no record names. */
   async sweep(): Promise<void> {
     const { peers } = this.slices;
-    if (!this.#isStored) await this.store();
+    if (!this.#isStored || this.#isOutdated) await this.store();
     const named = this.running.flatMap(({ instance }) => [
       instance.mirror?.to.name,
       ...partsOf(instance).map(({ jail }) => jail.name),
@@ -214,6 +218,15 @@ export class Guests {
     });
     await Promise.all(sweeps);
     for (const index of this.jails.keys()) if (!peers.has(index)) this.jails.delete(index);
+  }
+
+  /** Updates the CPU times of the last sweep, which are too old for a plan's measurement. */
+  async measure(): Promise<void> {
+    const updates = [...this.jails.keys()].map(async (index) => {
+      for (const { name, cpuMs } of await this.slices.call(index, 'vm.list', {}))
+        Object.assign(this.jails.get(index)?.find((jail) => jail.name === name) ?? {}, { cpuMs });
+    });
+    await within(MEASURE_MS, Promise.allSettled(updates));
   }
 
   /** By the last sweep: it has ended, or its node was fenced. */

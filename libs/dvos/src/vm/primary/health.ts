@@ -1,17 +1,20 @@
 /** The periodic check of a guest that should be running. */
 
 import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
+import { diskPath } from '../disks/disk-set.js';
 import type { Qmp } from '../qemu/qmp.js';
 import { partsOf } from '../record.js';
+import { queryDisk, reopenDisk } from './disks.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { cancelMigration } from './migration.js';
 import { powerOff } from './power.js';
-import { findLostShare, repairShares } from './remote-memory.js';
+import { findLostShare, reconnectCopies, repairShares } from './remote-memory.js';
 import { beginShutdown, endShutdown, restartReason } from './shutdown.js';
 
 interface BlockStatistics {
-  'node-name': string;
+  /** Absent for an empty CD drive. */
+  'node-name'?: string;
   stats: Record<`${'rd' | 'wr'}_${'bytes' | 'operations'}`, number>;
 }
 
@@ -40,6 +43,7 @@ export async function checkGuest(guests: Guests, guest: Guest): Promise<void> {
   if (shutdown?.deadline?.hasPassed) return endShutdown(guests, guest, shutdown.reason, 'timeout');
   const lost = await findLostShare(guests, guest);
   if (lost !== undefined) return failGuest(guests, guest, `its memory on ${lost} was lost`);
+  await reconnectCopies(guests, instance);
   const { qmp } = guest;
   await cancelMigration(qmp);
   const status = await qmp.status();
@@ -47,9 +51,13 @@ export async function checkGuest(guests: Guests, guest: Guest): Promise<void> {
   if (status === 'shutdown') {
     if (shutdown) return powerOff(guests, guest, shutdown.reason);
     guest.record.isPoweredOff = true;
-    return powerOff(guests, guest, `${guest.name} was powered off`);
+    await powerOff(guests, guest, `${guest.name} was powered off`);
+    return guests.emit('guest.powered-off', `${guest.name} has powered itself off`, null, {
+      guest: guest.name,
+    });
   }
-  guest.problem = status === 'io-error' ? await ioProblem(qmp) : null;
+  if (status === 'io-error') await checkIoError(guests, guest);
+  else guest.problem = null;
   if (status !== 'running') await qmp.call('cont');
   await sample(guests, guest);
   if (!shutdown) await repairShares(guests, guest);
@@ -63,10 +71,17 @@ async function failGuest(guests: Guests, guest: Guest, cause: string): Promise<v
     guests.emit('system.restarted', `${text}. It boots again.`);
 }
 
-async function ioProblem(qmp: Qmp): Promise<string> {
-  const [disk] = await qmp.call<{ 'io-status': string }[]>('query-block');
-  if (disk?.['io-status'] === 'ok') return 'it is paused until its remote memory responds';
-  return `it is paused until the storage pool ${disk?.['io-status'] === 'nospace' ? 'has room' : 'works again'}`;
+async function checkIoError(guests: Guests, guest: Guest): Promise<void> {
+  const { qmp, instance, record } = guest;
+  const status = (await queryDisk(qmp))[0]?.['io-status'];
+  guest.problem =
+    status === 'ok'
+      ? 'it is paused until its remote memory responds'
+      : `it is paused until the storage pool ${status === 'nospace' ? 'has room' : 'works again'}`;
+  if (status !== 'failed' || instance.hardware === undefined) return;
+  // The write fails if another primary has taken over, and may have booted the guest elsewhere.
+  await guests.store();
+  await reopenDisk(qmp, diskPath(record.number), instance.isDirect);
 }
 
 async function sample({ counters }: Guests, guest: Guest): Promise<void> {
@@ -79,7 +94,7 @@ async function sample({ counters }: Guests, guest: Guest): Promise<void> {
   const growth = (node: string, key: keyof BlockStatistics['stats']): number => {
     const [before, after] = [last, next].map(({ devices }) =>
       devices.reduce(
-        (sum, device) => sum + (device['node-name'].startsWith(node) ? device.stats[key] : 0),
+        (sum, device) => sum + (device['node-name']?.startsWith(node) ? device.stats[key] : 0),
         0,
       ),
     );

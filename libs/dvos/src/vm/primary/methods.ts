@@ -7,7 +7,12 @@ import { suspendWithin } from '../../driver/suspension.js';
 import { ConsoleManager } from '../../processes/consoles.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import type { PrimaryMethods, TaskSystem } from '../../supervisor/primary/task-system.js';
+import { DiskCopies } from '../disks/copies.js';
+import { listSnapshots } from '../disks/snapshots.js';
 import { GuestBackups } from './backups.js';
+import { openPort, openScreen } from './connections.js';
+import { copyForExport } from './disk-copies.js';
+import { diskOf, growDisks } from './disks.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 import { migratePart } from './migration.js';
@@ -15,7 +20,7 @@ import { awaitDisconnected } from './outbound.js';
 import { guestRow, listParts } from './rows.js';
 import { SERIAL_CONSOLES_FROM } from './serial-console.js';
 import { controlGuest } from './shutdown.js';
-import { changeSnapshot, listSnapshots } from './snapshots.js';
+import { changeGuestSnapshot } from './snapshots.js';
 import { suspendGuests } from './suspension.js';
 
 /** People share the guest's one user, and so one login task. */
@@ -40,9 +45,18 @@ const NO_JOBS: Omit<OptionalMethods['slurmJobs'], 'job.submit'> = {
 
 export const isShell = ({ command, echo }: OpenConsole): boolean => command.length === 0 && echo;
 
+/** The guest that a connection reaches over the network: the one with that pid, or a first guest without an agent. */
+export const directTarget = ({ all }: Guests, { pid }: { pid?: number }): Guest | undefined =>
+  all.find(({ record, hasAgent }) => record.number === (pid ?? 1) && (pid !== undefined || !hasAgent));
+
 export function vmMethods(
   guests: Guests,
-  { methods: base, interactive, consoles }: Pick<TaskSystem, 'methods' | 'interactive' | 'consoles'>,
+  {
+    methods: base,
+    interactive,
+    consoles,
+    ports,
+  }: Pick<TaskSystem, 'methods' | 'interactive' | 'consoles' | 'ports'>,
 ): PrimaryMethods {
   const { deps } = guests;
   /** A service of the system belongs to no task, so the login task connects to it. */
@@ -51,6 +65,7 @@ export function vmMethods(
     ...base,
     ...NO_JOBS,
     ...new GuestBackups(guests).methods,
+    ...diskMethods(guests),
     ...consoleMethods(guests, consoles),
     'process.start'(params, context) {
       const node = params.node ?? guestName(1);
@@ -61,6 +76,7 @@ export function vmMethods(
       }
       return base['process.start']({ ...params, node }, context);
     },
+    'process.list': (params, context) => guests.measure().then(() => base['process.list'](params, context)),
     'process.kill'(params, context) {
       if (!listParts(guests).some(({ pid }) => pid === params.pid))
         return base['process.kill'](params, context);
@@ -80,6 +96,14 @@ export function vmMethods(
       );
     },
     async 'port.connect'(params, context) {
+      const guest = directTarget(guests, params);
+      if (guest) {
+        await ports.serve(params, context, async () => ({
+          pid: guest.record.number,
+          stream: await openPort(guests, guest, params.port),
+        }));
+        return {};
+      }
       await ensureLogin(context.signal);
       return base['port.connect']!(params, context);
     },
@@ -97,8 +121,30 @@ export function vmMethods(
       guests.wake();
       return {};
     },
-    'guest.listSnapshots': () => listSnapshots(guests),
-    'guest.snapshot': (params) => guests.change(() => changeSnapshot(guests, params)),
+    async 'guest.connectScreen'(params, context) {
+      const guest = guests.named(params.guest);
+      await ports.serve(params, context, async () => ({
+        pid: guest.record.number,
+        stream: openScreen(guests, guest),
+      }));
+      return {};
+    },
+  };
+}
+
+function diskMethods(guests: Guests): Partial<OptionalMethods['guests']> {
+  const { slices } = guests;
+  const copies = new DiskCopies();
+  return {
+    'guest.listSnapshots': () => listSnapshots(guests.all.map((guest) => diskOf(guests, guest))),
+    'guest.snapshot': (params) => guests.change(() => changeGuestSnapshot(guests, params)),
+    'guest.growDisks': async ({ diskGiB }) => ({ warnings: await growDisks(guests, diskGiB) }),
+    'guest.copyDisk': ({ guest, copy }) =>
+      copies.advance(
+        copy,
+        (...script) => slices.run(slices.peers.self, ...script),
+        (folder) => copyForExport(guests, guests.named(guest), folder),
+      ),
   };
 }
 
@@ -117,7 +163,7 @@ function consoleMethods(guests: Guests, { methods: tasks }: ConsoleManager): Opt
     'console.open'(params, context) {
       const guest = guestOf(params);
       if (!guest.isUsable && isShell(params)) return serial['console.open'](params, context);
-      if (!guest.isUsable) throw guest.agent.notResponding();
+      if (!guest.isUsable) throw guest.notUsable();
       return tasks['console.open'](
         { ...params, node: guest.name, user: USER, login: params.login && guest === guests.all[0] },
         context,

@@ -12,6 +12,7 @@ import { newJail } from '../record.js';
 import { cancelBackup } from './disks.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
+import { requireCompatible } from './model.js';
 import { startQemu, switchTo } from './power.js';
 import { brokenCopies, moveCopy, settleMirror } from './remote-memory.js';
 import { listParts } from './rows.js';
@@ -84,6 +85,7 @@ async function moveGuest(
   const { instance, qmp: source } = guest;
   const moved = { ...instance, qemu: newJail(index) };
   const socket = `${moved.qemu.name}.state`;
+  requireCompatible(await guests.slices.call(index, 'vm.describe', {}), guest.record.model!, instance);
   const target = await startQemu(guests, guest, moved, '-incoming', 'defer');
   await cancelBackup(source);
   for (const qmp of [source, target])

@@ -2,12 +2,13 @@
 
 import { DrvsError, layOutGuests, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
-import { guestCommand, MACHINE_TYPE } from '../qemu/command-line.js';
+import { guestCommand } from '../qemu/command-line.js';
 import type { Qmp } from '../qemu/qmp.js';
 import { type Instance, liveCopies, newJail } from '../record.js';
 import { prepareDisk } from './disks.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
+import { chooseModel } from './model.js';
 import { forwardCopy, startLenders } from './remote-memory.js';
 
 const FLUSH_MS = 5_000;
@@ -16,8 +17,8 @@ export async function bootGuests(guests: Guests, waiting: readonly Guest[]): Pro
   const layouts = layOutGuests(guests.rooms(), guests.spec, waiting.length);
   for (const [nth, guest] of waiting.entries()) {
     const { index, shares, ...size } = layouts[nth]!;
-    const { accelerator, cpu } = await guests.slices.call(index, 'vm.describe', {});
-    guest.record.model = { machine: guest.record.model?.machine ?? MACHINE_TYPE, cpu };
+    const { accelerator, ...model } = await chooseModel(guests, guest, index, size.memoryMiB);
+    guest.record.model = model;
     const instance: Instance = {
       ...size,
       ...(await prepareDisk(guests, guest, index)),
@@ -78,6 +79,9 @@ export async function powerOff(guests: Guests, guest: Guest, reason: string): Pr
   // A stop writes QEMU's caches to the disk.
   await within(FLUSH_MS, Promise.allSettled([guest.qmp.call('stop')]));
   await guests.slices.kill(instance.qemu);
+  if (guest.record.hasAgent && guest.hasLostAgent && guests.deps.spec().linux?.image)
+    guest.record.hasAgent = false;
+  if (!guests.slices.peers.has(instance.qemu.index)) guest.record.wasFenced = true;
   guest.disconnect();
   guest.record.instance = undefined;
   // The disk may grow at a boot that a user has asked for.

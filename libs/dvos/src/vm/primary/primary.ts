@@ -14,7 +14,7 @@ import {
 } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
-import type { DrvmMethod, FileMethods } from '../../driver/methods.js';
+import type { DrvmMethod, FileMethods, Params } from '../../driver/methods.js';
 import { suspendedError } from '../../driver/suspension.js';
 import { People } from '../../supervisor/people/people.js';
 import { slicePlaces } from '../../supervisor/primary/places.js';
@@ -32,7 +32,7 @@ import { DiskReader } from './disk-reader.js';
 import type { Guest } from './guest.js';
 import { guestPlaces, reportOf } from './guest-places.js';
 import { Guests } from './guests.js';
-import { isShell, vmMethods } from './methods.js';
+import { directTarget, isShell, vmMethods } from './methods.js';
 import { reconcile } from './reconcile.js';
 import { guestRow, LAST_RESERVED_PID, listParts, partRows } from './rows.js';
 import { copySftpServer } from './sftp-server.js';
@@ -148,8 +148,15 @@ export class VmPrimary implements Primary {
     }
     if (guests.isHeld) throw new DrvsError('StateConflict', msg`${spec().drvmName} is not running`);
     const guest = guests.named((params as { node?: string | null }).node ?? guestName(1));
+    if (method === 'port.connect' && directTarget(guests, params as Params<'port.connect'>)) return undefined;
+    const { target } = params as Partial<Params<'stream.open'>>;
+    // The API then falls back on `port.connect`.
+    if (target?.kind === 'forward' && directTarget(guests, target)) throw guest.notUsable();
     // Without an agent, a console is the serial one.
-    if (guest.isUsable || (!needsAgent && isShell(params as OpenConsole) && guest.state !== 'running'))
+    if (
+      guest.isUsable ||
+      (!needsAgent && isShell(params as OpenConsole) && (guest.state !== 'running' || !guest.hasAgent))
+    )
       return undefined;
     return guest.untilUsable(AbortSignal.any([signal, closed]));
   }

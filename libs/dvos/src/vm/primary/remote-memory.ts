@@ -45,13 +45,25 @@ export async function forwardCopy({ slices, spec }: Guests, { qemu }: Instance, 
   });
 }
 
+async function disconnectedCopies({ slices }: Guests, { qemu, shares }: Instance): Promise<MemoryCopy[]> {
+  const copies = shares.flatMap(liveCopies);
+  if (copies.length === 0) return [];
+  const broken = await slices.call(qemu.index, 'vm.listBroken', {
+    name: qemu.name,
+    expected: copies.map(mainSocket),
+  });
+  return copies.filter((copy) => broken.includes(mainSocket(copy)));
+}
+
 /** Those that count as live, but may have missed a write. */
-export async function brokenCopies(
-  { slices, spec }: Guests,
-  { qemu, shares }: Instance,
-): Promise<MemoryCopy[]> {
-  const broken = spec.memoryReplicas > 1 ? await slices.call(qemu.index, 'vm.listBroken', qemu) : [];
-  return shares.flatMap(liveCopies).filter((copy) => broken.includes(mainSocket(copy)));
+export async function brokenCopies(guests: Guests, instance: Instance): Promise<MemoryCopy[]> {
+  return guests.spec.memoryReplicas > 1 ? disconnectedCopies(guests, instance) : [];
+}
+
+/** Gives single copies their sockets back after a crash of the supervisor on the guest's node. */
+export async function reconnectCopies(guests: Guests, instance: Instance): Promise<void> {
+  if (guests.spec.memoryReplicas > 1) return;
+  for (const copy of await disconnectedCopies(guests, instance)) await forwardCopy(guests, instance, copy);
 }
 
 /** Records the copies that are lost. @returns the nodes of a share that has none left */

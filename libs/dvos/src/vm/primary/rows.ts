@@ -53,6 +53,15 @@ export function troubleOf({ state, problem, record }: Guest): string {
   return record.instance?.shares.some(isExposed) ? 'some of its remote memory is on one node only' : '';
 }
 
+function unusedSetting({ name, record, hasAgent, hasBooted, lacksCloudInit }: Guest): string | undefined {
+  const isWithoutAgent = hasBooted && !hasAgent;
+  if (record.instance?.hardware?.hasUserData && (lacksCloudInit || isWithoutAgent))
+    return `${name} has no cloud-init, so its user data was not applied`;
+  if (record.instance?.shares.length && isWithoutAgent)
+    return `${name} has no agent, so it uses its remote memory only if you run mkswap and swapon on the disks drvs-memory-N at each boot`;
+  return undefined;
+}
+
 export function guestRow({ slices }: Guests, guest: Guest): GuestRow {
   const { number, instance, diskBytes = 0 } = guest.record;
   return {
@@ -67,7 +76,8 @@ export function guestRow({ slices }: Guests, guest: Guest): GuestRow {
     remoteMemoryMiB: instance?.shares.reduce((sum, { sizeMiB }) => sum + sizeMiB, 0) ?? 0,
     pagingBytesPerSecond: instance ? guest.pagingBytesPerSecond : 0,
     diskGiB: Number((diskBytes / 2 ** 30).toFixed(2)),
-    warning: guest.warning,
+    hasAgent: guest.hasAgent,
+    warning: guest.warning ?? unusedSetting(guest),
   };
 }
 

@@ -7,7 +7,7 @@ import { type GuestAction, guestStopMs, shutdownSecondsOf } from '@drvs/contract
 import { Deadline, poll, within } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
-import { diskPath } from '../qemu/command-line.js';
+import { guestStem } from '../disks/disk-set.js';
 import type { Guest, Shutdown } from './guest.js';
 import type { Guests } from './guests.js';
 import { powerOff } from './power.js';
@@ -101,8 +101,9 @@ export async function controlGuest(
     guest.warning = undefined;
     if (action === 'reset') {
       await powerOff(guests, guest, restartReason(guest));
-      await slices.run(slices.peers.self, 'rm -f "$1"', diskPath(record.number));
+      await slices.run(slices.peers.self, 'rm -f "$1".*', guestStem(record.number));
       record.diskBytes = undefined;
+      if (guests.spec.cdrom) record.hasAgent = undefined;
     } else if (record.instance && force) await endShutdown(guests, guest, restartReason(guest), 'forced');
     if (!record.instance) Object.assign(record, { isPoweredOff: undefined, stops: undefined });
     else if (slices.peers.isUp(record.instance.qemu.index)) record.isRestarting = true;

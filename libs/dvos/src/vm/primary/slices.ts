@@ -11,6 +11,7 @@ import type { Tunnels } from '../tunnels.js';
 const TIMEOUTS_MS: Partial<Record<VmMethod, number>> = {
   'vm.list': 5_000,
   'vm.run': Number.POSITIVE_INFINITY,
+  'vm.findFirmware': Number.POSITIVE_INFINITY,
   'vm.packApplication': Number.POSITIVE_INFINITY,
 };
 const TIMEOUT_MS = 90_000;

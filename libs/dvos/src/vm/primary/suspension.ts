@@ -18,6 +18,7 @@ import {
 import { cancelBackup } from './disks.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
+import { requireCompatible } from './model.js';
 import { startQemu, switchTo } from './power.js';
 import { findLostShare, startLenders } from './remote-memory.js';
 
@@ -121,6 +122,11 @@ export async function resumeGuests(guests: Guests, saved: readonly Guest[]): Pro
   const loaded: Qmp[] = [];
   for (const [nth, guest] of saved.entries()) {
     const instance = instances[nth]!;
+    requireCompatible(
+      await guests.slices.call(instance.qemu.index, 'vm.describe', {}),
+      guest.record.model!,
+      instance,
+    );
     await startLenders(guests, instance);
     const script = 'true <"$(dirname "$1")"; qemu-img convert -n --target-is-zero -f qcow2 -O raw "$@"';
     await Promise.all(

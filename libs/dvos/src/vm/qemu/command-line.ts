@@ -1,7 +1,8 @@
 /** QEMU's arguments. Paths are those inside a jail. Each device has a fixed address, so that a migration finds it again. */
 
-import { type ApplicationName, guestName } from '@drvs/contracts';
+import { type ApplicationName } from '@drvs/contracts';
 import { taskDevice, taskMac } from '../../host/network/addresses.js';
+import { guestStem } from '../disks/disk-set.js';
 import { forwardedSocket } from '../protocol.js';
 import {
   type GuestRecord,
@@ -12,11 +13,21 @@ import {
   mainSocket,
 } from '../record.js';
 
-export const MACHINE_TYPE = 'pc-i440fx-7.2';
 const SANDBOX = 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny';
-const PCI = { disk: 2, seed: 3, network: 4, lan: 5, agent: 6, random: 7, applications: 8, shares: 16 };
+const PCI = {
+  disk: 2,
+  seed: 3,
+  network: 4,
+  lan: 5,
+  agent: 6,
+  random: 7,
+  applications: 8,
+  cdrom: 13,
+  usb: 14,
+  screen: 15,
+  shares: 16,
+};
 
-export const diskPath = (number: number): string => `/pool/home/${guestName(number)}.qcow2`;
 export const seedPath = (number: number): string => `/pool/work/seed${number}`;
 export const lanMac = (number: number): string => taskMac(number).replace('02:00', '02:01');
 
@@ -88,16 +99,89 @@ function shareArguments({ sizeMiB, copies }: MemoryShare, nth: number): string[]
   ];
 }
 
+/** The image never changes, and a lock on it could only be lost. */
+const IMAGE = {
+  driver: 'qcow2',
+  'read-only': true,
+  file: { driver: 'file', filename: '/pool/image', locking: 'off' },
+};
+
+export const diskFileNode = (name: string, filename: string, direct: boolean): object => ({
+  'node-name': name,
+  driver: 'file',
+  discard: 'unmap',
+  cache: { direct },
+  filename,
+});
+
+/** Lies between qcow2 and its file, so that the file can be opened again without a flush of qcow2's caches. */
+export const diskLinkNode = (file: string, direct: boolean): object => ({
+  'node-name': 'link',
+  driver: 'raw',
+  discard: 'unmap',
+  cache: { direct },
+  file,
+});
+
+const sataArguments = (drive: 'disk' | 'cdrom', device: object): string[] => [
+  ...option('device', { driver: 'ich9-ahci', id: `${drive}-bus`, addr: PCI[drive].toString(16) }),
+  ...option('device', { id: `${drive}-device`, bus: `${drive}-bus.0`, drive, ...device }),
+];
+
+function diskArguments(path: string, { hardware, isDirect }: Instance): string[] {
+  const sata = { driver: 'ide-hd', serial: 'drvs-disk', werror: 'stop', rerror: 'stop', bootindex: 0 };
+  return [
+    ...option('blockdev', diskFileNode('file', path, isDirect)),
+    ...option('blockdev', diskLinkNode('file', isDirect)),
+    ...option('blockdev', {
+      ...qcow2Node('disk', path, isDirect),
+      file: 'link',
+      ...(hardware?.isOverlay && { backing: IMAGE }),
+    }),
+    ...(hardware?.diskBus === 'sata'
+      ? sataArguments('disk', sata)
+      : option('device', blockDevice('disk', PCI.disk, { bootindex: 0 }))),
+  ];
+}
+
+/** The screen, the CD and the firmware. The CD boots only while the disk cannot. */
+function hardwareArguments(stem: string, { hardware, qemu }: Instance): string[] {
+  if (hardware === undefined) return [];
+  const args = [
+    ...['-vnc', `unix:/sockets/${qemu.name}.screen,connections=8`],
+    ...option('device', { driver: 'VGA', addr: PCI.screen.toString(16) }),
+    ...option('device', { driver: 'qemu-xhci', addr: PCI.usb.toString(16) }),
+    ...option('device', { driver: 'usb-tablet' }),
+  ];
+  if (hardware.cdrom) {
+    args.push(...option('blockdev', { 'node-name': 'cdrom', ...IMAGE }));
+    args.push(...sataArguments('cdrom', { driver: 'ide-cd', bootindex: 1 }), '-boot', 'menu=on');
+  }
+  if (hardware.firmware === 'uefi') {
+    const flash = { 'node-name': 'flash', driver: 'file', locking: 'off', filename: `${stem}.firmware` };
+    args.push(...option('blockdev', flash), '-machine', 'pflash0=flash');
+  }
+  return hardware.hasUserData ? [...args, '-smbios', 'type=1,serial=ds=nocloud'] : args;
+}
+
 export function guestCommand(
   { number, model }: GuestRecord,
   instance: Instance,
   hasLan: boolean,
-  disk = diskPath(number),
+  stem = guestStem(number),
 ): string[] {
-  const { qemu, accelerator, cpus, memoryMiB, isDirect, shares, applications } = instance;
+  const { qemu, accelerator, cpus, memoryMiB, hardware, shares, applications } = instance;
   const socket = (kind: string): string => `/sockets/${qemu.name}.${kind}`;
   const nic = (netdev: 'network' | 'lan', mac: string): string[] =>
-    option('device', pciDevice('net', PCI[netdev], { netdev, mac, romfile: '' }));
+    option(
+      'device',
+      pciDevice('net', PCI[netdev], {
+        netdev,
+        mac,
+        romfile: '',
+        ...(hardware?.networkCard === 'e1000' && { driver: 'e1000' }),
+      }),
+    );
   return [
     'qemu',
     ...`-S -nodefaults -no-user-config -no-shutdown -display none -sandbox ${SANDBOX} -smp ${cpus}`.split(
@@ -113,13 +197,13 @@ export function guestCommand(
     ...(accelerator === 'kvm'
       ? ['-accel', 'kvm', '-m', `${memoryMiB}M`]
       : ['-accel', 'tcg,tb-size=64', '-m', `${memoryMiB * 1024 - 8}K`]),
-    ...['agent', 'serial', 'main'].flatMap((id) => [
+    ...['agent', 'serial'].flatMap((id) => [
       '-chardev',
       `socket,id=${id},path=${socket(id)},server=on,wait=off`,
     ]),
-    ...['-mon', 'chardev=main,mode=control', '-serial', 'chardev:serial'],
-    ...option('blockdev', qcow2Node('disk', disk, isDirect)),
-    ...option('device', blockDevice('disk', PCI.disk, { bootindex: 0 })),
+    ...['-qmp', `unix:${socket('main')},server=on,wait=off`, '-serial', 'chardev:serial'],
+    ...diskArguments(`${stem}.qcow2`, instance),
+    ...hardwareArguments(stem, instance),
     ...option('blockdev', {
       'node-name': 'seed',
       driver: 'vvfat',
@@ -127,7 +211,8 @@ export function guestCommand(
       label: 'CIDATA',
       'read-only': true,
     }),
-    ...option('device', blockDevice('seed', PCI.seed)),
+    // OVMF sees only the disks of the boot order, and its shell needs the seed's startup.nsh.
+    ...option('device', blockDevice('seed', PCI.seed, hardware?.firmware === 'uefi' ? { bootindex: 2 } : {})),
     ...[
       '-netdev',
       `tap,id=network,ifname=${taskDevice(number)},script=no,downscript=no`,

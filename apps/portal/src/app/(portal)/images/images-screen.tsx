@@ -120,7 +120,17 @@ function ImageRow({ image, onDelete }: { image: Image; onDelete: (() => void) | 
           {image.origin.split('@')[0]}
         </Text>
       </td>
-      <td className="numeric">{bytes(image.sizeBytes)}</td>
+      <td className="numeric">
+        {bytes(image.sizeBytes)}
+        {image.disk && (
+          <Text size="xs" c="dimmed">
+            {t(image.disk.cdrom ? 'cd' : 'disk', {
+              firmware: image.disk.firmware.toUpperCase(),
+              size: bytes(image.disk.virtualBytes),
+            })}
+          </Text>
+        )}
+      </td>
       <td>{image.drvms.join(', ') || t('unused')}</td>
       <td>{moment(image.createdAt)}</td>
       {onDelete && (

@@ -9,6 +9,7 @@ import { ImagesQuery } from '@/graphql/images';
 import { ChangeTemplateMutation, CreateTemplateMutation } from '@/graphql/templates';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
+import { GuestFields, type GuestValues } from '@/parts/guest-fields';
 import { NameInput } from '@/parts/name-input';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { useDvosKinds } from '@/parts/use-dvos-kinds';
@@ -24,6 +25,7 @@ export type Template = TemplatesQuery['templates'][number];
 
 const PROPOSED: TemplateBody = { cpu: 0.5, memoryMiB: 512, diskGiB: 1 };
 const IDLE_ACTIONS = ['stop', 'suspend', 'shrink', 'notify'];
+const HARDWARE_OF_IMAGE = { firmware: '', diskBus: '', networkCard: '' };
 const withoutNull = (_name: string, value: unknown): unknown => value ?? undefined;
 
 /** Creates a template, or changes one. */
@@ -59,7 +61,7 @@ export function TemplateDialog({
   const amount = (
     field: Exclude<
       keyof Draft,
-      'dvos' | 'image' | 'environment' | 'applications' | 'onDemand' | 'idleAction'
+      'dvos' | 'image' | 'environment' | 'applications' | 'onDemand' | 'idleAction' | keyof GuestValues
     >,
   ) => ({
     value: draft[field],
@@ -133,15 +135,28 @@ export function TemplateDialog({
             label={tNew('dvos')}
             data={[...new Set([draft.dvos || DEFAULT_DVOS, ...kinds.map((kind) => kind.name)])].sort()}
             value={draft.dvos || DEFAULT_DVOS}
-            onChange={(event) => edit({ dvos: event.currentTarget.value, image: '', environment: '' })}
+            onChange={(event) =>
+              edit({
+                dvos: event.currentTarget.value,
+                image: '',
+                environment: '',
+                userData: '',
+                ...HARDWARE_OF_IMAGE,
+              })
+            }
           />
           {hasLogins && (
             <NativeSelect
               label={t('image')}
               data={[...new Set(['host', draft.image || 'host', ...images.map((image) => image.name)])]}
               value={draft.image || 'host'}
-              onChange={({ currentTarget: { value } }) => edit({ image: value === 'host' ? '' : value })}
+              onChange={({ currentTarget: { value } }) =>
+                edit({ image: value === 'host' ? '' : value, ...HARDWARE_OF_IMAGE })
+              }
             />
+          )}
+          {draft.dvos === 'vm' && (
+            <GuestFields values={draft} hasImage={draft.image !== ''} onChange={edit} />
           )}
           {draft.dvos === 'linux' && owner && (
             <EnvironmentField

@@ -1,9 +1,11 @@
 /** A template's body as the fields of a form, and the change that an edited form stands for. */
+import type { GuestValues } from '@/parts/guest-fields';
+
 type Amount = number | '';
 
 const DAY_S = 86_400;
 
-export interface TemplateBody {
+export interface TemplateBody extends GuestValues {
   dvos?: string;
   image?: string;
   environment?: string;
@@ -22,7 +24,7 @@ export interface TemplateBody {
   };
 }
 
-export interface Draft {
+export interface Draft extends GuestValues {
   dvos: string;
   image: string;
   environment: string;
@@ -49,6 +51,10 @@ const PLAIN = [
   'diskGiB',
   'nodes',
   'onDemand',
+  'firmware',
+  'diskBus',
+  'networkCard',
+  'userData',
 ] as const;
 
 const inUnits = (seconds: number | undefined, unit: number): Amount =>
@@ -66,6 +72,10 @@ export function draftOf({
   diskGiB,
   nodes,
   onDemand,
+  firmware = '',
+  diskBus = '',
+  networkCard = '',
+  userData = '',
   lease = {},
 }: TemplateBody): Draft {
   return {
@@ -73,6 +83,10 @@ export function draftOf({
     image: image ?? '',
     environment: environment ?? '',
     applications,
+    firmware,
+    diskBus,
+    networkCard,
+    userData,
     cpu: cpu ?? '',
     memoryMiB: memoryMiB ?? '',
     diskGiB: diskGiB ?? '',

@@ -20,6 +20,8 @@ const MARKS = ['etc', 'usr', 'oci-layout', 'manifest.json'];
 /** Other entries may be beside that folder: the metadata of an Incus image, or the `._` files of macOS. */
 export function refuseWrapped(archive: Tree): void {
   if (['bin', 'etc', 'usr'].some((name) => archive.find(name))) return;
+  if ([...archive.root.children.keys()].some((name) => /\.ovf$/i.test(name)))
+    throw refusal('an OVA must begin with its OVF file');
   const folder = [...archive.root.children.keys()].find((name) =>
     MARKS.some((mark) => archive.find(`${name}/${mark}`)),
   );

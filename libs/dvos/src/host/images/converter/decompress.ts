@@ -71,6 +71,3 @@ async function* filter(program: string, options: string[], input: Chunks): Async
     child.kill('SIGKILL');
   }
 }
-
-export const isCompressed = (head: Buffer): boolean =>
-  [GZIP, XZ, ZSTD].some((magic) => magic.test(head.toString('hex', 0, MAGIC_BYTES)));

@@ -65,7 +65,7 @@ function lengthWithoutFinalZeros(bytes: Buffer): number {
 export const notAnArchive = (): DrvsError =>
   refusal(
     'the file is not a tar archive',
-    'Import an OCI layout, a `docker save` archive or a root tarball: plain, gzip, xz or zstd.',
+    'Import an OCI layout, a `docker save` archive or a root tarball: plain, gzip, xz or zstd. For a guest: a disk, an OVA or an ISO.',
   );
 
 async function addEntry(

@@ -13,7 +13,15 @@ import { allows, useDrvmAccess } from '@/session/drvm-access';
 import classes from './drvm-header.module.css';
 import { ProtectionLine } from './protection-line';
 
-export type DrvmTab = 'overview' | 'console' | 'files' | 'jobs' | 'runs' | 'backups' | 'configuration';
+export type DrvmTab =
+  | 'overview'
+  | 'console'
+  | 'screen'
+  | 'files'
+  | 'jobs'
+  | 'runs'
+  | 'backups'
+  | 'configuration';
 
 const DrvmActions = dynamic(() => import('./drvm-actions').then((loaded) => loaded.DrvmActions), {
   ssr: false,
@@ -42,6 +50,7 @@ export function DrvmHeader({
   const tabs: [DrvmTab, string, unknown][] = [
     ['overview', 'overview', true],
     ['console', 'consoles', mayUse && isUsable && kind?.consoles !== false],
+    ['screen', 'screen', mayUse && kind?.guests],
     ['files', 'files', isUsable || (kind?.pooledFiles && access !== 'none')],
     ['jobs', 'jobs', kind?.slurmJobs && isUsable],
     ['runs', 'runs', kind?.runHistory && access !== 'none'],

@@ -33,6 +33,7 @@ const OutputPanel = dynamic(() => import('./output-panel').then((loaded) => load
 const GuestShutdown = dynamic(() => import('./guest-shutdown').then((loaded) => loaded.GuestShutdown), {
   ssr: false,
 });
+const GuestTools = dynamic(() => import('./guest-tools').then((loaded) => loaded.GuestTools), { ssr: false });
 const GuestsPanel = dynamic(() => import('./guests-panel').then((loaded) => loaded.GuestsPanel), {
   ssr: false,
 });
@@ -149,6 +150,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           )}
         </GuestsPanel>
       )}
+      {kind?.guests && mayRun && <GuestTools drvm={drvm} mayManage={mayManage} />}
       {typeof drvm.usableDiskGiB === 'number' && (
         <Text size="sm" c="dimmed">
           {t('usableDisk', { gib: drvm.usableDiskGiB })}

@@ -15,6 +15,7 @@ import { useWords } from '@/parts/use-words';
 const REFRESH_MS = 3_000;
 const COLUMNS = ['name', 'state', 'node', 'address', 'accelerator', 'local', 'remote', 'paging'] as const;
 const ACTIONS = ['restart', 'force', 'reset'] as const;
+const ACTIONS_WHILE_OFF = ['start', 'reset'] as const;
 
 export function GuestsPanel({
   drvm,
@@ -30,7 +31,9 @@ export function GuestsPanel({
   const { amount } = useAmounts();
   const { data, error, refresh } = usePolledQuery({ query: GuestsQuery, variables: { drvm } }, REFRESH_MS);
   const [, control] = useMutation(ControlGuestMutation);
-  const [asked, setAsked] = useState<{ guest: string; action: (typeof ACTIONS)[number] } | null>(null);
+  const [asked, setAsked] = useState<{ guest: string; action: (typeof ACTIONS)[number] | 'start' } | null>(
+    null,
+  );
   if (data === undefined) return <Awaited error={error} onRetry={refresh} height={120} />;
   return (
     <Paper className="card" p="md" radius="md" component="section">
@@ -43,7 +46,14 @@ export function GuestsPanel({
             {data.guests.map((guest) => (
               <tr key={guest.name}>
                 <td>{guest.name}</td>
-                <td>{t(`states.${guest.state}`)}</td>
+                <td>
+                  {t(`states.${guest.state}`)}
+                  {guest.hasAgent === false && (
+                    <Text size="xs" c="dimmed">
+                      {t('noAgent')}
+                    </Text>
+                  )}
+                </td>
                 <td>{guest.node ?? '–'}</td>
                 <td className="figure">{guest.address}</td>
                 <td>{guest.accelerator ? t(`accelerators.${guest.accelerator}`) : '–'}</td>
@@ -53,7 +63,7 @@ export function GuestsPanel({
                 {mayUse && (
                   <td>
                     <Group gap="xs">
-                      {ACTIONS.map((action) => (
+                      {(guest.state === 'off' ? ACTIONS_WHILE_OFF : ACTIONS).map((action) => (
                         <Button
                           key={action}
                           size="compact-sm"
@@ -91,7 +101,12 @@ export function GuestsPanel({
           what={t(`${asked.action}.what`)}
           does={t(`${asked.action}.does`)}
           act={() =>
-            control({ drvm, ...asked, ...(asked.action === 'force' && { action: 'restart', force: true }) })
+            control({
+              drvm,
+              guest: asked.guest,
+              action: asked.action === 'reset' ? 'reset' : 'restart',
+              force: asked.action === 'force',
+            })
           }
           onClose={() => setAsked(null)}
           onDone={refresh}

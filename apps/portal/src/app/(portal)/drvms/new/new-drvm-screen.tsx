@@ -21,6 +21,7 @@ import { CreateDrvmMutation, QueueDrvmMutation } from '@/graphql/drvm';
 import { ImagesQuery } from '@/graphql/images';
 import { errorCode } from '@/parts/errors';
 import { Form } from '@/parts/form';
+import { type GuestValues } from '@/parts/guest-fields';
 import { drvmHref } from '@/parts/links';
 import { NameInput } from '@/parts/name-input';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
@@ -38,6 +39,9 @@ const NAME = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 const Preview = dynamic(() => import('./preview').then((loaded) => loaded.Preview), {
   ssr: false,
   loading: () => <Skeleton h={260} />,
+});
+const GuestFields = dynamic(() => import('@/parts/guest-fields').then((loaded) => loaded.GuestFields), {
+  ssr: false,
 });
 /** Previewed while an amount is missing or not valid. */
 const NOTHING = { cpu: 0, memoryMiB: 0, diskGiB: 0, nodeCount: null };
@@ -69,6 +73,7 @@ export function NewDrvmScreen() {
   const [replicas, setReplicas] = useState('1');
   const [policy, setPolicy] = useState('spread');
   const [guests, setGuests] = useState<Quantity>(1);
+  const [guestValues, setGuestValues] = useState<GuestValues>({});
   const [chosenOnDemand, setOnDemand] = useState<boolean>();
   const [created, create] = useMutation(CreateDrvmMutation);
   const [queued, queue] = useMutation(QueueDrvmMutation);
@@ -95,7 +100,10 @@ export function NewDrvmScreen() {
   const canReplicate = kind?.replicas !== false || kind.guests === true;
   const hasImages = kind?.nativePrograms === true && tenant !== null;
   const [{ data: listed }] = useQuery({ query: ImagesQuery, variables: { tenant }, pause: !hasImages });
-  const images = listed?.images.nodes.filter((each) => each.tenant === tenant).map((each) => each.name) ?? [];
+  const images =
+    listed?.images.nodes
+      .filter((each) => each.tenant === tenant && (each.files === 0) === !!kind?.guests)
+      .map((each) => each.name) ?? [];
   const image = hasImages && images.includes(chosenImage) ? chosenImage : '';
   const input = {
     name: NAME.test(name) ? name : 'preview',
@@ -109,6 +117,10 @@ export function NewDrvmScreen() {
     dvos,
     ...(kind?.guests && Number(guests) > 1 && { guests: Number(guests) }),
     ...(image !== '' && { image }),
+    ...(kind?.guests &&
+      (Object.fromEntries(
+        Object.entries(guestValues).filter(([field, value]) => value && (image || field === 'userData')),
+      ) as GuestValues)),
     ...(dvos === 'linux' &&
       environment.tenant === tenant &&
       environment.name !== '' && { environment: environment.name }),
@@ -242,6 +254,13 @@ export function NewDrvmScreen() {
                 data={[{ value: '', label: kind?.guests ? 'Debian' : t('hostImage') }, ...images]}
                 value={image}
                 onChange={(event) => setImage(event.currentTarget.value)}
+              />
+            )}
+            {kind?.guests && (
+              <GuestFields
+                values={guestValues}
+                hasImage={image !== ''}
+                onChange={(change) => setGuestValues({ ...guestValues, ...change })}
               />
             )}
             {dvos === 'linux' && tenant && (

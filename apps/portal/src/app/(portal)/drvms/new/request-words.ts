@@ -12,6 +12,10 @@ export interface WishedDrvm {
   /** The number of nodes that hold a replica. */
   replicas: number;
   guests?: number;
+  firmware?: string;
+  diskBus?: string;
+  networkCard?: string;
+  userData?: string;
   policy: string;
   dvos?: string;
   image?: string;
@@ -37,6 +41,10 @@ export function asCommand(wished: WishedDrvm): string {
     ...(diskGiB > 0 ? [`--disk ${diskGiB}Gi`] : []),
     ...(nodeCount === null ? [] : [`--nodes ${nodeCount}`]),
     ...(wished.guests ? [`--guests ${wished.guests}`] : []),
+    ...(wished.firmware ? [`--firmware ${wished.firmware}`] : []),
+    ...(wished.diskBus ? [`--disk-bus ${wished.diskBus}`] : []),
+    ...(wished.networkCard ? [`--network-card ${wished.networkCard}`] : []),
+    ...(wished.userData ? ['--user-data FILE'] : []),
     ...(replicas === 1 ? [] : [`--replicas ${replicas}`]),
     `--policy ${policy}`,
     ...(wished.onDemand ? ['--on-demand'] : []),
@@ -49,7 +57,7 @@ export function asRest({ nodeCount, ...wished }: WishedDrvm, origin: string): st
   return [
     `curl -X POST ${origin}/api/v1/drvms \\`,
     '  -H "Authorization: Bearer $DRVS_TOKEN" -H "Content-Type: application/json" \\',
-    `  -d '${body}'`,
+    `  -d '${body.replaceAll("'", '\\u0027')}'`,
   ].join('\n');
 }
 

@@ -19,7 +19,14 @@ export function DrvmBackupsScreen({ name, id }: { name: string; id: string | nul
           <ScreenHead isTab title={t('titleOf', { name: drvm.name })} what={t('whatOf')} />
           <BackupsPanel drvm={drvm.id} />
           {kinds.find((kind) => kind.name === drvm.dvos)?.snapshots !== false && (
-            <SnapshotsPanel drvm={drvm.id} isUp={drvm.state === 'running' || drvm.state === 'degraded'} />
+            <SnapshotsPanel
+              drvm={drvm.id}
+              isUp={
+                drvm.state === 'running' ||
+                drvm.state === 'degraded' ||
+                (drvm.state === 'stopped' && !!drvm.guests)
+              }
+            />
           )}
         </Stack>
       )}

@@ -1,0 +1,59 @@
+import { randomUUID } from 'node:crypto';
+import { DrvsError, GuestHardware, msg } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { Database } from '../../platform/database/database.js';
+import { GuestDisks } from '../guests/guest-disks.js';
+import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+
+export const Capture = z.object({
+  drvmId: z.string(),
+  guest: z.string(),
+  asIs: z.boolean(),
+  hardware: GuestHardware,
+});
+type Capture = z.infer<typeof Capture>;
+
+/** Makes a guest's disk the upload of an import, so that it is checked as any other disk is. */
+@Injectable()
+export class ImageCapture {
+  constructor(
+    private readonly database: Database,
+    private readonly disks: GuestDisks,
+  ) {}
+
+  /** @returns warnings */
+  async run(
+    { drvmId, guest, asIs }: Capture,
+    upload: (bytes: AsyncIterable<Uint8Array>) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<string[]> {
+    const copy = { guest, copy: randomUUID() };
+    const find = (): Promise<DrvmRow> => findDrvm(this.database.unrestricted, drvmId);
+    let drvm = await find();
+    try {
+      for (; ; drvm = await find()) {
+        signal.throwIfAborted();
+        const {
+          isReady,
+          hasAgent = drvm.image === null,
+          warnings,
+        } = await this.disks.call(drvm, 'guest.copyDisk', copy);
+        if (!isReady) continue;
+        if (!hasAgent && !asIs) {
+          throw new DrvsError(
+            'StateConflict',
+            msg`${guest} has no agent, so its copies would share its host keys and machine id`,
+            {
+              hint: 'Install cloud-init in it and restart it; or remove those yourself, and capture it as it is (--as-is).',
+            },
+          );
+        }
+        await upload((await this.disks.read(drvm, copy, 'disk', signal)).bytes);
+        return warnings;
+      }
+    } finally {
+      await this.disks.discard(drvm, copy);
+    }
+  }
+}

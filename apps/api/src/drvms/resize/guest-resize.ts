@@ -1,0 +1,55 @@
+/** The parts of a resize that concern guests. */
+
+import { DrvsError, msg } from '@drvs/contracts';
+import type { ResizePlan } from '@drvs/policy';
+import type { AgentLinks } from '../../cluster/agents/agent-links.js';
+import type { SpecifiedDrvm } from '../state/container-spec.js';
+import type { DrvmRow } from '../state/drvm-view.js';
+import { primarySliceOf } from '../state/primary-slice.js';
+import { vmSpecOf } from '../state/vm-spec.js';
+
+export const GROW_TIMEOUT_MS = 90_000;
+
+/** Saved guests and lenders fill the slices that they had, and cannot be divided. @throws DrvsError StateConflict */
+export function requireRoomToResume(drvm: DrvmRow, { slices }: ResizePlan): void {
+  if (drvm.suspendedAt === null || vmSpecOf(drvm) === undefined) return;
+  const sizes = (side: 'before' | 'after'): number[] =>
+    slices.flatMap((slice) => slice[side]?.guaranteed.memoryMiB ?? []).sort((a, b) => b - a);
+  const rooms = sizes('after');
+  for (const neededMiB of sizes('before')) {
+    const at = rooms.findIndex((freeMiB) => freeMiB >= neededMiB);
+    if (at < 0) {
+      throw new DrvsError(
+        'StateConflict',
+        msg`${drvm.name} is suspended, and could not resume without a slice of ${neededMiB} MiB`,
+        {
+          field: 'memoryMiB',
+          hint: 'Resume it and stop it, then shrink it.',
+        },
+      );
+    }
+    rooms[at]! -= neededMiB;
+  }
+}
+
+/** A disk cannot shrink again, so this comes after all that can fail. @returns warnings */
+export async function growGuestDisks(
+  links: AgentLinks,
+  drvm: SpecifiedDrvm,
+  diskGiB: number,
+): Promise<string[]> {
+  if (drvm.wantedState !== 'running' || vmSpecOf(drvm) === undefined) return [];
+  const { nodeId: id, node } = primarySliceOf(drvm);
+  return links
+    .callContainer(
+      { id, name: node.name },
+      drvm.id,
+      'guest.growDisks',
+      { diskGiB },
+      { timeoutMs: GROW_TIMEOUT_MS },
+    )
+    .then(
+      ({ result }) => result.warnings,
+      (error: Error) => [`the disks grow when the guests are next restarted: ${error.message}`],
+    );
+}

@@ -1,0 +1,134 @@
+/** Serves PoolDiskMethods: the disks of a DRVM that needs no slice here. QEMU's image locks keep them from a guest that runs. */
+
+import { join } from 'node:path';
+import {
+  type DiskCopy,
+  DrvsError,
+  guestName,
+  hostUidOf,
+  PoolDiskMethods,
+  PoolDisksOwner,
+  type RpcContext,
+  TASK_UID,
+} from '@drvs/contracts';
+import { KeyedQueue } from '@drvs/drvmm-core/async';
+import type { z } from 'zod';
+import { startChild } from '../../host/images/child.js';
+import type { NodeResources } from '../../host/node-resources.js';
+import { execute } from '../../host/programs.js';
+import { copyFiles, copyFolder, DiskCopies, removeCopy } from '../disks/copies.js';
+import { diskPath, type GuestDisk, type RunScript } from '../disks/disk-set.js';
+import { changeSnapshot, listSnapshots, neverBooted } from '../disks/snapshots.js';
+import { noSuchGuest, parseGuestRecords } from '../record.js';
+import { jailedCommand, RUN_TIMEOUT_MS, toolsFolder } from './jails.js';
+
+type Method = keyof typeof PoolDiskMethods;
+type Handlers = {
+  [M in Method]: (params: z.output<(typeof PoolDiskMethods)[M]['params']>) => Promise<unknown>;
+};
+
+const TOOL_MEMORY_BYTES = 2 ** 30;
+const MAX_RECORDS_BYTES = 16 * 2 ** 20;
+const READ_AHEAD_BYTES = 2 ** 19;
+/** The open file leaves its folder first, because NFS keeps it under a hidden name until it is closed. */
+const READ_AND_REMOVE = 'exec <"$1"; mv "$1" "/pool/work/$2"; rm "/pool/work/$2"; cat';
+
+export class PoolDisks {
+  readonly #copies = new DiskCopies();
+  /** By DRVM. */
+  readonly #changes = new KeyedQueue();
+
+  constructor(private readonly node: NodeResources) {}
+
+  async call(drvmId: string, method: string, params: unknown, context: RpcContext): Promise<unknown> {
+    if (!Object.hasOwn(PoolDiskMethods, method))
+      throw new DrvsError('NotFound', 'the files of a vm DRVM need its container');
+    const handlers = await this.#handlers(drvmId, PoolDisksOwner.parse(params), context);
+    return handlers[method as Method](PoolDiskMethods[method as Method].params.parse(params) as never);
+  }
+
+  async #handlers(drvmId: string, owner: PoolDisksOwner, context: RpcContext): Promise<Handlers> {
+    const poolFolder = await this.node.pool.pathOf(drvmId);
+    const place = { folder: await toolsFolder(), poolFolder, uid: hostUidOf(owner, TASK_UID) };
+    const limited = async (...command: string[]): Promise<string[]> => [
+      `--data=${TOOL_MEMORY_BYTES}`,
+      ...(await jailedCommand(place, command)),
+    ];
+    const run: RunScript = async (script, ...args) =>
+      execute('prlimit', await limited('sh', '-ec', script, 'sh', ...args.map(String)), {
+        timeoutMs: RUN_TIMEOUT_MS,
+      }).catch((error: Error) => {
+        throw new DrvsError('StateConflict', error.message.replace(/^prlimit failed \(.*?\): /, ''));
+      });
+    const disks = Array.from({ length: owner.guests }, (_, nth) => ({ number: nth + 1, run }));
+    const diskOf = (name: string): GuestDisk => {
+      const disk = disks.find(({ number }) => guestName(number) === name);
+      if (disk) return disk;
+      throw noSuchGuest(name);
+    };
+    const stopped = {
+      disks,
+      isOverLimit: async () => Number.parseInt(await run('du -sB1 /pool/home'), 10) > owner.homeGiB * 2 ** 30,
+      whileFrozen: (work: () => Promise<void>) => work().then(() => []),
+      powerOff: async () => {},
+    };
+    return {
+      'guest.listSnapshots': () => listSnapshots(disks),
+      'guest.snapshot': (request) => this.#changes.run(drvmId, () => changeSnapshot(stopped, request)),
+      'guest.copyDisk': ({ guest, copy }) =>
+        this.#copies.advance(copy, run, (folder) => copyStopped(diskOf(guest), folder, poolFolder)),
+      'guest.removeCopy': ({ copy }) => removeCopy(run, copy).then(() => ({})),
+      'guest.readCopy': async ({ guest, copy, part }) => {
+        const path = `${copyFolder(copy)}/${guestName(diskOf(guest).number)}.${part === 'disk' ? 'qcow2' : part}`;
+        await context.chunk({ sizeBytes: await sizeOf(run, path) });
+        const script = part === 'disk' ? READ_AND_REMOVE : 'cat "$1"';
+        await sendOutput(await limited('sh', '-ec', script, 'sh', path, copy), context);
+        return {};
+      },
+    };
+  }
+}
+
+async function sizeOf(run: RunScript, path: string): Promise<number> {
+  const size = await run('ls /pool/work/copies >/dev/null 2>&1 && stat -c %s "$1" 2>/dev/null || :', path);
+  if (size !== '') return Number(size);
+  throw new DrvsError('NotFound', 'the export has no such file, or has ended', {
+    hint: 'Export the guest again.',
+  });
+}
+
+async function sendOutput(args: string[], { chunk, signal }: RpcContext): Promise<void> {
+  const { process: child, done } = startChild('prlimit', args, { signal });
+  const pending: Buffer[] = [];
+  try {
+    for await (const bytes of child.stdout!) {
+      pending.push(bytes);
+      if (pending.reduce((sum, { length }) => sum + length, 0) >= READ_AHEAD_BYTES)
+        await chunk({}, Buffer.concat(pending.splice(0)));
+    }
+    await done;
+    await chunk({}, Buffer.concat(pending));
+  } finally {
+    child.kill('SIGKILL');
+  }
+}
+
+async function copyStopped(
+  disk: GuestDisk,
+  folder: string,
+  poolFolder: string,
+): Promise<Omit<DiskCopy, 'isReady'>> {
+  if ((await disk.run('true </pool/home; [ -e "$1" ] || echo missing', diskPath(disk.number))) !== '')
+    throw neverBooted(disk.number);
+  await copyFiles(disk, folder, true);
+  const read = [
+    `if=${join(poolFolder, 'state/guests.json')}`,
+    'iflag=nofollow,count_bytes',
+    `count=${MAX_RECORDS_BYTES}`,
+  ];
+  // The disk is whole without the record, which only tells whether the guest has an agent.
+  const records = await execute('dd', read)
+    .then(parseGuestRecords)
+    .catch(() => []);
+  return { warnings: [], hasAgent: records[disk.number - 1]?.hasAgent };
+}
