@@ -416,12 +416,15 @@ describe('the permission matrix', () => {
     expect((await openSocket(who, 'port-forward?drvm=commons&port=80').closed).problem.code).toBe(code);
   });
 
-  test('lets only those who may use a DRVM forward a port', async () => {
+  test.each([
+    ['forward a port', 'port-forward'],
+    ['open its screen', 'screen'],
+  ])('lets only those who may use a DRVM %s', async (_, path) => {
     const refusals = {};
     for (const who of Object.keys(ACCESS)) {
-      const { problem } = await openSocket(who, `port-forward?drvm=${samples.id}&port=80`).closed;
-      // Who is let through learns that this kind of DRVM has no ports.
-      refusals[who] = /port forwarding/.test(problem.detail) ? null : problem.code;
+      const { problem } = await openSocket(who, `${path}?drvm=${samples.id}&port=80`).closed;
+      // Who is let through learns that this kind of DRVM has neither.
+      refusals[who] = /port forwarding|support guests/.test(problem.detail) ? null : problem.code;
     }
     expect(refusals).toEqual({
       ...{ teacher: null, ana: null, manager: null, partner: null, tutor: null },

@@ -72,13 +72,14 @@ async function booted(more) {
   return guest;
 }
 
-async function compare(row, own, other) {
+async function compare(row, own, other, rounds = ROUNDS) {
   const [ours, peers] = [[], []];
-  for (let round = 0; round < ROUNDS; round++) {
+  for (let round = 0; round < rounds; round++) {
     ours.push(await own(round));
     peers.push(await other());
   }
   report.add({ unit: 's', peer: 'bare QEMU', ...row, ours, peers });
+  return { ours, peers };
 }
 
 async function compareProgram(row, script, more) {
@@ -97,13 +98,14 @@ async function seconds(work) {
   return (performance.now() - begun) / 1_000;
 }
 
-async function comparePauses(sliceMiB) {
-  await drvs(`drvm resize lab nodes=+node2 cpu=2 memory=${2 * sliceMiB}Mi`);
+async function comparePauses(sliceMiB, rounds) {
+  // A lender gets a tenth, so each slice has at least one CPU.
+  await drvs(`drvm resize lab nodes=+node2 cpu=10 memory=${2 * sliceMiB}Mi`);
   const [{ localMemoryMiB }] = await drvs('guest list lab');
   const script = `yes 12345678 | head -c ${localMemoryMiB >> 2}M >/dev/shm/used; true`;
   let guest = await booted();
   await Promise.all([guest.run(script), stack.drvs('run', 'lab', 'sh', '-c', script)]);
-  await compare(
+  const { ours, peers } = await compare(
     { name: `pause of a guest of ${localMemoryMiB} MiB`, unit: 'ms', wanted: { most: 1.5 } },
     async (round) => (await drvs(`migrate lab 1 --to node${2 - (round % 2)}`)).pauseMs,
     async () => {
@@ -118,7 +120,10 @@ async function comparePauses(sliceMiB) {
       await qmp.call('migrate', { uri });
       return eventually('it moves', async () => (await qmp.call('query-migrate')).downtime).finally(stop);
     },
+    rounds,
   );
+  const longest = { ours: [Math.max(...ours)], peers: [Math.max(...peers)], wanted: { most: 2 } };
+  if (rounds) report.add({ name: `longest of ${rounds} pauses`, unit: 'ms', peer: 'bare QEMU', ...longest });
   await guest.stop();
 }
 
@@ -149,7 +154,7 @@ try {
       ),
     () => seconds(async () => (await booted()).stop()),
   );
-  await comparePauses(512);
+  await comparePauses(512, 20);
   await create('--cpu 1 --memory 2444Mi --nodes node1');
   await comparePauses(2444);
   reportMemory('moves');

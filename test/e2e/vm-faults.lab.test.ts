@@ -27,7 +27,7 @@ const killSupervisor = async (node) =>
 describeOnNodes('A guest', 3, () => {
   beforeAll(async () => {
     await create('--cpu 1 --memory 512Mi --nodes node1');
-    await drvs('drvm resize lab nodes=3 cpu=3 memory=1536Mi');
+    await drvs('drvm resize lab nodes=3 cpu=9 memory=1536Mi');
     await drvs('migrate lab 1 --to node2');
   });
 

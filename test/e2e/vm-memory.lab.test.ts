@@ -51,8 +51,12 @@ describeOnNodes('A guest with remote memory', 4, () => {
     );
   });
 
-  test('keeps it through a suspension', async () => {
+  test('keeps it through a crash of all its supervisors, and a suspension', async () => {
     const finish = await startWriter(330, 10);
+    const [before, { id, nodes }] = [await jails(), await show()];
+    for (const { node } of nodes) process.kill(supervisorPidOf(stack, node, id), 'SIGKILL');
+    await untilRunning();
+    expect(await jails()).toEqual(before);
     await drvs('drvm suspend lab');
     expect(await jails()).toEqual({});
     await drvs('drvm resume lab');

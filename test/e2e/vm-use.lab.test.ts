@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { strFromU8, unzipSync } from 'fflate';
+import { program } from '../../libs/dvos/src/host/programs.js';
 import { buildDebianImage } from '../../libs/dvos/src/vm/host/pool-images.js';
 import { words } from '../support/stack.js';
 import {
@@ -122,11 +123,13 @@ describeOnNodes('A vm DRVM', 2, () => {
   });
 
   test('boots an imported image with cloud-init', async () => {
-    await drvs(
-      `image import cloud ${await buildDebianImage(['cloud-init', 'cloud-guest-utils'])} --tenant fisica`,
-    );
+    // Without these files, the default image is an ordinary cloud image.
+    const own = ['systemd/system/drvs-setup.service', 'systemd/system-generators/cloud-init-generator'];
+    await onLaptop(`${await program('qemu-img')} convert ${await buildDebianImage(['cloud-guest-utils'])} cloud
+      printf 'rm /etc/%s\\n' ${own.join(' ')} | /sbin/debugfs -w -f - 'cloud?offset=1048576'`);
+    await drvs(`image import cloud ${local('cloud')} --tenant fisica`);
     await create('--cpu 1 --memory 700Mi --disk 3Gi --image cloud', 'cloud');
-    await until('it runs', async () => (await guests('cloud'))[0].state === 'running');
+    await until('it runs', async () => (await guests('cloud'))[0].hasAgent);
     expect(
       await sh('sudo hostname; df -BG --output=size / | tail -n 1 | tr -dc 0-9', 'guest1', 'cloud'),
     ).toBe('guest1\n3');
@@ -144,7 +147,7 @@ describeOnNodes('A vm DRVM', 2, () => {
       drvs('drvm create other --tenant fisica --cpu 1 --memory 512Mi --image broken'),
     ).rejects.toThrow('is for vm DRVMs');
     await create('--cpu 1 --memory 512Mi --image broken', 'broken');
-    await expect(drvs('run broken true')).rejects.toThrow('agent in guest1 does not respond');
+    await expect(drvs('run broken true')).rejects.toThrow('guest1 has no agent');
     await typeOnSerial('broken', '', 'No bootable device');
     await drvs('drvm delete broken --yes');
   });

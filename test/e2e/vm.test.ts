@@ -1,9 +1,7 @@
-import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
-import { beforeAll, expect, jest, test } from '@jest/globals';
-import { program } from '../../libs/dvos/src/host/programs.js';
+import { beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { putFile } from '../support/drvm-files.js';
 import { startTask } from '../support/linux-stack.js';
 import { words } from '../support/stack.js';
@@ -14,7 +12,6 @@ import {
   exitOf,
   guests,
   jails,
-  local,
   qemuPid,
   SLOW_MS,
   sh,
@@ -25,6 +22,7 @@ import {
   warningOf,
 } from './vm/site.js';
 import { installTinyImage } from './vm/tiny-image.js';
+import { withoutAgentTests } from './vm/without-agent.js';
 
 jest.setTimeout(SLOW_MS);
 
@@ -88,6 +86,9 @@ describeOnNodes('A vm DRVM', 2, () => {
     [{ guests: 2 }, 'needs 192'],
     [{ shutdownSeconds: 901 }, '900'],
     [{ dvos: 'mol', shutdownSeconds: 60 }, 'does not support guests'],
+    [{ dvos: 'mol', firmware: 'uefi' }, 'does not support guests'],
+    [{ firmware: 'uefi' }, 'only with BIOS'],
+    [{ userData: 'packages: [git]' }, 'must begin with #cloud-config'],
     [{ replicas: 3 }, 'at most 2'],
     [{ dvos: 'mol', guests: 2 }, 'does not support guests'],
   ])('is refused with %j', async (more, cause) => {
@@ -102,13 +103,5 @@ describeOnNodes('A vm DRVM', 2, () => {
     expect(JSON.stringify(body)).toContain(cause);
   });
 
-  test.each([
-    ['"$0" create -f qcow2 -u -F raw -b other disk 1M', 'backing file'],
-    ['"$0" create -f qcow2 -o data_file=other disk 1M', 'data file'],
-    ['"$0" create -f qcow2 disk 257G', 'exceeds 256 GiB'],
-    ['yes | head -c 2M >other; "$0" convert -O qcow2 other disk; truncate -s 1M disk', 'cannot be imported'],
-  ])('gets no image from %s', async (script, cause) => {
-    execFileSync('sh', ['-ec', script, await program('qemu-img')], { cwd: local('') });
-    await expect(drvs(`image import bad ${local('disk')} --tenant fisica`)).rejects.toThrow(cause);
-  });
+  describe('with an imported guest', withoutAgentTests);
 });

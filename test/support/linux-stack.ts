@@ -4,8 +4,12 @@ import { join } from 'node:path';
 import { ROOT, type Stack, startStackFrom } from './stack.js';
 
 /** Without the demo and the portal, and with the department `fisica`. */
-export async function startLinuxStack(nodes: number, variables = {}): Promise<Stack> {
-  const stack = await startStackFrom(ROOT, ['--no-demo', '--no-portal', '--nodes', String(nodes)], variables);
+export async function startLinuxStack(nodes: number, variables = {}, hasPortal = false): Promise<Stack> {
+  const stack = await startStackFrom(
+    ROOT,
+    ['--no-demo', ...(hasPortal ? [] : ['--no-portal']), '--nodes', String(nodes)],
+    variables,
+  );
   try {
     await request(stack, 'POST', 'tenants', { name: 'fisica' });
     // On a slow host, the restart of an agent must not be taken for the loss of its node.

@@ -27,11 +27,11 @@ export const untilRunning = () =>
       (await show()).state === 'running',
   );
 
-export function describeOnNodes(title, nodes, define) {
+export function describeOnNodes(title, nodes, define, { hasPortal = false } = {}) {
   describeWith('qemu')(title, () => {
     describeAsRoot(`on ${nodes} nodes`, () => {
       beforeAll(async () => {
-        stack = await startLinuxStack(nodes, { DRVS_SSH_PORT: '0' });
+        stack = await startLinuxStack(nodes, { DRVS_SSH_PORT: '0' }, hasPortal);
         for (let node = 1; node <= nodes; node++) await drvs(`node inventory node${node} set cpu.ratio=12`);
       }, SLOW_MS);
       afterAll(() => stack?.stop(), SLOW_MS);

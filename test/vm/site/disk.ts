@@ -7,6 +7,8 @@ import { ROOT, words } from '../../support/stack.js';
 import { addPackages, installSystem } from '../guest.mjs';
 
 export const SYSTEM = join(ROOT, '.cache/site/root');
+/** With QEMU in place of the scientific software. */
+export const GUEST_SYSTEM = join(ROOT, '.cache/site/guests');
 const PACKAGES = [
   'qemu-guest-agent nfs-kernel-server nftables slirp4netns gcc libc6-dev squashfs-tools quota e2fsprogs',
   'lmod python3-matplotlib texlive-latex-base default-jre-headless r-base-core',
@@ -20,7 +22,7 @@ mkdir -p modules/openmpi; echo 'prepend_path("PATH", "/srv/software/openmpi/bin"
 const run = (program, ...args) =>
   execFileSync(program, args, { stdio: ['ignore', 'pipe', 'inherit'], encoding: 'utf8' });
 
-export async function buildDisk(image: string) {
+async function installWithSoftware() {
   await installSystem(SYSTEM, PACKAGES);
   const software = join(SYSTEM, 'export/software');
   mkdirSync(software, { recursive: true });
@@ -33,13 +35,23 @@ export async function buildDisk(image: string) {
     run('unshare', '--mount', 'sh', '-ec', INSTALL_MPI, 'sh', ...args);
   }
   writeFileSync(join(SYSTEM, 'etc/lmod/modulespath'), '/srv/software/modules\n');
-  run('systemctl', '--root', SYSTEM, '--quiet', 'disable', 'nfs-server');
+}
+
+export async function buildDisk(image: string, system = SYSTEM) {
+  if (system === SYSTEM) await installWithSoftware();
+  else
+    await installSystem(
+      system,
+      words('qemu-guest-agent nfs-kernel-server nftables gcc libc6-dev qemu-system-x86 qemu-utils'),
+    );
+  mkdirSync(join(system, 'export/software'), { recursive: true });
+  run('systemctl', '--root', system, '--quiet', 'disable', 'nfs-server');
 
   // The guests reach no mirror, so they get their programs as an air-gapped site does.
   const programs = run(process.execPath, join(ROOT, 'apps/node-agent/dist/main.js'), 'fetch-programs').trim();
-  for (const path of [programs, 'packages']) rmSync(join(SYSTEM, path), { recursive: true, force: true });
-  mkdirSync(join(SYSTEM, programs), { recursive: true, mode: 0o700 });
-  run('cp', '-a', ...globSync(`${programs}/{runc,criu,drvs,wireguard}*`), join(SYSTEM, programs));
-  await addPackages({ output: join(SYSTEM, 'packages'), only: ['drvs-agent'] });
-  run('mke2fs', '-q', '-t', 'ext4', '-d', SYSTEM, image, '16G');
+  for (const path of [programs, 'packages']) rmSync(join(system, path), { recursive: true, force: true });
+  mkdirSync(join(system, programs), { recursive: true, mode: 0o700 });
+  run('cp', '-a', ...globSync(`${programs}/{runc,criu,drvs,wireguard}*`), join(system, programs));
+  await addPackages({ output: join(system, 'packages'), only: ['drvs-agent'] });
+  run('mke2fs', '-q', '-t', 'ext4', '-d', system, image, '16G');
 }

@@ -22,10 +22,11 @@ export class Machine {
     readonly name: string,
     readonly number: number,
     networks: string[],
+    system = SYSTEM,
   ) {
     this.#socket = join(folder, `${name}.agent`);
     const args = [
-      ...bootArguments(SYSTEM, `systemd.hostname=${name} net.ifnames=0`),
+      ...bootArguments(system, `systemd.hostname=${name} net.ifnames=0`),
       ...['-drive', `file=${folder}/disk.img,format=raw,if=virtio,snapshot=on`],
       ...['-serial', `file:${folder}/${name}.log`],
       ...networks.flatMap((network, nth) => [

@@ -20,10 +20,10 @@ export const exportPool = (
   /export/software 10.0.2.0/24(ro,no_subtree_check,fsid=2)' >/etc/exports; exportfs -r`;
 
 /** @param resources gets all that is started */
-export async function startSite(resources: AsyncDisposableStack) {
+export async function startSite(resources: AsyncDisposableStack, system?: string) {
   const folder = mkdtempSync(join(tmpdir(), 'drvs-site-'));
   resources.defer(() => rmSync(folder, { recursive: true }));
-  await buildDisk(join(folder, 'disk.img'));
+  await buildDisk(join(folder, 'disk.img'), system);
   const postgres = resources.adopt(await startPostgres(), (server) => server.stop());
   const api = await ApiProcess.on(await postgres.createDatabase(), folder, { DRVS_TLS: 'on' });
   resources.defer(() => api.kill());
@@ -46,7 +46,7 @@ export async function startSite(resources: AsyncDisposableStack) {
   // Under emulation, a busy agent is silent for long enough to count as failed.
   await rest('PUT', 'failures/settings', { mode: 'off' });
 
-  const [server, ...nodes] = await boot(resources, folder, new URL(api.url).port);
+  const [server, ...nodes] = await boot(resources, folder, new URL(api.url).port, system);
   resources.defer(() => keepLogs(nodes));
   await server.sh(`mkdir /export/pool; mkdir -m 1777 /export/scratch; nfsconf --set nfsd grace-time 20; nfsconf --set lockd grace-time 20
     ${exportPool('no_root_squash')}; systemctl start nfs-server`);
@@ -68,7 +68,12 @@ export async function startSite(resources: AsyncDisposableStack) {
     // Emulation can fail the burn-in check's limit on the clock.
     if (probation === 'failed') await drvs('node', 'accept', node.name);
   }
-  return { url: api.url, token, drvs, rest, server, nodes };
+  const spawn = (args) => {
+    const running = drvs(...args);
+    running.catch(() => {});
+    return running.child;
+  };
+  return { spawn, url: api.url, token, drvs, rest, server, nodes };
 }
 
 /** The guests' disks are discarded, and with them the cause of a failure. */
@@ -81,10 +86,11 @@ async function keepLogs(nodes) {
 }
 
 /** The server is also the switch, with a cable to each node and one to the API. */
-async function boot(resources, folder, apiPort) {
+async function boot(resources, folder, apiPort, system) {
   const cable = (node, listens) =>
     `stream,server=${listens},addr.type=unix,addr.path=${folder}/${node}.cable`;
-  const start = (name, number, ...networks) => resources.use(new Machine(folder, name, number, networks));
+  const start = (name, number, ...networks) =>
+    resources.use(new Machine(folder, name, number, networks, system));
   const server = start('files', 20, networkToApi(apiPort), ...NODES.map((node) => cable(node, 'on')));
   await soon('the server listens', () => NODES.every((node) => existsSync(`${folder}/${node}.cable`)));
   const machines = [server, ...NODES.map((node, nth) => start(node, 21 + nth, cable(node, 'off')))];

@@ -9,7 +9,10 @@ import { findFirmware, QEMU_PROGRAMS } from './host/qemu.js';
 
 export const vmDriver: DvosDriver = {
   fingerprint: () => (process.arch === 'x64' ? supervisorDriver.fingerprint() : null),
-  launch: (limits, spec) => ({ ...supervisorDriver.launch(limits), shutdownMs: guestStopMs(spec?.vm) }),
+  launch(limits, spec) {
+    const { nodeFlags, ...shared } = supervisorDriver.launch(limits);
+    return { ...shared, nodeFlags: [...nodeFlags, '--expose-gc'], shutdownMs: guestStopMs(spec?.vm) };
+  },
   createHost: (node) => new VmHost(node),
   async fetchPrograms(isNamed) {
     await routerProgram();

@@ -11,6 +11,17 @@ const HEADER_BYTES = 5;
 const MAX_BODY_BYTES = 64 * 1024;
 const WINDOW_BYTES = 512 * 1024;
 const ACK_BYTES = WINDOW_BYTES / 4;
+const COLLECT_EVERY_BYTES = 2 * 2 ** 20;
+
+let relayedBytes = 0;
+
+/** Relaying creates many buffers and few objects, so V8 by itself would let tens of MiB of dead buffers gather. */
+function countRelayed({ length }: Uint8Array): void {
+  relayedBytes += length;
+  if (relayedBytes < COLLECT_EVERY_BYTES) return;
+  relayedBytes = 0;
+  globalThis.gc?.({ type: 'minor' });
+}
 
 class Tunnel extends Duplex {
   #inFlightBytes = 0;
@@ -87,6 +98,7 @@ export class Tunnels {
   }
 
   receive(from: number, frame: Uint8Array): void {
+    countRelayed(frame);
     const bytes = Buffer.from(frame.buffer, frame.byteOffset, frame.length);
     const [kind, id, body] = [bytes[0]!, bytes.readUInt32BE(1), bytes.subarray(HEADER_BYTES)];
     if (kind !== Kind.open) this.#tunnels.get(`${from}/${id}`)?.receive(kind, body);
@@ -115,5 +127,6 @@ export class Tunnels {
     frame.writeUInt32BE(id, 1);
     if (body) frame.set(body, HEADER_BYTES);
     this.peers.send(index, frame);
+    countRelayed(frame);
   }
 }

@@ -47,3 +47,9 @@ describe('what processes want of the CPU', () => {
     expect(wants(before, after)).toEqual([1_000, 0]);
   });
 });
+
+test('a task or guest wants what it uses: little while it sleeps, and more than one CPU with threads', () => {
+  const rows = (...times) => times.map((cpuMs, pid) => ({ pid, node: 'a', state: 'running', cpuMs }));
+  const load = measuredLoad(rows(0, 0, 0), rows(0, 20, 2_500), 1_000, new Map([['a', 4_000]]), true);
+  expect(load.map(({ cpuMilli }) => cpuMilli)).toEqual([0, 20, 2_500]);
+});

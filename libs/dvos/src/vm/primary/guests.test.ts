@@ -123,6 +123,7 @@ test('a guest that has powered itself off stays off until it is restarted', asyn
   await reconcile();
   await reconcile();
   expect([guest.state, qemus.size]).toEqual(['off', 0]);
+  expect(events).toEqual(['guest.powered-off']);
   await controlGuest(primary.guests, guest, 'restart');
   expect([...qemus.values()]).toEqual(['running']);
 });

@@ -149,7 +149,8 @@ function hardwareArguments(stem: string, { hardware, qemu }: Instance): string[]
   if (hardware === undefined) return [];
   const args = [
     ...['-vnc', `unix:/sockets/${qemu.name}.screen,connections=8`],
-    ...option('device', { driver: 'VGA', addr: PCI.screen.toString(16) }),
+    // Enough for 1920 by 1080. It counts in QEMU's own memory, with a copy for VNC.
+    ...option('device', { driver: 'VGA', vgamem_mb: 8, addr: PCI.screen.toString(16) }),
     ...option('device', { driver: 'qemu-xhci', addr: PCI.usb.toString(16) }),
     ...option('device', { driver: 'usb-tablet' }),
   ];

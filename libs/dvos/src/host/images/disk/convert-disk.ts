@@ -43,6 +43,9 @@ const WITHOUT_VIRTIO = { diskBus: 'sata', networkCard: 'e1000' } as const;
 /** Leaked clusters (3) do no harm, and some formats have no check (63). A VHDX of a running machine has a log to replay. */
 const INSPECT = `status=0; "$0" check -q -f "$1" $([ "$1" != vhdx ] || echo -r all) "$2" 2>/dev/null || status=$?
 "$0" info -f "$1" --output=json "$2"; case $status in 0|3|63) ;; *) echo damaged >&2; exit 1; esac`;
+/** The check accepts a qcow2 file that ends within its last cluster. Prints the extents that reach past $2 bytes. */
+const FIND_CUT = `"$0" map -f qcow2 --output=json "$1" | sed -n 's/.*"length": \\([0-9]*\\).*"data": true.*"offset": \\([0-9]*\\).*/\\1 \\2/p' |
+while read -r length offset; do ((offset + length <= $2)) || echo cut; done`;
 const CONVERT = `"$0" convert -m 1 -f "$1" -O qcow2 "$2" "$3"; "$0" dd -f qcow2 bs=${HEAD_BYTES} count=1 if="$3" of=head; cat head`;
 
 interface DiskInfo {
@@ -111,6 +114,8 @@ async function inspect(
   const info: DiskInfo = JSON.parse(String(await sandbox.run(INSPECT, [format, name], 'qemu-img')));
   if (info['backing-filename'] !== undefined) throw namesOtherFiles();
   if (info['virtual-size'] > MAX_DISK_BYTES) throw tooLargeDisk();
+  const endsInCluster = format === 'qcow2' && bytes % 2 ** head.readUInt32BE(20) !== 0;
+  if (endsInCluster && (await sandbox.run(FIND_CUT, [name, bytes], 'qemu-img')).length > 0) throw truncated();
   return { format, virtualBytes: info['virtual-size'] };
 }
 

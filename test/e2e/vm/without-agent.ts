@@ -1,0 +1,126 @@
+// Imported guests without an agent. The cases share the DRVM `lab`, in this order.
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
+import { expect, test } from '@jest/globals';
+import { WebSocket } from 'ws';
+import { program } from '../../../libs/dvos/src/host/programs.js';
+import { labTest } from '../../support/lab.js';
+import { supervisorPidOf } from '../../support/linux-stack.js';
+import { pressKeys, writeCounterCd, writeCounterDisk } from './counter.js';
+import { create, drvs, guests, jails, local, show, stack, until, untilRunning, warningOf } from './site.js';
+
+const SMALL = '--cpu 1 --memory 512Mi --shutdown-timeout 1s';
+const press = (keys, drvm = 'lab') => pressKeys(stack, drvm, keys);
+const qemuImg = async (line) =>
+  execFileSync(await program('qemu-img'), line.split(' '), { cwd: local(''), encoding: 'utf8' });
+
+async function exportedCount(name) {
+  await drvs(`guest export lab --output ${local(name)}`);
+  expect(await qemuImg(`info ${name}`)).not.toContain('backing');
+  await qemuImg(`dd if=${name} of=sectors count=2`);
+  return readFileSync(local('sectors'))[512];
+}
+
+export function withoutAgentTests() {
+  test('runs a vmdk without an agent, and shows its screen', async () => {
+    await qemuImg(`convert -O vmdk ${writeCounterDisk(local('counter.raw'))} counter.vmdk`);
+    await drvs(`image import counter ${local('counter.vmdk')} --tenant fisica`);
+    writeFileSync(local('user-data'), '#cloud-config\npassword: hidden\n');
+    await create(`${SMALL} --image counter --user-data ${local('user-data')}`);
+    expect(await press('++')).toEqual({ disk: 2, memory: 2 });
+    expect(await show()).toMatchObject({
+      state: 'running',
+      firmware: 'bios',
+      diskBus: 'sata',
+      networkCard: 'e1000',
+    });
+    expect(
+      JSON.stringify([await show(), await stack.list('audit'), await stack.list('operations')]),
+    ).not.toContain('hidden');
+    expect(await guests()).toMatchObject([{ state: 'running', hasAgent: false, detail: '' }]);
+    const screen = new WebSocket(`${stack.url.replace('http', 'ws')}/api/v1/screen?drvm=lab`, {
+      headers: { authorization: `Bearer ${stack.token}` },
+    });
+    expect(String((await once(screen, 'message'))[0])).toBe('RFB 003.008\n');
+    screen.close();
+  });
+
+  test('keeps its guest through a crash of its supervisor', async () => {
+    const [before, { id }, [{ node }]] = [await jails(), await show(), await guests()];
+    const crashed = supervisorPidOf(stack, node, id);
+    process.kill(crashed, 'SIGKILL');
+    await until('it is restarted', async () => supervisorPidOf(stack, node, id) !== crashed);
+    await untilRunning();
+    expect(await press('+')).toEqual({ disk: 3, memory: 3 });
+    expect(await jails()).toEqual(before);
+  });
+
+  test('grows and exports its disk while it runs, and starts after its own power-off', async () => {
+    expect(await warningOf('drvm resize lab disk=2Gi')).toContain('extend its partition');
+    expect(await guests()).toMatchObject([{ diskGiB: 2 }]);
+    expect(await exportedCount('running.qcow2')).toBe(3);
+    await expect(drvs('drvm start lab')).rejects.toThrow('running already');
+    await press('o');
+    await until('it is reported', async () =>
+      (await stack.list('events')).some(({ kind }) => kind === 'guest.powered-off'),
+    );
+    await drvs('drvm start lab');
+    expect(await press()).toEqual({ disk: 3, memory: 0 });
+  });
+
+  test('keeps its memory and its disk unchanged while it is suspended', async () => {
+    await drvs('drvm snapshot lab --name three');
+    await press('+');
+    await drvs('drvm suspend lab');
+    await expect(drvs('drvm resize lab memory=500Mi')).rejects.toThrow('could not resume');
+    await expect(drvs('drvm restore lab three --yes')).rejects.toThrow('suspended');
+    await drvs('drvm resume lab');
+    expect(await press()).toEqual({ disk: 4, memory: 1 });
+  });
+
+  test('takes and restores snapshots while it is stopped', async () => {
+    await drvs('drvm stop lab --force');
+    await drvs('drvm snapshot lab --name four');
+    await drvs('drvm restore lab three --yes');
+    expect(await exportedCount('stopped.qcow2')).toBe(3);
+    await drvs('drvm delete-snapshot lab three --yes');
+    expect(await drvs('drvm snapshots lab')).toEqual([{ name: 'four' }]);
+    await drvs('drvm restore lab four --yes');
+    expect(await show()).toMatchObject({ state: 'stopped' });
+  });
+
+  test('becomes an image only as it is, which leaves no copy in the pool', async () => {
+    await expect(drvs('image capture prepared lab')).rejects.toThrow('would share its host keys');
+    expect(await drvs('image capture prepared lab --as-is')).toMatchObject({ disk: { diskBus: 'sata' } });
+    expect(globSync(`${stack.data}/pool/drvms/*/work/**/*.qcow2`)).toEqual([]);
+    await expect(create(`${SMALL} --image prepared`, 'copy')).rejects.toThrow('needs 2 GiB of disk');
+  });
+
+  labTest(
+    'gives a copy its disk, with other hardware, and a new DRVM from a backup its settings',
+    async () => {
+      await create(`${SMALL} --image prepared --disk 2Gi --disk-bus virtio`, 'copy');
+      expect(await press('+', 'copy')).toEqual({ disk: 5, memory: 1 });
+      await Promise.all([
+        drvs('backup create copy'),
+        drvs(`guest export copy --output ${local('meanwhile')}`),
+      ]);
+      await drvs('backup restore copy --as again');
+      expect(await drvs('drvm show again')).toMatchObject({ diskBus: 'virtio', networkCard: 'e1000' });
+      expect(await press('', 'again')).toEqual({ disk: 5, memory: 0 });
+      for (const name of ['copy', 'again']) await drvs(`drvm delete ${name} --yes`);
+    },
+  );
+
+  labTest('is installed from an ISO, and moves with its CD', async () => {
+    await drvs(`image import installer ${writeCounterCd(local('counter.iso'))} --tenant fisica`);
+    await create(`${SMALL} --image installer`, 'installed');
+    expect(await press('+', 'installed')).toEqual({ disk: 1, memory: 1 });
+    await drvs('node uncordon node1');
+    await drvs(`node drain ${(await guests('installed'))[0].node}`);
+    expect(await press('+', 'installed')).toEqual({ disk: 2, memory: 2 });
+    await drvs('guest reset installed --yes');
+    expect(await press('', 'installed')).toEqual({ disk: 0, memory: 0 });
+  });
+}
