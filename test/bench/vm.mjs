@@ -139,9 +139,7 @@ function reportMemory(after) {
   });
 }
 
-try {
-  for (const node of [1, 2]) await drvs(`node inventory node${node} set cpu.ratio=12`);
-  await create('--cpu 1 --memory 512Mi --nodes node1');
+async function compareAll() {
   await compareProgram(
     { name: 'a CPU-bound program', wanted: { most: 1.05 } },
     timed('', '$x += $_ % 7 for 1 .. 5e6'),
@@ -176,6 +174,13 @@ try {
     `-drive id=c,if=none,format=raw,file=${ram}/swap -device virtio-blk,drive=c,serial=drvs-memory-0`,
   );
   reportMemory('paging');
+}
+
+try {
+  for (const node of [1, 2]) await drvs(`node inventory node${node} set cpu.ratio=12`);
+  await create('--cpu 1 --memory 512Mi --nodes node1');
+  if (process.argv.includes('--pauses-only')) await comparePauses(512, 20).then(() => reportMemory('moves'));
+  else await compareAll();
 } finally {
   for (const child of children) child.kill();
   rmSync(ram, { recursive: true });

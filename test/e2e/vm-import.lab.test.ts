@@ -24,6 +24,7 @@ const get = async (path, at = port) =>
 const untilServed = (path, text, at = port) =>
   until(`it serves ${text}`, async () => (await get(path, at).finally(() => delay(1_000))) === `${text}\n`);
 const press = (name) => page.getByRole('button', { name, exact: true }).last().click();
+const submit = () => page.getByRole('dialog').locator('button[type=submit]').click();
 const untilConnected = () => page.getByText(/^Connected/).waitFor();
 
 async function type(line) {
@@ -47,7 +48,6 @@ function importedServerTests() {
       password,
       '/images',
     );
-    page.setDefaultTimeout(180_000);
     port = await freePort();
   });
   afterAll(async () => {
@@ -59,17 +59,17 @@ function importedServerTests() {
     await press('Upload an image');
     await page.locator('[name=name]').fill('server');
     await page.locator('input[type=file]').setInputFiles(await serverOva());
-    await press('Upload an image');
+    await submit();
     await page.getByText('UEFI disk of').waitFor();
     await visit(page, `${stack.url}/drvms/new?cpu=1&memory=800`);
-    await page.getByLabel(/^Name/).fill('lab');
+    await page.locator('input[name=name]').fill('lab');
     await page.locator('select:has(option[value=vm])').selectOption('vm');
     await page.locator('[name=image]').selectOption('server');
     await inspect('new');
     await page.locator('button[type=submit]').click();
     await page.getByText('No agent').waitFor();
     await inspect('overview');
-    await page.getByRole('link', { name: 'Screen' }).click();
+    await page.getByRole('link', { name: 'Screen', exact: true }).click();
     await until('it runs', async () => (await show()).state === 'running');
     forward = stack.spawn(words(`port-forward lab ${port}:80`));
     forward.stderr.resume();
@@ -146,12 +146,12 @@ function importedServerTests() {
     await press('Guest settings');
     await page.getByLabel('Disk controller').selectOption('virtio');
     await inspect('settings');
-    await press('Save');
+    await submit();
     await press('Save as an image');
     await page.getByLabel('Name of the image').fill('prepared');
     await page.getByLabel('Accept a guest without an agent').check();
     await inspect('capture');
-    await press('Save');
+    await submit();
     await page.locator('[role=status][data-state=succeeded]').last().waitFor();
     expect((await drvs('image show prepared')).disk).toMatchObject({ firmware: 'uefi', diskBus: 'virtio' });
   });

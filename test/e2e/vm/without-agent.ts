@@ -113,6 +113,16 @@ export function withoutAgentTests() {
     },
   );
 
+  labTest('on demand is started for its first snapshot', async () => {
+    await create(`${SMALL} --image counter --on-demand`, 'unused');
+    expect(await drvs('drvm snapshots unused')).toEqual([]);
+    await expect(drvs(`guest export unused --output ${local('none')}`)).rejects.toThrow(
+      'before its first boot',
+    );
+    expect(await drvs('drvm snapshot unused --name first')).toMatchObject({ name: 'first' });
+    await drvs('drvm delete unused --yes');
+  });
+
   labTest('is installed from an ISO, and moves with its CD', async () => {
     await drvs(`image import installer ${writeCounterCd(local('counter.iso'))} --tenant fisica`);
     await create(`${SMALL} --image installer`, 'installed');

@@ -119,7 +119,7 @@ function mayMove({ ledger, input }: Balancing, process: number, source: number, 
   const atNode = to * CLASS_COUNT + CPU;
   // Neither the slice nor its node may become hot by what comes.
   if (ledger.sliceLoad[atSlice] + more > hotUtilisation * ledger.sliceHeld[atSlice]) return false;
-  if (ledger.load[atNode] + more > hotUtilisation * ledger.capacity[atNode]) return false;
+  if (ledger.load[atNode] + more > hotUtilisation * ledger.physicalCpu[to]) return false;
   const memoryMiB = Math.ceil(input.snapshot.processes[process].imageBytes / MIB);
   if (ledger.sliceUsedMiB[target] + memoryMiB > ledger.sliceHeld[target * CLASS_COUNT + MEMORY]) return false;
   return ledger.suitsCpu(source, to) && ledger.mayReplicaMove(process, ledger.sliceNode[source], to);
@@ -136,8 +136,14 @@ function reliefOf({ ledger, input }: Balancing, process: number, source: number,
   const after =
     strainOf(sourceLoad, ledger.sliceHeld[from]) +
     strainOf(targetLoad, ledger.sliceHeld[to]) +
-    strainOf(ledger.load[sourceNode] + sourceLoad - ledger.sliceLoad[from], ledger.capacity[sourceNode]) +
-    strainOf(ledger.load[targetNode] + targetLoad - ledger.sliceLoad[to], ledger.capacity[targetNode]);
+    strainOf(
+      ledger.load[sourceNode] + sourceLoad - ledger.sliceLoad[from],
+      ledger.physicalCpu[ledger.sliceNode[source]],
+    ) +
+    strainOf(
+      ledger.load[targetNode] + targetLoad - ledger.sliceLoad[to],
+      ledger.physicalCpu[ledger.sliceNode[target]],
+    );
   const before =
     ledger.sliceStrain(source) +
     ledger.sliceStrain(target) +

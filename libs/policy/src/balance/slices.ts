@@ -91,19 +91,19 @@ function best(
   for (const slice of slices) {
     const load = loadOf(slice);
     const eligible = ledger.targetsFor(slice);
-    const freed = ledger.nodeStrain(node) - strainOf(ledger.load[at] - load, ledger.capacity[at]);
+    const freed = ledger.nodeStrain(node) - strainOf(ledger.load[at] - load, ledger.physicalCpu[node]);
     let tried = 0;
     for (const target of cool.order) {
       const to = target * CLASS_COUNT + CPU;
       // The order is by utilisation, so none further on could take it either, unless it is larger.
       if (tried >= TARGETS_TRIED || ledger.utilisationOf(target) > policy.hotUtilisation) break;
       if (target === node || eligible[target] === 0 || !takesAll(ledger, slice, target)) continue;
-      if (ledger.load[to] + load > policy.hotUtilisation * ledger.capacity[to]) continue;
+      if (ledger.load[to] + load > policy.hotUtilisation * ledger.physicalCpu[target]) continue;
       if (hasOwn(ledger, slice, target) || ledger.isKeptOut(slice, target)) continue;
       if (!ledger.keepsReplicasApart(slice, target)) continue;
       tried++;
       const relief =
-        freed - (strainOf(ledger.load[to] + load, ledger.capacity[to]) - ledger.nodeStrain(target));
+        freed - (strainOf(ledger.load[to] + load, ledger.physicalCpu[target]) - ledger.nodeStrain(target));
       if (chosen !== null && relief <= chosen.relief) continue;
       if (isWorth(relief, sliceMoveCost(ledger, slice, policy.migration), policy))
         chosen = { slice, target, relief };

@@ -5,7 +5,7 @@ import { Rejections } from '../plan/rejections.js';
 import { wattsOf } from '../plan/score.js';
 import { rankBySeed } from '../plan/seed.js';
 import { moveSlice, sliceMoveCost } from '../plan/slice-step.js';
-import { CLASS_COUNT, CPU, MEMORY } from '../snapshot/amounts.js';
+import { CLASS_COUNT, MEMORY } from '../snapshot/amounts.js';
 import { hasCooled, hasHeld } from '../snapshot/freshness.js';
 import { Ledger, type Relocation } from '../snapshot/ledger.js';
 import { bySizeDescending, sizeOf, sliceName } from '../snapshot/order.js';
@@ -103,10 +103,7 @@ const FILL_WEIGHT = 0.1;
 function worthKeeping(ledger: Ledger, node: number): number {
   const { idleWatts, offWatts } = ledger.nodes[node].power;
   const filled = ledger.slicesOn[node].reduce((sum, slice) => sum + sizeOf(ledger, slice), 0);
-  return (
-    (ledger.capacity[node * CLASS_COUNT + CPU] * (1 + FILL_WEIGHT * filled)) /
-    Math.max(1, idleWatts - offWatts)
-  );
+  return (ledger.physicalCpu[node] * (1 + FILL_WEIGHT * filled)) / Math.max(1, idleWatts - offWatts);
 }
 
 /** Marks those that headroom lets go, were it for that alone: nothing moves there as long as others have room. */
@@ -156,7 +153,7 @@ function empty(emptying: Emptying, node: number): PlanStep[] {
       rejections.add(name, 'cooling-down', sliceName(ledger, slice));
       return [];
     }
-    const cores = Math.max(1, ledger.capacity[node * CLASS_COUNT + CPU] / 1000);
+    const cores = Math.max(1, ledger.physicalCpu[node] / 1000);
     joules += (sliceMoveCost(ledger, slice, policy.migration).coreSeconds * power.fullWatts) / cores;
   }
   const watts = wattsOf(ledger.nodes[node], ledger.utilisationOf(node)) - power.offWatts;

@@ -19,10 +19,14 @@ export class Headroom {
   }
 
   /** The least share of a class that is free: of CPU by demand and by guarantee, of memory by guarantee. */
-  free(cpuMilli = this.#sums.cpuMilli, memoryMiB = this.#sums.memoryMiB): number {
+  free(
+    cpuMilli = this.#sums.cpuMilli,
+    memoryMiB = this.#sums.memoryMiB,
+    physicalMilli = this.#sums.physicalMilli,
+  ): number {
     if (cpuMilli <= 0 || memoryMiB <= 0) return 0;
     return Math.min(
-      1 - this.#demandMilli / cpuMilli,
+      1 - this.#demandMilli / physicalMilli,
       1 - this.#sums.guaranteedMilli / cpuMilli,
       1 - this.#sums.guaranteedMiB / memoryMiB,
     );
@@ -38,14 +42,15 @@ export class Headroom {
     }
     const cpuMilli = this.#sums.cpuMilli - this.#ledger.capacity[node * CLASS_COUNT + CPU];
     const memoryMiB = this.#sums.memoryMiB - this.#ledger.capacity[node * CLASS_COUNT + MEMORY];
-    const free = this.free(cpuMilli, memoryMiB);
+    const physicalMilli = this.#sums.physicalMilli - this.#ledger.physicalCpu[node];
+    const free = this.free(cpuMilli, memoryMiB, physicalMilli);
     if (free < headroomKept) {
       return {
         rule: 'headroom',
         words: `${(free * 100).toFixed(1)} % would be free, ${headroomKept * 100} % is required`,
       };
     }
-    if (this.#demandMilli > this.#policy.targetUtilisation * cpuMilli) {
+    if (this.#demandMilli > this.#policy.targetUtilisation * physicalMilli) {
       return {
         rule: 'would-be-hot',
         words: `demand of ${(this.#demandMilli / 1000).toFixed(0)} vCPU would exceed ${this.#policy.targetUtilisation * 100} % of the nodes that stay on`,
@@ -56,6 +61,7 @@ export class Headroom {
 
   remove(node: number): void {
     this.#sums.nodes--;
+    this.#sums.physicalMilli -= this.#ledger.physicalCpu[node];
     this.#sums.cpuMilli -= this.#ledger.capacity[node * CLASS_COUNT + CPU];
     this.#sums.memoryMiB -= this.#ledger.capacity[node * CLASS_COUNT + MEMORY];
   }

@@ -1,4 +1,4 @@
-import { capacityOf } from '../snapshot/amounts.js';
+import { physicalCpuOf } from '../snapshot/amounts.js';
 import type { ClusterSnapshot, NodeRecord } from '../snapshot/cluster-snapshot.js';
 import { strainOf } from '../snapshot/strain.js';
 
@@ -26,7 +26,7 @@ export function scoreOf(snapshot: ClusterSnapshot): ClusterScore {
   }
   for (const node of snapshot.nodes) {
     const cpuMilli = load.get(node.id) ?? 0;
-    const capacity = capacityOf(node).cpuMilli;
+    const capacity = physicalCpuOf(node);
     if (node.state === 'up') score.strain += inMillionths(strainOf(cpuMilli, capacity));
     if (node.state === 'up' || node.state === 'powering-on') score.nodesOn++;
     score.watts += inMillionths(wattsOf(node, capacity === 0 ? 0 : cpuMilli / capacity));

@@ -5,6 +5,8 @@ import type { Ledger } from '../snapshot/ledger.js';
 export interface ClusterSums {
   nodes: number;
   cpuMilli: number;
+  /** Without overcommitment. */
+  physicalMilli: number;
   memoryMiB: number;
   /** Of all slices, also those on nodes that are cordoned or down: they will want a place. */
   loadMilli: number;
@@ -14,7 +16,15 @@ export interface ClusterSums {
 
 /** Both the planner that switches nodes off and the one that wakes them reckon with these, so that they agree. */
 export function clusterSums(ledger: Ledger, countsComing: boolean): ClusterSums {
-  const sums = { nodes: 0, cpuMilli: 0, memoryMiB: 0, loadMilli: 0, guaranteedMilli: 0, guaranteedMiB: 0 };
+  const sums = {
+    nodes: 0,
+    cpuMilli: 0,
+    physicalMilli: 0,
+    memoryMiB: 0,
+    loadMilli: 0,
+    guaranteedMilli: 0,
+    guaranteedMiB: 0,
+  };
   for (let node = 0; node < ledger.nodeCount; node++) {
     const cpu = node * CLASS_COUNT + CPU;
     const memory = node * CLASS_COUNT + MEMORY;
@@ -25,6 +35,7 @@ export function clusterSums(ledger: Ledger, countsComing: boolean): ClusterSums 
     if (isCordoned || (state !== 'up' && !(countsComing && state === 'powering-on'))) continue;
     sums.nodes++;
     sums.cpuMilli += ledger.capacity[cpu];
+    sums.physicalMilli += ledger.physicalCpu[node];
     sums.memoryMiB += ledger.capacity[memory];
   }
   return sums;

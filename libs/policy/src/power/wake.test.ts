@@ -15,6 +15,11 @@ describe('waking', () => {
     expect(steps).toMatchObject([{ action: 'power-on', node: 'cheap', why: { code: 'demand-rises' } }]);
   });
 
+  it('compares demand with the physical CPU of an overcommitted node', () => {
+    const node = aNode('a', { ratio: { ...aNode('a').ratio, cpuMilli: 4 } });
+    expect(planWake(inputFor(aCluster([node, off('b')], [busy]))).steps).toMatchObject([{ node: 'b' }]);
+  });
+
   it('does so ahead of a demand that is forecast, and not for one that is not', () => {
     const input = inputFor(aCluster([aNode('a'), off('b'), off('c')], [{ ...busy, wants: [500] }]));
     expect(planWake(input).steps).toEqual([]);

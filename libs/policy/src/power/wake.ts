@@ -37,11 +37,11 @@ export function planWake(input: WakeInput): Plan {
   const demand = Math.max(on.loadMilli, input.forecastCpuMilli ?? 0);
   const { hotUtilisation, targetUtilisation, power } = policy;
   const lacks = (utilisation: number, headroom: number): boolean =>
-    demand > utilisation * on.cpuMilli ||
+    demand > utilisation * on.physicalMilli ||
     on.guaranteedMilli > (1 - headroom) * on.cpuMilli ||
     on.guaranteedMiB > (1 - headroom) * on.memoryMiB;
   const wattsPerCpu = (node: number): number =>
-    ledger.nodes[node].power.idleWatts / Math.max(1, ledger.capacity[node * CLASS_COUNT + CPU]);
+    ledger.nodes[node].power.idleWatts / Math.max(1, ledger.physicalCpu[node]);
   asleep.sort((a, b) => wattsPerCpu(a) - wattsPerCpu(b) || rank[a] - rank[b]);
   const steps: PlanStep[] = [];
   const wake = (node: number, code: StepReason, reason: string): void => {
@@ -52,10 +52,11 @@ export function planWake(input: WakeInput): Plan {
       watts: power.idleWatts - power.offWatts,
       seconds: power.bootSeconds,
       reason,
-      why: { code, data: { demandCpuMilli: demand, onCpuMilli: on.cpuMilli } },
+      why: { code, data: { demandCpuMilli: demand, onCpuMilli: on.physicalMilli } },
     });
     on.nodes++;
     on.cpuMilli += ledger.capacity[node * CLASS_COUNT + CPU];
+    on.physicalMilli += ledger.physicalCpu[node];
     on.memoryMiB += ledger.capacity[node * CLASS_COUNT + MEMORY];
   };
   if (lacks(hotUtilisation, power.headroomLeast)) {
@@ -68,7 +69,7 @@ export function planWake(input: WakeInput): Plan {
       wake(
         node,
         'demand-rises',
-        `current or forecast demand is ${(demand / 1000).toFixed(1)} vCPU, with ${(on.cpuMilli / 1000).toFixed(1)} powered on; ${ledger.nodes[node].name} draws the least power for its size`,
+        `current or forecast demand is ${(demand / 1000).toFixed(1)} vCPU, with ${(on.physicalMilli / 1000).toFixed(1)} powered on; ${ledger.nodes[node].name} draws the least power for its size`,
       );
     }
   }

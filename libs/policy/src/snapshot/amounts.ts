@@ -63,3 +63,7 @@ export function floorOf(slice: {
     networkMbps: guaranteed.networkMbps,
   };
 }
+
+/** What demand is compared with. Overcommitment lets a node promise more CPU, but not deliver more. */
+export const physicalCpuOf = ({ total, reserved, ratio }: NodeRecord): number =>
+  Math.max(0, Math.floor((total.cpuMilli - reserved.cpuMilli) * Math.min(1, ratio.cpuMilli)));

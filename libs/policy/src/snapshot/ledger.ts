@@ -7,7 +7,7 @@ import {
   NO_RESOURCES,
   type ResourceAmounts,
 } from '@drvs/contracts';
-import { addAmounts, CLASS_COUNT, CPU, capacityOf, floorOf, MEMORY } from './amounts.js';
+import { addAmounts, CLASS_COUNT, CPU, capacityOf, floorOf, MEMORY, physicalCpuOf } from './amounts.js';
 import type { ClusterSnapshot, DrvmRecord, NodeRecord, SliceRecord } from './cluster-snapshot.js';
 import { CpuTargets } from './cpu.js';
 import { minNodesFor } from './replication.js';
@@ -31,6 +31,8 @@ export interface Relocation {
  * Two slices of one DRVM may lie on one node here; the step that brings them together says that they merge.
  */
 export class Ledger {
+  /** By node. */
+  readonly physicalCpu: Float64Array;
   readonly nodes: readonly NodeRecord[];
   readonly drvms: readonly DrvmRecord[];
   readonly capacity: Float64Array;
@@ -89,6 +91,7 @@ export class Ledger {
     this.#sliceCount = slices.length;
     const s = slices.length + parts;
     this.capacity = new Float64Array(n * CLASS_COUNT);
+    this.physicalCpu = Float64Array.from(snapshot.nodes, physicalCpuOf);
     this.#inverse = new Float64Array(n * CLASS_COUNT);
     this.isOpen = new Uint8Array(n);
     this.exclusiveTo = new Int32Array(n).fill(-1);
@@ -193,14 +196,14 @@ export class Ledger {
   }
 
   utilisationOf(node: number): number {
-    return this.load[node * CLASS_COUNT + CPU] * this.#inverse[node * CLASS_COUNT + CPU];
+    return this.physicalCpu[node] > 0 ? this.load[node * CLASS_COUNT + CPU] / this.physicalCpu[node] : 0;
   }
 
   nodeStrain(node: number): number {
     const known = this.#nodeStrain[node];
     if (!Number.isNaN(known)) return known;
     const at = node * CLASS_COUNT + CPU;
-    const strain = strainOf(this.load[at], this.capacity[at]);
+    const strain = strainOf(this.load[at], this.physicalCpu[node]);
     this.#nodeStrain[node] = strain;
     return strain;
   }

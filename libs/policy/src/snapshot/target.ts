@@ -30,7 +30,8 @@ export function findTarget(ledger: Ledger, slice: number, wish: TargetWish): num
     if (node === source || ledger.isOpen[node] === 0 || eligible[node] === 0) continue;
     if (wish.except?.[node] === 1 || !ledger.fits(slice, node, room)) continue;
     const at = node * CLASS_COUNT + CPU;
-    const utilisation = ledger.capacity[at] > 0 ? (ledger.load[at] + load) / ledger.capacity[at] : 1;
+    const utilisation =
+      ledger.physicalCpu[node] > 0 ? (ledger.load[at] + load) / ledger.physicalCpu[node] : 1;
     if (utilisation > wish.utilisationMax) continue;
     if (wish.isGentle && Math.min(load, ledger.sliceHeld[slice * CLASS_COUNT + CPU]) > ledger.free[at])
       continue;

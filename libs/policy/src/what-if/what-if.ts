@@ -7,7 +7,7 @@ import type { NodeSnapshot, PlacementRequest } from '../placement/placement-requ
 import { ClusterState } from '../plan/cluster-state.js';
 import type { Plan, PlanStep } from '../plan/plan.js';
 import type { PlannerPolicy } from '../planner-policy.js';
-import { addAmounts, capacityOf, mapAmounts, subtractAmounts } from '../snapshot/amounts.js';
+import { addAmounts, capacityOf, mapAmounts, physicalCpuOf, subtractAmounts } from '../snapshot/amounts.js';
 import { bareDrvm } from '../snapshot/bare-records.js';
 import type { ClusterSnapshot, NodeRecord, SliceRecord } from '../snapshot/cluster-snapshot.js';
 
@@ -103,7 +103,7 @@ export function suppose(now: ClusterSnapshot, policy: PlannerPolicy, supposition
     carryOut(planConsolidation({ ...input(), forecastCpuMilli: null }));
 
   for (const node of snapshot.nodes) {
-    const capacity = capacityOf(node).cpuMilli;
+    const capacity = physicalCpuOf(node);
     const wanted = wantedOf(snapshot, node);
     if (node.state === 'up' && wanted > capacity)
       violations.push({
@@ -130,7 +130,7 @@ function settled(snapshot: ClusterSnapshot, policy: PlannerPolicy): ClusterSnaps
     ...snapshot,
     movesLastHour: 0,
     nodes: snapshot.nodes.map((node) => {
-      const utilisation = wantedOf(snapshot, node) / Math.max(1, capacityOf(node).cpuMilli);
+      const utilisation = wantedOf(snapshot, node) / Math.max(1, physicalCpuOf(node));
       return {
         ...node,
         hotSinceMs: utilisation > policy.hotUtilisation ? 0 : null,

@@ -107,7 +107,7 @@ export const nodeRepository = {
       WITH load AS (
         SELECT n.id, n.hot_since, n.cold_since,
           coalesce(sum(s.used_cpu_milli), 0)
-            / greatest(1, floor((i.total - i.reserved) * i.allocation_ratio)) AS utilisation
+            / greatest(1, floor((i.total - i.reserved) * least(1, i.allocation_ratio))) AS utilisation
         FROM node n
         JOIN inventory i ON i.node_id = n.id AND i.class = 'cpuMilli'
         LEFT JOIN slice s ON s.node_id = n.id

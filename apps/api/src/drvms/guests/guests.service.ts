@@ -1,5 +1,6 @@
 import {
   capabilitiesOf,
+  DrvsError,
   GuestAction,
   GuestRow,
   GuestSettings,
@@ -125,7 +126,12 @@ export class GuestsService {
     // The saved memory of a guest belongs to its disk as that is now.
     if (found.suspendedAt !== null) found = await this.primary.use(actor, drvm, 'use');
     refuseSuspended(found);
-    const call = (): Promise<object> => this.disks.call(found, 'guest.snapshot', params);
+    const call = (): Promise<object> =>
+      this.disks.call(found, 'guest.snapshot', params).catch(async (error: unknown) => {
+        // The first use of a DRVM on demand creates its disks.
+        if (!found.onDemand || DrvsError.from(error).details?.reason !== 'never-booted') throw error;
+        return this.disks.call(await this.primary.use(actor, drvm, 'use'), 'guest.snapshot', params);
+      });
     return { name: params.name, ...(await this.#change(actor, found, 'guest.snapshot', params, call)) };
   }
 

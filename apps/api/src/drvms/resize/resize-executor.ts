@@ -88,7 +88,9 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     const untouched = drvm.slices.filter(({ id }) => !changes.some((change) => change.sliceId === id));
     const total = toAmounts(sumAmounts([...after, ...untouched.map(guaranteedOf)]));
     const nodes = drvm.slices.filter(({ id }) => !gone.has(id)).map(({ node }) => node.name);
-    const warnings = await growGuestDisks(links, drvm, total.diskGiB);
+    const former = changes.flatMap((change) => (change.kind === 'add' ? [] : [change.before.guaranteed]));
+    const hasMoreDisk = sumAmounts(after).diskGiB > sumAmounts(former).diskGiB;
+    const warnings = hasMoreDisk ? await growGuestDisks(links, drvm, total.diskGiB) : [];
     return {
       settle: async (tx) => {
         for (const change of changes) {

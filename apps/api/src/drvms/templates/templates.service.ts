@@ -114,7 +114,9 @@ export class TemplatesService {
       requireGeneration(`the template ${name}`, generation, row.generation - 1);
       const body = changedBody(row.body as Record<string, unknown>, change) as Prisma.InputJsonObject;
       const changed = await tx.template.update({ where: { id }, data: { body } });
-      await this.audit.append(tx, actor, 'template.change', `template/${name}`, tenantId, { body });
+      // User data may hold secrets, and the audit log cannot be changed.
+      const audited = body.userData ? { ...body, userData: '(not recorded)' } : body;
+      await this.audit.append(tx, actor, 'template.change', `template/${name}`, tenantId, { body: audited });
       return viewOf(changed, await tenantNames(tx, [changed]));
     });
   }

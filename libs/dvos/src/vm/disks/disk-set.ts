@@ -15,3 +15,6 @@ export interface GuestDisk {
 /** Paths are those inside a jail. A guest's files are this with `.qcow2`, `.firmware` and `.identity`. */
 export const guestStem = (number: number): string => `/pool/home/${guestName(number)}`;
 export const diskPath = (number: number): string => `${guestStem(number)}.qcow2`;
+
+export const notFrozen = (guest: string, copy: string): string =>
+  `the file systems of ${guest} could not be frozen, so ${copy} is as after a power cut`;

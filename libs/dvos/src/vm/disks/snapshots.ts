@@ -58,6 +58,7 @@ async function applyToFlash(
 export const neverBooted = (number: number): DrvsError =>
   new DrvsError('StateConflict', msg`${guestName(number)} has no disk before its first boot`, {
     hint: 'Start the DRVM first.',
+    details: { reason: 'never-booted' },
   });
 
 export async function changeSnapshot(

@@ -17,7 +17,7 @@ import { startChild } from '../../host/images/child.js';
 import type { NodeResources } from '../../host/node-resources.js';
 import { execute } from '../../host/programs.js';
 import { copyFiles, copyFolder, DiskCopies, removeCopy } from '../disks/copies.js';
-import { diskPath, type GuestDisk, type RunScript } from '../disks/disk-set.js';
+import { diskPath, type GuestDisk, notFrozen, type RunScript } from '../disks/disk-set.js';
 import { changeSnapshot, listSnapshots, neverBooted } from '../disks/snapshots.js';
 import { noSuchGuest, parseGuestRecords } from '../record.js';
 import { jailedCommand, RUN_TIMEOUT_MS, toolsFolder } from './jails.js';
@@ -126,9 +126,10 @@ async function copyStopped(
     'iflag=nofollow,count_bytes',
     `count=${MAX_RECORDS_BYTES}`,
   ];
-  // The disk is whole without the record, which only tells whether the guest has an agent.
+  // The disk is whole without the record, which only describes the guest.
   const records = await execute('dd', read)
     .then(parseGuestRecords)
     .catch(() => []);
-  return { warnings: [], hasAgent: records[disk.number - 1]?.hasAgent };
+  const { saved, hasAgent } = records[disk.number - 1] ?? {};
+  return { warnings: saved ? [notFrozen(guestName(disk.number), 'the copy')] : [], hasAgent };
 }

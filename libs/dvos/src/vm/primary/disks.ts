@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { hardwareOf } from '@drvs/contracts';
-import { type GuestDisk, guestStem, type RunScript } from '../disks/disk-set.js';
+import { type GuestDisk, guestStem, notFrozen, type RunScript } from '../disks/disk-set.js';
 import { PREPARE_DISK } from '../disks/prepare.js';
 import { diskFileNode, diskLinkNode, seedPath } from '../qemu/command-line.js';
 import type { Qmp } from '../qemu/qmp.js';
@@ -142,7 +142,7 @@ export async function whileFrozen(guests: readonly Guest[], work: () => Promise<
 /** Records an event for each guest. @param copy names the snapshot or backup. @returns the warnings */
 export function warnNotFrozen(guests: Guests, unfrozen: readonly Guest[], copy: string): string[] {
   return unfrozen.map(({ name }) => {
-    const text = `the file systems of ${name} could not be frozen, so ${copy} is as after a power cut`;
+    const text = notFrozen(name, copy);
     guests.emit('guest.not-frozen', text, null, { guest: name });
     return text;
   });

@@ -158,7 +158,7 @@ export class Guest {
     );
   }
 
-  /** Opens the connections that are missing. @param qmp that of a new process */
+  /** Opens the connections that are missing. @param qmp that of a new process, whose agent is greeted only after its pause */
   connect(qmp?: Qmp): void {
     const { slices, lan } = this.deps;
     const { index, name } = this.instance.qemu;
@@ -166,7 +166,7 @@ export class Guest {
     if (qmp) this.disconnect();
     this.#qmp ??= qmp ?? null;
     if (!this.serial.isAttached) this.serial.attach(open('serial'));
-    if (!this.agent.isAttached) this.agent.attach(open('agent'));
+    if (!qmp && !this.agent.isAttached) this.agent.attach(open('agent'));
     if (lan && this.#lan?.destroyed !== false) this.#lan = lan.attach(open('lan'));
   }
 

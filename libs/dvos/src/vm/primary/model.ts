@@ -49,7 +49,7 @@ function requireAddressBits({ addressBits }: Host, memoryMiB: number): void {
 
 /** QEMU itself refuses a CPU that lacks a flag. @throws DrvsError StateConflict */
 export function requireCompatible(host: Host, { machine, vendor }: Model, instance: Instance): void {
-  const hint = 'Choose another node, or stop the DRVM and move it while it is stopped.';
+  const hint = msg`Choose another node, or stop the DRVM and move it while it is stopped.`;
   if (host.machines?.includes(machine) === false)
     throw new DrvsError('StateConflict', msg`the node's QEMU lacks the machine type ${machine}`, { hint });
   if (instance.accelerator !== 'kvm') return;

@@ -70,6 +70,7 @@ export async function switchTo(guests: Guests, guest: Guest, instance: Instance,
   guest.connect(qmp);
   await guests.store();
   await qmp.call('cont');
+  guest.connect();
 }
 
 /** As a power cut. @throws DrvsError, and keeps the record, unless its QEMU is known to be gone */

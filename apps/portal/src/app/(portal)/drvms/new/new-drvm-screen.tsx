@@ -71,7 +71,7 @@ export function NewDrvmScreen() {
   const [chosenDvos, setDvos] = useState<string>();
   const [chosenImage, setImage] = useState('');
   const [replicas, setReplicas] = useState('1');
-  const [policy, setPolicy] = useState('spread');
+  const [chosenPolicy, setPolicy] = useState<string>();
   const [guests, setGuests] = useState<Quantity>(1);
   const [guestValues, setGuestValues] = useState<GuestValues>({});
   const [chosenOnDemand, setOnDemand] = useState<boolean>();
@@ -94,6 +94,8 @@ export function NewDrvmScreen() {
   };
   const kinds = useDvosKinds();
   const kind = kinds.find((each) => each.name === dvos);
+  // A guest that is spread would have most of its memory as swap.
+  const policy = chosenPolicy ?? (kind?.guests && nodeCount === '' ? 'pack' : 'spread');
   const features = FEATURES.filter((feature) => kind?.[feature]).map((feature) =>
     t(`dvosFeatures.${feature}`),
   );
