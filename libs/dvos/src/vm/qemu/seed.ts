@@ -9,14 +9,14 @@ const RUN_SETUP =
 
 /**
  * OVMF's shell runs this when nothing boots. An imported disk comes without the UEFI variables that named its boot loader,
- * and many have none at the fallback path.
+ * and many have none at the fallback path. `addp` names only the partition, so the entry holds with other hardware too.
  */
 const FIND_BOOT_LOADER = String.raw`@echo -off
 for %d in fs0 fs1 fs2 fs3
   for %n in shimx64.efi grubx64.efi systemd-bootx64.efi Boot\bootmgfw.efi loader.efi
     for %v in debian ubuntu redhat rocky almalinux centos fedora opensuse sles proxmox arch grub systemd Microsoft freebsd
       if exist %d:\EFI\%v\%n then
-        bcfg boot add 0 %d:\EFI\%v\%n %v
+        bcfg boot addp 0 %d:\EFI\%v\%n %v
         %d:\EFI\%v\%n
       endif
     endfor
