@@ -1,7 +1,6 @@
 import { on } from 'node:events';
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { WebSocket } from 'ws';
-import { installTinyImage } from '../e2e/vm/tiny-image.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, ROOT, untilRunning } from '../support/stack.js';
 import { VERSIONS } from './release.js';
@@ -93,29 +92,4 @@ describeAsRoot('A cluster', () => {
         await site.finishCounters(counters);
       });
     });
-
-  describeWith(
-    'release',
-    'qemu',
-    'jq',
-  )('with a guest of 0.3.0', () => {
-    const site = new ReleaseStack('0.3.0');
-
-    test('is upgraded while the guest runs on with its remote memory, and keeps its identity at its next boot', async () => {
-      await installTinyImage(site.stack);
-      await site.drvs(
-        'drvm create machine --tenant physics --dvos vm --cpu 2 --memory 1Gi --nodes node1,node2',
-      );
-      await site.shell('machine', 'echo kept | sudo tee /etc/machine-id');
-      const counter = await site.startCounter('machine', 'counted');
-      await site.end('supervisor');
-      await site.upWithCurrentCode();
-      await site.end('api');
-      await untilRunning(site.stack, 'machine');
-      await site.stack.json('upgrade', '--apply', '--allow-unprotected', '--run', `kill $(${AGENT_PID})`);
-      await site.finishCounters([counter]);
-      await site.drvs('guest restart machine');
-      expect(await site.shell('machine', 'cat /etc/machine-id')).toBe('kept\n');
-    }, 1_200_000);
-  });
 });

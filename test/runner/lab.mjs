@@ -4,7 +4,7 @@ import { matchesGlob, relative, resolve } from 'node:path';
 
 const ROOT = resolve(import.meta.dirname, '../..');
 
-/** They take too much of CI's time. Each comment names the shorter tests that CI has of the same guarantees. */
+/** They take too much of CI's time. Each comment names the shorter related tests that CI has. */
 const SLOW_FILES = [
   // The frozen WebAssembly kinds: processes, primary-failover, slice-move and storage-faults in test/conformance, and
   // the simulation of extents.

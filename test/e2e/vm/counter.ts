@@ -35,16 +35,30 @@ export async function pressKeys({ spawn }, drvm, keys = '') {
   for (const stream of [viewer.stdout, viewer.stderr]) stream.on('data', (text) => (shown += text));
   viewer.stdin.on('error', () => {});
   const text = () => stripVTControlCharacters(shown).replace(/\s/g, '');
-  const mark = () => `x${randomInt(100, 999)}`;
+  // The BIOS drops keys that come faster than it polls.
+  async function type(line, echoMs) {
+    for (let count = 1; count <= line.length; count++) {
+      viewer.stdin.write(line[count - 1]);
+      await eventually('the guest echoes', async () => text().endsWith(line.slice(0, count)), echoMs, 50);
+    }
+    return true;
+  }
   try {
-    const greeting = mark();
+    let attempts = 0;
     // The firmware swallows what is typed during the boot.
-    const hasAnswered = async () => text().includes(greeting) || void viewer.stdin.write(greeting);
-    await eventually('the guest responds', hasAnswered, 300_000, 500);
-    const line = /[bo]/.test(keys) ? mark() : `${keys}${mark()}=`;
-    viewer.stdin.write(/[bo]/.test(keys) ? `${line}....${keys}` : line);
-    const answer = async () => /^(?:\.|(\d)(\d))/.exec(text().split(line)[1] ?? '');
-    const [, disk, memory] = await eventually('the guest counts', answer, 300_000);
+    await eventually(
+      'the guest responds',
+      () => type(`x${randomInt(100, 999)}`, 1_000 * ++attempts),
+      300_000,
+    );
+    await type(keys, 300_000);
+    if (/[bo]/.test(keys)) return undefined;
+    viewer.stdin.write('=');
+    const [, disk, memory] = await eventually(
+      'the guest counts',
+      async () => /=(\d)(\d)$/.exec(text()),
+      300_000,
+    );
     return { disk: Number(disk), memory: Number(memory) };
   } catch (error) {
     throw new Error(`${error.message}: ${shown}`);
