@@ -94,12 +94,15 @@ function importedServerTests() {
     let isDrained = false;
     const drain = drvs(`node drain ${node}`).finally(() => (isDrained = true));
     const [answers, timesMs] = [[], []];
-    for (; !isDrained; await delay(100)) {
-      const began = performance.now();
-      answers.push(await get('').catch((error) => `${error.cause ?? error}`));
-      timesMs.push(performance.now() - began);
+    async function client() {
+      while (!isDrained) {
+        const began = performance.now();
+        answers.push(await get('').catch((error) => `${error.cause ?? error}`));
+        timesMs.push(performance.now() - began);
+      }
     }
-    await drain;
+    // With two, a connection is nearly always open when the primary begins to move.
+    await Promise.all([drain, client(), client()]);
     console.log(`${answers.length} requests; the slowest took ${Math.round(Math.max(...timesMs))} ms`);
     expect((await guests())[0].node).not.toBe(node);
     await delay(3_000).then(untilConnected);

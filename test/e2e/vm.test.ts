@@ -5,6 +5,7 @@ import { beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { putFile } from '../support/drvm-files.js';
 import { startTask } from '../support/linux-stack.js';
 import { words } from '../support/stack.js';
+import { startEchoClient } from './vm/echo-client.js';
 import {
   create,
   describeOnNodes,
@@ -29,11 +30,13 @@ jest.setTimeout(SLOW_MS);
 describeOnNodes('A vm DRVM', 2, () => {
   beforeAll(installTinyImage);
 
-  test('boots a tiny guest with sudo, whose program runs on through a drain', async () => {
+  test('boots a tiny guest with sudo, whose program and short connections run on through a drain', async () => {
     await create('--cpu 1 --memory 512Mi --nodes node1');
     expect(await sh('id -un; sudo id -u; hostname')).toBe('user\n0\nguest1\n');
     const finish = await startWriter(8);
+    const stopClient = await startEchoClient();
     await drvs('node drain node1');
+    expect(await stopClient()).toEqual(new Set(['ping\n']));
     expect(await guests()).toMatchObject([{ node: 'node2', localMemoryMiB: 213, remoteMemoryMiB: 0 }]);
     await finish();
     expect(Object.keys(await jails())).toHaveLength(1);

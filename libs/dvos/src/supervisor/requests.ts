@@ -62,9 +62,11 @@ export class Requests {
   /** A request is forwarded only once: if the primary is elsewhere, the error says where. */
   async serve<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
     const { role } = this;
-    if (role.isChanging) await role.settled(context.signal);
+    // A move may be waiting for the end of this connection, which only the present primary has.
+    const mustWait = (): boolean => role.isChanging && !(method === 'port.write' && role.primary !== null);
+    if (mustWait()) await role.settled(context.signal);
     const { primary } = role;
-    if (role.isChanging) {
+    if (mustWait()) {
       throw new DrvsError('ContainerUnreachable', 'the DRVM’s primary is starting or moving', {
         hint: 'Try again.',
       });

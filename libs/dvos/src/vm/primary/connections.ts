@@ -7,8 +7,8 @@ import { ROUTER_SOCKET } from '../protocol.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
 
-/** A move of the primary ends these connections, so it first gives each this long. Most web requests take less. */
-const GRACE_MS = 3_000;
+/** A move of the primary ends these connections, so it lets each reach this age first. New requests wait meanwhile. */
+const GRACE_MS = 10_000;
 const LENGTH_BYTES = 2;
 
 /** @throws DrvsError StateConflict */
