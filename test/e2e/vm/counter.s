@@ -39,7 +39,12 @@ count:	call load
 	mov $0x0301, %ax
 	call transfer
 	jmp next
-off:	mov $0x604, %dx
+# The BIOS sends the echo at a tick of its timer.
+off:	sti
+	hlt
+	hlt
+	hlt
+	mov $0x604, %dx
 	mov $0x2000, %ax
 	out %ax, %dx
 	jmp off
