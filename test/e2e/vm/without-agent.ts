@@ -75,6 +75,7 @@ export function withoutAgentTests() {
     await drvs('drvm suspend lab');
     await expect(drvs('drvm resize lab memory=500Mi')).rejects.toThrow('could not resume');
     await expect(drvs('drvm restore lab three --yes')).rejects.toThrow('suspended');
+    expect(await warningOf('drvm resize lab disk=3Gi')).toContain('when the guests are next restarted');
     await drvs('drvm resume lab');
     expect(await press()).toEqual({ disk: 4, memory: 1 });
   });
@@ -83,7 +84,10 @@ export function withoutAgentTests() {
     await drvs('drvm stop lab --force');
     await drvs('drvm snapshot lab --name four');
     await drvs('drvm restore lab three --yes');
+    // Firmware that it has never booted with has no file to export.
+    await drvs('guest set lab --firmware uefi');
     expect(await exportedCount('stopped.qcow2')).toBe(3);
+    await drvs('guest set lab --firmware bios');
     await drvs('drvm delete-snapshot lab three --yes');
     expect(await drvs('drvm snapshots lab')).toEqual([{ name: 'four' }]);
     await drvs('drvm restore lab four --yes');

@@ -38,7 +38,10 @@ export async function growGuestDisks(
   drvm: SpecifiedDrvm,
   diskGiB: number,
 ): Promise<string[]> {
-  if (drvm.wantedState !== 'running' || vmSpecOf(drvm) === undefined) return [];
+  if (vmSpecOf(drvm) === undefined) return [];
+  if (drvm.suspendedAt !== null)
+    return ['the disks grow when the guests are next restarted, not when they resume'];
+  if (drvm.wantedState !== 'running') return [];
   const { nodeId: id, node } = primarySliceOf(drvm);
   return links
     .callContainer(
