@@ -21,9 +21,7 @@ describeAsRoot('A cluster', () => {
       );
       const counter = await site.startCounter('machine', 'counted');
       await site.shell('machine', 'echo kept | sudo tee /etc/machine-id');
-      await site.end('supervisor');
-      await site.upWithCurrentCode();
-      await site.end('api');
+      await site.upgradeApi();
       await untilRunning(site.stack, 'machine');
       await site.stack.json('upgrade', '--apply', '--allow-unprotected', '--run', `kill $(${AGENT_PID})`);
       await site.finishCounters([counter]);

@@ -60,6 +60,13 @@ export class ReleaseStack {
     await writeFile(path, released);
   }
 
+  /** The new supervisor adopts the agents, and starts this code in place of any that ends. Its gateway needs the new API. */
+  async upgradeApi(): Promise<void> {
+    await this.end('supervisor');
+    await this.end('api');
+    await this.upWithCurrentCode();
+  }
+
   /** Ends the stack's supervisor, whose parts keep running, or one part, which a supervisor starts again. */
   async end(part: string): Promise<void> {
     const run = readRunFile(dataFolder(this.stack.data));

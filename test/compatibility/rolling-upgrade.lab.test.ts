@@ -46,10 +46,7 @@ describeAsRoot('A cluster', () => {
         );
         await site.untilBackedUp('lab', counters.at(-1).pid);
 
-        // The new supervisor adopts the running parts, and starts this code in place of any that ends.
-        await site.end('supervisor');
-        await site.upWithCurrentCode();
-        await site.end('api');
+        await site.upgradeApi();
         await untilRunning(site.stack, 'native', 'lab');
       });
 
