@@ -241,7 +241,12 @@ export class ContainerWork {
         throw new DrvsError('StorageLost', detail, { hint: storageLostHint(drvm.name, drvm.dvos) });
       if (state === 'degraded' && (await this.#missesOnlyWhoIsDown(drvm, status))) break;
       const isOnlySlow = state === 'starting' && status.links.some((link) => link.state !== 'down');
-      if (toStart.hasPassed || (toLink.hasPassed && !isOnlySlow)) {
+      // A primary is ready only after its guests have booted, and starting it again would cut their power.
+      const isBootingGuests =
+        capabilitiesOf(drvm.dvos).guests &&
+        slice.index === drvm.homeIndex &&
+        status.links.every((link) => link.state !== 'down');
+      if (toStart.hasPassed || (toLink.hasPassed && !isOnlySlow && !isBootingGuests)) {
         throw new DrvsError('Timeout', msg`the container on ${slice.node.name} is ${state}: ${detail}`, {
           hint: 'Look at the log of its agent; then try again.',
         });
