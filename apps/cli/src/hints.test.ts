@@ -22,7 +22,7 @@ const OF_THE_SCRIPT = ['test'];
 const RUN_A_PROGRAM = ['run', 'console', 'submit'];
 /** Sentences in which `drvs` is a noun, and a line of /proc/mounts. */
 const PROSE = /^(command|could|from|works|rw) /;
-const OTHER_PROGRAM = /\b(useradd|adduser|clang|pg_restore|prisma|restic) [^`]*/g;
+const OTHER_PROGRAM = /\b(useradd|adduser|clang|cloud-init|pg_restore|prisma|restic) [^`]*/g;
 const program = buildProgram(new Shell({}));
 const files = globSync(SOURCES, { cwd: ROOT })
   .filter((path) => !/\.test\.|\/gen\//.test(path))
