@@ -112,7 +112,7 @@ describeWith('restic')('A backup', () => {
     await site?.stop();
   });
 
-  async function addImage() {
+  async function addImage(other = {}) {
     pool.set(digest, archive);
     const facts = {
       digest,
@@ -123,7 +123,7 @@ describeWith('restic')('A backup', () => {
     };
     const about = { source: 'import', origin: '', commands: [], createdBy: 'test' };
     await db.image.create({
-      data: { id: crypto.randomUUID(), name: 'tools', tenantId: site.tenantId, ...facts, ...about },
+      data: { id: crypto.randomUUID(), name: 'tools', tenantId: site.tenantId, ...facts, ...about, ...other },
     });
   }
   const removeAll = async () => {
@@ -179,7 +179,15 @@ describeWith('restic')('A backup', () => {
       accounts: 'personal',
       nodes: ['node6'],
     });
-    await create('pair', { dvos: 'vm', guests: 2, shutdownSeconds: 300, memoryMiB: 1_024, nodes: ['node6'] });
+    const disk = Buffer.from('a disk');
+    const diskDigest = `sha256:${hash('sha256', disk)}`;
+    pool.set(diskDigest, disk);
+    await addImage({ name: 'installer', digest: diskDigest, sizeBytes: disk.length, files: 0 });
+    await create('pair', {
+      ...{ dvos: 'vm', guests: 2, shutdownSeconds: 300, memoryMiB: 1_024, nodes: ['node6'] },
+      ...{ image: 'installer', firmware: 'uefi', diskBus: 'sata', networkCard: 'e1000', cdrom: true },
+      userData: '#cloud-config\n',
+    });
     const user = await db.user.create({
       data: { name: 'ana', passwordHash: '', role: 'member', tenantId: site.tenantId },
     });

@@ -12,7 +12,8 @@ export const RESTORED = {
   Slice: list(`cpuMilli memoryMiB diskGiB networkMbps exclusive
     ceilingCpuMilli ceilingMemoryMiB ceilingDiskGiB ceilingNetworkMbps`),
   /** In the column `request`. */
-  NewDrvm: list('policy require forbid tolerate spreadOver applications accounts guests shutdownSeconds'),
+  NewDrvm: list(`policy require forbid tolerate spreadOver applications accounts guests shutdownSeconds
+    firmware diskBus networkCard cdrom userData`),
   tables: list('DeviceAllocation DrvmAffinity'),
 };
 
