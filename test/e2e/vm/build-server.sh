@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Builds server.ova in the current folder: Debian with UEFI and a web server, and without cloud-init.
 # Like Debian 12's installer, it writes no fallback boot loader. Like Windows, it ignores the MTU that DHCP gives.
 # $1: mmdebstrap; $2: qemu-img; $3: a Debian mirror

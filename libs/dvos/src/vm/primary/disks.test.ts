@@ -20,7 +20,7 @@ describeWith('qemu')('A disk that is opened again', () => {
     const qemu = cleanup.use(
       spawn('qemu-system-x86_64', '-S -nodefaults -display none -qmp stdio'.split(' ')),
     );
-    const qmp = new Qmp(Duplex.from({ readable: qemu.stdout, writable: qemu.stdin }));
+    const qmp = new Qmp(Duplex.from({ readable: qemu.stdout, writable: qemu.stdin }).on('error', () => {}));
     for (const node of [
       diskFileNode('file', path, false),
       diskLinkNode('file', false),
