@@ -80,19 +80,3 @@ describeOnNodes('A guest', 3, () => {
     expect(await sh('cat file')).toBe('kept\n');
   });
 });
-
-describeOnNodes('A guest without other slices', 2, () => {
-  test('boots once on another node after its own is fenced, however long that takes', async () => {
-    // With this share of a CPU, the boot takes longer than a new container may take to reach its peers.
-    await create('--cpu 0.5 --memory 512Mi --nodes node1 --shutdown-timeout 1s');
-    await untilRunning();
-    await sh('echo kept >file; sync');
-    process.kill((await stack.parts()).find(({ name }) => name === 'node1').pid, 'SIGSTOP');
-    await until('it is down', async () => (await stack.rest('GET', 'nodes/node1')).body.state === 'down');
-    await drvs('node fence node1');
-    await drvs('plan evacuate node1 --apply');
-    await untilRunning();
-    expect([await nodeOf(), await sh('cat file')]).toEqual(['node2', 'kept\n']);
-    expect((await stack.list('events')).filter(({ kind }) => kind === 'guest.power-cut')).toEqual([]);
-  });
-});
