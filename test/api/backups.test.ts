@@ -353,7 +353,9 @@ describeWith('restic')('A backup', () => {
     });
 
     test('shares one copy of the image with earlier backups, and puts it back into the pool', async () => {
-      expect(callsOf('image.read')).toHaveLength(1);
+      expect(agents.flatMap(({ imagesRead }) => imagesRead).filter((read) => read === digest)).toHaveLength(
+        1,
+      );
       expect(await finding('images')).toMatchObject({ status: 'ok' });
       pool.clear();
       expect(await finding('images')).toMatchObject({

@@ -45,6 +45,8 @@ export class AgentPeer {
   /** What the container of a DRVM would use of the CPU, in thousandths; it uses that, or what its limit lets it. */
   readonly wantsCpu = new Map<string, number>();
   readonly calls: { method: AgentMethod; drvmId: string | undefined }[] = [];
+  /** The digest of each `image.read`. */
+  readonly imagesRead: string[] = [];
   /** Called before a method does its work; what it throws is the answer, what it waits for delays it. */
   before: (method: AgentMethod, drvmId: string | undefined, params: unknown) => void | Promise<void> = () =>
     undefined;
@@ -289,7 +291,9 @@ export class AgentPeer {
             .digests.filter((digest) => !this.images.has(digest)),
         };
       case 'image.read': {
-        const archive = this.images.get(AgentMethods[method].params.parse(raw).digest);
+        const { digest } = AgentMethods[method].params.parse(raw);
+        this.imagesRead.push(digest);
+        const archive = this.images.get(digest);
         if (!archive) throw new DrvsError('NotFound', 'the storage pool has no such image');
         await context.chunk({}, archive);
         return {};
