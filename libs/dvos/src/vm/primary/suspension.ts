@@ -90,7 +90,8 @@ async function save(guests: Guests, guest: Guest): Promise<void> {
     const copy = liveCopies(share)[0]!;
     return slices.run(
       copy.index,
-      'qemu-img convert -t writeback -f raw -O qcow2 "$@"',
+      // A lender that 0.3.0 started accepts requests of any size, and has no memory for several.
+      'qemu-img convert -m 1 -t writeback -f raw -O qcow2 "$@"',
       urlOf(copy),
       pathOf(guest, nth),
     );

@@ -236,11 +236,17 @@ export function guestCommand(
   ];
 }
 
+/**
+ * A lender buffers 16 requests of each client, within LENDER_OVERHEAD_MIB. NBD tells clients this limit, and they split larger
+ * requests. Of QEMU's drivers, only blkdebug can set one.
+ */
+const LENDER_NODE = 'blkdebug,max-transfer=262144,node-name=memory,discard=unmap,image.driver=file';
+
 /** Its file is in the jail's own tmpfs. The socket gets its name once the export is ready. */
 export function lenderCommand(jail: Jail, sizeMiB: number): string[] {
   const script = `truncate -s "$1" /tmp/memory
 (until [ -e /tmp/pid ]; do sleep 0.02; done; mv "$2.state" "$2.main") &
-exec qemu-storage-daemon --blockdev file,node-name=memory,filename=/tmp/memory,discard=unmap --pidfile /tmp/pid \
+exec qemu-storage-daemon --blockdev ${LENDER_NODE},image.filename=/tmp/memory --pidfile /tmp/pid \
   --nbd-server "addr.type=unix,addr.path=$2.state" --export nbd,id=memory,node-name=memory,writable=on`;
   return ['sh', '-ec', script, 'sh', `${sizeMiB}M`, `/sockets/${jail.name}`];
 }
