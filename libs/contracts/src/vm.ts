@@ -164,11 +164,13 @@ export const DiskCopy = z.object({
   isReady: z.boolean(),
   warnings: z.array(z.string()),
   hasAgent: z.boolean().optional(),
+  hasFirmware: z.boolean().optional().describe('The guest has booted with UEFI, so the export has that part'),
 });
 export type DiskCopy = z.infer<typeof DiskCopy>;
 export const DiskPart = z.enum(['disk', 'firmware']);
 export type DiskPart = z.infer<typeof DiskPart>;
-const CopyOfGuest = z.object({ guest: z.string().max(100), copy: z.uuid() });
+export const CopyOfGuest = z.object({ guest: z.string().max(100), copy: z.uuid() });
+export type CopyOfGuest = z.infer<typeof CopyOfGuest>;
 
 export const GuestMethods = {
   /** As `port.connect`, to the VNC server of the guest's screen. `port.write` carries the input. */

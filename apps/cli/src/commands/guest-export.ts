@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { createWriteStream, existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
-import { type DiskPart, DrvsError } from '@drvs/contracts';
+import type { DiskPart } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { Failure, usage } from '../failure.js';
 import { formatBytes } from '../quantities.js';
@@ -46,11 +46,11 @@ async function download(
     while (!state.isReady) state = await shell.api.put(ROUTE, copy);
     noteWarnings(shell, state);
     for (const [part, path] of files) {
-      const response = await shell.api.open('get', ROUTE, { ...copy, query: { part } }).catch((error) => {
-        if (part === 'disk' || DrvsError.from(error).code !== 'NotFound') throw error;
+      if (part === 'firmware' && !state.hasFirmware) {
         shell.note('the guest has not booted with UEFI yet, so it has no firmware file');
-      });
-      if (!response) continue;
+        continue;
+      }
+      const response = await shell.api.open('get', ROUTE, { ...copy, query: { part } });
       const file = createWriteStream(draftOf(path), { flags: 'r+', flush: true });
       await pipeline(response, file);
       written.push({ path, bytes: file.bytesWritten });

@@ -1,5 +1,12 @@
 import { PassThrough, type Readable } from 'node:stream';
-import { type DiskPart, DrvsError, msg, PoolDiskMethods, type RpcCallOptions } from '@drvs/contracts';
+import {
+  type CopyOfGuest,
+  type DiskPart,
+  DrvsError,
+  msg,
+  PoolDiskMethods,
+  type RpcCallOptions,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
@@ -11,10 +18,6 @@ import type { DrvmRow } from '../state/drvm-view.js';
 import { vmSpecOf } from '../state/vm-spec.js';
 
 type PoolMethod = keyof typeof PoolDiskMethods;
-export interface CopyOfGuest {
-  guest: string;
-  copy: string;
-}
 
 const CHANGE_TIMEOUT_MS = 270_000;
 const SizeChunk = z.object({ sizeBytes: z.number().optional() });

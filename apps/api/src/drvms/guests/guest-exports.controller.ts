@@ -1,4 +1,4 @@
-import { DiskCopy, DiskPart, requireFeature } from '@drvs/contracts';
+import { CopyOfGuest, DiskCopy, DiskPart, requireFeature } from '@drvs/contracts';
 import { Get, Param, Put, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
@@ -15,7 +15,6 @@ import { PrimaryService } from '../processes/primary.service.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { GuestDisks } from './guest-disks.js';
 
-const Export = z.object({ guest: z.string().max(100), copy: z.uuid() });
 const DownloadQuery = z.object({
   part: DiskPart.default('disk').describe('`firmware` is the flash of a UEFI guest, with its variables'),
 });
@@ -43,7 +42,11 @@ export class GuestExportsController {
     @Param('guest') guest: string,
     @Param('id') copy: string,
   ): Promise<DiskCopy> {
-    return this.disks.call(await this.#find(actor, drvm), 'guest.copyDisk', Export.parse({ guest, copy }));
+    return this.disks.call(
+      await this.#find(actor, drvm),
+      'guest.copyDisk',
+      CopyOfGuest.parse({ guest, copy }),
+    );
   }
 
   @Get(':id')
@@ -57,7 +60,7 @@ export class GuestExportsController {
     @Res() reply: FastifyReply,
   ): Promise<void> {
     const drvm = await this.#find(actor, reference);
-    const asked = Export.parse({ guest, copy });
+    const asked = CopyOfGuest.parse({ guest, copy });
     await this.audit.record(actor, 'guest.export', `drvm/${drvm.name}`, drvm.tenantId, { guest, part });
     const { sizeBytes, bytes } = await this.disks.read(drvm, asked, part, hangUpSignal(reply));
     await reply

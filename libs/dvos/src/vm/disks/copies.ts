@@ -57,8 +57,8 @@ export class DiskCopies {
         });
       }
       const finished = await fill(`${folder}.part`);
-      await run('mv -T "$1.part" "$1"', folder);
-      return finished;
+      const files = await run('mv -T "$1.part" "$1"; ls "$1"', folder);
+      return { ...finished, hasFirmware: /\.firmware$/m.test(files) };
     } catch (error) {
       await remove();
       throw error;

@@ -20,6 +20,13 @@ interface DialogProps {
   onClose: () => void;
 }
 
+/** The response to the preparation of an export. */
+interface DiskCopy {
+  isReady: boolean;
+  hasFirmware?: boolean;
+  warnings: string[];
+}
+
 const DIALOGS = { settings: SettingsDialog, export: ExportDialog, capture: CaptureDialog };
 type Tool = keyof typeof DIALOGS;
 
@@ -104,7 +111,7 @@ function ExportDialog({ drvm, onClose }: DialogProps): ReactNode {
   const t = useTranslations('guests.export');
   const { phrase } = useWords();
   const [closed] = useState(() => new AbortController());
-  const links = (address: string, warnings: string[]): ReactNode => (
+  const links = (address: string, { warnings, hasFirmware }: DiskCopy): ReactNode => (
     <Stack>
       {warnings.map((warning) => (
         <Alert key={warning} color="yellow">
@@ -113,7 +120,7 @@ function ExportDialog({ drvm, onClose }: DialogProps): ReactNode {
       ))}
       <Text size="sm">{t('ready')}</Text>
       <Group gap="xs">
-        {[...(drvm.firmware === 'uefi' ? ['firmware'] : []), 'disk'].map((part) => (
+        {[...(drvm.firmware === 'uefi' && hasFirmware ? ['firmware'] : []), 'disk'].map((part) => (
           <Button key={part} component="a" href={`${address}?part=${part}`} download>
             {t(part)}
           </Button>
@@ -134,8 +141,8 @@ function ExportDialog({ drvm, onClose }: DialogProps): ReactNode {
             onProgress() {},
           });
           if (response === undefined) return { error };
-          const { isReady, warnings } = JSON.parse(response);
-          if (isReady) return { result: links(address, warnings) };
+          const copy: DiskCopy = JSON.parse(response);
+          if (copy.isReady) return { result: links(address, copy) };
         }
       }}
       onClose={() => {
