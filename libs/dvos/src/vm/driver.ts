@@ -17,7 +17,7 @@ export const vmDriver: DvosDriver = {
   async fetchPrograms(isNamed) {
     await routerProgram();
     if (!isNamed) return;
-    await Promise.all([...QEMU_PROGRAMS.map(program), findFirmware()]);
+    await Promise.all([...QEMU_PROGRAMS.map(program), program('conntrack'), findFirmware()]);
     await buildDebianImage();
   },
 };

@@ -40,6 +40,11 @@ export const VmServices = {
     params: z.object({ guests: z.array(z.object({ slot: Slot, index: z.int().min(0) })).max(MAX_GUESTS) }),
     result: Done,
   },
+  /** An external host to which that guest has a TCP connection through this slice, as `address:port`. */
+  'vm.findPeer': {
+    params: z.object({ slot: Slot, uptimeSeconds: z.number() }),
+    result: z.object({ peer: z.string().optional() }),
+  },
   'sftp.install': LinuxServices['sftp.install'],
   /** Makes the disk image `/applications/<name>.img`. */
   'vm.packApplication': { params: z.object({ name: ApplicationName }), result: Done },

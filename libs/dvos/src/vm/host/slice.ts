@@ -37,6 +37,7 @@ import { Jails } from './jails.js';
 import { ensureDefaultImage, packApplication, pinImage } from './pool-images.js';
 import { describeQemu, findFirmware, QEMU_PROGRAMS } from './qemu.js';
 import { ensureRouter } from './router.js';
+import { trackedPeer } from './tracked-peer.js';
 
 type Handlers = { [S in keyof typeof VmServices]: (params: VmParams<S>, context: RpcContext) => unknown };
 
@@ -166,6 +167,9 @@ export class VmHostSlice implements HostSlice {
         for (const { slot, index } of guests)
           await (index === this.#spec.index ? this.#network.connect(slot) : this.#network.disconnect(slot));
       },
+      'vm.findPeer': async (guest) => ({
+        peer: trackedPeer((await this.#network.namespace?.run('conntrack', ['--dump'])) ?? '', guest),
+      }),
       'sftp.install': async () =>
         installSftpServer(applicationsFolderOf(await this.node.pool.pathOf(this.drvmId))),
       'vm.packApplication': async ({ name }) =>

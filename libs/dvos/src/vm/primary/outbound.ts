@@ -2,11 +2,13 @@
 
 import { DrvsError, msg, taskAddress } from '@drvs/contracts';
 import { poll, within } from '@drvs/drvmm-core/async';
+import { logFailure } from '../../driver/log-failure.js';
 import type { Params } from '../../driver/methods.js';
 import { connectedOutside, externalPeers } from '../../host/network/external-peers.js';
 import { GuestFiles } from '../agent/guest-files.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
+import type { Slices } from './slices.js';
 
 /** Most connections are short. */
 const WAIT_MS = 15_000;
@@ -14,17 +16,27 @@ const AGENT_MS = 10_000;
 const TABLE = '/.drvs/connections';
 const MAX_TABLE_BYTES = 2 ** 20;
 
-/** A guest whose agent does not tell may move. */
-async function findPeer({ agent, record }: Guest): Promise<string | undefined> {
-  const read = async (): Promise<string | undefined> => {
-    await agent.runScript(`umask 22; grep -h ' 01 ' /proc/net/tcp /proc/net/tcp6 >${TABLE} || :`);
-    const table = await new GuestFiles(agent).read(TABLE, 0, MAX_TABLE_BYTES);
-    return externalPeers(table.toString('latin1'), taskAddress(record.number))[0];
-  };
-  return within(
-    AGENT_MS,
-    read().catch(() => undefined),
-  );
+async function askAgent({ agent, record }: Guest): Promise<{ peer?: string }> {
+  await agent.runScript(`umask 22; grep -h ' 01 ' /proc/net/tcp /proc/net/tcp6 >${TABLE} || :`);
+  const table = await new GuestFiles(agent).read(TABLE, 0, MAX_TABLE_BYTES);
+  return { peer: externalPeers(table.toString('latin1'), taskAddress(record.number))[0] };
+}
+
+/** The guest's own table is exact. Without an agent, its node tells, unless that runs 0.3.0 or cannot get conntrack. */
+async function findPeer(slices: Slices, guest: Guest): Promise<string | undefined> {
+  const told =
+    guest.isUsable &&
+    (await within(
+      AGENT_MS,
+      askAgent(guest).catch(() => undefined),
+    ));
+  if (told) return told.peer;
+  const { qemu, startedAt } = guest.instance;
+  const params = { slot: guest.record.number, uptimeSeconds: (Date.now() - startedAt) / 1_000 };
+  const tracked = await slices
+    .call(qemu.index, 'vm.findPeer', params)
+    .catch(logFailure(`listing the connections of ${guest.name}`));
+  return tracked?.peer;
 }
 
 /** @throws DrvsError MigrationFailed if that pid is a guest, and keeps such a connection open */
@@ -39,7 +51,7 @@ export async function awaitDisconnected(
   if (!guest || network?.address || ![network, site].some((grant) => grant?.outbound.length)) return;
   let peer: string | undefined;
   const isDisconnected = async (): Promise<boolean> => {
-    peer = await findPeer(guest);
+    peer = await findPeer(slices, guest);
     return peer === undefined;
   };
   if (await poll(isDisconnected, { timeoutMs: WAIT_MS, intervalMs: 1_000, signal: deps.signal })) return;
