@@ -37,6 +37,8 @@ export interface Primary extends Pick<TaskSystem, 'open' | 'handOver' | 'stop'> 
   countOn(index: number): number;
   /** @throws DrvsError if that slice cannot be the next primary */
   requireSuccessor?(index: number): void;
+  /** Runs before a move, while new requests wait. @throws DrvsError if the move would harm a user */
+  prepareMove?(): Promise<void>;
 }
 
 interface RoleOptions<P> extends Pick<TermOptions, 'peers' | 'spec' | 'emit' | 'isStorageOnly'> {
@@ -222,6 +224,7 @@ export class Role<P extends Primary = Primary> {
     if (!peers.has(to)) throw new DrvsError('NotFound', msg`the DRVM has no container ${to}`);
     nodes.require(to);
     primary.requireSuccessor?.(to);
+    await primary.prepareMove?.();
     const needed = table
       .alive()
       .flatMap(({ state, index }) => (state === 'lost' || !peers.isUp(index) ? [] : [index]));

@@ -393,7 +393,7 @@ export class Ledger {
   whyPinned(slice: number): 'pinned-process' | 'pinned-task' | 'no-migration' {
     const { migration } = this.capabilitiesOf(slice);
     if (migration === null) return 'no-migration';
-    return migration.unit === 'task' ? 'pinned-task' : 'pinned-process';
+    return migration.unit === 'process' ? 'pinned-process' : 'pinned-task';
   }
 
   capabilitiesOf(slice: number): DvosCapabilities {

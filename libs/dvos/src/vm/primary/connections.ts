@@ -2,13 +2,11 @@
 
 import { Duplex } from 'node:stream';
 import { DrvsError, msg } from '@drvs/contracts';
-import { within } from '@drvs/drvmm-core/async';
 import { ROUTER_SOCKET } from '../protocol.js';
 import type { Guest } from './guest.js';
 import type { Guests } from './guests.js';
+import type { RelayedTarget } from './relayed-connections.js';
 
-/** A move of the primary ends these connections, so it lets each reach this age first. New requests wait meanwhile. */
-const GRACE_MS = 10_000;
 const LENGTH_BYTES = 2;
 
 /** @throws DrvsError StateConflict */
@@ -20,16 +18,33 @@ export function openScreen({ slices }: Guests, { instance, name }: Guest): Duple
 }
 
 /** @throws DrvsError NotFound if the guest does not accept it */
-export async function openPort({ slices, deps }: Guests, guest: Guest, port: number): Promise<Duplex> {
+export async function openPort(
+  { slices, deps }: Guests,
+  guest: Guest,
+  target: RelayedTarget,
+): Promise<Duplex> {
+  const { port } = target;
   if (guest.state === 'off') throw guest.notRunning();
   const socket = slices.open(slices.peers.self, ROUTER_SOCKET);
-  void deps.track(within(GRACE_MS, new Promise((closed) => socket.once('close', closed))));
+  guest.relayed.add(socket, target);
   const connection = await connectThrough(socket, guest.record.number, port);
   if (connection) return connection;
   deps.signal.throwIfAborted();
   throw new DrvsError('NotFound', msg`nothing accepts connections on port ${port}`, {
     hint: "Check on the guest's screen that it uses DHCP, and that its server listens on that address.",
   });
+}
+
+/** Lets short connections end before the primary moves. @throws DrvsError MigrationFailed if the move would reset a forwarded one */
+export async function awaitRelayed({ all, deps }: Guests): Promise<void> {
+  await Promise.all(all.map(({ relayed }) => relayed.awaitShort(deps.signal)));
+  for (const { name, relayed } of all) {
+    const { obstacle } = relayed;
+    if (obstacle === undefined) continue;
+    throw new DrvsError('MigrationFailed', msg`${name} keeps the DRVM's primary on its node: ${obstacle}`, {
+      hint: 'Try again later, or suspend the DRVM, which ends that connection and keeps its programs.',
+    });
+  }
 }
 
 /** The client of native/router/relay.c. @returns null if the connection is refused */

@@ -9,6 +9,7 @@ import { GuestAgent } from '../agent/guest-agent.js';
 import type { Qmp } from '../qemu/qmp.js';
 import type { GuestRecord, Instance } from '../record.js';
 import type { Lan } from './lan.js';
+import { RelayedConnections } from './relayed-connections.js';
 import { SerialConsole } from './serial-console.js';
 import type { Slices } from './slices.js';
 
@@ -42,6 +43,7 @@ export class Guest {
   readonly index: number;
   readonly agent: GuestAgent;
   readonly serial: SerialConsole;
+  readonly relayed = new RelayedConnections();
   /** Why it does not run. */
   problem: string | null = null;
   /** The process of it that is moving. */

@@ -100,7 +100,7 @@ export function vmMethods(
       if (guest) {
         await ports.serve(params, context, async () => ({
           pid: guest.record.number,
-          stream: await openPort(guests, guest, params.port),
+          stream: await openPort(guests, guest, params),
         }));
         return {};
       }

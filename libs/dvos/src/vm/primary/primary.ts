@@ -28,6 +28,7 @@ import { GuestFiles } from '../agent/guest-files.js';
 import { applicationDisk } from '../qemu/command-line.js';
 import { type GuestRecord, partsOf } from '../record.js';
 import type { Tunnels } from '../tunnels.js';
+import { awaitRelayed } from './connections.js';
 import { DiskReader } from './disk-reader.js';
 import type { Guest } from './guest.js';
 import { guestPlaces, reportOf } from './guest-places.js';
@@ -186,6 +187,10 @@ export class VmPrimary implements Primary {
     await this.system.open();
     void this.guests.watch();
     for (const guest of this.guests.all) void this.#watchTasks(guest);
+  }
+
+  prepareMove(): Promise<void> {
+    return awaitRelayed(this.guests);
   }
 
   async handOver(timeoutMs: number): Promise<Handover | null> {

@@ -41,6 +41,8 @@ export const partRows = (guests: Guests): ProcessRow[] =>
     startedAt: new Date(guest.instance.startedAt).toISOString(),
     exitCode: null,
     signal: null,
+    // The primary's slice cannot leave either, so plans need not try.
+    pinned: jail.index === guests.slices.peers.self ? guest.relayed.obstacle?.toString() : undefined,
     // Copies that share a node already may move together.
     ...(share?.copies[1] &&
       !isExposed(share) && { replicaGroup: `memory-${guest.instance.shares.indexOf(share)}` }),
