@@ -17,8 +17,8 @@ const SLOW_FILES = [
   'test/{chaos/kills,api/crash,api/job-backends,api/ledger-sequences}.test.ts',
   // test/api/plans and test/e2e/drain-requests.
   'test/e2e/plans.test.ts',
-  // test/api/maintenance, and drain-requests and interactive in test/e2e.
-  'test/{api/process,api/upgrade,e2e/maintenance}.test.ts',
+  // maintenance in test/api and in test/e2e.
+  'test/api/{process,upgrade}.test.ts',
   // stored-data-0.2 in test/compatibility.
   'test/e2e/disaster-recovery.test.ts',
   // interfaces in test/compatibility, and scripts/check-api.mjs.

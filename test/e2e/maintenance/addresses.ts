@@ -100,7 +100,7 @@ export function addressTests() {
     await sh('drvs drvm network lab --unpublish node1:9001');
   });
 
-  test('is reached by its own tasks, on the ports that are open to it', async () => {
+  labTest('is reached by its own tasks, on the ports that are open to it', async () => {
     const asks = ['tcp 8000', 'udp 8002', 'tcp 8001', 'tcp 8003'].map(
       (to) => `./peer.py ask ${to.replace(' ', ` ${ADDRESS} `)}`,
     );

@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { labTest } from '../../support/lab.js';
 import {
   background,
   DESK,
@@ -30,7 +31,7 @@ export function gatewayTests() {
     ).toBe('401');
   });
 
-  test('forwards a port back with -R, refuses one that is taken, and frees it afterwards', async () => {
+  labTest('forwards a port back with -R, refuses one that is taken, and frees it afterwards', async () => {
     const back = `-o ExitOnForwardFailure=yes -R 6000:${DESK}:7000`;
     const echo = `'head -c 3000000 /dev/urandom | base64 >r; python3 -c "
 import socket, threading
@@ -51,7 +52,7 @@ print(s.makefile(\\"rb\\").read().split(b\\"\\\\n\\", 1)[1] == sent)"'`;
     );
   });
 
-  test('holds little of a download that its client never reads', async () => {
+  labTest('holds little of a download that its client never reads', async () => {
     const before = await residentMiB();
     await background('unread', `timeout 4 ${SSH} lab@drvs 'head -c 2G /dev/zero' | sleep 4`);
     await sh('sleep 3');
