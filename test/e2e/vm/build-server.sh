@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Builds server.ova in the current folder: Debian with UEFI and a web server, and without cloud-init.
+# Builds server.ova in the current folder: Debian with UEFI, a web server, an echo server and a shell on a port, and without cloud-init.
 # Like Debian 12's installer, it writes no fallback boot loader. Like Windows, it ignores the MTU that DHCP gives.
 # $1: mmdebstrap; $2: qemu-img; $3: a Debian mirror
 set -eu
@@ -21,7 +21,13 @@ printf '[Match]\nType=ether\n[Network]\nDHCP=ipv4\n' >root/etc/systemd/network/a
 printf '[Service]\nExecStart=/bin/busybox httpd -f -h /srv\n[Install]\nWantedBy=multi-user.target\n' >root/etc/systemd/system/web.service
 echo welcome >root/srv/index.html
 seq 200000 >root/srv/numbers
-chroot root systemctl --quiet enable systemd-networkd web
+serve() {
+  printf '[Socket]\nListenStream=%s\nAccept=yes\n[Install]\nWantedBy=sockets.target\n' "$2" >"root/etc/systemd/system/$1.socket"
+  printf '[Service]\nExecStart=%s\nStandardInput=socket\n' "$3" >"root/etc/systemd/system/$1@.service"
+}
+serve echo 7 '/bin/sh -c "echo ready; cat"'
+serve shell 23 /bin/sh
+chroot root systemctl --quiet enable systemd-networkd web echo.socket shell.socket
 chroot root sh -e <<'END'
 printf '%s\n' 'search --label --set=root server' 'linux /vmlinuz root=LABEL=server cryptomgr.notests quiet' 'initrd /initrd.img' boot >/tmp/grub.cfg
 grub-mkimage -O x86_64-efi -p /EFI/debian -c /tmp/grub.cfg -o /tmp/grubx64.efi part_gpt ext2 search linux boot efi_gop
