@@ -1,7 +1,7 @@
 // A vm DRVM against bare QEMU with the same image, accelerator and CPU model. Needs root and QEMU.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { Report } from './support/report.mjs';
@@ -10,6 +10,7 @@ import { source } from './support/source.mjs';
 const { eventually, words } = await source('test/support/stack.ts');
 const { startLinuxStack, supervisorPidOf } = await source('test/support/linux-stack.ts');
 const { program } = await source('libs/dvos/src/host/programs.ts');
+const { listeningPaths } = await source('libs/dvos/src/host/network/unix-sockets.ts');
 const { Qmp } = await source('libs/dvos/src/vm/qemu/qmp.ts');
 const { GuestAgent } = await source('libs/dvos/src/vm/agent/guest-agent.ts');
 const { GuestFiles } = await source('libs/dvos/src/vm/agent/guest-files.ts');
@@ -46,7 +47,7 @@ async function bare(more = '') {
     -qmp unix:${socket},server=on,wait=off ${more}`;
   const child = spawn('qemu-system-x86_64', options.trim().split(/\s+/), { stdio: 'inherit' });
   children.add(child);
-  await eventually('QEMU listens', () => existsSync(socket));
+  await eventually('QEMU listens', () => listeningPaths(child.pid).includes(socket));
   const agent = new GuestAgent('bare', { up() {}, down() {}, link() {} });
   agent.attach(connect(`${socket}.agent`).on('error', () => {}));
   const run = async (script) => {

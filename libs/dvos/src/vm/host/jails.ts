@@ -10,6 +10,7 @@ import { commandInGroup } from '../../host/cgroups/command.js';
 import { printable } from '../../host/images/image-job.js';
 import { taskDevice } from '../../host/network/addresses.js';
 import { Daemon } from '../../host/network/daemon.js';
+import { listeningPaths } from '../../host/network/unix-sockets.js';
 import type { NodeResources } from '../../host/node-resources.js';
 import { execute, program } from '../../host/programs.js';
 import { SOURCES } from '../../supervisor/host/init-program.js';
@@ -92,7 +93,11 @@ export class Jails {
     }
     this.#group(name).create();
     this.#group(name).set({ memoryMiB, pids: MAX_THREADS });
-    const isReady = async (): Promise<boolean> => existsSync(join(this.folder, 'sockets', `${name}.main`));
+    // A lender binds its socket under the second name, and then renames it.
+    const boundAs = [`/sockets/${name}.main`, `/sockets/${name}.state`];
+    const isReady = async (pid: number): Promise<boolean> =>
+      existsSync(join(this.folder, 'sockets', `${name}.main`)) &&
+      listeningPaths(pid).some((path) => boundAs.includes(path));
     await daemon.start(String(memoryMiB), await this.#jailed(command, slot), isReady);
   }
 

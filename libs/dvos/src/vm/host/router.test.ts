@@ -2,7 +2,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { buffer } from 'node:stream/consumers';
@@ -10,6 +10,7 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import fc from 'fast-check';
 import { describeAsRoot } from '../../../../../test/support/requirements.js';
 import { eventually } from '../../../../../test/support/stack.js';
+import { listeningPaths } from '../../host/network/unix-sockets.js';
 import { program } from '../../host/programs.js';
 import { routerProgram } from '../../supervisor/host/init-program.js';
 import { connectThrough } from '../primary/connections.js';
@@ -52,7 +53,7 @@ describeAsRoot("A slice's router", () => {
     const { pid } = resources.use(
       spawn('unshare', ['--net', 'sh', '-ec', START, await program('ip'), await routerProgram(), folder]),
     );
-    await eventually('it listens', async () => existsSync(`${folder}/router`));
+    await eventually('it listens', async () => listeningPaths(pid).includes('/router'));
     inside = [`--net=/proc/${pid}/ns/net`, process.execPath, '-e'];
     await once(resources.use(spawn('nsenter', [...inside, SERVERS])).stdout, 'data');
   });

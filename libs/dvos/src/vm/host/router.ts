@@ -6,6 +6,7 @@ import { type ContainerSpec, taskAddress } from '@drvs/contracts';
 import { DNS_ADDRESS, ROUTER_ADDRESS, relayAddress, TASK_MTU } from '../../host/network/addresses.js';
 import type { Daemon } from '../../host/network/daemon.js';
 import type { Namespace } from '../../host/network/namespace.js';
+import { listeningPaths } from '../../host/network/unix-sockets.js';
 import { routerProgram } from '../../supervisor/host/init-program.js';
 import { hostUid } from '../../supervisor/host/spec.js';
 import { ROUTER_SOCKET } from '../protocol.js';
@@ -23,5 +24,7 @@ export async function ensureRouter(
   await namespace.batch('ip', [`address replace ${source}/32 dev lo`]);
   rmSync(socket, { force: true });
   const command = ['nsenter', `--net=${namespace.path}`, await routerProgram(), ...args.map(String)];
-  await daemon.start(namespace.path, command, async () => existsSync(socket));
+  const isReady = async (pid: number): Promise<boolean> =>
+    existsSync(socket) && listeningPaths(pid).includes(`/${ROUTER_SOCKET}`);
+  await daemon.start(namespace.path, command, isReady);
 }
