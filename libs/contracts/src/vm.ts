@@ -156,6 +156,14 @@ export const GuestRow = z.object({
 });
 export type GuestRow = z.infer<typeof GuestRow>;
 
+/** Checks the outcome of a restart or a reset. @throws DrvsError StateConflict if the boot has failed */
+export function requireBooted({ name, state, detail }: Pick<GuestRow, 'name' | 'state' | 'detail'>): void {
+  if (state !== 'off' || detail === '') return;
+  throw new DrvsError('StateConflict', msg`${name} is off, because its boot failed: ${detail}`, {
+    hint: 'Remove the cause. The boot is retried automatically.',
+  });
+}
+
 /** `reset` replaces the guest's disk with the image. */
 export const GuestAction = z.enum(['restart', 'reset']);
 export type GuestAction = z.infer<typeof GuestAction>;

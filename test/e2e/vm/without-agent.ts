@@ -1,7 +1,7 @@
 // Imported guests without an agent. The cases share the DRVM `lab`, in this order.
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { globSync, readFileSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { WebSocket } from 'ws';
 import { program } from '../../../libs/dvos/src/host/programs.js';
@@ -66,6 +66,17 @@ export function withoutAgentTests() {
       (await stack.list('events')).some(({ kind }) => kind === 'guest.powered-off'),
     );
     await drvs('drvm start lab');
+    expect(await press()).toEqual({ disk: 3, memory: 0 });
+  });
+
+  test('fails a restart whose boot fails, and boots once the cause is gone', async () => {
+    const [disk] = globSync(`${stack.data}/pool/drvms/${(await show()).id}/home/*.qcow2`);
+    renameSync(disk, `${disk}.away`);
+    await expect(drvs('guest restart lab --force')).rejects.toThrow('its boot failed: its disk is missing');
+    const response = await stack.rest('POST', 'drvms/lab/guests/guest1/control', { action: 'restart' });
+    expect(response.status).toBe(409);
+    renameSync(`${disk}.away`, disk);
+    await drvs('guest restart lab');
     expect(await press()).toEqual({ disk: 3, memory: 0 });
   });
 

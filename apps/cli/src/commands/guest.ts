@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { GuestAction } from '@drvs/contracts';
+import { GuestAction, requireBooted } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderGuests } from '../output/drvm-text.js';
@@ -24,11 +24,12 @@ export function registerGuest(program: Command, shell: Shell): void {
       body: { action, force },
     });
     if (row.state === 'stopping') shell.note(`${guest} is still shutting down; --force cuts its power`);
-    while (row.state === 'stopping') {
+    while (row.state === 'stopping' || (row.state === 'booting' && row.node === null)) {
       await delay(POLL_MS);
       row = (await api.list('/drvms/{drvm}/guests', { drvm })).find(({ name }) => name === guest)!;
     }
     if (row.warning) shell.note(`warning: ${row.warning}`);
+    requireBooted(row);
     shell.result(row, () => renderGuests([{ ...row, warning: undefined }]));
   };
 

@@ -5,6 +5,7 @@ import {
   GuestRow,
   GuestSettings,
   type GuestSettingsChange,
+  requireBooted,
   requireFeature,
   SnapshotView,
 } from '@drvs/contracts';
@@ -61,13 +62,16 @@ export class GuestsService {
     requireFeature((await this.primary.find(actor, drvm, 'use')).dvos, 'guests');
     const found = await this.primary.use(actor, drvm, 'use');
     const params = { guest, action, ...(force && { force }) };
-    return this.#change(
+    const row = await this.#change(
       actor,
       found,
       'guest.control',
       params,
       async () => (await this.primary.call(found, 'guest.control', params)).result,
     );
+    // The audit log has the shutdown or the reset as done, whether or not the guest boots.
+    requireBooted(row);
+    return row;
   }
 
   /** Whoever may stop the DRVM may change these. A shutdown that is under way keeps its limit. */
