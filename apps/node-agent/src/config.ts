@@ -150,7 +150,7 @@ export const USAGE = `drvs-agent COMMAND [--FLAG VALUE …], or node apps/node-a
   stop-containers   stop the containers that an agent left running; the next agent starts them again
   init-pool FOLDER  make a mounted folder a storage pool, once for all nodes
   fetch-programs    fetch runc and CRIU now, into a folder that can be copied to nodes without a mirror;
-                    followed by vm, also QEMU, OVMF and the default image of guests
+                    followed by vm, also QEMU, OVMF, conntrack and the default image of guests
 
 ${NAMES.map((name) => `  --${flagOf(name).padEnd(20)} ${name}`).join('\n')}
 `;

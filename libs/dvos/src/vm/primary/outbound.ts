@@ -1,8 +1,7 @@
 /** An outbound connection has the address of the node where it was opened, so a drain of that node would end it, unless the DRVM has an address of its own. */
 
-import { DrvsError, msg, taskAddress } from '@drvs/contracts';
+import { DrvsError, type Localizable, msg, taskAddress } from '@drvs/contracts';
 import { poll, within } from '@drvs/drvmm-core/async';
-import { logFailure } from '../../driver/log-failure.js';
 import type { Params } from '../../driver/methods.js';
 import { connectedOutside, externalPeers } from '../../host/network/external-peers.js';
 import { GuestFiles } from '../agent/guest-files.js';
@@ -22,8 +21,15 @@ async function askAgent({ agent, record }: Guest): Promise<{ peer?: string }> {
   return { peer: externalPeers(table.toString('latin1'), taskAddress(record.number))[0] };
 }
 
-/** The guest's own table is exact. Without an agent, its node tells, unless that runs 0.3.0 or cannot get conntrack. */
-async function findPeer(slices: Slices, guest: Guest): Promise<string | undefined> {
+function cannotMove({ name }: Guest, to: string, why: Localizable, hint?: Localizable | string): DrvsError {
+  return new DrvsError('MigrationFailed', msg`${name} cannot move to ${to}: ${why}`, {
+    hint:
+      hint ?? msg`Try again later, or suspend the DRVM, which ends that connection and keeps its programs.`,
+  });
+}
+
+/** The guest's own table is exact. Without an agent, its node tells. @throws DrvsError MigrationFailed if neither can */
+async function findPeer(slices: Slices, guest: Guest, to: string): Promise<string | undefined> {
   const told =
     guest.isUsable &&
     (await within(
@@ -33,10 +39,15 @@ async function findPeer(slices: Slices, guest: Guest): Promise<string | undefine
   if (told) return told.peer;
   const { qemu, startedAt } = guest.instance;
   const params = { slot: guest.record.number, uptimeSeconds: (Date.now() - startedAt) / 1_000 };
-  const tracked = await slices
-    .call(qemu.index, 'vm.findPeer', params)
-    .catch(logFailure(`listing the connections of ${guest.name}`));
-  return tracked?.peer;
+  try {
+    return (await slices.call(qemu.index, 'vm.findPeer', params)).peer;
+  } catch (cause) {
+    const { code, texts } = DrvsError.from(cause);
+    // A node of 0.3.0 lacks the call, and its upgrade needs the move.
+    if (code === 'NotFound') return undefined;
+    const why = msg`${slices.nameOf(qemu.index)} cannot check it for outbound connections: ${texts.message}`;
+    throw cannotMove(guest, to, why, texts.hint);
+  }
 }
 
 /** @throws DrvsError MigrationFailed if that pid is a guest, and keeps such a connection open */
@@ -51,15 +62,9 @@ export async function awaitDisconnected(
   if (!guest || network?.address || ![network, site].some((grant) => grant?.outbound.length)) return;
   let peer: string | undefined;
   const isDisconnected = async (): Promise<boolean> => {
-    peer = await findPeer(slices, guest);
+    peer = await findPeer(slices, guest, to);
     return peer === undefined;
   };
   if (await poll(isDisconnected, { timeoutMs: WAIT_MS, intervalMs: 1_000, signal: deps.signal })) return;
-  throw new DrvsError(
-    'MigrationFailed',
-    msg`${guest.name} cannot move to ${to}: ${connectedOutside(peer!)}`,
-    {
-      hint: 'Try again later, or suspend the DRVM, which ends that connection and keeps its programs.',
-    },
-  );
+  throw cannotMove(guest, to, connectedOutside(peer!));
 }
