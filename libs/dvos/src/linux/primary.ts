@@ -150,7 +150,7 @@ export class LinuxPrimary implements Primary {
       .length;
   }
 
-  requireSuccessor(index: number): void {
+  async prepareMove(index: number): Promise<void> {
     if (this.jobs.table.active().length > 0) this.system.parts.nodes.requireJobs(index);
   }
 

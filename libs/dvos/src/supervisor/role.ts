@@ -35,10 +35,8 @@ export interface Primary extends Pick<TaskSystem, 'open' | 'handOver' | 'stop'> 
   admit(method: DrvmMethod, params: unknown, signal: AbortSignal): Promise<void> | undefined;
   /** How much must leave a slice before it can be removed. */
   countOn(index: number): number;
-  /** @throws DrvsError if that slice cannot be the next primary */
-  requireSuccessor?(index: number): void;
-  /** Runs before a move, while new requests wait. @throws DrvsError if the move would harm a user */
-  prepareMove?(): Promise<void>;
+  /** Runs before a move, while new requests wait. @throws DrvsError if a move to that slice would harm a user */
+  prepareMove?(index: number): Promise<void>;
 }
 
 interface RoleOptions<P> extends Pick<TermOptions, 'peers' | 'spec' | 'emit' | 'isStorageOnly'> {
@@ -223,8 +221,7 @@ export class Role<P extends Primary = Primary> {
     if (to === peers.self) return result;
     if (!peers.has(to)) throw new DrvsError('NotFound', msg`the DRVM has no container ${to}`);
     nodes.require(to);
-    primary.requireSuccessor?.(to);
-    await primary.prepareMove?.();
+    await primary.prepareMove?.(to);
     const needed = table
       .alive()
       .flatMap(({ state, index }) => (state === 'lost' || !peers.isUp(index) ? [] : [index]));

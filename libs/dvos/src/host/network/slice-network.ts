@@ -37,6 +37,7 @@ import {
   taskDevice,
   taskMac,
   UPLINK,
+  UPLINK_ADDRESS,
 } from './addresses.js';
 import { CampusLink } from './campus-link.js';
 import { Daemon } from './daemon.js';
@@ -192,6 +193,11 @@ export class SliceNetwork {
       const { campus, spec } = this.#opened();
       return spec.network?.address ? campus.flows(spec.network.address.address) : [];
     });
+  }
+
+  /** The connections that leave with the node's address. */
+  async listUplinkFlows(): Promise<Flow[]> {
+    return this.#opened().campus.flows(UPLINK_ADDRESS);
   }
 
   /** The firewall changes first. Otherwise it would reset the packets that find no way out. */

@@ -168,7 +168,7 @@ export class VmHostSlice implements HostSlice {
           await (index === this.#spec.index ? this.#network.connect(slot) : this.#network.disconnect(slot));
       },
       'vm.findPeer': async (guest) => ({
-        peer: trackedPeer((await this.#network.namespace?.run('conntrack', ['--dump'])) ?? '', guest),
+        peer: trackedPeer(await this.#network.listUplinkFlows(), guest),
       }),
       'sftp.install': async () =>
         installSftpServer(applicationsFolderOf(await this.node.pool.pathOf(this.drvmId))),

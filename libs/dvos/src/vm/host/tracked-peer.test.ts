@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { UPLINK_ADDRESS } from '../../host/network/addresses.js';
+import { parseFlows } from '../../host/network/flows.js';
 import { trackedPeer } from './tracked-peer.js';
 
 const entry = (state, guest) =>
@@ -12,5 +13,6 @@ test.each([
   ['has closed', '110 TIME_WAIT', 1, undefined],
   ['belongs to another guest', '431999 ESTABLISHED', 2, undefined],
 ])('the peer of a connection that %s', (_title, state, guest, peer) => {
-  expect(trackedPeer(entry(state, guest), { slot: 1, uptimeSeconds: 60 })).toBe(peer);
+  const flows = parseFlows(entry(state, guest), UPLINK_ADDRESS);
+  expect(trackedPeer(flows, { slot: 1, uptimeSeconds: 60 })).toBe(peer);
 });
