@@ -107,7 +107,7 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   'replicas-together': 'add a node, or keep fewer replicas',
   'pinned-process': 'stop the programs that use the device, and detach it',
   'pinned-task':
-    'wait until it has exited, stop it (`drvs kill`), or remove the cause and move it (`drvs migrate`)',
+    'remove the cause and move it (`drvs migrate`); if it is a task, you can also wait for it or stop it (`drvs kill`)',
   'cpu-mismatch': 'make room on a node with the same kind of CPU, or wait until the tasks have exited',
   'no-other-slice': 'give the DRVM a slice on another node (`drvs drvm resize`)',
   'cooling-down': 'wait, or lower coolDownSeconds (`drvs policy set`)',

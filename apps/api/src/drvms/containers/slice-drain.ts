@@ -227,7 +227,7 @@ function requireNonePinned(processes: readonly ProcessRow[]): void {
     'MigrationFailed',
     msg`process ${first.pid} cannot leave ${first.node}: ${first.pinned}`,
     {
-      hint: 'Wait until it has exited, or stop it (`drvs kill`).',
+      hint: 'Remove the cause, or try again later. A task can also be stopped with `drvs kill`.',
     },
   );
 }

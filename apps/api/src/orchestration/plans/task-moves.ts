@@ -163,5 +163,5 @@ function named(rows: readonly ProcessRow[], failures: ReadonlyMap<number, string
 
 export const tasksStay = (from: string, stayed: string): DrvsError =>
   new DrvsError('MigrationFailed', msg`not every task can leave ${from}: ${stayed}`, {
-    hint: 'Wait until it has exited, or stop it (`drvs kill`).',
+    hint: 'Remove the cause, or try again later. A task can also be stopped with `drvs kill`.',
   });

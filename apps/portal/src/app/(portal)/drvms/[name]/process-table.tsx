@@ -2,7 +2,7 @@
 import { ActionIcon, Button, Group, Text, UnstyledButton } from '@mantine/core';
 import { IconArrowsExchange, IconX } from '@tabler/icons-react';
 import { useFormatter, useTranslations } from 'next-intl';
-import { memo } from 'react';
+import { memo, type ReactNode } from 'react';
 import { useMutation } from 'urql';
 import type { ProcessFieldsFragment as Process } from '@/gen/graphql';
 import { KillProcessMutation } from '@/graphql/drvm';
@@ -10,6 +10,7 @@ import { useAmounts } from '@/parts/amounts';
 import { notifyDone, notifyFailure } from '@/parts/notify';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
+import { useWords } from '@/parts/use-words';
 import { DRAGGED_PROCESS } from './dragged-process';
 
 const FIELDS = ['pid', 'node', 'state', 'cpuMs', 'memoryBytes', 'command', 'pinned'] as const;
@@ -171,11 +172,7 @@ const Row = memo(function Row({
       <td>{process.node}</td>
       <td>
         <StateBadge state={process.state} size="xs" />
-        {process.pinned && (
-          <Text size="xs" c="dimmed" maw={220} lineClamp={2} title={process.pinned}>
-            {t('pinned', { reason: process.pinned })}
-          </Text>
-        )}
+        {process.pinned && <PinnedNote english={process.pinned} />}
         {process.checkpoints && <CheckpointNote {...process.checkpoints} />}
       </td>
       <td className="figure">{duration(process.cpuMs)}</td>
@@ -210,6 +207,16 @@ const Row = memo(function Row({
     </tr>
   );
 }, isSame);
+
+function PinnedNote({ english }: { english: string }): ReactNode {
+  const t = useTranslations('processes');
+  const reason = useWords().phrase(english);
+  return (
+    <Text size="xs" c="dimmed" maw={220} lineClamp={2} title={reason}>
+      {t('pinned', { reason })}
+    </Text>
+  );
+}
 
 function CheckpointNote({ lastAt, failure }: NonNullable<Process['checkpoints']>) {
   const t = useTranslations('processes');
