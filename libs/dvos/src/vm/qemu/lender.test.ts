@@ -46,6 +46,8 @@ function lenderTests() {
   });
 
   test('frees the pages that are zeroed', async () => {
+    await qemuImg(`bench -w --pattern 7 -f raw -c 4 -s 1M ${URL}`);
+    expect(storedMiB()).toBeGreaterThanOrEqual(4);
     await qemuImg(`create -f qcow2 empty ${SIZE_MIB}M`);
     await qemuImg(`convert -n -O raw empty ${URL}`);
     expect(storedMiB()).toBeLessThan(1);
