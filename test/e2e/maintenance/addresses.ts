@@ -100,7 +100,7 @@ export function addressTests() {
     await sh('drvs drvm network lab --unpublish node1:9001');
   });
 
-  labTest('is reached by its own tasks, on the ports that are open to it', async () => {
+  test('is reached by its own tasks, on the ports that are open to it', async () => {
     const asks = ['tcp 8000', 'udp 8002', 'tcp 8001', 'tcp 8003'].map(
       (to) => `./peer.py ask ${to.replace(' ', ` ${ADDRESS} `)}`,
     );
@@ -120,7 +120,7 @@ export function holderTests() {
       (await sh(`${await program('arping')} -b -c 2 -w 3 -I switch ${ADDRESS} || :`)).match(/\[[\dA-F:]+\]/g),
     ).size;
 
-  test('is not taken while another host responds to it, and the DRVM says why', async () => {
+  labTest('is not taken while another host responds to it, and the DRVM says why', async () => {
     await sh(`drvs drvm stop lab; ip address add ${ADDRESS}/24 dev switch; drvs drvm start lab --no-wait`);
     await until('the DRVM shows the cause', async () =>
       (await json('drvm show lab')).detail.includes(
