@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { supervisorPidOf } from '../support/linux-stack.js';
-import { words } from '../support/stack.js';
+import { untilHolds, words } from '../support/stack.js';
 import {
   create,
   describeOnNodes,
@@ -23,6 +23,15 @@ jest.setTimeout(SLOW_MS);
 const nodeOf = async () => (await guests())[0].node;
 const killSupervisor = async (node) =>
   process.kill(supervisorPidOf(stack, node, (await show()).id), 'SIGKILL');
+
+/** The API may not have noticed the failure yet. Only a move shows that the target has joined again. */
+async function moveOnceJoined(to) {
+  const move = await until('the target responds', async () => {
+    const result = await stack.drvs(...words(`migrate lab 1 --to ${to}`));
+    return !result.stderr.includes(`${to} is not responding`) && result;
+  });
+  expect(move).toEqual({ ...move, code: 0 });
+}
 
 describeOnNodes('A guest', 3, () => {
   beforeAll(async () => {
@@ -54,16 +63,13 @@ describeOnNodes('A guest', 3, () => {
     await delay(ms);
     await killSupervisor(which === 'target' ? to : 'node1');
     await move;
+    if (which === 'target') await moveOnceJoined(to);
     await untilRunning();
     await finish();
-    expect(Object.keys(await jails())).toEqual([(await instance()).qemu.name]);
-    // The API may not have noticed the failure yet. Only a move shows that the target has joined again.
-    if (which !== 'target') return;
-    const again = await until('the target responds', async () => {
-      const result = await stack.drvs(...words(`migrate lab 1 --to ${to}`));
-      return !result.stderr.includes(`${to} is not responding`) && result;
-    });
-    expect(again).toEqual({ ...again, code: 0 });
+    // A slice that was away is cleaned up at the first periodic check after its return.
+    await untilHolds('one QEMU is left', async () =>
+      expect(Object.keys(await jails())).toEqual([(await instance()).qemu.name]),
+    );
   });
 
   test('on a silent node boots elsewhere only after that is fenced', async () => {

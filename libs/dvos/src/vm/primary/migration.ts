@@ -53,6 +53,8 @@ export async function migratePart(
   try {
     guests.deps.nodes.require(index);
     await settleMirror(guests, guest);
+    // The target of a failed move outlives a crash of its supervisor, and holds the memory that this one needs.
+    await guests.sweep();
     if (jail === guest.instance.qemu) Object.assign(result, await moveGuest(guests, guest, index, mode));
     else result.bytes = await moveCopy(guests, guest, jail, index);
   } catch (cause) {
