@@ -99,6 +99,16 @@ describeAsRoot('A guest without an agent', () => {
     expect(await drain()).toEqual(MOVED);
   });
 
+  test('is freed of a forwarded session by a suspension, as the hint says, and keeps its memory', async () => {
+    await inGuest('echo kept >/run/mark');
+    await startSession('127.0.0.1 7007');
+    await until('it is pinned', async () => (await json('ps web'))[0].pinned);
+    await sh('drvs drvm suspend web; drvs drvm resume web');
+    expect(await drain()).toEqual(MOVED);
+    expect(await inGuest('cat /run/mark')).toBe('kept\n');
+    expect((await outcomeOf('session')).code).not.toBe(0);
+  });
+
   test('keeps its connections in both directions with an address of its own', async () => {
     await setRange(ADDRESS, ADDRESS);
     await sh('drvs drvm network web --address auto --open 7');

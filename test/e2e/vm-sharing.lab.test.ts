@@ -1,15 +1,17 @@
 // Two members at the screen of one guest. The cases share the DRVM `lab`, in this order.
+import { globSync, renameSync } from 'node:fs';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import type { Browser } from 'playwright-core';
 import { keepScreenshot, launchBrowser, signIn, visit } from '../support/browser.js';
 import { describeWith } from '../support/requirements.js';
 import { pressKeys, writeCounterDisk } from './vm/counter.js';
-import { create, describeOnNodes, drvs, local, SLOW_MS, stack, until } from './vm/site.js';
+import { create, describeOnNodes, drvs, local, SLOW_MS, stack, until, untilRunning } from './vm/site.js';
 
 jest.setTimeout(SLOW_MS);
 
 let browser: Browser;
 const pages = {};
+const passwords = {};
 const connected = (page) => page.getByText(/^Connected/);
 
 async function countOnScreen(page, expected) {
@@ -24,6 +26,7 @@ function sharingTests() {
     browser = await launchBrowser();
     for (const name of ['ana', 'bruno']) {
       const { password } = await drvs(`user create ${name} --role member --tenant fisica`);
+      passwords[name] = password;
       pages[name] = await signIn(
         await browser.newContext({ locale: 'en-GB' }),
         stack.url,
@@ -83,6 +86,22 @@ function sharingTests() {
     expect(await offered()).toBe(0);
     await drvs('guest restart lab --force');
     expect(await offered()).toBe(1);
+  });
+
+  test('says in Spanish that a restart has failed, and boots by itself once its disk is back', async () => {
+    const context = await browser.newContext({ locale: 'es-AR' });
+    const page = await signIn(context, stack.url, 'ana', passwords.ana, '/drvms');
+    await visit(page, `${stack.url}/drvms/lab`);
+    await drvs('guest set lab --firmware bios');
+    const [disk] = globSync(`${stack.data}/pool/drvms/*/home/*.qcow2`);
+    renameSync(disk, `${disk}.away`);
+    for (const place of [page, page.getByRole('dialog')])
+      await place.getByRole('button', { name: 'Forzar reinicio' }).click();
+    await page.getByText('guest1 está apagado porque falló su arranque').waitFor();
+    await keepScreenshot(page, 'guest-failed-boot');
+    renameSync(`${disk}.away`, disk);
+    await untilRunning();
+    expect(await pressKeys(stack, 'lab')).toEqual({ disk: 6, memory: 0 });
   });
 }
 
