@@ -62,8 +62,9 @@ describeAsRoot('A cluster', () => {
 
       test('forwards a port into its containers', async () => {
         const { stack } = site;
+        // These releases reset a connection when its task ends, so the server waits for the client to close.
         const server =
-          '$| = 1; $s = IO::Socket::INET->new(LocalPort => 80, Listen => 1); print "ready"; print { $s->accept } "served"';
+          '$| = 1; $s = IO::Socket::INET->new(LocalPort => 80, Listen => 1); print "ready"; $c = $s->accept; print $c "served"; <$c>';
         const request = { program: '/usr/bin/perl', args: ['-MIO::Socket::INET', '-e', server] };
         const { pid } = (await stack.rest('POST', 'drvms/native/processes', request)).body;
         await eventually('it listens', () => stack.printed('native', pid));
@@ -73,11 +74,13 @@ describeAsRoot('A cluster', () => {
             headers: { authorization: `Bearer ${stack.token}` },
           },
         );
+        socket.on('message', (_data, isBinary) => isBinary && socket.close());
         const messages = await Array.fromAsync(on(socket, 'message', { close: ['close'] }));
         expect(messages.slice(0, 2).map(([data]) => String(data))).toEqual([
           `{"connected":{"pid":${pid}}}`,
           'served',
         ]);
+        expect((await stack.rest('GET', `drvms/native/processes/${pid}/wait`)).body.exitCode).toBe(0);
       });
 
       test('is upgraded node by node, while `linux` tasks and replicated processes print exactly what they should', async () => {
