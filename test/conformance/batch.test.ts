@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Drvm } from './drvm.js';
 import { assemble } from './programs.js';
@@ -80,3 +81,23 @@ test('a job can be kept to a node and be killed; what is no job is refused with 
   });
   await expect(drvm.call('process.start', { program: '/none' })).rejects.toMatchObject({ code: 'NotFound' });
 });
+
+test.each([0, 1])(
+  'a job that is killed while its program is loaded never starts (node index %i)',
+  async (index) => {
+    const looping = `(module (memory (export "memory") ${2 + index}) (func (export "_start") (loop $on (br $on))))`;
+    await drvm.upload('/new', assemble(looping));
+    const start = () => drvm.call('process.start', { program: '/new', node: `node${index + 1}` });
+    const kill = ({ pid }) => drvm.call('process.kill', { pid, signal: 'KILL' });
+    const processes = () => drvm.containers[index].status().processes;
+    const early = await start();
+    await setImmediate();
+    expect(await drvm.call('process.list', {})).toMatchObject([{ state: 'running' }]);
+    await kill(early);
+    // Once a second job runs, the program has arrived.
+    const late = await start();
+    await drvm.until(() => processes() > 0);
+    await kill(late);
+    await drvm.until(() => processes() === 0, 10_000);
+  },
+);

@@ -411,7 +411,14 @@ export class BatchContainer implements DvosContainer {
 
   async #runHere(job: JobToRun, input: Uint8Array, program: () => Promise<Uint8Array>): Promise<JobResult> {
     if (!this.#runner.has(job.hash)) await this.#runner.kernel.modules.add(job.hash, await program());
+    this.#requireNotKilled(job);
     return this.#runner.run(job, input);
+  }
+
+  /** A kill finds no process while the job's program is being loaded. */
+  #requireNotKilled({ id }: JobToRun): void {
+    if (this.#queue.find(id)?.ending !== null)
+      throw new DrvsError('Cancelled', msg`job ${id} has already finished`);
   }
 
   async #runThere(
@@ -427,6 +434,7 @@ export class BatchContainer implements DvosContainer {
     const reply = await run().catch(async (error: unknown) => {
       if (DrvsError.from(error).code !== 'NotFound') throw error;
       await rpc.call('job.program', { hash: job.hash }, { body: await program(), timeoutMs: NO_TIMEOUT_MS });
+      this.#requireNotKilled(job);
       return run();
     });
     const { stdoutBytes, ...result } = Ran.parse(reply.result);
