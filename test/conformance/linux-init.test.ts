@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { initProgramFolder } from '../../libs/dvos/src/supervisor/host/init-program.js';
 import { OUTPUT_WINDOW_BYTES } from '../../libs/dvos/src/supervisor/init/session.js';
@@ -196,6 +197,39 @@ describeWith('cc')('the init of a task', () => {
       expect((await buffer(connection)).equals(sent)).toBe(true);
       expect(stalled.readableLength).toBeLessThan(MIB);
     });
+
+    /** A server that sends so many bytes, and exits. */
+    async function servedOnce(bytes) {
+      const server = `$| = 1; $s = IO::Socket::INET->new(LocalAddr => "127.0.0.1", Listen => 1); print $s->sockport, "\\n";
+        print { $s->accept } "x" x ${bytes}`;
+      const task = await InitTask.start(`perl -MIO::Socket::INET -e '${server}'; echo sent`);
+      await task.shows('\n');
+      void task.exit.then(() => task.session.connections.close());
+      return { task, connection: await task.session.connect(Number(task.bytes())) };
+    }
+
+    test.each([0, 6, 3 * MIB])('and delivers the last %i bytes of a server that exits', async (bytes) => {
+      const { task, connection } = await servedOnce(bytes);
+      await delay(1_000);
+      expect((await buffer(connection)).length).toBe(bytes);
+      expect((await task.exit).exitCode).toBe(0);
+    });
+
+    test('and resets a connection that is not read when the task is killed', async () => {
+      const { task, connection } = await servedOnce(6);
+      await task.shows('sent');
+      task.session.signal(9);
+      await task.exit;
+      await expect(buffer(connection)).rejects.toThrow('closed inside the task');
+    }, 20_000);
+
+    test('and exits while a connection to a server outside the task stays open', async () => {
+      using silent = await listening((socket) => socket.on('error', () => {}));
+      const task = await InitTask.start({ argv: ['cat'] });
+      await task.session.connect(silent.port);
+      task.session.endInput();
+      expect((await task.exit).exitCode).toBe(0);
+    }, 20_000);
 
     test('or reports that nothing listens there', async () => {
       using echo = await listening((socket) => socket.end());

@@ -3,6 +3,8 @@
 
 /* The limits of connections.ts. Together they fit into the usual limit of 1,024 descriptors. */
 enum { MAX_CONNECTIONS = 64, MAX_REQUESTS = 512, MAX_CHANNELS = MAX_CONNECTIONS + MAX_REQUESTS };
+/* The exit waits this long for slow clients, and for a silent connection, whose server may be outside the task. */
+enum { DRAIN_MS = 30000, SILENCE_MS = 500 };
 
 typedef struct {
   /* 0: the slot is free. */
@@ -152,4 +154,19 @@ void channels_watch(void) {
   }
   /* Also while detached: a connection that waits in the backlog cannot be checkpointed. */
   if (requests < MAX_REQUESTS) loop_watch(listener, POLLIN, accept_request, NULL);
+}
+
+bool channels_drain(void) {
+  static int64_t began_ms, pending_ms;
+  int64_t now = now_ms();
+  if (began_ms == 0) began_ms = pending_ms = now;
+  bool is_open = false;
+  for EACH(channel) {
+    if (channel->id % 2 == 0 || channel->is_read_ended || channel->is_dropped) continue;
+    is_open = true;
+    if (poll(&(struct pollfd){.fd = channel->fd, .events = POLLIN}, 1, 0) != 0) pending_ms = now;
+  }
+  if (!is_open || now >= began_ms + DRAIN_MS || now >= pending_ms + SILENCE_MS) return true;
+  loop_wake_at(pending_ms + SILENCE_MS);
+  return false;
 }

@@ -11,7 +11,7 @@ enum { GRACE_MS = 1000 };
 static enum { WAITING, RUNNING, GRACE, DRAINING, ENDED } phase;
 static pid_t pid;
 static int status, signal_fd;
-static bool is_stopped, has_children, is_terminating;
+static bool is_stopped, has_children, is_terminating, is_killed;
 static int64_t grace_end_ms;
 /* The child writes errno here if it cannot execute the command. */
 static int report_fd = -1;
@@ -76,6 +76,7 @@ static void signal_all(int number) {
 }
 
 void command_signal(int number) {
+  is_killed |= number == SIGKILL;
   if (number == SIGKILL) caller_close();
   if (phase != RUNNING && phase != GRACE) return;
   is_terminating |= number == (SIGNAL_ALL | SIGTERM);
@@ -133,7 +134,7 @@ void command_watch(void) {
     if (has_children) signal_all(SIGKILL);
     phase = DRAINING;
   }
-  if (phase == DRAINING && streams_drain() && caller_finish()) {
+  if (phase == DRAINING && streams_drain() && caller_finish() && (is_killed || channels_drain())) {
     phase = ENDED;
     link_send(FRAME_EXIT, status, NULL, 0);
   }

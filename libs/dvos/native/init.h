@@ -73,4 +73,6 @@ bool caller_fetch_command(const Command *command, Buffer *body);
 void channels_open(void);
 void channels_watch(void);
 void channels_receive(uint8_t type, uint32_t id, const uint8_t *body, size_t length);
+/* After the command's end. Returns whether its TCP connections have nothing more to deliver. */
+bool channels_drain(void);
 void channels_close_all(void);

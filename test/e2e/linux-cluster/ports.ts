@@ -112,6 +112,18 @@ export const portTests = () =>
       );
     });
 
+    test.each([6, 3 * MIB])(
+      'port-forward delivers all %i bytes of a server that sends them and exits',
+      async (bytes) => {
+        const server = `use IO::Socket::INET; $| = 1; $s = IO::Socket::INET->new(LocalPort => 81, Listen => 1);
+        print "listening\\n"; print { $s->accept } "x" x ${bytes}`;
+        const { pid } = await startTask(stack, 'lab', ['perl', '-e', server], { node: 'node2' });
+        await prints(pid, 'listening');
+        const { ports } = await forward('0:81');
+        expect((await buffer(open(ports[0]))).length).toBe(bytes);
+      },
+    );
+
     test('tasks on different nodes reach each other by name', async () => {
       const client = `use IO::Socket::INET; $s = IO::Socket::INET->new("task-${pids[PUBLIC]}:${PUBLIC}") or die $@;
       shutdown $s, 1; print <$s>`;
