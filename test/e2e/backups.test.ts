@@ -2,12 +2,11 @@ import { randomBytes } from 'node:crypto';
 import { chmod, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import pg from 'pg';
-import { databaseUrl } from '../../apps/cli/src/stack/postgres.js';
 import { describeFiles, operate, putFile, succeed } from '../support/drvm-files.js';
 import { describeWith, testWith } from '../support/requirements.js';
 import { startSeaweedFs } from '../support/seaweedfs.js';
 import { eventually, type Stack, startStack, words } from '../support/stack.js';
+import { stackSql } from '../support/stack-sql.js';
 
 const SLOW_MS = 300_000;
 
@@ -21,15 +20,6 @@ describeWith('restic')('Backups', () => {
   const stateOf = async (path: string) => (await stack.rest('GET', path)).body.state;
   const isAlerted = async () =>
     (await stack.list('alerts')).some(({ rule, state }) => rule === 'backup-failed' && state === 'firing');
-
-  async function sql(text: string) {
-    const { database } = JSON.parse(await readFile(join(stack.data, 'stack.json'), 'utf8'));
-    const client = new pg.Client(
-      await databaseUrl(join(stack.data, 'secrets/database-password'), database.port),
-    );
-    await client.connect();
-    await client.query(text).finally(() => client.end());
-  }
 
   /** Flips one bit in the largest pack file; a second call flips it back. */
   async function flipBit() {
@@ -208,7 +198,7 @@ describeWith('restic')('Backups', () => {
       );
       const prunes = () => stack.list('operations?kind=backup.prune&state=succeeded');
       for (const run of [1, 2]) {
-        await sql('UPDATE backup_state SET next_run_at = now()');
+        await stackSql(stack, 'UPDATE backup_state SET next_run_at = now()');
         await eventually(`run ${run}`, async () => (await prunes()).length === run, 120_000);
       }
       expect((await prunes()).map(({ result }) => result.removed.length)).toEqual([2, 0]);

@@ -3,12 +3,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
-import { databaseUrl } from '../../apps/cli/src/stack/postgres.js';
 import { axeViolations, keepScreenshot, launchBrowser, signIn, visit } from '../support/browser.js';
 import { tarOf } from '../support/image-archives.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
-import { sql } from '../support/sql.js';
 import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/stack.js';
+import { stackSql } from '../support/stack-sql.js';
 
 jest.setTimeout(600_000);
 const MESSAGES = JSON.parse(readFileSync(join(ROOT, 'apps/portal/src/messages/en.json'), 'utf8'));
@@ -48,10 +47,7 @@ async function pageOf(user, role, options = {}) {
   return signIn(await browser.newContext({ locale: 'en-GB', ...options }), stack.url, user, password, '/');
 }
 
-async function inDatabase(text) {
-  const { database } = JSON.parse(readFileSync(join(stack.data, 'stack.json'), 'utf8'));
-  return sql(await databaseUrl(join(stack.data, 'secrets/database-password'), database.port), text);
-}
+const inDatabase = (text) => stackSql(stack, text);
 
 describeWith('chromium', 'conda')('In the portal', () => {
   describeAsRoot('an administrator', () => {

@@ -5,6 +5,7 @@ import { beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { putFile } from '../support/drvm-files.js';
 import { startTask } from '../support/linux-stack.js';
 import { words } from '../support/stack.js';
+import { stackSql } from '../support/stack-sql.js';
 import { startEchoClient } from './vm/echo-client.js';
 import {
   create,
@@ -27,6 +28,11 @@ import { withoutAgentTests } from './vm/without-agent.js';
 
 jest.setTimeout(SLOW_MS);
 
+/** For a second after a move, the API still sends its requests to the former primary. */
+const RECORD_PRIMARY_LATE = `
+  CREATE FUNCTION be_slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(1); RETURN NEW; END';
+  CREATE TRIGGER slow BEFORE UPDATE ON drvm FOR EACH ROW WHEN (NEW.home_epoch > OLD.home_epoch) EXECUTE FUNCTION be_slow()`;
+
 describeOnNodes('A vm DRVM', 2, () => {
   beforeAll(installTinyImage);
 
@@ -34,6 +40,7 @@ describeOnNodes('A vm DRVM', 2, () => {
     await create('--cpu 1 --memory 512Mi --nodes node1');
     expect(await sh('id -un; sudo id -u; hostname')).toBe('user\n0\nguest1\n');
     const finish = await startWriter(8);
+    await stackSql(stack, RECORD_PRIMARY_LATE);
     const stopClient = await startEchoClient();
     await drvs('node drain node1');
     expect(await stopClient()).toEqual(new Set(['ping\n']));

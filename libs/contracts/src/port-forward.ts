@@ -20,6 +20,8 @@ export const PortMethods = {
       pid: z.int().optional(),
       /** From a published port: a server that is bound to localhost is not reached. */
       isPublic: z.boolean().default(false),
+      /** A container that is not the primary names it in an error (`details.home`), and does not forward the call. */
+      isDirect: z.boolean().optional(),
     }),
     result: z.object({}),
   },

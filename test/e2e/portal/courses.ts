@@ -3,10 +3,9 @@ import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { strFromU8, unzipSync } from 'fflate';
 import type { Locator, Page } from 'playwright-core';
-import { databaseUrl } from '../../../apps/cli/src/stack/postgres.js';
 import { axeViolations, keepScreenshot, visit } from '../../support/browser.js';
-import { sql } from '../../support/sql.js';
 import { eventually } from '../../support/stack.js';
+import { stackSql } from '../../support/stack-sql.js';
 import { contextOf, create, createUser, deleteDrvms, newContext, stack } from './site.js';
 
 const MOODLE = [
@@ -36,11 +35,9 @@ async function chooseFolder(control: Locator, name: string, files: Record<string
 
 /** Backdates the idle time. The API still has to measure the DRVM as idle, and stops it itself. */
 async function idleUntilStopped(drvm: string): Promise<void> {
-  const { database } = JSON.parse(await readFile(join(stack.data, 'stack.json'), 'utf8'));
-  const url = await databaseUrl(join(stack.data, 'secrets/database-password'), database.port);
   await eventually(`${drvm} is stopped for being idle`, async () => {
-    const [lease] = await sql(
-      url,
+    const [lease] = await stackSql(
+      stack,
       `UPDATE lease SET idle_since = '2020-01-01Z' FROM drvm
        WHERE drvm.id = lease.drvm_id AND drvm.name = $1 RETURNING idle_acted_at`,
       [drvm],

@@ -33,8 +33,10 @@ export class Requests {
   async request<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
     const { role } = this;
     const call = new ForwardedCall(method, params, context);
+    const isDirect = method === 'port.connect' && (params as Params<'port.connect'>).isDirect;
     for (let attempt = 1; ; attempt++) {
-      const { epoch } = role.place;
+      const { epoch, index } = role.place;
+      if (isDirect && index !== this.peers.self) throw role.redirect();
       try {
         return call.finalResponse(
           await this.#route(method, call.params as Params<M>, call.context),

@@ -2,7 +2,16 @@ import { randomUUID } from 'node:crypto';
 import { PortChunk } from '@drvs/contracts';
 import { DrvmLink } from '../../gateway/drvm-link.js';
 import { DrvmStream } from '../../gateway/drvm-stream.js';
+import { type RetryPolicy, retry } from '../../operations/retry.js';
 import type { DrvmUse } from '../streams/drvm-use.js';
+
+/** The database learns of a new primary just after its move. */
+const REDIRECT_RETRY: RetryPolicy = {
+  pauseMs: 50,
+  maxPauseMs: 500,
+  isRetryable: ({ details }) => details?.home !== undefined,
+};
+const REDIRECT_WITHIN_MS = 30_000;
 
 export interface PortTarget {
   use: DrvmUse;
@@ -25,8 +34,8 @@ export interface TaskConnection {
 }
 
 /**
- * A stream outlasts a move of the primary. Where none can be opened, `port.connect` serves a container of an earlier
- * release, or reports the cause.
+ * A stream outlasts a move of the primary. Where none can be opened, `port.connect` serves a guest without an agent or a
+ * container of an earlier release, or reports the cause.
  */
 export async function connectToTask(target: PortTarget, signal: AbortSignal): Promise<TaskConnection> {
   const { use, port, pid } = target;
@@ -76,7 +85,11 @@ function overCalls({ use, port, pid }: PortTarget, signal: AbortSignal): TaskCon
         else if (chunk.isEnd) onEnd();
         else await onData(bytes);
       };
-      await primary.call(use.row, 'port.connect', { connection, port, pid }, { ...options, onChunk });
+      // A connection through the former primary would end when a drain removes its slice.
+      const params = { connection, port, pid, isDirect: true };
+      await retry(REDIRECT_RETRY, { withinMs: REDIRECT_WITHIN_MS, signal }, () =>
+        primary.call(use.row, 'port.connect', params, { ...options, onChunk }),
+      );
     },
     async write(body, isEnd) {
       await primary.call(use.row, 'port.write', { connection, isEnd }, { ...options, body });
