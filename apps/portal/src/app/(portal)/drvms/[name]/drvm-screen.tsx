@@ -16,6 +16,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { EndedPrograms } from './ended-programs';
 import { FoundDrvm } from './found-drvm';
+import { isProgram } from './is-program';
 import { PROCESSES_SHOWN, WHOLE_LIST } from './process-search';
 import { ProcessesPanel, type ShownProcesses } from './processes-panel';
 import { SliceCard } from './slice-card';
@@ -45,9 +46,6 @@ const MigrateDialog = dynamic(() => import('./migrate-dialog').then((loaded) => 
   ssr: false,
 });
 const RunDialog = dynamic(() => import('./run-dialog').then((loaded) => loaded.RunDialog), { ssr: false });
-
-/** A guest and its remote memory are listed as processes, but print nothing. */
-const hasOutput = ({ command }: { command: string }): boolean => !/^\[(memory of )?guest\d+\]$/.test(command);
 
 export function DrvmScreen({ name, id }: { name: string; id: string | null }) {
   return (
@@ -104,7 +102,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   }, [data]);
   const known = [...(page?.processes ?? []), ...(page?.chosen ? [page.chosen] : [])];
   // The program shown by default stays when it ends; only another choice replaces its output.
-  const firstProgram = known.find(hasOutput);
+  const firstProgram = known.find(isProgram);
   if (chosenPid === null && firstProgram) setChosenPid(firstProgram.pid);
   const shownPid = chosenPid ?? (page && ended[0]?.pid) ?? null;
   const shownCommand = [...known, ...ended].find((process) => process.pid === shownPid)?.command ?? '';
@@ -206,7 +204,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
         />
         <EndedPrograms programs={ended} chosenPid={shownPid} onChoose={choose} />
       </Paper>
-      {shownPid !== null && hasOutput({ command: shownCommand }) && drvm.state !== 'stopped' && (
+      {shownPid !== null && isProgram({ command: shownCommand }) && drvm.state !== 'stopped' && (
         <OutputPanel
           key={`${drvm.id}/${shownPid}`}
           drvm={drvm.id}

@@ -12,6 +12,7 @@ import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import { useWords } from '@/parts/use-words';
 import { DRAGGED_PROCESS } from './dragged-process';
+import { isProgram } from './is-program';
 
 const FIELDS = ['pid', 'node', 'state', 'cpuMs', 'memoryBytes', 'command', 'pinned'] as const;
 
@@ -191,16 +192,18 @@ const Row = memo(function Row({
                 {t('migrate')}
               </Button>
             )}
-            <ActionIcon
-              size="md"
-              variant="subtle"
-              color="red"
-              onClick={() => onEnd(process)}
-              title={t('kill')}
-              aria-label={t('killThis', { pid: process.pid })}
-            >
-              <IconX size={16} aria-hidden />
-            </ActionIcon>
+            {isProgram(process) && (
+              <ActionIcon
+                size="md"
+                variant="subtle"
+                color="red"
+                onClick={() => onEnd(process)}
+                title={t('kill')}
+                aria-label={t('killThis', { pid: process.pid })}
+              >
+                <IconX size={16} aria-hidden />
+              </ActionIcon>
+            )}
           </Group>
         </td>
       )}
@@ -212,7 +215,7 @@ function PinnedNote({ english }: { english: string }): ReactNode {
   const t = useTranslations('processes');
   const reason = useWords().phrase(english);
   return (
-    <Text size="xs" c="dimmed" maw={220} lineClamp={2} title={reason}>
+    <Text size="xs" c="dimmed" miw={160} maw={260} title={reason} style={{ overflowWrap: 'anywhere' }}>
       {t('pinned', { reason })}
     </Text>
   );
