@@ -1,12 +1,12 @@
 // A QEMU guest that runs commands through QEMU's guest agent.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SerialQueue } from '@drvs/drvmm-core/async';
+import { listeningPaths } from '../../../libs/dvos/src/host/network/unix-sockets.js';
 import { eventually } from '../../support/stack.js';
 import { bootArguments } from '../guest.mjs';
 import { SYSTEM } from './disk.js';
@@ -48,7 +48,9 @@ export class Machine {
   }
 
   async untilUp() {
-    await eventually(`QEMU starts ${this.name}`, async () => existsSync(this.#socket));
+    await eventually(`QEMU starts ${this.name}`, async () =>
+      listeningPaths(this.#qemu.pid).includes(this.#socket),
+    );
     await this.sh(`systemctl is-system-running --wait || true; echo 127.0.0.1 localhost ${this.name} >/etc/hosts
       ip link add lan address 52:54:00:01:00:${this.number} up type bridge; ip address add ${this.address}/24 dev lan
       cd /sys/class/net; for port in eth*; do ip link set $port master lan up; done`);
