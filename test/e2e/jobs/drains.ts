@@ -5,6 +5,7 @@ import { environmentOf } from '../../support/installed-programs.js';
 import { labDescribe, scaled } from '../../support/lab.js';
 import { testWith } from '../../support/requirements.js';
 import { ROOT } from '../../support/stack.js';
+import { stackSql } from '../../support/stack-sql.js';
 import { exitOf, primaryNode, SLOW_MS, stack, start, tasks, until } from '../linux-cluster/lab.js';
 import {
   bash,
@@ -20,6 +21,18 @@ import {
 } from './queue.js';
 
 jest.setTimeout(SLOW_MS);
+
+/**
+ * As just after a submission or a move of the primary, no heartbeat has reported the jobs. A new slice also stays empty
+ * for long enough that the scheduler sees it.
+ */
+const HIDE_JOBS = `
+  CREATE FUNCTION hide_jobs() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    NEW.active_jobs = 0;
+    IF NEW.container_state = 'running' AND OLD.container_state IS DISTINCT FROM 'running' THEN PERFORM pg_sleep(1.5); END IF;
+    RETURN NEW;
+  END $$;
+  CREATE TRIGGER hide BEFORE UPDATE ON slice FOR EACH ROW EXECUTE FUNCTION hide_jobs()`;
 
 async function drain(node) {
   await stack.json('node', 'drain', node);
@@ -72,6 +85,7 @@ async function withEnvironment(name, work) {
 
 export function drainTests() {
   test('a full queue passes through a drain of the primary’s node, and every job runs once', async () => {
+    await stackSql(stack, HIDE_JOBS);
     const wide = await submit(
       '-N 3 --mem=400',
       `srun sh -c 'echo before; ${gate('drained')}'; srun echo after`,
@@ -79,8 +93,12 @@ export function drainTests() {
     const array = await submit('-a 1-9 --mem=400 --open-mode=append', `echo once; ${gate('drained')}`);
     await untilPrinted(wide, 'before\n'.repeat(3));
     await untilJob(`${array}_4`, { reason: 'Resources' });
-    for (let round = 0; round < scaled({ ci: 1, lab: 3 }); round++) await drain(await primaryNode());
-    open('drained');
+    try {
+      for (let round = 0; round < scaled({ ci: 1, lab: 3 }); round++) await drain(await primaryNode());
+    } finally {
+      open('drained');
+      await stackSql(stack, 'DROP FUNCTION hide_jobs CASCADE');
+    }
     expect(await completed(wide)).toBe('before\n'.repeat(3) + 'after\n'.repeat(3));
     await untilEmpty();
     for (let index = 1; index <= 9; index++) expect(outputOf(`${array}_${index}`)).toBe('once\n');

@@ -161,15 +161,18 @@ export class ContainerWork {
     if (hasNewPorts) await this.announce(drvmId, options);
   }
 
-  /** Does nothing for a DRVM without jobs. */
+  /** Also pauses a queue that seems empty: the heartbeats report new jobs, and those of a new primary, only later. */
   async pauseJobs(drvmId: string, durationMs: number): Promise<void> {
-    const primary = await this.database.unrestricted.slice.findFirst({
-      where: { drvmId, activeJobs: { gt: 0 } },
-      orderBy: { reportedAt: 'desc' },
-      select: { node: { select: { id: true, name: true } } },
-    });
-    if (primary)
-      await this.links.callContainer(primary.node, drvmId, 'job.pause', { durationMs }, { timeoutMs: 3_000 });
+    const drvm = await this.drvm(drvmId);
+    if (!capabilitiesOf(drvm.dvos).slurmJobs || drvm.wantedState !== 'running') return;
+    const { nodeId: id, node } = primarySliceOf(drvm);
+    await this.links.callContainer(
+      { id, name: node.name },
+      drvmId,
+      'job.pause',
+      { durationMs },
+      { timeoutMs: 3_000 },
+    );
   }
 
   /** What a node has of the DRVM. Null: nothing; undefined: it cannot say. */
