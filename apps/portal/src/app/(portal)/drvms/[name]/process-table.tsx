@@ -215,7 +215,7 @@ function PinnedNote({ english }: { english: string }): ReactNode {
   const t = useTranslations('processes');
   const reason = useWords().phrase(english);
   return (
-    <Text size="xs" c="dimmed" miw={160} maw={260} title={reason} style={{ overflowWrap: 'anywhere' }}>
+    <Text size="xs" c="dimmed" miw={100} maw={260} title={reason} style={{ overflowWrap: 'anywhere' }}>
       {t('pinned', { reason })}
     </Text>
   );
