@@ -686,6 +686,7 @@ export const ContainerEvent = z.object({
     'process.protected',
     'process.migrated',
     'process.migration-failed',
+    'process.at-risk',
     /** For the API alone, which responds with `memory.answer`. Data: `id`, and the `bytes` that the process wants. */
     'memory.wanted',
     /** For the API alone, which mails its text. Data: `user` and `subject`. */

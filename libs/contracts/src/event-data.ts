@@ -115,6 +115,7 @@ export const EVENT_DATA = {
   'process.limited': ['pid'],
   'process.migrated': ['pid', 'from', 'to', 'bytes', 'pauseMs'],
   'process.migration-failed': ['pid'],
+  'process.at-risk': ['pid'],
   'process.protected': ['pid', 'command'],
   'process.recovered': ['pid', 'command'],
   'process.restarted': ['pid', 'command'],

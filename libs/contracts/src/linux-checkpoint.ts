@@ -149,7 +149,11 @@ export const CheckpointServices = {
       /** Other tasks have run since it was suspended, and may have taken its locks. */
       isLate: z.boolean().optional(),
     }),
-    result: z.object({ awaitsLocks: z.boolean().optional() }),
+    result: z.object({
+      awaitsLocks: z.boolean().optional(),
+      /** How the restore may harm a task that has no other copy, such as one that release 0.4.0 has saved. */
+      warning: z.string().optional(),
+    }),
   },
   /** Target: after `awaitsLocks` and the end of the source's copy, has the held task take its file locks. */
   'checkpoint.lock': { params: OfTask, result: Done },

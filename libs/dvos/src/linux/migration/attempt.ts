@@ -14,7 +14,7 @@ const DETACH_TIMEOUT_MS = 60_000;
 /** A node that takes longer finishes in the background. */
 const DISCARD_WAIT_MS = 10_000;
 
-export type AttemptDeps = Parts<'peers' | 'signal' | 'tasks'>;
+export type AttemptDeps = Parts<'peers' | 'signal' | 'tasks' | 'announce'>;
 
 export class Attempt implements Disposable {
   readonly id = randomUUID();
@@ -66,6 +66,14 @@ export class Attempt implements Disposable {
       progress: () => callPeer(peers, index, 'migration.progress', { id }, { timeoutMs: POLL_MS }),
     }));
     return unlessStalled(call, nodes);
+  }
+
+  /** Restores the task from a stored checkpoint and holds it. */
+  async load(index: number, params: Omit<Params<'checkpoint.load'>, 'id'>): Promise<void> {
+    const { warning } = await this.call(index, 'checkpoint.load', params);
+    if (warning === undefined) return;
+    const text = `${this.task.command} resumes from a checkpoint, but ${warning}. Check its results.`;
+    this.deps.announce('process.at-risk', this.task, text);
   }
 
   requireCurrent(): void {

@@ -206,7 +206,7 @@ export class Checkpoints {
       await deps.freeze.outside(async () => {
         await attempt.call(index, 'checkpoint.reserve', { task: attempt.identity, stored: last.id });
         wasTried = true;
-        await attempt.call(index, 'checkpoint.load', { stored: last.id });
+        await attempt.load(index, { stored: last.id });
         await attempt.call(index, 'migration.release', {});
       });
       await attempt.connect();

@@ -63,7 +63,7 @@ const MigrationMethods = {
   /** Like `migration.receive`, from the pool. */
   'checkpoint.load': {
     params: Attempt.extend({ stored: z.uuid(), isLate: z.boolean().optional() }),
-    result: Done,
+    result: CheckpointServices['checkpoint.restore'].result.pick({ warning: true }),
   },
 } as const;
 

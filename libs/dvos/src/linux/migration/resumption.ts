@@ -190,7 +190,7 @@ const notResumed = (reason: string): string => `node lost: the DRVM could not be
 
 function load({ task, attempt }: Work): Promise<unknown> {
   const params = { stored: task.record.suspended?.id ?? '', isLate: task.isPostponed };
-  return attempt.watch([task.index], attempt.call(task.index, 'checkpoint.load', params));
+  return attempt.watch([task.index], attempt.load(task.index, params));
 }
 
 /** @throws DrvsError unless the failure is the task's own */

@@ -80,7 +80,7 @@ export async function resumeSaved(deps: SaveDeps, task: Task): Promise<void> {
   try {
     await deps.freeze.outside(async () => {
       await attempt.call(index, 'checkpoint.reserve', { task: attempt.identity, stored });
-      await attempt.watch([index], attempt.call(index, 'checkpoint.load', { stored }));
+      await attempt.watch([index], attempt.load(index, { stored }));
       attempt.requireCurrent();
       record.queued = undefined;
       await deps.table.save(task);

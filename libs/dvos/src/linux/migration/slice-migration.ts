@@ -220,8 +220,7 @@ export class SliceMigration {
       const attempt = this.#known(id);
       for (const file of attempt.files) await this.#allocate(attempt, file);
       await this.#stored.load(stored, attempt.folder);
-      await this.#restore(attempt, isLate);
-      return {};
+      return { warning: (await this.#restore(attempt, isLate)).warning };
     });
   }
 
@@ -345,7 +344,7 @@ export class SliceMigration {
     return (await this.#track(attempt, () => this.agent('checkpoint.allocate', { id, ...file }))).bytes;
   }
 
-  #restore(attempt: Attempt, isLate?: boolean): Promise<{ awaitsLocks?: boolean }> {
+  #restore(attempt: Attempt, isLate?: boolean): Promise<{ awaitsLocks?: boolean; warning?: string }> {
     const { task, parents, defersLocks } = attempt;
     const ancestors = parents.map(stateOf);
     const parent = ancestors.pop();

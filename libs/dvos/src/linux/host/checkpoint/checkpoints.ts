@@ -32,6 +32,7 @@ import { requireSavableRegisters } from './cpu-profile.js';
 import { dirtyBytesOf } from './dirty-memory.js';
 import { runInHome } from './home-commands.js';
 import { bytesOf, HostFileCopies, MAX_COPIED_BYTES } from './host-files.js';
+import { identityObstacle } from './identity-risks.js';
 import { explainRefusal, pinnedError } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
 import { RestoredFiles } from './restored-files.js';
@@ -264,15 +265,15 @@ export class Checkpoints {
     id: string,
     task: TaskIdentity,
     { stateBytes, parent, ancestors = [], ...options }: Options<'checkpoint.restore'>,
-  ): Promise<{ awaitsLocks: boolean }> {
+  ): Promise<{ awaitsLocks: boolean; warning?: string }> {
     return this.#queue.run(id, async () => {
       const folder = this.host.store.existing(id);
       if (!folder.hasBegun('restore'))
         await unpackState(folder.images, await this.#readKey(), task, stateBytes);
       if (parent && !folder.hasParent) await this.#nestParents(folder, task, [...ancestors, parent]);
-      await this.#restore(id, folder, task, options);
+      const warning = await this.#restore(id, folder, task, options);
       this.#arriving.delete(id);
-      return { awaitsLocks: folder.awaitsLocks };
+      return { awaitsLocks: folder.awaitsLocks, warning };
     });
   }
 
@@ -367,12 +368,13 @@ export class Checkpoints {
     );
   }
 
+  /** @returns a warning if the task is at risk, and has no other copy that could run in its place */
   async #restore(
     id: string,
     folder: CheckpointFolder,
     task: TaskIdentity,
     { isReverting = false, defersLocks = false, isLate = false },
-  ): Promise<void> {
+  ): Promise<string | undefined> {
     const [files, processes] = [new RestoredFiles(this.host, folder), new SavedProcesses(folder)];
     const { site } = files.saved.home;
     const runtime = await this.host.runtimeFor({ account: task.account, site });
@@ -394,7 +396,7 @@ export class Checkpoints {
     }
     this.#restoring.set(id, task.pid);
     await folder.restore(runtime, this.host.containerOf(task.pid), bundle, plan).catch(failed('restore'));
-    if (folder.isReleased('restore')) return;
+    if (folder.isReleased('restore')) return undefined;
     const hasLockedSource = defersLocks && files.saved.holdsLocks;
     if (!hasLockedSource)
       await folder.takeLocks(isLate ? LATE_LOCK_WAIT_MS : undefined).catch(failed('restore'));
@@ -402,7 +404,11 @@ export class Checkpoints {
     const isSource = folder.hasBegun('dump');
     const hasSource = files.saved.isOfMove && !isSource && (hasLockedSource || !files.saved.holdsLocks);
     await files.verify(this.host.processesOf(task.pid), { hasSource, isLate });
-    if (!isSource) await processes.compare();
+    if (isSource) return undefined;
+    await processes.compare();
+    const risk = await files.identityRisk();
+    if (risk !== undefined && hasSource) throw pinnedError(identityObstacle(risk)!, { stage: 'comparison' });
+    return risk?.toString().replace(/\p{Cc}/gu, ' ');
   }
 
   /** The link comes up first, so that nothing is lost of what the task sends once it runs. */

@@ -30,6 +30,7 @@ export interface OpenFile {
   /** Only a descriptor has this. */
   readonly isLocked?: boolean;
   readonly hasLease?: boolean;
+  readonly isReadWrite?: boolean;
   /** Where a directory is being read. */
   readonly directoryOffset?: string;
 }
@@ -105,6 +106,7 @@ async function descriptor(folder: string, fd: string): Promise<OpenFile | null> 
     ...file,
     inode: field('ino') ?? '',
     isWritable: (flags & ACCESS_MODE) !== constants.O_RDONLY,
+    isReadWrite: (flags & ACCESS_MODE) === constants.O_RDWR,
     isLocked: field('lock') !== undefined,
     hasLease: /^lock:.* LEASE /m.test(info),
     directoryOffset: flags & constants.O_DIRECTORY && !(flags & UNNAMED_FILE) ? field('pos') : undefined,

@@ -1,7 +1,7 @@
 /** At the target: does for a task's files what CRIU does not, so that the task finds them as it left them or does not run. */
 
 import { join } from 'node:path';
-import { msg, siteFolderPath } from '@drvs/contracts';
+import { type Localizable, msg, siteFolderPath } from '@drvs/contracts';
 import { hostMounts, mountOf } from '../../../host/mount-table.js';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
@@ -12,11 +12,13 @@ import { differenceOf, isSameFile, SavedFile, statusesOf } from './file-identity
 import { replayEvents } from './file-watches.js';
 import { type Home } from './home-commands.js';
 import { HostFileCopies } from './host-files.js';
+import { identityRisk } from './identity-risks.js';
 import { pinnedError, walkObstacle, watchObstacle } from './obstacles.js';
 import { isInHome, openFilesOf } from './open-files.js';
 import { isRepairing } from './repairs.js';
 import { SavedFiles } from './saved-files.js';
 import { HOME, withoutFifoData, withoutSharedSizes, withoutSocketFiles } from './shared-files.js';
+import { hostPidsOf } from './task-snapshot.js';
 import { withTerminalNames } from './terminals.js';
 import { withCorrectTimers } from './timerfds.js';
 
@@ -25,6 +27,8 @@ const REMOUNT_TIMEOUT_MS = 60_000;
 
 export class RestoredFiles {
   readonly saved: SavedFiles;
+  /** The paths of the open files that `verify` has found under their former device numbers. */
+  readonly #onSameDevice = new Set<string>();
 
   constructor(
     private readonly home: Home,
@@ -123,6 +127,7 @@ export class RestoredFiles {
     const { purpose, files, unwatchedSinceMs, listings, walked } = findings;
     if (files.length > 0) {
       const restored = await this.saved.identify((await openFilesOf(pids)).filter(isInHome));
+      this.#noteDevices(files, restored.files);
       const hasSameInodes = restored.homeInode === findings.homeInode;
       const difference = differenceOf(files, restored.files, {
         hasSameInodes,
@@ -139,10 +144,22 @@ export class RestoredFiles {
     if (obstacle !== undefined) throw pinnedError(obstacle, { missesEvents: watched !== undefined });
   }
 
+  /** After `verify`: how the new device numbers, start times and CPU clocks could harm the restored task. */
+  identityRisk(): Promise<Localizable | undefined> {
+    const facts = this.folder.factsOf('restore') ?? {};
+    return identityRisk(hostPidsOf(facts), { isRenumbered: (path) => !this.#onSameDevice.has(path) });
+  }
+
+  #noteDevices(saved: readonly SavedFile[], restored: readonly SavedFile[]): void {
+    const devices = new Map(saved.map(({ path, device }) => [path, device]));
+    for (const { path, device } of restored) if (devices.get(path) === device) this.#onSameDevice.add(path);
+  }
+
   /** Each node may have its own copy of a site's folder, so size and time stand for identity unless it is the same file. */
   async #verifySiteFiles(pids: readonly number[], saved: readonly SavedFile[]): Promise<void> {
     const siteFolders = this.saved.siteFolders.map(siteFolderPath);
     const restored = await this.saved.identifySiteFiles(await openFilesOf(pids, siteFolders), siteFolders);
+    this.#noteDevices(saved, restored);
     const copies = saved.filter((file) => !restored.some((now) => isSameFile(file, now)));
     const difference = differenceOf(copies, restored, { hasSameInodes: false, hasLostLocks: false });
     if (difference !== undefined) throw pinnedError(difference);

@@ -10,6 +10,7 @@ import type { CheckpointFolder } from './checkpoint-folder.js';
 import { type SavedFile } from './file-identity.js';
 import { lostEventsOf, quietListings, unreadQueues } from './file-watches.js';
 import { type Home } from './home-commands.js';
+import { identityObstacle, identityRisk } from './identity-risks.js';
 import { mappedLockObstacle } from './mapped-locks.js';
 import {
   connectionObstacle,
@@ -63,6 +64,10 @@ export async function requireSavableFiles(
     siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
     sharedUseObstacle(
       shared.find(({ path }) => isInAny(openToOthers(siteFolders, site), `${path}/`))?.path,
+    ) ??
+    // The target of a move compares its own numbers of the shared folders. A stored task may resume anywhere.
+    identityObstacle(
+      await identityRisk(pids, { isRenumbered: purpose === 'move' ? isPrivate : () => true }),
     ) ??
     (purpose === 'checkpoint' || (purpose === 'move' && hasAddress)
       ? undefined

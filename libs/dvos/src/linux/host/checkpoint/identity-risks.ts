@@ -1,0 +1,89 @@
+/**
+ * A restore gives a task new device numbers, start times and CPU clocks. This module finds the processes that would notice, and that
+ * the change could harm.
+ */
+import { readFile, readlink } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { type Localizable, msg } from '@drvs/contracts';
+import { type OpenFile, openFilesOf } from './open-files.js';
+
+/** They keep the device number of their source in memory, with no descriptor that shows where they are. */
+const COPIERS = new Set(['cp', 'mv', 'rsync']);
+/** They take a pid with another start time for another process. */
+const START_TIME_READERS = /\/(libjvm\.so|_psutil_linux\.)/;
+/** DRVS's own commands, which run from an unnamed copy (native/main.c). They depend on none of these values. */
+const OWN_PROGRAM = /^\/\.drvs\/bin\/drvs-init$|^\/dev\/shm\/(#\d+|\.drvs-).* \(deleted\)$/;
+const KERNEL_FILE = /^\/(proc|sys|dev(?!\/shm\/))\//;
+const STANDARD_STREAM = /\/fd\/[012]$/;
+
+export interface IdentityChange {
+  /** Whether the file at this path gets another device number. */
+  readonly isRenumbered: (path: string) => boolean;
+}
+
+interface TaskProcess {
+  readonly pid: number;
+  readonly name: string;
+  readonly parent: number;
+  readonly maps: string;
+}
+
+const read = (pid: number, file: string): Promise<string> =>
+  readFile(`/proc/${pid}/${file}`, 'utf8').catch(() => '');
+
+/**
+ * @param pids of the host. Processes may end meanwhile.
+ * @returns what could go wrong, for the first process that is at risk
+ */
+export async function identityRisk(
+  pids: readonly number[],
+  change: IdentityChange,
+): Promise<Localizable | undefined> {
+  const processes: TaskProcess[] = [];
+  for (const pid of pids) processes.push(...(await describe(pid)));
+  for (const each of processes) {
+    const hasChildren = processes.some(({ parent }) => parent === each.pid);
+    const risk = await riskOf(each, hasChildren, change);
+    if (risk !== undefined) return risk;
+  }
+  return undefined;
+}
+
+/** @returns nothing for a process that has ended, or that is DRVS's own */
+async function describe(pid: number): Promise<TaskProcess[]> {
+  const [status, maps, program] = await Promise.all([
+    read(pid, 'status'),
+    read(pid, 'maps'),
+    readlink(`/proc/${pid}/exe`).catch(() => ''),
+  ]);
+  if (status === '' || maps === '' || OWN_PROGRAM.test(program)) return [];
+  const field = (name: string): string => new RegExp(`^${name}:\\t(.*)`, 'm').exec(status)?.[1] ?? '';
+  return [{ pid, name: field('Name'), parent: Number(field('PPid')), maps }];
+}
+
+async function riskOf(
+  { pid, name, maps }: TaskProcess,
+  hasChildren: boolean,
+  { isRenumbered }: IdentityChange,
+): Promise<Localizable | undefined> {
+  const file = (await openFilesOf([pid])).find((each) => mayBeDatabase(each) && isRenumbered(each.path));
+  if (file)
+    return msg`its program ${name} has ${file.path} open, and may not recognize that file under a new device number`;
+  const [program = '', applet = ''] = (await read(pid, 'cmdline')).split('\0');
+  if (COPIERS.has(name) || COPIERS.has(basename(program) === 'busybox' ? applet : basename(program)))
+    return msg`its program ${name} is copying files, and may skip those with a new device number`;
+  if (hasChildren && START_TIME_READERS.test(maps))
+    return msg`its program ${name} may not recognize its child processes by their new start times`;
+  if (/^Max cpu time +\d/m.test(await read(pid, 'limits')))
+    return msg`its program ${name} has a CPU time limit, which counts from zero after a restore`;
+  return undefined;
+}
+
+/** An idle SQLite connection holds no lock. A deleted file cannot be opened a second time. */
+const mayBeDatabase = ({ path, link, isDeleted, isLocked, isReadWrite }: OpenFile): boolean =>
+  !isDeleted &&
+  !KERNEL_FILE.test(path) &&
+  (isLocked === true || (isReadWrite === true && !STANDARD_STREAM.test(link)));
+
+export const identityObstacle = (risk: Localizable | undefined): Localizable | undefined =>
+  risk && msg`${risk}; it can move once that program has finished`;
