@@ -108,6 +108,8 @@ export const CheckpointServices = {
       keepsLocks: z.boolean().optional(),
       /** For a move whose target restores with `defersLocks`, as no release up to 0.3.0 does. */
       defersLocks: z.boolean().optional(),
+      /** For a move: the result of the target's `checkpoint.reserve`. */
+      keepsIdentity: z.boolean().optional(),
       /** Without this, a move frees no lock: it fails with `details.holdsLocks`. */
       areOthersFrozen: z.boolean().optional(),
       /** The task's latest pre-dump. Only the pages that were written since are saved. */
@@ -130,7 +132,12 @@ export const CheckpointServices = {
   /** Target: checks that such a task can be restored here, and makes room for its files in `folder`. */
   'checkpoint.reserve': {
     params: Checkpoint.extend({ profile: TaskProfile }),
-    result: z.object({ folder: z.string(), wantedFiles: WantedFiles.optional() }),
+    result: z.object({
+      folder: z.string(),
+      wantedFiles: WantedFiles.optional(),
+      /** It keeps device numbers, start times and CPU time, as no release up to 0.4.0 does. */
+      keepsIdentity: z.boolean().optional(),
+    }),
   },
   /** Target: gives a file at least this size, at the agent's expense. The supervisor then overwrites it. */
   'checkpoint.allocate': {

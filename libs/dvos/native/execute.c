@@ -1,6 +1,8 @@
 /* What the child does between fork and exec. */
 #include "init.h"
 
+#include "identity/table.h"
+
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 
@@ -63,6 +65,19 @@ static bool take_callers_command(Command *command) {
   return caller_fetch_command(command, &body) && command_parse(command, buffer_data(&body), body.length);
 }
 
+#ifdef __x86_64__
+#define MUSL_LOADER "/lib/ld-musl-x86_64.so.1"
+#else
+#define MUSL_LOADER "/lib/ld-musl-aarch64.so.1"
+#endif
+
+/* musl ignores /etc/ld.so.preload. An image with glibc's cache is left alone, even if it has musl too. */
+static void preload_for_musl(void) {
+  if (access(MUSL_LOADER, F_OK) < 0 || access("/etc/ld.so.cache", F_OK) == 0 || access(IDENTITY_LIBRARY, F_OK) < 0) return;
+  char *own = getenv("LD_PRELOAD") ?: "", *list;
+  if (!strstr(own, IDENTITY_LIBRARY) && asprintf(&list, "%s%s" IDENTITY_LIBRARY, own, *own ? ":" : "") > 0) setenv("LD_PRELOAD", list, 1);
+}
+
 static int report(int fd) {
   int error = errno;
   if (write(fd, &error, sizeof error) < 0) errno = error;
@@ -84,6 +99,7 @@ void execute(Command *command, const int streams[STREAMS], int report_fd) {
     fail(EXIT_OWN_FAILURE, "cannot get the command from `on`");
   }
   environ = command->environment;
+  preload_for_musl();
   if (chdir(command->directory) < 0) {
     fail(126, "cannot enter the directory %s: %s", command->directory, strerror(report(report_fd)));
   }

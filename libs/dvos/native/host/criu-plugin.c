@@ -2,7 +2,7 @@
  * A plugin of CRIU 4 (criu/plugin.c finds its hooks by name). It keeps a task's waits going through a checkpoint, saves what CRIU
  * would lose, and holds a restored task for the agent's comparison.
  */
-#include "stopped-task.h"
+#include "identity.h"
 #include "waits.h"
 
 #include <errno.h>
@@ -35,7 +35,8 @@ static bool inspect(pid_t init) {
   /* An older target restores only the terminal data that CRIU has saved. */
   bool takes_queues = !getenv("DRVS_OLDER_TARGET");
   FILE *facts = fopen(in_checkpoint("dump.facts"), "we");
-  if (!facts || !list_processes(init) || !write_kernel_facts(facts) || !take_terminals(facts, takes_queues) || fclose(facts) != 0) return false;
+  if (!facts || !list_processes(init) || !write_kernel_facts(facts) || !save_identity(facts)) return false;
+  if (!take_terminals(facts, takes_queues) || fclose(facts) != 0) return false;
   if (!takes_queues) return true;
   FILE *image = fopen(in_checkpoint("images/terminals.img"), "we");
   return image && save_terminals(image) && fclose(image) == 0;

@@ -77,6 +77,14 @@ int setgroups(size_t count, const gid_t *groups) {
   return 0;
 }
 
+/* For a fork of CRIU that is about to become a zombie (criu-process-tree.c). The comparison notices a failure. */
+void take_task_ids(void) {
+  gid_t gids[MAX_GIDS];
+  read_gids(gids);
+  syscall(SYS_setresgid, gids[0], gids[0], gids[0]);
+  syscall(SYS_setresuid, task_uid(), task_uid(), task_uid());
+}
+
 /* CRIU calls it for a descriptor with F_SETOWN, and the kernel then resets the fsuid. */
 int setresuid(uid_t real, uid_t effective, uid_t saved) {
   if (syscall(SYS_setresuid, real, effective, saved) < 0) return -1;

@@ -11,6 +11,7 @@
 
 /* Set in the forks of CRIU that are inside the task (criu-preload.c). */
 extern bool is_acting_as_task;
+void take_task_ids(void);
 /* criu-terminals.c */
 void take_controlling_terminal(pid_t session);
 
@@ -38,8 +39,22 @@ pid_t getsid(pid_t process) {
   return syscall(SYS_getsid, process);
 }
 
+/* CRIU lets a zombie die as root, by one of the two calls below. Its parent could then not signal it or its group. */
+static void prepare_zombie(void) {
+  if (!is_listed_in("DRVS_ZOMBIES")) return;
+  take_task_ids();
+  /* A change of ids resets the flag with which CRIU has prevented a core dump. */
+  prctl(PR_SET_DUMPABLE, 0);
+}
+
+int kill(pid_t process, int signal) {
+  if (process == syscall(SYS_getpid)) prepare_zombie();
+  return syscall(SYS_kill, process, signal);
+}
+
 /* CRIU keeps seven bits of a zombie's exit code. */
 void exit(int code) {
+  prepare_zombie();
   if (is_listed_in("DRVS_HIGH_EXIT_CODES")) _exit(code | 0x80);
   ((void (*)(int))dlsym(RTLD_NEXT, "exit"))(code);
   __builtin_unreachable();

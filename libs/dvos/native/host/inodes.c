@@ -1,10 +1,11 @@
 /*
  * Keeps the inode numbers of the files and folders in a tmpfs that CRIU copies with tar. SQLite and others check them.
  *
- *     drvs-inodes list FOLDER >> ARCHIVE          appends the numbers after the archive's end, where tar ignores them
- *     drvs-inodes create FOLDER MAX < ARCHIVE     creates the files empty, for `tar --overwrite` to fill; those above MAX get new numbers
+ *     drvs-inodes list FOLDER >> ARCHIVE              appends the numbers after the archive's end, where tar ignores them
+ *     drvs-inodes create FOLDER MAX USED < ARCHIVE    creates the files empty, for `tar --overwrite` to fill; those above MAX get new numbers
  *
  * Since Linux 5.9 each tmpfs numbers its inodes in sequence, so the files are created in that order, and the gaps are used up.
+ * So are the numbers up to USED: a program may remember that of a deleted file, and would take a new file for that one.
  * The list has an entry `NUMBER TYPE PATH\0` for each name, parents first, and then a Trailer.
  */
 #define _GNU_SOURCE
@@ -78,20 +79,20 @@ static const char *draft_of(const Entry *entry) {
   return name;
 }
 
-static int create(unsigned long max_inode) {
+static int create(unsigned long max_inode, unsigned long used) {
   Entry *entries = NULL;
   size_t count = read_entries(&entries);
-  if (count == 0) return 0;
   struct stat top;
-  Entry *sorted = malloc(count * sizeof *sorted);
+  Entry *sorted = malloc((count + 1) * sizeof *sorted);
   if (!sorted || stat(".", &top) < 0) err(1, "cannot begin");
-  qsort(memcpy(sorted, entries, count * sizeof *sorted), count, sizeof *sorted, by_inode);
+  if (count > 0) qsort(memcpy(sorted, entries, count * sizeof *sorted), count, sizeof *sorted, by_inode);
   unsigned long next = top.st_ino + 1;
   for (const Entry *entry = sorted; entry < sorted + count; entry++) {
     if (entry > sorted && entry[-1].inode == entry->inode) continue;
     while (next++ < entry->inode && entry->inode <= max_inode) close(open(".", O_TMPFILE | O_WRONLY, 0600));
     if ((entry->type == 'd' ? mkdir(draft_of(entry), 0700) : mknod(draft_of(entry), S_IFREG | 0600, 0)) < 0) err(1, "%s", entry->path);
   }
+  while (next++ <= used && used <= max_inode) close(open(".", O_TMPFILE | O_WRONLY, 0600));
   for (const Entry *entry = entries; entry < entries + count; entry++) {
     if ((entry->type == 'd' ? rename : link)(draft_of(entry), entry->path) < 0) err(1, "%s", entry->path);
   }
@@ -101,7 +102,7 @@ static int create(unsigned long max_inode) {
 
 int main(int count, char **arguments) {
   bool is_listing = count == 3 && strcmp(arguments[1], "list") == 0;
-  if (!is_listing && count != 4) errx(2, "usage: drvs-inodes list FOLDER | create FOLDER MAX");
+  if (!is_listing && count != 5) errx(2, "usage: drvs-inodes list FOLDER | create FOLDER MAX USED");
   if (chdir(arguments[2]) < 0) err(1, "%s", arguments[2]);
-  return is_listing ? list() : create(strtoul(arguments[3], NULL, 10));
+  return is_listing ? list() : create(strtoul(arguments[3], NULL, 10), strtoul(arguments[4], NULL, 10));
 }

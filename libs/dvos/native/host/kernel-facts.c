@@ -24,8 +24,7 @@ enum { MAX_DATAGRAMS = 65536, MAX_SEMAPHORES = 65536 };
 
 static FILE *facts;
 
-/* Runs `work` in one of the task's namespaces. */
-static bool in_namespace(const char *kind, void (*work)(void)) {
+bool in_namespace(const char *kind, void (*work)(void)) {
   char path[64];
   snprintf(path, sizeof path, "/proc/self/ns/%s", kind);
   int own = open(path, O_RDONLY | O_CLOEXEC);

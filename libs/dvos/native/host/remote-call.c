@@ -45,15 +45,9 @@ static bool access_memory(__typeof__(process_vm_readv) *transfer, pid_t process,
 
 /* Every vDSO contains the instruction, so no code of the process has to be overwritten. Returns its address, or 0. */
 static uint64_t find_instruction(pid_t process) {
-  char path[32];
-  snprintf(path, sizeof path, "/proc/%d/auxv", process);
-  FILE *vector = fopen(path, "re");
-  if (!vector) return 0;
-  uint64_t entry[2] = {0};
-  while (entry[0] != AT_SYSINFO_EHDR && fread(entry, sizeof entry, 1, vector) == 1) continue;
-  fclose(vector);
+  uint64_t vdso = auxiliary_value(process, AT_SYSINFO_EHDR);
   uint8_t code[PAGE_BYTES];
-  for (uint64_t page = entry[1]; page < entry[1] + MAX_VDSO_PAGES * PAGE_BYTES; page += PAGE_BYTES) {
+  for (uint64_t page = vdso; page < vdso + MAX_VDSO_PAGES * PAGE_BYTES; page += PAGE_BYTES) {
     if (!access_memory(process_vm_readv, process, page, code, sizeof code)) break;
     for (size_t at = 0; at + sizeof INSTRUCTION <= sizeof code; at += INSTRUCTION_ALIGNMENT) {
       if (memcmp(code + at, INSTRUCTION, sizeof INSTRUCTION) == 0) return page + at;

@@ -8,7 +8,7 @@
  *     tty PID FD FLAGS                         open /dev/tty as that descriptor
  *     lock PID FD KIND MODE START LENGTH       KIND and MODE as in /proc/locks
  */
-#include "stopped-task.h"
+#include "identity.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -104,6 +104,7 @@ void hold_restored_task(pid_t init) {
   for_each_repair(repair);
   FILE *facts = fopen(in_checkpoint("restore.facts"), "we");
   require(facts && list_processes(init) && write_kernel_facts(facts), "inspect it");
+  require(restore_identity(facts), "keep its device numbers and times");
   require(take_terminals(facts, has("images/terminals.img")) && refill_terminals() && fclose(facts) == 0, "inspect its terminals");
   await_decision();
 }

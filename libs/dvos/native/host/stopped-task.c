@@ -83,6 +83,17 @@ int copy_descriptor(const Process *process, int fd) {
   return copy;
 }
 
+unsigned long auxiliary_value(pid_t process, unsigned long type) {
+  char path[32];
+  snprintf(path, sizeof path, "/proc/%d/auxv", process);
+  FILE *vector = fopen(path, "re");
+  if (!vector) return 0;
+  unsigned long entry[2] = {0};
+  while (entry[0] != type && fread(entry, sizeof entry, 1, vector) == 1) continue;
+  fclose(vector);
+  return entry[0] == type ? entry[1] : 0;
+}
+
 const char *in_checkpoint(const char *name) {
   static char path[PATH_MAX];
   snprintf(path, sizeof path, "%s/%s", getenv("DRVS_CHECKPOINT"), name);

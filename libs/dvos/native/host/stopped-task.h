@@ -25,6 +25,8 @@ void for_each_thread(pid_t process, void (*work)(pid_t thread));
 void for_each_descriptor(void (*work)(const Process *process, int fd, const char *target));
 /* Returns a descriptor of the same open file, or -1. */
 int copy_descriptor(const Process *process, int fd);
+/* An entry of the auxiliary vector, such as AT_PHDR; 0 if there is none. */
+unsigned long auxiliary_value(pid_t process, unsigned long type);
 /* The path of a file in the checkpoint's folder (checkpoint-folder.ts), valid until the next call. */
 const char *in_checkpoint(const char *name);
 #define EMPTY_HASH 2166136261U
@@ -33,6 +35,8 @@ unsigned add_to_hash(unsigned hash, const void *bytes, size_t count);
 
 /* kernel-facts.c */
 
+/* Runs `work` in one of the task's namespaces. */
+bool in_namespace(const char *kind, void (*work)(void));
 /* Writes the state that /proc does not show, as lines of `name<TAB>value` (task-snapshot.ts). */
 bool write_kernel_facts(FILE *facts);
 /* Sets the pid that the task's next process gets, unless `wanted` is 0. Returns the former one, or -1. */

@@ -4,6 +4,8 @@
 void wait_continue(pid_t thread, bool has_restart_block) { (void)thread, (void)has_restart_block; }
 void wait_admit_signals(pid_t thread) { (void)thread; }
 #else
+#include "identity.h"
+
 #include <errno.h>
 #include <linux/futex.h>
 #include <stdint.h>
@@ -135,10 +137,20 @@ static Wait wait_of(pid_t thread, int call, Registers *r) {
   }
 }
 
+/* The task's preloaded library then transfers the rest (../identity/transfers.c). */
+static void note_short_transfer(pid_t thread, int call, const Registers *r) {
+  bool is_transfer = call == SYS_write || call == SYS_sendto || (call == SYS_recvfrom && r->r10 & MSG_WAITALL);
+  Table *table = is_transfer && (long)r->rax > 0 && r->rax < r->rdx ? map_table(thread) : NULL;
+  if (!table) return;
+  table->short_transfers++;
+  unmap_table(table);
+}
+
 void wait_continue(pid_t thread, bool has_restart_block) {
   Registers r;
   if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || (int)r.orig_rax < 0) return;
   int call = r.orig_rax;
+  note_short_transfer(thread, call, &r);
   long code = -(long)r.rax;
   uint64_t now = ticks_of(thread), since = r.orig_rax >> CODE_SHIFT ? r.orig_rax >> TIME_SHIFT : now;
   if (code == EINTR || (code == ERESTART_RESTARTBLOCK && !has_restart_block)) {

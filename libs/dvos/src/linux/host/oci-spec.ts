@@ -38,6 +38,8 @@ export interface OciOptions {
   binds: readonly Bind[];
   /** Connects the network namespace, at a start and at a restore. */
   networkHook?: OciHook;
+  /** Runs as the container's root, when the mounts of a new container are in place. */
+  setupHook?: OciHook;
   maxOpenFiles?: number;
   /** Its programs may enable AMX, so it cannot be saved. */
   allowsAmx?: boolean;
@@ -81,7 +83,10 @@ export function ociSpec(options: OciOptions) {
       ),
       ...options.binds.map(bindMount),
     ],
-    hooks: { createRuntime: options.networkHook ? [options.networkHook] : [] },
+    hooks: {
+      createRuntime: options.networkHook ? [options.networkHook] : [],
+      createContainer: options.setupHook && [options.setupHook],
+    },
     linux: {
       namespaces: NAMESPACES.map((type) => ({ type })),
       uidMappings: idMappings(firstUid, site && new Map([[site.uid, site.uid]])),
@@ -129,7 +134,7 @@ function kernelMounts(memoryBytes: number) {
   const size = (share: number) => `size=${Math.ceil((memoryBytes * share) / 1_024)}k`;
   return [
     mount('proc', '/proc', 'nodev', 'noexec'),
-    mount('tmpfs', '/dev', 'mode=755', 'size=1m'),
+    mount('tmpfs', '/dev', 'mode=755', 'size=4m'),
     mount('devpts', '/dev/pts', 'noexec', 'newinstance', 'ptmxmode=0666', 'mode=0620', `gid=${TTY_GID}`),
     mount('tmpfs', '/dev/shm', 'nodev', 'mode=1777', size(1 / 4)),
     mount('tmpfs', '/tmp', 'nodev', 'mode=1777', size(1 / 2)),

@@ -16,6 +16,7 @@ import { hostUid } from '../../supervisor/host/spec.js';
 import { ContainerImages } from './containers/container-images.js';
 import { mountContainer } from './containers/container-root.js';
 import { DiskBrake } from './disk-brake.js';
+import { identityHook } from './identity-library.js';
 import { coresOf } from './job-cores.js';
 import { maxOpenFiles } from './node.js';
 import { ociSpec } from './oci-spec.js';
@@ -183,6 +184,7 @@ export class SliceTasks {
         { source: task.linkFolder, destination: '/.drvs/link' },
       ],
       networkHook: slice.network.hook(identity.slot, { isConnected: isNew }),
+      setupHook: isNew ? identityHook(root, slice.sources.programs) : undefined,
       maxOpenFiles: maxOpenFiles(),
       allowsAmx: slice.node.allowsAmx,
     });
@@ -224,6 +226,7 @@ export class SliceTasks {
     if (this.#tasks.size > 0) this.#updateView();
     const usages = new Map(this.all.map((task) => [task, task.usage()]));
     for (const task of this.all) if (task.wasStarted) task.updateView();
+    for (const task of this.all) task.cpuTimeLimits.enforce();
     this.#oomScores.update(usages, this.limits.memoryMiB * MIB);
     this.limits.noteCpuUse(usages);
     return [...usages].map(([task, usage]) =>

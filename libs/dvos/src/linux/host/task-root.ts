@@ -21,6 +21,7 @@ import { hostMounts } from '../../host/mount-table.js';
 import { RESOLV_CONF } from '../../host/network/slice-network.js';
 import { PROGRAM_FOLDERS } from '../../supervisor/host/support.js';
 import { ACTIVATION_SCRIPT } from '../../supervisor/init/settings.js';
+import { IDENTITY_FOLDER, IDENTITY_LIBRARY, PRELOAD_LIST } from './identity-library.js';
 
 /** All that tasks see of /sys. MPI and numerical libraries read it. */
 export const CPU_TOPOLOGY = '/sys/devices/system/cpu';
@@ -112,6 +113,11 @@ export async function generateRoot(
   else etc('passwd', systemAccountsOf(image));
   etc('group', accounts('group', image));
   symlinkSync('../tmp', join(root, 'var/tmp'));
+  writeReadable(
+    join(root, PRELOAD_LIST),
+    [...imageLines(image, 'ld.so.preload'), `${IDENTITY_LIBRARY}\n`].join('\n'),
+  );
+  symlinkSync(`..${IDENTITY_FOLDER}/${basename(PRELOAD_LIST)}`, join(root, 'etc/ld.so.preload'));
   if (image === null) return addHostFiles(root);
   // An image's /etc/profile usually resets PATH.
   makePublicFolder(join(root, 'etc/profile.d'));
@@ -187,17 +193,20 @@ export function writeReadable(path: string, content: string | Uint8Array): void 
   chmodSync(path, 0o644);
 }
 
-/** Ours, and those of the image with other names and numbers. A link in the image could lead to the host's, so none is followed. */
+/** The lines of a file in the image's /etc. A link in the image could lead to the host's, so none is followed. */
+function imageLines(image: string | null, name: string): string[] {
+  if (image === null || !lstatSync(join(image, 'etc'), { throwIfNoEntry: false })?.isDirectory()) return [];
+  const path = join(image, 'etc', name);
+  const stat = lstatSync(path, { throwIfNoEntry: false });
+  return stat?.isFile() && stat.size <= MAX_FILE_BYTES
+    ? readFileSync(path, 'utf8').split('\n').filter(Boolean)
+    : [];
+}
+
+/** Ours, and those of the image with other names and numbers. */
 function accounts(file: keyof typeof ACCOUNTS, image: string | null): string {
   const ours = ACCOUNTS[file];
-  const lines = [...ours];
-  if (image !== null && lstatSync(join(image, 'etc'), { throwIfNoEntry: false })?.isDirectory()) {
-    const path = join(image, 'etc', file);
-    const stat = lstatSync(path, { throwIfNoEntry: false });
-    const theirs =
-      stat?.isFile() && stat.size <= MAX_FILE_BYTES ? readFileSync(path, 'utf8').split('\n') : [];
-    const shares = (a: string, b: string) => [0, 2].some((at) => a.split(':')[at] === b.split(':')[at]);
-    for (const line of theirs) if (line !== '' && !ours.some((own) => shares(own, line))) lines.push(line);
-  }
-  return `${lines.join('\n')}\n`;
+  const shares = (a: string, b: string) => [0, 2].some((at) => a.split(':')[at] === b.split(':')[at]);
+  const theirs = imageLines(image, file).filter((line) => !ours.some((own) => shares(own, line)));
+  return `${[...ours, ...theirs].join('\n')}\n`;
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Reservation, TaskIdentity, TaskUsage } from '@drvs/contracts';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import type { SliceFolder } from '../../supervisor/host/slice-folder.js';
+import { CpuTimeLimits } from './cpu-time-limits.js';
 import type { Bind } from './oci-spec.js';
 import { type RuncOptions, runc } from './runc.js';
 import { ShareView } from './share-view.js';
@@ -19,6 +20,7 @@ export class Task {
   readonly linkFolder: string;
   /** Of a job's task, which sees its reservation in place of the slice. */
   readonly view: ShareView | undefined;
+  readonly cpuTimeLimits: CpuTimeLimits;
 
   constructor(
     readonly identity: TaskIdentity,
@@ -31,6 +33,7 @@ export class Task {
     this.pidFile = join(this.bundle, 'init.pid');
     this.linkFolder = join(folder.link, String(identity.pid));
     this.view = identity.reservation && new ShareView(this.bundle);
+    this.cpuTimeLimits = new CpuTimeLimits(this.bundle);
   }
 
   /** A job's reservation, and the memory of the libraries that a move has brought along, for which it did not ask. */

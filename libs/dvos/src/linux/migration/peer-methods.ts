@@ -35,7 +35,7 @@ const MigrationMethods = {
   },
   /** Target to source, which saves the task. Chunks: see image-stream.ts. */
   'migration.send': {
-    params: Deferring.extend({ wantedFiles: WantedFiles.optional() }),
+    params: Deferring.extend({ wantedFiles: WantedFiles.optional(), keepsIdentity: z.boolean().optional() }),
     result: z.array(CheckpointFile),
   },
   /** The source ends its frozen copy. */

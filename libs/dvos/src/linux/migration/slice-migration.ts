@@ -45,6 +45,8 @@ interface Attempt extends Checkpoint {
   /** The host's files of which the target has other versions. */
   wantedFiles?: string[];
   hasHostFiles?: boolean;
+  /** Whether the target's agent keeps device numbers, start times and CPU time. */
+  keepsIdentity?: boolean;
 }
 
 export class SliceMigration {
@@ -274,10 +276,10 @@ export class SliceMigration {
     if (signal.aborted) await this.slice.tasks.remove(task.pid);
     const attempt = this.#begin(id, task);
     attempt.isHeld = true;
-    const { folder, wantedFiles } = await this.#track(attempt, () =>
+    const { folder, wantedFiles, keepsIdentity } = await this.#track(attempt, () =>
       this.agent('checkpoint.reserve', { id, profile }),
     );
-    Object.assign(attempt, { folder, wantedFiles });
+    Object.assign(attempt, { folder, wantedFiles, keepsIdentity });
     return {};
   }
 
@@ -291,6 +293,7 @@ export class SliceMigration {
       keepsLocks,
       defersLocks: attempt.defersLocks,
       wantedFiles: attempt.wantedFiles,
+      keepsIdentity: attempt.keepsIdentity,
       parent: attempt.parents.at(-1)?.id,
       areOthersFrozen: this.#frozenFor === task.pid,
     };
@@ -318,7 +321,7 @@ export class SliceMigration {
     expectedBytes?: number,
   ): Promise<{ bytes: number }> {
     const { peers } = this;
-    const { id, ended, defersLocks, wantedFiles } = attempt;
+    const { id, ended, defersLocks, wantedFiles, keepsIdentity } = attempt;
     using receiver = new ImageReceiver(checkpoint.folder, (file) =>
       this.#allocate(attempt, file, checkpoint.id),
     );
@@ -328,7 +331,7 @@ export class SliceMigration {
     };
     const options = { ...NO_TIMEOUT, signal: ended.signal, onChunk };
     checkpoint.files = await (checkpoint === attempt
-      ? callPeer(peers, source, 'migration.send', { id, defersLocks, wantedFiles }, options)
+      ? callPeer(peers, source, 'migration.send', { id, defersLocks, wantedFiles, keepsIdentity }, options)
       : callPeer(
           peers,
           source,

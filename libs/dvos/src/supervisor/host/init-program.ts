@@ -30,6 +30,13 @@ const OVERRIDES = [
   'apptainer',
   'singularity',
 ];
+const IDENTITY_SOURCES = join(SOURCES, 'identity');
+/** The library must need no other one, load under old loaders, and pass calls on with tail calls. */
+const IDENTITY_FLAGS = [
+  ...['-O2', '-shared', '-fPIC', '-fvisibility=hidden', '-fno-omit-frame-pointer'],
+  ...['-nostdlib', '-ffreestanding', '-fno-stack-protector'],
+  '-Wl,-z,defs,-z,noseparate-code,-z,norelro,-Bsymbolic,--hash-style=both',
+];
 const COMPILE_TIMEOUT_MS = 300_000;
 
 /** @returns the folder that tasks see as `/.drvs/bin`. A folder never changes, because running tasks use it. */
@@ -38,6 +45,10 @@ export function initProgramFolder(): Promise<string> {
     const preload = join(SOURCES, 'df-preload.c');
     await compile(join(folder, 'drvs-init'), ['-static', ...files.filter((file) => file !== preload)]);
     await compile(join(folder, 'df-preload.so'), ['-shared', '-fPIC', '-nostdlib', preload]);
+    await compile(join(folder, 'identity.so'), [
+      ...IDENTITY_FLAGS,
+      ...(await sourcesIn(IDENTITY_SOURCES)).filter(isUnit),
+    ]);
     for (const name of GUEST_COMMANDS) await symlink('drvs-init', join(folder, name));
     await mkdir(join(folder, 'slurm'));
     await chmod(join(folder, 'slurm'), 0o755);
@@ -58,22 +69,29 @@ export function hostProgramFolder(): Promise<string> {
       '-shared',
       '-fPIC',
       ...[
+        'criu-boot-clock.c',
         'criu-preload.c',
         'criu-process-tree.c',
         'criu-ptrace.c',
         'criu-stream.c',
         'criu-terminals.c',
+        'identity-table.c',
         'waits.c',
       ].map(source),
       '-ldl',
     ]);
-    await compile(join(folder, 'drvs-thaw'), ['-static', source('thaw.c'), source('waits.c')]);
+    await compile(join(folder, 'drvs-thaw'), [
+      '-static',
+      ...['thaw.c', 'identity-table.c', 'waits.c'].map(source),
+    ]);
     await compile(join(folder, 'drvs-plugin.so'), [
       '-shared',
       '-fPIC',
       // CRIU exports its own functions, which would take the place of ours with the same names.
       '-fvisibility=hidden',
       ...['criu-plugin.c', 'kernel-facts.c', 'remote-call.c', 'restore-hold.c'].map(source),
+      ...['identity.c', 'identity-files.c', 'identity-libraries.c'].map(source),
+      ...['identity-table.c', 'identity-times.c'].map(source),
       ...['stopped-task.c', 'terminals.c', 'waits.c'].map(source),
     ]);
   });
@@ -94,22 +112,29 @@ export async function routerProgram(): Promise<string> {
   return join(await build(name, join(SOURCES, 'router'), make), name);
 }
 
-/** The folder is named after the sources, and is made once. */
+const isUnit = (path: string): boolean => path.endsWith('.c');
+
+async function sourcesIn(folder: string): Promise<string[]> {
+  const names = (await readdir(folder)).filter((each) => /\.[ch]$/.test(each));
+  return names.sort().map((name) => join(folder, name));
+}
+
+/** The folder is named after the sources, and is made once. Several programs use those of the identity library too. */
 async function build(
   name: string,
   sources: string,
   make: (folder: string, files: string[]) => Promise<void>,
 ): Promise<string> {
-  const names = (await readdir(sources)).filter((each) => /\.[ch]$/.test(each)).sort();
+  const own = await sourcesIn(sources);
+  const names = own.map((path) => basename(path));
   const hash = createHash('sha256').update(
-    JSON.stringify([FLAGS, GUEST_COMMANDS, OVERRIDES, names, process.arch]),
+    JSON.stringify([FLAGS, IDENTITY_FLAGS, GUEST_COMMANDS, OVERRIDES, names, process.arch]),
   );
-  for (const each of names) hash.update(await readFile(join(sources, each)));
+  for (const path of [...own, ...(await sourcesIn(IDENTITY_SOURCES))]) hash.update(await readFile(path));
   const folder = join(programsFolder(), `${name}-${hash.digest('hex').slice(0, 16)}`);
-  const files = names.filter((each) => each.endsWith('.c')).map((each) => join(sources, each));
   await installOnce(folder, async () => {
     await mkdir(folder);
-    await make(folder, files);
+    await make(folder, own.filter(isUnit));
   });
   return folder;
 }

@@ -205,6 +205,11 @@ export class CheckpointHost {
     if (this.slice.isPinned || task.identity.reservation) await this.tasks.pin(task);
   }
 
+  /** @param facts of its restore */
+  continueCpuLimits(pid: number, facts: Record<string, string>): void {
+    this.tasks.get(pid).cpuTimeLimits.record(facts);
+  }
+
   async remove(pid: number): Promise<void> {
     await this.tasks.remove(pid);
   }

@@ -29,9 +29,10 @@ export class CheckpointImages {
     return path === undefined ? Buffer.alloc(0) : readFileSync(path);
   }
 
-  /** The mount points of the task's namespace, whose number is in the file's name. */
-  readMounts(): Buffer {
-    const name = readdirSync(this.folder).find((each) => /^mountpoints-\d+\.img$/.test(each));
+  /** The table of one of the task's namespaces, whose number is in the file's name. */
+  readOfNamespace(table: 'mountpoints' | 'timens'): Buffer {
+    const pattern = new RegExp(`^${table}-\\d+\\.img$`);
+    const name = readdirSync(this.folder).find((each) => pattern.test(each));
     return name === undefined ? Buffer.alloc(0) : this.read(name);
   }
 

@@ -17,6 +17,7 @@ import {
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import type { z } from 'zod';
 import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
+import { hasIdentityLibrary } from '../identity-library.js';
 import type { Task } from '../task.js';
 import {
   type Bundle,
@@ -32,7 +33,7 @@ import { requireSavableRegisters } from './cpu-profile.js';
 import { dirtyBytesOf } from './dirty-memory.js';
 import { runInHome } from './home-commands.js';
 import { bytesOf, HostFileCopies, MAX_COPIED_BYTES } from './host-files.js';
-import { identityObstacle } from './identity-risks.js';
+import { identityObstacle, olderTargetObstacle } from './identity-risks.js';
 import { explainRefusal, pinnedError } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
 import { RestoredFiles } from './restored-files.js';
@@ -42,7 +43,14 @@ import { SavedProcesses } from './saved-processes.js';
 import { socketPaths } from './shared-files.js';
 import { requireSavableFiles, SourceFiles } from './source-files.js';
 import { packState, unpackState } from './state-archive.js';
-import { type NodeProfile, nodeProfile, requireCompatible, taskProfile } from './task-profile.js';
+import {
+  NEEDS_IDENTITY,
+  type NodeProfile,
+  nodeProfile,
+  requireCompatible,
+  taskProfile,
+} from './task-profile.js';
+import { restoreAffinity } from './thread-affinity.js';
 
 /** CRIU restores a task inside its cgroup. */
 const RESTORE_OVERHEAD_BYTES = 16 * 1_048_576;
@@ -117,6 +125,7 @@ export class Checkpoints {
       );
       profile.folders = this.host.siteFoldersOf(pid);
       profile.canCopyFiles = mayStream;
+      if (!mayStream && hasIdentityLibrary(pids)) profile.image += NEEDS_IDENTITY;
       profile.holdsLocks = holdsSharedLock(await openFilesOf(pids));
       const { store } = this.host;
       const bytes = expectedBytes ?? profile.bytes;
@@ -157,6 +166,7 @@ export class Checkpoints {
       keepsRunning,
       keepsLocks,
       defersLocks,
+      keepsIdentity,
       areOthersFrozen,
       parent: parentId,
       wantedFiles,
@@ -180,6 +190,10 @@ export class Checkpoints {
         folder.dump({ ...runtime, variables }, this.host.containerOf(task.pid), keepsRunning, parent),
       );
       await new SavedProcesses(folder).record();
+      if (purpose === 'move' && !keepsIdentity) {
+        const obstacle = await olderTargetObstacle(folder.factsOf('dump') ?? {});
+        if (obstacle !== undefined) throw pinnedError(obstacle);
+      }
       const { holdsLocks } = await files.record(this.host.processesOf(task.pid), purpose, siteFolders);
       const freesLocks = holdsLocks && purpose === 'move';
       if (freesLocks && !areOthersFrozen)
@@ -241,7 +255,10 @@ export class Checkpoints {
     });
   }
 
-  reserve(id: string, profile: TaskProfile): Promise<{ folder: string; wantedFiles: string[] }> {
+  reserve(
+    id: string,
+    profile: TaskProfile,
+  ): Promise<{ folder: string; wantedFiles: string[]; keepsIdentity: true }> {
     return this.#queue.run(id, async () => {
       await this.host.runtime();
       const wanted = await requireCompatible(profile, await this.#nodeProfile());
@@ -253,7 +270,7 @@ export class Checkpoints {
       if (profile.isStreamed) folder.markStreamed(this.host.uid);
       this.#arriving.set(id, memoryBytes);
       await this.host.store.allocateSpares(id, profile.largeProcessBytes);
-      return { folder: folder.images, wantedFiles: wanted.map(({ path }) => path) };
+      return { folder: folder.images, wantedFiles: wanted.map(({ path }) => path), keepsIdentity: true };
     });
   }
 
@@ -415,6 +432,8 @@ export class Checkpoints {
   async #release(id: string, folder: CheckpointFolder, task: TaskIdentity): Promise<void> {
     await folder.takeLocks().catch(failed('restore'));
     await this.host.pin(task.pid);
+    await restoreAffinity(folder).catch(this.host.warn('CPU affinity not restored'));
+    if (!folder.isReleased('restore')) this.host.continueCpuLimits(task.pid, folder.factsOf('restore') ?? {});
     await this.host.connect(task);
     await folder.release('restore').catch(failed('restore'));
     this.#restoring.delete(id);

@@ -25,7 +25,7 @@ const tar = (inodes: string): string => `for word; do
 done
 PATH=${SYSTEM_PATH}
 if [ "$1" = --create ]; then tar --xattrs --xattrs-include='user.*' --format=posix "$@" && exec '${inodes}' list "$folder"; exit 1; fi
-[ -z "$DRVS_MAX_INODE" ] || '${inodes}' create "$folder" "$DRVS_MAX_INODE" || exit 1
+[ -z "$DRVS_MAX_INODE" ] || '${inodes}' create "$folder" "$DRVS_MAX_INODE" "$DRVS_USED_INODE" || exit 1
 exec tar --xattrs --overwrite "$@"`;
 
 /**

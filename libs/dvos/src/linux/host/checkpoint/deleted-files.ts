@@ -104,7 +104,7 @@ export class DeletedFiles {
     const renamed = withNames(table, names);
     if (replaced.size === 0) return renamed;
     this.#giveReplacedToTask();
-    return onMount(renamed, replaced, this.images.readMounts(), '/tmp');
+    return onMount(renamed, replaced, this.images.readOfNamespace('mountpoints'), '/tmp');
   }
 
   get #replacedGhosts(): string[] {

@@ -1,11 +1,13 @@
 /**
- * A restore gives a task new device numbers, start times and CPU clocks. This module finds the processes that would notice, and that
- * the change could harm.
+ * A restore gives a task new device numbers, start times and CPU clocks. The identity library hides that from the processes that use it.
+ * This module finds the others, if the change could harm them.
  */
 import { readFile, readlink } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { type Localizable, msg } from '@drvs/contracts';
+import { IDENTITY_FOLDER, IDENTITY_LIBRARY } from '../identity-library.js';
 import { type OpenFile, openFilesOf } from './open-files.js';
+import { hostPidsOf } from './task-snapshot.js';
 
 /** They keep the device number of their source in memory, with no descriptor that shows where they are. */
 const COPIERS = new Set(['cp', 'mv', 'rsync']);
@@ -13,10 +15,17 @@ const COPIERS = new Set(['cp', 'mv', 'rsync']);
 const START_TIME_READERS = /\/(libjvm\.so|_psutil_linux\.)/;
 /** DRVS's own commands, which run from an unnamed copy (native/main.c). They depend on none of these values. */
 const OWN_PROGRAM = /^\/\.drvs\/bin\/drvs-init$|^\/dev\/shm\/(#\d+|\.drvs-).* \(deleted\)$/;
+/**
+ * Go calls the kernel directly, even in a dynamic program. Its runtime catches SIGURG, SIGPROF and the signals from 35 on, which
+ * shows without reading the program from a pool that may hang.
+ */
+const GO_SIGNALS = 0xffff_fffc_0440_0000n;
 const KERNEL_FILE = /^\/(proc|sys|dev(?!\/shm\/))\//;
 const STANDARD_STREAM = /\/fd\/[012]$/;
 
 export interface IdentityChange {
+  /** Whether the task has the identity library, and the restore updates its table. */
+  readonly isTranslated: boolean;
   /** Whether the file at this path gets another device number. */
   readonly isRenumbered: (path: string) => boolean;
 }
@@ -26,6 +35,7 @@ interface TaskProcess {
   readonly name: string;
   readonly parent: number;
   readonly maps: string;
+  readonly usesLibrary: boolean;
 }
 
 const read = (pid: number, file: string): Promise<string> =>
@@ -58,14 +68,20 @@ async function describe(pid: number): Promise<TaskProcess[]> {
   ]);
   if (status === '' || maps === '' || OWN_PROGRAM.test(program)) return [];
   const field = (name: string): string => new RegExp(`^${name}:\\t(.*)`, 'm').exec(status)?.[1] ?? '';
-  return [{ pid, name: field('Name'), parent: Number(field('PPid')), maps }];
+  const isGo = (BigInt(`0x${field('SigCgt')}`) & GO_SIGNALS) === GO_SIGNALS;
+  const usesLibrary = maps.includes(` ${IDENTITY_LIBRARY}\n`) && !isGo;
+  return [{ pid, name: field('Name'), parent: Number(field('PPid')), maps, usesLibrary }];
 }
 
 async function riskOf(
-  { pid, name, maps }: TaskProcess,
+  { pid, name, maps, usesLibrary }: TaskProcess,
   hasChildren: boolean,
-  { isRenumbered }: IdentityChange,
+  { isTranslated, isRenumbered }: IdentityChange,
 ): Promise<Localizable | undefined> {
+  // The marker of native/identity/tree-walks.c.
+  if (maps.includes(` ${IDENTITY_FOLDER}/walking\n`))
+    return msg`its program ${name} is walking a tree of files, and may skip those with a new device number`;
+  if (isTranslated && usesLibrary && !(await isReadingStartTime(pid, maps))) return undefined;
   const file = (await openFilesOf([pid])).find((each) => mayBeDatabase(each) && isRenumbered(each.path));
   if (file)
     return msg`its program ${name} has ${file.path} open, and may not recognize that file under a new device number`;
@@ -74,10 +90,15 @@ async function riskOf(
     return msg`its program ${name} is copying files, and may skip those with a new device number`;
   if (hasChildren && START_TIME_READERS.test(maps))
     return msg`its program ${name} may not recognize its child processes by their new start times`;
-  if (/^Max cpu time +\d/m.test(await read(pid, 'limits')))
+  if (!isTranslated && /^Max cpu time +\d/m.test(await read(pid, 'limits')))
     return msg`its program ${name} has a CPU time limit, which counts from zero after a restore`;
   return undefined;
 }
+
+/** Java reads /proc/PID/stat through stdio, which the library can correct only when the file is opened. */
+const isReadingStartTime = async (pid: number, maps: string): Promise<boolean> =>
+  maps.includes('/libjvm.so') &&
+  (await openFilesOf([pid])).some(({ path }) => /^\/proc\/\d+\/stat$/.test(path));
 
 /** An idle SQLite connection holds no lock. A deleted file cannot be opened a second time. */
 const mayBeDatabase = ({ path, link, isDeleted, isLocked, isReadWrite }: OpenFile): boolean =>
@@ -87,3 +108,12 @@ const mayBeDatabase = ({ path, link, isDeleted, isLocked, isReadWrite }: OpenFil
 
 export const identityObstacle = (risk: Localizable | undefined): Localizable | undefined =>
   risk && msg`${risk}; it can move once that program has finished`;
+
+/** For a target of release 0.4.0 or earlier, which leaves the library's table as it is. @param facts of the dump */
+export async function olderTargetObstacle(facts: Record<string, string>): Promise<Localizable | undefined> {
+  const risk =
+    Number(facts['#restores']) > 0
+      ? msg`it has moved before, and the target cannot keep its device numbers and times`
+      : await identityRisk(hostPidsOf(facts), { isTranslated: false, isRenumbered: () => true });
+  return risk && msg`${risk}; choose a node that has been upgraded`;
+}

@@ -13,6 +13,8 @@ const ACCESS_MODE = 3;
 const UNNAMED_FILE = 0o20000000;
 /** Each task has its own, and they move with it. */
 const PRIVATE = /^\/(tmp(\/|$)|dev\/shm(\/|$)|memfd:)/;
+/** Unlike a tmpfs, a scratch disk does not travel in memory. */
+export const TMPFS_MAGIC = 0x0102_1994;
 
 export interface OpenFile {
   /** As the task sees it. */

@@ -147,7 +147,10 @@ export class RestoredFiles {
   /** After `verify`: how the new device numbers, start times and CPU clocks could harm the restored task. */
   identityRisk(): Promise<Localizable | undefined> {
     const facts = this.folder.factsOf('restore') ?? {};
-    return identityRisk(hostPidsOf(facts), { isRenumbered: (path) => !this.#onSameDevice.has(path) });
+    return identityRisk(hostPidsOf(facts), {
+      isTranslated: '#restores' in facts && !('#renumbered' in facts),
+      isRenumbered: (path) => !this.#onSameDevice.has(path),
+    });
   }
 
   #noteDevices(saved: readonly SavedFile[], restored: readonly SavedFile[]): void {

@@ -4,6 +4,7 @@
  */
 
 import { msg } from '@drvs/contracts';
+import { clockVariables, saveClocks } from './boot-clock.js';
 import type { CheckpointFolder, RestorePlan } from './checkpoint-folder.js';
 import { CheckpointImages } from './checkpoint-images.js';
 import { type FileLock, savedLocks, withoutLocks } from './file-locks.js';
@@ -20,10 +21,11 @@ import { isRepairing } from './repairs.js';
 import { differencesOf, isOnlyDeleted } from './snapshot-comparison.js';
 import { TaskSnapshot, takeSnapshot } from './task-snapshot.js';
 import { controllingMasters, reopenings } from './terminals.js';
+import { saveAffinity } from './thread-affinity.js';
 
 const SNAPSHOT = 'snapshot.json';
 /** Up to which number the files of a tmpfs keep theirs. Each number, used or not, takes a few microseconds of the pause. */
-const KEPT_INODES = { always: 20_000, ifOpen: 4_000_000 };
+const MAX_KEPT_INODE = 4_000_000;
 const MAX_VALUE_CHARACTERS = 160;
 
 export class SavedProcesses {
@@ -43,6 +45,10 @@ export class SavedProcesses {
         msg`its process ${facts['#undo']} may have changed a System V semaphore with SEM_UNDO, which cannot be saved; it can move once that process or the semaphore is gone`,
       );
     }
+    if (facts['#too many threads'] !== undefined)
+      throw pinnedError(msg`it has more than ${facts['#too many threads']} processes and threads together`);
+    saveClocks(this.#images, facts);
+    saveAffinity(this.folder);
     this.#images.write(SNAPSHOT, JSON.stringify(await takeSnapshot(facts)));
   }
 
@@ -54,10 +60,6 @@ export class SavedProcesses {
     const lockTable = images.read('filelocks.img');
     if (lockTable.length > 0) images.override('filelocks.img', withoutLocks(lockTable));
     const masters = controllingMasters(images.read('files.img'), images.read('tty-info.img'));
-    const maxInode = Math.min(
-      KEPT_INODES.ifOpen,
-      Math.max(KEPT_INODES.always, this.#snapshot?.maxOpenInode ?? 0),
-    );
     const nextPid = this.#snapshot?.facts['next pid'];
     const pidsWith = (trait: keyof TreeProcess): string =>
       `,${processes.flatMap((each) => (each[trait] ? each.pid : []))},`;
@@ -73,7 +75,10 @@ export class SavedProcesses {
         DRVS_SUBREAPERS: pidsWith('isSubreaper'),
         DRVS_HIGH_EXIT_CODES: pidsWith('hasHighExitCode'),
         DRVS_TERMINALS: masters.map(({ session, index }) => `,${session}:${index}`).join(''),
-        DRVS_MAX_INODE: isRepairing('inodes') ? String(maxInode) : '',
+        DRVS_MAX_INODE: isRepairing('inodes') ? String(MAX_KEPT_INODE) : '',
+        DRVS_USED_INODE: String(this.#snapshot?.maxDeletedInode ?? 0),
+        DRVS_ZOMBIES: isRepairing('zombies') ? pidsWith('isZombie') : '',
+        ...clockVariables(images),
       },
     };
   }

@@ -6,6 +6,7 @@
  *     NOTIFICATIONS                    the restore itself raises them, and they only ask a program to check again
  *     a foreground group               if it had no members, which a terminal cannot be given
  *     a controlling terminal           if the process had lost that of its session, as in a move by release 0.3.0
+ *     a zombie's owner                 if release 0.4.0 has saved it without one, or has restored it as root before
  *     the names of open files in /usr  if the task has brought them along (host-files.ts)
  *     IN_EXCL_UNLINK of a watch        without it, a watch only reports more events (task-snapshot.ts leaves it out)
  *
@@ -30,8 +31,9 @@ const NOTIFICATIONS = [
   SIGPROF,
   SIGVTALRM,
 ];
-const MAY_APPEAR = ['foreground group', 'controlling terminal'];
+const MAY_APPEAR = ['foreground group', 'controlling terminal', 'owner'];
 const ABSENT = 'none';
+const ROOT_OWNER = '0,0,0,0 0,0,0,0';
 
 export interface Difference {
   readonly what: string;
@@ -77,7 +79,8 @@ function* processDifferences(
   timerSignalsOf: (pid: number) => readonly number[],
 ): Generator<Difference> {
   for (const difference of factDifferences(saved.facts, restored.facts))
-    if (!MAY_APPEAR.includes(difference.what) || difference.saved !== ABSENT) yield difference;
+    if (!MAY_APPEAR.includes(difference.what) || ![ABSENT, ROOT_OWNER].includes(difference.saved))
+      yield difference;
   for (const signal of [...saved.pending, ...restored.pending]) {
     if (saved.pending.includes(signal) === restored.pending.includes(signal)) continue;
     if (NOTIFICATIONS.includes(signal) || timerSignalsOf(saved.pid).includes(signal)) continue;

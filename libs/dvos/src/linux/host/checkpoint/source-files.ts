@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { homeOf, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { hostMounts, mountOf } from '../../../host/mount-table.js';
 import { hostsOfWritableFolders } from '../../../host/site-folders.js';
+import { hasIdentityLibrary } from '../identity-library.js';
 import { type SiteAccount } from '../site-accounts.js';
 import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
@@ -67,7 +68,10 @@ export async function requireSavableFiles(
     ) ??
     // The target of a move compares its own numbers of the shared folders. A stored task may resume anywhere.
     identityObstacle(
-      await identityRisk(pids, { isRenumbered: purpose === 'move' ? isPrivate : () => true }),
+      await identityRisk(pids, {
+        isTranslated: hasIdentityLibrary(pids),
+        isRenumbered: purpose === 'move' ? isPrivate : () => true,
+      }),
     ) ??
     (purpose === 'checkpoint' || (purpose === 'move' && hasAddress)
       ? undefined

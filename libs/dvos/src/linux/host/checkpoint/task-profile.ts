@@ -20,10 +20,11 @@ import {
   hostFileAt,
   MAX_COPIED_BYTES,
 } from './host-files.js';
+import { TMPFS_MAGIC } from './open-files.js';
 import { kibibytes } from './proc-fields.js';
 
-/** A scratch disk does not travel in memory. */
-const TMPFS_MAGIC = 0x0102_1994;
+/** Added to the image's name, so that a node of release 0.4.0 refuses a stored task that relies on the identity library. */
+export const NEEDS_IDENTITY = ' (DRVS 0.5 or later)';
 const MAX_NAMED_DIFFERENCES = 5;
 /** CRIU's own records of one process. */
 const PROCESS_OVERHEAD_BYTES = 256 * 1024;
@@ -93,7 +94,7 @@ export async function requireCompatible(task: TaskProfile, node: NodeProfile): P
   if (task.pool !== node.pool) {
     refuse('the target has another storage pool', 'Mount the same file system on both nodes.');
   }
-  if (!task.container && task.image !== node.image)
+  if (!task.container && task.image.replace(NEEDS_IDENTITY, '') !== node.image)
     refuse(`the target has the image ${node.image}, not ${task.image}`, other);
   const different = await differingFiles(task.files);
   const canCopy = task.canCopyFiles && bytesOf(different) <= MAX_COPIED_BYTES;

@@ -3,11 +3,11 @@
  * task's own. Only fields with a stable meaning are read, as the two copies may run on different kernels.
  * snapshot-comparison.ts lists what may differ.
  */
-import { constants, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
+import { constants, readdirSync, readFileSync, readlinkSync, statfsSync, statSync } from 'node:fs';
 import { setImmediate as yieldTurn } from 'node:timers/promises';
 import { z } from 'zod';
 import { heldLocks } from './file-locks.js';
-import { isDeletedTarget, isPrivate } from './open-files.js';
+import { isDeletedTarget, isPrivate, TMPFS_MAGIC } from './open-files.js';
 
 const { O_WRONLY, O_RDWR, O_APPEND, O_NONBLOCK, O_SYNC, O_DIRECT } = constants;
 const [O_ASYNC, O_CLOEXEC, O_PATH] = [0o20000, 0o2000000, 0o10000000];
@@ -44,21 +44,24 @@ const ProcessSnapshot = z.object({
 export type ProcessSnapshot = z.infer<typeof ProcessSnapshot>;
 
 export const TaskSnapshot = z.object({
-  /** Raise it with any change to what is read. Snapshots of different versions are not compared. */
+  /** Raise it with any change to what is read, except a new fact in MAY_APPEAR. Snapshots of different versions are not compared. */
   version: z.literal(1),
   /** From CRIU's plugin (native/host/kernel-facts.c). */
   facts: z.record(z.string(), z.string()),
   processes: z.array(ProcessSnapshot),
   locks: z.array(z.string()),
-  /** The highest inode number of its open files in `/tmp` and `/dev/shm`. */
+  /** The highest inode number of its open files in `/tmp` and `/dev/shm`. Only a target of release 0.4.0 reads it. */
   maxOpenInode: z.int(),
+  /** The same of the deleted ones, except on a scratch disk. */
+  maxDeletedInode: z.int().optional(),
 });
 export type TaskSnapshot = z.infer<typeof TaskSnapshot>;
 
 const read = (path: string): string => readFileSync(path, 'utf8');
 const fieldOf = (text: string, name: string): string =>
   new RegExp(`^${name}:[ \\t]*(.*)`, 'm').exec(text)?.[1]?.trim() ?? '';
-const innerPid = (status: string, name = 'NSpid'): number => Number(fieldOf(status, name).split('\t').at(-1));
+export const innerPid = (status: string, name = 'NSpid'): number =>
+  Number(fieldOf(status, name).split('\t').at(-1));
 const statOf = (folder: string): string[] =>
   read(`${folder}/stat`)
     .replace(/^.*\) /s, '')
@@ -78,12 +81,14 @@ export async function takeSnapshot(pluginFacts: Record<string, string>): Promise
     processes: await reader.readAll(),
     locks: reader.locks,
     maxOpenInode: reader.maxOpenInode,
+    maxDeletedInode: reader.maxDeletedInode,
   };
 }
 
 class SnapshotReader {
   readonly locks: string[] = [];
   maxOpenInode = 0;
+  maxDeletedInode = 0;
   /** By the host's pid. */
   readonly #statuses: Map<number, string>;
   /** The task's own process groups, by their numbers on the host. */
@@ -118,6 +123,7 @@ class SnapshotReader {
     const name = fieldOf(status, 'Name');
     if (stat[STAT.state] === 'Z') {
       facts['exit status'] = String(Number(stat[STAT.exitStatus]) & ~0x80);
+      facts.owner = this.#ids(status, ['Uid', 'Gid']).join(' ');
       return { pid, name, facts, pending: [], mappings: [] };
     }
     Object.assign(facts, {
@@ -153,11 +159,15 @@ class SnapshotReader {
     };
   }
 
-  #thread(status: string, stat: readonly string[]): Record<string, string> {
-    const thread = `thread ${innerPid(status)}`;
-    const ids = ['Uid', 'Gid', 'Groups'].map((name) =>
+  #ids(status: string, names: readonly string[]): number[][] {
+    return names.map((name) =>
       (fieldOf(status, name).match(/\d+/g) ?? []).map((id) => Number(id) - this.#firstId),
     );
+  }
+
+  #thread(status: string, stat: readonly string[]): Record<string, string> {
+    const thread = `thread ${innerPid(status)}`;
+    const ids = this.#ids(status, ['Uid', 'Gid', 'Groups']);
     const privileges = CREDENTIALS.map((name) => fieldOf(status, name).replace(/^0+\B/, ''));
     return {
       [thread]: `${fieldOf(status, 'Name')}, policy ${stat[STAT.policy]}`,
@@ -180,6 +190,7 @@ class SnapshotReader {
     ];
     if (target.startsWith('/')) parts.push(`offset ${fieldOf(info, 'pos')}`);
     if (isPrivate(target) && !isDeletedTarget(target)) parts.push(...this.#identity(`${folder}/fd/${fd}`));
+    else if (isPrivate(target) && !target.startsWith('/memfd:')) this.#noteDeleted(`${folder}/fd/${fd}`);
     const details = [...withEpollErrors(info).matchAll(DETAILS)].map(
       ([, line, watch, mask]) =>
         line ?? `${watch} mask:${(BigInt(`0x${mask}`) & ~IN_EXCL_UNLINK).toString(16)}`,
@@ -193,6 +204,11 @@ class SnapshotReader {
     if (!status.isFile() && !status.isDirectory()) return [];
     this.maxOpenInode = Math.max(this.maxOpenInode, status.ino);
     return [`inode ${status.ino}`, ...(status.isFile() ? [`${status.size} bytes`] : [])];
+  }
+
+  #noteDeleted(link: string): void {
+    if (statfsSync(link).type === TMPFS_MAGIC)
+      this.maxDeletedInode = Math.max(this.maxDeletedInode, statSync(link).ino);
   }
 
   async #shareTurn(): Promise<void> {

@@ -1,0 +1,85 @@
+/* CPU time and peak memory. */
+#include "library.h"
+
+#include <sys/resource.h>
+#include <sys/times.h>
+#include <time.h>
+
+/* A negative clock id holds the complement of a pid, a flag for threads, and a kind (include/linux/posix-timers_types.h). */
+enum { CLOCK_ID_SHIFT = 3, CLOCK_OF_THREAD = 4, CLOCK_KIND_MASK = 3, CLOCK_OF_USER_TIME = 1, CLOCK_OF_DEVICE = 3 };
+
+bool is_gone(int pid) { return KERNEL(kill, pid) == -ESRCH; }
+
+/* `id` is 0 for the caller. The check for a reused pid reads /proc, so each thread remembers its latest results. */
+static const Row *current_row(int id, bool is_thread) {
+  PER_THREAD uint64_t confirmed[2];
+  if (id == 0) id = is_thread ? KERNEL(gettid, 0) : KERNEL(getpid, 0);
+  uint64_t key = (uint64_t)generation() << 32 | id;
+  const Row *row = find_row(&table, id, is_thread);
+  if (!row || (confirmed[is_thread] != key && is_reused(row))) return NULL;
+  confirmed[is_thread] = key;
+  return row;
+}
+
+static int64_t added_ns(clockid_t clock) {
+  bool is_thread = clock < 0 ? clock & CLOCK_OF_THREAD : clock == CLOCK_THREAD_CPUTIME_ID;
+  const Row *row = current_row(clock < 0 ? ~(clock >> CLOCK_ID_SHIFT) : 0, is_thread);
+  if (!row) return 0;
+  return clock < 0 && (clock & CLOCK_KIND_MASK) == CLOCK_OF_USER_TIME ? row->ticks[USER] * TICK_NS : row->cpu_ns;
+}
+
+static void correct_clock(clockid_t clock, struct timespec *time) {
+  int64_t ns = time->tv_sec * SECOND_NS + time->tv_nsec + added_ns(clock);
+  *time = (struct timespec){ns / SECOND_NS, ns % SECOND_NS};
+}
+
+/* Before 2.17, glibc has this function only in librt. */
+static int ask_kernel(clockid_t clock, struct timespec *time) { return with_errno(KERNEL(clock_gettime, clock, (long)time)); }
+
+WRAPPER(int, clock_gettime, clockid_t clock, struct timespec *time) {
+  __typeof__(&ask_kernel) next = NEXT(clock_gettime) ?: ask_kernel;
+  bool counts_cpu = clock < 0 ? (clock & CLOCK_KIND_MASK) != CLOCK_OF_DEVICE : clock == CLOCK_PROCESS_CPUTIME_ID || clock == CLOCK_THREAD_CPUTIME_ID;
+  if (!counts_cpu) return next(clock, time);
+  return CORRECTED(next(clock, time), correct_clock(clock, time));
+}
+
+WRAPPER(clock_t, clock, void) { return CORRECTED(NEXT(clock)(), result += added_ns(CLOCK_PROCESS_CPUTIME_ID) / (SECOND_NS / CLOCKS_PER_SEC)); }
+
+static void add_ticks(struct timeval *time, int64_t ticks) {
+  int64_t us = time->tv_sec * 1000000 + time->tv_usec + ticks * (TICK_NS / 1000);
+  *time = us > 0 ? (struct timeval){us / 1000000, us % 1000000} : (struct timeval){0};
+}
+
+/* `kind` is USER or CHILDREN_USER. */
+static void correct_usage(struct rusage *usage, const Row *row, int kind) {
+  if (!row) return;
+  add_ticks(&usage->ru_utime, added_ticks(&table, row, kind, is_gone));
+  add_ticks(&usage->ru_stime, added_ticks(&table, row, kind + SYSTEM, is_gone));
+  if (kind == USER && usage->ru_maxrss < row->peak_kib) usage->ru_maxrss = row->peak_kib;
+}
+
+WRAPPER(int, getrusage, int who, struct rusage *usage) {
+  return CORRECTED(NEXT(getrusage)(who, usage), correct_usage(usage, current_row(0, who == RUSAGE_THREAD), who == RUSAGE_CHILDREN ? CHILDREN_USER : USER));
+}
+
+static void correct_times(struct tms *times) {
+  const Row *row = times ? current_row(0, false) : NULL;
+  if (!row) return;
+  times->tms_utime += row->ticks[USER];
+  times->tms_stime += row->ticks[SYSTEM];
+  times->tms_cutime += added_ticks(&table, row, CHILDREN_USER, is_gone);
+  times->tms_cstime += added_ticks(&table, row, CHILDREN_SYSTEM, is_gone);
+}
+
+WRAPPER(clock_t, times, struct tms *times) { return CORRECTED(NEXT(times)(times), (correct_times(times), result += table.elapsed_ticks)); }
+
+WRAPPER(pid_t, wait4, pid_t wanted, int *status, int options, struct rusage *usage) {
+  pid_t child = NEXT(wait4)(wanted, status, options, usage);
+  const Row *row = child > 0 && usage && generation() ? find_row(&table, child, false) : NULL;
+  if (!row || row->parent != KERNEL(getpid, 0)) return child;
+  correct_usage(usage, row, USER);
+  correct_usage(usage, row, CHILDREN_USER);
+  return child;
+}
+
+WRAPPER(pid_t, wait3, int *status, int options, struct rusage *usage) { return wrap_wait4(-1, status, options, usage); }

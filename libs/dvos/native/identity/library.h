@@ -1,0 +1,104 @@
+/*
+ * The library that every dynamic program of a task preloads (docs/internals/linux-identity.md).
+ *
+ * One binary serves any glibc and musl, and is called from allocators, sanitizers and signal handlers. So it links to no library,
+ * has no constructor, takes no lock and allocates nothing.
+ */
+#pragma once
+#undef _FORTIFY_SOURCE
+#define _GNU_SOURCE
+#include "table.h"
+
+#include <errno.h>
+#include <sys/syscall.h>
+#include <sys/types.h>
+
+/* A dynamic program need not have a C library. */
+#pragma weak __errno_location
+#pragma GCC visibility push(hidden)
+
+extern Table table;
+
+#define PER_THREAD static __thread __attribute__((tls_model("initial-exec")))
+
+/* Defines the exported function `name` as `wrap_NAME`, which cannot conflict with the declarations of any C library's headers. */
+#define WRAPPER(type, name, ...)                                                     \
+  __attribute__((visibility("default"))) type wrap_##name(__VA_ARGS__) __asm__(#name); \
+  type wrap_##name(__VA_ARGS__)
+#define ALIAS(other, name) extern __typeof__(wrap_##name) wrap_##other __asm__(#other) __attribute__((alias(#name), visibility("default")))
+
+/* The function that a program would call without this library; NULL if there is none. */
+#define NEXT_AS(type, name)                          \
+  ({                                                 \
+    static void *volatile found = (void *)-1;        \
+    if (found == (void *)-1) found = find_next(#name); \
+    (type) found;                                    \
+  })
+#define NEXT(name) NEXT_AS(__typeof__(&wrap_##name), name)
+
+static inline uint32_t read_counter(const volatile uint32_t *counter) {
+  __asm__ volatile("" ::: "memory");
+  uint32_t value = *counter;
+  __asm__ volatile("" ::: "memory");
+  return value;
+}
+
+static inline uint32_t generation(void) { return read_counter(&table.generation); }
+
+/* The value of `call`, which must have no side effect. `correction` may change `result`. A restore between the two repeats both. */
+#define CORRECTED(call, correction)             \
+  ({                                            \
+    long result;                                \
+    uint32_t before;                            \
+    do {                                        \
+      before = generation();                    \
+      result = (call);                          \
+      if (before && result != -1) (correction); \
+    } while (before != generation());           \
+    result;                                     \
+  })
+
+/* Returns a negative error number on failure, and leaves errno alone. */
+static inline long call_kernel(long number, const long arguments[6]) {
+#ifdef __x86_64__
+  register long fourth __asm__("r10") = arguments[3], fifth __asm__("r8") = arguments[4], sixth __asm__("r9") = arguments[5];
+  __asm__ volatile("syscall" : "+a"(number) : "D"(arguments[0]), "S"(arguments[1]), "d"(arguments[2]), "r"(fourth), "r"(fifth), "r"(sixth) : "rcx", "r11", "memory");
+  return number;
+#else
+  register long x8 __asm__("x8") = number, x0 __asm__("x0") = arguments[0], x1 __asm__("x1") = arguments[1], x2 __asm__("x2") = arguments[2];
+  register long x3 __asm__("x3") = arguments[3], x4 __asm__("x4") = arguments[4], x5 __asm__("x5") = arguments[5];
+  __asm__ volatile("svc 0" : "+r"(x0) : "r"(x8), "r"(x1), "r"(x2), "r"(x3), "r"(x4), "r"(x5) : "memory");
+  return x0;
+#endif
+}
+#define KERNEL(name, ...) call_kernel(SYS_##name, (long[6]){__VA_ARGS__})
+
+static inline long with_errno(long result) {
+  if (result < 0) errno = -result;
+  return result < 0 ? -1 : result;
+}
+
+/* The rest of `text` if it begins with `prefix`; otherwise NULL. */
+static inline const char *after(const char *text, const char *prefix) {
+  while (*prefix) {
+    if (*text++ != *prefix++) return NULL;
+  }
+  return text;
+}
+
+/* loader.c */
+void *find_next(const char *name);
+bool is_musl(void);
+
+/* files.c */
+struct stat;
+void correct_status(struct stat *status);
+
+/* cpu-time.c */
+bool is_gone(int pid);
+
+/* proc-stat.c */
+/* Whether the row's pid now belongs to a later process or thread. */
+bool is_reused(const Row *row);
+
+#pragma GCC visibility pop

@@ -1,0 +1,210 @@
+/*
+ * Start times and CPU time in /proc/PID/stat. A descriptor of that file is replaced by a memfd with the corrected text, which is
+ * renewed whenever the program reads it from its beginning. The memfd's name holds the path.
+ */
+#include "library.h"
+
+#include <fcntl.h>
+#include <linux/memfd.h>
+#include <stdio.h>
+
+#define COPY_PREFIX "/memfd:"
+
+enum { MAX_PATH_BYTES = 80, MAX_NUMBER_BYTES = 20, TRACKED_DESCRIPTORS = 1024 };
+
+/* Only a hint, as `close` is not wrapped. */
+static bool may_be_stat[TRACKED_DESCRIPTORS];
+
+static bool is_tracked(int fd) { return (unsigned)fd < TRACKED_DESCRIPTORS && may_be_stat[fd]; }
+
+static void track(int fd, bool is_stat) {
+  if ((unsigned)fd < TRACKED_DESCRIPTORS) may_be_stat[fd] = is_stat;
+}
+
+/* Both terminate the text, and return its new end. */
+static char *append(char *end, const char *text) {
+  while ((*end = *text++)) end++;
+  return end;
+}
+
+static char *append_number(char *end, uint64_t number) {
+  if (number >= 10) end = append_number(end, number / 10);
+  return append(end, (char[]){'0' + number % 10, 0});
+}
+
+static const char *after_digits(const char *text) {
+  while (*text >= '0' && *text <= '9') text++;
+  return text;
+}
+
+/* Returns the length, or a negative error number. */
+static long read_stat(const char *path, char text[MAX_STAT_BYTES]) {
+  long fd = KERNEL(openat, AT_FDCWD, (long)path, O_RDONLY | O_CLOEXEC);
+  long length = fd < 0 ? fd : KERNEL(read, fd, (long)text, MAX_STAT_BYTES - 1);
+  if (fd >= 0) KERNEL(close, fd);
+  text[length < 0 ? 0 : length] = 0;
+  return length;
+}
+
+static bool describes(const char *text, const Row *row) { return number_at(stat_field(text, STAT_START)) == row->real_start; }
+
+bool is_reused(const Row *row) {
+  char path[MAX_PATH_BYTES], text[MAX_STAT_BYTES];
+  append(append_number(append(path, "/proc/"), row_id(row)), "/stat");
+  return read_stat(path, text) > 0 && !describes(text, row);
+}
+
+static char *append_corrected(char *end, const char *text, const Row *row) {
+  const char *rest = text;
+  for (int kind = 0; row && kind <= TICK_KINDS; kind++) {
+    bool is_start = kind == TICK_KINDS;
+    const char *field = stat_field(text, is_start ? STAT_START : STAT_TICKS + kind);
+    while (rest < field) *end++ = *rest++;
+    int64_t value = is_start ? row->start : number_at(field) + added_ticks(&table, row, kind, is_gone);
+    end = append_number(end, value < 0 ? 0 : value);
+    rest = after_digits(field);
+  }
+  return append(end, rest);
+}
+
+typedef struct {
+  char link[MAX_PATH_BYTES];
+  const char *path;
+  bool is_copy, is_thread;
+} StatFile;
+
+/* Whether the descriptor is /proc/PID/stat, /proc/PID/task/TID/stat, or a copy of one. */
+static bool identify(int fd, StatFile *file) {
+  char own[MAX_PATH_BYTES];
+  append_number(append(own, "/proc/thread-self/fd/"), fd);
+  long length = KERNEL(readlinkat, AT_FDCWD, (long)own, (long)file->link, sizeof file->link - 1);
+  file->link[length < 0 ? 0 : length] = 0;
+  file->path = after(file->link, COPY_PREFIX) ?: file->link;
+  file->is_copy = file->path != file->link;
+  const char *pid = after(file->path, "/proc/"), *tid = pid ? after(after_digits(pid), "/task/") : NULL;
+  const char *end = pid ? after(after_digits(tid ?: pid), "/stat") : NULL;
+  file->is_thread = tid != NULL;
+  bool is_stat = end && (*end == 0 || *end == ' ');
+  if (is_stat) file->link[end - file->link] = 0;
+  track(fd, is_stat);
+  return is_stat;
+}
+
+static void replace(int fd, const char *path, const char *text, long length) {
+  long copy = KERNEL(memfd_create, (long)path, MFD_CLOEXEC);
+  if (copy < 0) return;
+  if (KERNEL(pwrite64, copy, (long)text, length) == length) KERNEL(dup3, copy, fd, KERNEL(fcntl, fd, F_GETFD) & FD_CLOEXEC ? O_CLOEXEC : 0);
+  KERNEL(close, copy);
+}
+
+typedef enum { OTHER_FILE, CURRENT, PROCESS_ENDED } Renewal;
+
+/* Not inlined, so that its buffers take no stack in calls about other files. */
+__attribute__((noinline)) static Renewal renew(int fd) {
+  StatFile file;
+  if (!identify(fd, &file)) return OTHER_FILE;
+  char text[MAX_STAT_BYTES], corrected[MAX_STAT_BYTES + (TICK_KINDS + 1) * MAX_NUMBER_BYTES], *end;
+  const Row *row;
+  long length;
+  uint32_t before;
+  do {
+    before = generation();
+    length = read_stat(file.path, text);
+    row = find_row(&table, number_at(text), file.is_thread);
+    if (row && !describes(text, row)) row = NULL;
+    end = append_corrected(corrected, text, row);
+  } while (before != generation());
+  bool has_ended = length == -ENOENT || length == -ESRCH;
+  if (row || (file.is_copy && (length > 0 || has_ended))) replace(fd, file.path, corrected, end - corrected);
+  return has_ended ? PROCESS_ENDED : CURRENT;
+}
+
+static bool is_named_stat(const char *path) {
+  const char *name = path;
+  while (*path) {
+    if (*path++ == '/') name = path;
+  }
+  const char *rest = after(name, "stat");
+  return rest && !*rest;
+}
+
+static int opened(int fd, const char *path) {
+  if (fd < 0 || !is_named_stat(path)) return fd;
+  track(fd, true);
+  if (generation()) renew(fd);
+  return fd;
+}
+
+/* The variable argument of open and openat is passed in a register like a fixed one. */
+WRAPPER(int, open, const char *path, int flags, int mode) { return opened(NEXT_AS(__typeof__(&open), open)(path, flags, mode), path); }
+ALIAS(open64, open);
+
+WRAPPER(int, openat, int folder, const char *path, int flags, int mode) {
+  return opened(NEXT_AS(__typeof__(&openat), openat)(folder, path, flags, mode), path);
+}
+ALIAS(openat64, openat);
+
+WRAPPER(int, __open_2, const char *path, int flags) { return opened(NEXT(__open_2)(path, flags), path); }
+ALIAS(__open64_2, __open_2);
+
+WRAPPER(int, __openat_2, int folder, const char *path, int flags) { return opened(NEXT(__openat_2)(folder, path, flags), path); }
+ALIAS(__openat64_2, __openat_2);
+
+/* A stream in memory has none, which sets errno. */
+static int descriptor_of(FILE *stream) {
+  int error = errno, fd = NEXT_AS(__typeof__(&fileno), fileno)(stream);
+  errno = error;
+  return fd;
+}
+
+WRAPPER(FILE *, fopen, const char *path, const char *mode) {
+  FILE *stream = NEXT(fopen)(path, mode);
+  if (stream && is_named_stat(path)) opened(descriptor_of(stream), path);
+  return stream;
+}
+ALIAS(fopen64, fopen);
+
+static void renew_stream(FILE *stream) {
+  int fd = generation() ? descriptor_of(stream) : -1;
+  if (is_tracked(fd)) renew(fd);
+}
+
+WRAPPER(void, rewind, FILE *stream) {
+  renew_stream(stream);
+  NEXT(rewind)(stream);
+}
+
+WRAPPER(int, fseek, FILE *stream, long offset, int whence) {
+  if (offset == 0 && whence == SEEK_SET) renew_stream(stream);
+  return NEXT(fseek)(stream, offset, whence);
+}
+
+/* After a read from the file's beginning, which is repeated with current text. That also covers a restore since the file was opened. */
+static ssize_t read_again(int fd, void *buffer, size_t bytes, ssize_t count) {
+  uint32_t before;
+  do {
+    before = generation();
+    Renewal renewal = renew(fd);
+    if (renewal == OTHER_FILE) return count;
+    count = renewal == PROCESS_ENDED ? -ESRCH : KERNEL(pread64, fd, (long)buffer, bytes);
+  } while (before != generation());
+  return with_errno(count);
+}
+
+WRAPPER(ssize_t, read, int fd, void *buffer, size_t bytes) {
+  __typeof__(&wrap_read) next = NEXT(read);
+  if (!is_tracked(fd)) return next(fd, buffer, bytes);
+  ssize_t count = next(fd, buffer, bytes);
+  if (count < 0 || !generation() || KERNEL(lseek, fd, 0, SEEK_CUR) != count) return count;
+  count = read_again(fd, buffer, bytes, count);
+  if (count >= 0 && is_tracked(fd)) KERNEL(lseek, fd, count, SEEK_SET);
+  return count;
+}
+
+WRAPPER(ssize_t, pread, int fd, void *buffer, size_t bytes, off_t offset) {
+  __typeof__(&wrap_pread) next = NEXT(pread);
+  if (offset != 0 || !is_tracked(fd)) return next(fd, buffer, bytes, offset);
+  ssize_t count = next(fd, buffer, bytes, 0);
+  return count >= 0 && generation() ? read_again(fd, buffer, bytes, count) : count;
+}
+ALIAS(pread64, pread);

@@ -1,0 +1,130 @@
+/*
+ * What the preloaded library adds to the kernel's values, so that a restored task sees those that it had before.
+ *
+ * The table is read-only data of the library's own file, of which each task has a copy in its /dev. CRIU's plugin writes it there
+ * while the task is stopped (host/identity.c), and all processes see the change through the page cache. Checkpoints contain the
+ * file, so this layout is a stored format: a change needs another magic, and a plugin that still writes this one.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define IDENTITY_FOLDER "/dev/.drvs"
+#define IDENTITY_LIBRARY IDENTITY_FOLDER "/identity.so"
+#define TABLE_MAGIC "DRVS identity 1"
+
+enum { TABLE_ALIGNMENT = 4096, MAX_DEVICES = 256, MAX_ROWS = 16384, MAX_CHANGE_TIMES = 65536, PRIVATE_FOLDERS = 2 };
+/* USER_HZ is 100 on x86-64 and arm64. */
+enum { SECOND_NS = 1000000000, TICK_NS = 10000000 };
+/* In the order of /proc/PID/stat and of struct tms. */
+enum { USER, SYSTEM, CHILDREN_USER, CHILDREN_SYSTEM, TICK_KINDS };
+/* Fields of /proc/PID/stat, numbered as in proc(5). */
+enum { STAT_PARENT = 4, STAT_CHILDREN_FAULTS = 11, STAT_TICKS = 14, STAT_START = 22, MAX_STAT_BYTES = 1280 };
+enum { NO_ROW = -1 };
+
+/* A process or a thread that has existed since before the latest restore. */
+typedef struct {
+  int32_t key, parent;
+  /* Indexes of rows, or NO_ROW. */
+  int32_t first_child, next_sibling;
+  /* In ticks since boot. `real_start` tells it from a later process with the same pid. */
+  int64_t real_start, start;
+  /* These are added to the kernel's counters. */
+  int64_t cpu_ns, ticks[TICK_KINDS];
+  int64_t peak_kib;
+} Row;
+
+typedef struct {
+  uint64_t real, shown;
+} Device;
+
+/* Of a file in /tmp or /dev/shm. */
+typedef struct {
+  uint64_t key;
+  int64_t ns;
+} ChangeTime;
+
+typedef struct {
+  char magic[16];
+  /* The number of restores. Nothing is translated while it is 0, and a call during which it changes is repeated. */
+  uint32_t generation;
+  /* Raised when a stop of the task has ended a transfer early (host/waits.c). */
+  uint32_t short_transfers;
+  uint32_t device_count, row_count, change_time_count;
+  /* Added to the result of times(2), which time namespaces do not cover. */
+  int64_t elapsed_ticks;
+  /* A file on one of `private_devices` whose change time is not later than this has not changed since the restore. */
+  int64_t restored_ns;
+  uint64_t private_devices[PRIVATE_FOLDERS];
+  /* A permutation, so that two file systems never show one number. */
+  Device devices[MAX_DEVICES];
+  /* Both are sorted by key. */
+  Row rows[MAX_ROWS];
+  ChangeTime change_times[MAX_CHANGE_TIMES];
+} Table;
+
+static inline int32_t row_key(int id, bool is_thread) { return 2 * id + is_thread; }
+static inline int row_id(const Row *row) { return row->key / 2; }
+static inline uint64_t file_key(uint64_t inode, int folder) { return PRIVATE_FOLDERS * inode + folder; }
+
+#define FIND_BY_KEY(entries, count, wanted)                             \
+  ({                                                                    \
+    size_t low = 0, high = (count), end = high;                         \
+    while (low < high) {                                                \
+      size_t middle = (low + high) / 2;                                 \
+      if ((entries)[middle].key < (wanted)) low = middle + 1;           \
+      else high = middle;                                               \
+    }                                                                   \
+    low < end && (entries)[low].key == (wanted) ? (entries) + low : NULL; \
+  })
+
+static inline const Row *find_row(const Table *table, int id, bool is_thread) {
+  return FIND_BY_KEY(table->rows, table->row_count, row_key(id, is_thread));
+}
+
+static inline uint64_t shown_device(const Table *table, uint64_t real) {
+  for (size_t at = 0; at < table->device_count; at++) {
+    if (table->devices[at].real == real) return table->devices[at].shown;
+  }
+  return real;
+}
+
+/* NULL if the file's real change time, `ns`, is the right one. */
+static inline const ChangeTime *find_change_time(const Table *table, uint64_t real_device, uint64_t inode, int64_t ns) {
+  for (int folder = 0; folder < PRIVATE_FOLDERS; folder++) {
+    if (table->private_devices[folder] == real_device && ns <= table->restored_ns) {
+      return FIND_BY_KEY(table->change_times, table->change_time_count, file_key(inode, folder));
+    }
+  }
+  return NULL;
+}
+
+/*
+ * What the kernel's counter of this kind lacks. When a child is reaped, the kernel credits its parent only with the time since the
+ * restore, so the earlier time of each child that is gone is added too.
+ */
+static inline int64_t added_ticks(const Table *table, const Row *row, int kind, bool (*is_gone)(int pid)) {
+  int64_t ticks = row->ticks[kind];
+  if (kind < CHILDREN_USER) return ticks;
+  for (int at = row->first_child; at != NO_ROW; at = table->rows[at].next_sibling) {
+    const Row *child = table->rows + at;
+    if (is_gone(row_id(child))) ticks += child->ticks[kind - CHILDREN_USER] + added_ticks(table, child, kind, is_gone);
+  }
+  return ticks;
+}
+
+/* The start of a field after the name, which may itself contain spaces and parentheses. The text's end if there is no such field. */
+static inline const char *stat_field(const char *text, int field) {
+  for (const char *each = text; *each; each++) {
+    if (*each == ')') text = each;
+  }
+  for (int at = 2; at < field && *text; text++) at += *text == ' ';
+  return text;
+}
+
+static inline int64_t number_at(const char *text) {
+  uint64_t number = 0;
+  while (*text >= '0' && *text <= '9') number = 10 * number + (*text++ - '0');
+  return number;
+}

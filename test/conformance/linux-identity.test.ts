@@ -1,0 +1,145 @@
+// Device numbers, start times and CPU time: kept by the preloaded library, which must also disturb no program.
+import { randomUUID } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { scaled } from '../support/lab.js';
+import { describeAsRoot, describeWith } from '../support/requirements.js';
+import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
+
+jest.setTimeout(SLOW_MS);
+
+const GUESTS = join(import.meta.dirname, '../e2e/programs/moves');
+const BUILD = '../same-file.c -pthread -o program';
+const PYTHON = '/usr/bin/python3 -B';
+
+describeAsRoot('the identity of a linux task', () => {
+  let drvm: AgentDrvm;
+  const inHome = (...path) => join(drvm.pool, 'drvms', drvm.id, 'home', ...path);
+  const move = (pid, to = 'node2') => drvm.call('process.migrate', { pid, to, requestKey: randomUUID() });
+  const suspend = () => drvm.call('system.suspend', { timeoutMs: SLOW_MS });
+
+  /** Runs a script in a new folder. */
+  async function start(script) {
+    const folder = randomUUID();
+    const args = ['-ec', `mkdir ${folder}; cd ${folder}; exec 2>&1; ${script}`];
+    const { pid } = await drvm.call('process.start', { program: 'sh', args, node: 'node1' });
+    return { pid, folder };
+  }
+
+  async function startWaiting(script) {
+    const task = await start(script);
+    await drvm.until(() => existsSync(inHome(task.folder, 'ready')), SLOW_MS);
+    return task;
+  }
+
+  async function finish({ pid, folder }) {
+    writeFileSync(inHome(folder, 'go'), '');
+    return (await drvm.outputOf(pid)).stdout;
+  }
+
+  async function expectStays(script, reason, output) {
+    const task = await startWaiting(script);
+    await expect(move(task.pid)).rejects.toThrow(reason);
+    await expect(suspend()).rejects.toThrow(reason);
+    expect(await finish(task)).toMatch(output);
+  }
+
+  beforeAll(async () => {
+    drvm = await AgentDrvm.linux(2);
+    for (const name of readdirSync(GUESTS))
+      await drvm.upload(`/home/${name}`, readFileSync(join(GUESTS, name)));
+  }, SLOW_MS);
+  afterAll(() => drvm?.stop(), SLOW_MS);
+
+  describeWith(
+    'identity-programs',
+    'busybox',
+    'ps',
+  )('with the library', () => {
+    test('is kept through moves, a suspension and a restart of the agent', async () => {
+      const task = await startWaiting(`${PYTHON} ../identity.py .`);
+      await move(task.pid);
+      await suspend();
+      await drvm.restart();
+      await move(task.pid, 'node1');
+      await drvm.restartAgent(0, {});
+      expect(await finish(task)).toMatch(/^ready\n(\w+: ok\n){13}$/);
+    });
+
+    test('is kept when moves interrupt the calls that read it', async () => {
+      const task = await startWaiting(`${PYTHON} ../identity.py . busy`);
+      for (let round = 0; round < scaled({ ci: 2, lab: 30 }); round++)
+        for (const node of ['node2', 'node1']) await move(task.pid, node);
+      expect(await finish(task)).toBe('ready\nbusy: ok\n');
+    });
+
+    test.each([
+      ['musl', `musl-gcc ${BUILD}; LD_PRELOAD=/dev/.drvs/identity.so ./program go`],
+      ['its own allocator in LD_PRELOAD', `cc ${BUILD}; LD_PRELOAD=libjemalloc.so.2 ./program go`],
+      [
+        'an empty environment',
+        `cc -O2 -D_FORTIFY_SOURCE=2 -D_FILE_OFFSET_BITS=64 ${BUILD}; env -i ./program go`,
+      ],
+    ])('is kept for a program with %s', async (_, script) => {
+      const task = await startWaiting(script);
+      await move(task.pid);
+      expect(await finish(task)).toBe('same\n');
+    });
+
+    test.each([
+      ['AddressSanitizer', `cc -fsanitize=address,undefined ${BUILD}; ./program`],
+      ['a static AddressSanitizer', `cc -fsanitize=address -static-libasan ${BUILD}; ./program`],
+      ['ThreadSanitizer', `cc -fsanitize=thread ${BUILD}; setarch -R ./program`],
+      ['gdb', `cc ${BUILD}; gdb -batch-silent -ex 'break main' -ex run -ex continue ./program`],
+      ['Valgrind', `cc ${BUILD}; valgrind -q ./program`],
+      ['fakeroot', `cc ${BUILD}; fakeroot sh -ec '[ $(stat -c %u program) = 0 ]; ./program'`],
+    ])('does not disturb a program under %s', async (_, script) => {
+      const { pid } = await start(`grep -q identity.so /proc/self/maps; ${script}`);
+      expect(await drvm.outputOf(pid)).toMatchObject({ stdout: 'same\n' });
+    });
+
+    test('keeps a static program with a file open for update in place', () =>
+      expectStays(`cc -static ${BUILD}; ./program go`, /program has \/tmp\/same-file-\w+ open/, /^same\n$/));
+
+    test('keeps a Go program with such a file in place', () =>
+      expectStays(
+        `{ head -c 999999 /dev/zero; : >ready; until [ -e go ]; do sleep 0.1; done; } |
+          age -r $(age-keygen 2>/dev/null | age-keygen -y) 3<>/tmp/database >/dev/null; echo $?`,
+        /age has \/tmp\/database open/,
+        /^0\n$/,
+      ));
+
+    test('keeps a walk with the C library’s fts in place', () =>
+      expectStays(
+        `PYTHONPATH=.. ${PYTHON} -c 'from harness import *
+libc.fts_open((ctypes.c_char_p * 2)(b"/tmp"), 0x50, None); ready(); until(lambda: os.path.exists("go")); print("done")'`,
+        /is walking a tree/,
+        /^done\n$/,
+      ));
+
+    test('moves a static program whose open file keeps its device', async () => {
+      const task = await startWaiting(
+        `busybox sh -c 'exec 3<>database; : >ready; until [ -e go ]; do sleep 0.1; done; echo done'`,
+      );
+      await move(task.pid);
+      expect(await finish(task)).toBe('done\n');
+    });
+
+    describe('turned off', () => {
+      beforeAll(() =>
+        Promise.all([0, 1].map((at) => drvm.restartAgent(at, { DRVS_SKIP_REPAIRS: 'identity,zombies' }))),
+      );
+
+      test.each([
+        ['second_connection', /has \/(tmp|dev\/shm)\/\S+ open, and may not recognize/],
+        ['copy', /cp is copying files/],
+        ['child', /may not recognize its child processes/],
+        ['cpu_limit', /has a CPU time limit/],
+        ['zombies', /owner of process \d+ \(sh\) was "1000/],
+      ])('leaves the case %s in place and unharmed', (name, reason) =>
+        expectStays(`${PYTHON} ../identity.py . ${name}`, reason, /^ready\n\w+: ok\n$/),
+      );
+    });
+  });
+});
