@@ -22,6 +22,7 @@ const OBSTACLES = {
   message_queue: ['a POSIX message queue', /POSIX message queues was "1"/],
   vfork: ['a parent that waits in `vfork`', /python3 waits in vfork/],
   lease: ['a lease on a file in `/home`', /holds a lease on \/home\//],
+  unnamed_file: ['an `O_TMPFILE` file in `/home` that may yet get a name', /in \/home\/.* has no name yet/],
   mapping_lock: ['a `flock` on a file that is closed but still mapped', /locked through a mapping alone/],
   memfd: ['a program that runs from a memfd', /runs from a memfd/],
   shared_fifo: ['a FIFO shared with another task', /shares the FIFO \/home\/shared-fifo/],
@@ -31,12 +32,13 @@ const OBSTACLES = {
   ],
   unix_connection: ['a Unix socket connection to another task', /another task by a Unix socket/],
 };
-/** Tested in conformance/linux-network.test.ts, linux-pool.test.ts and linux-isolation.test.ts. */
+/** Tested in conformance/linux-network.test.ts, linux-identity.test.ts, linux-pool.test.ts and linux-isolation.test.ts. */
 const OTHER_OBSTACLES = [
   'a TCP connection to a host outside the DRVM',
   'memory shared with another task through a file, on a network pool',
   'a locked file open, on a FUSE pool such as MooseFS',
   'an attached device or folder',
+  'a static or Go program that updates or copies files',
 ];
 
 export function unchangedTests(lab) {
@@ -97,7 +99,7 @@ export function unchangedTests(lab) {
     );
     const rows = (result: string) =>
       [...manual.matchAll(new RegExp(`^\\| (.*?) +\\| ${result}\\b`, 'gm'))].map(([, title]) => title).sort();
-    const titles = ['features.py', 'repaired.py'].flatMap((name) =>
+    const titles = ['features.py', 'repaired.py', 'identity.py'].flatMap((name) =>
       execFileSync(PYTHON[0], ['-B', join(GUESTS, name), '--list'], { encoding: 'utf8' })
         .trim()
         .split('\n'),

@@ -115,7 +115,7 @@ static uint64_t private_device(int folder, char path[64]) {
   return statfs(path, &system) == 0 && system.f_type == TMPFS_MAGIC && stat(path, &status) == 0 ? status.st_dev : 0;
 }
 
-/* Of the files and folders, whose inode numbers a restore keeps (inodes.c). */
+/* Of the files, folders and symbolic links, whose inode numbers a restore keeps (inodes.c). */
 bool save_change_times(Table *table, FILE *image, FILE *facts) {
   (void)facts;
   for (int folder = 0, count = 0; folder < PRIVATE_FOLDERS; folder++) {
@@ -124,7 +124,7 @@ bool save_change_times(Table *table, FILE *image, FILE *facts) {
     FTS *tree = fts_open((char *[]){path, NULL}, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
     if (!tree) return false;
     for (FTSENT *file; count < MAX_CHANGE_TIMES && (file = fts_read(tree));) {
-      if (file->fts_info != FTS_F && file->fts_info != FTS_D) continue;
+      if (file->fts_info != FTS_F && file->fts_info != FTS_D && file->fts_info != FTS_SL) continue;
       const struct stat *status = file->fts_statp;
       ChangeTime real = {file_key(status->st_ino, folder), status->st_ctim.tv_sec * SECOND_NS + status->st_ctim.tv_nsec};
       count += fwrite(find_change_time(table, status->st_dev, status->st_ino, real.ns) ?: &real, sizeof real, 1, image);

@@ -130,12 +130,14 @@ def change_times():
     folder = tempfile.mkdtemp()
     for _ in range(21_000):
         os.close(os.open(folder, os.O_TMPFILE | os.O_WRONLY))
-    shell("git init -q; echo a >kept; echo a >edited; touch -d 2020-01-01 *; git add .", cwd=folder)
+    shell("git init -q; echo a >kept; echo a >edited; ln -s kept near; ln -s /usr far; touch -hd 2020-01-01 *; git add .", cwd=folder)
     deleted = tempfile.TemporaryFile()
-    inode, changed = os.fstat(deleted.fileno()).st_ino, os.stat(f"{folder}/kept").st_ctime_ns
+    inode = os.fstat(deleted.fileno()).st_ino
+    listing = lambda: sorted(shell("find . -printf '%p %i %n %U %T@ %C@ %l\n'", cwd=folder).splitlines())
+    before = listing()
     time.sleep(1.1)
     moved()
-    assert os.stat(tempfile.mkdtemp()).st_ino > inode and os.stat(f"{folder}/kept").st_ctime_ns == changed
+    assert os.stat(tempfile.mkdtemp()).st_ino > inode and listing() == before
     assert shell("echo b >edited; touch -r kept edited; git diff-files --name-only", cwd=folder) == "edited\n"
 
 

@@ -115,6 +115,12 @@ def lease():
     assert fcntl.fcntl(fd, fcntl.F_GETLEASE) == fcntl.F_RDLCK
 
 
+def unnamed_file():
+    fd = os.open(".", os.O_TMPFILE | os.O_WRONLY)
+    moved()
+    os.link(f"/proc/self/fd/{fd}", "saved", src_dir_fd=fd)
+
+
 def mapping_lock():
     with open("locked", "w+") as file:
         fcntl.flock(file, fcntl.LOCK_EX)

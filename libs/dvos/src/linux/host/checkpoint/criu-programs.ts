@@ -25,8 +25,8 @@ const tar = (inodes: string): string => `for word; do
 done
 PATH=${SYSTEM_PATH}
 if [ "$1" = --create ]; then tar --xattrs --xattrs-include='user.*' --format=posix "$@" && exec '${inodes}' list "$folder"; exit 1; fi
-[ -z "$DRVS_MAX_INODE" ] || '${inodes}' create "$folder" "$DRVS_MAX_INODE" "$DRVS_USED_INODE" || exit 1
-exec tar --xattrs --overwrite "$@"`;
+[ -n "$DRVS_MAX_INODE" ] || exec tar --xattrs --overwrite "$@"
+'${inodes}' create "$folder" "$DRVS_MAX_INODE" "$DRVS_USED_INODE" && tar --xattrs --overwrite "$@" && exec '${inodes}' link "$folder"`;
 
 /**
  * Keeps the task frozen at the end of a dump (checkpoint-folder.ts); the plugin holds a restored one. If this fails, CRIU undoes the step.

@@ -28,6 +28,8 @@ export interface IdentityChange {
   readonly isTranslated: boolean;
   /** Whether the file at this path gets another device number. */
   readonly isRenumbered: (path: string) => boolean;
+  /** The open files that have other inode numbers, as in a copy of the pool. The library does not hide that. */
+  readonly newInodes?: ReadonlySet<string>;
 }
 
 interface TaskProcess {
@@ -76,13 +78,16 @@ async function describe(pid: number): Promise<TaskProcess[]> {
 async function riskOf(
   { pid, name, maps, usesLibrary }: TaskProcess,
   hasChildren: boolean,
-  { isTranslated, isRenumbered }: IdentityChange,
+  { isTranslated, isRenumbered, newInodes }: IdentityChange,
 ): Promise<Localizable | undefined> {
   // The marker of native/identity/tree-walks.c.
   if (maps.includes(` ${IDENTITY_FOLDER}/walking\n`))
     return msg`its program ${name} is walking a tree of files, and may skip those with a new device number`;
+  const copied = newInodes?.size ? await databaseOf(pid, (path) => newInodes.has(path)) : undefined;
+  if (copied)
+    return msg`its program ${name} has ${copied.path} open, and may not recognize that file under a new inode number`;
   if (isTranslated && usesLibrary && !(await isReadingStartTime(pid, maps))) return undefined;
-  const file = (await openFilesOf([pid])).find((each) => mayBeDatabase(each) && isRenumbered(each.path));
+  const file = await databaseOf(pid, isRenumbered);
   if (file)
     return msg`its program ${name} has ${file.path} open, and may not recognize that file under a new device number`;
   const [program = '', applet = ''] = (await read(pid, 'cmdline')).split('\0');
@@ -99,6 +104,12 @@ async function riskOf(
 const isReadingStartTime = async (pid: number, maps: string): Promise<boolean> =>
   maps.includes('/libjvm.so') &&
   (await openFilesOf([pid])).some(({ path }) => /^\/proc\/\d+\/stat$/.test(path));
+
+const databaseOf = async (
+  pid: number,
+  isAffected: (path: string) => boolean,
+): Promise<OpenFile | undefined> =>
+  (await openFilesOf([pid])).find((file) => mayBeDatabase(file) && isAffected(file.path));
 
 /** An idle SQLite connection holds no lock. A deleted file cannot be opened a second time. */
 const mayBeDatabase = ({ path, link, isDeleted, isLocked, isReadWrite }: OpenFile): boolean =>

@@ -1,6 +1,6 @@
 /** Why a task must stay where it is. Each reason says what the task does, and what would let it move. */
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { DrvsError, type Localizable, msg, reviveMessage } from '@drvs/contracts';
 import { connectedOutside, externalPeers } from '../../../host/network/external-peers.js';
 import { unlessHung } from '../../../host/pool/pool-command.js';
@@ -90,6 +90,15 @@ export const walkObstacle = (path: string | undefined): Localizable | undefined 
 export function leaseObstacle(files: readonly OpenFile[]): Localizable | undefined {
   const path = files.find((file) => file.hasLease && !isPrivate(file.path))?.path;
   return path && msg`it holds a lease on ${path}; it can move once it has released that`;
+}
+
+/** A restored copy could not be linked. In `/tmp`, such a file is nearly always from tmpfile(3), which is never linked. */
+export function unnamedFileObstacle(files: readonly OpenFile[]): Localizable | undefined {
+  const path = files.find((file) => file.mayBeLinked && !isPrivate(file.path))?.path;
+  return (
+    path &&
+    msg`it is writing a file in ${dirname(path)} that has no name yet; it can move once it has closed that`
+  );
 }
 
 export const watchObstacle = (path: string | undefined): Localizable | undefined =>

@@ -33,6 +33,8 @@ export interface OpenFile {
   readonly isLocked?: boolean;
   readonly hasLease?: boolean;
   readonly isReadWrite?: boolean;
+  /** It was made with O_TMPFILE, and its program may give it a name later. */
+  readonly mayBeLinked?: boolean;
   /** Where a directory is being read. */
   readonly directoryOffset?: string;
 }
@@ -109,6 +111,8 @@ async function descriptor(folder: string, fd: string): Promise<OpenFile | null> 
     inode: field('ino') ?? '',
     isWritable: (flags & ACCESS_MODE) !== constants.O_RDONLY,
     isReadWrite: (flags & ACCESS_MODE) === constants.O_RDWR,
+    // /proc does not show O_EXCL, which forbids a link. Python's TemporaryFile passes O_NOFOLLOW with it.
+    mayBeLinked: (flags & (UNNAMED_FILE | constants.O_NOFOLLOW)) === UNNAMED_FILE,
     isLocked: field('lock') !== undefined,
     hasLease: /^lock:.* LEASE /m.test(info),
     directoryOffset: flags & constants.O_DIRECTORY && !(flags & UNNAMED_FILE) ? field('pos') : undefined,

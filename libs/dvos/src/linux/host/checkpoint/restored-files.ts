@@ -29,6 +29,8 @@ export class RestoredFiles {
   readonly saved: SavedFiles;
   /** The paths of the open files that `verify` has found under their former device numbers. */
   readonly #onSameDevice = new Set<string>();
+  /** Those that it has found under other inode numbers. */
+  readonly #newInodes = new Set<string>();
 
   constructor(
     private readonly home: Home,
@@ -127,7 +129,7 @@ export class RestoredFiles {
     const { purpose, files, unwatchedSinceMs, listings, walked } = findings;
     if (files.length > 0) {
       const restored = await this.saved.identify((await openFilesOf(pids)).filter(isInHome));
-      this.#noteDevices(files, restored.files);
+      this.#noteNumbers(files, restored.files);
       const hasSameInodes = restored.homeInode === findings.homeInode;
       const difference = differenceOf(files, restored.files, {
         hasSameInodes,
@@ -149,20 +151,25 @@ export class RestoredFiles {
     const facts = this.folder.factsOf('restore') ?? {};
     return identityRisk(hostPidsOf(facts), {
       isTranslated: '#restores' in facts && !('#renumbered' in facts),
+      newInodes: this.#newInodes,
       isRenumbered: (path) => !this.#onSameDevice.has(path),
     });
   }
 
-  #noteDevices(saved: readonly SavedFile[], restored: readonly SavedFile[]): void {
-    const devices = new Map(saved.map(({ path, device }) => [path, device]));
-    for (const { path, device } of restored) if (devices.get(path) === device) this.#onSameDevice.add(path);
+  #noteNumbers(saved: readonly SavedFile[], restored: readonly SavedFile[]): void {
+    const byPath = new Map(saved.map((file) => [file.path, file]));
+    for (const { path, device, inode } of restored) {
+      const before = byPath.get(path);
+      if (before?.device === device) this.#onSameDevice.add(path);
+      if (before !== undefined && before.inode !== inode) this.#newInodes.add(path);
+    }
   }
 
   /** Each node may have its own copy of a site's folder, so size and time stand for identity unless it is the same file. */
   async #verifySiteFiles(pids: readonly number[], saved: readonly SavedFile[]): Promise<void> {
     const siteFolders = this.saved.siteFolders.map(siteFolderPath);
     const restored = await this.saved.identifySiteFiles(await openFilesOf(pids, siteFolders), siteFolders);
-    this.#noteDevices(saved, restored);
+    this.#noteNumbers(saved, restored);
     const copies = saved.filter((file) => !restored.some((now) => isSameFile(file, now)));
     const difference = differenceOf(copies, restored, { hasSameInodes: false, hasLostLocks: false });
     if (difference !== undefined) throw pinnedError(difference);

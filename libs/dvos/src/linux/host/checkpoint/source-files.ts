@@ -23,6 +23,7 @@ import {
   sharedUseObstacle,
   sharingObstacles,
   siteFileObstacle,
+  unnamedFileObstacle,
   walkedFiles,
   walkObstacle,
   watchObstacle,
@@ -62,6 +63,7 @@ export async function requireSavableFiles(
     directoryObstacle(files) ??
     walkObstacle((await walkedFiles(files.filter(({ path }) => isPrivate(path))))[0]?.path) ??
     leaseObstacle(files) ??
+    unnamedFileObstacle(files) ??
     siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
     sharedUseObstacle(
       shared.find(({ path }) => isInAny(openToOthers(siteFolders, site), `${path}/`))?.path,
