@@ -75,7 +75,6 @@ describeAsRoot('the identity of a linux task', () => {
     });
 
     test.each([
-      ['musl', `musl-gcc ${BUILD}; LD_PRELOAD=/dev/.drvs/identity.so ./program go`],
       ['its own allocator in LD_PRELOAD', `cc ${BUILD}; LD_PRELOAD=libjemalloc.so.2 ./program go`],
       [
         'an empty environment',
@@ -91,6 +90,11 @@ describeAsRoot('the identity of a linux task', () => {
       ['AddressSanitizer', `cc -fsanitize=address,undefined ${BUILD}; ./program`],
       ['a static AddressSanitizer', `cc -fsanitize=address -static-libasan ${BUILD}; ./program`],
       ['ThreadSanitizer', `cc -fsanitize=thread ${BUILD}; setarch -R ./program`],
+      [
+        'a library with its own `times` and `clock`',
+        `echo 'int clock; int times(int a, int b) { return ++clock * a * b; }' | cc -shared -fPIC -xc - -o own.so
+        echo 'int times(int, int); int main() { return times(6, 7) != 42; }' | cc -xc - -xnone ./own.so; ./a.out; echo same`,
+      ],
       ['gdb', `cc ${BUILD}; gdb -batch-silent -ex 'break main' -ex run -ex continue ./program`],
       ['Valgrind', `cc ${BUILD}; valgrind -q ./program`],
       ['fakeroot', `cc ${BUILD}; fakeroot sh -ec '[ $(stat -c %u program) = 0 ]; ./program'`],
@@ -115,6 +119,13 @@ describeAsRoot('the identity of a linux task', () => {
         `PYTHONPATH=.. ${PYTHON} -c 'from harness import *
 libc.fts_open((ctypes.c_char_p * 2)(b"/tmp"), 0x50, None); ready(); until(lambda: os.path.exists("go")); print("done")'`,
         /is walking a tree/,
+        /^done\n$/,
+      ));
+
+    test('keeps a walk of /usr in place', () =>
+      expectStays(
+        'tar -cC /usr/bin bash | { head -c 1 >ready; until [ -e go ]; do sleep 0.1; done; cat >/dev/null; }; echo done',
+        /going through the files at \/usr\/bin/,
         /^done\n$/,
       ));
 

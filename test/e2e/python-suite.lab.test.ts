@@ -16,8 +16,6 @@ const MOVES = Number(process.env.PYTHON_MOVES ?? 10);
 const DOCUMENTED = [
   // An edge-triggered epoll set reports its ready descriptors again.
   [/\.TestEPoll\.test_control_and_wait$/, /\] is not false/],
-  // A blocked write returns a partial count.
-  [/SignalsTest\.test_interrupted_write_unbuffered$/, /ZeroDivisionError not raised/],
   // A relative timeout counts again.
   [/SelectorTestCase\.test_timeout$/, /dt <= 2\.0, dt\)\n.*: ([2-9]|\d\d)\./],
 ];

@@ -65,15 +65,9 @@ static bool take_callers_command(Command *command) {
   return caller_fetch_command(command, &body) && command_parse(command, buffer_data(&body), body.length);
 }
 
-#ifdef __x86_64__
-#define MUSL_LOADER "/lib/ld-musl-x86_64.so.1"
-#else
-#define MUSL_LOADER "/lib/ld-musl-aarch64.so.1"
-#endif
-
-/* musl ignores /etc/ld.so.preload. An image with glibc's cache is left alone, even if it has musl too. */
+/* musl ignores /etc/ld.so.preload. The hook that installs the library marks an image of musl (identity-library.ts). */
 static void preload_for_musl(void) {
-  if (access(MUSL_LOADER, F_OK) < 0 || access("/etc/ld.so.cache", F_OK) == 0 || access(IDENTITY_LIBRARY, F_OK) < 0) return;
+  if (access(IDENTITY_FOLDER "/musl", F_OK) < 0) return;
   char *own = getenv("LD_PRELOAD") ?: "", *list;
   if (!strstr(own, IDENTITY_LIBRARY) && asprintf(&list, "%s%s" IDENTITY_LIBRARY, own, *own ? ":" : "") > 0) setenv("LD_PRELOAD", list, 1);
 }

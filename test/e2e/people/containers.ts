@@ -1,7 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, jest, test } from '@jest/globals';
-import { busyboxSif, withBusybox } from '../../support/sif.js';
+import { testWith } from '../../support/requirements.js';
+import { busyboxSif, sifOf, withBusybox } from '../../support/sif.js';
 import { folder, run, SLOW_MS, stack } from '../interactive/site.js';
 import {
   drvs,
@@ -89,6 +90,28 @@ export function containerTests() {
     await untilJob(id, { state: 'COMPLETED' });
     expect(await outputOf('ana', id)).toBe('ready\none\nown\ntwo\n');
   });
+
+  testWith('identity-programs')(
+    'a musl program keeps its device numbers and times when its container moves',
+    async () => {
+      const build = `musl-gcc '${join(import.meta.dirname, '../programs/moves/same-file.c')}' -o root/bin/same-file
+      mkdir root/lib; cp -L /lib/ld-musl-*.so.1 root/lib; mksquashfs root result -quiet -no-progress`;
+      writeFileSync(join(folder, 'musl.sif'), sifOf(withBusybox('musl', build)));
+      await run('scp musl.sif lab@drvs:');
+      const id = await submit(
+        'ana',
+        '--mem=100',
+        'mkdir musl; cd musl; apptainer exec -e ../musl.sif same-file go',
+      );
+      await eventuallyPrints('ana', 'ls musl', /^ready\n$/);
+      await move(
+        (await stack.list('drvms/lab/processes')).find(({ command }) => command.startsWith('apptainer')),
+      );
+      await sh('ana', 'touch musl/go');
+      await untilJob(id, { state: 'COMPLETED' });
+      expect(await outputOf('ana', id)).toBe('same\n');
+    },
+  );
 
   test('the containers of a job share its memory, and end with it', async () => {
     const hold = "apptainer exec one.sif sh -c 'dd if=/dev/zero bs=50M count=1 | sleep 600'";

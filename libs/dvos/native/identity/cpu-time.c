@@ -43,7 +43,7 @@ WRAPPER(int, clock_gettime, clockid_t clock, struct timespec *time) {
   return CORRECTED(next(clock, time), correct_clock(clock, time));
 }
 
-WRAPPER(clock_t, clock, void) { return CORRECTED(NEXT(clock)(), result += added_ns(CLOCK_PROCESS_CPUTIME_ID) / (SECOND_NS / CLOCKS_PER_SEC)); }
+VERSIONED_WRAPPER(clock_t, clock, void) { return CORRECTED(NEXT(clock)(), result += added_ns(CLOCK_PROCESS_CPUTIME_ID) / (SECOND_NS / CLOCKS_PER_SEC)); }
 
 static void add_ticks(struct timeval *time, int64_t ticks) {
   int64_t us = time->tv_sec * 1000000 + time->tv_usec + ticks * (TICK_NS / 1000);
@@ -71,7 +71,7 @@ static void correct_times(struct tms *times) {
   times->tms_cstime += added_ticks(&table, row, CHILDREN_SYSTEM, is_gone);
 }
 
-WRAPPER(clock_t, times, struct tms *times) { return CORRECTED(NEXT(times)(times), (correct_times(times), result += table.elapsed_ticks)); }
+VERSIONED_WRAPPER(clock_t, times, struct tms *times) { return CORRECTED(NEXT(times)(times), (correct_times(times), result += table.elapsed_ticks)); }
 
 WRAPPER(pid_t, wait4, pid_t wanted, int *status, int options, struct rusage *usage) {
   pid_t child = NEXT(wait4)(wanted, status, options, usage);

@@ -26,16 +26,17 @@ static void correct_extended_status(struct statx *status) {
 
 #define LIST(...) __VA_ARGS__
 /* A program that probes for a function finds ours even if its C library has none, so each has a system call to fall back on. */
-#define STATUS_WRAPPER(name, parameters, arguments, fallback)                             \
-  WRAPPER(int, name, LIST parameters) {                                                   \
-    __typeof__(&wrap_##name) next = NEXT(name);                                           \
+#define STATUS_WRAPPER(name, parameters, arguments, fallback)                               \
+  WRAPPER(int, name, LIST parameters) {                                                     \
+    __typeof__(&wrap_##name) next = NEXT(name);                                             \
     return CORRECTED(next ? next arguments : with_errno(fallback), correct_status(status)); \
-  }                                                                                       \
-  ALIAS(name##64, name)
+  }
 /* Programs that were built for glibc before 2.33 call `old_name`. */
-#define STATUS_WRAPPERS(name, old_name, parameters, arguments, fallback) \
-  STATUS_WRAPPER(name, parameters, arguments, fallback);                 \
-  STATUS_WRAPPER(old_name, (int version, LIST parameters), (version, LIST arguments), fallback)
+#define STATUS_WRAPPERS(name, old_name, parameters, arguments, fallback)                        \
+  STATUS_WRAPPER(name, parameters, arguments, fallback)                                         \
+  STATUS_WRAPPER(name##64, parameters, arguments, fallback)                                     \
+  STATUS_WRAPPER(old_name, (int version, LIST parameters), (version, LIST arguments), fallback) \
+  STATUS_WRAPPER(old_name##64, (int version, LIST parameters), (version, LIST arguments), fallback)
 
 STATUS_WRAPPERS(stat, __xstat, (const char *path, struct stat *status), (path, status), KERNEL(newfstatat, AT_FDCWD, (long)path, (long)status));
 STATUS_WRAPPERS(lstat, __lxstat, (const char *path, struct stat *status), (path, status),

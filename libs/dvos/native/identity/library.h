@@ -1,7 +1,7 @@
 /*
  * The library that every dynamic program of a task preloads (docs/internals/linux-identity.md).
  *
- * One binary serves any glibc and musl, and is called from allocators, sanitizers and signal handlers. So it links to no library,
+ * It serves any version of glibc or musl, and is called from allocators, sanitizers and signal handlers. So it links to no library,
  * has no constructor, takes no lock and allocates nothing.
  */
 #pragma once
@@ -22,17 +22,34 @@ extern Table table;
 #define PER_THREAD static __thread __attribute__((tls_model("initial-exec")))
 
 /* Defines the exported function `name` as `wrap_NAME`, which cannot conflict with the declarations of any C library's headers. */
-#define WRAPPER(type, name, ...)                                                     \
+#define WRAPPER(type, name, ...)                                                       \
   __attribute__((visibility("default"))) type wrap_##name(__VA_ARGS__) __asm__(#name); \
   type wrap_##name(__VA_ARGS__)
-#define ALIAS(other, name) extern __typeof__(wrap_##name) wrap_##other __asm__(#other) __attribute__((alias(#name), visibility("default")))
+
+/*
+ * For a name that a program's own library may use for something else, such as `times`. Only references to glibc's version of it
+ * reach the wrapper. musl ignores such symbols, so it has a build without them.
+ */
+#ifdef FOR_MUSL
+#define VERSIONED_WRAPPER WRAPPER
+#else
+#ifdef __x86_64__
+#define FIRST_VERSION "GLIBC_2.2.5"
+#else
+#define FIRST_VERSION "GLIBC_2.17"
+#endif
+#define VERSIONED_WRAPPER(type, name, ...)                                                     \
+  __asm__(".symver drvs_" #name ", " #name "@" FIRST_VERSION);                                 \
+  __attribute__((visibility("default"))) type wrap_##name(__VA_ARGS__) __asm__("drvs_" #name); \
+  type wrap_##name(__VA_ARGS__)
+#endif
 
 /* The function that a program would call without this library; NULL if there is none. */
-#define NEXT_AS(type, name)                          \
-  ({                                                 \
-    static void *volatile found = (void *)-1;        \
+#define NEXT_AS(type, name)                            \
+  ({                                                   \
+    static void *volatile found = (void *)-1;          \
     if (found == (void *)-1) found = find_next(#name); \
-    (type) found;                                    \
+    (type) found;                                      \
   })
 #define NEXT(name) NEXT_AS(__typeof__(&wrap_##name), name)
 

@@ -11,7 +11,7 @@
 extern struct r_debug *_dl_debug_addr __attribute__((weak));
 extern void __asan_init(void) __attribute__((weak));
 
-enum { OLD_VERSION = 0x8000 };
+enum { OLD_VERSION = 0x8000, MAX_NAME_BYTES = 32 };
 
 bool is_musl(void) { return &_dl_debug_addr != NULL; }
 
@@ -67,10 +67,17 @@ static void *find_in(const struct link_map *object, const char *name) {
   return ELF64_ST_TYPE(found->st_info) == STT_GNU_IFUNC ? ((void *(*)(long))address)(0) : address;
 }
 
-void *find_next(const char *name) {
+static void *find_after_own(const char *name) {
   void *found = NULL;
   for (const struct link_map *object = own_object(); !found && object && (object = object->l_next);) found = find_in(object, name);
   return found;
+}
+
+/* Since 1.2.4, musl's loader gives a program that asks for `open64` the function `open`. */
+void *find_next(const char *name) {
+  char plain[MAX_NAME_BYTES], *end = plain;
+  for (const char *each = name; (*end = *each); each++) end += *each != '6' && *each != '4';
+  return find_after_own(name) ?: find_after_own(plain);
 }
 
 typedef int Visitor(struct dl_phdr_info *object, size_t bytes, void *data);

@@ -136,19 +136,15 @@ static int opened(int fd, const char *path) {
 }
 
 /* The variable argument of open and openat is passed in a register like a fixed one. */
-WRAPPER(int, open, const char *path, int flags, int mode) { return opened(NEXT_AS(__typeof__(&open), open)(path, flags, mode), path); }
-ALIAS(open64, open);
-
-WRAPPER(int, openat, int folder, const char *path, int flags, int mode) {
-  return opened(NEXT_AS(__typeof__(&openat), openat)(folder, path, flags, mode), path);
-}
-ALIAS(openat64, openat);
-
-WRAPPER(int, __open_2, const char *path, int flags) { return opened(NEXT(__open_2)(path, flags), path); }
-ALIAS(__open64_2, __open_2);
-
-WRAPPER(int, __openat_2, int folder, const char *path, int flags) { return opened(NEXT(__openat_2)(folder, path, flags), path); }
-ALIAS(__openat64_2, __openat_2);
+#define OPEN_WRAPPERS(bits)                                                                                                                           \
+  WRAPPER(int, open##bits, const char *path, int flags, int mode) { return opened(NEXT_AS(__typeof__(&open), open##bits)(path, flags, mode), path); } \
+  WRAPPER(int, openat##bits, int folder, const char *path, int flags, int mode) {                                                                     \
+    return opened(NEXT_AS(__typeof__(&openat), openat##bits)(folder, path, flags, mode), path);                                                       \
+  }                                                                                                                                                   \
+  WRAPPER(int, __open##bits##_2, const char *path, int flags) { return opened(NEXT(__open##bits##_2)(path, flags), path); }                           \
+  WRAPPER(int, __openat##bits##_2, int folder, const char *path, int flags) { return opened(NEXT(__openat##bits##_2)(folder, path, flags), path); }
+OPEN_WRAPPERS()
+OPEN_WRAPPERS(64)
 
 /* A stream in memory has none, which sets errno. */
 static int descriptor_of(FILE *stream) {
@@ -157,19 +153,20 @@ static int descriptor_of(FILE *stream) {
   return fd;
 }
 
-WRAPPER(FILE *, fopen, const char *path, const char *mode) {
-  FILE *stream = NEXT(fopen)(path, mode);
+static FILE *opened_stream(FILE *stream, const char *path) {
   if (stream && is_named_stat(path)) opened(descriptor_of(stream), path);
   return stream;
 }
-ALIAS(fopen64, fopen);
+
+WRAPPER(FILE *, fopen, const char *path, const char *mode) { return opened_stream(NEXT(fopen)(path, mode), path); }
+WRAPPER(FILE *, fopen64, const char *path, const char *mode) { return opened_stream(NEXT(fopen64)(path, mode), path); }
 
 static void renew_stream(FILE *stream) {
   int fd = generation() ? descriptor_of(stream) : -1;
   if (is_tracked(fd)) renew(fd);
 }
 
-WRAPPER(void, rewind, FILE *stream) {
+VERSIONED_WRAPPER(void, rewind, FILE *stream) {
   renew_stream(stream);
   NEXT(rewind)(stream);
 }
@@ -201,10 +198,11 @@ WRAPPER(ssize_t, read, int fd, void *buffer, size_t bytes) {
   return count;
 }
 
-WRAPPER(ssize_t, pread, int fd, void *buffer, size_t bytes, off_t offset) {
-  __typeof__(&wrap_pread) next = NEXT(pread);
+static ssize_t read_at(int fd, void *buffer, size_t bytes, off_t offset, ssize_t (*next)(int, void *, size_t, off_t)) {
   if (offset != 0 || !is_tracked(fd)) return next(fd, buffer, bytes, offset);
   ssize_t count = next(fd, buffer, bytes, 0);
   return count >= 0 && generation() ? read_again(fd, buffer, bytes, count) : count;
 }
-ALIAS(pread64, pread);
+
+WRAPPER(ssize_t, pread, int fd, void *buffer, size_t bytes, off_t offset) { return read_at(fd, buffer, bytes, offset, NEXT(pread)); }
+WRAPPER(ssize_t, pread64, int fd, void *buffer, size_t bytes, off_t offset) { return read_at(fd, buffer, bytes, offset, NEXT(pread64)); }

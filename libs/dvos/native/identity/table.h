@@ -68,14 +68,14 @@ static inline int32_t row_key(int id, bool is_thread) { return 2 * id + is_threa
 static inline int row_id(const Row *row) { return row->key / 2; }
 static inline uint64_t file_key(uint64_t inode, int folder) { return PRIVATE_FOLDERS * inode + folder; }
 
-#define FIND_BY_KEY(entries, count, wanted)                             \
-  ({                                                                    \
-    size_t low = 0, high = (count), end = high;                         \
-    while (low < high) {                                                \
-      size_t middle = (low + high) / 2;                                 \
-      if ((entries)[middle].key < (wanted)) low = middle + 1;           \
-      else high = middle;                                               \
-    }                                                                   \
+#define FIND_BY_KEY(entries, count, wanted)                               \
+  ({                                                                      \
+    size_t low = 0, high = (count), end = high;                           \
+    while (low < high) {                                                  \
+      size_t middle = (low + high) / 2;                                   \
+      if ((entries)[middle].key < (wanted)) low = middle + 1;             \
+      else high = middle;                                                 \
+    }                                                                     \
     low < end && (entries)[low].key == (wanted) ? (entries) + low : NULL; \
   })
 

@@ -7,16 +7,16 @@
 #include <sys/socket.h>
 
 /* `call` transfers from offset `done` up to `bytes`. */
-#define COMPLETED(call, may_continue)                                                                \
-  ({                                                                                                 \
-    size_t done = 0;                                                                                 \
-    ssize_t count;                                                                                   \
-    uint32_t before;                                                                                 \
-    do {                                                                                             \
-      before = read_counter(&table.short_transfers);                                                 \
-      count = (call);                                                                                \
+#define COMPLETED(call, may_continue)                                                                                   \
+  ({                                                                                                                    \
+    size_t done = 0;                                                                                                    \
+    ssize_t count;                                                                                                      \
+    uint32_t before;                                                                                                    \
+    do {                                                                                                                \
+      before = read_counter(&table.short_transfers);                                                                    \
+      count = (call);                                                                                                   \
     } while (count > 0 && (done += count) < bytes && before != read_counter(&table.short_transfers) && (may_continue)); \
-    done > 0 ? (ssize_t)done : count;                                                                \
+    done > 0 ? (ssize_t)done : count;                                                                                   \
   })
 
 static bool is_stream(int socket) {
@@ -27,10 +27,10 @@ static bool is_stream(int socket) {
 
 WRAPPER(ssize_t, write, int fd, const char *buffer, size_t bytes) { return COMPLETED(NEXT(write)(fd, buffer + done, bytes - done), true); }
 
-WRAPPER(ssize_t, send, int socket, const char *buffer, size_t bytes, int flags) {
+VERSIONED_WRAPPER(ssize_t, send, int socket, const char *buffer, size_t bytes, int flags) {
   return COMPLETED(NEXT(send)(socket, buffer + done, bytes - done, flags), true);
 }
 
-WRAPPER(ssize_t, recv, int socket, char *buffer, size_t bytes, int flags) {
+VERSIONED_WRAPPER(ssize_t, recv, int socket, char *buffer, size_t bytes, int flags) {
   return COMPLETED(NEXT(recv)(socket, buffer + done, bytes - done, flags), (flags & (MSG_WAITALL | MSG_PEEK)) == MSG_WAITALL && is_stream(socket));
 }

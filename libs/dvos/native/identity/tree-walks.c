@@ -48,42 +48,37 @@ static int visit(const char *path, const struct stat *status, int kind, struct F
   return result;
 }
 
-WRAPPER(int, ftw, const char *path, Visitor *visitor, int descriptors) {
-  current_visitor = visitor;
-  return NEXT(ftw)(path, visit, descriptors);
-}
-ALIAS(ftw64, ftw);
-
-WRAPPER(int, nftw, const char *path, Visitor *visitor, int descriptors, int flags) {
-  current_visitor = visitor;
-  if (flags & FTW_MOUNT) begin_walk();
-  int result = NEXT(nftw)(path, visit, descriptors, flags);
-  if (flags & FTW_MOUNT) end_walk();
-  return result;
-}
-ALIAS(nftw64, nftw);
-
-WRAPPER(FTS *, fts_open, char *const *paths, int options, void *compare) {
-  begin_walk();
-  FTS *tree = NEXT(fts_open)(paths, options, compare);
-  if (!tree) end_walk();
-  return tree;
-}
-ALIAS(fts64_open, fts_open);
-
-WRAPPER(int, fts_close, FTS *tree) {
-  end_walk();
-  return NEXT(fts_close)(tree);
-}
-ALIAS(fts64_close, fts_close);
-
 /* With musl, fts is a separate library that calls our wrappers, and has other structures. */
-WRAPPER(FTSENT *, fts_read, FTS *tree) {
-  FTSENT *entry = NEXT(fts_read)(tree);
+static FTSENT *corrected_entry(const FTS *tree, FTSENT *entry) {
   if (!entry || !generation() || is_musl() || tree->fts_options & FTS_NOSTAT) return entry;
   /* A folder comes a second time with the status that was corrected before. */
   int kind = entry->fts_info;
   if (kind != FTS_DP && kind != FTS_DNR && kind != FTS_ERR && kind != FTS_NS && kind != FTS_NSOK) correct_status(entry->fts_statp);
   return entry;
 }
-ALIAS(fts64_read, fts_read);
+
+#define WALK_WRAPPERS(bits)                                                                  \
+  WRAPPER(int, ftw##bits, const char *path, Visitor *visitor, int descriptors) {             \
+    current_visitor = visitor;                                                               \
+    return NEXT(ftw##bits)(path, visit, descriptors);                                        \
+  }                                                                                          \
+  WRAPPER(int, nftw##bits, const char *path, Visitor *visitor, int descriptors, int flags) { \
+    current_visitor = visitor;                                                               \
+    if (flags & FTW_MOUNT) begin_walk();                                                     \
+    int result = NEXT(nftw##bits)(path, visit, descriptors, flags);                          \
+    if (flags & FTW_MOUNT) end_walk();                                                       \
+    return result;                                                                           \
+  }                                                                                          \
+  WRAPPER(FTS *, fts##bits##_open, char *const *paths, int options, void *compare) {         \
+    begin_walk();                                                                            \
+    FTS *tree = NEXT(fts##bits##_open)(paths, options, compare);                             \
+    if (!tree) end_walk();                                                                   \
+    return tree;                                                                             \
+  }                                                                                          \
+  WRAPPER(int, fts##bits##_close, FTS *tree) {                                               \
+    end_walk();                                                                              \
+    return NEXT(fts##bits##_close)(tree);                                                    \
+  }                                                                                          \
+  WRAPPER(FTSENT *, fts##bits##_read, FTS *tree) { return corrected_entry(tree, NEXT(fts##bits##_read)(tree)); }
+WALK_WRAPPERS()
+WALK_WRAPPERS(64)

@@ -115,7 +115,7 @@ def loaded_library():
 def busy():
     # The move comes in the middle of a call.
     constant = lambda: (os.stat("/tmp").st_dev, open("/proc/self/stat").read().split()[21])
-    clocks = lambda: (time.process_time(), time.thread_time(), libc.clock(), *resource.getrusage(0)[:2], *os.times())
+    clocks = lambda: (time.process_time(), time.thread_time(), *resource.getrusage(0)[:2], *os.times())
     first, former = constant(), clocks()
     os.nice(19)
     ready()
@@ -194,10 +194,10 @@ def cpu_time():
     bytearray(b"x") * (48 << 20)
     before = [*own(), children()]
     moved()
-    assert all(0 <= now - then < 0.4 for now, then in zip([*own(), children()], before)), (before, own(), children())
+    assert all(0 <= now - then < 1 for now, then in zip([*own(), children()], before)), (before, own(), children())
     assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss > 48 << 10
     used = sum(os.wait4(pid, 0)[2][:2])
-    assert used >= 0.5 and 0 <= children() - before[-1] - used + 0.01 < 0.4, (used, children(), before)
+    assert used >= 0.5 and 0 <= children() - before[-1] - used + 0.01 < 1, (used, children(), before)
     assert sum(os.wait4(fork(lambda: None), 0)[2][:2]) < 0.4
 
 

@@ -12,8 +12,12 @@ export const IDENTITY_LIBRARY = `${IDENTITY_FOLDER}/identity.so`;
 /** In a generated root. `/etc/ld.so.preload` leads to the task's copy, and so nowhere in a task of release 0.4.0. */
 export const PRELOAD_LIST = '.drvs/ld.so.preload';
 
+/** $0: the task's root. An image with glibc's cache is one of glibc, even if it has musl too. */
 const INSTALL = `umask 022; cd "$0"; mkdir .${IDENTITY_FOLDER}; echo >.${IDENTITY_FOLDER}/walking
-exec cp --sparse=always .drvs/bin/identity.so ${PRELOAD_LIST} .${IDENTITY_FOLDER}`;
+build=identity.so; set -- lib/ld-musl-*.so.1
+if [ ! -e etc/ld.so.cache ] && { [ -L "$1" ] || [ -e "$1" ]; }; then build=identity-musl.so; echo >.${IDENTITY_FOLDER}/musl; fi
+cp ${PRELOAD_LIST} .${IDENTITY_FOLDER}
+exec cp --sparse=always .drvs/bin/$build .${IDENTITY_LIBRARY}`;
 
 /** @returns nothing in a slice that an agent of release 0.4.0 has opened */
 export const identityHook = (root: string, programs: string): OciHook | undefined =>

@@ -45,10 +45,12 @@ export function initProgramFolder(): Promise<string> {
     const preload = join(SOURCES, 'df-preload.c');
     await compile(join(folder, 'drvs-init'), ['-static', ...files.filter((file) => file !== preload)]);
     await compile(join(folder, 'df-preload.so'), ['-shared', '-fPIC', '-nostdlib', preload]);
+    const identity = [...IDENTITY_FLAGS, ...(await sourcesIn(IDENTITY_SOURCES)).filter(isUnit)];
     await compile(join(folder, 'identity.so'), [
-      ...IDENTITY_FLAGS,
-      ...(await sourcesIn(IDENTITY_SOURCES)).filter(isUnit),
+      ...identity,
+      `-Wl,--version-script=${IDENTITY_SOURCES}/versions.map`,
     ]);
+    await compile(join(folder, 'identity-musl.so'), [...identity, '-DFOR_MUSL']);
     for (const name of GUEST_COMMANDS) await symlink('drvs-init', join(folder, name));
     await mkdir(join(folder, 'slurm'));
     await chmod(join(folder, 'slurm'), 0o755);
@@ -115,7 +117,7 @@ export async function routerProgram(): Promise<string> {
 const isUnit = (path: string): boolean => path.endsWith('.c');
 
 async function sourcesIn(folder: string): Promise<string[]> {
-  const names = (await readdir(folder)).filter((each) => /\.[ch]$/.test(each));
+  const names = (await readdir(folder)).filter((each) => /\.(c|h|map)$/.test(each));
   return names.sort().map((name) => join(folder, name));
 }
 

@@ -20,6 +20,7 @@ import { CheckpointStore } from './checkpoint-store.js';
 import type { CriuEnvironment } from './criu-programs.js';
 import { type Home } from './home-commands.js';
 import { pinnedError } from './obstacles.js';
+import { restoreAffinity } from './thread-affinity.js';
 import { Trials } from './trials.js';
 import { vforkObstacle } from './vfork.js';
 
@@ -205,9 +206,11 @@ export class CheckpointHost {
     if (this.slice.isPinned || task.identity.reservation) await this.tasks.pin(task);
   }
 
-  /** @param facts of its restore */
-  continueCpuLimits(pid: number, facts: Record<string, string>): void {
-    this.tasks.get(pid).cpuTimeLimits.record(facts);
+  /** While the restored task is held, after `pin`. */
+  async restoreCpuSettings(pid: number, folder: CheckpointFolder): Promise<void> {
+    if (folder.isReleased('restore')) return;
+    this.tasks.get(pid).cpuTimeLimits.record(folder.factsOf('restore') ?? {});
+    await restoreAffinity(folder);
   }
 
   async remove(pid: number): Promise<void> {

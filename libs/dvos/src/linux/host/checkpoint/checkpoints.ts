@@ -50,7 +50,6 @@ import {
   requireCompatible,
   taskProfile,
 } from './task-profile.js';
-import { restoreAffinity } from './thread-affinity.js';
 
 /** CRIU restores a task inside its cgroup. */
 const RESTORE_OVERHEAD_BYTES = 16 * 1_048_576;
@@ -432,8 +431,9 @@ export class Checkpoints {
   async #release(id: string, folder: CheckpointFolder, task: TaskIdentity): Promise<void> {
     await folder.takeLocks().catch(failed('restore'));
     await this.host.pin(task.pid);
-    await restoreAffinity(folder).catch(this.host.warn('CPU affinity not restored'));
-    if (!folder.isReleased('restore')) this.host.continueCpuLimits(task.pid, folder.factsOf('restore') ?? {});
+    await this.host
+      .restoreCpuSettings(task.pid, folder)
+      .catch(this.host.warn('CPU limits or affinity not restored'));
     await this.host.connect(task);
     await folder.release('restore').catch(failed('restore'));
     this.#restoring.delete(id);

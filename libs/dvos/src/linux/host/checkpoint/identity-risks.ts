@@ -6,7 +6,8 @@ import { readFile, readlink } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { type Localizable, msg } from '@drvs/contracts';
 import { IDENTITY_FOLDER, IDENTITY_LIBRARY } from '../identity-library.js';
-import { type OpenFile, openFilesOf } from './open-files.js';
+import { walkedFiles } from './obstacles.js';
+import { isKernelFile, type OpenFile, openFilesOf } from './open-files.js';
 import { hostPidsOf } from './task-snapshot.js';
 
 /** They keep the device number of their source in memory, with no descriptor that shows where they are. */
@@ -20,7 +21,6 @@ const OWN_PROGRAM = /^\/\.drvs\/bin\/drvs-init$|^\/dev\/shm\/(#\d+|\.drvs-).* \(
  * shows without reading the program from a pool that may hang.
  */
 const GO_SIGNALS = 0xffff_fffc_0440_0000n;
-const KERNEL_FILE = /^\/(proc|sys|dev(?!\/shm\/))\//;
 const STANDARD_STREAM = /\/fd\/[012]$/;
 
 export interface IdentityChange {
@@ -83,11 +83,11 @@ async function riskOf(
   // The marker of native/identity/tree-walks.c.
   if (maps.includes(` ${IDENTITY_FOLDER}/walking\n`))
     return msg`its program ${name} is walking a tree of files, and may skip those with a new device number`;
-  const copied = newInodes?.size ? await databaseOf(pid, (path) => newInodes.has(path)) : undefined;
+  const copied = newInodes?.size ? await rememberedFile(pid, (path) => newInodes.has(path)) : undefined;
   if (copied)
     return msg`its program ${name} has ${copied.path} open, and may not recognize that file under a new inode number`;
   if (isTranslated && usesLibrary && !(await isReadingStartTime(pid, maps))) return undefined;
-  const file = await databaseOf(pid, isRenumbered);
+  const file = await rememberedFile(pid, isRenumbered);
   if (file)
     return msg`its program ${name} has ${file.path} open, and may not recognize that file under a new device number`;
   const [program = '', applet = ''] = (await read(pid, 'cmdline')).split('\0');
@@ -105,17 +105,18 @@ const isReadingStartTime = async (pid: number, maps: string): Promise<boolean> =
   maps.includes('/libjvm.so') &&
   (await openFilesOf([pid])).some(({ path }) => /^\/proc\/\d+\/stat$/.test(path));
 
-const databaseOf = async (
+/** An affected file whose numbers the process has probably remembered. */
+async function rememberedFile(
   pid: number,
   isAffected: (path: string) => boolean,
-): Promise<OpenFile | undefined> =>
-  (await openFilesOf([pid])).find((file) => mayBeDatabase(file) && isAffected(file.path));
+): Promise<OpenFile | undefined> {
+  const files = (await openFilesOf([pid])).filter(({ path }) => !isKernelFile(path) && isAffected(path));
+  return files.find(mayBeDatabase) ?? (await walkedFiles(files))[0];
+}
 
 /** An idle SQLite connection holds no lock. A deleted file cannot be opened a second time. */
-const mayBeDatabase = ({ path, link, isDeleted, isLocked, isReadWrite }: OpenFile): boolean =>
-  !isDeleted &&
-  !KERNEL_FILE.test(path) &&
-  (isLocked === true || (isReadWrite === true && !STANDARD_STREAM.test(link)));
+const mayBeDatabase = ({ link, isDeleted, isLocked, isReadWrite }: OpenFile): boolean =>
+  !isDeleted && (isLocked === true || (isReadWrite === true && !STANDARD_STREAM.test(link)));
 
 export const identityObstacle = (risk: Localizable | undefined): Localizable | undefined =>
   risk && msg`${risk}; it can move once that program has finished`;

@@ -63,7 +63,7 @@ export function directoryObstacle(files: readonly OpenFile[]): Localizable | und
 
 /**
  * The open files of the processes that are walking a tree: known programs, and any that has read a folder and has one below it open.
- * They fail or skip files when the device number changes, as it does for `/tmp`, and may between the clients of a file server.
+ * They fail or skip files when a device or inode number changes.
  */
 export async function walkedFiles(files: readonly OpenFile[]): Promise<OpenFile[]> {
   const descriptors = files.filter(({ link, isDeleted }) => link.includes('/fd/') && !isDeleted);
@@ -84,7 +84,7 @@ export async function walkedFiles(files: readonly OpenFile[]): Promise<OpenFile[
 
 export const walkObstacle = (path: string | undefined): Localizable | undefined =>
   path &&
-  msg`it is going through the files at ${path}, whose device number would change; it can move once it has finished`;
+  msg`it is going through the files at ${path}, which the target would have as copies; it can move once it has finished`;
 
 /** Opening the file for a restore would break the lease. */
 export function leaseObstacle(files: readonly OpenFile[]): Localizable | undefined {

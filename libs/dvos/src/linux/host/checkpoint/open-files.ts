@@ -59,6 +59,9 @@ export async function openFilesOf(
 
 export const isPrivate = (path: string): boolean => PRIVATE.test(path);
 
+export const isKernelFile = (path: string): boolean =>
+  /^\/(proc|sys|dev)(\/|$)/.test(path) && !isPrivate(path);
+
 /** @param target of a link in /proc */
 export const isDeletedTarget = (target: string): boolean =>
   target.endsWith(DELETED) || SILLY_NAME.test(target);

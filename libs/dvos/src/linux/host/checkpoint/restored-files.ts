@@ -13,7 +13,7 @@ import { replayEvents } from './file-watches.js';
 import { type Home } from './home-commands.js';
 import { HostFileCopies } from './host-files.js';
 import { identityRisk } from './identity-risks.js';
-import { pinnedError, walkObstacle, watchObstacle } from './obstacles.js';
+import { pinnedError, watchObstacle } from './obstacles.js';
 import { isInHome, openFilesOf } from './open-files.js';
 import { isRepairing } from './repairs.js';
 import { SavedFiles } from './saved-files.js';
@@ -126,7 +126,7 @@ export class RestoredFiles {
   ): Promise<void> {
     const findings = this.saved.findings;
     if (findings === undefined) return;
-    const { purpose, files, unwatchedSinceMs, listings, walked } = findings;
+    const { purpose, files, unwatchedSinceMs, listings } = findings;
     if (files.length > 0) {
       const restored = await this.saved.identify((await openFilesOf(pids)).filter(isInHome));
       this.#noteNumbers(files, restored.files);
@@ -141,9 +141,8 @@ export class RestoredFiles {
     const watched = await replayEvents(this.saved.home, this.saved.watches, unwatchedSinceMs, listings);
     // Otherwise no other copy is left, and all other tasks were stopped too, or the task has been lost.
     if (!hasSource) return;
-    const hasNewDevice = walked !== undefined && walked.device !== (await this.saved.homeDevice());
-    const obstacle = watchObstacle(watched) ?? walkObstacle(hasNewDevice ? walked.path : undefined);
-    if (obstacle !== undefined) throw pinnedError(obstacle, { missesEvents: watched !== undefined });
+    const obstacle = watchObstacle(watched);
+    if (obstacle !== undefined) throw pinnedError(obstacle, { missesEvents: true });
   }
 
   /** After `verify`: how the new device numbers, start times and CPU clocks could harm the restored task. */

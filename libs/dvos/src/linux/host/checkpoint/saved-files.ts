@@ -50,8 +50,6 @@ const Findings = z.object({
   listings: z.record(z.string(), z.string()).optional(),
   /** The folders above those that it has removed from its own file systems, and still uses. */
   privateFolders: z.array(z.string()).optional(),
-  /** A file in `/home` at which it is walking a tree, and the source's device number of `/home`. */
-  walked: z.object({ path: z.string(), device: z.string() }).optional(),
   /** The site's folders that it has mounted, and its open files in them. */
   site: z
     .object({
@@ -120,12 +118,6 @@ export class SavedFiles {
   /** Whether it has a lock that other tasks may wait for. */
   get holdsLocks(): boolean {
     return this.findings?.holdsLocks === true;
-  }
-
-  async homeDevice(): Promise<string> {
-    const { poolFolder, site } = this.home;
-    const folder = site?.realHome ?? this.homeFolder;
-    return (await statusesOf(poolFolder, [folder])).get(folder)?.device ?? '';
   }
 
   async identifySiteFiles(open: readonly OpenFile[], folders: readonly string[]): Promise<SavedFile[]> {

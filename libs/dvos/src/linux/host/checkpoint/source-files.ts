@@ -32,6 +32,7 @@ import {
   holdsSharedLock,
   isInAny,
   isInHome,
+  isKernelFile,
   isPrivate,
   type OpenFile,
   openFilesOf,
@@ -59,9 +60,11 @@ export async function requireSavableFiles(
   const paths = siteFolders.map(siteFolderPath);
   const files = await openFilesOf(pids, paths);
   const shared = files.filter((file) => file.isLocked || (file.isSharedMapping && file.isWritable));
+  // The target has its own copy of /tmp and of the image, whose inode numbers or change times may differ.
+  const copied = files.filter(({ path }) => !isKernelFile(path) && !isInAny(['/home', ...paths], `${path}/`));
   const obstacle =
     directoryObstacle(files) ??
-    walkObstacle((await walkedFiles(files.filter(({ path }) => isPrivate(path))))[0]?.path) ??
+    walkObstacle((await walkedFiles(copied))[0]?.path) ??
     leaseObstacle(files) ??
     unnamedFileObstacle(files) ??
     siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
@@ -136,7 +139,6 @@ export class SourceFiles {
       (await hiddenLockObstacle(this.home.poolFolder, lockable));
     if (obstacle !== undefined) throw pinnedError(obstacle);
     const unwatchedSinceMs = unread.length > 0 ? 0 : this.folder.stoppedAtMs - CLOCK_TICK_MS;
-    const [walked] = await walkedFiles(open.filter(({ path }) => isInHome({ path: `${path}/` })));
     const deleted = this.saved.deleted;
     const touched = [
       homeOf(this.home.account),
@@ -154,7 +156,6 @@ export class SourceFiles {
       unwatchedSinceMs,
       listings: await quietListings(this.home, this.saved.watches, touched, unwatchedSinceMs),
       privateFolders: deleted.privateFolders(pids[0]!),
-      walked: walked && { path: walked.path, device: await this.saved.homeDevice() },
     };
   }
 

@@ -36,7 +36,7 @@ export function saveAffinity(folder: CheckpointFolder): void {
 /** While the restored task is held, after it has got its cores. */
 export async function restoreAffinity(folder: CheckpointFolder): Promise<void> {
   const bindings = Bindings.optional().parse(new CheckpointImages(folder.images).readJson(RECORD));
-  if (bindings === undefined || folder.isReleased('restore')) return;
+  if (bindings === undefined) return;
   const threads = threadsIn(folder, 'restore');
   const cores = affinityOf(threads[0]!);
   const lines = threads.flatMap((thread) => {
