@@ -5,8 +5,9 @@ import { succeed } from '../../support/drvm-files.js';
 import { scaled } from '../../support/lab.js';
 import { pythonSif } from '../../support/sif.js';
 import { addPerson, SLOW_MS, stack, tokens } from '../interactive/site.js';
-import { createDrvm, type Drvm, print, tally } from './drvm.js';
+import { createDrvm, type Drvm, NODES, print, tally } from './drvm.js';
 import { generateSession, PAUSES, type Session } from './generate.js';
+import { expectDifferentDevices, VIEW_NODES } from './pool-views.js';
 import { SessionRun } from './session-run.js';
 
 const { SESSIONS_SEED = '1', SESSIONS_COUNT, SESSIONS_ONLY, SESSIONS_STEPS } = process.env;
@@ -21,7 +22,7 @@ const PEOPLE = ['ana', 'beto', 'carla', 'dario'];
 const MAX_IN_BATCH = { task: BATCH_SIZE, job: 2, ssh: PEOPLE.length };
 const MAX_DIFFERENT_LINES = 3;
 
-function chosenSessions(count: number): Session[] {
+function chosenSessions(count: number, isOnViews: boolean): Session[] {
   const numbers = SESSIONS_ONLY?.split(',').map(Number) ?? [...Array(Number(SESSIONS_COUNT ?? count)).keys()];
   if (![Number(SESSIONS_SEED), ...numbers].every(Number.isInteger))
     throw new Error('SESSIONS_SEED takes an integer, and SESSIONS_ONLY integers separated by commas.');
@@ -29,7 +30,7 @@ function chosenSessions(count: number): Session[] {
   for (const steps of given)
     while (steps.filter((step) => step === 'pause').length < PAUSES) steps.push('pause');
   return numbers
-    .map((number) => generateSession(Number(SESSIONS_SEED), number))
+    .map((number) => generateSession(Number(SESSIONS_SEED), number, isOnViews))
     .map((session, index) => ({ ...session, steps: given[index % given.length] ?? session.steps }));
 }
 
@@ -132,8 +133,13 @@ async function runBatch(drvm: Drvm, batch: Session[]) {
   return Promise.all(pairs.map(({ run, expected }) => judge(run, expected)));
 }
 
-export function differentialTests({ isPersonal = false } = {}) {
-  const sessions = chosenSessions(isPersonal ? 48 : scaled({ ci: 8, lab: 500 }));
+/** `isOnViews` needs `setUpPoolViews`. */
+export function differentialTests({
+  count = scaled({ ci: 8, lab: 500 }),
+  isPersonal = false,
+  isOnViews = false,
+} = {}) {
+  const sessions = chosenSessions(count, isOnViews);
   const batches = batchesOf(sessions);
   let drvms: Drvm[] = [];
 
@@ -143,10 +149,19 @@ export function differentialTests({ isPersonal = false } = {}) {
     drvms = await Promise.all(
       batches
         .slice(0, MAX_DRVMS)
-        .map((_, index) => createDrvm(`${isPersonal ? 'personal' : 'sessions'}-${index}`, image)),
+        .map((_, index) =>
+          createDrvm(
+            `${isPersonal ? 'personal' : 'sessions'}-${index}`,
+            image,
+            isOnViews ? VIEW_NODES : NODES,
+          ),
+        ),
     );
   }, SLOW_MS);
   afterAll(() => Promise.all(drvms.map((drvm) => drvm.delete())), SLOW_MS);
+
+  if (isOnViews)
+    test('find another device number of /home on each node', () => expectDifferentDevices(drvms[0]), SLOW_MS);
 
   test(
     'are never harmed by a move and a suspension, and at least 95 % move',

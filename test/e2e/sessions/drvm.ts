@@ -28,13 +28,13 @@ export const tally = (texts: string[]): string[] =>
     .map((alike) => `  ${alike.length} × ${alike[0]}`);
 
 /** @param image a SIF file. With it, the DRVM has personal accounts, its jobs have scratch disks, and its plain tasks are containers. */
-export async function createDrvm(name: string, image?: Buffer) {
+export async function createDrvm(name: string, image?: Buffer, nodes = NODES) {
   const path = `drvms/${name}`;
   await succeed(stack, 'drvms', {
     name,
     tenant: 'fisica',
     dvos: 'linux',
-    nodes: NODES,
+    nodes,
     cpu: 4,
     memoryMiB: 1_536,
     accounts: image && 'personal',
@@ -56,6 +56,7 @@ export async function createDrvm(name: string, image?: Buffer) {
 
   return {
     name,
+    nodes,
     top,
     isPersonal: image !== undefined,
     attempt,
@@ -72,7 +73,7 @@ export async function createDrvm(name: string, image?: Buffer) {
     /** @returns why the task stayed, if it did */
     async move(pid: number) {
       const { node } = await rest('GET', `${path}/processes/${pid}`);
-      return attempt(`processes/${pid}/migrate`, { to: NODES.find((other) => other !== node) });
+      return attempt(`processes/${pid}/migrate`, { to: nodes.find((other) => other !== node) });
     },
     /** @returns null if the task still runs after that time */
     async ending(pid: number, seconds: number) {

@@ -14,6 +14,8 @@ const BACKGROUND = [
   'setsid -f %;',
   'set -m; true | nohup % & disown;',
 ];
+/** bindfs cannot serve an open file that has lost its name, and takes two hard links for two files. */
+const UNFIT_FOR_VIEWS = /^\d+ (remove|replace|rename|link|temporary|remake) /;
 
 export interface Session {
   readonly number: number;
@@ -27,10 +29,10 @@ export interface Session {
   readonly steps: readonly string[];
 }
 
-function generateSteps(random: SeededRandom): string[] {
+function generateSteps(random: SeededRandom, isOnViews: boolean): string[] {
   const one = (choices: string) => random.pick(choices.split(' '));
   // Most steps of a session meet at one file, one folder and one database.
-  const [usualPlace, journal] = [random.pick(PLACES), one('wal wal delete')];
+  const [usualPlace, journal] = [isOnViews ? 'home' : random.pick(PLACES), one('wal wal delete')];
   const place = () => (random.isLucky(0.85) ? usualPlace : random.pick(PLACES));
   const file = () => `${place()}/${one('d/a d/a d/a d/a d/b c')}`;
   const weighted: [number, () => string][] = [
@@ -63,10 +65,28 @@ function generateSteps(random: SeededRandom): string[] {
       ? `${random.below(actors)} start ${actors++} ${one('child child orphan setsid daemon group leaderless')}`
       : `${random.below(actors)} ${random.pick(verbs)()}`;
   const some = (min: number, max: number) => Array.from({ length: min + random.below(max - min + 1) }, step);
-  return [...some(4, 10), 'pause', ...some(2, 5), 'pause', ...some(1, 3)];
+  const stages = [
+    [4, 10],
+    [2, 5],
+  ].map(([min, max]) => ({ steps: some(min, max), actors }));
+  const last = some(1, 3);
+  // Before each pause, one actor remembers a file, and one a child or its CPU time.
+  const remembering = () => [
+    random.pick([`open_again ${file()}`, `sqlite ${place()} ${journal} connect_again`]),
+    one('signal_child signal_zombies cpu_clocks'),
+  ];
+  return stages
+    .flatMap((stage) => [
+      ...stage.steps,
+      ...remembering().map((verb) => `${random.below(stage.actors)} ${verb}`),
+      'pause',
+    ])
+    .concat(last)
+    .map((line) => (isOnViews && UNFIT_FOR_VIEWS.test(line) ? line.replaceAll('home/', 'tmp/') : line));
 }
 
-export function generateSession(seed: number, number: number): Session {
+/** @param isOnViews whether it runs on the nodes of pool-views.ts */
+export function generateSession(seed: number, number: number, isOnViews = false): Session {
   const random = new SeededRandom(seed, number);
   const form = FORMS[number % FORMS.length];
   const isLogin = form.startsWith('ssh');
@@ -78,5 +98,5 @@ export function generateSession(seed: number, number: number): Session {
   const line = isBackground
     ? `${random.pick(BACKGROUND).replace('%', `${PROGRAM} >output 2>&1`)} ${wait}`
     : random.pick(FOREGROUND).replace('%', types ? `${PROGRAM} --typed` : PROGRAM);
-  return { number, form, line, logsOut, types, steps: generateSteps(random) };
+  return { number, form, line, logsOut, types, steps: generateSteps(random, isOnViews) };
 }

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { startTask } from '../../support/linux-stack.js';
 import { eventually } from '../../support/stack.js';
 import { begin, rest, stack } from '../interactive/site.js';
-import { type Drvm, NODES, textOf } from './drvm.js';
+import { type Drvm, textOf } from './drvm.js';
 import { PAUSES, type Session } from './generate.js';
 
 const HANG_SECONDS = 90;
@@ -108,12 +108,12 @@ export class SessionRun {
 
   async #launch(line: string): Promise<number> {
     const { form, number } = this.session;
-    const { name, top, isPersonal } = this.drvm;
+    const { name, nodes, top, isPersonal } = this.drvm;
     const started = () => this.#until('the start', () => this.#has('paused-0'));
     if (form === 'task') {
       const container = isPersonal ? ['apptainer', 'exec', `${top}/python.sif`] : [];
       this.#caller = (
-        await startTask(stack, name, [...container, 'bash', '-c', line], { node: NODES[(number >> 2) % 2] })
+        await startTask(stack, name, [...container, 'bash', '-c', line], { node: nodes[(number >> 2) % 2] })
       ).pid;
       if (!isPersonal) return this.#caller;
       await started();

@@ -8,6 +8,7 @@ import fcntl
 import itertools
 import mmap
 import os
+import resource
 import select
 import signal
 import socket
@@ -23,6 +24,8 @@ NAME = os.path.basename(TOP)
 PLACES = {"home": f"{TOP}/files", "tmp": f"/tmp/{NAME}", "shm": f"/dev/shm/{NAME}"}
 SIZE = 4096
 FLOCK = "hhqqi4x"
+# More CPU time than an actor uses between two pauses.
+MAX_CPU_SECONDS = 20
 libc = ctypes.CDLL(None, use_errno=True)
 libc.mmap.restype = ctypes.c_void_p
 counter = itertools.count()
@@ -100,6 +103,26 @@ def close(name):
     fd = descriptor(name)
     descriptors.remove((name, fd))
     os.close(fd)
+
+
+def open_again(name):
+    """After each pause, the old descriptor and a new one must show the numbers that the file has now."""
+    fd = os.dup(descriptor(name))
+    first = os.fstat(fd)
+
+    def compare(status):
+        # A move gives a deleted file another inode number.
+        inode = status.st_ino == first.st_ino if os.fstat(fd).st_nlink else "deleted"
+        return f"same device={status.st_dev == first.st_dev} inode={inode}"
+
+    def compare_new():
+        # Closing any other kind of descriptor would free this actor's POSIX locks.
+        new = os.open(path_of(name), os.O_PATH)
+        status = os.fstat(new)
+        os.close(new)
+        return compare(status)
+
+    after_pause.append(lambda: (name, compare(os.fstat(fd)), attempt(compare_new)))
 
 
 def write(name):
@@ -193,6 +216,11 @@ def sqlite(place, journal, action):
         run(f"pragma synchronous=off;\npragma journal_mode={journal};\ncreate table if not exists t(n);")
         after_pause.append(lambda: run(insert))
         at_end.append(end)
+    if action == "connect_again":
+        # Two connections of a process exclude each other only if SQLite finds the same device and inode numbers.
+        second = f".connection 1\n.open {path_of(name)}\npragma synchronous=off;\n{insert}\n.connection 0\n.connection close 1"
+        after_pause.append(lambda: run(f"savepoint first;\n{insert}\n{second}\nrelease first;\n{second}"))
+        return run(second)
     begin = {"insert": insert, "write": f"begin immediate;\n{insert}", "read": "begin;\nselect count(*) from t;"}
     return run(begin.get(action, "commit;"))
 
@@ -256,6 +284,73 @@ def zombie(how):
         os._exit(7)
     os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
     at_end.append(lambda: ("zombie", os.waitpid(pid, 0)[1]))
+
+
+def stat_fields(pid):
+    """The fields of /proc/PID/stat after the name, by their numbers in proc(5)."""
+    return dict(enumerate(contents(f"/proc/{pid}/stat").rpartition(b")")[2].split(), 3))
+
+
+def signal_child():
+    """Like psutil and Java, it takes a child with another start time for a reused pid, and does not signal that."""
+    child = converse("cat")
+    started = stat_fields(child.pid)[22]
+
+    def deliver(number, change):
+        if stat_fields(child.pid)[22] != started:
+            return "another start time"
+        os.kill(child.pid, number)
+        return os.waitid(os.P_PID, child.pid, change).si_status
+
+    after_pause.append(lambda: ("child", deliver(signal.SIGSTOP, os.WSTOPPED), deliver(signal.SIGCONT, os.WCONTINUED)))
+    at_end.append(lambda: ("child", deliver(signal.SIGKILL, os.WEXITED)))
+
+
+def signal_zombies():
+    """Signals a process group that has only zombies, which fails if they have another owner."""
+    pids = []
+    for _ in range(2):
+        pids.append(os.posix_spawnp("false", ["false"], os.environ, setpgroup=pids[0] if pids else 0))
+        os.waitid(os.P_PID, pids[-1], os.WEXITED | os.WNOWAIT)
+    after_pause.append(lambda: ("killpg", attempt(os.killpg, pids[0], signal.SIGTERM)))
+    at_end.append(lambda: ("zombies", [os.waitpid(pid, 0)[1] for pid in pids]))
+
+
+def read_cpu_clocks():
+    fields = stat_fields("self")
+    ticks = os.sysconf("SC_CLK_TCK")
+    return {
+        "process clock": time.process_time(),
+        "thread clock": time.thread_time(),
+        "clock": libc.clock() / 1e6,
+        "getrusage": sum(resource.getrusage(resource.RUSAGE_SELF)[:2]),
+        "getrusage of the thread": sum(resource.getrusage(resource.RUSAGE_THREAD)[:2]),
+        "getrusage of children": sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]),
+        "times": sum(os.times()[:2]),
+        "times of children": sum(os.times()[2:4]),
+        "/proc": (int(fields[14]) + int(fields[15])) / ticks,
+        "/proc of children": (int(fields[16]) + int(fields[17])) / ticks,
+    }
+
+
+def cpu_clocks():
+    """This actor and a child use more CPU time than a restore does. No clock may then go back or leap."""
+    pid = os.fork()
+    end = time.thread_time() + 0.08
+    while time.thread_time() < end:
+        pass
+    if pid == 0:
+        os._exit(0)
+    os.waitpid(pid, 0)
+    last = read_cpu_clocks()
+
+    def check():
+        now = read_cpu_clocks()
+        wrong = [(name, last[name], now[name]) for name in now if not 0 <= now[name] - last[name] < MAX_CPU_SECONDS]
+        last.update(now)
+        return "wrong CPU clocks", wrong
+
+    after_pause.append(check)
 
 
 def pending_signal():
