@@ -5,6 +5,7 @@ import { startDirectory } from '../support/directory-server.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { busyboxSif } from '../support/sif.js';
 import { words } from '../support/stack.js';
+import { expectDatabaseJobUnharmed } from './site/open-database.js';
 import { soon, startSite } from './site/site.js';
 
 jest.setTimeout(20 * 60_000);
@@ -109,6 +110,16 @@ describeWith(
       ).toBe(`result 1000 1000\ntool.sif 1000 1000\nslurm-${id}.out 1000 1000\n0\n`);
       await drvs(`node restore ${node}`);
     });
+
+    test('a job keeps its open database and its copy whole through a drain to another device number and a suspension', () =>
+      expectDatabaseJobUnharmed(site, {
+        mount: '/home/physics',
+        // WAL mode always holds a lock, and a lock in a home of the site pins its task.
+        journal: 'delete',
+        submit: (script) => submit('ana', script),
+        outputOf: (id) => outputOf('ana', id),
+        touch: (path) => site.server.sh(`touch /export/homes/ana/${path}`),
+      }));
 
     test('a person removes a private folder, and another cannot read their home', async () => {
       await site.server.sh('cd /export/homes/ana; install -d -m 700 -o 1000 old old/deep');

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { putFile } from '../support/drvm-files.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { ROOT, words } from '../support/stack.js';
+import { expectDatabaseJobUnharmed } from './site/open-database.js';
 import { exportPool, soon, startSite } from './site/site.js';
 
 jest.setTimeout(20 * 60_000);
@@ -251,6 +252,20 @@ describeWith('qemu', 'conda')('A site with NFS', () => {
         .map(BigInt);
       expect(sum).toBe(BigInt.asUintN(64, ((n - 1n) * n * (2n * n - 1n)) / 6n));
     });
+
+    test('a job keeps its open database and its copy whole through a drain to another device number and a suspension', () =>
+      expectDatabaseJobUnharmed(site, {
+        mount: '/mnt/pool',
+        journal: 'wal',
+        submit: async (script) =>
+          (
+            await site.rest('POST', 'drvms/lab/jobs', {
+              script: `#!/bin/bash\n#SBATCH --mem=100\n${script}\n`,
+            })
+          ).id,
+        outputOf: async (id) => (await site.rest('GET', `drvms/lab/jobs/${id}/output`)).text,
+        touch,
+      }));
 
     test('a task keeps its lock while the server is away, and a move is refused meanwhile', async () => {
       const holder = await start(null, 'python3 locker.py lockf holder outage');

@@ -50,6 +50,8 @@ export async function startSite(resources: AsyncDisposableStack, system?: string
   resources.defer(() => keepLogs(nodes));
   await server.sh(`mkdir /export/pool; mkdir -m 1777 /export/scratch; nfsconf --set nfsd grace-time 20; nfsconf --set lockd grace-time 20
     ${exportPool('no_root_squash')}; systemctl start nfs-server`);
+  // A mount gets the lowest free device number, so machines that boot alike would agree by chance.
+  await nodes[1].sh('for n in $(seq 16); do mount --mkdir -t tmpfs spare /mnt/spare/$n; done');
   await Promise.all(
     nodes.map((node) =>
       node.sh(`mount --mkdir ${server.address}:/export/pool /mnt/pool
