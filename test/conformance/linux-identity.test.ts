@@ -91,8 +91,8 @@ describeAsRoot('the identity of a linux task', () => {
       ['a static AddressSanitizer', `cc -fsanitize=address -static-libasan ${BUILD}; ./program`],
       ['ThreadSanitizer', `cc -fsanitize=thread ${BUILD}; setarch -R ./program`],
       [
-        'a library with its own `times` and `clock`',
-        `echo 'int clock; int times(int a, int b) { return ++clock * a * b; }' | cc -shared -fPIC -xc - -o own.so
+        'a library with its own `times` and `send`',
+        `echo 'int send; int times(int a, int b) { return ++send * a * b; }' | cc -shared -fPIC -xc - -o own.so
         echo 'int times(int, int); int main() { return times(6, 7) != 42; }' | cc -xc - -xnone ./own.so; ./a.out; echo same`,
       ],
       ['gdb', `cc ${BUILD}; gdb -batch-silent -ex 'break main' -ex run -ex continue ./program`],

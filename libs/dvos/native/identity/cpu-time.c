@@ -43,7 +43,8 @@ WRAPPER(int, clock_gettime, clockid_t clock, struct timespec *time) {
   return CORRECTED(next(clock, time), correct_clock(clock, time));
 }
 
-VERSIONED_WRAPPER(clock_t, clock, void) { return CORRECTED(NEXT(clock)(), result += added_ns(CLOCK_PROCESS_CPUTIME_ID) / (SECOND_NS / CLOCKS_PER_SEC)); }
+/* Without a version, since foreign-function interfaces look it up with dlsym. */
+WRAPPER(clock_t, clock, void) { return CORRECTED(NEXT(clock)(), result += added_ns(CLOCK_PROCESS_CPUTIME_ID) / (SECOND_NS / CLOCKS_PER_SEC)); }
 
 static void add_ticks(struct timeval *time, int64_t ticks) {
   int64_t us = time->tv_sec * 1000000 + time->tv_usec + ticks * (TICK_NS / 1000);

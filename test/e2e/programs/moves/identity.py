@@ -115,7 +115,7 @@ def loaded_library():
 def busy():
     # The move comes in the middle of a call.
     constant = lambda: (os.stat("/tmp").st_dev, open("/proc/self/stat").read().split()[21])
-    clocks = lambda: (time.process_time(), time.thread_time(), *resource.getrusage(0)[:2], *os.times())
+    clocks = lambda: (time.process_time(), time.thread_time(), libc.clock(), *resource.getrusage(0)[:2], *os.times())
     first, former = constant(), clocks()
     os.nice(19)
     ready()
