@@ -140,4 +140,14 @@ describe('a request', () => {
       'POST /nodes/{node} body no longer takes one of its shapes',
     ]);
   });
+
+  test('that takes a keyword or free text keeps both', () => {
+    const keyword = { type: 'string', enum: ['auto'] };
+    const old = taking({ anyOf: [keyword, text] });
+    expect(breakingChanges(old, old)).toEqual([]);
+    expect(breakingChanges(old, taking(text))).toEqual([]);
+    expect(breakingChanges(old, taking(keyword))).toEqual([
+      'POST /nodes/{node} body now takes certain values only',
+    ]);
+  });
 });

@@ -217,7 +217,7 @@ class Comparison {
     return fits;
   }
 
-  /** The choice that is distinguished in the same way: by its constants or its type, and then by its properties. */
+  /** The choice that is distinguished in the same way: by its constants or its type, then by its properties, then by `enum`. */
   #likest(choice: Schema, among: readonly Schema[]): Schema | undefined {
     const old = resolve(this.before, choice);
     const mark = marksOf(old);
@@ -226,9 +226,10 @@ class Comparison {
       const { properties = {} } = resolve(this.after, each);
       return names.filter((name) => name in properties).length;
     };
+    const agreesOnEnum = (each: Schema): number => Number(!resolve(this.after, each).enum === !old.enum);
     return among
       .filter((each) => marksOf(resolve(this.after, each)) === mark)
-      .sort((a, b) => shared(b) - shared(a))[0];
+      .sort((a, b) => shared(b) - shared(a) || agreesOnEnum(b) - agreesOnEnum(a))[0];
   }
 }
 
