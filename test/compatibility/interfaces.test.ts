@@ -1,3 +1,4 @@
+import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from '@jest/globals';
 import { KNOWN_IMPORTS } from '../../libs/dvos/src/webassembly/loader/imports.js';
@@ -42,7 +43,8 @@ for (const version of VERSIONS)
     });
 
     test('every guest import keeps its signature, and every guest program is there', async () => {
-      const released = await import(join(release, 'libs/dvos/dist/loader/imports.js'));
+      const [imports] = globSync('libs/dvos/dist/{,webassembly/}loader/imports.js', { cwd: release });
+      const released = await import(join(release, imports));
       expectKept(
         guestPromises(release, released.KNOWN_IMPORTS),
         guestPromises(ROOT, KNOWN_IMPORTS),

@@ -10,6 +10,8 @@ import ssh2 from 'ssh2';
 import { leavesOf } from '../../apps/cli/src/command-tree.js';
 import { dataFolder } from '../../apps/cli/src/stack/data-folder.js';
 import { localPowerSocket } from '../../apps/cli/src/stack/local-power.js';
+import { program } from '../../libs/dvos/src/host/programs.js';
+import { startCondaChannel } from '../support/conda-channel.js';
 import { tarOf } from '../support/image-archives.js';
 import { testWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/stack.js';
@@ -35,21 +37,26 @@ const NOT_IN_SCRIPT = [
   ...['authority', 'user invite', 'group add', 'group remove', 'drvm share', 'drvm unshare', 'course extend'],
   ...['totp enable', 'totp disable', 'totp recovery-codes'],
   ...['app open', 'folder add', 'folder remove', 'switch', 'job requeue', 'guest restart', 'guest reset'],
+  ...['node refresh', 'image capture', 'guest set', 'account transfer'],
   // It needs a guest, so stored/guests.ts compares its fields.
   'guest list',
+  // Likewise, in stored/imported-guests.ts.
+  'guest export',
   // They run on the API's host, without the API.
   ...['user recover', 'secret rekey'],
 ];
 
-/** Only a node that runs as root takes images, and the `linux` DRVM `native`. */
-const canRun = (command) => process.getuid() === 0 || !/^image | native\b/.test(command);
+/** Only a node that runs as root takes images, environments, and the `linux` DRVM `native`. */
+const canRun = (command) => process.getuid() === 0 || !/^(image|environment) | native\b/.test(command);
 
 const receiver = new WebhookReceiver();
+let channel: Awaited<ReturnType<typeof startCondaChannel>>;
 let disks: string;
 let stack: Stack;
 afterAll(async () => {
   await receiver.stop();
   await stack?.stop();
+  channel?.stop();
   if (disks) await rm(disks, { recursive: true });
 });
 
@@ -57,7 +64,11 @@ async function start(checkout) {
   await receiver.start();
   disks = await mkdtemp(join(tmpdir(), 'drvs-disks-'));
   for (const name of ['one', 'two']) await writeFile(join(disks, name), Buffer.alloc(1 << 20));
+  // The agents would ask the small channel for these.
+  if (process.getuid() === 0) await Promise.all([program('runc'), program('cc')]);
+  channel = await startCondaChannel(['python', 'ipykernel', 'pip'].map((name) => ({ name })));
   stack = await startStackFrom(checkout, ['--no-demo', '--no-portal'], {
+    ...channel.variables,
     DRVS_DEVICES: `one=${disks}/one two=${disks}/two`,
   });
   const files = {
@@ -133,7 +144,7 @@ testWith('release')(
   RELEASE_BUILD_TIMEOUT_MS,
 );
 
-testWith('restic')(
+testWith('restic', 'micromamba')(
   `the script runs, and gets every --json field that ${RELEASE} printed`,
   async () => {
     const checkout = process.env.RECORD_RELEASE ? await releaseCheckout(RELEASE) : ROOT;

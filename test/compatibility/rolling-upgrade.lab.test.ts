@@ -62,7 +62,7 @@ describeAsRoot('A cluster', () => {
 
       test('forwards a port into its containers', async () => {
         const { stack } = site;
-        // These releases reset a connection when its task ends, so the server waits for the client to close.
+        // Releases up to 0.3.0 reset a connection when its task ends, so the server waits for the client to close.
         const server =
           '$| = 1; $s = IO::Socket::INET->new(LocalPort => 80, Listen => 1); print "ready"; $c = $s->accept; print $c "served"; <$c>';
         const request = { program: '/usr/bin/perl', args: ['-MIO::Socket::INET', '-e', server] };
