@@ -17,9 +17,11 @@ export class ReleaseStack {
   stack: Stack;
   checkout: string;
 
+  /** @param environment more variables for the stack, which an earlier hook may fill in */
   constructor(
     version: string,
     readonly nodes = NODES,
+    environment: Record<string, string> = {},
   ) {
     beforeAll(async () => {
       this.checkout = await releaseCheckout(version);
@@ -28,7 +30,7 @@ export class ReleaseStack {
       this.stack = await startStackFrom(
         this.checkout,
         ['--no-demo', '--no-portal', '--nodes', String(nodes.length)],
-        variables,
+        { ...variables, ...environment },
       );
       await this.drvs('tenant create physics cpu=40');
       // On a busy host, the restart of an agent must not be taken for the loss of its node.

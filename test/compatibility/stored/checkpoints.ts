@@ -1,0 +1,71 @@
+// Checkpoints of `linux` tasks, with the snapshots that their restores are compared with.
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { beforeAll, expect, jest, test } from '@jest/globals';
+import { putFile, succeed } from '../../support/drvm-files.js';
+import { eventually } from '../../support/stack.js';
+import type { ReleaseStack } from '../release-stack.js';
+
+jest.setTimeout(240_000);
+
+/** One connection, which waits within a transaction. */
+const DATABASE = `exec /usr/bin/python3 -uc '
+import os, sqlite3, time
+db = sqlite3.connect("/tmp/results.db")
+db.executescript("PRAGMA journal_mode = WAL; CREATE TABLE t (n); INSERT INTO t VALUES (1)")
+db.execute("INSERT INTO t VALUES (2)")
+print("ready")
+while not os.path.exists("/home/commit"): time.sleep(0.2)
+db.execute("INSERT INTO t VALUES (3)")
+db.commit()
+db.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+print(*db.execute("SELECT group_concat(n) FROM t").fetchone(), *db.execute("PRAGMA integrity_check").fetchone())'`;
+/** Prints one random number twice, unless it is started again. */
+const WAITER = 'x=$(date +%N); echo $x; until [ -e /home/stop ]; do sleep 0.2; done; echo $x';
+
+/** The caller kills the DRVM `crashed`, on node2, before the upgrade. */
+export function checkpointTests(site: ReleaseStack) {
+  const { drvs } = site;
+  const create = (name: string, options: string) =>
+    drvs(`drvm create ${name} --tenant physics --dvos linux ${options}`);
+  let counter: Awaited<ReturnType<typeof site.startCounter>>;
+  let database: number;
+  let checkpointed: number;
+
+  beforeAll(async () => {
+    await create('asleep', '--cpu 2 --memory 800Mi --disk 2Gi --nodes node1,node2');
+    database = await site.start('asleep', DATABASE, { node: 'node2' });
+    counter = await site.startCounter('asleep', 'counted', { node: 'node1' });
+    await succeed(site.stack, 'drvms/asleep/suspend');
+
+    await create('crashed', '--cpu 1 --memory 400Mi --disk 1Gi --nodes node2');
+    checkpointed = await site.start('crashed', WAITER, { checkpointEverySeconds: 3 });
+    const tasks = join(site.stack.data, 'pool/drvms', (await site.show('crashed')).id, 'state/tasks.jsonl');
+    await eventually('a checkpoint is stored', async () =>
+      (await readFile(tasks, 'utf8'))
+        .trim()
+        .split('\n')
+        .some((line) => JSON.parse(line).checkpoints?.last),
+    );
+  });
+
+  test('its periodic checkpoint resumes', async () => {
+    expect(await site.finish('crashed', checkpointed)).toMatch(/^(\d+\n)\1$/);
+  });
+
+  test('its suspended task with an open SQLite database in /tmp resumes, and commits its transaction', async () => {
+    expect(await site.show('asleep')).toMatchObject({ suspended: true });
+    expect(await site.stack.drvs('drvm', 'resume', 'asleep')).toMatchObject({ code: 0 });
+    await putFile(site.stack, 'asleep', '/home/commit', '');
+    const exit = await site.rest('GET', `drvms/asleep/processes/${database}/wait?timeoutSeconds=120`);
+    expect(await site.stack.printed('asleep', database)).toBe('ready\n1,2,3 ok\n');
+    expect(exit).toMatchObject({ exitCode: 0 });
+  });
+
+  test('its other suspended task moves, and is suspended again', async () => {
+    await drvs(`migrate asleep ${counter.pid} --to node2`);
+    await drvs('drvm suspend asleep');
+    await drvs('drvm resume asleep');
+    await site.finishCounters([counter]);
+  });
+}
