@@ -53,9 +53,15 @@ export function checkpointTests(site: ReleaseStack) {
     expect(await site.finish('crashed', checkpointed)).toMatch(/^(\d+\n)\1$/);
   });
 
-  test('its suspended task with an open SQLite database in /tmp resumes, and commits its transaction', async () => {
+  test('its suspended task with an open SQLite database in /tmp resumes with a warning, stays in place, and commits its transaction', async () => {
     expect(await site.show('asleep')).toMatchObject({ suspended: true });
-    expect(await site.stack.drvs('drvm', 'resume', 'asleep')).toMatchObject({ code: 0 });
+    const { code, stderr } = await site.stack.drvs('drvm', 'resume', 'asleep');
+    expect(code).toBe(0);
+    expect(stderr.match(/warning: .*/g)).toEqual([
+      expect.stringContaining('python3 has /tmp/results.db open'),
+    ]);
+    const refused = await site.stack.drvs('migrate', 'asleep', String(database), '--to', 'node1');
+    expect(refused.stderr).toContain('may not recognize that file under a new device number');
     await putFile(site.stack, 'asleep', '/home/commit', '');
     const exit = await site.rest('GET', `drvms/asleep/processes/${database}/wait?timeoutSeconds=120`);
     expect(await site.stack.printed('asleep', database)).toBe('ready\n1,2,3 ok\n');

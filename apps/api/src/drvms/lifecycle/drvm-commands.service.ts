@@ -17,6 +17,7 @@ import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { requireImageNode } from '../state/image-node.js';
 import { isReplicated } from '../state/protection.js';
+import { warningParams } from './event-warnings.js';
 import { listOffGuests } from './guest-start.js';
 import { guestStopParams, type StopDrvm, skipShutdown } from './guest-stop.js';
 import { type ResumeDrvm, withoutParams } from './resume-without.js';
@@ -182,7 +183,7 @@ export class DrvmCommandsService {
         params: {
           wantedBefore: drvm.wantedState,
           ...(wasReleased && { wasReleased, needsRoom }),
-          ...(isResume && { isResume }),
+          ...(isResume && { isResume, ...(await warningParams(tx)) }),
           ...(request.bootsGuests && drvm.state === 'running' && { bootsGuests: true }),
           ...((isResume || kind === 'drvm.suspend') && { memoryBytes: memoryBytesOf(drvm) }),
           ...(kind === 'drvm.stop' && (await guestStopParams(tx, drvm))),

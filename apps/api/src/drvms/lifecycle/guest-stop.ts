@@ -4,11 +4,11 @@ import { guestStopMs } from '@drvs/contracts';
 import { Logger } from '@nestjs/common';
 import { z } from 'zod';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
-import type { OperationContext } from '../../operations/step-executor.js';
 import type { Transaction } from '../../platform/database/database.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { vmSpecOf } from '../state/vm-spec.js';
+import { warningParams } from './event-warnings.js';
 
 const RESPONSE_MS = 10_000;
 
@@ -29,21 +29,7 @@ export async function guestStopParams(
 ): Promise<{ shutdownMs?: number; afterEvent?: string }> {
   const vm = vmSpecOf(drvm);
   if (vm === undefined) return {};
-  const { _max } = await tx.event.aggregate({ _max: { id: true } });
-  return { shutdownMs: guestStopMs(vm), afterEvent: String(_max.id ?? 0) };
-}
-
-/** The texts of the power cuts since the stop was requested. Event ids are compared, because the nodes' clocks differ. */
-export async function powerCutsDuring(
-  tx: Pick<Transaction, 'event'>,
-  { drvmId, params }: OperationContext,
-): Promise<string[]> {
-  if (typeof params.afterEvent !== 'string') return [];
-  const events = await tx.event.findMany({
-    where: { id: { gt: BigInt(params.afterEvent) }, drvmId, kind: 'guest.power-cut' },
-    orderBy: { id: 'asc' },
-  });
-  return events.map(({ text }) => text);
+  return { shutdownMs: guestStopMs(vm), ...(await warningParams(tx)) };
 }
 
 /** The primary may have stopped already, or be down. The stop then continues as an ordinary one. */

@@ -53,8 +53,8 @@ import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
 import { sendSpec } from '../state/send-spec.js';
 import { recordDeletion, recordFailedCreation } from '../state/tombstones.js';
 import { readGuestStopMs } from '../state/vm-spec.js';
+import { warningsDuring } from './event-warnings.js';
 import { bootOffGuests, recordSharedCpu } from './guest-start.js';
-import { powerCutsDuring } from './guest-stop.js';
 import {
   DEADLINE_MS,
   IMAGE_BUILD_MS,
@@ -463,6 +463,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const nodes = started.map(({ nodeName }) => nodeName);
     const { isResume, reset } = context.params;
     const state = started.length < context.slices.length ? 'degraded' : 'running';
+    const warnings = await warningsDuring(this.database.unrestricted, context, 'process.at-risk');
     return {
       settle: async (tx) => {
         await sliceRepository.setContainers(
@@ -477,7 +478,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
           suspendedAt: null,
         });
       },
-      result: { drvm: name, drvmId: context.drvmId, nodes },
+      result: { drvm: name, drvmId: context.drvmId, nodes, ...(warnings.length > 0 && { warnings }) },
       loss: isResume && !reset && resumeLoss !== undefined ? programsLost(name, resumeLoss) : undefined,
       event: {
         kind: context.kind === 'drvm.create' ? 'drvm.created' : 'drvm.started',
@@ -521,7 +522,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const { drvmId, kind, slices } = context;
     const { name, dvos } = await this.#drvm(drvmId);
     const warnings = capabilitiesOf(dvos).guests
-      ? await powerCutsDuring(this.database.unrestricted, context)
+      ? await warningsDuring(this.database.unrestricted, context, 'guest.power-cut')
       : [];
     const isSuspend = kind === 'drvm.suspend';
     const nodes = slices.map(({ nodeName }) => nodeName);

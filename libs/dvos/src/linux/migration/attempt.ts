@@ -72,7 +72,7 @@ export class Attempt implements Disposable {
   async load(index: number, params: Omit<Params<'checkpoint.load'>, 'id'>): Promise<void> {
     const { warning } = await this.call(index, 'checkpoint.load', params);
     if (warning === undefined) return;
-    const text = `${this.task.command} resumes from a checkpoint, but ${warning}. Check its results.`;
+    const text = `process ${this.task.pid} resumes from a checkpoint, but ${warning}. Check its results.`;
     this.deps.announce('process.at-risk', this.task, text);
   }
 
