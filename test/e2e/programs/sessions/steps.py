@@ -92,7 +92,9 @@ def descriptor(name):
 def temporary(name, kind):
     """Later steps of this actor reach the nameless file as `name`."""
     folder = os.path.dirname(path_of(name))
-    keep(name, os.memfd_create("scratch") if kind == "memfd" else os.open(folder, os.O_RDWR | os.O_TMPFILE, 0o600))
+    # In /home, a file that could still be linked pins its task. One with the flags of Python's TemporaryFile moves.
+    flags = os.O_RDWR | os.O_TMPFILE | (os.O_EXCL | os.O_NOFOLLOW if name.startswith("home/") else 0)
+    keep(name, os.memfd_create("scratch") if kind == "memfd" else os.open(folder, flags, 0o600))
 
 
 def dup(name):
