@@ -21,7 +21,7 @@ const HANG_SECONDS = 120;
 const SCRIPTS = join(import.meta.dirname, 'programs/real');
 const PROGRAMS = textOf(join(SCRIPTS, 'uses.sh')).match(/(?<=^use_)\w+/gm);
 /** These walk a tree nearly all the time, which may pin them. */
-const MAY_STAY = ['tar', 'find', 'du', 'busybox_find'];
+const MAY_STAY = { tmp: ['tar', 'find', 'du', 'busybox_find'], home: ['busybox_find'] };
 const PLACES = ['tmp', 'home'];
 jest.setTimeout(SLOW_MS);
 
@@ -60,7 +60,7 @@ async function runPlainAndMoved(drvm: Drvm, place: string, program: string) {
   const [expected] = await runRounds(drvm, place, program);
   expect(expected).toMatch(/exit code 0\n$/);
   const refusals = [];
-  const attempts = MAY_STAY.includes(program) ? MOVES : MAX_ATTEMPTS;
+  const attempts = MAY_STAY[place].includes(program) ? MOVES : MAX_ATTEMPTS;
   let moves = 0;
   const rounds = await runRounds(drvm, place, program, async (pid) => {
     while (moves < MOVES && moves + refusals.length < attempts) {
@@ -119,7 +119,8 @@ describeAsRoot('Real programs', () => {
         expect(runs.map(({ place, rounds }) => [place, ...new Set(rounds)])).toEqual(
           runs.map(({ place, expected }) => [place, expected]),
         );
-        if (!MAY_STAY.includes(program)) expect(runs.filter(({ moves }) => moves === 0)).toEqual([]);
+        const pinned = runs.filter(({ place, moves }) => moves === 0 && !MAY_STAY[place].includes(program));
+        expect(pinned.map(({ place }) => place)).toEqual([]);
       });
     });
   });

@@ -232,10 +232,10 @@ END
   glpsol --math assignment.mod --write result | grep OPTIMAL
 }
 
-# A Go program, which makes its system calls without the C library.
+# A Go program, which makes its system calls without the C library. With -o it would open its output for reading too, and stay.
 use_age() {
   age-keygen -o key 2>public
-  slowly 300 age -e -i key ../numbers | age -d -i key -o result
+  slowly 300 age -e -i key ../numbers | age -d -i key >result
 }
 
 # A static program.
