@@ -139,7 +139,9 @@ export function registerDrvm(program: Command, shell: Shell): void {
         api.post('/drvms/{drvm}/resume', { drvm, body: without && { without } });
       if (names.length > 1) return operateEach(shell, names, begin, 'is running', wait);
       const [name] = names;
-      if ((await shell.ended(await begin(name), wait)) === null) return;
+      const ended = await shell.ended(await begin(name), wait);
+      if (ended === null) return;
+      noteWarnings(shell, ended.result);
       shell.result(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} is running\n`);
     });
 
