@@ -122,6 +122,14 @@ libc.fts_open((ctypes.c_char_p * 2)(b"/tmp"), 0x50, None); ready(); until(lambda
         /^done\n$/,
       ));
 
+    test('keeps a static program with only the top of a tree open in place', () =>
+      expectStays(
+        `mkdir /tmp/tree; : >/tmp/tree/file
+        busybox find /tmp/tree -xdev -type f -print -exec sh -c ': >ready; until [ -e go ]; do sleep 0.1; done' ';'`,
+        /busybox has \/tmp\/tree open/,
+        /^\/tmp\/tree\/file\n$/,
+      ));
+
     test('keeps a walk of /usr in place', () =>
       expectStays(
         'tar -cC /usr/bin bash | { head -c 1 >ready; until [ -e go ]; do sleep 0.1; done; cat >/dev/null; }; echo done',

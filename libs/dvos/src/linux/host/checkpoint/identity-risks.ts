@@ -111,7 +111,11 @@ async function rememberedFile(
   isAffected: (path: string) => boolean,
 ): Promise<OpenFile | undefined> {
   const files = (await openFilesOf([pid])).filter(({ path }) => !isKernelFile(path) && isAffected(path));
-  return files.find(mayBeDatabase) ?? (await walkedFiles(files))[0];
+  // Any open folder may be the top of a walk, whatever the program's name.
+  return (
+    files.find((file) => mayBeDatabase(file) || file.directoryOffset !== undefined) ??
+    (await walkedFiles(files))[0]
+  );
 }
 
 /** An idle SQLite connection holds no lock. A deleted file cannot be opened a second time. */
