@@ -15,7 +15,7 @@ const RELEASED = join(ROOT, '.cache/releases', RELEASE.commit);
 const NODES = ['node1', 'node2'];
 const isQuick = process.argv.includes('--quick');
 const FILES = isQuick ? 500 : 50_000;
-const MOVES = 11;
+const MOVES = 41;
 
 /** A round's figure is the median of its `runs`. The build is unoptimized, so that starts and system calls weigh more. */
 const WORKLOADS = [
