@@ -123,6 +123,13 @@ describeWith('debian-packaging')('the packages', () => {
     expect(paths.filter((path) => /\.map$|^ \.\/var\//.test(path))).toEqual([]);
   }, 120_000);
 
+  test('hold every source file that a node compiles', async () => {
+    const native = 'libs/dvos/native';
+    const { stdout } = await run('find', [installed(''), '-type', 'd', '-path', `*/${native}`]);
+    const compared = await run('diff', ['-r', join(import.meta.dirname, '../..', native), stdout.trim()]);
+    expect(compared.stdout).toBe('');
+  });
+
   test('have scripts that parse, and that name only files which the packages hold', async () => {
     const scripts = [
       ...['usr/bin/drvs', 'usr/bin/drvs-agent', 'usr/bin/drvs-server', 'usr/lib/drvs/create-database'].map(

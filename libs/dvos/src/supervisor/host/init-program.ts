@@ -48,7 +48,7 @@ export function initProgramFolder(): Promise<string> {
     const identity = [...IDENTITY_FLAGS, ...(await sourcesIn(IDENTITY_SOURCES)).filter(isUnit)];
     await compile(join(folder, 'identity.so'), [
       ...identity,
-      `-Wl,--version-script=${IDENTITY_SOURCES}/versions.map`,
+      `-Wl,--version-script=${IDENTITY_SOURCES}/versions.ld`,
     ]);
     await compile(join(folder, 'identity-musl.so'), [...identity, '-DFOR_MUSL']);
     for (const name of GUEST_COMMANDS) await symlink('drvs-init', join(folder, name));
@@ -117,7 +117,7 @@ export async function routerProgram(): Promise<string> {
 const isUnit = (path: string): boolean => path.endsWith('.c');
 
 async function sourcesIn(folder: string): Promise<string[]> {
-  const names = (await readdir(folder)).filter((each) => /\.(c|h|map)$/.test(each));
+  const names = (await readdir(folder)).filter((each) => /\.(c|h|ld)$/.test(each));
   return names.sort().map((name) => join(folder, name));
 }
 
