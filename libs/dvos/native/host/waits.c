@@ -137,12 +137,19 @@ static Wait wait_of(pid_t thread, int call, Registers *r) {
   }
 }
 
-/* The task's preloaded library then transfers the rest (../identity/transfers.c). */
-static void note_short_transfer(pid_t thread, int call, const Registers *r) {
-  bool is_transfer = call == SYS_write || call == SYS_sendto || (call == SYS_recvfrom && r->r10 & MSG_WAITALL);
-  Table *table = is_transfer && (long)r->rax > 0 && r->rax < r->rdx ? map_table(thread) : NULL;
+static long long deliverable_signals(pid_t thread) {
+  long long pending = proc_number(thread, "status", "SigPnd: %llx") | proc_number(thread, "status", "ShdPnd: %llx");
+  return pending & ~proc_number(thread, "status", "SigBlk: %llx");
+}
+
+/* The task's preloaded library then transfers the rest (../identity/transfers.c), unless a signal handler is about to run. */
+static void note_short_transfer(pid_t thread, const Registers *r, bool is_new) {
+  Table *table = (long)r->rax > 0 && r->rax < r->rdx ? map_table(thread) : NULL;
   if (!table) return;
-  table->short_transfers++;
+  table->short_transfers += is_new;
+  int32_t id = proc_number(thread, "status", "NSpid: %*d %lld"), *slot = table->signalled + id % SIGNALLED_SLOTS;
+  if (deliverable_signals(thread) & proc_number(thread, "status", "SigCgt: %llx")) *slot = id;
+  else if (*slot == id) *slot = 0;
   unmap_table(table);
 }
 
@@ -150,7 +157,7 @@ void wait_continue(pid_t thread, bool has_restart_block) {
   Registers r;
   if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || (int)r.orig_rax < 0) return;
   int call = r.orig_rax;
-  note_short_transfer(thread, call, &r);
+  if (call == SYS_write || call == SYS_sendto || (call == SYS_recvfrom && r.r10 & MSG_WAITALL)) note_short_transfer(thread, &r, true);
   long code = -(long)r.rax;
   uint64_t now = ticks_of(thread), since = r.orig_rax >> CODE_SHIFT ? r.orig_rax >> TIME_SHIFT : now;
   if (code == EINTR || (code == ERESTART_RESTARTBLOCK && !has_restart_block)) {
@@ -172,13 +179,14 @@ void wait_admit_signals(pid_t thread) {
   Registers r;
   uint16_t instruction;
   if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0) return;
+  /* A restored thread no longer shows which call it has made. */
+  note_short_transfer(thread, &r, false);
   uint64_t tag = r.rax >> CODE_SHIFT;
   if (tag != TAG_NOHAND && tag != TAG_SYS) return;
   if (!peek(thread, r.rip, &instruction, sizeof instruction) || instruction != SYSCALL_INSTRUCTION) return;
   /* The task may come from a newer kernel. */
   if (!are_tags_ignored()) r.rax = (uint32_t)r.rax;
-  long long pending = proc_number(thread, "status", "SigPnd: %llx") | proc_number(thread, "status", "ShdPnd: %llx");
-  if (pending & ~proc_number(thread, "status", "SigBlk: %llx")) {
+  if (deliverable_signals(thread)) {
     r.orig_rax = r.rax;
     r.rax = tag == TAG_NOHAND ? -ERESTARTNOHAND : -ERESTARTSYS;
     r.rip += SYSCALL_BYTES;

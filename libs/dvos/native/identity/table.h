@@ -14,7 +14,7 @@
 #define IDENTITY_LIBRARY IDENTITY_FOLDER "/identity.so"
 #define TABLE_MAGIC "DRVS identity 1"
 
-enum { TABLE_ALIGNMENT = 4096, MAX_DEVICES = 256, MAX_ROWS = 16384, MAX_CHANGE_TIMES = 65536, PRIVATE_FOLDERS = 2 };
+enum { TABLE_ALIGNMENT = 4096, MAX_DEVICES = 256, MAX_ROWS = 16384, MAX_CHANGE_TIMES = 65536, PRIVATE_FOLDERS = 2, SIGNALLED_SLOTS = 256 };
 /* USER_HZ is 100 on x86-64 and arm64. */
 enum { SECOND_NS = 1000000000, TICK_NS = 10000000 };
 /* In the order of /proc/PID/stat and of struct tms. */
@@ -51,6 +51,8 @@ typedef struct {
   uint32_t generation;
   /* Raised when a stop of the task has ended a transfer early (host/waits.c). */
   uint32_t short_transfers;
+  /* The threads whose transfer a signal would have ended meanwhile, each at its id modulo the size. */
+  int32_t signalled[SIGNALLED_SLOTS];
   uint32_t device_count, row_count, change_time_count;
   /* Added to the result of times(2), which time namespaces do not cover. */
   int64_t elapsed_ticks;

@@ -6,6 +6,12 @@
 
 #include <sys/socket.h>
 
+static bool is_ended_by_stop(uint32_t before) {
+  if (before == read_counter(&table.short_transfers)) return false;
+  long thread = KERNEL(gettid, 0);
+  return table.signalled[thread % SIGNALLED_SLOTS] != thread;
+}
+
 /* `call` transfers from offset `done` up to `bytes`. */
 #define COMPLETED(call, may_continue)                                                                                   \
   ({                                                                                                                    \
@@ -15,7 +21,7 @@
     do {                                                                                                                \
       before = read_counter(&table.short_transfers);                                                                    \
       count = (call);                                                                                                   \
-    } while (count > 0 && (done += count) < bytes && before != read_counter(&table.short_transfers) && (may_continue)); \
+    } while (count > 0 && (done += count) < bytes && is_ended_by_stop(before) && (may_continue));                       \
     done > 0 ? (ssize_t)done : count;                                                                                   \
   })
 
