@@ -118,9 +118,11 @@ async function rememberedFile(
   );
 }
 
-/** An idle SQLite connection holds no lock. A deleted file cannot be opened a second time. */
-const mayBeDatabase = ({ link, isDeleted, isLocked, isReadWrite }: OpenFile): boolean =>
-  !isDeleted && (isLocked === true || (isReadWrite === true && !STANDARD_STREAM.test(link)));
+/** An idle SQLite connection holds no lock. A deleted file cannot be opened a second time, and one that cannot be read is a plain lock file. */
+const mayBeDatabase = ({ link, isDeleted, isLocked, isWritable, isReadWrite }: OpenFile): boolean =>
+  !isDeleted &&
+  ((isLocked === true && (isReadWrite || !isWritable)) ||
+    (isReadWrite === true && !STANDARD_STREAM.test(link)));
 
 export const identityObstacle = (risk: Localizable | undefined): Localizable | undefined =>
   risk && msg`${risk}; it can move once that program has finished`;
