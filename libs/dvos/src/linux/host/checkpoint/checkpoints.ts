@@ -124,7 +124,8 @@ export class Checkpoints {
       );
       profile.folders = this.host.siteFoldersOf(pid);
       profile.canCopyFiles = mayStream;
-      if (!mayStream && hasIdentityLibrary(pids)) profile.image += NEEDS_IDENTITY;
+      if (!mayStream && hasIdentityLibrary(pids))
+        profile.cpuFeatures = [...profile.cpuFeatures, NEEDS_IDENTITY];
       profile.holdsLocks = holdsSharedLock(await openFilesOf(pids));
       const { store } = this.host;
       const bytes = expectedBytes ?? profile.bytes;

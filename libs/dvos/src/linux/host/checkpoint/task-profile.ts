@@ -23,8 +23,8 @@ import {
 import { TMPFS_MAGIC } from './open-files.js';
 import { kibibytes } from './proc-fields.js';
 
-/** Added to the image's name, so that a node of release 0.4.0 refuses a stored task that relies on the identity library. */
-export const NEEDS_IDENTITY = ' (DRVS 0.5 or later)';
+/** Listed among a stored task's CPU features if it relies on the identity library. Every earlier release then refuses it, also as a container. */
+export const NEEDS_IDENTITY = 'DRVS 0.5 or later';
 const MAX_NAMED_DIFFERENCES = 5;
 /** CRIU's own records of one process. */
 const PROCESS_OVERHEAD_BYTES = 256 * 1024;
@@ -89,12 +89,12 @@ export async function requireCompatible(task: TaskProfile, node: NodeProfile): P
     throw new DrvsError('MigrationFailed', message, { hint });
   };
   const other = 'Choose another node.';
-  const mismatch = cpuMismatch(task, node);
+  const mismatch = cpuMismatch(task, { ...node, cpuFeatures: [...node.cpuFeatures, NEEDS_IDENTITY] });
   if (mismatch !== null) refuse(mismatch, 'Choose a node with the same kind of CPU.');
   if (task.pool !== node.pool) {
     refuse('the target has another storage pool', 'Mount the same file system on both nodes.');
   }
-  if (!task.container && task.image.replace(NEEDS_IDENTITY, '') !== node.image)
+  if (!task.container && task.image !== node.image)
     refuse(`the target has the image ${node.image}, not ${task.image}`, other);
   const different = await differingFiles(task.files);
   const canCopy = task.canCopyFiles && bytesOf(different) <= MAX_COPIED_BYTES;
