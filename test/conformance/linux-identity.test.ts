@@ -74,6 +74,13 @@ describeAsRoot('the identity of a linux task', () => {
       expect(await finish(task)).toBe('ready\nbusy: ok\n');
     });
 
+    test('lets an alarm during the pause end a blocked write', async () => {
+      const task = await startWaiting('cc ../alarmed-write.c; ./a.out');
+      for (let round = 0; round < scaled({ ci: 1, lab: 20 }); round++)
+        for (const node of ['node2', 'node1']) await move(task.pid, node);
+      expect(await finish(task)).toBe('done\n');
+    });
+
     test.each([
       ['its own allocator in LD_PRELOAD', `cc ${BUILD}; LD_PRELOAD=libjemalloc.so.2 ./program go`],
       [
@@ -128,6 +135,15 @@ libc.fts_open((ctypes.c_char_p * 2)(b"/tmp"), 0x50, None); ready(); until(lambda
         busybox find /tmp/tree -xdev -type f -print -exec sh -c ': >ready; until [ -e go ]; do sleep 0.1; done' ';'`,
         /busybox has \/tmp\/tree open/,
         /^\/tmp\/tree\/file\n$/,
+      ));
+
+    test('keeps a write-only nameless file in /tmp in place until it is linked', () =>
+      expectStays(
+        `PYTHONPATH=.. ${PYTHON} -c 'from harness import *
+fd = os.open("/tmp", os.O_TMPFILE | os.O_WRONLY); ready(); until(lambda: os.path.exists("go"))
+os.link(f"/proc/self/fd/{fd}", "/tmp/saved", src_dir_fd=fd)'; ls /tmp`,
+        /in \/tmp that has no name yet/,
+        /^saved$/m,
       ));
 
     test('keeps a walk of /usr in place', () =>

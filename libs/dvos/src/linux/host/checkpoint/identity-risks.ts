@@ -8,6 +8,7 @@ import { type Localizable, msg } from '@drvs/contracts';
 import { IDENTITY_FOLDER, IDENTITY_LIBRARY } from '../identity-library.js';
 import { walkedFiles } from './obstacles.js';
 import { isKernelFile, type OpenFile, openFilesOf } from './open-files.js';
+import { fieldOf } from './proc-fields.js';
 import { hostPidsOf } from './task-snapshot.js';
 
 /** They keep the device number of their source in memory, with no descriptor that shows where they are. */
@@ -69,10 +70,9 @@ async function describe(pid: number): Promise<TaskProcess[]> {
     readlink(`/proc/${pid}/exe`).catch(() => ''),
   ]);
   if (status === '' || maps === '' || OWN_PROGRAM.test(program)) return [];
-  const field = (name: string): string => new RegExp(`^${name}:\\t(.*)`, 'm').exec(status)?.[1] ?? '';
-  const isGo = (BigInt(`0x${field('SigCgt')}`) & GO_SIGNALS) === GO_SIGNALS;
+  const isGo = (BigInt(`0x${fieldOf(status, 'SigCgt')}`) & GO_SIGNALS) === GO_SIGNALS;
   const usesLibrary = maps.includes(` ${IDENTITY_LIBRARY}\n`) && !isGo;
-  return [{ pid, name: field('Name'), parent: Number(field('PPid')), maps, usesLibrary }];
+  return [{ pid, name: fieldOf(status, 'Name'), parent: Number(fieldOf(status, 'PPid')), maps, usesLibrary }];
 }
 
 async function riskOf(

@@ -92,9 +92,9 @@ export function leaseObstacle(files: readonly OpenFile[]): Localizable | undefin
   return path && msg`it holds a lease on ${path}; it can move once it has released that`;
 }
 
-/** A restored copy could not be linked. In `/tmp`, such a file is nearly always from tmpfile(3), which is never linked. */
+/** A restored copy could not be linked. In `/tmp`, one that is also open for reading is nearly always from tmpfile(3), which is never linked. */
 export function unnamedFileObstacle(files: readonly OpenFile[]): Localizable | undefined {
-  const path = files.find((file) => file.mayBeLinked && !isPrivate(file.path))?.path;
+  const path = files.find((file) => file.mayBeLinked && !(isPrivate(file.path) && file.isReadWrite))?.path;
   return (
     path &&
     msg`it is writing a file in ${dirname(path)} that has no name yet; it can move once it has closed that`

@@ -8,6 +8,7 @@ import { setImmediate as yieldTurn } from 'node:timers/promises';
 import { z } from 'zod';
 import { heldLocks } from './file-locks.js';
 import { isDeletedTarget, isPrivate, TMPFS_MAGIC } from './open-files.js';
+import { fieldOf } from './proc-fields.js';
 
 const { O_WRONLY, O_RDWR, O_APPEND, O_NONBLOCK, O_SYNC, O_DIRECT } = constants;
 const [O_ASYNC, O_CLOEXEC, O_PATH] = [0o20000, 0o2000000, 0o10000000];
@@ -58,8 +59,6 @@ export const TaskSnapshot = z.object({
 export type TaskSnapshot = z.infer<typeof TaskSnapshot>;
 
 const read = (path: string): string => readFileSync(path, 'utf8');
-const fieldOf = (text: string, name: string): string =>
-  new RegExp(`^${name}:[ \\t]*(.*)`, 'm').exec(text)?.[1]?.trim() ?? '';
 export const innerPid = (status: string, name = 'NSpid'): number =>
   Number(fieldOf(status, name).split('\t').at(-1));
 const statOf = (folder: string): string[] =>
