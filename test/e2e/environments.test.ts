@@ -249,6 +249,16 @@ describeAsRoot('A software environment', () => {
       expect((await stack.rest('POST', 'drvms', foreign, token)).status).toBe(404);
     });
 
+    test('that site accounts use is changed only by a supra-administrator', async () => {
+      const { token } = await drvs('token create head --role tenant-admin --tenant fisica');
+      await drvs(
+        'drvm create hpc --tenant fisica --accounts site --environment stats --cpu 0.1 --memory 256Mi --nodes 1',
+      );
+      const { body } = await stack.rest('POST', 'environments', { name: 'stats', packages: ['tool'] }, token);
+      await drvs('drvm delete hpc --yes');
+      expect(body.detail).toContain('only a supra-administrator');
+    });
+
     test('is deleted only when nothing uses it, and is rebuilt exactly by a restore', async () => {
       await build('tool=1');
       const { result } = await succeed(stack, 'backups', { drvm: 'lab' });

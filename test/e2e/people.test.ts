@@ -4,6 +4,7 @@ import { addPerson, rest, SLOW_MS, setUpSite } from './interactive/site.js';
 import { accountTests, conversionTests } from './people/accounts.js';
 import { containerTests } from './people/containers.js';
 import { diskTests } from './people/disks.js';
+import { guardTests } from './people/guards.js';
 import { policyTests } from './people/policy.js';
 import { privacyTests } from './people/privacy.js';
 import { siteAccountTests } from './people/site-accounts.js';
@@ -24,6 +25,7 @@ describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
       for (const name of ['ana', 'beto']) await rest('PUT', `drvms/lab/shares/${name}`, { access: 'use' });
     }, SLOW_MS);
     describe('its conversion', conversionTests);
+    describe('its guards', guardTests);
     describe('privacy', privacyTests);
     describe('its queue', policyTests);
     describe('its disks', diskTests);

@@ -1,13 +1,15 @@
 import { expect, jest, test } from '@jest/globals';
 import { addPerson, rest, SLOW_MS, stack, tokens } from '../interactive/site.js';
-import { cli, drvs, sh } from './lab.js';
+import { cli, drvs, refusalOf, sh } from './lab.js';
 
 jest.setTimeout(SLOW_MS);
 
 export function conversionTests() {
   test('gives the former files to the group, and keeps their paths', async () => {
     await sh('ana', 'mkdir data beto; echo old >data/table; chmod 600 data/table; echo his >beto/note');
-    expect((await cli('ana', 'account', 'convert', 'lab', '--yes')).code).not.toBe(0);
+    expect(await refusalOf('ana', 'PUT', 'drvms/lab/accounts', { accounts: 'personal' })).toContain(
+      'needs manage access',
+    );
     expect(await cli('carla', 'account', 'convert', 'lab', '--yes')).toMatchObject({ code: 0 });
     expect(await sh('ana', 'whoami; echo $USER $HOME; pwd; stat -c %a .; cat /home/data/table')).toBe(
       'ana\nana /home/ana\n/home/ana\n700\nold\n',
@@ -34,7 +36,7 @@ export function accountTests() {
     expect(await drvs('account list lab')).toContainEqual(
       expect.objectContaining({ name: 'dora', state: 'left' }),
     );
-    expect((await cli('dora', 'account', 'transfer', 'lab', 'dora')).code).not.toBe(0);
+    expect((await cli('dora', 'account', 'transfer', 'lab', 'dora')).stderr).toContain('needs manage access');
     await drvs('account transfer lab dora');
     expect(await sh('dora', 'cat diary')).toBe('first\n');
 

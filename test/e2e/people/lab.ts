@@ -20,6 +20,13 @@ export async function cli(user, ...args) {
   return { code, stdout, stderr };
 }
 
+/** @returns the message and hint of a request that must be forbidden */
+export async function refusalOf(user, method, path, sent?) {
+  const { status, body } = await stack.rest(method, path, sent, tokens[user]);
+  expect([path, status]).toEqual([path, 403]);
+  return `${body.detail}\n${body.hint}`;
+}
+
 export const start = (user, script, more = {}) =>
   rest('POST', 'drvms/lab/processes', { program: 'bash', args: ['-c', script], ...more }, user);
 

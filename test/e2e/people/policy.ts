@@ -30,7 +30,9 @@ export function policyTests() {
   }, SLOW_MS);
 
   test('time limits have a default and a maximum, and only a manager raises one', async () => {
-    expect((await cli('ana', 'job', 'policy', 'lab', '--max-time', '9d')).code).not.toBe(0);
+    expect((await cli('ana', 'job', 'policy', 'lab', '--max-time', '9d')).stderr).toContain(
+      'needs manage access',
+    );
     await drvs('job policy lab --default-time 1h --max-time 2h');
     expect(await sh('ana', 'sbatch -t 3:00:00 --wrap true')).toContain('The longest is 02:00:00');
     const id = await submit('ana', '--mem=100', gate('never'));

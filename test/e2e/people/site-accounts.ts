@@ -12,6 +12,7 @@ import {
   open,
   outputOf,
   printed,
+  refusalOf,
   sh,
   start,
   submit,
@@ -32,8 +33,7 @@ const onHost = (script) =>
     encoding: 'utf8',
     stdio: 'pipe',
   });
-const refusalOf = async (user) =>
-  (await stack.rest('POST', 'drvms/lab/processes', { program: 'true' }, tokens[user])).body.detail;
+const refusedStart = (user) => refusalOf(user, 'POST', 'drvms/lab/processes', { program: 'true' });
 
 export function siteAccountTests() {
   beforeAll(async () => {
@@ -69,25 +69,39 @@ export function siteAccountTests() {
     );
   });
 
-  test('neither a colleague nor a manager reaches that home', async () => {
+  test('a colleague does not reach that home', async () => {
     expect(await sh('beto', `cat /home/${ANA}/draft`)).toContain('Permission denied');
+    expect(await refusalOf('beto', 'GET', `drvms/lab/files/content?path=/home/${ANA}/draft`)).toContain(
+      'does not permit',
+    );
+  });
+
+  // The manager needs a site account, or his requests end before they come to this guard.
+  test.each([
+    ['home', () => `files/content?path=/home/${ANA}/draft`],
+    ['task', ({ pid }) => `processes/${pid}/output`],
+    ['run', ({ number }) => `runs/${number}/output`],
+  ])('a manager cannot look into the %s of another', async (_, pathOf) => {
+    await rest('PUT', 'drvms/lab/shares/beto', { access: 'manage' });
     const { pid } = await start('ana', 'sleep 600');
-    const { number } = (await stack.list('drvms/lab/runs')).find((each) => each.pid === pid);
-    for (const token of [tokens.beto, tokens.carla, undefined])
-      for (const path of [
-        `files/content?path=/home/${ANA}/draft`,
-        `processes/${pid}/output`,
-        `runs/${number}/output`,
-      ])
-        expect([path, (await stack.rest('GET', `drvms/lab/${path}`, undefined, token)).status]).toEqual([
-          path,
-          403,
-        ]);
+    const saved = (await stack.list('drvms/lab/runs')).find((each) => each.pid === pid);
     await rest('POST', `drvms/lab/processes/${pid}/kill`, { signal: 'KILL' }, 'carla');
+    const path = `drvms/lab/${pathOf(saved)}`;
+    expect(await refusalOf('beto', 'GET', path)).toContain('cannot look into it');
+    expect(await refusalOf(undefined, 'GET', path)).toMatch(/cannot look into it|has none/);
+  });
+
+  test.each([
+    ['POST', 'drvms', { name: 'own', dvos: 'linux', accounts: 'site', cpu: 0.1, memoryMiB: 256 }],
+    ['PUT', 'drvms/lab/environment', { environment: null }],
+  ])('a department’s administrator cannot choose the software by %s %s', async (method, path, body) => {
+    await drvs('tenant allow fisica linux');
+    tokens.head ??= (await drvs('token create head --role tenant-admin --tenant fisica')).token;
+    expect(await refusalOf('head', method, path, body)).toContain('only a supra-administrator');
   });
 
   test('a person without an account, or with one of the system, is refused', async () => {
-    expect(await refusalOf('carla')).toContain('carla has none');
+    expect(await refusedStart('carla')).toContain('carla has none');
     for (const [name, reason] of [
       ['root', 'system account'],
       ['daemon', 'system account'],
@@ -95,7 +109,7 @@ export function siteAccountTests() {
       ['drvs-nobody', 'does not know'],
     ]) {
       await drvs(`user set carla --site-account ${name}`);
-      expect(await refusalOf('carla')).toContain(reason);
+      expect(await refusedStart('carla')).toContain(reason);
     }
   });
 
