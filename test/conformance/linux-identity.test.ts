@@ -137,6 +137,16 @@ libc.fts_open((ctypes.c_char_p * 2)(b"/tmp"), 0x50, None); ready(); until(lambda
         /^\/tmp\/tree\/file\n$/,
       ));
 
+    test('recognizes a static program’s open folder after a restore', async () => {
+      const task = await startWaiting(
+        `mkdir tree; : >tree/file
+        busybox find tree -xdev -type f -print -exec sh -c ': >ready; until [ -e go ]; do sleep 0.1; done' ';'`,
+      );
+      await move(task.pid);
+      await expect(suspend()).rejects.toThrow(/busybox has \/home\/\S+\/tree open/);
+      expect(await finish(task)).toBe('tree/file\n');
+    });
+
     test('keeps a write-only nameless file in /tmp in place until it is linked', () =>
       expectStays(
         `PYTHONPATH=.. ${PYTHON} -c 'from harness import *

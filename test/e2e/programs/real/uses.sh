@@ -86,8 +86,9 @@ use_tar() {
 
 use_cpio() { printf '%s\n' ../tree/*/* | slowly 12 cpio --quiet -o -H newc | cpio --quiet -i --to-stdout >result; }
 
+# zip reports its progress if the scan takes five seconds, as it may with a pause.
 use_zip() {
-  slowly 8 env -C .. zip -r "$PWD/tree.zip" tree | summarize_lines
+  slowly 8 env -C .. zip -r "$PWD/tree.zip" tree | grep -v '^Scanning files' | summarize_lines
   slowly 16 unzip tree.zip -d result | summarize_lines
 }
 

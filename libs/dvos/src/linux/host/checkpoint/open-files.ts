@@ -9,7 +9,7 @@ const DELETED = ' (deleted)';
 /** NFS keeps a deleted file under such a name until it is closed. */
 const SILLY_NAME = /\/\.nfs[0-9a-f]{24}$/;
 const ACCESS_MODE = 3;
-/** Part of O_TMPFILE, which also sets O_DIRECTORY on a regular file. */
+/** O_TMPFILE without its O_DIRECTORY. */
 const UNNAMED_FILE = 0o20000000;
 /** Each task has its own, and they move with it. */
 const PRIVATE = /^\/(tmp(\/|$)|dev\/shm(\/|$)|memfd:)/;
@@ -103,6 +103,13 @@ async function linked(
   return { ...facts, link, path, isDeleted: isDeletedTarget(target) };
 }
 
+/** O_DIRECTORY is optional, and a restore drops it. Unlike `stat`, this lookup sends nothing to a file server that may hang. */
+async function isDirectory(link: string, flags: number): Promise<boolean> {
+  if ((flags & ACCESS_MODE) !== constants.O_RDONLY) return false;
+  if (flags & constants.O_DIRECTORY) return true;
+  return (await readlink(`${link}/`).catch(({ code }: NodeJS.ErrnoException) => code)) === 'EINVAL';
+}
+
 async function descriptor(folder: string, fd: string): Promise<OpenFile | null> {
   const file = await linked(`${folder}/fd/${fd}`, { inode: '', isWritable: false });
   if (file === null) return null;
@@ -118,7 +125,7 @@ async function descriptor(folder: string, fd: string): Promise<OpenFile | null> 
     mayBeLinked: (flags & (UNNAMED_FILE | constants.O_NOFOLLOW)) === UNNAMED_FILE,
     isLocked: field('lock') !== undefined,
     hasLease: /^lock:.* LEASE /m.test(info),
-    directoryOffset: flags & constants.O_DIRECTORY && !(flags & UNNAMED_FILE) ? field('pos') : undefined,
+    directoryOffset: (await isDirectory(file.link, flags)) ? field('pos') : undefined,
   };
 }
 
