@@ -17,7 +17,8 @@ export const JobState = z.enum([
 ]);
 export type JobState = z.infer<typeof JobState>;
 
-export const JobAction = z.enum(['cancel', 'hold', 'release', 'requeue']);
+/** A manager's `hold` binds the job's owner, and `uhold` does not. */
+export const JobAction = z.enum(['cancel', 'hold', 'release', 'requeue', 'uhold']);
 export type JobAction = z.infer<typeof JobAction>;
 
 export const JobStream = z.enum(['stdout', 'stderr']);

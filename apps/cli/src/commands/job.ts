@@ -17,7 +17,8 @@ import { parseCount } from './runs.js';
 const POLL_MS = 1_000;
 const ACTIONS: Record<JobAction, string> = {
   cancel: 'cancel a job: SIGTERM, and SIGKILL after 30 seconds',
-  hold: 'keep a job from starting',
+  hold: "keep a job from starting; only a manager releases a manager's hold",
+  uhold: 'hold a job so that its owner can release it',
   release: 'let a held job start',
   requeue: 'run a job again from its beginning',
 };

@@ -9,7 +9,7 @@ import { unfitAfterDrain } from './jobs/capacity.js';
 import { changeJobs, controlJobs } from './jobs/job-control.js';
 import { JobError, unknownJob } from './jobs/job-error.js';
 import { outputOf } from './jobs/job-output.js';
-import { hasEnded, type Job } from './jobs/job-record.js';
+import { hasEnded, holdForOwner, type Job } from './jobs/job-record.js';
 import { requireOwnJobs } from './jobs/job-rights.js';
 import { jobRow } from './jobs/job-row.js';
 import type { Selection } from './jobs/job-table.js';
@@ -95,9 +95,7 @@ export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
 /** They were submitted for the files that a restore replaces, and could overwrite those that it brings back. */
 export function holdJobsForRestore(deps: JobMethodDeps): Promise<void> {
   const all = deps.jobs.table.active().map((job) => ({ job }));
-  return changeJobs(deps, all, (job) =>
-    Object.assign(job, { isHeld: true, detail: 'held because /home was restored from a backup' }),
-  );
+  return changeJobs(deps, all, (job) => holdForOwner(job, 'held because /home was restored from a backup'));
 }
 
 function invocationOf(

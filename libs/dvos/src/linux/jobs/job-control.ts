@@ -3,7 +3,15 @@ import type { JobDeps } from './job-deps.js';
 import { requeue } from './job-end.js';
 import { JobError } from './job-error.js';
 import type { MailDeps } from './job-mail.js';
-import { countOf, hasEnded, isRunning, type Job } from './job-record.js';
+import { countOf, hasEnded, holdForOwner, isRunning, type Job } from './job-record.js';
+import {
+  denied,
+  isBound,
+  isOfOtherSiteAccount,
+  noteDecision,
+  overrides,
+  type RightsDeps,
+} from './job-rights.js';
 import type { Selection } from './job-table.js';
 import type { Runs } from './runs.js';
 
@@ -24,7 +32,7 @@ export async function changeJobs(
 
 /** It passes over the jobs that have ended, except to requeue them. @throws JobError */
 export function controlJobs(
-  deps: MailDeps & { runs: Pick<Runs, 'stop'> },
+  deps: MailDeps & RightsDeps & { runs: Pick<Runs, 'stop'> },
   all: readonly Selection[],
   action: JobAction,
   user: string,
@@ -35,21 +43,73 @@ export function controlJobs(
     action === 'requeue' ? job.state !== 'PENDING' : !hasEnded(job),
   );
   if (action === 'cancel')
-    return changeJobs(deps, selections, (job) => runs.stop(job, 'CANCELLED', `cancelled by ${user}`));
-  const refuse = (message: string): JobError => new JobError(message, { code: 'StateConflict' });
+    return changeJobs(deps, selections, (job) => {
+      noteDecision(deps, user, job, 'cancel');
+      runs.stop(job, 'CANCELLED', `cancelled by ${user}`);
+    });
   if (selections.length === 0)
-    throw refuse(action === 'requeue' ? 'Job is pending execution' : 'Job has already finished');
+    throw conflict(action === 'requeue' ? 'Job is pending execution' : 'Job has already finished');
+  if (action === 'requeue') for (const { job } of selections) requireRequeueable(deps, user, job);
+  if (action === 'release') requireReleasable(deps, user, selections);
   const added = selections.filter(
     ({ job, indexes }) => hasEnded(job) || (indexes && indexes.length < countOf(job)),
   );
   if (added.length > 0) table.requireRoom({ jobs: 0, records: added.length, weight: 0 });
-  if (action !== 'requeue')
-    return changeJobs(deps, selections, (job) => Object.assign(job, { isHeld: action === 'hold' }));
-  if (selections.some(({ job }) => !table.submissionOf(job).mayRequeue))
-    throw refuse('Only batch jobs without --no-requeue can be requeued');
   return changeJobs(deps, selections, (job) => {
+    if (action === 'release') return release(deps, user, job);
+    if (action !== 'requeue') return hold(deps, user, job, action);
     job.detail = `requeued by ${user}`;
+    job.decided = job.decided?.filter((name) => name !== 'cancel');
     if (isRunning(job)) runs.stop(job, 'PENDING');
     else requeue(deps, job);
   });
+}
+
+const conflict = (message: string): JobError => new JobError(message, { code: 'StateConflict' });
+
+function hold(deps: RightsDeps, user: string, job: Job, action: 'hold' | 'uhold'): void {
+  if (action === 'hold' && overrides(deps, user, job)) {
+    job.adminHold ??= { coversUserHold: job.isHeld === true };
+    job.isHeld = true;
+    return;
+  }
+  if (!isBound(deps, user)) job.adminHold = undefined;
+  holdForOwner(job);
+}
+
+function release(deps: RightsDeps, user: string, job: Job): void {
+  job.isHeld = isOfOtherSiteAccount(deps, user, job) && (job.adminHold?.coversUserHold ?? job.isHeld);
+  job.adminHold = undefined;
+}
+
+function requireReleasable(deps: RightsDeps, user: string, selections: readonly Selection[]): void {
+  const byManager = selections.find(({ job }) => job.adminHold);
+  if (byManager && isBound(deps, user))
+    throw denied(
+      `job ${deps.jobs.table.nameOf(byManager.job)} was held by a manager`,
+      'Ask a manager of the DRVM to release it.',
+    );
+  if (!byManager && selections.some(({ job }) => job.isHeld && isOfOtherSiteAccount(deps, user, job)))
+    throw denied(
+      "with the site's accounts, a manager can release only a manager's hold",
+      "Ask the job's owner to release it.",
+    );
+}
+
+function requireRequeueable(deps: RightsDeps, user: string, job: Job): void {
+  const { id, owner, mayRequeue } = deps.jobs.table.submissionOf(job);
+  if (isOfOtherSiteAccount(deps, user, job))
+    throw denied(
+      "with the site's accounts, only its owner can run a job again",
+      'A manager can hold or cancel it.',
+    );
+  if (job.decided?.includes('cancel') && isBound(deps, user))
+    throw denied(
+      `job ${id} was cancelled by a manager`,
+      'Ask a manager of the DRVM before you run it again.',
+    );
+  // Its tasks would pass for those of the name's next holder.
+  if (owner && deps.people.table?.named(owner.name)?.uid !== owner.uid)
+    throw denied(`the account of job ${id} was retired`, 'Submit its script as a new job.');
+  if (!mayRequeue) throw conflict('Only batch jobs without --no-requeue can be requeued');
 }

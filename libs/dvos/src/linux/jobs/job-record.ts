@@ -136,6 +136,10 @@ export const Job = z.object({
   limitSeconds: z.int().optional(),
   nice: z.int().optional(),
   isHeld: z.boolean().optional(),
+  /** Set with `isHeld` while a manager holds the job. `coversUserHold`: it also has a hold that its owner may release. */
+  adminHold: z.object({ coversUserHold: z.boolean() }).optional(),
+  /** What a manager has decided and the owner may not undo: `cancel`, `size`, or a setting of `scontrol update`. */
+  decided: z.array(z.string()).optional(),
   notBefore: z.number().optional(),
   dependency: Dependency.optional(),
   restarts: z.int().optional(),
@@ -151,6 +155,11 @@ export const hasEnded = ({ endedAt }: Job): boolean => endedAt !== undefined;
 export const isRunning = ({ state }: Job): boolean => state === 'RUNNING' || state === 'COMPLETING';
 export const countOf = ({ indexes }: Job): number => indexes?.length ?? 1;
 export const hostOf = ({ pid }: { pid: number }): string => `task-${pid}`;
+
+/** Places a hold that the job's owner may release, unless a manager holds the job too. */
+export function holdForOwner(job: Job, detail = job.detail): void {
+  Object.assign(job, { isHeld: true, adminHold: job.adminHold && { coversUserHold: true }, detail });
+}
 
 export const elapsedMsOf = ({ run, endedAt }: Job): number =>
   run ? Math.max(0, (run.pausedAt ?? endedAt ?? Date.now()) - run.startedAt - run.pausedMs) : 0;

@@ -13,7 +13,16 @@ import { SIGCONT, SIGTERM } from '../../processes/signals.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import type { JobDeps } from './job-deps.js';
 import { charge, type EndDeps, endJob, finishRun } from './job-end.js';
-import { type Exit, elapsedMsOf, hasEnded, isRunning, type Job, leftMsOf, type Step } from './job-record.js';
+import {
+  type Exit,
+  elapsedMsOf,
+  hasEnded,
+  holdForOwner,
+  isRunning,
+  type Job,
+  leftMsOf,
+  type Step,
+} from './job-record.js';
 import type { JobTable } from './job-table.js';
 import { measure, tasksOf } from './job-tasks.js';
 import { enforceStepLimits, runningSteps, signalStep } from './steps.js';
@@ -146,7 +155,7 @@ export class Runs {
     // A script may end by itself because one of the other tasks is being interrupted.
     const isInterrupted = lost >= 0 || (ending && tasks.some((task) => task?.record.isInterrupted));
     if (isInterrupted) {
-      if ((job.restarts ?? 0) >= MAX_RESTARTS) job.isHeld = true;
+      if ((job.restarts ?? 0) >= MAX_RESTARTS) holdForOwner(job);
       this.stop(
         job,
         mayRequeue ? 'PENDING' : 'NODE_FAIL',

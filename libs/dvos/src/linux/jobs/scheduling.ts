@@ -29,7 +29,7 @@ const MOVE_COOL_DOWN_MS = 600_000;
 /** Saved jobs take room on the pool. Once there are this many, they go before those that have not started. */
 const MAX_SAVED_JOBS = 32;
 /** Jobs with these reasons do not keep their DRVM from being idle. */
-const STUCK = ['JobHeldUser', 'DependencyNeverSatisfied', 'Dependency'];
+const STUCK = ['JobHeldUser', 'JobHeldAdmin', 'DependencyNeverSatisfied', 'Dependency'];
 
 export class Scheduling {
   counts: JobCounts = { active: 0, waiting: 0 };
@@ -233,7 +233,7 @@ export class Scheduling {
   }
 }
 
-function ownReasonOf({ isHeld, notBefore = 0 }: Job): string | undefined {
-  if (isHeld) return 'JobHeldUser';
+function ownReasonOf({ isHeld, adminHold, notBefore = 0 }: Job): string | undefined {
+  if (isHeld) return adminHold ? 'JobHeldAdmin' : 'JobHeldUser';
   return notBefore > Date.now() ? 'BeginTime' : undefined;
 }

@@ -1,10 +1,11 @@
 /** `scontrol update`. Everything is checked before anything changes. */
-import { isGoverned, JobRequest } from '@drvs/contracts';
+import { JobRequest } from '@drvs/contracts';
 import { largestSliceCpus, requireFit } from '../jobs/capacity.js';
 import { Dependencies } from '../jobs/dependencies.js';
 import { changeJobs } from '../jobs/job-control.js';
 import { JobError } from '../jobs/job-error.js';
 import { countOf, hasEnded, isRunning, Job, Submission } from '../jobs/job-record.js';
+import { denied, isBound, isOfOtherSiteAccount, noteDecision } from '../jobs/job-rights.js';
 import { demandOf, limitSecondsOf, requireWithinPolicy } from '../jobs/queue-limits.js';
 import { parseInstant } from '../jobs/times.js';
 import { SlurmDeps } from './invocation.js';
@@ -34,22 +35,67 @@ export function updateJobs(
 ): Promise<void> {
   const selected = all.filter(({ job }) => !hasEnded(job));
   const names = [...settings.keys()].filter((name) => !SIZE_SETTINGS.includes(name));
-  // A job's name can be part of the path of its output, which is opened as its person.
-  const isRenaming = names.some((name) => ['jobname', 'name'].includes(name));
+  // A job's name can be part of the path of its output, and its other settings decide what it finds and overwrites.
   if (
-    isRenaming &&
-    deps.people.hasSiteAccounts &&
-    selected.some(({ submission }) => submission.user !== user)
+    [...settings.keys()].some((name) => name !== 'timelimit') &&
+    selected.some(({ job }) => isOfOtherSiteAccount(deps, user, job))
   )
-    throw new JobError("With the site's accounts, only its owner can rename a job", { code: 'NotAllowed' });
+    throw denied(
+      "with the site's accounts, only its owner can rename a job or change how it runs",
+      'A manager can hold it, cancel it, or change its TimeLimit.',
+    );
   const changes = names.map((name) =>
     name === 'timelimit' ? limitChange(deps, user, selected, settings) : changeOf(deps, settings, name),
   );
   if (selected.length === 0) throw new JobError('Job has already finished');
-  if (names.length < settings.size) changes.push(sizeChange(deps, selected, settings));
+  const isResizing = names.length < settings.size;
+  if (isResizing) changes.push(sizeChange(deps, selected, settings));
+  const decisions = [...names, ...(isResizing ? ['size'] : [])].filter((name) => UNDOES.has(name));
+  if (isBound(deps, user)) for (const name of decisions) requireNotUndone(deps, selected, name, settings);
   return changeJobs(deps, selected, (job) => {
     for (const change of changes) change(job);
+    for (const name of decisions) noteDecision(deps, user, job, name);
   });
+}
+
+/** Undefined and 0 mean no limit. */
+const raises = (limit: number | undefined, asked: number | null): boolean =>
+  limit !== undefined && (!asked || asked > limit);
+
+/** By setting: whether a new value would undo what a manager has set. A stricter value does not. */
+const UNDOES = new Map<string, (text: string, job: Job, submission: Submission) => boolean>([
+  ['timelimit', (text, { limitSeconds }) => raises(limitSeconds, parseLimit(text))],
+  ['arraytaskthrottle', (text, _, { array }) => raises(array?.maxRunning, parseCount(text))],
+  [
+    'starttime',
+    (text, { notBefore = 0 }) => Math.max(Date.now(), parseInstant(text, Date.now(), true)!) < notBefore,
+  ],
+  ['nice', (text, { nice = 0 }) => parseInteger(text)! < nice],
+  ['dependency', (_, { dependency }) => dependency !== undefined],
+  ['size', () => true],
+]);
+
+function requireNotUndone(
+  { jobs: { table } }: SlurmDeps,
+  selected: readonly Listed[],
+  name: string,
+  settings: Options,
+): void {
+  // The throttle belongs to the whole array, whichever of its jobs is named.
+  const jobs =
+    name === 'arraytaskthrottle'
+      ? [...new Set(selected.map(({ job }) => job.submission))].flatMap((id) => table.membersOf(id))
+      : selected.map(({ job }) => job);
+  const undone = jobs.find(
+    (job) =>
+      job.decided?.includes(name) &&
+      UNDOES.get(name)!(settings.get(name) ?? '', job, table.submissionOf(job)),
+  );
+  if (undone)
+    throw denied(
+      `a manager has set the ${name} of job ${undone.submission}`,
+      'Ask a manager of the DRVM to change it.',
+    );
 }
 
 const assign =
@@ -58,25 +104,19 @@ const assign =
     void Object.assign(job, structuredClone(fields));
 
 /** The jobs in line count on the limits of those that run. */
-function limitChange(
-  { spec, people }: SlurmDeps,
-  user: string,
-  selected: readonly Listed[],
-  settings: Options,
-): Change {
+function limitChange(deps: SlurmDeps, user: string, selected: readonly Listed[], settings: Options): Change {
   const text = settings.get('timelimit')!;
   if (/^[+-]/.test(text))
     throw new JobError(`update of timelimit=${text.slice(0, 60)} is not supported by DRVS`);
   const asked = parsed(settings, 'timelimit', parseLimit) || undefined;
-  const { linux } = spec();
-  if (!isGoverned(linux) || people.rights.manages(user)) return assign({ limitSeconds: asked });
+  if (!isBound(deps, user)) return assign({ limitSeconds: asked });
   const seconds = asked ?? Number.POSITIVE_INFINITY;
   if (selected.some(({ job }) => isRunning(job) && seconds > (job.limitSeconds ?? Number.POSITIVE_INFINITY)))
     throw new JobError(
       'Access/permission denied\nOnly a manager of the DRVM can raise the time limit of a running job.',
       { code: 'NotAllowed' },
     );
-  limitSecondsOf(linux!.queue ?? {}, seconds);
+  limitSecondsOf(deps.spec().linux!.queue ?? {}, seconds);
   return assign({ limitSeconds: asked });
 }
 

@@ -10,13 +10,13 @@ import { show } from './scontrol-show.js';
 import { updateJobs } from './scontrol-update.js';
 
 const READER = new OptionReader(
-  'scontrol [OPTION...] show job|node|partition|config|licenses|hostnames|hostlist, hold|release|requeue|requeuehold JOB, update JobId=JOB NAME=VALUE...',
+  'scontrol [OPTION...] show job|node|partition|config|licenses|hostnames|hostlist, hold|uhold|release|requeue|requeuehold JOB, update JobId=JOB NAME=VALUE...',
   'oneliner|o details|d all|a quiet|Q clusters|cluster|M= help|h',
   { refused: 'json yaml' },
 );
 const ACTIONS = new Map<string, JobAction>([
   ['hold', 'hold'],
-  ['uhold', 'hold'],
+  ['uhold', 'uhold'],
   ['release', 'release'],
   ['requeue', 'requeue'],
   ['requeuehold', 'requeue'],

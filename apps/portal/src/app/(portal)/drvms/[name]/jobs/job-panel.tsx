@@ -16,11 +16,13 @@ export function JobPanel({
   drvm,
   job,
   mayUse,
+  mayManage,
   onChanged,
 }: {
   drvm: string;
   job: Job;
   mayUse: boolean;
+  mayManage: boolean;
   onChanged: () => void;
 }): ReactNode {
   const t = useTranslations('jobs');
@@ -30,7 +32,7 @@ export function JobPanel({
   const { id, name, signal, exitCode, restarts, nodes } = job;
   const act = (action: string): ReturnType<typeof control> =>
     control({ drvm, job: id, action }).finally(onChanged);
-  const toggle = job.reason === 'JobHeldUser' ? 'release' : 'hold';
+  const toggle = job.reason?.startsWith('JobHeld') ? 'release' : 'hold';
   const facts = [
     signal ? tOutput('signalled', { signal }) : exitCode != null && tOutput('exited', { code: exitCode }),
     nodes.join(', '),
@@ -51,6 +53,11 @@ export function JobPanel({
               {job.state === 'PENDING' && (
                 <Button variant="default" onClick={() => act(toggle)}>
                   {t(toggle)}
+                </Button>
+              )}
+              {job.reason === 'JobHeldAdmin' && mayManage && (
+                <Button variant="default" onClick={() => act('uhold')}>
+                  {t('uhold')}
                 </Button>
               )}
               <Button variant="default" onClick={() => setCancelling(true)}>

@@ -33,7 +33,8 @@ export function JobsScreen({ name, id }: { name: string; id: string | null }): R
 
 function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
   const t = useTranslations('jobs');
-  const mayUse = allows(useDrvmAccess(drvm), 'use');
+  const access = useDrvmAccess(drvm);
+  const mayUse = allows(access, 'use');
   const { written, choose } = useAddress();
   const [first, setFirst] = useState(PAGE);
   const [isActiveOnly, setActiveOnly] = useState(false);
@@ -65,7 +66,14 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
         )}
       </Group>
       {chosen && (
-        <JobPanel key={chosen.number} drvm={drvm} job={chosen} mayUse={mayUse} onChanged={refresh} />
+        <JobPanel
+          key={chosen.number}
+          drvm={drvm}
+          job={chosen}
+          mayUse={mayUse}
+          mayManage={allows(access, 'manage')}
+          onChanged={refresh}
+        />
       )}
       {data === undefined ? (
         <Awaited error={error} onRetry={refresh} height={300} />
