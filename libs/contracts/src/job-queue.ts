@@ -59,18 +59,20 @@ export const JobRow = z
     name: z.string(),
     user: z.string(),
     comment: z.string().nullable(),
-    state: JobState,
+    state: z
+      .enum([...JobState.options, 'STOPPED'])
+      .describe('STOPPED: a full disk has stopped it, and it continues when there is room'),
     reason: z
       .string()
       .nullable()
-      .describe("Why it waits, in Slurm's terms, such as Resources, Priority or Dependency"),
-    detail: z.string().nullable().describe('What made it fail or go back to the queue'),
+      .describe("Why it waits or is stopped, in Slurm's terms, such as Resources, Priority or Dependency"),
+    detail: z.string().nullable().describe('What made it fail, stop or go back to the queue'),
     notices: z.array(z.string()).describe('About options that have no effect here'),
     submittedAt: z.string(),
     expectedStartAt: z.string().nullable().describe('If the jobs ahead of it use up their time limits'),
     startedAt: z.string().nullable(),
     endedAt: z.string().nullable(),
-    elapsedSeconds: z.int().describe('Without the time for which it was moving, suspended or saved'),
+    elapsedSeconds: z.int().describe('Without the time for which it was moving, stopped, suspended or saved'),
     timeLimitSeconds: z.int().nullable(),
     cpus: z.int().describe('Requested, on all its nodes together'),
     memoryMiB: z.int().describe('Requested, on all its nodes together'),

@@ -53,7 +53,8 @@ export class Callers {
     const { table, links, isFrozen } = this.deps;
     const [task, caller] = [table.find(pid), this.#callerOf(token)];
     if (task === undefined || task.state === 'ended') return true;
-    const canAsk = task.state === 'running' && links.isConnected(task) && !isFrozen();
+    const canAsk =
+      task.state === 'running' && links.isConnected(task) && !isFrozen() && !task.record.isBraked;
     if (!canAsk) caller.dueMs = Math.max(caller.dueMs, performance.now() + AFTER_RESPONSE_MS);
     return caller.requests === 0 && caller.dueMs < performance.now();
   }

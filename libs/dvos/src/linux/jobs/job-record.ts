@@ -106,6 +106,8 @@ const Run = z.object({
   ),
   pausedMs: z.number(),
   pausedAt: z.number().optional(),
+  /** The disk brake has stopped one of its tasks. */
+  isBraked: z.boolean().optional(),
   /** The time that had elapsed when it was last saved. Its limit counts from there. */
   savedAtMs: z.number().optional(),
   isWarned: z.boolean().optional(),
@@ -153,6 +155,9 @@ export type Job = z.infer<typeof Job>;
 
 export const hasEnded = ({ endedAt }: Job): boolean => endedAt !== undefined;
 export const isRunning = ({ state }: Job): boolean => state === 'RUNNING' || state === 'COMPLETING';
+export const isStopped = ({ state, run }: Job): boolean => state === 'RUNNING' && run!.isBraked === true;
+/** Accounting keeps RUNNING for a stopped job, as workflow tools take other states there for its end. */
+export const shownStateOf = (job: Job): JobState | 'STOPPED' => (isStopped(job) ? 'STOPPED' : job.state);
 export const countOf = ({ indexes }: Job): number => indexes?.length ?? 1;
 export const hostOf = ({ pid }: { pid: number }): string => `task-${pid}`;
 

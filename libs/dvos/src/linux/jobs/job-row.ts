@@ -2,7 +2,7 @@ import type { JobRow } from '@drvs/contracts';
 import { signalByNumber } from '../../processes/signals.js';
 import type { JobDeps } from './job-deps.js';
 import { filesOf } from './job-environment.js';
-import { countOf, elapsedMsOf, type Job, sizeOf } from './job-record.js';
+import { countOf, elapsedMsOf, type Job, shownStateOf, sizeOf } from './job-record.js';
 import type { Selection } from './job-table.js';
 import type { Scheduling } from './scheduling.js';
 
@@ -13,11 +13,11 @@ const instant = (at: number | undefined): string | null =>
 export const nodesOf = ({ state, run }: Job): string[] =>
   state === 'PENDING' ? [] : [...new Set(run?.parts.map(({ node }) => node))].sort();
 
-export type RowDeps = JobDeps & { scheduling: Pick<Scheduling, 'reasonOf' | 'expectedStartOf'> };
+export type RowDeps = JobDeps & { scheduling: Pick<Scheduling, 'reasonOf' | 'detailOf' | 'expectedStartOf'> };
 
 export function jobRow({ jobs: { table }, scheduling }: RowDeps, { job, indexes }: Selection): JobRow {
   const submission = table.submissionOf(job);
-  const { run, state } = job;
+  const { run } = job;
   const { cpus, memoryMiB, gpus } = sizeOf(job, submission);
   const files = filesOf(job, submission);
   return {
@@ -27,9 +27,9 @@ export function jobRow({ jobs: { table }, scheduling }: RowDeps, { job, indexes 
     name: job.name,
     user: submission.user,
     comment: job.comment ?? null,
-    state,
-    reason: state === 'PENDING' ? scheduling.reasonOf(job) : null,
-    detail: job.detail ?? null,
+    state: shownStateOf(job),
+    reason: scheduling.reasonOf(job),
+    detail: scheduling.detailOf(job) ?? null,
     notices: submission.notices ?? [],
     submittedAt: instant(submission.at)!,
     expectedStartAt: instant(scheduling.expectedStartOf(job)),

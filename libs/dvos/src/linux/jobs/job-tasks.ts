@@ -24,9 +24,12 @@ export function measure({ jobs, table }: JobDeps<'table'>, job: Job): void {
     run.peakBytes,
     sum(({ memoryBytes }) => memoryBytes),
   );
-  const isPaused = charged.some(
-    ({ state, record }) => state === 'migrating' || record.suspended || record.queued?.checkpoint,
-  );
+  run.isBraked = charged.some(({ record }) => record.isBraked) || undefined;
+  const isPaused =
+    run.isBraked ??
+    charged.some(
+      ({ state, record }) => state === 'migrating' || record.suspended || record.queued?.checkpoint,
+    );
   if (isPaused === (run.pausedAt !== undefined)) return;
   run.pausedMs += Date.now() - (run.pausedAt ?? Date.now());
   run.pausedAt = isPaused ? Date.now() : undefined;

@@ -16,7 +16,7 @@ import { containersOf } from '../apptainer/container-tasks.js';
 import { jobSlices, largestSliceCpus } from './capacity.js';
 import { Dependencies } from './dependencies.js';
 import type { JobDeps } from './job-deps.js';
-import { countOf, isRunning, type Job, leftMsOf } from './job-record.js';
+import { countOf, isRunning, isStopped, type Job, leftMsOf } from './job-record.js';
 import { type StartDeps, startJob } from './job-start.js';
 import type { JobTable } from './job-table.js';
 import { chargeOf } from './job-usage.js';
@@ -30,6 +30,8 @@ const MOVE_COOL_DOWN_MS = 600_000;
 const MAX_SAVED_JOBS = 32;
 /** Jobs with these reasons do not keep their DRVM from being idle. */
 const STUCK = ['JobHeldUser', 'JobHeldAdmin', 'DependencyNeverSatisfied', 'Dependency'];
+const STOPPED_DETAIL =
+  'stopped because a disk limit is reached or the storage pool is full; it continues when there is room, and its time does not count meanwhile';
 
 export class Scheduling {
   counts: JobCounts = { active: 0, waiting: 0 };
@@ -55,9 +57,15 @@ export class Scheduling {
     this.#pausedUntilMs = performance.now() + durationMs;
   }
 
-  /** For a job that waits. */
-  reasonOf(job: Job): string {
+  /** Null unless the job waits or is stopped. */
+  reasonOf(job: Job): string | null {
+    if (job.state !== 'PENDING') return isStopped(job) ? 'DiskFull' : null;
     return ownReasonOf(job) ?? this.#reasons.get(job.id) ?? this.#commonReason;
+  }
+
+  /** What keeps the job from running now, or else what last happened to it. */
+  detailOf(job: Job): string | undefined {
+    return isStopped(job) ? STOPPED_DETAIL : job.detail;
   }
 
   expectedStartOf(job: Job): number | undefined {
@@ -88,7 +96,7 @@ export class Scheduling {
     if (first) this.#reasons.set(first.id, 'Resources');
     this.counts = {
       active: active.reduce(
-        (sum, job) => sum + (isRunning(job) || !STUCK.includes(this.reasonOf(job)) ? countOf(job) : 0),
+        (sum, job) => sum + (isRunning(job) || !STUCK.includes(this.reasonOf(job)!) ? countOf(job) : 0),
         0,
       ),
       waiting: state.waiting.reduce((sum, { count }) => sum + count, 0) - starts.length,
@@ -206,7 +214,11 @@ export class Scheduling {
       id: job.id,
       user,
       parts: [...own, ...arriving],
-      leftMs: job.state === 'RUNNING' ? Math.max(0, leftMsOf(job)) : 0,
+      leftMs: isStopped(job)
+        ? Number.POSITIVE_INFINITY
+        : job.state === 'RUNNING'
+          ? Math.max(0, leftMsOf(job))
+          : 0,
     };
   }
 

@@ -5,7 +5,7 @@ import { TASK_UID } from '@drvs/contracts';
 import { Parts } from '../../supervisor/primary/parts.js';
 import { PARTITION, TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
-import type { Job, Submission } from '../jobs/job-record.js';
+import { type Job, type Submission, shownStateOf } from '../jobs/job-record.js';
 import { nodesOf, type RowDeps } from '../jobs/job-row.js';
 import type { Selection } from '../jobs/job-table.js';
 import { sharesOf } from '../jobs/job-usage.js';
@@ -13,9 +13,10 @@ import type { Jobs } from '../jobs/jobs.js';
 import { parseHosts, splitList } from '../jobs/ranges.js';
 import { type Options, wordsOf } from './options.js';
 
-export const STATE_CODES: Record<JobState, string> = {
+export const STATE_CODES: Record<JobState | 'STOPPED', string> = {
   PENDING: 'PD',
   RUNNING: 'R',
+  STOPPED: 'ST',
   COMPLETING: 'CG',
   COMPLETED: 'CD',
   FAILED: 'F',
@@ -27,7 +28,7 @@ export const STATE_CODES: Record<JobState, string> = {
 /** No job has these, but tools ask for them. */
 const OTHER_STATES =
   wordsOf(`ALL S SUSPENDED CF CONFIGURING PR PREEMPTED BF BOOT_FAIL DL DEADLINE RQ REQUEUED RS RESIZING RV REVOKED
-  SE SPECIAL_EXIT ST STOPPED RH REQUEUE_HOLD RF REQUEUE_FED RD RESV_DEL_HOLD SI SIGNALING SO STAGE_OUT`);
+  SE SPECIAL_EXIT RH REQUEUE_HOLD RF REQUEUE_FED RD RESV_DEL_HOLD SI SIGNALING SO STAGE_OUT`);
 export const FAIR_SHARE_WEIGHT = 10_000;
 const MAX_NAMED_JOBS = 20_000;
 
@@ -56,7 +57,10 @@ export function selectJobs(
   if (unknown !== undefined) throw new JobError(`Invalid job state specified: ${unknown}`);
   const filters: [string[] | undefined, (job: Job, submission: Submission) => string[]][] = [
     [users, (_, { user, owner }) => (owner ? [user, String(owner.uid)] : [user])],
-    [states, ({ state }) => [state, STATE_CODES[state], 'ALL']],
+    [
+      states,
+      (job) => [job.state, STATE_CODES[job.state], shownStateOf(job), STATE_CODES[shownStateOf(job)], 'ALL'],
+    ],
     [list('name'), ({ name }) => [name]],
     [list('partition'), (_, { partition = PARTITION }) => [partition]],
     [list('qos'), () => ['normal']],
@@ -111,7 +115,7 @@ const END_REASONS: Partial<Record<JobState, string>> = {
 };
 
 export const reasonOf = ({ scheduling, job }: Listed): string =>
-  job.state === 'PENDING' ? scheduling.reasonOf(job) : (END_REASONS[job.state] ?? 'None');
+  scheduling.reasonOf(job) ?? END_REASONS[job.state] ?? 'None';
 
 export const startOf = ({ scheduling, job }: Listed): number | undefined =>
   scheduling.expectedStartOf(job) ?? job.run?.startedAt;

@@ -3,7 +3,7 @@ import { defaultMemoryPerCpuMiB } from '../jobs/capacity.js';
 import { formatDependency } from '../jobs/dependencies.js';
 import { filesOf, PARTITION, TASK_USER } from '../jobs/job-environment.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
-import { elapsedMsOf, hasEnded, hostOf, isRunning, sizeOf } from '../jobs/job-record.js';
+import { elapsedMsOf, hasEnded, hostOf, isRunning, shownStateOf, sizeOf } from '../jobs/job-record.js';
 import { nodesOf } from '../jobs/job-row.js';
 import { MAX_QUEUED_RECORDS } from '../jobs/job-table.js';
 import { formatHosts, MAX_ARRAY_JOBS, parseHosts } from '../jobs/ranges.js';
@@ -104,7 +104,7 @@ function jobOf(listed: Listed): Entry {
       Account: submission.account ?? '(null)',
       QOS: 'normal',
     },
-    { JobState: job.state, Reason: reasonOf(listed), Dependency: formatDependency(job.dependency) },
+    { JobState: shownStateOf(job), Reason: reasonOf(listed), Dependency: formatDependency(job.dependency) },
     {
       Requeue: Number(!!submission.mayRequeue),
       Restarts: job.restarts ?? 0,
@@ -143,7 +143,7 @@ function jobOf(listed: Listed): Entry {
     { Command: submission.command ?? '(null)' },
     { WorkDir: submission.cwd },
     { AdminComment: submission.notices?.join('; ') },
-    { SystemComment: job.detail },
+    { SystemComment: listed.scheduling.detailOf(job) },
     { Comment: job.comment },
     { StdErr: files?.stderr },
     { StdIn: files?.stdin },

@@ -3,7 +3,7 @@
 import { TASK_UID } from '@drvs/contracts';
 import { formatDependency } from '../jobs/dependencies.js';
 import { filesOf, PARTITION, TASK_USER } from '../jobs/job-environment.js';
-import { elapsedMsOf, hostOf, leftMsOf, sizeOf } from '../jobs/job-record.js';
+import { elapsedMsOf, hostOf, leftMsOf, shownStateOf, sizeOf } from '../jobs/job-record.js';
 import { nodesOf } from '../jobs/job-row.js';
 import { formatHosts } from '../jobs/ranges.js';
 import { formatInstant, formatShortDuration } from '../jobs/times.js';
@@ -34,8 +34,8 @@ export const JOB_FIELDS: readonly Field<Listed>[] = [
   ['P', 'Partition', 'PARTITION', ({ submission }) => submission.partition ?? PARTITION],
   ['a', 'Account', 'ACCOUNT', ({ submission }) => submission.account ?? '(null)'],
   ['q', 'QOS', 'QOS', () => 'normal'],
-  ['t', 'StateCompact', 'ST', ({ job }) => STATE_CODES[job.state]],
-  ['T', 'State', 'STATE', ({ job }) => job.state],
+  ['t', 'StateCompact', 'ST', ({ job }) => STATE_CODES[shownStateOf(job)]],
+  ['T', 'State', 'STATE', ({ job }) => shownStateOf(job)],
   ['r', 'Reason', 'REASON', reasonOf],
   [
     'R',
@@ -117,7 +117,7 @@ export const JOB_FIELDS: readonly Field<Listed>[] = [
     ({ job: { run } }) => (run?.exit?.code ?? 0) * 256 + (run?.exit?.signal ?? 0),
   ],
   ['', 'admin_comment', 'ADMIN_COMMENT', ({ submission }) => submission.notices?.join('; ') ?? '(null)'],
-  ['', 'system_comment', 'SYSTEM_COMMENT', ({ job }) => job.detail ?? '(null)'],
+  ['', 'system_comment', 'SYSTEM_COMMENT', ({ job, scheduling }) => scheduling.detailOf(job) ?? '(null)'],
   ['', 'tres-alloc', 'TRES_ALLOC', tresOf],
   [
     '',

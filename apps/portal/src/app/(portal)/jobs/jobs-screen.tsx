@@ -16,6 +16,7 @@ import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
 const REFRESH_MS = 5_000;
+const BADGES: Record<string, 'pending' | 'stopped'> = { PENDING: 'pending', STOPPED: 'stopped' };
 
 /** The jobs that run or wait, in all DRVMs that the viewer may see. */
 export function JobsScreen(): ReactNode {
@@ -57,7 +58,7 @@ export function JobsScreen(): ReactNode {
                       </th>
                       <td>{job.user}</td>
                       <td>
-                        <StateBadge state={job.state === 'PENDING' ? 'pending' : 'running'} /> {job.reason}
+                        <StateBadge state={BADGES[job.state] ?? 'running'} /> {job.reason}
                       </td>
                       <td className="numeric">
                         {job.state === 'PENDING' ? '–' : duration(job.elapsedSeconds * 1_000)}

@@ -13,6 +13,7 @@ export type Job = JobsQuery['jobs']['nodes'][number];
 const COLORS: Record<string, string> = {
   PENDING: 'yellow',
   RUNNING: 'blue',
+  STOPPED: 'yellow',
   COMPLETING: 'blue',
   COMPLETED: 'teal',
   CANCELLED: 'gray',
