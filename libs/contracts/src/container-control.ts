@@ -514,7 +514,7 @@ export const ContainerMethods = {
   'process.listEnded': { params: z.object({ limit: z.int().min(1) }), result: z.array(ProcessRow) },
   /** (primary) Starts a program that is in the file system. */
   'process.start': {
-    params: StartProcess.extend({ user: z.string().optional() }),
+    params: StartProcess.extend({ user: z.string().optional(), personId: z.string().optional() }),
     result: z.object({ pid: z.int(), node: z.string() }),
   },
   /** (primary) `signal` is a name (SIGTERM or TERM) or a number. */
@@ -689,7 +689,7 @@ export const ContainerEvent = z.object({
     'process.at-risk',
     /** For the API alone, which responds with `memory.answer`. Data: `id`, and the `bytes` that the process wants. */
     'memory.wanted',
-    /** For the API alone, which mails its text. Data: `user` and `subject`. */
+    /** For the API alone, which mails its text. Data: `user`, `subject`, `submittedAt` in ms, and `personId` if it is known. */
     'job.mail',
     /** For the API alone, which audits it: a manager has acted on the work of another person. Data: `by`, `action`, `owner` and `subject`. */
     'account.overridden',

@@ -148,7 +148,10 @@ export type UnfitJob = z.infer<typeof UnfitJob>;
 const OfJob = z.object({ job: z.string().max(4_096) });
 
 export const JobMethods = {
-  'job.submit': { params: SubmitJob.extend({ user: z.string() }), result: JobRow },
+  'job.submit': {
+    params: SubmitJob.extend({ user: z.string(), personId: z.string().optional() }),
+    result: JobRow,
+  },
   /** Newest first, below the number `before`. */
   'job.list': {
     params: JobFilter.extend({ before: z.int().nullable(), limit: z.int().min(1) }),

@@ -106,6 +106,7 @@ function invocationOf(
     options,
     args,
     user,
+    personId,
     requestKey,
   }: Params<'job.submit'>,
 ): Invocation {
@@ -118,6 +119,7 @@ function invocationOf(
   return {
     args: [...options, '--', ...(name === undefined ? [] : [name]), ...args],
     user,
+    personId,
     env: launcher.defaultEnvironment(user),
     cwd: home,
     umask: 0o022,

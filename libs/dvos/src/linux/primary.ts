@@ -122,7 +122,7 @@ export class LinuxPrimary implements Primary {
     this.methods = personalMethods(parts, {
       ...this.system.methods,
       ...archives,
-      ...accountMethods(parts, hasJobs),
+      ...accountMethods(parts, hasJobs, (from, to) => jobTable.renamePerson(from, to)),
       ...jobMethods(withJobs),
       async 'archive.commitImport'(params, context) {
         await holdJobsForRestore(withJobs);

@@ -1,25 +1,47 @@
 import type { ContainerEvent } from '@drvs/contracts';
+import { z } from 'zod';
 import type { Transaction } from '../../platform/database/database.js';
 import { queueMail } from '../../platform/mail/mail-dispatcher.js';
+import { peopleSettingsOf } from '../state/drvm-people.js';
 
 /** To one address. More is dropped, so that a large array cannot flood the site's mail server. */
 const MAX_MAILS_PER_HOUR = 200;
 const MAX_BODY_CHARACTERS = 4_096;
 
-/** Only to an account that could have submitted the job, so that a DRVM cannot send mail to strangers. */
-export async function queueJobMail(
-  tx: Transaction,
-  tenantId: string,
-  { data, text, isResent }: ContainerEvent,
-): Promise<void> {
-  const user = await tx.user.findFirst({
-    where: { name: String(data?.user), disabled: false, OR: [{ tenantId }, { tenantId: null }] },
-    select: { email: true },
-  });
-  if (!user?.email) return;
+export async function queueJobMail(tx: Transaction, tenantId: string, event: ContainerEvent): Promise<void> {
+  const { data, text, isResent } = event;
+  const user = await submitterOf(tx, tenantId, event);
+  if (!user?.email || user.disabled) return;
   const body = text.slice(0, MAX_BODY_CHARACTERS).toWellFormed();
   const recent = await tx.$queryRaw<{ is_same: boolean }[]>`SELECT body = ${body} AS is_same FROM mail_outbox
     WHERE recipients = ${[user.email]}::text[] AND created_at > now() - interval '1 hour' LIMIT ${MAX_MAILS_PER_HOUR}`;
   if (recent.length === MAX_MAILS_PER_HOUR || (isResent && recent.some(({ is_same }) => is_same))) return;
   await queueMail(tx, tenantId, [user.email], `[DRVS] ${data?.subject}`, body);
+}
+
+/**
+ * Only a user who could have submitted the job, so that a DRVM cannot send mail to strangers. Without an id, the name must fit
+ * exactly one user who existed at the submission.
+ */
+async function submitterOf(
+  tx: Transaction,
+  tenantId: string,
+  { drvmId, data: { personId, user, submittedAt } = {} }: ContainerEvent,
+): Promise<{ email: string | null; disabled: boolean } | null> {
+  const select = { email: true, disabled: true };
+  const mayUse = { OR: [{ tenantId }, { tenantId: null }] };
+  if (personId !== undefined) {
+    // A token without an owner has no address.
+    const id = z.uuid().safeParse(personId).data;
+    return id ? tx.user.findFirst({ where: { id, ...mayUse }, select }) : null;
+  }
+  const drvm = await tx.drvm.findUnique({ where: { id: drvmId }, select: { request: true } });
+  if (drvm === null) return null;
+  const named =
+    peopleSettingsOf(drvm.request).accounts === 'site'
+      ? { siteAccount: String(user), tenantId }
+      : { name: String(user), ...mayUse };
+  const createdAt = { lte: z.coerce.date().safeParse(submittedAt).data };
+  const users = await tx.user.findMany({ where: { ...named, createdAt }, select, take: 2 });
+  return users.length === 1 ? users[0]! : null;
 }

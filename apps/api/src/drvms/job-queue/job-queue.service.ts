@@ -18,7 +18,7 @@ import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
 import { requireQueue } from '../processes/open-nodes.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import type { DrvmRow } from '../state/drvm-view.js';
-import { personOf } from '../state/person.js';
+import { personOf, submitterIdOf } from '../state/person.js';
 
 export const JobQuery = PageQuery.extend(JobFilter.shape);
 export type JobQuery = z.infer<typeof JobQuery>;
@@ -63,9 +63,8 @@ export class JobQueueService {
     { requestKey = randomUUID(), ...request }: SubmitJob,
   ): Promise<JobRow> {
     const found = await this.#toChange(actor, drvm);
-    const submit = async (): Promise<JobRow> =>
-      (await this.primary.call(found, 'job.submit', { ...request, requestKey, user: personOf(actor) }))
-        .result;
+    const params = { ...request, requestKey, user: personOf(actor), personId: submitterIdOf(actor) };
+    const submit = async (): Promise<JobRow> => (await this.primary.call(found, 'job.submit', params)).result;
     return this.audit.around(
       actor,
       'job.submit',

@@ -25,7 +25,7 @@ import { RunRecorder } from '../runs/run-recorder.js';
 import { peopleSettingsOf } from '../state/drvm-people.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { learnedPauseCosts } from '../state/pause-costs.js';
-import { personOf } from '../state/person.js';
+import { personOf, submitterIdOf } from '../state/person.js';
 import { checkStart, isQueued } from './check-start.js';
 import { previewMigration } from './migration-preview.js';
 import {
@@ -112,6 +112,7 @@ export class ProcessesService {
     const params = {
       ...request,
       user: personOf(actor),
+      personId: submitterIdOf(actor),
       replicate: replicate || undefined,
       avoid: [...request.avoid, ...nodesToAvoid(found)],
     };

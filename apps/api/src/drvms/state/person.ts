@@ -37,6 +37,9 @@ export async function askerFor(tx: Transaction, actor: Actor, drvm: DrvmRow): Pr
 
 export const TOKEN_PREFIX = 'token:';
 
+/** The id of whom `personOf` names. A token without an owner must not pass for a user of its name. */
+export const submitterIdOf = ({ userId, tokenId }: Actor): string => userId ?? `${TOKEN_PREFIX}${tokenId}`;
+
 /** @param tx bound to the actor */
 export async function personIdOf(tx: Transaction, { tokenId, userId }: Actor): Promise<string> {
   return (tokenId === null ? userId : await userOf(tx)) ?? `${TOKEN_PREFIX}${tokenId}`;

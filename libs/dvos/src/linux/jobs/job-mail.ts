@@ -1,16 +1,31 @@
+import { Deadline } from '@drvs/drvmm-core/async';
 import type { JobDeps } from './job-deps.js';
 import { elapsedMsOf, hasEnded, type Job } from './job-record.js';
 import { formatDuration } from './times.js';
 
 export type MailDeps = JobDeps<'spec' | 'emit' | 'peers'>;
 
+/** As many as the API sends to one address. More would only crowd the DRVM's other events out on their way there. */
+const MAX_MAILS_PER_HOUR = 200;
+
+export class MailRate {
+  readonly #hours = new Map<string, { end: Deadline; count: number }>();
+
+  /** Counts a message to the person. @returns whether it may be sent */
+  take(user: string): boolean {
+    if (this.#hours.get(user)?.end.hasPassed !== false)
+      this.#hours.set(user, { end: new Deadline(3_600_000), count: 0 });
+    return ++this.#hours.get(user)!.count <= MAX_MAILS_PER_HOUR;
+  }
+}
+
 /** Asks the API to mail the job's person, if `--mail-type` says so. An array counts as one job unless that has ARRAY_TASKS. */
 export function mailAbout(
-  { jobs: { table }, spec, emit, peers }: MailDeps,
+  { jobs: { table, mailRate }, spec, emit, peers }: MailDeps,
   job: Job,
   occasion: 'BEGIN' | 'END' | 'REQUEUE',
 ): void {
-  const { id, user, mailTypes, array, hasForgottenFailure } = table.submissionOf(job);
+  const { id, user, personId, at, mailTypes, array, hasForgottenFailure } = table.submissionOf(job);
   if (mailTypes === undefined) return;
   const isSummary = array !== undefined && !mailTypes.includes('ARRAY_TASKS');
   const jobs = isSummary ? table.membersOf(id) : [job];
@@ -20,7 +35,7 @@ export function mailAbout(
     occasion === 'END' &&
     (states.some((state) => state !== 'COMPLETED') || (isSummary && hasForgottenFailure));
   const matching = ['ALL', occasion, hasFailed && 'FAIL', states.includes('TIMEOUT') && 'TIME_LIMIT'];
-  if (!mailTypes.some((type) => matching.includes(type))) return;
+  if (!mailTypes.some((type) => matching.includes(type)) || !mailRate.take(user)) return;
   const what = { BEGIN: 'began', REQUEUE: 'was requeued', END: `ended: ${states.join(', ')}` }[occasion];
   const [name, drvm] = [isSummary ? id : table.nameOf(job), spec().drvmName];
   const subject = `Job ${name} (${job.name}) in ${drvm} ${what}`;
@@ -38,6 +53,6 @@ export function mailAbout(
     pid: null,
     node: peers.nameOf(peers.self),
     text: lines.filter(Boolean).join('\n'),
-    data: { user, subject },
+    data: { user, subject, submittedAt: at, ...(personId && { personId }) },
   });
 }

@@ -9,6 +9,8 @@ export const Submission = z.object({
   /** `interactive`: of `srun` or `salloc`. `run`: of `drvs run`. */
   kind: z.enum(['batch', 'interactive', 'run']),
   user: z.string(),
+  /** The id of the DRVS user or token. Absent for a shell of a shared account, and in releases up to 0.4. */
+  personId: z.string().optional(),
   /** That person's, in a DRVM with personal accounts. */
   owner: TaskAccount.optional(),
   requestKey: z.string().optional(),

@@ -60,10 +60,11 @@ function taskFor(deps: StartDeps, job: Job, { node, cpus, memoryMiB, gpus }: Job
     reservation: { cpus, memoryMiB, gpus: free.slice(0, gpus), scratchMiB },
   };
   if (job.pid === undefined) {
-    const { user, owner } = jobs.table.submissionOf(job);
+    const { user, personId, owner } = jobs.table.submissionOf(job);
     return table.add({
       ...place,
       user,
+      personId,
       account: owner,
       ppid: 0,
       command: `job ${jobs.table.nameOf(job)}: ${job.name}`,

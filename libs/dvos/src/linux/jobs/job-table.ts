@@ -182,6 +182,22 @@ export class JobTable {
     if (this.#lastId > 0) await this.#journal.flush();
   }
 
+  /** Gives a retired account's jobs and usage its new name, so that the next person of the former name inherits neither. */
+  renamePerson(from: string, to: string): Promise<void> {
+    const own = [...this.#submissions.values()].filter(({ submission }) => submission.user === from);
+    const jobs = this.all().filter((job) => this.submissionOf(job).user === from);
+    for (const job of jobs) this.#unfile(job);
+    for (const { submission } of own) {
+      this.#keys.delete(submission.requestKey ?? '');
+      Object.assign(submission, { user: to, requestKey: undefined });
+    }
+    for (const job of jobs) this.#file(job);
+    const usage = this.accounts.get(from);
+    const accounts = usage ? [{ ...usage, user: to }, Object.assign(usage, { charge: 0, months: [] })] : [];
+    for (const account of accounts) this.accounts.set(account.user, account);
+    return this.save(...accounts, ...own.map(({ submission }) => submission));
+  }
+
   /** Forgets the oldest jobs that have ended. */
   prune(): void {
     for (const { job } of this.#ended.values()) {

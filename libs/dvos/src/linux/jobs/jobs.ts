@@ -8,6 +8,7 @@ import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import { type CapacityDeps, largestSliceCpus, requireFit } from './capacity.js';
 import { Dependencies } from './dependencies.js';
+import { MailRate } from './job-mail.js';
 import type { Payload } from './job-payloads.js';
 import { countOf, type Job, type Submission } from './job-record.js';
 import type { JobTable } from './job-table.js';
@@ -28,6 +29,7 @@ export interface NewJob {
 export class Jobs {
   /** Notified after each pass. */
   readonly changes = new Changes();
+  readonly mailRate = new MailRate();
   /** Those that are being stored, started, saved or finished. Passes leave them alone. */
   readonly #busy = new Set<Job>();
   readonly #submitting = new Map<string, Promise<Job>>();

@@ -16,6 +16,7 @@ export interface Invocation {
   readonly cwd: string;
   readonly umask: number;
   readonly user: string;
+  readonly personId?: string;
   /** The same when the request is repeated. */
   readonly token: string;
   /** @param path empty for standard input. @returns null if it cannot be read */

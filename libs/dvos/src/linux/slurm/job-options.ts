@@ -30,7 +30,7 @@ const MAIL_TYPES = ['NONE', 'BEGIN', 'END', 'FAIL', 'REQUEUE', 'ALL', 'TIME_LIMI
 export function newJobOf(
   deps: SlurmDeps,
   options: Options,
-  { user, token, cwd }: Invocation,
+  { user, personId, token, cwd }: Invocation,
   defaultName: string,
 ): NewJob {
   const { licenses = [] } = deps.spec().linux?.queue ?? {};
@@ -55,6 +55,7 @@ export function newJobOf(
     submission: {
       kind: 'batch',
       user,
+      personId: deps.people.idOf(user, personId),
       requestKey: token,
       cwd,
       request,

@@ -6,6 +6,7 @@ import { PrimaryMethods } from '../primary/task-system.js';
 export const accountMethods = (
   { people, table, nodes }: Parts<'people' | 'table' | 'nodes'>,
   hasJobs: (uid: number) => boolean,
+  renameInQueue: (from: string, to: string) => Promise<void>,
 ): Pick<Required<PrimaryMethods>, 'account.list' | 'account.reassign' | 'process.authorize'> => ({
   'account.list': () => [...(people.table?.all ?? [])],
   async 'account.reassign'({ name, personId }) {
@@ -21,6 +22,7 @@ export const accountMethods = (
         hint: 'End them first.',
       });
     const changed = await people.reassign(account, personId);
+    if (changed.name !== name) await renameInQueue(name, changed.name);
     await nodes.sendSettings();
     return changed;
   },

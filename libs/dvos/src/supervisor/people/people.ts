@@ -10,6 +10,8 @@ export class People {
   /** By uid, the homes that this primary has seen to. */
   readonly #homes = new Map<number, Promise<void>>();
   readonly #preparing = new SerialQueue();
+  /** By account name, the id of the person who last used it. A site account can pass to another user. */
+  readonly #lastUsers = new Map<string, string>();
 
   /** @param table undefined where the people share an account */
   constructor(
@@ -38,6 +40,12 @@ export class People {
     });
   }
 
+  /** The id of the person who works under a name. @param stated by the request, or by the task from which it comes */
+  idOf(user: string | undefined, stated: string | undefined): string | undefined {
+    if (this.hasSiteAccounts) return stated ?? this.#lastUsers.get(user ?? '');
+    return this.table?.named(user)?.personId ?? stated;
+  }
+
   /** A namesake of an account's person must not pass for that person. */
   nameOf(asker: Asker): string {
     const { id, name, siteAccount } = asker;
@@ -51,6 +59,7 @@ export class People {
    */
   async admit(asker: Asker, announce: () => Promise<unknown>): Promise<StoredAccount> {
     const account = this.find(asker) ?? (await this.#create(asker));
+    this.#lastUsers.set(account.name, asker.id);
     const home =
       this.#homes.get(account.uid) ??
       this.prepareHomes(account.name)

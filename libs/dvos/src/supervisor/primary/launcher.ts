@@ -151,6 +151,7 @@ export class Launcher {
     const task = table.add({
       ppid,
       user: request.user,
+      personId: this.deps.people.idOf(request.user, request.personId ?? table.find(ppid)?.record.personId),
       account: this.deps.people.accountOf(request.user),
       loginKey: request.loginKey,
       application: request.application,

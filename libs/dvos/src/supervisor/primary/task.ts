@@ -51,6 +51,7 @@ export interface TaskRequest
       | 'temporaryFiles'
       | 'console'
       | 'user'
+      | 'personId'
       | 'loginKey'
       | 'application'
       | 'container'

@@ -70,6 +70,8 @@ export const TaskRecord = z.object({
   attached: z.object({ stdin: z.boolean(), inputEnd: z.number().optional() }).optional(),
   /** The person who started it, or its ancestor. */
   user: z.string().optional(),
+  /** The id of that person, who gets the mail of the jobs that the task submits. */
+  personId: z.string().optional(),
   /** That person's, in a DRVM with personal accounts. */
   account: TaskAccount.optional(),
   /** Of a person's login task: what a session must begin with. */
