@@ -211,6 +211,8 @@ export const LinuxServices = {
     params: z.object({}),
     result: z.array(z.object({ inode: z.string(), bytes: z.number() })),
   },
+  /** The node's room for scratch disks: without this slice's disks, and without anybody's. */
+  'scratch.measure': { params: z.object({}), result: z.object({ offeredMiB: z.int(), maxMiB: z.int() }) },
   /** Removes the copy of a task's scratch disk from the pool. */
   'scratch.discard': { params: z.object({ pid: Pid }), result: Done },
   /** While calls have `brake`, processes that write are stopped. When it rises, all processes are. */

@@ -102,8 +102,10 @@ export function commandTests() {
       'InsufficientResources',
     );
     await control(id, 'release');
-    expect((await untilJob(`${id}_1`, { reason: 'BeginTime' })).detail).toContain('could not be started');
-    await untilJob(`${id}_3`, { reason: 'ReqNodeNotAvail' });
+    expect((await untilJob(`${id}_1`, { reason: 'JobLaunchFailure' })).detail).toContain(
+      'could not be started',
+    );
+    await untilJob(`${id}_3`, { reason: 'JobLaunchFailure' });
     expect(await activeJobs()).toHaveLength(3);
     rmSync(`${home}/ballast`);
     await untilJob(id, { state: 'COMPLETED', restarts: 0 });

@@ -62,7 +62,7 @@ export class LinuxPrimary implements Primary {
       resume: (task) => this.checkpoints.resume(task),
       serveCommand: (task, fields, signal) =>
         fields[0]?.startsWith('slurm') ? slurm.serve(task, fields, signal) : undefined,
-      startContainer: (caller, request) => startContainer(parts, caller, request),
+      startContainer: (caller, request) => startContainer(withJobs, caller, request),
       brake: () => this.#diskGuard.round,
       isHolding: () => this.suspension.isHolding,
       isFrozen: () => freeze.isInForce,

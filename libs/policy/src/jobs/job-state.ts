@@ -1,12 +1,13 @@
-import type { JobRequest } from '@drvs/contracts';
-import type { NodeAmounts } from './place-job.js';
+import type { NodeAmounts, PlaceRequest } from './place-job.js';
 
 export interface WaitingJob {
   readonly id: number;
   readonly user: string;
   /** How many equal jobs of an array may start. */
   readonly count: number;
-  readonly request: JobRequest;
+  readonly request: PlaceRequest;
+  /** The nodes on which its start may fail. It takes what is free there, and no room is kept for it. */
+  readonly doubtfulNodes?: readonly string[];
   /** Infinite without a time limit. */
   readonly limitMs: number;
 }

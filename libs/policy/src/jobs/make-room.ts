@@ -1,6 +1,6 @@
 import type { JobRequest } from '@drvs/contracts';
 import type { RunningJob } from './job-state.js';
-import { copyOf, occupy, placeJob, type Room } from './place-job.js';
+import { copyOf, occupy, placeJob, type Room, scratchIn } from './place-job.js';
 
 export interface JobMove {
   id: number;
@@ -50,7 +50,12 @@ function vacate(request: JobRequest, rooms: Room[], running: readonly RunningJob
     for (const { held, ...move } of movable.filter((each) => each.held.node === source.node)) {
       const target = rooms
         .slice(position + 1)
-        .findLast(({ cpus, memoryMiB }) => cpus >= held.cpus && memoryMiB >= held.memoryMiB);
+        .findLast(
+          (room) =>
+            room.cpus >= held.cpus &&
+            room.memoryMiB >= held.memoryMiB &&
+            (!held.scratchMiB || scratchIn(room) >= held.scratchMiB),
+        );
       if (target === undefined) continue;
       occupy([source], [held], -1);
       occupy([target], [{ ...held, node: target.node }]);

@@ -6,6 +6,13 @@ export interface NodeAmounts {
   cpus: number;
   memoryMiB: number;
   gpus: number;
+  /** Absent for a job that takes none, and for a node whose room is not known. */
+  scratchMiB?: number;
+}
+
+export interface PlaceRequest extends JobRequest {
+  /** By node, the scratch space that the job's person may still take. */
+  scratchLeftMiB?: Readonly<Record<string, number>>;
 }
 
 export interface Room extends NodeAmounts {
@@ -22,15 +29,18 @@ const MIN_MEMORY_MIB = 16;
 
 /** @param sign 1 takes the parts from the rooms, and -1 gives them back. Parts on other nodes are ignored. */
 export function occupy(rooms: readonly Room[], parts: readonly NodeAmounts[], sign: 1 | -1 = 1): void {
-  for (const { node, cpus, memoryMiB, gpus } of parts) {
+  for (const { node, cpus, memoryMiB, gpus, scratchMiB = 0 } of parts) {
     const room = rooms.find((each) => each.node === node);
     if (room === undefined) continue;
     room.cpus -= sign * cpus;
     room.memoryMiB -= sign * memoryMiB;
     room.gpus -= sign * gpus;
+    if (room.scratchMiB !== undefined) room.scratchMiB -= sign * scratchMiB;
     room.parts += sign;
   }
 }
+
+export const scratchIn = ({ scratchMiB = Number.POSITIVE_INFINITY }: Room): number => scratchMiB;
 
 export const copyOf = (rooms: readonly Room[]): Room[] => rooms.map((room) => ({ ...room }));
 
@@ -38,8 +48,15 @@ export const copyOf = (rooms: readonly Room[]): Room[] => rooms.map((room) => ({
  * Where a job would run now; null if it does not fit. Parts are even and on different nodes where that is possible. They may
  * share a node, so a job still runs after a drain has merged slices.
  */
-export function placeJob(request: JobRequest, rooms: readonly Room[]): JobPart[] | null {
-  const usable = rooms.filter((room) => ranksIn(room, request) > 0);
+export function placeJob(request: PlaceRequest, rooms: readonly Room[]): JobPart[] | null {
+  const left = request.scratchLeftMiB;
+  const allowed = left
+    ? rooms.map((room) => ({
+        ...room,
+        scratchMiB: Math.min(scratchIn(room), left[room.node] ?? Number.POSITIVE_INFINITY),
+      }))
+    : rooms;
+  const usable = allowed.filter((room) => ranksIn(room, request) > 0);
   if (usable.reduce((sum, { cpus }) => sum + cpus, 0) < request.ranks * request.cpusPerRank) return null;
   return place(request, copyOf(usable), true) ?? place(request, copyOf(usable), false);
 }
@@ -74,6 +91,7 @@ function place(request: JobRequest, rooms: Room[], isEven: boolean): JobPart[] |
 function ranksIn(room: Room, request: JobRequest): number {
   const { cpusPerRank, memoryMiB = MIN_MEMORY_MIB, memoryPerCpuMiB, gpus = 0, gpusPerRank } = request;
   if (room.memoryMiB < memoryMiB || room.gpus < gpus) return 0;
+  if (request.scratchMiB && scratchIn(room) < request.scratchMiB) return 0;
   if ((request.isExclusive && room.parts > 0) || request.excludedNodes?.includes(room.node)) return 0;
   const cpus = Math.min(room.cpus, memoryPerCpuMiB ? room.memoryMiB / memoryPerCpuMiB : room.cpus);
   return Math.floor(Math.min(cpus / cpusPerRank, gpusPerRank ? room.gpus / gpusPerRank : cpus));
@@ -88,5 +106,6 @@ function partOf(request: JobRequest, room: Room, ranks: number): JobPart {
     cpus: request.isExclusive ? room.cpus : cpus,
     memoryMiB: memoryMiB ?? (memoryPerCpuMiB ? memoryPerCpuMiB * cpus : room.memoryMiB),
     gpus: gpusPerRank ? gpusPerRank * ranks : gpus,
+    scratchMiB: request.scratchMiB,
   };
 }

@@ -8,7 +8,15 @@
  */
 import { type QueueState, type RunningJob, shareOf, type WaitingJob } from './job-state.js';
 import { type JobMove, movesToFit } from './make-room.js';
-import { copyOf, type JobPart, occupy, placeJob, type Room } from './place-job.js';
+import {
+  copyOf,
+  type JobPart,
+  occupy,
+  type PlaceRequest,
+  placeJob,
+  type Room,
+  scratchIn,
+} from './place-job.js';
 
 export interface Schedule {
   /** An array's id is listed once for each of its jobs. */
@@ -42,6 +50,8 @@ class Pass {
   readonly #running: RunningJob[] = [];
   readonly #usage: Map<string, number>;
   readonly #started = new Map<WaitingJob, number>();
+  /** By person, the parts with a scratch disk that this pass has started. */
+  readonly #scratchParts = new Map<string, JobPart[]>();
 
   constructor(private readonly state: QueueState) {
     this.#empty = state.nodes.map((node) => ({ ...node, parts: 0 }));
@@ -58,9 +68,9 @@ class Pass {
         .values()
         .map((line) => line.at(-1)!)
         .reduce((a, b) => (this.#byPriority(a, b) <= 0 ? a : b));
-      const parts = placeJob(job.request, this.#free);
+      const parts = placeJob(this.#requestOf(job), this.#free);
       if (parts) this.#start(job, parts);
-      else if (placeJob(job.request, this.#empty)) return job;
+      else if (placeJob(this.#reservableOf(job), this.#empty)) return job;
       else this.schedule.tooLarge.push(job.id);
       if (parts && this.#hasMore(job)) continue;
       const line = lines.get(job.user)!;
@@ -71,9 +81,10 @@ class Pass {
   }
 
   planFor(first: WaitingJob): void {
-    const { waitMs, spare } = this.#reserve(first);
+    const request = this.#reservableOf(first);
+    const { waitMs, spare } = this.#reserve(request);
     this.schedule.first = { id: first.id, waitMs };
-    this.schedule.moves = movesToFit(first.request, this.#free, this.#running, waitMs);
+    this.schedule.moves = movesToFit(request, this.#free, this.#running, waitMs);
     if (this.schedule.moves.length > 0 || this.#free.every(({ cpus }) => cpus < 1)) return;
     const candidates = this.state.waiting
       .toSorted((a, b) => ascending(a.limitMs, b.limitMs) || this.#byPriority(a, b))
@@ -81,7 +92,7 @@ class Pass {
     for (const job of candidates) {
       const endsInTime = Number.isFinite(job.limitMs) && job.limitMs <= waitMs;
       while (this.#hasMore(job)) {
-        const parts = placeJob(job.request, endsInTime ? this.#free : leastOf(this.#free, spare));
+        const parts = placeJob(this.#requestOf(job), endsInTime ? this.#free : leastOf(this.#free, spare));
         if (parts === null) break;
         this.#start(job, parts);
         if (!endsInTime) occupy(spare, parts);
@@ -90,7 +101,7 @@ class Pass {
   }
 
   /** When the job fits at the latest, and what is left beside it then. */
-  #reserve({ request }: WaitingJob): { waitMs: number; spare: Room[] } {
+  #reserve(request: PlaceRequest): { waitMs: number; spare: Room[] } {
     const spare = copyOf(this.#free);
     for (const { parts, leftMs } of this.#running.toSorted((a, b) => ascending(a.leftMs, b.leftMs))) {
       occupy(spare, parts, -1);
@@ -100,6 +111,20 @@ class Pass {
       return { waitMs: leftMs, spare };
     }
     throw new Error('a job that fits on empty nodes did not fit after all others');
+  }
+
+  #requestOf({ request, user }: WaitingJob): PlaceRequest {
+    const started = request.scratchLeftMiB && this.#scratchParts.get(user);
+    if (!started) return request;
+    const scratchLeftMiB = { ...request.scratchLeftMiB };
+    for (const { node, scratchMiB = 0 } of started)
+      if (node in scratchLeftMiB) scratchLeftMiB[node] -= scratchMiB;
+    return { ...request, scratchLeftMiB };
+  }
+
+  #reservableOf(job: WaitingJob): PlaceRequest {
+    const request = this.#requestOf(job);
+    return { ...request, excludedNodes: [...(request.excludedNodes ?? []), ...(job.doubtfulNodes ?? [])] };
   }
 
   #byPriority(a: WaitingJob, b: WaitingJob): number {
@@ -112,6 +137,8 @@ class Pass {
 
   #start(job: WaitingJob, parts: JobPart[]): void {
     this.#started.set(job, (this.#started.get(job) ?? 0) + 1);
+    if (job.request.scratchMiB)
+      this.#scratchParts.set(job.user, [...(this.#scratchParts.get(job.user) ?? []), ...parts]);
     this.schedule.starts.push({ id: job.id, parts });
     this.#add({ id: job.id, user: job.user, parts, leftMs: job.limitMs });
   }
@@ -130,5 +157,6 @@ const leastOf = (now: readonly Room[], later: readonly Room[]): Room[] =>
     cpus: Math.min(cpus, later[position].cpus),
     memoryMiB: Math.min(memoryMiB, later[position].memoryMiB),
     gpus: Math.min(gpus, later[position].gpus),
+    scratchMiB: Math.min(scratchIn(now[position]), scratchIn(later[position])),
     parts: Math.max(parts, later[position].parts),
   }));

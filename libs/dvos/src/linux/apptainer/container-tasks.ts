@@ -6,6 +6,7 @@ import type { GuestStart, GuestSystem } from '../../supervisor/guest-commands.js
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { callPeer, NO_TIMEOUT } from '../../supervisor/slice/protocol.js';
+import type { JobDeps } from '../jobs/job-deps.js';
 
 /** As for a job's own task: the init and the kernel's tables. */
 const OVERHEAD_BYTES = 8 * 1_048_576;
@@ -19,7 +20,7 @@ export const ContainerRequest = z.object({
 });
 export type ContainerRequest = z.infer<typeof ContainerRequest>;
 
-type Deps = Parts<'table' | 'peers' | 'launcher' | 'spec' | 'whileUnderWay' | 'signal'>;
+type Deps = Parts<'table' | 'peers' | 'launcher' | 'spec' | 'whileUnderWay' | 'signal'> & JobDeps;
 
 /** @param start as `on` asks for it, with the request in place of the node */
 export async function startContainer(
@@ -27,7 +28,7 @@ export async function startContainer(
   caller: Task,
   { node, ...start }: GuestStart,
 ): ReturnType<GuestSystem['start']> {
-  const { table, peers, launcher, signal } = deps;
+  const { table, peers, launcher, signal, jobs } = deps;
   const known = table
     .all()
     .find(({ record }) => record.ppid === caller.pid && record.requestKey?.endsWith(start.requestKey));
@@ -43,6 +44,11 @@ export async function startContainer(
   await callPeer(peers, index, 'container.unpack', image, { ...NO_TIMEOUT, signal });
   if (caller.state === 'ended') throw new DrvsError('StateConflict', 'it has ended');
   const { user, reservation } = caller.record;
+  const job = jobs.table.find(caller.record.job ?? 0);
+  if (job && reservation?.scratchMiB) {
+    await jobs.scratch.refresh();
+    jobs.scratch.requireAnother(caller, jobs.table.submissionOf(job).request);
+  }
   const container = { ...image, binds, caller: caller.pid };
   return deps.whileUnderWay(() =>
     launcher.start({ ...start, node: caller.record.node, title, user, container, reservation }),

@@ -93,15 +93,34 @@ export class ScratchDisks {
     for (const name of names) await this.remove(Number(name.split('.')[1]));
   }
 
+  /** In the sizes that jobs ask for. @param tasks those of this slice */
+  measure(tasks: readonly TaskIdentity[]): { offeredMiB: number; maxMiB: number } {
+    const { freeBytes, takenBytes } = this.#space();
+    const usableMiB = (bytes: number): number =>
+      Math.max(0, Math.floor((bytes - OVERHEAD.bytes) / (1 + OVERHEAD.share) / MIB) - 1);
+    const ownMiB = tasks
+      .filter(({ pid }) => existsSync(this.#imageOf(pid)))
+      .reduce((sum, { reservation }) => sum + (reservation?.scratchMiB ?? 0), 0);
+    return { offeredMiB: usableMiB(freeBytes) + ownMiB, maxMiB: usableMiB(freeBytes + takenBytes) };
+  }
+
   /** Every disk of the node may still grow to its size. */
-  #reserve(pid: number, bytes: number): void {
+  #space(): { freeBytes: number; takenBytes: number } {
     const folder = this.slice.node.scratchFolder;
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     const { bavail, bsize } = statfsSync(folder);
-    const promised = listNames(folder)
-      .flatMap((name) => statSync(join(folder, name), { throwIfNoEntry: false }) ?? [])
-      .reduce((sum, { size, blocks }) => sum + Math.max(0, size - blocks * 512), 0);
-    const freeBytes = bavail * bsize - promised - KEPT_FREE_BYTES;
+    const disks = listNames(folder).flatMap(
+      (name) => statSync(join(folder, name), { throwIfNoEntry: false }) ?? [],
+    );
+    const promised = disks.reduce((sum, { size, blocks }) => sum + Math.max(0, size - blocks * 512), 0);
+    return {
+      freeBytes: bavail * bsize - promised - KEPT_FREE_BYTES,
+      takenBytes: disks.reduce((sum, { size }) => sum + size, 0),
+    };
+  }
+
+  #reserve(pid: number, bytes: number): void {
+    const { freeBytes } = this.#space();
     if (bytes > freeBytes)
       throw new DrvsError(
         'InsufficientResources',

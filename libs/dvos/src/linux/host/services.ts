@@ -73,6 +73,7 @@ const HANDLERS: Handlers = {
   'home.rename': ({ homes }, { from, to }) => homes.rename(from, to),
   'home.measure': ({ homes }) => homes.measure(),
   'home.deletedFiles': ({ tasks, resources }) => deletedFilesOf(tasks.all, resources.sources.poolFolder),
+  'scratch.measure': ({ tasks }) => tasks.scratch.measure(tasks.all.map(({ identity }) => identity)),
   'scratch.discard': ({ tasks }, { pid }) => tasks.scratch.discardCopy(pid),
   'task.usage': ({ tasks }, { brake }) => tasks.usage(brake),
   'checkpoint.check': ({ checkpoints }, { task }) => checkpoints.check(task),

@@ -7,6 +7,7 @@ import { type Params } from '../../driver/methods.js';
 import { slotsOf } from '../../supervisor/init/settings.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import { JobError } from './job-error.js';
+import type { ScratchSpace } from './scratch-space.js';
 
 const MIB = 1_048_576;
 /** Of each slice, so that a shell and `squeue` can run beside a full queue. Tasks outside jobs use half of it before they count. */
@@ -98,19 +99,34 @@ function afterRestore({ spec }: Parts<'spec'>, now: readonly Ceiling[]): Ceiling
   return slices.filter(({ memoryMiB }) => memoryMiB > 0);
 }
 
-/** A slice that does not respond may be large enough, so nothing is refused meanwhile. @throws JobError */
-export function requireFit(deps: CapacityDeps & Parts<'spec'>, request: JobRequest): void {
-  const ceilings = jobSlices(deps).map(({ ceiling }) => ({ ...ceiling, parts: 0 }));
-  if (ceilings.length < deps.peers.all().length || placeJob(request, ceilings)) return;
-  if (placeJob(request, afterRestore(deps, ceilings))) return;
-  const describe = ({ cpus, memoryMiB, gpus }: NodeAmounts): string =>
-    `${cpus} CPUs, ${memoryMiB}M and ${gpus} GPUs`;
-  const sizes = [...Map.groupBy(ceilings, describe)].map(
-    ([size, same]) => `${same.length} ${same.length === 1 ? 'node' : 'nodes'} with ${size}`,
-  );
-  throw new JobError('Requested node configuration is not available', {
-    code: 'InsufficientResources',
-    hint: `This DRVM offers jobs ${sizes.join('; ')}. Ask for less, or enlarge it with \`drvs drvm resize\`.`,
+/** A slice that does not respond may be large enough. @returns why a request can never start, and the remedy */
+export function misfitOf(
+  deps: CapacityDeps & Parts<'spec'>,
+  scratch: ScratchSpace,
+  request: JobRequest,
+  slices = jobSlices(deps),
+): JobError | undefined {
+  const ceilings = slices.map(({ ceiling }) => ({ ...ceiling, parts: 0 }));
+  if (ceilings.length < deps.peers.all().length) return undefined;
+  const layouts = [ceilings, afterRestore(deps, ceilings)];
+  const withScratch = (slice: Ceiling): Ceiling => ({
+    ...slice,
+    scratchMiB: scratch.maxMiB(slice.node, request),
+  });
+  if (layouts.some((layout) => placeJob(request, layout.map(withScratch)))) return undefined;
+  const offer = (describe: (slice: NodeAmounts) => string): string =>
+    [...Map.groupBy(ceilings.map(withScratch), describe)]
+      .map(([size, same]) => `${same.length} ${same.length === 1 ? 'node' : 'nodes'} with ${size}`)
+      .join('; ');
+  const code = 'InsufficientResources';
+  if (layouts.some((layout) => placeJob(request, layout)))
+    return new JobError('Temporary disk specification can not be satisfied', {
+      code,
+      hint: `The job needs ${request.scratchMiB}M of scratch space on each node, and this DRVM offers it ${offer(({ scratchMiB = 0 }) => `${scratchMiB}M`)}. Ask for less with --tmp${scratch.isShared(request) ? ', or for a whole node with --exclusive' : ''}.`,
+    });
+  return new JobError('Requested node configuration is not available', {
+    code,
+    hint: `This DRVM offers jobs ${offer(({ cpus, memoryMiB, gpus }) => `${cpus} CPUs, ${memoryMiB}M and ${gpus} GPUs`)}. Ask for less, or enlarge it with \`drvs drvm resize\`.`,
   });
 }
 

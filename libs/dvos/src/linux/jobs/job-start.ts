@@ -7,26 +7,56 @@ import type { Command } from '../../supervisor/init/command.js';
 import { jobLauncherEnvironment } from '../../supervisor/init/settings.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { ACTIONS_PROGRAM, createFile } from './actions.js';
-import { type CapacityDeps, jobSlices } from './capacity.js';
+import { type CapacityDeps, jobSlices, misfitOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
+import { endJob } from './job-end.js';
 import { definedOf, filesOf, jobEnvironment, partEnvironment } from './job-environment.js';
 import { type MailDeps, mailAbout } from './job-mail.js';
 import type { Payload } from './job-payloads.js';
-import { hostOf, type Job } from './job-record.js';
+import { holdForOwner, hostOf, type Job } from './job-record.js';
+import type { StartFailures } from './start-failures.js';
 
 /** In the task's own memory. Scripts often empty /tmp. */
 const SCRIPT = '/dev/shm/slurm_script';
 const HOST_FILE = '/dev/shm/slurm_hosts';
-/** After a start has failed. */
-const RETRY_MS = 10_000;
+const NOT_STARTED = 'it could not be started: ';
+/** The job's script or checkpoint is unusable, which waiting does not change. */
+const LASTING_CODES = ['Internal', 'StorageDamaged', 'MigrationFailed', 'PayloadTooLarge', 'InvalidInput'];
 
 export type StartDeps = MailDeps &
   CapacityDeps &
-  JobDeps<'tasks' | 'launcher' | 'files' | 'signal' | 'resumeSaved'>;
-/** Keeps jobs off a node until that time. */
-type Avoid = (node: string, until: number) => void;
+  JobDeps<'tasks' | 'launcher' | 'files' | 'signal' | 'resumeSaved' | 'people' | 'slice'>;
 
-export function startJob(deps: StartDeps, job: Job, parts: readonly JobPart[], avoid: Avoid): void {
+/** Blames one node for the error that is its cause. */
+class NodeRefusal extends Error {
+  constructor(
+    readonly node: string,
+    cause: unknown,
+  ) {
+    super(`${node} did not start a task`, { cause });
+  }
+}
+
+/** Checks what a start needs on any node, before room is kept for the job. A failure counts as that of a start. */
+export async function checkStart(deps: StartDeps, job: Job, failures: StartFailures): Promise<void> {
+  const { owner } = deps.jobs.table.submissionOf(job);
+  try {
+    await deps.files.requireRoom();
+    if (owner && deps.people.hasSiteAccounts) await deps.slice.agent('account.resolve', { name: owner.name });
+  } catch (error) {
+    if (job.state === 'PENDING')
+      failures.note(job, allNodesOf(deps), NOT_STARTED + DrvsError.from(error).message, false);
+  }
+}
+
+const allNodesOf = ({ peers }: StartDeps): string[] => peers.all().map(({ nodeName }) => nodeName);
+
+export function startJob(
+  deps: StartDeps,
+  job: Job,
+  parts: readonly JobPart[],
+  failures: StartFailures,
+): void {
   const tasks = parts.map((part) => taskFor(deps, job, part));
   const placed = parts.map((part, position) => ({ ...part, pid: tasks[position]!.pid }));
   job.run = {
@@ -42,17 +72,24 @@ export function startJob(deps: StartDeps, job: Job, parts: readonly JobPart[], a
     parts: placed,
   };
   job.state = 'RUNNING';
-  if (job.notBefore !== undefined) Object.assign(job, { notBefore: undefined, detail: undefined });
+  if (job.notBefore !== undefined || job.detail?.startsWith(NOT_STARTED))
+    Object.assign(job, { notBefore: undefined, detail: undefined });
   const starting = (): Promise<void> =>
-    launch(deps, job, tasks).catch((error: unknown) => putBack(deps, job, tasks, error, avoid));
+    launch(deps, job, tasks).then(
+      () =>
+        failures.clear(
+          job,
+          parts.map(({ node }) => node),
+        ),
+      (error: unknown) => putBack(deps, job, tasks, error, failures),
+    );
   deps.jobs.whileBusy([job], starting).catch(logFailure(`starting job ${job.id}`));
 }
 
-function taskFor(deps: StartDeps, job: Job, { node, cpus, memoryMiB, gpus }: JobPart): Task {
+function taskFor(deps: StartDeps, job: Job, { node, cpus, memoryMiB, gpus, scratchMiB }: JobPart): Task {
   const { table, jobs, peers } = deps;
   const index = peers.indexOf(node);
   const free = gpus > 0 ? jobSlices(deps).find((slice) => slice.index === index)!.freeGpus : [];
-  const { scratchMiB } = jobs.table.submissionOf(job).request;
   const place = {
     index,
     node,
@@ -85,7 +122,12 @@ async function launch(deps: StartDeps, job: Job, tasks: readonly Task[]): Promis
   const { kind, id } = jobs.table.submissionOf(job);
   await jobs.table.save(job);
   await files.requireRoom();
-  if (head.record.queued?.checkpoint) return deps.resumeSaved(head);
+  const blame =
+    ({ record }: Task) =>
+    (error: unknown): never => {
+      throw new NodeRefusal(record.node, error);
+    };
+  if (head.record.queued?.checkpoint) return deps.resumeSaved(head).catch(blame(head));
   const payload = kind === 'interactive' ? undefined : await jobs.table.payloads.read(id);
   const server = {
     argv: [ACTIONS_PROGRAM, 'serve'],
@@ -94,7 +136,7 @@ async function launch(deps: StartDeps, job: Job, tasks: readonly Task[]): Promis
     stdin: false,
   };
   const start = async (task: Task, command: Command): Promise<void> => {
-    if (task.state === 'starting') await launcher.launch(task, command);
+    if (task.state === 'starting') await launcher.launch(task, command).catch(blame(task));
   };
   await Promise.all(others.map((task) => start(task, server)));
   head.record.queued = undefined;
@@ -150,30 +192,30 @@ async function putBack(
   job: Job,
   tasks: readonly Task[],
   error: unknown,
-  avoid: Avoid,
+  failures: StartFailures,
 ): Promise<void> {
   deps.signal.throwIfAborted();
-  const { code, message } = DrvsError.from(error);
-  const detail = `it could not be started: ${message}`;
+  const refusal = error instanceof NodeRefusal ? error : undefined;
+  const { code, message } = DrvsError.from(refusal?.cause ?? error);
+  const detail = NOT_STARTED + message;
   for (const task of tasks) {
     if (task.record.queued) deps.tasks.lose(task, detail);
     else deps.tasks.abort(task, detail);
   }
-  if (job.run!.stop || (job.pid !== undefined && tasks[0]!.state === 'ended')) return;
-  // Its script or its checkpoint is unusable, which waiting does not change.
-  const isLasting = [
-    'Internal',
-    'StorageDamaged',
-    'MigrationFailed',
-    'PayloadTooLarge',
-    'InvalidInput',
-  ].includes(code);
-  const { table } = deps.jobs;
-  const notBefore = Date.now() + RETRY_MS;
-  if (!isLasting) for (const { node } of job.run!.parts) avoid(node, notBefore);
-  Object.assign(job, { state: 'PENDING', detail, notBefore });
+  if (job.run!.stop) return;
+  const isLasting = LASTING_CODES.includes(code);
+  if (!isLasting) failures.note(job, refusal ? [refusal.node] : allNodesOf(deps), detail, !!refusal);
+  if (job.pid !== undefined && tasks[0]!.state === 'ended') return;
+  const { table, scratch } = deps.jobs;
+  const { kind, request } = table.submissionOf(job);
+  Object.assign(job, { state: 'PENDING', detail });
   if (!tasks[0]!.record.queued?.checkpoint) job.run = undefined;
+  const excludedNodes = [...(request.excludedNodes ?? []), ...failures.of(job).map(({ node }) => node)];
+  const hasNoNodeLeft = refusal && misfitOf(deps, scratch, { ...request, excludedNodes });
+  // Somebody waits at a terminal, and would not see a hold.
+  if (kind === 'interactive' && (isLasting || hasNoNodeLeft)) return endJob(deps, job, 'FAILED');
   const alike = job.run ? [job] : table.membersOf(job.submission).filter(({ state }) => state === 'PENDING');
-  const held = isLasting ? alike.map((each) => Object.assign(each, { isHeld: true, detail })) : [];
+  const held = isLasting || (hasNoNodeLeft && failures.keepsFailing(job)) ? alike : [];
+  for (const each of held) holdForOwner(each, detail);
   await table.save(job, ...held);
 }

@@ -6,13 +6,14 @@
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
-import { type CapacityDeps, largestSliceCpus, requireFit } from './capacity.js';
+import { type CapacityDeps, largestSliceCpus, misfitOf } from './capacity.js';
 import { Dependencies } from './dependencies.js';
 import { MailRate } from './job-mail.js';
 import type { Payload } from './job-payloads.js';
 import { countOf, type Job, type Submission } from './job-record.js';
 import type { JobTable } from './job-table.js';
 import { demandOf, limitSecondsOf, requireQueuedWithin, requireWithinPolicy } from './queue-limits.js';
+import { ScratchSpace } from './scratch-space.js';
 
 const PASS_EVERY_MS = 1_000;
 /** With a long queue, the next pass waits this many times as long as the last one took. */
@@ -29,6 +30,7 @@ export interface NewJob {
 export class Jobs {
   /** Notified after each pass. */
   readonly changes = new Changes();
+  readonly scratch: ScratchSpace;
   readonly mailRate = new MailRate();
   /** Those that are being stored, started, saved or finished. Passes leave them alone. */
   readonly #busy = new Set<Job>();
@@ -41,6 +43,7 @@ export class Jobs {
     readonly table: JobTable,
     private readonly pass: () => void,
   ) {
+    this.scratch = new ScratchSpace(deps);
     const timer = setInterval(() => this.wake(), PASS_EVERY_MS).unref();
     deps.signal.addEventListener('abort', () => clearInterval(timer));
   }
@@ -57,13 +60,13 @@ export class Jobs {
   }
 
   /** Gives a new job the defaults of the queue's policy. @throws JobError if it could never start */
-  admit({ submission, job }: NewJob): void {
+  async admit({ submission, job }: NewJob): Promise<void> {
     const { table, deps } = this;
     const policy = deps.spec().linux?.queue ?? {};
     submission.request.scratchMiB ??= policy.defaultScratchMiB;
     job.limitSeconds = limitSecondsOf(policy, job.limitSeconds);
-    requireFit(deps, submission.request);
-    requireWithinPolicy(policy, demandOf({}, submission, largestSliceCpus(deps)));
+    if (submission.request.scratchMiB) await this.scratch.refresh();
+    this.requirePossible(submission);
     requireQueuedWithin(policy, () =>
       table
         .active()
@@ -72,11 +75,19 @@ export class Jobs {
     );
   }
 
+  /** @throws JobError if no node could ever hold the request, or the policy forbids it */
+  requirePossible(submission: Pick<Submission, 'user' | 'request'>): void {
+    const { deps } = this;
+    const misfit = misfitOf(deps, this.scratch, submission.request);
+    if (misfit) throw misfit;
+    requireWithinPolicy(deps.spec().linux?.queue ?? {}, demandOf({}, submission, largestSliceCpus(deps)));
+  }
+
   async #submit(request: NewJob): Promise<Job> {
     const { submission, job: fields, payload } = request;
     const { table, deps } = this;
     const owner = deps.people.accountOf(submission.user);
-    this.admit(request);
+    await this.admit(request);
     if (fields.dependency) new Dependencies(table).requirePossible(fields.dependency);
     const isCorresponding = fields.dependency?.terms.some(({ kind }) => kind === 'aftercorr') === true;
     const count = fields.indexes?.length ?? 1;

@@ -13,35 +13,44 @@ import {
 import { logFailure } from '../../driver/log-failure.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { containersOf } from '../apptainer/container-tasks.js';
-import { jobSlices, largestSliceCpus } from './capacity.js';
+import { largestSliceCpus } from './capacity.js';
 import { Dependencies } from './dependencies.js';
 import type { JobDeps } from './job-deps.js';
 import { countOf, isRunning, isStopped, type Job, leftMsOf } from './job-record.js';
-import { type StartDeps, startJob } from './job-start.js';
+import { checkStart, type StartDeps, startJob } from './job-start.js';
 import type { JobTable } from './job-table.js';
 import { chargeOf } from './job-usage.js';
-import { nodesDueBefore } from './maintenance.js';
+import { type Obstacle, Prospects } from './prospects.js';
 import { Allowances, Demand, demandOf } from './queue-limits.js';
 import type { Runs } from './runs.js';
+import { StartFailures } from './start-failures.js';
 
 /** A task is moved for another job at most this often. */
 const MOVE_COOL_DOWN_MS = 600_000;
 /** Saved jobs take room on the pool. Once there are this many, they go before those that have not started. */
 const MAX_SAVED_JOBS = 32;
 /** Jobs with these reasons do not keep their DRVM from being idle. */
-const STUCK = ['JobHeldUser', 'JobHeldAdmin', 'DependencyNeverSatisfied', 'Dependency'];
+const STUCK = [
+  'JobHeldUser',
+  'JobHeldAdmin',
+  'DependencyNeverSatisfied',
+  'Dependency',
+  'BadConstraints',
+  'InvalidAccount',
+];
+/** How often the first in line is checked for what would make its start fail. */
+const CHECK_START_EVERY_MS = 5_000;
 const STOPPED_DETAIL =
   'stopped because a disk limit is reached or the storage pool is full; it continues when there is room, and its time does not count meanwhile';
 
 export class Scheduling {
   counts: JobCounts = { active: 0, waiting: 0 };
   /** As of the last pass. The jobs that only wait for their turn are not listed. */
-  readonly #reasons = new Map<number, string>();
-  /** As of the last pass, the jobs that are kept off a node until its maintenance is over. */
-  readonly #awaitingMaintenance = new Set<number>();
+  readonly #obstacles = new Map<number, Obstacle>();
   readonly #movedAtMs = new WeakMap<Task, number>();
-  /** By node on which a start has failed. Otherwise the whole queue would fail there, one job after another. */
-  readonly #avoidedUntil = new Map<string, number>();
+  readonly #failures: StartFailures;
+  /** By person. */
+  readonly #checkStartAt = new Map<string, number>();
   /** Computed on demand, at most once between two passes. */
   #forecast: { at: number; waits: Map<number, number> } | undefined;
   #commonReason = 'None';
@@ -51,7 +60,9 @@ export class Scheduling {
   constructor(
     private readonly deps: StartDeps & JobDeps<'track' | 'migrate'> & { runs: Pick<Runs, 'stop'> },
     private readonly table: JobTable,
-  ) {}
+  ) {
+    this.#failures = new StartFailures(table);
+  }
 
   pause(durationMs: number): void {
     this.#pausedUntilMs = performance.now() + durationMs;
@@ -60,12 +71,13 @@ export class Scheduling {
   /** Null unless the job waits or is stopped. */
   reasonOf(job: Job): string | null {
     if (job.state !== 'PENDING') return isStopped(job) ? 'DiskFull' : null;
-    return ownReasonOf(job) ?? this.#reasons.get(job.id) ?? this.#commonReason;
+    return ownReasonOf(job) ?? this.#obstacles.get(job.id)?.reason ?? this.#commonReason;
   }
 
   /** What keeps the job from running now, or else what last happened to it. */
   detailOf(job: Job): string | undefined {
-    return isStopped(job) ? STOPPED_DETAIL : job.detail;
+    if (isStopped(job)) return STOPPED_DETAIL;
+    return (job.state === 'PENDING' && this.#obstacles.get(job.id)?.detail) || job.detail;
   }
 
   expectedStartOf(job: Job): number | undefined {
@@ -79,39 +91,50 @@ export class Scheduling {
   run(): void {
     const { table, deps } = this;
     const active = table.active();
-    this.#reasons.clear();
-    this.#awaitingMaintenance.clear();
-    const state = this.#stateOf(active);
+    this.#obstacles.clear();
+    this.#failures.prune();
+    const prospects = new Prospects(deps, this.#failures);
+    const state = this.#stateOf(active, prospects);
     this.#forecast = undefined;
     const isPaused = this.#isMoving || performance.now() < this.#pausedUntilMs;
     const { starts, moves, first, tooLarge } = scheduleJobs(isPaused ? { ...state, waiting: [] } : state);
     this.#commonReason = isPaused ? 'Resources' : first ? 'Priority' : 'None';
-    const lacksNodes =
-      state.nodes.length < deps.peers.all().length || deps.spec().linux?.drained !== undefined;
-    for (const id of tooLarge)
-      this.#reasons.set(
-        id,
-        lacksNodes || this.#awaitingMaintenance.has(id) ? 'ReqNodeNotAvail' : 'Resources',
+    for (const job of tooLarge.map((id) => table.find(id)!))
+      this.#obstacles.set(
+        job.id,
+        prospects.of(job, table.submissionOf(job)).obstacle ?? { reason: 'Resources' },
       );
-    if (first) this.#reasons.set(first.id, 'Resources');
+    if (first) this.#noteFirst(table.find(first.id)!);
+    const oversized = active.filter(({ id }) => this.#obstacles.get(id)?.lacksResources);
     this.counts = {
       active: active.reduce(
         (sum, job) => sum + (isRunning(job) || !STUCK.includes(this.reasonOf(job)!) ? countOf(job) : 0),
         0,
       ),
-      waiting: state.waiting.reduce((sum, { count }) => sum + count, 0) - starts.length,
+      waiting:
+        state.waiting.reduce((sum, { count }) => sum + count, 0) +
+        oversized.reduce((sum, job) => sum + countOf(job), 0) -
+        starts.length,
     };
     for (const { id, parts } of starts) {
       const job = table.find(id)!;
       if (deps.table.freeSlots >= parts.length || job.pid !== undefined)
-        startJob(deps, table.split({ job, indexes: job.indexes?.slice(-1) }), parts, (node, until) =>
-          this.#avoidedUntil.set(node, until),
-        );
+        startJob(deps, table.split({ job, indexes: job.indexes?.slice(-1) }), parts, this.#failures);
     }
     if (moves.length > 0) void deps.track(this.#move(moves));
   }
 
-  #stateOf(active: readonly Job[]): QueueState {
+  #noteFirst(job: Job): void {
+    this.#obstacles.set(job.id, { reason: 'Resources' });
+    const { user } = this.table.submissionOf(job);
+    if (Date.now() < (this.#checkStartAt.get(user) ?? 0)) return;
+    this.#checkStartAt.set(user, Number.POSITIVE_INFINITY);
+    void checkStart(this.deps, job, this.#failures).then(() =>
+      this.#checkStartAt.set(user, Date.now() + CHECK_START_EVERY_MS),
+    );
+  }
+
+  #stateOf(active: readonly Job[], prospects = new Prospects(this.deps, this.#failures)): QueueState {
     const running = active.filter(isRunning);
     const byArray = Map.groupBy(running, ({ submission }) => submission);
     const started = new Map(byArray.entries().map(([id, jobs]) => [id, jobs.length]));
@@ -122,7 +145,6 @@ export class Scheduling {
     for (const job of running) allowances.hold(demand(job));
     const savedRank =
       active.filter(({ state, run }) => state === 'PENDING' && run).length < MAX_SAVED_JOBS ? 1 : -1;
-    const isAvoided = (node: string): boolean => (this.#avoidedUntil.get(node) ?? 0) > Date.now();
     const waiting = active
       .filter(
         (job) =>
@@ -135,11 +157,11 @@ export class Scheduling {
           a.submission - b.submission ||
           (a.indexes?.at(-1) ?? 0) - (b.indexes?.at(-1) ?? 0),
       )
-      .flatMap((job) => this.#waitingOf(job, started, (count) => allowances.take(demand(job), count)));
+      .flatMap((job) =>
+        this.#waitingOf(job, prospects, started, (count) => allowances.take(demand(job), count)),
+      );
     return {
-      nodes: jobSlices(this.deps).flatMap(({ isOpen, offered }) =>
-        isOpen && !isAvoided(offered.node) ? offered : [],
-      ),
+      nodes: prospects.nodes,
       running: running.map((job) => this.#runningOf(job)),
       waiting,
       usage: new Map(
@@ -152,17 +174,25 @@ export class Scheduling {
     const isMet = dependencies.isMet(job);
     if (isMet === false && this.table.submissionOf(job).endsOnFailedDependency)
       this.deps.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
-    if (!isMet) this.#reasons.set(job.id, isMet === false ? 'DependencyNeverSatisfied' : 'Dependency');
+    if (!isMet)
+      this.#obstacles.set(job.id, { reason: isMet === false ? 'DependencyNeverSatisfied' : 'Dependency' });
     return isMet === true && ownReasonOf(job) === undefined;
   }
 
   /** @param started by array, its jobs that run or may start */
   #waitingOf(
     job: Job,
+    prospects: Prospects,
     started: Map<number, number>,
     take: (count: number) => ReturnType<Allowances['take']>,
   ): WaitingJob | [] {
-    const { user, array, request } = this.table.submissionOf(job);
+    const submission = this.table.submissionOf(job);
+    const { user, array } = submission;
+    const { request, doubtfulNodes, obstacle } = prospects.of(job, submission);
+    if (request === undefined) {
+      this.#obstacles.set(job.id, obstacle!);
+      return [];
+    }
     const others = started.get(job.submission) ?? 0;
     const isSingleton = job.dependency?.terms.some(({ kind }) => kind === 'singleton');
     const wanted = Math.min(
@@ -171,33 +201,22 @@ export class Scheduling {
     );
     const { count, reason = 'JobArrayTaskLimit' } = wanted > 0 ? take(wanted) : { count: 0 };
     if (count === 0) {
-      this.#reasons.set(job.id, reason);
+      this.#obstacles.set(job.id, { reason });
       return [];
     }
     if (array) started.set(job.submission, others + count);
-    // A drain takes a node out of the DRVM.
-    const nodes = request.nodes?.filter((name) =>
-      this.deps.peers.all().some(({ nodeName }) => nodeName === name),
-    );
-    const saved = job.run && { memoryMiB: job.run.parts[0]!.memoryMiB };
-    const due = nodesDueBefore(this.deps.peers.all(), request, leftMsOf(job), Date.now());
-    const avoiding =
-      due.length > 0 ? { excludedNodes: [...(request.excludedNodes ?? []), ...due] } : undefined;
-    if (avoiding) this.#awaitingMaintenance.add(job.id);
-    return {
-      id: job.id,
-      user,
-      count,
-      limitMs: leftMsOf(job),
-      request: nodes || saved || avoiding ? { ...request, nodes, ...saved, ...avoiding } : request,
-    };
+    return { id: job.id, user, count, limitMs: leftMsOf(job), request, doubtfulNodes };
   }
 
   /** A task that is moving holds room on both nodes. */
   #runningOf(job: Job): RunningJob {
     const { table, peers } = this.deps;
     const { user, request } = this.table.submissionOf(job);
-    const { parts } = job.run!;
+    const disksOf = (task: Task | undefined): number => 1 + (task ? containersOf(this.deps, task).length : 0);
+    const parts = job.run!.parts.map((part) => ({
+      ...part,
+      scratchMiB: request.scratchMiB && request.scratchMiB * disksOf(table.find(part.pid)),
+    }));
     const mayMove =
       job.state === 'RUNNING' && !request.isExclusive && !request.nodes && !request.excludedNodes;
     const own = parts.map((part) => ({

@@ -42,7 +42,7 @@ export const sbatch: SlurmCommand = async (deps, invocation) => {
   const { options, request } = await batchJobOf(deps, invocation);
   request.payload!.env.SLURM_SUBMIT_HOST = hostOf(invocation);
   if (options.has('test-only')) {
-    deps.jobs.admit(request);
+    await deps.jobs.admit(request);
     return [
       'err',
       `${noticeLines('sbatch', request.submission)}sbatch: the job is valid, and was not submitted\n`,

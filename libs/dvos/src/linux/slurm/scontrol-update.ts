@@ -1,12 +1,11 @@
 /** `scontrol update`. Everything is checked before anything changes. */
 import { JobRequest } from '@drvs/contracts';
-import { largestSliceCpus, requireFit } from '../jobs/capacity.js';
 import { Dependencies } from '../jobs/dependencies.js';
 import { changeJobs } from '../jobs/job-control.js';
 import { JobError } from '../jobs/job-error.js';
 import { countOf, hasEnded, isRunning, Job, Submission } from '../jobs/job-record.js';
 import { denied, isBound, isOfOtherSiteAccount, noteDecision } from '../jobs/job-rights.js';
-import { demandOf, limitSecondsOf, requireWithinPolicy } from '../jobs/queue-limits.js';
+import { limitSecondsOf } from '../jobs/queue-limits.js';
 import { parseInstant } from '../jobs/times.js';
 import { SlurmDeps } from './invocation.js';
 import { parseDependency, parseLimit, textOf } from './job-options.js';
@@ -138,11 +137,9 @@ function sizeChange(deps: SlurmDeps, selected: readonly Listed[], settings: Opti
     if (!members.every(isSelected))
       throw new JobError('The jobs of an array can change their size only together.');
     const request = resized(submission.request, settings);
-    requireFit(deps, request);
-    requireWithinPolicy(
-      deps.spec().linux?.queue ?? {},
-      demandOf({}, { ...submission, request }, largestSliceCpus(deps)),
-    );
+    if (submission.isSavedAtLimit && request.maxParts > 1)
+      throw new JobError('A job with --requeue-checkpoint has one node.');
+    deps.jobs.requirePossible({ ...submission, request });
     requests.set(submission, request);
   }
   return (job) => {

@@ -38,6 +38,7 @@ export const scontrol: SlurmCommand = async (deps, invocation) => {
       `${command || 'a session without a command'} is not supported by DRVS; see scontrol --help`,
     );
   const [names, settings] = [words.filter((word) => !isSetting(word)), words.filter(isSetting)];
+  if (settings.some((setting) => /^mintmpdisknode=/i.test(setting))) await deps.jobs.scratch.refresh();
   const selected = selectJobs(
     deps,
     names.map((name) => name.replace(/^job(id)?(=|$)/i, '')),

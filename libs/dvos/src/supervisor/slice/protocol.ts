@@ -68,6 +68,7 @@ export const PeerMethods = {
   'address.release': { params: Claim, result: z.object({ term: z.int(), flows: Flows }) },
   'address.findServers': LinuxServices['address.findServers'],
   'home.deletedFiles': LinuxServices['home.deletedFiles'],
+  'scratch.measure': LinuxServices['scratch.measure'],
   'container.import': LinuxServices['container.import'],
   'container.unpack': LinuxServices['container.unpack'],
   'slice.freeze': LinuxServices['slice.freeze'],

@@ -186,6 +186,7 @@ export class Slice {
     servePeers(peers, 'home.deletedFiles', () => agent('home.deletedFiles', {}));
     servePeers(peers, 'container.import', (params) => agent('container.import', params, NO_TIMEOUT));
     servePeers(peers, 'container.unpack', (params) => agent('container.unpack', params, NO_TIMEOUT));
+    servePeers(peers, 'scratch.measure', () => agent('scratch.measure', {}));
     servePeers(peers, 'slice.route', (routes) => agent('slice.route', routes));
     servePeers(peers, 'task.start', (identity, from, { signal }) =>
       this.tasks.start(identity, () => {

@@ -1,0 +1,106 @@
+/** Decides in one pass where each waiting job could run. One that could run nowhere gets neither room nor licenses. */
+import { type NodeAmounts, type PlaceRequest, placeJob, type WaitingJob } from '@drvs/policy';
+import { type CapacityDeps, type JobSlice, jobSlices, misfitOf } from './capacity.js';
+import type { JobDeps } from './job-deps.js';
+import { type Job, leftMsOf, type Submission } from './job-record.js';
+import { nodesDueBefore } from './maintenance.js';
+import type { StartFailures } from './start-failures.js';
+
+export interface Obstacle {
+  /** As `squeue` shows it. */
+  readonly reason: string;
+  readonly detail?: string;
+  /** The job could start in a larger DRVM. */
+  readonly lacksResources?: boolean;
+}
+
+/** `obstacle` beside a request applies if the job neither starts nor gets a reservation. */
+type Prospect = Partial<Pick<WaitingJob, 'request' | 'doubtfulNodes'>> & { obstacle?: Obstacle };
+
+/** By request: a text that a person's equal requests share. */
+const keys = new WeakMap<object, string>();
+
+export class Prospects {
+  /** What the slices that take jobs have for them. */
+  readonly nodes: (NodeAmounts & { parts: number })[];
+  readonly #slices: JobSlice[];
+  /** A long queue consists of few kinds of jobs. */
+  readonly #known = new Map<string, Prospect>();
+
+  constructor(
+    private readonly deps: CapacityDeps & JobDeps<'spec'>,
+    private readonly failures: StartFailures,
+  ) {
+    this.#slices = jobSlices(deps);
+    this.nodes = this.#slices.flatMap(({ isOpen, offered }) =>
+      isOpen ? { ...offered, scratchMiB: deps.jobs.scratch.offeredMiB(offered.node), parts: 0 } : [],
+    );
+  }
+
+  of(job: Job, submission: Submission): Prospect {
+    const { request, user } = submission;
+    if (job.run) return this.#decide(job, submission);
+    if (!keys.has(request)) keys.set(request, JSON.stringify([user, request]));
+    // Only with a GPU does the time limit rule nodes out.
+    const key = keys.get(request)! + (request.gpus || request.gpusPerRank ? job.limitSeconds : '');
+    if (!this.#known.has(key)) this.#known.set(key, this.#decide(job, submission));
+    return this.#known.get(key)!;
+  }
+
+  #decide(job: Job, submission: Submission): Prospect {
+    const { deps, nodes } = this;
+    const { siteAccounts, drained } = deps.spec().linux ?? {};
+    const { owner, user } = submission;
+    if (owner && siteAccounts?.includes(owner.name) === false)
+      return {
+        obstacle: {
+          reason: 'InvalidAccount',
+          detail: `no user of the department has the site account ${owner.name}`,
+        },
+      };
+    const { scratch } = deps.jobs;
+    const asked = this.#requestOf(job, submission);
+    if (asked.scratchMiB) void scratch.refresh();
+    const due = nodesDueBefore(deps.peers.all(), asked, leftMsOf(job), Date.now());
+    const allowed = {
+      ...without(asked, due),
+      scratchLeftMiB: scratch.isShared(asked) ? scratch.leftMiB(user) : undefined,
+    };
+    if (placeJob(allowed, nodes)) return this.#afterFailures(job, allowed);
+    const lacksNodes = nodes.length < deps.peers.all().length || drained !== undefined || due.length > 0;
+    if (lacksNodes) return { obstacle: { reason: 'ReqNodeNotAvail', lacksResources: true } };
+    const misfit = misfitOf(deps, scratch, asked, this.#slices);
+    if (misfit)
+      return { obstacle: { reason: 'BadConstraints', detail: `${misfit.message}. ${misfit.hint}` } };
+    return placeJob({ ...asked, scratchMiB: undefined }, nodes)
+      ? { obstacle: { reason: 'Resources', detail: 'it waits for scratch space' } }
+      : { obstacle: { reason: 'Resources', lacksResources: true } };
+  }
+
+  #requestOf({ run }: Job, { request }: Submission): PlaceRequest {
+    return {
+      ...request,
+      // A drain takes a node out of the DRVM.
+      nodes: request.nodes?.filter((name) => this.deps.peers.all().some(({ nodeName }) => nodeName === name)),
+      memoryMiB: run?.parts[0]!.memoryMiB ?? request.memoryMiB,
+    };
+  }
+
+  #afterFailures(job: Job, allowed: PlaceRequest): Prospect {
+    const failures = this.failures.of(job);
+    if (failures.length === 0) return { request: allowed };
+    const obstacle = { reason: 'JobLaunchFailure', detail: failures.at(-1)!.detail };
+    const request = without(
+      allowed,
+      failures.flatMap(({ node, retryAt }) => (retryAt > Date.now() ? node : [])),
+    );
+    return placeJob(request, this.nodes)
+      ? { request, doubtfulNodes: failures.map(({ node }) => node), obstacle }
+      : { obstacle };
+  }
+}
+
+const without = (request: PlaceRequest, nodes: readonly string[]): PlaceRequest => ({
+  ...request,
+  excludedNodes: [...(request.excludedNodes ?? []), ...nodes],
+});

@@ -1,0 +1,71 @@
+/**
+ * Remembers where starts have failed. A failure concerns only the jobs that ask the same of the node: those of the same person,
+ * with the same scratch disk and use of GPUs. They avoid the node for a while, so that they do not fail one after another.
+ */
+import type { Job } from './job-record.js';
+import type { JobTable } from './job-table.js';
+
+/** The pause doubles with each failure. */
+const RETRY_MS = { first: 10_000, max: 120_000 };
+/** Without a further attempt, a failure is forgotten after this. A large job needs a reservation to be tried again at all. */
+const REMEMBERED_MS = 3_600_000;
+/** Outlasts the restart of an agent or a directory server. */
+const GIVE_UP_MS = 900_000;
+
+export interface StartFailure {
+  readonly node: string;
+  readonly detail: string;
+  readonly pauseMs: number;
+  readonly retryAt: number;
+}
+
+export class StartFailures {
+  /** By kind of job, then by node. */
+  readonly #failures = new Map<string, Map<string, StartFailure>>();
+  readonly #failingSince = new WeakMap<Job, number>();
+
+  constructor(private readonly table: JobTable) {}
+
+  of(job: Job): StartFailure[] {
+    return this.#failures.size === 0 ? [] : [...(this.#failures.get(this.#kindOf(job))?.values() ?? [])];
+  }
+
+  /** @param backsOff false for a cause that is checked without starting anything */
+  note(job: Job, nodes: readonly string[], detail: string, backsOff: boolean): void {
+    const failures = this.#failures.get(this.#kindOf(job)) ?? new Map<string, StartFailure>();
+    this.#failures.set(this.#kindOf(job), failures);
+    for (const node of nodes) {
+      const last = failures.get(node);
+      // Jobs that started together count once.
+      if (last && last.retryAt > Date.now()) continue;
+      const pauseMs = last && backsOff ? Math.min(RETRY_MS.max, 2 * last.pauseMs) : RETRY_MS.first;
+      failures.set(node, { node, detail, pauseMs, retryAt: Date.now() + pauseMs });
+    }
+    if (backsOff && !this.#failingSince.has(job)) this.#failingSince.set(job, Date.now());
+  }
+
+  keepsFailing(job: Job): boolean {
+    return Date.now() - (this.#failingSince.get(job) ?? Date.now()) >= GIVE_UP_MS;
+  }
+
+  /** The job has started on these nodes. */
+  clear(job: Job, nodes: readonly string[]): void {
+    this.#failingSince.delete(job);
+    for (const node of nodes) this.#failures.get(this.#kindOf(job))?.delete(node);
+  }
+
+  prune(): void {
+    for (const [kind, failures] of this.#failures) {
+      for (const { node, retryAt } of failures.values())
+        if (Date.now() - retryAt > REMEMBERED_MS) failures.delete(node);
+      if (failures.size === 0) this.#failures.delete(kind);
+    }
+  }
+
+  /** A saved job depends on its own checkpoint too. */
+  #kindOf(job: Job): string {
+    const { user, request } = this.table.submissionOf(job);
+    const saved = job.run?.savedAtMs === undefined ? '' : job.id;
+    return `${request.scratchMiB} ${!!(request.gpus || request.gpusPerRank)} ${saved} ${user}`;
+  }
+}
