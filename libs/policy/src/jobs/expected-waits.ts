@@ -1,4 +1,4 @@
-import type { QueueState, RunningJob } from './job-state.js';
+import { firstOfEach, type QueueState, type RunningJob } from './job-state.js';
 import { scheduleJobs } from './schedule-jobs.js';
 
 const MAX_JOBS = 500;
@@ -7,7 +7,7 @@ const MAX_PASSES = 100;
 /** By id, how long the next jobs will wait if every job uses up its time limit, none is moved and none is submitted. */
 export function expectedWaits(state: QueueState): Map<number, number> {
   const waits = new Map<number, number>();
-  const waiting = new Map(state.waiting.slice(0, MAX_JOBS).map((job) => [job.id, { ...job }]));
+  const waiting = new Map(firstOfEach(state.waiting, MAX_JOBS).map((job) => [job.id, { ...job }]));
   const wanted = waiting.size;
   let running = state.running.map(
     (job): RunningJob => ({ ...job, parts: job.parts.map((part) => ({ ...part, pauseMs: undefined })) }),

@@ -44,3 +44,15 @@ export function shareOf(parts: readonly NodeAmounts[], nodes: readonly NodeAmoun
   });
   return Math.max(...shares);
 }
+
+/** At most `count` of the jobs, in their order. People take turns, so that one person's many jobs hide nobody else's. */
+export function firstOfEach(jobs: readonly WaitingJob[], count: number): readonly WaitingJob[] {
+  if (jobs.length <= count) return jobs;
+  const chosen = new Set<WaitingJob>();
+  let lines = [...Map.groupBy(jobs, ({ user }) => user).values()];
+  for (let turn = 0; chosen.size < count; turn++) {
+    lines = lines.filter((line) => turn < line.length);
+    for (const line of lines.slice(0, count - chosen.size)) chosen.add(line[turn]);
+  }
+  return jobs.filter((job) => chosen.has(job));
+}

@@ -6,7 +6,7 @@
  * 3. Otherwise it gets a reservation, and others start if they cannot delay it (EASY backfill; Lifka 1995), the shortest
  *    first (Tsafrir et al. 2007).
  */
-import { type QueueState, type RunningJob, shareOf, type WaitingJob } from './job-state.js';
+import { firstOfEach, type QueueState, type RunningJob, shareOf, type WaitingJob } from './job-state.js';
 import { type JobMove, movesToFit } from './make-room.js';
 import {
   copyOf,
@@ -86,10 +86,10 @@ class Pass {
     this.schedule.first = { id: first.id, waitMs };
     this.schedule.moves = movesToFit(request, this.#free, this.#running, waitMs);
     if (this.schedule.moves.length > 0 || this.#free.every(({ cpus }) => cpus < 1)) return;
-    const candidates = this.state.waiting
-      .toSorted((a, b) => ascending(a.limitMs, b.limitMs) || this.#byPriority(a, b))
-      .slice(0, MAX_BACKFILL_CANDIDATES);
-    for (const job of candidates) {
+    const candidates = this.state.waiting.toSorted(
+      (a, b) => ascending(a.limitMs, b.limitMs) || this.#byPriority(a, b),
+    );
+    for (const job of firstOfEach(candidates, MAX_BACKFILL_CANDIDATES)) {
       const endsInTime = Number.isFinite(job.limitMs) && job.limitMs <= waitMs;
       while (this.#hasMore(job)) {
         const parts = placeJob(this.#requestOf(job), endsInTime ? this.#free : leastOf(this.#free, spare));

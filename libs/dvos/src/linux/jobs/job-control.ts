@@ -3,7 +3,7 @@ import type { JobDeps } from './job-deps.js';
 import { requeue } from './job-end.js';
 import { JobError } from './job-error.js';
 import type { MailDeps } from './job-mail.js';
-import { countOf, hasEnded, holdForOwner, isRunning, type Job } from './job-record.js';
+import { hasEnded, holdForOwner, isRunning, type Job } from './job-record.js';
 import {
   denied,
   isBound,
@@ -13,6 +13,7 @@ import {
   type RightsDeps,
 } from './job-rights.js';
 import type { Selection } from './job-table.js';
+import { requireRoomToChange } from './queue-room.js';
 import type { Runs } from './runs.js';
 
 /** Applies `change` to the selected jobs. Resolves when that is durable. */
@@ -51,10 +52,7 @@ export function controlJobs(
     throw conflict(action === 'requeue' ? 'Job is pending execution' : 'Job has already finished');
   if (action === 'requeue') for (const { job } of selections) requireRequeueable(deps, user, job);
   if (action === 'release') requireReleasable(deps, user, selections);
-  const added = selections.filter(
-    ({ job, indexes }) => hasEnded(job) || (indexes && indexes.length < countOf(job)),
-  );
-  if (added.length > 0) table.requireRoom({ jobs: 0, records: added.length, weight: 0 });
+  requireRoomToChange(table, selections);
   return changeJobs(deps, selections, (job) => {
     if (action === 'release') return release(deps, user, job);
     if (action !== 'requeue') return hold(deps, user, job, action);

@@ -3,6 +3,7 @@
  * change of a submission, a job or an account. The waiting jobs of an array are one record, from which each is split to start.
  */
 import { z } from 'zod';
+import { surplusOf } from '../../driver/fair-share.js';
 import { logFailure } from '../../driver/log-failure.js';
 import { PoolJournal } from '../../processes/journal.js';
 import type { StateFolder } from '../../processes/state-folder.js';
@@ -17,10 +18,10 @@ const FILE = 'jobs.jsonl';
 const VERSION = 1;
 const Header = z.object({ version: z.int(), lastId: z.int().default(0) });
 
-const MAX_QUEUED_JOBS = 200_000;
-export const MAX_QUEUED_RECORDS = 10_000;
 /** Of the queue, and again of the history. Weights are about the bytes in the journal. */
-const MAX_WEIGHT = 6 * 1_048_576;
+export const MAX_WEIGHT = 6 * 1_048_576;
+/** Choosing what to forget reads the whole history, so it may first grow by this much. */
+const HISTORY_SLACK = 256 * 1_024;
 
 /** A record, or some of the jobs that it stands for. */
 export interface Selection {
@@ -80,6 +81,11 @@ export class JobTable {
 
   all(): Job[] {
     return [...this.#ended.values().map(({ job }) => job), ...this.#active.values()];
+  }
+
+  /** Each submission with its jobs. */
+  families(): Iterable<{ readonly submission: Submission; readonly jobs: readonly Job[] }> {
+    return this.#submissions.values();
   }
 
   find(id: number): Job | undefined {
@@ -142,20 +148,6 @@ export class JobTable {
     return ++this.#lastId;
   }
 
-  /** @throws JobError past a limit of the queue */
-  requireRoom({ jobs, records, weight }: Record<'jobs' | 'records' | 'weight', number>): void {
-    for (const job of this.#active.values()) {
-      jobs += countOf(job);
-      if (job.id === job.submission) weight += this.submissionOf(job).weight;
-    }
-    if (jobs <= MAX_QUEUED_JOBS && this.#active.size + records <= MAX_QUEUED_RECORDS && weight <= MAX_WEIGHT)
-      return;
-    throw new JobError(
-      `The queue is full: it holds ${MAX_QUEUED_JOBS} jobs from ${MAX_QUEUED_RECORDS} submissions, fewer if their scripts or options are long.\nUse --array, or submit more when some have ended.`,
-      { code: 'InsufficientResources' },
-    );
-  }
-
   /** Resolves when they are durable. After a failure, the table is without them. */
   async add(submission: Submission, jobs: readonly Job[]): Promise<void> {
     for (const job of jobs) this.#insert(job, submission);
@@ -185,23 +177,24 @@ export class JobTable {
   /** Gives a retired account's jobs and usage its new name, so that the next person of the former name inherits neither. */
   renamePerson(from: string, to: string): Promise<void> {
     const own = [...this.#submissions.values()].filter(({ submission }) => submission.user === from);
-    const jobs = this.all().filter((job) => this.submissionOf(job).user === from);
-    for (const job of jobs) this.#unfile(job);
     for (const { submission } of own) {
       this.#keys.delete(submission.requestKey ?? '');
       Object.assign(submission, { user: to, requestKey: undefined });
     }
-    for (const job of jobs) this.#file(job);
     const usage = this.accounts.get(from);
     const accounts = usage ? [{ ...usage, user: to }, Object.assign(usage, { charge: 0, months: [] })] : [];
     for (const account of accounts) this.accounts.set(account.user, account);
     return this.save(...accounts, ...own.map(({ submission }) => submission));
   }
 
-  /** Forgets the oldest jobs that have ended. */
+  /** Forgets the oldest jobs that have ended, of the people who have the most. */
   prune(): void {
-    for (const { job } of this.#ended.values()) {
-      if (this.#endedWeight <= MAX_WEIGHT) break;
+    if (this.#endedWeight <= MAX_WEIGHT + HISTORY_SLACK) return;
+    const surplus = surplusOf(MAX_WEIGHT, [...this.#ended.values()], ({ job, weight }) => ({
+      uid: this.submissionOf(job).owner?.uid,
+      amount: weight,
+    }));
+    for (const { job } of surplus) {
       if (job.state !== 'COMPLETED') this.submissionOf(job).hasForgottenFailure = true;
       this.#forget(job);
     }

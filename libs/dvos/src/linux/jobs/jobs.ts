@@ -3,6 +3,7 @@
  * the jobs with their tasks and asks the scheduler what to start, so a new primary needs only the two journals.
  */
 
+import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
@@ -13,6 +14,7 @@ import type { Payload } from './job-payloads.js';
 import { countOf, type Job, type Submission } from './job-record.js';
 import type { JobTable } from './job-table.js';
 import { demandOf, limitSecondsOf, requireQueuedWithin, requireWithinPolicy } from './queue-limits.js';
+import { requireRoom } from './queue-room.js';
 import { ScratchSpace } from './scratch-space.js';
 
 const PASS_EVERY_MS = 1_000;
@@ -35,6 +37,8 @@ export class Jobs {
   /** Those that are being stored, started, saved or finished. Passes leave them alone. */
   readonly #busy = new Set<Job>();
   readonly #submitting = new Map<string, Promise<Job>>();
+  /** By person. Their submissions take turns, so they cannot pass a limit together, or fill the pool's queue of writes. */
+  readonly #turns = new KeyedQueue();
   #timer: NodeJS.Timeout | undefined;
   #restUntilMs = 0;
 
@@ -84,6 +88,13 @@ export class Jobs {
   }
 
   async #submit(request: NewJob): Promise<Job> {
+    const { job, stored } = await this.#turns.run(request.submission.user, () => this.#add(request));
+    await stored;
+    return job;
+  }
+
+  /** The turn ends before the journal is written, so that submissions can share a write. */
+  async #add(request: NewJob): Promise<{ job: Job; stored: Promise<void> }> {
     const { submission, job: fields, payload } = request;
     const { table, deps } = this;
     const owner = deps.people.accountOf(submission.user);
@@ -96,14 +107,16 @@ export class Jobs {
       JSON.stringify(submission).length +
       records * JSON.stringify({ ...fields, indexes: undefined }).length +
       Math.floor(JSON.stringify(payload ?? null).length / PAYLOAD_BYTES_PER_WEIGHT);
-    table.requireRoom({ jobs: count, records, weight });
+    requireRoom(table, submission.user, { jobs: count, records, weight });
     await deps.files.requireRoom();
     const id = table.nextId();
     if (payload) await table.payloads.write(id, payload);
     const job: Job = { ...fields, id, submission: id, state: 'PENDING' };
     const jobs = isCorresponding ? this.#elementsOf(job) : [job];
-    await this.whileBusy(jobs, () => table.add({ ...submission, owner, id, at: Date.now(), weight }, jobs));
-    return jobs[0]!;
+    const stored = this.whileBusy(jobs, () =>
+      table.add({ ...submission, owner, id, at: Date.now(), weight }, jobs),
+    );
+    return { job: jobs[0]!, stored };
   }
 
   /** With `aftercorr`, each element of an array has a dependency of its own. */

@@ -4,6 +4,7 @@ import { type CapacityDeps, defaultMemoryPerCpuMiB } from './capacity.js';
 import { TASK_USER } from './job-environment.js';
 import { JobError } from './job-error.js';
 import type { Jobs } from './jobs.js';
+import { isWithinShare } from './queue-room.js';
 
 /** Each holds one of the DRVM's addresses while it waits. */
 const MAX_QUEUED_RUNS = 1_000;
@@ -18,10 +19,15 @@ export async function queueRun(
 ): Promise<void> {
   const { jobs, table } = deps;
   const { argv, env, cwd, stdin, terminals } = command;
-  if (table.alive().filter(({ record }) => record.queued).length >= MAX_QUEUED_RUNS)
-    throw new JobError(`${MAX_QUEUED_RUNS} runs are waiting already. Submit a job array instead.`, {
-      code: 'InsufficientResources',
-    });
+  const queued = table.alive().filter(({ record }) => record.queued);
+  const own = queued.filter(({ record }) => record.user === task.record.user).length;
+  if (!isWithinShare(MAX_QUEUED_RUNS, own + 1, queued.length - own))
+    throw new JobError(
+      `${own} of your runs are waiting already, and ${queued.length} in all. Submit a job array instead.`,
+      {
+        code: 'InsufficientResources',
+      },
+    );
   task.state = 'lost';
   task.record.queued = {};
   await table.save(task);

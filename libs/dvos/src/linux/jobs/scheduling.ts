@@ -139,12 +139,19 @@ export class Scheduling {
     const byArray = Map.groupBy(running, ({ submission }) => submission);
     const started = new Map(byArray.entries().map(([id, jobs]) => [id, jobs.length]));
     const dependencies = new Dependencies(this.table);
-    const allowances = new Allowances(this.deps.spec().linux?.queue ?? {});
+    const policy = this.deps.spec().linux?.queue;
+    const allowances = new Allowances(policy ?? {});
     const sliceCpus = largestSliceCpus(this.deps);
     const demand = (job: Job): Demand => demandOf(job, this.table.submissionOf(job), sliceCpus);
     for (const job of running) allowances.hold(demand(job));
     const savedRank =
       active.filter(({ state, run }) => state === 'PENDING' && run).length < MAX_SAVED_JOBS ? 1 : -1;
+    const usage = new Map(
+      this.table.accounts.values().map((account) => [account.user, chargeOf(account, Date.now())]),
+    );
+    // Licenses are handed out in this order, so they too go by fair share.
+    const usageOf = (job: Job): number =>
+      (policy?.licenses && usage.get(this.table.submissionOf(job).user)) ?? 0;
     const waiting = active
       .filter(
         (job) =>
@@ -152,21 +159,22 @@ export class Scheduling {
       )
       .sort(
         (a, b) =>
+          usageOf(a) - usageOf(b) ||
           (a.nice ?? 0) - (b.nice ?? 0) ||
           savedRank * (Number(!!a.run) - Number(!!b.run)) ||
           a.submission - b.submission ||
           (a.indexes?.at(-1) ?? 0) - (b.indexes?.at(-1) ?? 0),
       )
       .flatMap((job) =>
-        this.#waitingOf(job, prospects, started, (count) => allowances.take(demand(job), count)),
+        this.#waitingOf(job, prospects, started, (count) =>
+          policy ? allowances.take(demand(job), count) : { count },
+        ),
       );
     return {
       nodes: prospects.nodes,
       running: running.map((job) => this.#runningOf(job)),
       waiting,
-      usage: new Map(
-        this.table.accounts.values().map((account) => [account.user, chargeOf(account, Date.now())]),
-      ),
+      usage,
     };
   }
 

@@ -5,7 +5,7 @@ import { filesOf, PARTITION, TASK_USER } from '../jobs/job-environment.js';
 import { JobError, unknownJob } from '../jobs/job-error.js';
 import { elapsedMsOf, hasEnded, hostOf, isRunning, shownStateOf, sizeOf } from '../jobs/job-record.js';
 import { nodesOf } from '../jobs/job-row.js';
-import { MAX_QUEUED_RECORDS } from '../jobs/job-table.js';
+import { MAX_QUEUED_RECORDS } from '../jobs/queue-room.js';
 import { formatHosts, MAX_ARRAY_JOBS, parseHosts } from '../jobs/ranges.js';
 import { KILL_WAIT_MS } from '../jobs/runs.js';
 import { formatDuration, formatInstant } from '../jobs/times.js';

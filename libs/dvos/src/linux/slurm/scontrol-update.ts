@@ -6,6 +6,7 @@ import { JobError } from '../jobs/job-error.js';
 import { countOf, hasEnded, isRunning, Job, Submission } from '../jobs/job-record.js';
 import { denied, isBound, isOfOtherSiteAccount, noteDecision } from '../jobs/job-rights.js';
 import { limitSecondsOf } from '../jobs/queue-limits.js';
+import { requireRoomToChange } from '../jobs/queue-room.js';
 import { parseInstant } from '../jobs/times.js';
 import { SlurmDeps } from './invocation.js';
 import { parseDependency, parseLimit, textOf } from './job-options.js';
@@ -13,7 +14,8 @@ import { parseMiB, parseNodeCount, parseScratch } from './job-request.js';
 import { Listed } from './job-selection.js';
 import { Options, parseCount, parsed, parseInteger, parsePositive } from './options.js';
 
-type Change = (job: Job) => void;
+/** New values for a job, or a function that changes its submission. */
+type Change = Partial<Job> | ((job: Job) => void);
 
 const SIZE_SETTINGS = [
   'numcpus',
@@ -51,8 +53,11 @@ export function updateJobs(
   if (isResizing) changes.push(sizeChange(deps, selected, settings));
   const decisions = [...names, ...(isResizing ? ['size'] : [])].filter((name) => UNDOES.has(name));
   if (isBound(deps, user)) for (const name of decisions) requireNotUndone(deps, selected, name, settings);
+  const fields: Partial<Job> = Object.assign({}, ...changes.filter((change) => typeof change === 'object'));
+  requireRoomToChange(deps.jobs.table, selected, fields);
   return changeJobs(deps, selected, (job) => {
-    for (const change of changes) change(job);
+    Object.assign(job, structuredClone(fields));
+    for (const change of changes) if (typeof change === 'function') change(job);
     for (const name of decisions) noteDecision(deps, user, job, name);
   });
 }
@@ -97,18 +102,13 @@ function requireNotUndone(
     );
 }
 
-const assign =
-  (fields: Partial<Job>): Change =>
-  (job) =>
-    void Object.assign(job, structuredClone(fields));
-
 /** The jobs in line count on the limits of those that run. */
 function limitChange(deps: SlurmDeps, user: string, selected: readonly Listed[], settings: Options): Change {
   const text = settings.get('timelimit')!;
   if (/^[+-]/.test(text))
     throw new JobError(`update of timelimit=${text.slice(0, 60)} is not supported by DRVS`);
   const asked = parsed(settings, 'timelimit', parseLimit) || undefined;
-  if (!isBound(deps, user)) return assign({ limitSeconds: asked });
+  if (!isBound(deps, user)) return { limitSeconds: asked };
   const seconds = asked ?? Number.POSITIVE_INFINITY;
   if (selected.some(({ job }) => isRunning(job) && seconds > (job.limitSeconds ?? Number.POSITIVE_INFINITY)))
     throw new JobError(
@@ -116,7 +116,7 @@ function limitChange(deps: SlurmDeps, user: string, selected: readonly Listed[],
       { code: 'NotAllowed' },
     );
   limitSecondsOf(deps.spec().linux!.queue ?? {}, seconds);
-  return assign({ limitSeconds: asked });
+  return { limitSeconds: asked };
 }
 
 /** The jobs of an array share their request, so all must still wait. */
@@ -174,15 +174,15 @@ function resized(request: JobRequest, settings: Options): JobRequest {
 
 function changeOf({ jobs: { table } }: SlurmDeps, settings: Options, name: string): Change {
   const text = settings.get(name)!;
-  if (name === 'jobname' || name === 'name') return assign({ name: textOf(settings, name) });
-  if (name === 'comment') return assign({ comment: textOf(settings, name) });
-  if (name === 'nice') return assign({ nice: parsed(settings, name, parseInteger) });
+  if (name === 'jobname' || name === 'name') return { name: textOf(settings, name) };
+  if (name === 'comment') return { comment: textOf(settings, name) };
+  if (name === 'nice') return { nice: parsed(settings, name, parseInteger) };
   if (name === 'starttime')
-    return assign({ notBefore: parsed(settings, name, () => parseInstant(text, Date.now(), true)) });
+    return { notBefore: parsed(settings, name, () => parseInstant(text, Date.now(), true)) };
   if (name === 'dependency' && !text.includes('aftercorr')) {
     const dependency = text ? parseDependency(text) : undefined;
     if (dependency) new Dependencies(table).requirePossible(dependency);
-    return assign({ dependency });
+    return { dependency };
   }
   if (name !== 'arraytaskthrottle')
     throw new JobError(`update of ${name}=${text.slice(0, 60)} is not supported by DRVS`);

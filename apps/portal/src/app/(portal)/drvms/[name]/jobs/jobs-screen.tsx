@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Stack, Switch } from '@mantine/core';
+import { Button, Group, Stack, Switch, TextInput } from '@mantine/core';
 import { IconPlus } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
@@ -39,7 +39,8 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
   const [first, setFirst] = useState(PAGE);
   const [isActiveOnly, setActiveOnly] = useState(false);
   const [isSubmitting, setSubmitting] = useState(false);
-  const filter = isActiveOnly ? { phase: 'active' } : null;
+  const [user, setUser] = useState('');
+  const filter = { phase: isActiveOnly ? 'active' : undefined, user: user.trim() || undefined };
   const { data, error, refresh } = usePolledQuery(
     { query: JobsQuery, variables: { drvm, first, filter } },
     REFRESH_MS,
@@ -58,6 +59,14 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
           label={t('activeOnly')}
           checked={isActiveOnly}
           onChange={(event) => setActiveOnly(event.currentTarget.checked)}
+        />
+        <TextInput
+          aria-label={t('ofUser')}
+          placeholder={t('ofUser')}
+          maxLength={255}
+          mr="auto"
+          value={user}
+          onChange={(event) => setUser(event.currentTarget.value)}
         />
         {mayUse && (
           <Button leftSection={<IconPlus size={16} aria-hidden />} onClick={() => setSubmitting(true)}>
