@@ -60,6 +60,27 @@ test('a job that is too large holds up nobody', () => {
   expect(started({ waiting: [job(1, 8, 1), job(2, 1, Infinity)] })).toEqual([2]);
 });
 
+test('a job gets no reservation on a node where its start may fail, and takes what is free there', () => {
+  const waiting = [job(2, 4, 1, { doubtfulNodes: ['n0'] }), job(3, 1, Infinity)];
+  expect(started({ running: [running(1, 'n0', 1)], waiting })).toEqual([3]);
+  expect(started({ waiting })).toEqual([2]);
+});
+
+test('backfill leaves the scratch space that the first in line needs', () => {
+  const nodes = [{ ...nodesOf(4)[0], scratchMiB: 100 }];
+  const waiting = [30, 80, 30, 20].map((scratchMiB, id) =>
+    job(id, 1, Infinity, { request: request(1, { scratchMiB }) }),
+  );
+  expect(started({ nodes, waiting })).toEqual([0, 3]);
+});
+
+test('one person’s long queue hides nobody from backfill or from the forecast', () => {
+  const flood = Array.from({ length: 2_000 }, (_, index) => job(index + 2, 4, 1));
+  const fields = { running: [running(1, 'n0', 3)], waiting: [...flood, job(9_000, 1, 2, { user: 'b' })] };
+  expect(started(fields)).toEqual([9_000]);
+  expect(expectedWaits(stateOf(fields)).get(9_000)).toBe(0);
+});
+
 test('a job without a limit does not take what the first in line needs', () => {
   expect(
     started({ running: [running(1, 'n0', Infinity)], waiting: [job(2, 4, 1), job(3, 1, Infinity)] }),

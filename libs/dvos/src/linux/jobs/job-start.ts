@@ -204,18 +204,21 @@ async function putBack(
   }
   if (job.run!.stop) return;
   const isLasting = LASTING_CODES.includes(code);
-  if (!isLasting) failures.note(job, refusal ? [refusal.node] : allNodesOf(deps), detail, !!refusal);
+  const isRefused = refusal !== undefined && !['NodeUnreachable', 'ContainerUnreachable'].includes(code);
+  if (!isLasting) failures.note(job, refusal ? [refusal.node] : allNodesOf(deps), detail, isRefused);
   if (job.pid !== undefined && tasks[0]!.state === 'ended') return;
   const { table, scratch } = deps.jobs;
   const { kind, request } = table.submissionOf(job);
   Object.assign(job, { state: 'PENDING', detail });
   if (!tasks[0]!.record.queued?.checkpoint) job.run = undefined;
   const excludedNodes = [...(request.excludedNodes ?? []), ...failures.of(job).map(({ node }) => node)];
-  const hasNoNodeLeft = refusal && misfitOf(deps, scratch, { ...request, excludedNodes });
+  const hasNoNodeLeft = isRefused && misfitOf(deps, scratch, { ...request, excludedNodes });
+  const givesUp = isLasting || (hasNoNodeLeft && failures.keepsFailing(job));
   // Somebody waits at a terminal, and would not see a hold.
-  if (kind === 'interactive' && (isLasting || hasNoNodeLeft)) return endJob(deps, job, 'FAILED');
+  if (kind === 'interactive' && (givesUp || (hasNoNodeLeft && code === 'NotAllowed')))
+    return endJob(deps, job, 'FAILED');
   const alike = job.run ? [job] : table.membersOf(job.submission).filter(({ state }) => state === 'PENDING');
-  const held = isLasting || (hasNoNodeLeft && failures.keepsFailing(job)) ? alike : [];
+  const held = givesUp ? alike : [];
   for (const each of held) holdForOwner(each, detail);
   await table.save(job, ...held);
 }

@@ -1,12 +1,19 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { DrvsError } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
+import { AccountTable } from '../../supervisor/people/account-table.js';
 import { readTable } from '../../supervisor/primary/task-table.js';
 import { LinuxPrimary } from '../primary.js';
+import { sacct } from '../slurm/sacct.js';
+import { scancel } from '../slurm/scancel.js';
+import { scontrol } from '../slurm/scontrol.js';
+import { squeue } from '../slurm/squeue.js';
 import type { Job } from './job-record.js';
 import { JobTable } from './job-table.js';
 import { tasksOf } from './job-tasks.js';
+import { parseIndexes } from './ranges.js';
 
 const MEMORY_BYTES = 1_024 * 2 ** 20;
 const REPORT = {
@@ -25,9 +32,18 @@ let canStart: boolean;
 let nodes: string[];
 /** Stands for a slice's response to `slice.measure`. */
 let measure: () => unknown;
+/** The DRVM's accounts and policy. */
+let linux: { accounts?: string; siteAccounts?: string[]; queue?: object };
+let scratch: { offeredMiB: number; maxMiB: number };
+/** Whether a node's directory lacks an account. */
+let lacks: (account: string, node: string) => boolean;
+let events: { kind: string; data: object }[];
 
 /** A node has two CPUs. Its containers run nothing, so a test says when a task exits. */
-function serve(method: string, params: { pid: number; keep: number[] }): unknown {
+function serve(method: string, params, node = 'n1'): unknown {
+  if (method === 'scratch.measure') return scratch;
+  if (['task.start', 'account.resolve'].includes(method) && lacks((params.account ?? params).name, node))
+    throw new DrvsError('NotAllowed', 'this node does not know it');
   if (method === 'slice.join') return { pids: params.keep, proof: null, report: REPORT };
   if (method === 'slice.measure') return measure();
   if (method === 'task.start' && !canStart) throw new Error('runc has failed');
@@ -44,21 +60,22 @@ async function openPrimary(): Promise<void> {
     isUp: () => true,
     nameOf: (index) => nodes[index],
     indexOf: (name) => nodes.indexOf(name),
-    call: async (_index, method, params) => ({ result: serve(method, params) }),
+    call: async (index, method, params) => ({ result: serve(method, params, nodes[index]) }),
   };
   const options = {
     claim: { index: 0, epoch: 0, term: 1 },
     peers,
     stateFolder,
-    slice: { layout: {} },
+    slice: { layout: {}, agent: async (method, params) => serve(method, params) },
     files: { requireRoom: async () => {}, append: async () => {} },
-    spec: () => ({ drvmName: 'lab' }),
-    emit() {},
+    spec: () => ({ drvmName: 'lab', linux }),
+    emit: (event) => events.push(event),
   };
   primary = new LinuxPrimary(
     options as never,
     await readTable(stateFolder),
     await JobTable.read(stateFolder),
+    linux.accounts ? await AccountTable.read(stateFolder) : undefined,
   );
   await primary.open();
 }
@@ -68,10 +85,15 @@ beforeEach(async () => {
   started = [];
   canStart = true;
   nodes = ['n1'];
+  linux = {};
+  scratch = { offeredMiB: 1_000, maxMiB: 1_000 };
+  lacks = () => false;
+  events = [];
   measure = () => REPORT;
   await openPrimary();
 });
 afterEach(async () => {
+  jest.restoreAllMocks();
   await primary.handOver(5_000);
   rmSync(path, { recursive: true, maxRetries: 3 });
 });
@@ -198,4 +220,318 @@ test('the next primary adopts a running job, and does not start it again', async
   exit(job, 0);
   await reaches(job, 'COMPLETED');
   expect(started).toHaveLength(1);
+});
+
+/** Replaces the primary. Carla manages the DRVM. */
+async function reopen(settings = {}): Promise<void> {
+  await primary.handOver(5_000);
+  Object.assign(linux, settings);
+  await openPrimary();
+  const { people } = primary.system.parts;
+  for (const name of ['ana', 'beto', 'carla']) await people.table?.ensure({ id: `id-${name}`, name });
+  people.rights.note('carla', 'manage');
+}
+
+async function slurm(user: string, line: string): Promise<string> {
+  const [name, ...args] = line.split(' ');
+  const { jobs, runs, scheduling, system } = primary;
+  const deps = { ...system.parts, jobs, runs, scheduling };
+  const reply = await { sacct, scancel, scontrol, squeue }[name](deps, { args, user, env: {} });
+  return [...(reply.lines ?? [])].join('\n');
+}
+const rowOf = ({ id }) => primary.methods['job.show']({ job: String(id) });
+const waits = (job, reason) => until(() => rowOf(job).reason === reason);
+const asking = (more, user = 'ana') => ({
+  user,
+  request: { ranks: 1, cpusPerRank: 1, minParts: 1, maxParts: 1, memoryMiB: 64, ...more },
+});
+async function running(submission, fields = {}): Promise<Job> {
+  const job = await submit(1, submission, fields);
+  await reaches(job, 'RUNNING');
+  return job;
+}
+async function skipMinutes(minutes: number): Promise<void> {
+  const offsetMs = Date.now() - performance.now() + minutes * 60_000;
+  jest.spyOn(Date, 'now').mockImplementation(() => Math.floor(performance.now() + offsetMs));
+  let checks = 0;
+  primary.jobs.wake();
+  await primary.jobs.changes.until(() => checks++ > 0);
+}
+
+describe('a job that cannot start', () => {
+  beforeEach(() => reopen({ accounts: 'site', siteAccounts: ['ana', 'beto'] }));
+
+  test('is refused for more scratch space than a node has, also by an update', async () => {
+    const refusal = {
+      message: expect.stringContaining('Temporary disk'),
+      hint: expect.stringContaining('1 node with 1000M'),
+    };
+    await expect(submit(1, asking({ isExclusive: true, scratchMiB: 1_001 }))).rejects.toMatchObject(refusal);
+    await submit(1, asking({ isExclusive: true, scratchMiB: 1_000 }), { isHeld: true });
+    await expect(slurm('ana', 'scontrol update JobId=1 MinTmpDiskNode=1G')).rejects.toMatchObject(refusal);
+  });
+
+  test('keeps neither room nor a license while other DRVMs have the scratch space', async () => {
+    linux.queue = { licenses: [{ name: 'matlab', count: 1 }] };
+    scratch.offeredMiB = 100;
+    await running({ user: 'beto' });
+    const job = await submit(1, asking({ isExclusive: true, scratchMiB: 500, licenses: { matlab: 1 } }));
+    await running(asking({ licenses: { matlab: 1 } }, 'beto'));
+    expect(rowOf(job)).toMatchObject({ reason: 'Resources', detail: 'it waits for scratch space' });
+  });
+
+  test('says so when the nodes have become too small for it', async () => {
+    const job = await submit(1, asking({ scratchMiB: 500 }), { isHeld: true });
+    scratch = { offeredMiB: 100, maxMiB: 100 };
+    await reopen();
+    await primary.jobs.scratch.refresh();
+    await slurm('ana', 'scontrol release 1');
+    await waits(job, 'BadConstraints');
+    expect(rowOf(job).detail).toContain('needs 500M');
+    expect(primary.scheduling.counts).toEqual({ active: 0, waiting: 0 });
+  });
+
+  test.each([
+    ['DRVS', 'InvalidAccount', 'no user of the department', () => (linux.siteAccounts = ['beto'])],
+    ['the directory', 'JobLaunchFailure', 'does not know it', () => (lacks = (name) => name === 'ana')],
+  ])('gets no reservation when its person has left %s', async (_, reason, detail, leave) => {
+    await running({ user: 'beto' });
+    leave();
+    const job = await submit(2);
+    await running({ user: 'beto' });
+    expect(rowOf(job)).toMatchObject({ reason, detail: expect.stringContaining(detail) });
+  });
+
+  test('leaves the node to others after a failure, and is held if it keeps failing', async () => {
+    lacks = (name) => name === 'ana';
+    const job = await submit(2);
+    await waits(job, 'JobLaunchFailure');
+    const others = [await running({ user: 'beto' })];
+    await skipMinutes(20);
+    others.push(await running({ user: 'beto' }));
+    for (const other of others) exit(other, 0);
+    await waits(job, 'JobHeldUser');
+    expect(rowOf(job).detail).toContain('does not know it');
+  });
+
+  test('starts by itself after a short outage', async () => {
+    lacks = () => true;
+    const job = await submit(2);
+    await waits(job, 'JobLaunchFailure');
+    lacks = () => false;
+    await skipMinutes(1);
+    await reaches(job, 'RUNNING');
+    expect(rowOf(job)).toMatchObject({ detail: null, restarts: 0 });
+  });
+
+  test('on one node runs on another', async () => {
+    nodes.push('n2');
+    await primary.system.parts.nodes.join(1);
+    lacks = (_, node) => node === 'n1';
+    expect(rowOf(await running({})).nodes).toEqual(['n2']);
+  });
+
+  test('fails if srun waits for it', async () => {
+    lacks = () => true;
+    const job = await submit(1, { kind: 'interactive' });
+    await reaches(job, 'FAILED');
+    expect(job.detail).toContain('does not know it');
+  });
+});
+
+describe('one person leaves the others', () => {
+  beforeEach(() => reopen({ accounts: 'personal' }));
+  const flood = () => submit(1, { mayRequeue: true }, { isHeld: true, indexes: parseIndexes('1-100000') });
+
+  test('room in the queue, with parallel submissions and with requeues', async () => {
+    await flood();
+    await slurm('ana', 'scancel 1');
+    const results = await Promise.allSettled([flood(), flood(), flood()]);
+    expect(results.map(({ reason }) => reason?.message)).toEqual([
+      undefined,
+      undefined,
+      expect.stringContaining('The queue is full for ana'),
+    ]);
+    await expect(slurm('ana', 'scontrol requeue 1')).rejects.toThrow('The queue is full for ana');
+    await running({ user: 'beto' });
+    await submit(1, { user: 'beto' }, { isHeld: true, indexes: parseIndexes('1-30000') });
+  });
+
+  test('memory, which long dependencies would fill', async () => {
+    await flood();
+    const dependency = { isAny: false, terms: [{ kind: 'aftercorr', job: '1' }] };
+    await submit(1, {}, { dependency, indexes: parseIndexes('1-300') });
+    await expect(
+      slurm('ana', `scontrol update JobId=2 Dependency=afterok${':1'.repeat(999)}`),
+    ).rejects.toThrow('The queue is full for ana');
+  });
+
+  test('their history', async () => {
+    const kept = await submit(1, { user: 'beto' }, { isHeld: true });
+    await slurm('beto', 'scancel 1');
+    for (let count = 0; count < 12; count++) await slurm('ana', `scancel ${(await flood()).id}`);
+    await until(() => primary.jobs.table.find(2) === undefined);
+    expect(rowOf(kept).state).toBe('CANCELLED');
+  });
+
+  test('scratch space', async () => {
+    await expect(submit(1, asking({ scratchMiB: 801 }))).rejects.toThrow('Temporary disk');
+    const array = await submit(1, asking({ scratchMiB: 500 }), { indexes: [2, 1] });
+    await until(() => started.length > 0);
+    await running(asking({ scratchMiB: 200 }, 'beto'));
+    expect(rowOf(array).detail).toBe('it waits for scratch space');
+    const caller = headOf(primary.jobs.table.find(2)!);
+    expect(() => primary.jobs.scratch.requireAnother(caller, asking({ scratchMiB: 500 }).request)).toThrow(
+      'your share of the scratch space of n1',
+    );
+  });
+
+  test('their turn at a license', async () => {
+    linux.queue = { licenses: [{ name: 'matlab', count: 1 }] };
+    const licensed = { licenses: { matlab: 1 } };
+    const first = await running(asking(licensed));
+    await submit(1, asking(licensed), { nice: -100 });
+    const job = await submit(1, asking(licensed, 'beto'));
+    await skipMinutes(1);
+    exit(first, 0);
+    await reaches(job, 'RUNNING');
+  });
+
+  test('their mail', async () => {
+    await flood();
+    const dependency = { isAny: false, terms: [{ kind: 'aftercorr', job: '1' }] };
+    await submit(1, { mailTypes: ['END', 'ARRAY_TASKS'] }, { dependency, indexes: parseIndexes('1-300') });
+    await slurm('ana', 'scancel 2');
+    await running({ user: 'beto', personId: 'id-beto', mailTypes: ['BEGIN'] });
+    const mails = events.filter(({ kind }) => kind === 'job.mail');
+    expect(mails).toHaveLength(201);
+    expect(mails.at(-1)!.data).toMatchObject({ personId: 'id-beto' });
+  });
+});
+
+describe('a manager', () => {
+  const later = () =>
+    submit(
+      1,
+      { mayRequeue: true, array: { count: 2, min: 1, max: 2, step: 1 } },
+      { notBefore: Date.now() + 3_600_000, indexes: [2, 1] },
+    );
+
+  test.each([{ accounts: 'personal' }, { accounts: 'site' }, { queue: {} }])(
+    'places a hold that the owner cannot lift, with %j',
+    async (settings) => {
+      await reopen(settings);
+      const job = await later();
+      await slurm('carla', 'scontrol hold 1');
+      await reopen();
+      for (const line of ['scontrol hold 1', 'scontrol uhold 1_1', 'scancel 1', 'scontrol requeue 1'])
+        await slurm('ana', line);
+      for (const name of ['1', '1_1', '1_2'])
+        await expect(slurm('ana', `scontrol release ${name}`)).rejects.toThrow('was held by a manager');
+      expect(rowOf(job).reason).toBe('JobHeldAdmin');
+      await slurm('carla', 'scontrol uhold 1');
+      expect(rowOf(job).reason).toBe('JobHeldUser');
+      await slurm('ana', 'scontrol release 1');
+      expect(rowOf(job).reason).toBe('BeginTime');
+    },
+  );
+
+  test('no longer binds anybody once the policy is removed', async () => {
+    await reopen({ queue: {} });
+    const job = await later();
+    await slurm('carla', 'scontrol hold 1');
+    linux.queue = undefined;
+    await slurm('ana', 'scontrol release 1');
+    expect(rowOf(job).reason).toBe('BeginTime');
+  });
+
+  test.each([
+    ['TimeLimit=10', 'TimeLimit=UNLIMITED', 'TimeLimit=5'],
+    ['ArrayTaskThrottle=2', 'ArrayTaskThrottle=0', 'ArrayTaskThrottle=1'],
+    ['StartTime=now+1day', 'StartTime=now', 'StartTime=now+2days'],
+    ['Nice=10', 'Nice=0', 'Nice=20'],
+    ['Dependency=singleton', 'Dependency=', 'Comment=why'],
+    ['MinMemoryNode=32', 'MinMemoryCPU=64', 'Name=other'],
+  ])('who sets %s rules out %s, and not %s', async (set, undoing, allowed) => {
+    await reopen({ accounts: 'personal' });
+    await later();
+    await slurm('carla', `scontrol update JobId=1 ${set}`);
+    await slurm('ana', `scontrol update JobId=1 ${allowed}`);
+    await expect(slurm('ana', `scontrol update JobId=1 ${undoing}`)).rejects.toThrow('a manager has set the');
+  });
+
+  test('alone requeues a job that a manager has cancelled', async () => {
+    await reopen({ accounts: 'personal' });
+    const job = await later();
+    await slurm('carla', 'scancel 1');
+    await expect(slurm('ana', 'scontrol requeue 1')).rejects.toThrow('was cancelled by a manager');
+    await slurm('carla', 'scontrol requeuehold 1');
+    expect(rowOf(job).reason).toBe('JobHeldAdmin');
+  });
+
+  test('cannot run the job of a site account again', async () => {
+    await reopen({ accounts: 'site' });
+    const job = await running({ mayRequeue: true });
+    await expect(slurm('carla', 'scontrol requeuehold 1')).rejects.toThrow(
+      'only its owner can run a job again',
+    );
+    expect(job.isHeld).toBeUndefined();
+    exit(job, 0);
+    await reaches(job, 'COMPLETED');
+    await expect(slurm('carla', 'scontrol requeue 1')).rejects.toThrow('only its owner can run a job again');
+  });
+
+  test('changes only the time limit of the job of a site account', async () => {
+    await reopen({ accounts: 'site' });
+    const job = await later();
+    for (const setting of ['Dependency=', 'StartTime=now', 'NumTasks=2', 'ArrayTaskThrottle=0'])
+      await expect(slurm('carla', `scontrol update JobId=1 ${setting}`)).rejects.toThrow(
+        'or change how it runs',
+      );
+    await slurm('carla', 'scontrol update JobId=1 TimeLimit=2');
+    expect(job.limitSeconds).toBe(120);
+  });
+
+  test('cannot lift the hold of a site account, even by holding the job first', async () => {
+    await reopen({ accounts: 'site' });
+    const job = await later();
+    for (const action of ['hold', 'release']) await slurm('carla', `scontrol ${action} 1`);
+    expect(rowOf(job).reason).toBe('BeginTime');
+    await slurm('ana', 'scontrol hold 1');
+    await expect(slurm('carla', 'scontrol release 1')).rejects.toThrow("can release only a manager's hold");
+    for (const action of ['hold', 'release']) await slurm('carla', `scontrol ${action} 1`);
+    expect(rowOf(job).reason).toBe('JobHeldUser');
+  });
+
+  test('who retires an account keeps its jobs and usage from the next person of that name', async () => {
+    await reopen({ accounts: 'personal' });
+    const job = await running({ mayRequeue: true });
+    exit(job, 0);
+    await reaches(job, 'COMPLETED');
+    const { name } = await primary.methods['account.reassign']({ name: 'ana', personId: null });
+    await reopen();
+    expect(await slurm('ana', 'sacct -n -u ana')).toBe('');
+    expect([rowOf(job), ...primary.methods['job.usage']({})].map(({ user }) => user)).toEqual([name, name]);
+    await expect(slurm('carla', 'scontrol requeue 1')).rejects.toThrow('was retired');
+  });
+});
+
+test('a job that the disk brake has stopped says so, and its clock stops, also under the next primary', async () => {
+  const job = await running({}, { limitSeconds: 600 });
+  headOf(job).record.isBraked = true;
+  await primary.system.parts.table.save(headOf(job));
+  await waits(job, 'DiskFull');
+  await skipMinutes(20);
+  await reopen();
+  await skipMinutes(20);
+  expect(rowOf(job)).toMatchObject({ state: 'STOPPED', detail: expect.stringContaining('disk limit') });
+  expect(await slurm('ana', 'squeue -h -o %t,%R')).toBe('ST,(DiskFull)');
+  expect(await slurm('ana', 'scontrol show job 1')).toContain('JobState=STOPPED Reason=DiskFull');
+  headOf(job).record.isBraked = undefined;
+  await waits(job, null);
+  await skipMinutes(5);
+  expect(rowOf(job).state).toBe('RUNNING');
+  await skipMinutes(6);
+  exit(job, 143);
+  await until(() => rowOf(job).state === 'TIMEOUT');
 });

@@ -82,7 +82,7 @@ export class Prospects {
       ...request,
       // A drain takes a node out of the DRVM.
       nodes: request.nodes?.filter((name) => this.deps.peers.all().some(({ nodeName }) => nodeName === name)),
-      memoryMiB: run?.parts[0]!.memoryMiB ?? request.memoryMiB,
+      memoryMiB: run ? run.parts[0]!.memoryMiB : request.memoryMiB,
     };
   }
 

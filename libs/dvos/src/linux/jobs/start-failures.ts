@@ -8,15 +8,16 @@ import type { JobTable } from './job-table.js';
 /** The pause doubles with each failure. */
 const RETRY_MS = { first: 10_000, max: 120_000 };
 /** Without a further attempt, a failure is forgotten after this. A large job needs a reservation to be tried again at all. */
-const REMEMBERED_MS = 3_600_000;
+const REMEMBERED_MS = { refusal: 3_600_000, other: 60_000 };
 /** Outlasts the restart of an agent or a directory server. */
 const GIVE_UP_MS = 900_000;
 
-export interface StartFailure {
+interface StartFailure {
   readonly node: string;
   readonly detail: string;
   readonly pauseMs: number;
   readonly retryAt: number;
+  readonly forgetAt: number;
 }
 
 export class StartFailures {
@@ -30,7 +31,7 @@ export class StartFailures {
     return this.#failures.size === 0 ? [] : [...(this.#failures.get(this.#kindOf(job))?.values() ?? [])];
   }
 
-  /** @param backsOff false for a cause that is checked without starting anything */
+  /** @param backsOff true if the node refused the task. Other causes show without a start, so they are soon forgotten */
   note(job: Job, nodes: readonly string[], detail: string, backsOff: boolean): void {
     const failures = this.#failures.get(this.#kindOf(job)) ?? new Map<string, StartFailure>();
     this.#failures.set(this.#kindOf(job), failures);
@@ -39,7 +40,8 @@ export class StartFailures {
       // Jobs that started together count once.
       if (last && last.retryAt > Date.now()) continue;
       const pauseMs = last && backsOff ? Math.min(RETRY_MS.max, 2 * last.pauseMs) : RETRY_MS.first;
-      failures.set(node, { node, detail, pauseMs, retryAt: Date.now() + pauseMs });
+      const forgetAt = Date.now() + (backsOff ? REMEMBERED_MS.refusal : REMEMBERED_MS.other);
+      failures.set(node, { node, detail, pauseMs, retryAt: Date.now() + pauseMs, forgetAt });
     }
     if (backsOff && !this.#failingSince.has(job)) this.#failingSince.set(job, Date.now());
   }
@@ -56,8 +58,7 @@ export class StartFailures {
 
   prune(): void {
     for (const [kind, failures] of this.#failures) {
-      for (const { node, retryAt } of failures.values())
-        if (Date.now() - retryAt > REMEMBERED_MS) failures.delete(node);
+      for (const { node, forgetAt } of failures.values()) if (forgetAt < Date.now()) failures.delete(node);
       if (failures.size === 0) this.#failures.delete(kind);
     }
   }
