@@ -34,7 +34,9 @@ export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
   return {
     async 'job.submit'(params) {
       requireOnlyOptions(params.options);
-      const { options, request } = await batchJobOf(deps, invocationOf(deps, params));
+      const { options, request } = await jobs.pacer.run(params.user, () =>
+        batchJobOf(deps, invocationOf(deps, params)),
+      );
       const local = ['wait', 'test-only'].find((name) => options.has(name));
       if (local) throw new JobError(`--${local} works only with sbatch in a task`);
       if (params.script !== undefined) request.submission.command = undefined;

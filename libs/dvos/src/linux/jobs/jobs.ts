@@ -8,6 +8,7 @@ import { Changes } from '../../driver/changes.js';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import { type CapacityDeps, largestSliceCpus, misfitOf } from './capacity.js';
+import { CommandPacer } from './command-pacer.js';
 import { Dependencies } from './dependencies.js';
 import { MailRate } from './job-mail.js';
 import type { Payload } from './job-payloads.js';
@@ -32,6 +33,7 @@ export interface NewJob {
 export class Jobs {
   /** Notified after each pass. */
   readonly changes = new Changes();
+  readonly pacer: CommandPacer;
   readonly scratch: ScratchSpace;
   readonly mailRate = new MailRate();
   /** Those that are being stored, started, saved or finished. Passes leave them alone. */
@@ -47,6 +49,7 @@ export class Jobs {
     readonly table: JobTable,
     private readonly pass: () => void,
   ) {
+    this.pacer = new CommandPacer(deps);
     this.scratch = new ScratchSpace(deps);
     const timer = setInterval(() => this.wake(), PASS_EVERY_MS).unref();
     deps.signal.addEventListener('abort', () => clearInterval(timer));

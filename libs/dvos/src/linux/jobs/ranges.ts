@@ -11,7 +11,8 @@ export function parseIndexes(text: string): number[] | null {
   for (const range of text.replace(/^\[(.*)\]$/, '$1').split(',')) {
     const [, first, last = first, step = '1'] = /^(\d+)(?:-(\d+)(?::([1-9]\d*))?)?$/.exec(range) ?? [];
     if (!(Number(first) <= Number(last) && Number(last) <= MAX_ARRAY_INDEX)) return null;
-    for (let index = Number(first); index <= Number(last); index += Number(step))
+    const [end, stride] = [Number(last), Number(step)];
+    for (let index = Number(first); index <= end; index += stride)
       if (indexes.push(index) > MAX_ARRAY_JOBS) return null;
   }
   return indexes.sort((a, b) => b - a).filter((index, position) => index !== indexes[position - 1]);

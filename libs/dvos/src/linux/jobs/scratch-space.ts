@@ -47,7 +47,7 @@ export class ScratchSpace {
 
   /** Whether the job must leave space for the jobs of colleagues beside it. */
   isShared({ scratchMiB, isExclusive }: JobRequest): boolean {
-    return !!scratchMiB && !isExclusive && (this.deps.people.table?.all.length ?? 0) > 1;
+    return !!scratchMiB && !isExclusive && this.deps.people.areSeveral;
   }
 
   /** By node, what is left of a person's share. */

@@ -63,7 +63,14 @@ export class SlurmRequests {
 
   /** @returns the response as slurm.c reads it. After a rejection, the command asks again. */
   async serve(task: Task, [kind, ...fields]: string[], signal: AbortSignal): Promise<string> {
-    const responding = kind === 'slurm' ? this.#invoke(task, fields, signal) : this.#followUp(fields, signal);
+    const respond = (): Promise<Actions> => {
+      signal.throwIfAborted();
+      return kind === 'slurm' ? this.#invoke(task, fields, signal) : this.#followUp(fields, signal);
+    };
+    // These two are taken for dead when they have no request waiting (jobs/callers.ts).
+    const responding = ['srun', 'salloc'].includes(fields[0] ?? '')
+      ? respond()
+      : this.deps.jobs.pacer.run(task.record.user ?? TASK_USER, respond);
     const actions = await responding.catch((error: unknown) => {
       signal.throwIfAborted();
       this.deps.signal.throwIfAborted();

@@ -21,6 +21,10 @@ export class People {
     this.rights = new Rights(deps);
   }
 
+  get areSeveral(): boolean {
+    return (this.table?.all.length ?? 0) > 1;
+  }
+
   get hasSiteAccounts(): boolean {
     return this.deps.spec().linux?.accounts === 'site';
   }
