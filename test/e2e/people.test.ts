@@ -7,6 +7,7 @@ import { diskTests } from './people/disks.js';
 import { guardTests } from './people/guards.js';
 import { policyTests } from './people/policy.js';
 import { privacyTests } from './people/privacy.js';
+import { queueTests } from './people/queue.js';
 import { siteAccountTests } from './people/site-accounts.js';
 
 describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
@@ -27,6 +28,7 @@ describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
     describe('its conversion', conversionTests);
     describe('its guards', guardTests);
     describe('privacy', privacyTests);
+    describe('its jobs', queueTests);
     describe('its queue', policyTests);
     describe('its disks', diskTests);
     describe('apptainer', containerTests);

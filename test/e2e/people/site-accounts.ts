@@ -21,6 +21,7 @@ import {
   untilJob,
   untilOutput,
 } from './lab.js';
+import { siteQueueTests } from './queue.js';
 
 jest.setTimeout(SLOW_MS);
 
@@ -112,6 +113,8 @@ export function siteAccountTests() {
       expect(await refusedStart('carla')).toContain(reason);
     }
   });
+
+  siteQueueTests();
 
   test('a manager cannot choose where the job of another writes', async () => {
     await rest('PUT', 'drvms/lab/shares/beto', { access: 'manage' });
