@@ -4,7 +4,7 @@ import { queueJobMail } from '../../apps/api/src/drvms/agent-channel/job-mail.js
 import { type StartedCluster, startCluster } from '../support/cluster.js';
 
 let site: StartedCluster;
-let drvm;
+let drvm: { id: string; tenantId: string; request: object };
 const ids: Record<string, string> = {};
 
 beforeAll(async () => {
