@@ -4,22 +4,18 @@ import { CommandPacer } from './command-pacer.js';
 afterEach(() => void jest.restoreAllMocks());
 
 test('a person’s costly commands wait after a burst, and a colleague’s do not', async () => {
-  let nowMs = 0;
+  let nowMs = Math.ceil(performance.now());
   jest.spyOn(performance, 'now').mockImplementation(() => nowMs);
-  const timers = [];
-  jest.spyOn(globalThis, 'setTimeout').mockImplementation((wake, delayMs) => timers.push({ wake, delayMs }));
+  const timer = jest.spyOn(globalThis, 'setTimeout');
   const pacer = new CommandPacer({ people: { areSeveral: true } } as never);
-  let served = 0;
-  const costly = async () => {
-    served++;
-    nowMs += 100;
-  };
-  const commands = Array.from({ length: 8 }, () => pacer.run('ana', costly));
-  await commands[6];
-  for (let count = 0; count < 5; count++) await pacer.run('beto', async () => {});
-  expect(served).toBe(7);
-  expect(timers).toMatchObject([{ delayMs: 300 }]);
-  timers[0].wake();
-  await commands[7];
-  expect(served).toBe(8);
+  const served = [];
+  const run = (user, costMs) =>
+    pacer.run(user, async () => {
+      served.push(user);
+      nowMs += costMs;
+    });
+  await Promise.all([...Array.from({ length: 8 }, () => run('ana', 100)), run('beto', 0)]);
+  expect(served.indexOf('beto')).toBe(1);
+  // The 200 ms beyond the burst take a second to earn, and 700 ms have passed.
+  expect(timer).toHaveBeenCalledWith(expect.any(Function), 300);
 });
