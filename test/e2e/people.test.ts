@@ -5,6 +5,7 @@ import { accountTests, conversionTests } from './people/accounts.js';
 import { containerTests } from './people/containers.js';
 import { diskTests } from './people/disks.js';
 import { guardTests } from './people/guards.js';
+import { retirementTests } from './people/identity-changes.js';
 import { policyTests } from './people/policy.js';
 import { privacyTests } from './people/privacy.js';
 import { queueTests } from './people/queue.js';
@@ -33,6 +34,7 @@ describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
     describe('its disks', diskTests);
     describe('apptainer', containerTests);
     describe('an account', accountTests);
+    describe('a retired account', retirementTests);
     describe('and then with the site’s accounts', siteAccountTests);
   });
 });

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { rest, run, SLOW_MS, stack, tokens } from '../interactive/site.js';
+import { remappingTests } from './identity-changes.js';
 import {
   cli,
   drvs,
@@ -143,6 +144,8 @@ export function siteAccountTests() {
     await untilJob(id, { state: 'COMPLETED' });
     expect(await outputOf('ana', id)).toBe('ready\ntable\n3\n');
   });
+
+  remappingTests(ANA, BETO);
 
   test('a restore and a deletion leave the homes alone', async () => {
     await sh('ana', 'umask 077; echo mine >/home/shared/private');

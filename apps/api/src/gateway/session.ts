@@ -14,6 +14,14 @@ import type { Credential, DrvmFacts, GatewayResult, SessionMethod } from './prot
 /** Below the interval at which the API records activity. */
 const NOTE_EVERY_MS = 1_000;
 
+/** A mapping may have changed while no API process watched the session. */
+function isSameIdentity(before: GatewayResult<'session.open'>, now: GatewayResult<'session.open'>): boolean {
+  const siteAccount = before.drvm.asker?.siteAccount;
+  return (
+    before.user === now.user && (siteAccount === undefined || siteAccount === now.drvm.asker?.siteAccount)
+  );
+}
+
 /** An SSH connection or a browser's visit that the API has authorized. Each new channel to the API authorizes it again. */
 export class Session implements DrvmAccess {
   readonly id = randomUUID();
@@ -110,7 +118,8 @@ export class Session implements DrvmAccess {
       credential,
       isResumed: before !== undefined,
     });
-    if (before && before.user !== now.user) throw new DrvsError('NotAuthenticated', 'the session has ended');
+    if (before && !isSameIdentity(before, now))
+      throw new DrvsError('NotAuthenticated', 'the session has ended');
     this.#admitted = now;
   }
 }

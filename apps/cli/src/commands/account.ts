@@ -3,8 +3,8 @@ import { Command } from 'commander';
 import { Shell } from '../shell.js';
 
 const ACTIONS: Record<AccountAction, string> = {
-  retire: 'free a name: its account and home are renamed to NAME.UID',
-  transfer: 'give an account and its home to the user who has its name now',
+  retire: 'free a name: its account and home are renamed to NAME.UID, and its sessions end',
+  transfer: 'give an account and its home to the user who has its name now; its sessions end',
 };
 
 export function registerAccount(program: Command, shell: Shell): void {

@@ -5,6 +5,7 @@ import { logFailure } from '../driver/log-failure.js';
 import type { DrvmMethod } from '../driver/methods.js';
 import { GUEST_ENVIRONMENT } from '../supervisor/init/settings.js';
 import { accountMethods } from '../supervisor/people/account-methods.js';
+import { watchSiteAccounts } from '../supervisor/people/account-sessions.js';
 import { AccountTable } from '../supervisor/people/account-table.js';
 import { People } from '../supervisor/people/people.js';
 import { archivesWithAccounts } from '../supervisor/people/personal-archives.js';
@@ -68,6 +69,7 @@ export class LinuxPrimary implements Primary {
       isFrozen: () => freeze.isInForce,
       outsideFreeze: (work) => freeze.outside(work),
       onOpen: () => {
+        watchSiteAccounts(parts);
         void this.suspension.resume();
         void this.#diskGuard.run();
       },

@@ -2,6 +2,7 @@ import { Asker, includesAccess, isGoverned } from '@drvs/contracts';
 import type { Actor } from '../../platform/access/actor.js';
 import { Transaction } from '../../platform/database/database.js';
 import { accessTo, requireAccess, personOf as userOf } from '../../platform/grants/drvm-access.js';
+import { relyOnSiteAccount } from '../../platform/grants/site-identity.js';
 import { peopleSettingsOf } from './drvm-people.js';
 import { DrvmRow } from './drvm-view.js';
 
@@ -27,6 +28,7 @@ export async function askerFor(tx: Transaction, actor: Actor, drvm: DrvmRow): Pr
     settings.accounts === 'site' && !isToken
       ? await tx.user.findFirst({ where: { id, tenantId: drvm.tenantId } })
       : null;
+  if (user?.siteAccount) relyOnSiteAccount(actor, user.siteAccount);
   return {
     id,
     access,

@@ -1,8 +1,9 @@
 import { DrvsError } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
-import type { Authenticated } from '../../platform/access/actor.js';
+import type { Actor, Authenticated } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
 import { withLostAccess } from '../../platform/grants/drvm-access.js';
+import { siteAccountChanged, withFormerSiteAccount } from '../../platform/grants/site-identity.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { AuthService, type Credentials } from './auth.service.js';
@@ -22,7 +23,7 @@ interface Watched {
 
 /**
  * Ends responses, uploads, subscriptions and consoles whose credential was revoked, expired or changed its rights,
- * and those that use a DRVM to which the access was withdrawn.
+ * and those that use a DRVM to which the access was withdrawn, or a site account that their user no longer has.
  * It polls the database, so a revocation through another API process counts too; AuthService batches the lookups.
  */
 @Injectable()
@@ -55,10 +56,14 @@ export class CredentialWatch extends RecurringService {
       due,
       ({ admitted, credentials }) => credentials.other?.key ?? admitted.sessionHash ?? admitted.actor.tokenId,
     );
-    await Promise.all([...groups.values()].map((group) => this.#check(group)));
+    const remapped = await withFormerSiteAccount(
+      this.database,
+      due.map(({ admitted }) => admitted.actor),
+    );
+    await Promise.all([...groups.values()].map((group) => this.#check(group, remapped)));
   }
 
-  async #check(group: Watched[]): Promise<void> {
+  async #check(group: Watched[], remapped: ReadonlySet<Actor>): Promise<void> {
     // Access is read first: an account that is deleted between the two reads has lost both, and the
     // credential is the cause to report.
     const lost = await withLostAccess(
@@ -77,6 +82,7 @@ export class CredentialWatch extends RecurringService {
     }
     for (const watched of valid) {
       if (lost.has(watched.admitted.actor)) this.#end(watched, accessWithdrawn());
+      else if (remapped.has(watched.admitted.actor)) this.#end(watched, siteAccountChanged());
     }
   }
 

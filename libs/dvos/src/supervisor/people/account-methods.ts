@@ -1,10 +1,12 @@
 import { DrvsError, msg } from '@drvs/contracts';
 import { Parts } from '../primary/parts.js';
+import { Task } from '../primary/task.js';
 import { PrimaryMethods } from '../primary/task-system.js';
+import { endSessions, isSession } from './account-sessions.js';
 
 /** @param hasJobs whether jobs of the account wait or run */
 export const accountMethods = (
-  { people, table, nodes }: Parts<'people' | 'table' | 'nodes'>,
+  { people, table, nodes, tasks, signal }: Parts<'people' | 'table' | 'nodes' | 'tasks' | 'signal'>,
   hasJobs: (uid: number) => boolean,
   renameInQueue: (from: string, to: string) => Promise<void>,
 ): Pick<Required<PrimaryMethods>, 'account.list' | 'account.reassign' | 'process.authorize'> => ({
@@ -15,9 +17,12 @@ export const accountMethods = (
       throw new DrvsError('NotFound', msg`the DRVM has no account ${name} that belongs to a person`, {
         field: 'name',
       });
-    const isInUse =
-      hasJobs(account.uid) || table.alive().some(({ record }) => record.account?.uid === account.uid);
-    if (isInUse)
+    const own = (): Task[] => table.alive().filter(({ record }) => record.account?.uid === account.uid);
+    // The mapping, and not a transfer, decides who works as a site account.
+    const changesHands = personId === null || (personId !== account.personId && !people.hasSiteAccounts);
+    if (changesHands && !hasJobs(account.uid) && own().every(isSession))
+      await endSessions({ tasks, signal }, own(), 'its account was transferred or retired');
+    if (hasJobs(account.uid) || own().length > 0)
       throw new DrvsError('StateConflict', msg`the account ${name} still has tasks or jobs`, {
         hint: 'End them first.',
       });

@@ -1,0 +1,70 @@
+// A change of identity ends the sessions of the former one.
+import { expect, jest, test } from '@jest/globals';
+import { addPerson, begin, rest, run, SLOW_MS, stack } from '../interactive/site.js';
+import { drvs, ended, start } from './lab.js';
+
+jest.setTimeout(SLOW_MS);
+
+async function addMember(name) {
+  await addPerson(name);
+  await rest('PUT', `drvms/lab/shares/${name}`, { access: 'use' });
+}
+
+async function openShell(user) {
+  const shell = begin('ssh lab@drvs "echo ready; cat"', user);
+  await shell.shows('ready');
+  return shell;
+}
+
+async function expectWorking(shell) {
+  shell.type('still here\n');
+  await shell.shows('still here');
+}
+
+const openConsole = (user) => rest('POST', 'drvms/lab/consoles', { rows: 24, columns: 80 }, user);
+
+export function retirementTests() {
+  test('ends its shells and consoles, unless a run keeps it from being retired', async () => {
+    await addMember('elsa');
+    const [shell, console, task] = [
+      await openShell('elsa'),
+      await openConsole('elsa'),
+      await start('elsa', 'sleep 600'),
+    ];
+    await expect(drvs('account retire lab elsa')).rejects.toThrow('still has tasks or jobs');
+    await expectWorking(shell);
+    await rest('POST', `drvms/lab/processes/${task.pid}/kill`, { signal: 'KILL' });
+    await ended(task.pid);
+    await drvs('account retire lab elsa');
+    expect((await shell.ended).code).not.toBe(0);
+    expect((await stack.list('drvms/lab/processes')).map(({ pid }) => pid)).not.toContain(console.pid);
+  });
+}
+
+/** Takes the site accounts of ana and beto. */
+export function remappingTests(anas, betos) {
+  test("a corrected mapping ends that user's shell, and not that of the account's owner", async () => {
+    await addMember('fede');
+    await drvs(`user set fede --site-account ${anas}`);
+    const [wrong, owners] = [await openShell('fede'), await openShell('ana')];
+    await drvs(`user set fede --site-account ${betos}`);
+    expect(await wrong.ended).toMatchObject({
+      code: 255,
+      stderr: expect.stringContaining('your site account was changed'),
+    });
+    await expectWorking(owners);
+    owners.close();
+    expect(await run('ssh lab@drvs whoami', 'fede')).toBe(`${betos}\n`);
+    await drvs('user remove fede --yes');
+  });
+
+  test('a removed mapping ends a detached console, and leaves a run', async () => {
+    const [console, task] = [await openConsole('beto'), await start('beto', 'sleep 600')];
+    await rest('PATCH', 'users/beto', { siteAccount: null });
+    await ended(console.pid);
+    expect((await stack.list('drvms/lab/processes')).map(({ pid }) => pid)).toContain(task.pid);
+    await rest('POST', `drvms/lab/processes/${task.pid}/kill`, { signal: 'KILL' });
+    await drvs(`user set beto --site-account ${betos}`);
+    expect(await run('ssh lab@drvs whoami', 'beto')).toBe(`${betos}\n`);
+  });
+}
