@@ -10,7 +10,7 @@ import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
 import type { DrvmWantedState, Operation, Prisma } from '../gen/client.js';
-import { type Actor, actorLabel } from '../platform/access/actor.js';
+import { type Actor, actorId, actorLabel } from '../platform/access/actor.js';
 import { requirePermission } from '../platform/access/permissions.js';
 import { currentRequestId } from '../platform/access/request-id.js';
 import { AuditService } from '../platform/audit/audit.service.js';
@@ -292,14 +292,14 @@ export class OperationsService {
   async #requireMayChange(actor: Actor, { id, kind, requestedBy }: OperationView): Promise<void> {
     requirePermission(actor, 'operation:write');
     if (actor.role === 'supra-admin' || actor.role === 'tenant-admin') return;
-    // A token can be given any name, so the label counts only for what members may start themselves.
-    const isOwnPlan = kind === 'plan.apply' && requestedBy === actorLabel(actor);
-    if (actor.role === 'member' && (kind === 'process.migrate' || isOwnPlan)) {
-      return this.database.as(actor, async (tx) => {
-        const operation = await tx.operation.findUnique({ where: { id } });
-        if (!operation) throw notFound(id);
-        await requireUseOfAll(tx, actor, operation.drvmIds);
-      });
+    if (actor.role === 'member' && (kind === 'process.migrate' || kind === 'plan.apply')) {
+      const operation = await this.database.as(actor, (tx) => tx.operation.findUnique({ where: { id } }));
+      if (!operation) throw notFound(id);
+      // Plans that 0.4.0 applied have only the label.
+      const { requesterId } = operation.params as { requesterId?: string };
+      const isOwn = requesterId ? requesterId === actorId(actor) : requestedBy === actorLabel(actor);
+      if (kind === 'process.migrate' || isOwn)
+        return this.database.as(actor, (tx) => requireUseOfAll(tx, actor, operation.drvmIds));
     }
     throw new DrvsError('NotAllowed', msg`The role ${actor.role} may not change this operation`, {
       hint: 'Ask an administrator of the department.',

@@ -1,6 +1,6 @@
 import { type ConsoleRow, type ConsoleTicket, DrvsError, msg, type OpenConsole } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { type Actor, actorLabel } from '../../platform/access/actor.js';
+import { type Actor, actorId } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { newSecret, sha256 } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -69,7 +69,7 @@ export class ConsolesService {
     await this.database.system(async (tx) => {
       await tx.$executeRaw`DELETE FROM console_ticket WHERE expires_at < now()`;
       await tx.$executeRaw`INSERT INTO console_ticket (hash, drvm_id, console, actor, expires_at)
-        VALUES (${sha256(ticket)}, ${found.id}::uuid, ${console}, ${actorLabel(actor)}, ${expiresAt})`;
+        VALUES (${sha256(ticket)}, ${found.id}::uuid, ${console}, ${actorId(actor)}, ${expiresAt})`;
       await this.audit.append(tx, actor, 'console.attach', `drvm/${found.name}`, found.tenantId, { console });
     });
     return { ticket, expiresAt: expiresAt.toISOString() };
@@ -81,7 +81,7 @@ export class ConsolesService {
       { drvm_id: string; console: number; actor: string }[]
     >`DELETE FROM console_ticket WHERE hash = ${sha256(ticket)} AND expires_at > now()
       RETURNING drvm_id::text, console, actor`;
-    if (row === undefined || row.actor !== actorLabel(actor)) {
+    if (row === undefined || row.actor !== actorId(actor)) {
       throw new DrvsError('NotAllowed', 'the ticket is not valid: it can be used once, within 30 seconds', {
         hint: 'Ask for another one, and open the WebSocket with that.',
       });

@@ -59,7 +59,7 @@ export class AccountsService {
     requirePermission(actor, 'process:write');
     const drvm = await this.primary.find(actor, reference, 'manage');
     requireFeature(drvm.dvos, 'slurmJobs');
-    const personId = action === 'retire' ? null : await this.#userNamed(name, drvm.tenantId);
+    const personId = action === 'retire' ? null : await this.#userNamed(name, drvm);
     const { result } = await this.audit.around(
       actor,
       `account.${action}`,
@@ -71,9 +71,18 @@ export class AccountsService {
     return (await this.#viewsOf(drvm, [result]))[0]!;
   }
 
-  async #userNamed(name: string, tenantId: string): Promise<string> {
-    const where = { name, OR: [{ tenantId }, { tenantId: null }] };
-    const user = await this.database.unrestricted.user.findFirst({ where, select: { id: true } });
+  /** A site account has the name of a login on the nodes, which may also be the name of an unrelated user. */
+  async #userNamed(name: string, { tenantId, request }: DrvmRow): Promise<string> {
+    const where =
+      peopleSettingsOf(request).accounts === 'site'
+        ? { siteAccount: name, tenantId }
+        : { name, OR: [{ tenantId }, { tenantId: null }] };
+    const [user, other] = await this.database.unrestricted.user.findMany({ where, select: { id: true } });
+    if (other)
+      throw new DrvsError('StateConflict', msg`several users have the site account ${name}`, {
+        field: 'name',
+        hint: 'Ask a supra-administrator.',
+      });
     if (user) return user.id;
     throw new DrvsError('NotFound', msg`the department has no user ${name}`, {
       field: 'name',

@@ -28,7 +28,9 @@ export async function findUsersOf(
     },
     select: { id: true, name: true },
   });
-  const users = new Map(rows.flatMap((user) => [[user.name, user] as const, [user.id, user] as const]));
+  // An id wins over a user name that looks like it.
+  const users = new Map(rows.map((user) => [user.name, user]));
+  for (const user of rows) users.set(user.id, user);
   const missing = references.filter((reference) => !users.has(reference));
   if (missing.length === 0) return users;
   throw new DrvsError('NotFound', msg`${tenant.name} has no user ${missing.slice(0, MAX_NAMED).join(', ')}`, {

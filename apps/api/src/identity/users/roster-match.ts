@@ -11,7 +11,7 @@ export interface RosterMatch extends RosterEntry {
   account?: string;
 }
 
-/** Finds the accounts of a roster's people, and refuses rows that repeat a person or take another's name. */
+/** Finds the accounts of a roster's people, and refuses rows that repeat a person, match several or take another's name. */
 export async function matchRoster(
   tx: Transaction,
   tenantId: string,
@@ -23,10 +23,11 @@ export async function matchRoster(
     SELECT id::text, name, tenant_id::text AS "tenantId", email FROM app_user
     WHERE name = ANY(${valid.map(({ name }) => name)}::text[])
       OR tenant_id = ${tenantId}::uuid AND email = ANY(${valid.flatMap(({ email }) => email ?? [])}::text[])
-    ORDER BY name DESC`;
+    ORDER BY name`;
   const byName = new Map(known.map((user) => [user.name, user]));
-  const byEmail = new Map(
-    known.filter((user) => user.tenantId === tenantId).map((user) => [user.email, user]),
+  const byEmail = Map.groupBy(
+    known.filter((user) => user.tenantId === tenantId),
+    ({ email }) => email,
   );
   const firstLines = new Map<string, number>();
 
@@ -40,7 +41,19 @@ export async function matchRoster(
     if (fault) return { ...entry, userId: null };
     const named = byName.get(name);
     const isSame = named?.tenantId === tenantId && (email === null || (named.email ?? email) === email);
-    const user = isSame ? named : email === null ? undefined : byEmail.get(email);
+    const addressed = isSame || email === null ? [] : (byEmail.get(email) ?? []);
+    const meant = named?.tenantId === tenantId ? [named, ...addressed] : addressed;
+    if (meant.length > 1)
+      return refused(
+        new DrvsError(
+          'InvalidInput',
+          msg`this row matches several users: ${meant.map((each) => each.name).join(', ')}`,
+          {
+            hint: "Give one of them in a column `username`, with that user's e-mail address or none.",
+          },
+        ),
+      );
+    const user = isSame ? named : addressed[0];
     const keys = [name, email, user?.name].filter((key) => typeof key === 'string');
     const repeated = keys.find((key) => firstLines.has(key));
     if (repeated !== undefined)

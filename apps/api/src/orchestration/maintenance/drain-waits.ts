@@ -3,6 +3,7 @@ import { capabilitiesOf, type DrainPreviewView, DrvsError, msg } from '@drvs/con
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable } from '@nestjs/common';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
+import { accountHolders } from '../../drvms/people/account-holders.js';
 import { SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
@@ -84,6 +85,8 @@ export class DrainWaits {
         ? 'Batch jobs that are still there then are requeued, and run again from their beginning.'
         : '';
       const text = `${node.name} is being drained until ${until.toISOString()}, and waits for ${drvm.name}`;
+      const names = drvm.tasks.flatMap(({ user, to }) => (user && to === null ? user : []));
+      const holders = await accountHolders(this.database.unrestricted, this.agents, drvm.id, names);
       await this.database.system(async (tx) => {
         const row = await tx.drvm.findUnique({
           where: { id: drvm.id },
@@ -105,19 +108,23 @@ export class DrainWaits {
           text,
           data: { operation, until: until.toISOString() },
         });
-        const names = drvm.tasks.flatMap(({ user, to }) => (user && to === null ? user : []));
-        const owners = ownerId === null ? { role: 'tenant_admin' as const } : { id: ownerId };
+        const owners = ownerId === null ? { role: 'tenant-admin' } : { id: ownerId };
         const people = await tx.user.findMany({
-          where: { tenantId, disabled: false, email: { not: null }, OR: [owners, { name: { in: names } }] },
-          select: { name: true, email: true },
+          where: {
+            tenantId,
+            disabled: false,
+            email: { not: null },
+            OR: [owners, { id: { in: [...holders.keys()] } }],
+          },
+          select: { id: true, email: true },
         });
-        for (const { name, email } of people)
+        for (const { id, email } of people)
           await queueMail(
             tx,
             tenantId,
             [email!],
             `[DRVS] ${node.name} waits for ${drvm.name}`,
-            [`${text}.`, ...causesFor(drvm, name), then].join('\n').toWellFormed(),
+            [`${text}.`, ...causesFor(drvm, holders.get(id)), then].join('\n').toWellFormed(),
           );
       });
     }
@@ -143,12 +150,12 @@ export class DrainWaits {
 }
 
 /** A reason may name files, so only a task's own person gets it. */
-function causesFor({ tasks }: Staying, person: string): string[] {
+function causesFor({ tasks }: Staying, person: string | undefined): string[] {
   return tasks
     .filter(({ to }) => to === null)
     .slice(0, MAX_TASKS_NAMED)
     .map(({ pid, user, obstacle }) =>
-      user === person && obstacle
+      user && user === person && obstacle
         ? `Your task ${pid}: ${obstacle}`
         : `Task ${pid}${user ? ` of ${user}` : ''} cannot move now.`,
     );

@@ -21,7 +21,7 @@ import { DemandForecast } from '../../cluster/power/demand-forecast.js';
 import { findDrvm } from '../../drvms/state/drvm-view.js';
 import type { Plan, Prisma } from '../../gen/client.js';
 import { OperationsService } from '../../operations/operations.service.js';
-import { type Actor, actorLabel, SYSTEM } from '../../platform/access/actor.js';
+import { type Actor, actorId, actorLabel, SYSTEM } from '../../platform/access/actor.js';
 import { requirePermission, seesWholeCluster } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
@@ -256,7 +256,7 @@ export class PlansService {
         subject: node === null ? `plan/${view.kind}` : `node/${node}`,
         tenantId: row.tenantId,
         drvmId: null,
-        params: params as unknown as Prisma.InputJsonObject,
+        params: { ...params, requesterId: actorId(actor) } as unknown as Prisma.InputJsonObject,
         actor,
       });
       await tx.plan.update({ where: { id }, data: { appliedAt: new Date(), operationId: operation.id } });

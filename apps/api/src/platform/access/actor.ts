@@ -34,6 +34,9 @@ export function actorLabel(actor: Actor): string {
   return actor.tokenId === null ? `user/${actor.name}` : `token/${actor.name}`;
 }
 
+/** Identifies an actor in records that grant something. Labels do not: tokens share names, and a user's name can be reused. */
+export const actorId = ({ tokenId, userId, name }: Actor): string => tokenId ?? userId ?? name;
+
 export interface Authenticated {
   actor: Actor;
   /** A browser's session must prove by this token that the page itself asks; null for API tokens. */
