@@ -1,5 +1,7 @@
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { proveByLdap } from '../../apps/api/src/identity/single-sign-on/ldap.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 import { startApi, type TestApi } from '../support/api.js';
 import { startDirectory } from '../support/directory-server.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
@@ -34,7 +36,7 @@ describeWith('slapd')('Sign-in by LDAP', () => {
     api = await startApi(await postgres.createDatabase());
     directory = await startDirectory({
       staff: ['rosa'],
-      students: ['ana', 'beto', 'dora', 'chief'],
+      students: ['ana', 'beto', 'dora', 'chief', 'fran', 'gil', 'hugo'],
       alumni: ['eva'],
     });
     (await api.admin.post('/tenants', { name: 'physics' })).expect(201);
@@ -84,12 +86,42 @@ describeWith('slapd')('Sign-in by LDAP', () => {
     await directory.replacePerson('dora');
     (await api.admin.post('/users', { name: 'chief', role: 'supra-admin' })).expect(201);
     expect([await signIn('dora'), await signIn('chief')]).toEqual(['NotAllowed', 'NotAllowed']);
+    expect((await user('dora')).siteAccount).toBeNull();
+  });
+
+  it('follows a renamed entry with its site account, also one of 0.4.0, and keeps a mapping by hand', async () => {
+    (await configure({ newcomersTo: 'physics' })).expect(200);
+    expect([await signIn('fran'), await signIn('gil')]).toEqual(['ok', 'ok']);
+    (await api.admin.patch('/users/gil', { siteAccount: 'gil' })).expect(200);
+    const migration = new URL(
+      '../../prisma/migrations/20270104000000_identity_links/migration.sql',
+      import.meta.url,
+    );
+    await api.app
+      .get(Database)
+      .pool.query(`ALTER TABLE app_user DROP links_by_name, DROP site_account_from_directory;
+      ${readFileSync(migration, 'utf8')}`);
+    for (const name of ['fran', 'gil']) {
+      await directory.renamePerson(name, `${name}2`);
+      expect(await signIn(`${name}2`, name + name)).toBe('ok');
+    }
+    expect([(await user('fran')).siteAccount, (await user('gil')).siteAccount]).toEqual(['fran2', 'gil']);
+    expect((await api.admin.get('/users/fran/sessions')).expect(200).items).toHaveLength(1);
+    (await configure()).expect(200);
+  });
+
+  it('takes a site account away with the link that gave it', async () => {
+    expect(await signIn('hugo')).toBe('ok');
+    expect((await api.admin.patch('/users/hugo', { oidcSubject: null })).expect(200).siteAccount).toBeNull();
+    expect(await signIn('hugo')).toBe('NotAllowed');
   });
 
   it('lets no department’s administrator reach a site account', async () => {
     const department = await api.clientFor('tenant-admin', 'physics');
     const { password } = (await department.post('/users', { name: 'beto', role: 'member' })).expect(201);
     (await department.patch('/users/beto', { siteAccount: 'rosa' })).expect(403);
+    expect(await signIn('beto')).toBe('NotAllowed');
+    (await department.patch('/users/beto', { linksByName: true })).expect(200);
     expect([await signIn('beto', password), await signIn('beto'), await signIn('beto', password)]).toEqual([
       'ok',
       'ok',

@@ -12,7 +12,9 @@ beforeAll(async () => {
   postgres = await startPostgres();
   api = await startApi(await postgres.createDatabase());
   (await api.admin.post('/tenants', { name: 'physics' })).expect(201);
-  (await api.admin.post('/users', { name: 'ines', role: 'member', tenant: 'physics' })).expect(201);
+  (
+    await api.admin.post('/users', { name: 'ines', role: 'member', tenant: 'physics', withoutPassword: true })
+  ).expect(201);
   (await api.admin.post('/users', { name: 'root', role: 'supra-admin' })).expect(201);
 }, 120_000);
 afterAll(async () => {
@@ -68,7 +70,14 @@ it('links a privileged user only when a supra-administrator names the subject', 
 });
 
 it('refuses a disabled user, and an address that the provider has not verified', async () => {
-  (await api.admin.post('/users', { name: 'leo@uni.edu', role: 'member', tenant: 'physics' })).expect(201);
+  (
+    await api.admin.post('/users', {
+      name: 'leo@uni.edu',
+      role: 'member',
+      tenant: 'physics',
+      withoutPassword: true,
+    })
+  ).expect(201);
   const claims = { iss: 'campus', sub: '9', email: 'Leo@uni.edu', email_verified: false };
   const unverified = personOf(claims, { claim: 'email', groupsClaim: 'groups' });
   const admitted = api.app.get(Database).system((tx) => knownPerson(tx, unverified, 'physics'));

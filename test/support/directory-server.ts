@@ -102,6 +102,12 @@ export async function startDirectory(groups: Record<string, string[]>) {
       await client.add(`uid=${name},ou=people,${BASE}`, personEntry(name));
       await client.unbind();
     },
+    async renamePerson(from: string, to: string) {
+      const client = new Client({ url, tlsOptions: { ca: authority.root } });
+      await client.bind(ADMIN, 'secret');
+      await client.modifyDN(`uid=${from},ou=people,${BASE}`, `uid=${to}`);
+      await client.unbind();
+    },
     async stop() {
       server.kill();
       await exited;

@@ -115,7 +115,7 @@ export function signInTests() {
       expect(await axeViolations(page)).toEqual([]);
       await dialog.getByRole('button', { name: 'Save' }).click();
       await page.getByText(`Campus (${provider.issuer})`).waitFor();
-      await create('users', { name: 'ines', role: 'member', tenant: 'demo' });
+      await create('users', { name: 'ines', role: 'member', tenant: 'demo', withoutPassword: true });
 
       const signInAs = async (name: string) => {
         const context = await newContext();

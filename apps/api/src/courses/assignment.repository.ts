@@ -3,7 +3,7 @@ import type { Transaction } from '../platform/database/database.js';
 
 type SubmissionChange = Omit<Prisma.SubmissionCreateManyInput, 'assignmentId' | 'seatId'>;
 
-/** The writes to the tables `assignment`, `submission` and `submitted_file`. The caller owns the transaction. */
+/** The writes to the tables `assignment`, `submission`, `submission_author` and `submitted_file`. The caller owns the transaction. */
 export const assignmentRepository = {
   create: (tx: Transaction, data: Prisma.AssignmentCreateManyInput): Promise<Assignment> =>
     tx.assignment.create({ data }),
@@ -25,6 +25,25 @@ export const assignmentRepository = {
       update: change,
       select: { seatId: true },
     }),
+
+  /** Records a seat's members at its deadline. An author of another seat moves only if the assignment was reopened before any feedback. */
+  recordAuthors: (tx: Transaction, assignmentId: string, seatId: string): Promise<unknown> => tx.$executeRaw`
+    INSERT INTO submission_author AS w (assignment_id, user_id, seat_id)
+    SELECT a.id, m.user_id, m.seat_id FROM assignment a, course_member m
+    WHERE a.id = ${assignmentId}::uuid AND m.seat_id = ${seatId}::uuid
+    ON CONFLICT (assignment_id, user_id) DO UPDATE SET seat_id = excluded.seat_id, recorded_at = now()
+    WHERE NOT w.has_feedback AND w.recorded_at < (SELECT due_at FROM assignment WHERE id = w.assignment_id)`,
+
+  /** Makes these users authors of the seat's submission, and shows its feedback to all its authors. */
+  async recordRecipients(
+    tx: Transaction,
+    submission: { assignmentId: string; seatId: string },
+    userIds: readonly string[],
+  ): Promise<void> {
+    const data = userIds.map((userId) => ({ ...submission, userId }));
+    await tx.submissionAuthor.createMany({ data, skipDuplicates: true });
+    await tx.submissionAuthor.updateMany({ where: submission, data: { hasFeedback: true } });
+  },
 
   async addFile(tx: Transaction, assignmentId: string, sha256: string, content: Uint8Array): Promise<void> {
     if ((await tx.submittedFile.count({ where: { assignmentId, sha256 } })) > 0) return;

@@ -22,7 +22,8 @@ import { drvmRequestOf } from './course-terms.js';
 import { CoursesService } from './courses.service.js';
 import type { SubmittedEntry } from './deadline-loop.js';
 import { feedbackViewOf, storedFeedback } from './feedback.js';
-import { folderEntry, reportEntry, type SeatFolder, seatFolders } from './seat-folders.js';
+import { folderEntry, reportEntry, type SeatFolder } from './seat-folders.js';
+import { findSeat, submissionSeats } from './submission-people.js';
 
 const MAX_ASSIGNMENTS = 100;
 
@@ -76,20 +77,14 @@ export class AssignmentsService {
     const extendedTo = deadlineIn(course, dueAt);
     return this.#change(actor, course, 'extend', { name: assignment.name, dueAt, user }, async (tx) => {
       if (user === undefined) return assignmentRepository.setDeadline(tx, assignment.id, extendedTo);
-      const member = await tx.courseMember.findFirst({
-        where: { courseId: course.id, user: { name: user.toLowerCase() } },
-      });
-      if (!member)
-        throw new DrvsError('NotFound', msg`the course ${course.name} has no member ${user}`, {
-          field: 'user',
-        });
+      const { seat } = findSeat(await submissionSeats(tx, course, assignment), course.name, `user:${user}`);
       if (extendedTo < assignment.dueAt)
         throw new DrvsError(
           'InvalidInput',
           msg`an extension cannot end before ${assignment.dueAt.toISOString()}`,
           { field: 'dueAt' },
         );
-      return assignmentRepository.putSubmission(tx, assignment.id, member.seatId, { extendedTo });
+      return assignmentRepository.putSubmission(tx, assignment.id, seat.id, { extendedTo });
     });
   }
 
@@ -152,7 +147,7 @@ export class AssignmentsService {
       omit: { entries: true },
     });
     const bySeat = new Map(rows.map((row) => [row.seatId, row]));
-    return (await seatFolders(tx, course)).map((seat) => {
+    return (await submissionSeats(tx, course, assignment)).map((seat) => {
       const { extendedTo, takenFor, result = null, feedback } = bySeat.get(seat.id) ?? {};
       const dueAt = extendedTo && extendedTo > assignment.dueAt ? extendedTo : assignment.dueAt;
       const isPending = seat.drvmId !== null && !(takenFor && takenFor >= dueAt);

@@ -90,6 +90,9 @@ export function asTeachersEntry(entry: RosterMatch): RosterMatch {
 /** An invitation sets a password, so a teacher gets none for an account that is more than a student of this course. */
 export async function invitableByTeacher(tx: Transaction, courseId: string): Promise<Set<string>> {
   const others = { none: { courseId: { not: courseId } } };
+  const elsewhere = { OR: [{ seat: null }, { seat: { courseId: { not: courseId } } }] };
+  const { groupId, tenantId } = await tx.course.findUniqueOrThrow({ where: { id: courseId } });
+  const teachers = await tx.courseQuota.findMany({ where: { tenantId } });
   const users = await tx.user.findMany({
     where: {
       createdByCourseId: courseId,
@@ -97,7 +100,10 @@ export async function invitableByTeacher(tx: Transaction, courseId: string): Pro
       restricted: true,
       courses: others,
       staffOf: others,
-      drvms: { none: { OR: [{ seat: null }, { seat: { courseId: { not: courseId } } }] } },
+      drvms: { none: elsewhere },
+      shares: { none: { drvm: elsewhere } },
+      groups: { none: groupId === null ? {} : { groupId: { not: groupId } } },
+      id: { notIn: teachers.map(({ userId }) => userId) },
     },
     select: { id: true },
   });

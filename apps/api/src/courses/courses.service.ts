@@ -9,7 +9,7 @@ import {
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { leaseColumns } from '../drvms/placement/lease-request.js';
-import { credentialRepository } from '../identity/auth/credential.repository.js';
+import { refusalToIssue } from '../identity/auth/credential-guard.js';
 import { LinksService, type NewLink } from '../identity/links/links.service.js';
 import { findTenant } from '../identity/tenants/tenants.service.js';
 import type { Actor } from '../platform/access/actor.js';
@@ -129,22 +129,27 @@ export class CoursesService {
     choose: (members: Member[]) => Member[],
   ): Promise<CourseInvitationsView> {
     return this.database.system(async (tx) => {
-      // Nobody leaves the department or sets a password between the check and the link.
+      // Nobody leaves the department, sets a password or gets a site account between the check and the link.
       await tx.$executeRaw`SELECT FROM app_user
         WHERE id IN (SELECT user_id FROM course_member WHERE course_id = ${id}::uuid
-          UNION SELECT user_id FROM course_staff WHERE course_id = ${id}::uuid) AND password_hash = '' ORDER BY id FOR SHARE`;
+          UNION SELECT user_id FROM course_staff WHERE course_id = ${id}::uuid) AND password_hash = '' ORDER BY id FOR NO KEY UPDATE`;
       const allowed = mayDo(actor, 'course:write') ? null : await invitableByTeacher(tx, id);
-      const invited = choose(await membersOf(tx, id, true)).filter(
+      const waiting = choose(await membersOf(tx, id, true)).filter(
         ({ invitation, isActive, userId }) =>
-          invitation !== 'accepted' && isActive && userId !== actor.userId && allowed?.has(userId) !== false,
+          invitation !== 'accepted' && isActive && userId !== actor.userId,
       );
-      if (invited.length === 0) return { items: [], csv: null };
-      const replaced = invited.filter(({ invitation }) => invitation !== 'none');
-      if (replaced.length > 0)
-        await credentialRepository.revokeLinksOf(tx, ...replaced.map(({ userId }) => userId));
-      const users = invited.map((member) => ({ ...member, id: member.userId, name: member.user, tenantId }));
+      const chosen = await tx.user.findMany({
+        where: { id: { in: waiting.map(({ userId }) => userId) } },
+        orderBy: { name: 'asc' },
+      });
+      const { users = [], refused = [] } = Object.groupBy(chosen, (user) =>
+        allowed?.has(user.id) === false || refusalToIssue(actor, user) ? 'refused' : 'users',
+      );
+      const withheld = refused.map((user) => user.name);
+      if (users.length === 0) return { items: [], csv: null, withheld };
       const links = await this.links.issueAll(
         tx,
+        actor,
         users,
         { purpose: 'invitation', ...how, course: name },
         portalUrl,
@@ -153,13 +158,13 @@ export class CoursesService {
         users: users.map((user) => user.name),
         mail: how.mail,
       });
-      const items = invited.map(({ user, displayName, email }, index) => {
+      const items = users.map(({ name: user, displayName, email }, index) => {
         const { url, mailedTo, expiresAt } = links[index]!;
         return { user, displayName, email, url, mailedTo, expiresAt };
       });
       const unsent = items.filter(({ url }) => url !== null);
       const columns = ['user', 'displayName', 'email', 'url', 'expiresAt'] as const;
-      return { items, csv: unsent.length === 0 ? null : toCsv(unsent, columns) };
+      return { items, csv: unsent.length === 0 ? null : toCsv(unsent, columns), withheld };
     });
   }
 

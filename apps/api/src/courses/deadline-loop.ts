@@ -97,6 +97,7 @@ export class DeadlineLoop extends RecurringService {
     );
     let entries: SubmittedEntry[] = [];
     try {
+      await assignmentRepository.recordAuthors(tx, assignmentId, seatId);
       await this.visits.visit(drvmId, signal, async (call) => {
         entries = await store(tx, assignmentId, folder, call);
       });

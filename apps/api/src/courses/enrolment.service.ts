@@ -127,7 +127,7 @@ export class EnrolmentService {
       });
       const terms = await termsFor(course);
       const plan = await this.#plan(actor, teacher, course, terms, { file, columns });
-      let invitations: CourseImportView['invitations'] = { items: [], csv: null };
+      let invitations: CourseImportView['invitations'] = { items: [], csv: null, withheld: [] };
       if (!dryRun && plan.rows.some(({ place, post }) => place ?? post)) {
         course = await this.#enrol(actor, course, terms, plan);
         await this.#createDrvms(asAdministrator(actor), course, plan);

@@ -39,7 +39,8 @@ export class FeedbackController {
   @Put(FEEDBACK)
   @Endpoint({
     summary: 'Return a comment and files to a student or team',
-    description: 'The files go to /home/feedback/ASSIGNMENT. No linux DRVM is started for that.',
+    description:
+      '`user` is a user name or id, or a folder; write user:NAME or folder:NAME if it is both. The files go to /home/feedback/ASSIGNMENT. No linux DRVM is started for that.',
     response: FeedbackView,
     problems,
     idempotent: true,

@@ -23,7 +23,7 @@ import { DrvmVisits } from './drvm-visits.js';
 import { feedbackFolderOf, feedbackViewOf, type StoredFeedback, storedFeedback } from './feedback.js';
 import { type HandOutRequest, requireDistinctPaths } from './hand-outs.service.js';
 import { type HandedOutFile, isChangedIn, putFile } from './put-file.js';
-import { seatFolders } from './seat-folders.js';
+import { findSeat, submissionSeats } from './submission-people.js';
 
 const MAX_RECEIPTS = 200;
 const DELIVERY_TIMEOUT_MS = 5 * 60_000;
@@ -45,7 +45,7 @@ export class FeedbackService {
     private readonly audit: AuditService,
   ) {}
 
-  /** The caller's own, newest first. Nobody with whom their DRVM is shared sees them. */
+  /** The caller's own, newest first. Nobody with whom their DRVM is shared sees them, and neither does a later teammate. */
   async receipts(actor: Actor): Promise<ReceiptView[]> {
     const person = await this.database.as(actor, personOf);
     const rows = await this.database.unrestricted.$queryRaw<
@@ -54,12 +54,16 @@ export class FeedbackService {
         copy: CollectionView | null;
         feedback: Prisma.JsonValue;
       })[]
-    >`SELECT c.name AS course, a.name AS assignment, s.drvm_id::text AS "drvmId", due AS "dueAt", u.feedback,
+    >`SELECT c.name AS course, a.name AS assignment, s.drvm_id::text AS "drvmId", due AS "dueAt",
+        CASE WHEN w.has_feedback OR s.team IS NULL THEN u.feedback END AS feedback,
         CASE WHEN u.taken_for IS NOT NULL AND u.retry_at IS NULL THEN u.result END AS copy
-      FROM course_member m JOIN course c ON c.id = m.course_id JOIN course_seat s ON s.id = m.seat_id
-        JOIN assignment a ON a.course_id = c.id LEFT JOIN submission u ON u.assignment_id = a.id AND u.seat_id = s.id,
+      FROM course_member m JOIN course c ON c.id = m.course_id JOIN assignment a ON a.course_id = c.id
+        LEFT JOIN submission_author w ON w.assignment_id = a.id AND w.user_id = m.user_id
+        JOIN course_seat s ON s.id = coalesce(w.seat_id, m.seat_id)
+        LEFT JOIN submission u ON u.assignment_id = a.id AND u.seat_id = s.id,
         greatest(a.due_at, u.extended_to) AS due
-      WHERE m.user_id = ${person}::uuid AND (due <= now() OR u.taken_for IS NOT NULL OR u.feedback IS NOT NULL)
+      WHERE m.user_id = ${person}::uuid AND CASE WHEN u.taken_for IS NULL AND u.feedback IS NULL THEN due <= now()
+        ELSE w.user_id IS NOT NULL OR s.team IS NULL END
       ORDER BY due DESC, a.name LIMIT ${MAX_RECEIPTS}`;
     return rows.map((row) => ({
       ...row,
@@ -69,7 +73,7 @@ export class FeedbackService {
   }
 
   /**
-   * @param recipient a user's name, or the folder of a person or team
+   * @param recipient as for `findSeat`
    * @param read called once the actor is known to teach the course
    */
   async give(
@@ -81,14 +85,21 @@ export class FeedbackService {
   ): Promise<FeedbackView> {
     const { course, assignment } = await this.assignments.find(actor, reference, name, 'teach');
     const { unrestricted: tx } = this.database;
-    const seats = await seatFolders(tx, course);
-    const seat =
-      seats.find(({ folder }) => folder === recipient) ??
-      seats.find(({ people }) => people.some(({ user }) => user === recipient.toLowerCase()));
-    if (!seat)
-      throw new DrvsError('NotFound', msg`the course ${course.name} has no member ${recipient}`, {
-        field: 'user',
-      });
+    const { seat, latecomer } = findSeat(
+      await submissionSeats(tx, course, assignment),
+      course.name,
+      recipient,
+    );
+    if (latecomer)
+      throw new DrvsError(
+        'StateConflict',
+        msg`${latecomer.user} joined the team after the deadline of ${assignment.name}`,
+        {
+          field: 'user',
+          hint: msg`Extend their deadline first, or return the feedback to those who did the work: folder:${seat.folder}.`,
+        },
+      );
+    const userIds = seat.people.map(({ userId }) => userId);
     const { comment, files } = await read();
     const where = { assignmentId: assignment.id, seatId: seat.id };
     const give = async (): Promise<FeedbackView> => {
@@ -102,9 +113,12 @@ export class FeedbackService {
         by: actor.name,
         at: new Date().toISOString(),
       };
-      const save = (): Promise<unknown> =>
-        assignmentRepository.putSubmission(tx, assignment.id, seat.id, {
-          feedback: feedback as unknown as Prisma.InputJsonObject,
+      const save = (): Promise<void> =>
+        this.database.system(async (saving) => {
+          await assignmentRepository.putSubmission(saving, assignment.id, seat.id, {
+            feedback: feedback as unknown as Prisma.InputJsonObject,
+          });
+          await assignmentRepository.recordRecipients(saving, where, userIds);
         });
       if (files.length > 0) await this.#deliver(seat.drvmId, feedback, files, save);
       feedback.comment = comment ?? feedback.comment;
@@ -112,6 +126,7 @@ export class FeedbackService {
       await this.audit.record(actor, 'assignment.feedback', `course/${course.name}`, course.tenantId, {
         assignment: assignment.name,
         folder: seat.folder,
+        userIds,
         files: files.length,
       });
       return feedbackViewOf(feedback)!;

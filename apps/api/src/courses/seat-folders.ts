@@ -1,5 +1,6 @@
 /** The layout of a course's archives: a folder for each person or team, and then a report. */
 
+import { suggestName } from '@drvs/input';
 import type { ZipEntry } from '../drvms/files/zip.js';
 import type { Transaction } from '../platform/database/database.js';
 import type { Member } from './course.repository.js';
@@ -19,7 +20,9 @@ export async function seatFolders(
   tx: Transaction,
   course: { id: string; name: string },
 ): Promise<SeatFolder[]> {
-  const members = Map.groupBy(await membersOf(tx, course.id), ({ seatId }) => seatId);
+  const everybody = await membersOf(tx, course.id);
+  const members = Map.groupBy(everybody, ({ seatId }) => seatId);
+  const namesakes = Map.groupBy(everybody, shortNameOf);
   const seats = await tx.courseSeat.findMany({
     where: { courseId: course.id },
     orderBy: { drvmName: 'asc' },
@@ -32,13 +35,17 @@ export async function seatFolders(
     .filter(
       ({ id, drvmId }) => drvmId !== null || members.has(id) || submitted.some(({ seatId }) => seatId === id),
     )
-    .map(({ id, drvmId, drvmName }) => ({
-      id,
-      drvmId,
-      folder: drvmName.slice(course.name.length + 1),
-      people: members.get(id) ?? [],
-    }));
+    .map(({ id, drvmId, drvmName, team }) => {
+      const people = members.get(id) ?? [];
+      const folder = drvmName.slice(course.name.length + 1);
+      // A person's folder must not look like that of a classmate, so it then has the whole user name.
+      const isMisleading = team === null && namesakes.get(folder)?.some(({ seatId }) => seatId !== id);
+      return { id, drvmId, people, folder: (isMisleading && people[0]?.user) || folder };
+    });
 }
+
+/** A user name without its domain, as in the name of a DRVM. */
+export const shortNameOf = ({ user }: Member): string => suggestName(user.split('@')[0]!);
 
 export const folderEntry = (name: string): ZipEntry => ({
   name,

@@ -80,6 +80,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
           FILES: ({ copy }) => String(copy?.files ?? '-'),
           CHANGED: ({ copy }) => String(copy?.changed ?? '-'),
           FEEDBACK: ({ feedback }) => feedback?.at ?? '-',
+          PEOPLE: ({ users }) => users.join(', ') || '-',
           DETAIL: ({ copy }) => copy?.detail ?? '',
         },
         'the course has no students',
@@ -130,7 +131,7 @@ export function registerAssignment(program: Command, shell: Shell): void {
     'return',
     'return a comment and files to a student or team; the files go to /home/feedback/ASSIGNMENT',
   )
-    .argument('<user>', "a user's name, or the folder of a team")
+    .argument('<user>', "a user's name, or the folder of a team; user:NAME or folder:NAME if it is both")
     .argument('[files...]')
     .option('-m, --comment <text>', 'replaces the earlier comment')
     .action(

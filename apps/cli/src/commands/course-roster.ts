@@ -116,7 +116,8 @@ export function registerCourseRoster(course: Command, shell: Shell): void {
     const body = { mail, language, all, users: users.length === 0 ? undefined : users };
     const invitations = await shell.api.post('/courses/{course}/invitations', { course: name, body });
     shell.result(invitations.items, () => '');
-    if (invitations.items.length === 0) printNotice(shell, 'nobody needs an invitation');
+    if (invitations.items.length === 0 && !invitations.withheld?.length)
+      printNotice(shell, 'nobody needs an invitation');
     saveInvitations(shell, name, file, invitations);
   });
 }
@@ -220,8 +221,13 @@ function saveInvitations(
   shell: Shell,
   course: string,
   file: string | null,
-  { items, csv }: CourseInvitationsView,
+  { items, csv, withheld = [] }: CourseInvitationsView,
 ): void {
+  if (withheld.length > 0)
+    printNotice(
+      shell,
+      `not invited, because you cannot change how they sign in: ${withheld.join(', ')}. Ask an administrator; a site account needs a supra-administrator.`,
+    );
   const mailed = items.filter(({ mailedTo }) => mailedTo !== null).length;
   if (mailed > 0) printNotice(shell, `invitations queued for mail: ${mailed}`);
   if (csv === null || file === null) return;

@@ -108,7 +108,7 @@ export function registerUser(program: Command, shell: Shell): void {
       ['State', view.state],
       ['Expires', view.expiresAt ? formatInstant(view.expiresAt) : 'never'],
       ['Two-factor', view.hasTotp ? 'on' : 'off'],
-      ['Single sign-on', view.oidcSubject],
+      ['Single sign-on', view.oidcSubject ?? (view.linksByName ? 'linked at the next sign-in' : null)],
       ['Site account', view.siteAccount],
     ]);
 
@@ -129,6 +129,7 @@ export function registerUser(program: Command, shell: Shell): void {
       '--oidc-subject <issuer|sub>',
       'link the user to this identity at the identity provider; empty to unlink',
     )
+    .option('--keep-tokens', "with --oidc-subject: keep the user's API tokens and SSH keys")
     .option(
       '--site-account <login>',
       "the user's login name in DRVMs with the site's accounts; empty to remove it",
@@ -140,7 +141,8 @@ export function registerUser(program: Command, shell: Shell): void {
     .action(
       async (
         name: string,
-        options: ProfileOptions & ProofOptions & { oidcSubject?: string; siteAccount?: string },
+        options: ProfileOptions &
+          ProofOptions & { oidcSubject?: string; siteAccount?: string; keepTokens?: boolean },
       ) => {
         const body = {
           ...profileOf(options),
@@ -149,9 +151,34 @@ export function registerUser(program: Command, shell: Shell): void {
         };
         if (Object.values(body).every((value) => value === undefined))
           throw usage('nothing to change', 'See `drvs user set --help`.');
-        show(await change(name, body, options));
+        show(await change(name, { ...body, keepTokens: options.keepTokens }, options));
       },
     );
+
+  user
+    .command('allow-link')
+    .description(
+      "link each member to whoever next signs in under the member's name by LDAP or single sign-on",
+    )
+    .argument('<name...>')
+    .option('--cancel', 'withdraw that permission')
+    .option(
+      '--current-password-file <file>',
+      'your current password, for your own account without a terminal',
+    )
+    .action(async (names: string[], options: ProofOptions & { cancel?: boolean }) => {
+      const outcome = options.cancel
+        ? 'will not be linked by name'
+        : 'will be linked at the next campus sign-in';
+      const users: string[] = [];
+      try {
+        for (const name of names)
+          users.push((await change(name, { linksByName: !options.cancel }, options)).name);
+      } finally {
+        if (users.length > 0)
+          shell.result({ users }, () => users.map((name) => `${name} ${outcome}\n`).join(''));
+      }
+    });
 
   for (const [verb, description] of [
     ['disable', "refuse a user's sign-ins and end their sessions and tokens; nothing is deleted"],

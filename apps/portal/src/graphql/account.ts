@@ -46,6 +46,8 @@ export const ProfileQuery = graphql(`
       displayName
       email
       hasTotp
+      oidcSubject
+      linksByName
     }
   }
 `);

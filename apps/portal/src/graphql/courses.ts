@@ -23,6 +23,7 @@ graphql(`
 graphql(`
   fragment InvitationFields on CourseInvitations {
     csv
+    withheld
     items {
       user
       url

@@ -47,6 +47,8 @@ export const PeopleQuery = graphql(`
         state
         expiresAt
         hasTotp
+        oidcSubject
+        linksByName
         siteAccount
         restricted
         needsRestriction

@@ -70,6 +70,9 @@ export const CourseInvitationsView = z.object({
     }),
   ),
   csv: z.string().nullable().describe('The links that were not mailed, as a file for a spreadsheet'),
+  withheld: z
+    .array(z.string())
+    .describe('The users who need a link that the caller may not issue, such as those with a site account'),
 });
 export type CourseInvitationsView = z.infer<typeof CourseInvitationsView>;
 

@@ -17,6 +17,9 @@ export const UserView = z.object({
     .describe('Whether a course created this account unrestricted, and no administrator has decided on it'),
   hasTotp: z.boolean().describe('Whether signing in with the password also takes a one-time code'),
   oidcSubject: z.string().nullable().describe('The linked identity at the identity provider, as ISSUER|SUB'),
+  linksByName: z
+    .boolean()
+    .describe('Whether the next sign-in under this name, by LDAP or single sign-on, links that identity'),
   siteAccount: z.string().nullable().describe("The user's login name in DRVMs with the site's accounts"),
   createdAt: Timestamp,
   generation: z.int(),

@@ -35,8 +35,9 @@ export const userRepository = {
     courseId: string,
   ): Promise<void> {
     await tx.$executeRaw`
-      INSERT INTO app_user (id, name, role, display_name, email, tenant_id, password_hash, restricted, created_by_course_id)
-      SELECT *, ${tenantId}::uuid, ${NO_PASSWORD}::text, true, ${courseId}::uuid FROM json_to_recordset(${JSON.stringify(users)}::json)
+      INSERT INTO app_user (id, name, role, display_name, email, tenant_id, password_hash, restricted, created_by_course_id, links_by_name)
+      SELECT *, ${tenantId}::uuid, ${NO_PASSWORD}::text, true, ${courseId}::uuid, role = 'member'
+      FROM json_to_recordset(${JSON.stringify(users)}::json)
         AS person (id uuid, name text, role text, "displayName" text, email text)`;
   },
 
@@ -57,7 +58,12 @@ export const userRepository = {
     id: string,
     data: { oidcSubject: string; displayName?: string; email?: string },
   ): Promise<UserRow> {
-    return tx.user.update({ where: { id }, data, include: WITH_TENANT });
+    return tx.user.update({ where: { id }, data: { ...data, linksByName: false }, include: WITH_TENANT });
+  },
+
+  /** An invited user is whoever receives the link, who need not be the directory's person of that name. */
+  async stopLinkingByName(tx: Transaction, ids: readonly string[]): Promise<void> {
+    await tx.$executeRaw`UPDATE app_user SET links_by_name = false WHERE id = ANY(${ids}::uuid[]) AND links_by_name`;
   },
 
   /**

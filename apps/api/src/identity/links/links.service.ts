@@ -12,6 +12,7 @@ import { SettingsService } from '../../platform/settings/settings.service.js';
 import { isActive, requireActive } from '../auth/account-state.js';
 import { ANONYMOUS, actorOf } from '../auth/auth.service.js';
 import { credentialRepository } from '../auth/credential.repository.js';
+import { requireMayIssue } from '../auth/credential-guard.js';
 import { hashChosenPassword } from '../auth/password.js';
 import { userRepository } from '../auth/user.repository.js';
 import { administer } from '../users/other-user.js';
@@ -85,13 +86,11 @@ export class LinksService {
     return administer(this.database, actor, reference, instead, async (tx, user) => {
       requireActive(user);
       if (wanted.mail && !hasMail) throw cannotMail('no mail server is configured', 'Set mail.smtp');
-      await credentialRepository.revokeLinksOf(tx, user.id);
-      return this.issue(tx, actor, user, wanted, portalUrl);
+      return this.#issue(tx, actor, user, wanted, portalUrl);
     });
   }
 
-  /** Part of the caller's transaction; the caller has checked that the actor administers the user. */
-  async issue(
+  async #issue(
     tx: Transaction,
     actor: Actor,
     user: User,
@@ -99,16 +98,20 @@ export class LinksService {
     portalUrl: string,
   ): Promise<NewAccountLinkView> {
     if (wanted.mail && user.email === null) throw cannotMail(`${user.name} has no e-mail address`, 'Set one');
-    const [link] = await this.issueAll(tx, [user], wanted, portalUrl);
+    const [link] = await this.issueAll(tx, actor, [user], wanted, portalUrl);
     const { url: _, ...details } = link!;
     await this.audit.append(tx, actor, 'user.link', `user/${user.name}`, user.tenantId, details);
     return link!;
   }
 
-  /** As `issue`, but the caller audits. The link of a user without an address is returned, also with `mail`. */
+  /**
+   * The only source of links. The link of a user without an address is returned, also with `mail`. The caller locks the users, and audits.
+   * @param actor ANONYMOUS for a forgotten password, whose link is mailed and replaces nothing
+   */
   async issueAll(
     tx: Transaction,
-    users: readonly Pick<User, 'id' | 'name' | 'displayName' | 'email' | 'tenantId'>[],
+    actor: Actor,
+    users: readonly User[],
     {
       purpose,
       mail,
@@ -118,6 +121,12 @@ export class LinksService {
     }: NewLink & { course?: string },
     portalUrl: string,
   ): Promise<NewAccountLinkView[]> {
+    if (actor !== ANONYMOUS) {
+      for (const user of users) requireMayIssue(actor, user);
+      const ids = users.map(({ id }) => id);
+      await credentialRepository.revokeLinksOf(tx, ...ids);
+      await userRepository.stopLinkingByName(tx, ids);
+    }
     const expiresAt = new Date(Date.now() + expiresInHours * HOUR_MS);
     const secrets = users.map((user) => ({ user, token: newSecret() }));
     const hashes = secrets.map(({ user, token }) => ({ hash: sha256(token), userId: user.id }));
@@ -170,7 +179,7 @@ export class LinksService {
           return;
         const createdAt = { gt: new Date(Date.now() - HOUR_MS) };
         const recent = await tx.accountLink.count({ where: { userId: id, purpose: 'reset', createdAt } });
-        if (recent < MAX_RESETS_PER_HOUR) await this.issue(tx, ANONYMOUS, user, wanted, portalUrl);
+        if (recent < MAX_RESETS_PER_HOUR) await this.#issue(tx, ANONYMOUS, user, wanted, portalUrl);
       });
     }
   }
@@ -192,7 +201,12 @@ export class LinksService {
       await userRepository.lock(tx, user.id);
       await validLink(tx, token);
       await credentialRepository.useLink(tx, sha256(token));
-      await userRepository.revise(tx, user.id, { passwordHash, hasOwnPassword: true, accountId: null });
+      await userRepository.revise(tx, user.id, {
+        passwordHash,
+        hasOwnPassword: true,
+        accountId: null,
+        linksByName: false,
+      });
       await userRepository.unlinkFrom(tx, user.id, user.email);
       const revokedTokens = await credentialRepository.revokeAllOf(tx, user.id);
       await this.audit.append(tx, actorOf(user), 'user.link.use', `user/${user.name}`, user.tenantId, {

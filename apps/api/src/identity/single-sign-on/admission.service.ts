@@ -7,7 +7,7 @@ import type { Directory } from '../../platform/settings/settings.js';
 import { AuthService } from '../auth/auth.service.js';
 import type { UserRow } from '../auth/user.repository.js';
 import type { ProvenPerson } from './claims.js';
-import { knownPerson, withSiteAccount } from './known-person.js';
+import { knownPerson, unmapFormerHolders, withSiteAccount } from './known-person.js';
 
 const PROVIDER = systemActor('(identity provider)');
 
@@ -24,6 +24,7 @@ export class Admissions {
 
   /** @param source where the sign-in came from, for the audit. @throws DrvsError NotAllowed */
   async admit(person: ProvenPerson, rules: Rules, source: { address: string; by: string }): Promise<UserRow> {
+    if (rules.givesSiteAccounts) await this.#unmapFormerHolders(person);
     try {
       return await this.#admit(person, rules);
     } catch (error) {
@@ -35,6 +36,14 @@ export class Admissions {
         });
       throw error;
     }
+  }
+
+  /** Commits by itself, because the name has passed on even if its new holder is refused. */
+  #unmapFormerHolders(person: ProvenPerson): Promise<void> {
+    return this.database.system(async (tx) => {
+      for (const { name, tenantId } of await unmapFormerHolders(tx, person))
+        await this.audit.append(tx, PROVIDER, 'user.change', `user/${name}`, tenantId, { siteAccount: null });
+    });
   }
 
   async #admit(person: ProvenPerson, { newcomersTo, groups, givesSiteAccounts }: Rules): Promise<UserRow> {

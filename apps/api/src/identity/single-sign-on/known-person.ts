@@ -24,7 +24,7 @@ export interface Admission {
 
 /**
  * The user that this is, with the role that their groups give. Linked once, a user is known by the subject. A name, which
- * a provider may give to another some day, links only a member who is not linked yet and has no second factor.
+ * a provider may give to another some day, is not enough for a link: see `mayLink`.
  * @param newcomersTo the department of those whom no rule matches; null: they need an account already
  * @throws DrvsError NotAllowed with `details.refused`: `unknown`, `taken`, `unnameable` or `inactive`
  */
@@ -62,9 +62,13 @@ export async function knownPerson(
   let user = await userRepository.lock(tx, found.id);
   const changes: Admission['changes'] = [];
   if (user.oidcSubject !== oidcSubject) {
-    const isPrivileged = user.role !== 'member' || hasTotp(user);
-    if (user.oidcSubject !== null || isPrivileged || person.isNameUnverified)
-      throw refused('taken', `${name} is already the name of another user`);
+    if (!(await mayLink(tx, user, person)))
+      throw new DrvsError('NotAllowed', msg`${name} is already the name of another user`, {
+        details: { refused: 'taken' },
+        hint: 'If that user is you, sign in with your DRVS password and allow the link under Your account, or ask an administrator.',
+      });
+    // Whoever handed out the invitation could still set a password with it.
+    await credentialRepository.revokeLinksOf(tx, user.id);
     changes.push('link');
   }
   if (!isActive(user)) throw refused('inactive', `the account ${user.name} is disabled or has expired`);
@@ -92,17 +96,50 @@ export async function knownPerson(
   return { user, changes: refusal ? changes : [...changes, 'role'], refusal };
 }
 
-/** A department's administrator may have made the user, so every other way to sign in as them ends. A mapping that exists stays. */
+/** A link by name needs the choice of the user or an administrator, or an unused invitation for the person's own address. */
+async function mayLink(tx: Transaction, user: UserRow, person: ProvenPerson): Promise<boolean> {
+  if (user.oidcSubject !== null || user.role !== 'member' || person.isNameUnverified) return false;
+  if (user.linksByName) return true;
+  const isUnused = user.passwordHash === NO_PASSWORD && user.accountId === null && !hasTotp(user);
+  if (!isUnused || ![person.email, person.name].some((address) => address === user.email)) return false;
+  const invitation = { userId: user.id, purpose: 'invitation', usedAt: null, revokedAt: null };
+  return (await tx.accountLink.count({ where: invitation })) > 0;
+}
+
+/** Maps the user to the site account of their name in the directory, also after a rename. An administrator's mapping stays. */
 export async function withSiteAccount(
   tx: Transaction,
   admission: Admission,
-  siteAccount: string,
+  name: string,
 ): Promise<Admission> {
   const { user, changes, refusal } = admission;
-  if (refusal || user.siteAccount !== null || !AccountName.safeParse(siteAccount).success) return admission;
-  await credentialRepository.revokeAllOf(tx, user.id);
-  const change = { siteAccount, passwordHash: NO_PASSWORD, accountId: null };
-  return { user: await userRepository.revise(tx, user.id, change), changes: [...changes, 'siteAccount'] };
+  const siteAccount = AccountName.safeParse(name).data ?? null;
+  const isMappedByHand = user.siteAccount !== null && !user.siteAccountFromDirectory;
+  if (refusal || isMappedByHand || user.siteAccount === siteAccount) return admission;
+  if (user.siteAccount === null) {
+    // A department's administrator may have made the user, so every other way to sign in as them ends.
+    await credentialRepository.revokeAllOf(tx, user.id);
+    await userRepository.revise(tx, user.id, { passwordHash: NO_PASSWORD, accountId: null });
+  }
+  return { user: await remap(tx, user.id, siteAccount), changes: [...changes, 'siteAccount'] };
+}
+
+/** The directory has given the name to this person, so other entries lose its site account. @returns their users */
+export async function unmapFormerHolders(
+  tx: Transaction,
+  { name, subject }: ProvenPerson,
+): Promise<UserRow[]> {
+  const where = { siteAccount: name, siteAccountFromDirectory: true, oidcSubject: { not: subject } };
+  const unmapped: UserRow[] = [];
+  for (const { id } of await tx.user.findMany({ where, orderBy: { id: 'asc' } })) {
+    if ((await userRepository.lock(tx, id)).siteAccount === name) unmapped.push(await remap(tx, id, null));
+  }
+  return unmapped;
+}
+
+async function remap(tx: Transaction, userId: string, siteAccount: string | null): Promise<UserRow> {
+  await credentialRepository.endSessions(tx, { userId });
+  return userRepository.revise(tx, userId, { siteAccount, siteAccountFromDirectory: siteAccount !== null });
 }
 
 async function obstacle(

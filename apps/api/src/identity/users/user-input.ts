@@ -69,6 +69,12 @@ export const UserChange = z.strictObject({
     .describe(
       'Links the user to an identity at the identity provider, as ISSUER|SUB, or in the directory, as ldap|UUID; null unlinks',
     ),
+  linksByName: z
+    .boolean()
+    .optional()
+    .describe(
+      "Lets the next sign-in under this member's name, by LDAP or single sign-on, link that identity",
+    ),
   siteAccount: AccountName.nullable()
     .optional()
     .describe("The user's login name in DRVMs with the site's accounts. Only a supra-administrator sets it"),
@@ -76,7 +82,7 @@ export const UserChange = z.strictObject({
     .string()
     .max(MAX_PASSWORD_LENGTH)
     .optional()
-    .describe('Required to set your own password, e-mail address or oidcSubject'),
+    .describe('Required to set your own password, e-mail address, oidcSubject or linksByName'),
   recoveryCode: z
     .string()
     .max(64)
@@ -85,6 +91,6 @@ export const UserChange = z.strictObject({
   keepTokens: z
     .boolean()
     .optional()
-    .describe("A new password revokes the user's tokens unless this is true."),
+    .describe("A new password or a changed oidcSubject revokes the user's tokens unless this is true."),
 });
 export type UserChange = z.infer<typeof UserChange>;

@@ -1,5 +1,6 @@
 import { DrvsError, msg, type Page, type UserView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import type { User } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requireGrantable, requirePermission } from '../../platform/access/permissions.js';
 import { newPassword } from '../../platform/access/secrets.js';
@@ -11,12 +12,12 @@ import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { accountState, isActive } from '../auth/account-state.js';
 import { roleOf } from '../auth/auth.service.js';
 import { credentialRepository } from '../auth/credential.repository.js';
+import { requireMayIssue } from '../auth/credential-guard.js';
 import { hashChosenPassword, hashPassword, NO_PASSWORD } from '../auth/password.js';
 import { findUser, hasTotp, type UserRow, userRepository, WITH_TENANT } from '../auth/user.repository.js';
 import { findTenant } from '../tenants/tenants.service.js';
 import { AccountProof } from './account-proof.js';
 import { requireOwnsNothing } from './department-users.js';
-import { refuseFellow } from './other-user.js';
 import type { NewUser, UserChange } from './user-input.js';
 
 @Injectable()
@@ -61,6 +62,7 @@ export class UsersService {
           displayName: input.displayName,
           email: input.email,
           expiresAt: input.expiresAt,
+          linksByName: passwordHash === NO_PASSWORD && input.role === 'member',
           restricted: input.restricted,
         });
         await this.audit.append(tx, actor, 'user.create', `user/${row.name}`, tenantId, {
@@ -78,7 +80,7 @@ export class UsersService {
     }
   }
 
-  /** A new password, role or tenant ends the user's sessions and tokens, and so does disabling. */
+  /** A new password, role, tenant or linked identity ends the user's sessions and tokens, and so does disabling. */
   async change(
     actor: Actor,
     reference: string,
@@ -100,6 +102,7 @@ export class UsersService {
       if (oidcSubject) await requireUnlinked(tx, oidcSubject, row.id);
       const rights = changesRole(change) ? await this.#newRights(tx, actor, row, change) : {};
       if (restricted) requireRestrictable({ ...row, ...rights });
+      if (change.linksByName) requireLinkableByName({ ...row, ...rights }, change);
       const profile = { displayName, email, disabled, expiresAt, oidcSubject, restricted, siteAccount };
       const decided = restricted !== undefined && { needsRestriction: false };
       const isOwn = row.id === actor.userId;
@@ -109,6 +112,7 @@ export class UsersService {
         ...credentials,
         ...profile,
         ...decided,
+        ...identityColumns(row, change),
       });
       if (!isOwn && changesAccess(row, change)) await userRepository.unlinkFrom(tx, row.id);
       const revokedTokens = await endCredentials(tx, row, after, change);
@@ -116,6 +120,7 @@ export class UsersService {
         role: after.role,
         password: passwordHash === undefined ? 'kept' : 'changed',
         revokedTokens,
+        linksByName: change.linksByName,
         ...profile,
       });
       return viewOf(after);
@@ -129,7 +134,7 @@ export class UsersService {
       requirePermission(actor, 'user:write');
     // An identity that is in an administrators' group would bring that role along.
     if (change.oidcSubject || change.siteAccount !== undefined) requirePermission(actor, 'setting:write');
-    if (changesAccess(user, change)) refuseFellow(actor, user);
+    if (changesAccess(user, change)) requireMayIssue(actor, user);
     if (!isOwn) return;
     if (change.disabled !== undefined || change.expiresAt !== undefined)
       throw new DrvsError('NotAllowed', 'you cannot disable your own account or change its expiry', {
@@ -190,8 +195,43 @@ export class UsersService {
 const changesRole = ({ role, tenant }: UserChange): boolean => role !== undefined || tenant !== undefined;
 
 /** Whether it changes who can sign in: whoever reads the address can have the password reset. */
-const changesAccess = (user: UserRow, { password, email, oidcSubject }: UserChange): boolean =>
+const changesAccess = (user: UserRow, change: UserChange): boolean =>
+  replacesCredential(user, change) || (change.linksByName === true && !user.linksByName);
+
+const replacesCredential = (user: UserRow, { password, email, oidcSubject }: UserChange): boolean =>
   password !== undefined || oidcSubject !== undefined || (email !== undefined && email !== user.email);
+
+const endsLink = (user: UserRow, { oidcSubject }: UserChange): boolean =>
+  user.oidcSubject !== null && oidcSubject !== undefined && oidcSubject !== user.oidcSubject;
+
+/** A user who gets a credential no longer waits for a link, and a site account from the directory ends with its link. */
+function identityColumns(user: UserRow, change: UserChange): Partial<User> {
+  const { password, oidcSubject, siteAccount = null, role = user.role } = change;
+  const keepsWaiting = user.linksByName && password === undefined && !oidcSubject && role === 'member';
+  const isRemapped =
+    change.siteAccount !== undefined || (user.siteAccountFromDirectory && endsLink(user, change));
+  return {
+    linksByName: change.linksByName ?? keepsWaiting,
+    ...(isRemapped && { siteAccount, siteAccountFromDirectory: false }),
+  };
+}
+
+function requireLinkableByName(user: UserRow, { oidcSubject = user.oidcSubject }: UserChange): void {
+  if (user.role !== 'member')
+    throw new DrvsError(
+      'InvalidInput',
+      msg`only members are linked by name, and ${user.name} has the role ${user.role}`,
+      {
+        field: 'linksByName',
+        hint: msg`A supra-administrator can name the identity: \`drvs user set ${user.name} --oidc-subject SUBJECT\`.`,
+      },
+    );
+  if (oidcSubject !== null)
+    throw new DrvsError('StateConflict', msg`${user.name} is already linked to an identity`, {
+      field: 'linksByName',
+      hint: msg`Unlink it first: \`drvs user set ${user.name} --oidc-subject ''\`.`,
+    });
+}
 
 /** @returns how many tokens were revoked */
 async function endCredentials(
@@ -203,16 +243,16 @@ async function endCredentials(
   const userId = before.id;
   // Extending an expired account does not revive its credentials.
   const endsAll = changesRole(change) || !isActive(before) || !isActive(after);
-  if (endsAll || (change.password !== undefined && !change.keepTokens)) {
+  const mayChangeHands = change.password !== undefined || endsLink(before, change);
+  if (endsAll || (mayChangeHands && !change.keepTokens)) {
     const revoked = await credentialRepository.revokeAllOf(tx, userId);
     if (changesRole(change)) await credentialRepository.deleteTokensOf(tx, userId);
     return revoked;
   }
-  if (changesAccess(before, change)) await credentialRepository.revokeLinksOf(tx, userId);
-  if (
-    change.password !== undefined ||
-    (before.oidcSubject !== null && before.oidcSubject !== after.oidcSubject)
-  )
+  const isRemapped = before.siteAccount !== after.siteAccount;
+  // A department's administrator or a teacher may hold a link from before the mapping.
+  if (replacesCredential(before, change) || isRemapped) await credentialRepository.revokeLinksOf(tx, userId);
+  if (mayChangeHands || (isRemapped && before.siteAccount !== null))
     await credentialRepository.endSessions(tx, { userId });
   return 0;
 }
@@ -259,6 +299,7 @@ function viewOf(row: UserRow): UserView {
     needsRestriction: role === 'member' && row.needsRestriction,
     hasTotp: hasTotp(row),
     oidcSubject: row.oidcSubject,
+    linksByName: row.linksByName,
     siteAccount: row.siteAccount,
     createdAt: createdAt.toISOString(),
     generation,

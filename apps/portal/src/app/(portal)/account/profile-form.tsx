@@ -1,8 +1,9 @@
 'use client';
-import { Button, Group, PasswordInput, Text } from '@mantine/core';
+import { Button, Checkbox, Group, PasswordInput, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
+import type { ProfileQuery } from '@/gen/graphql';
 import { ChangeUserMutation } from '@/graphql/departments';
 import { Form } from '@/parts/form';
 import { type Profile, ProfileFields } from '@/parts/profile-fields';
@@ -10,19 +11,23 @@ import { Refusal } from '@/parts/refusal';
 import { Section } from '@/parts/section';
 import { useViewer } from '@/session/session';
 
-export function ProfileForm({ saved, onDone }: { saved: Profile; onDone: () => void }) {
+export function ProfileForm({ saved, onDone }: { saved: ProfileQuery['user']; onDone: () => void }) {
   const t = useTranslations('profile');
   const tLogin = useTranslations('login');
-  const { name } = useViewer();
+  const { name, role } = useViewer();
   const [profile, setProfile] = useState<Profile>({ displayName: saved.displayName, email: saved.email });
+  const [linksByName, setLinksByName] = useState(saved.linksByName);
   const [password, setPassword] = useState('');
   const [isSaved, setSaved] = useState(false);
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
   const changesEmail = (profile.email?.toLowerCase() ?? null) !== (saved.email ?? null);
+  const isLinkable = role === 'member' && !saved.oidcSubject;
+  const link = isLinkable && linksByName !== saved.linksByName && { linksByName };
+  const needsPassword = changesEmail || (link && linksByName);
   const submit = async () => {
     const response = await change({
       name,
-      input: { ...profile, currentPassword: changesEmail ? password : null },
+      input: { ...profile, ...link, currentPassword: needsPassword ? password : null },
     });
     if (response.error) return;
     setPassword('');
@@ -33,7 +38,16 @@ export function ProfileForm({ saved, onDone }: { saved: Profile; onDone: () => v
     <Section title={t('title')}>
       <Form onSubmit={submit} onChange={() => setSaved(false)} maw={420}>
         <ProfileFields profile={profile} onChange={setProfile} />
-        {changesEmail && (
+        {isLinkable && (
+          <Checkbox
+            label={t('linksByName')}
+            name="linksByName"
+            description={t('linksByNameHint', { name })}
+            checked={linksByName}
+            onChange={(event) => setLinksByName(event.currentTarget.checked)}
+          />
+        )}
+        {needsPassword && (
           <PasswordInput
             label={t('confirm')}
             name="currentPassword"

@@ -28,7 +28,7 @@ export function InviteField({
 /** The invitations that were just issued: how many were mailed, and the file with the other links. */
 export function Invitations({
   course,
-  invitations: { items, csv },
+  invitations: { items, csv, withheld },
 }: {
   course: string;
   invitations: InvitationFieldsFragment;
@@ -36,7 +36,10 @@ export function Invitations({
   const t = useTranslations('courses.invitations');
   const moment = useMoment();
   const [first] = items;
-  if (first === undefined) return <Text size="sm">{t('none')}</Text>;
+  const notInvited = withheld.length > 0 && (
+    <Text size="sm">{t('withheld', { names: withheld.join(', ') })}</Text>
+  );
+  if (first === undefined) return notInvited || <Text size="sm">{t('none')}</Text>;
   const mailed = items.filter(({ mailedTo }) => mailedTo).length;
   return (
     <Alert color={csv ? 'yellow' : 'teal'} title={t('title')} role="status">
@@ -45,6 +48,7 @@ export function Invitations({
           {mailed > 0 && t('mailed', { count: mailed })} {csv && t('links', { count: items.length - mailed })}{' '}
           {t('validity', { until: moment(first.expiresAt) })}
         </Text>
+        {notInvited}
         {csv && (
           <Button
             leftSection={<IconDownload size={18} aria-hidden />}

@@ -10,7 +10,15 @@ import { BulkDialog } from '@/parts/lists/bulk-dialog';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import type { Person } from './person-menu';
 
-export type PeopleAction = 'group' | 'expire' | 'restrict' | 'unrestrict' | 'enable' | 'disable' | 'remove';
+export type PeopleAction =
+  | 'group'
+  | 'expire'
+  | 'restrict'
+  | 'unrestrict'
+  | 'allowLink'
+  | 'enable'
+  | 'disable'
+  | 'remove';
 
 export function PeopleBulkDialog({
   action,
@@ -34,6 +42,8 @@ export function PeopleBulkDialog({
     if (action === 'group') return client.mutation(ChangeGroupMutation, { group, input: { add: [name] } });
     if (action === 'restrict' || action === 'unrestrict')
       return client.mutation(ChangeUserMutation, { name, input: { restricted: action === 'restrict' } });
+    if (action === 'allowLink')
+      return client.mutation(ChangeUserMutation, { name, input: { linksByName: true } });
     const input =
       action === 'expire'
         ? { expiresAt: lastDay === '' ? null : endOfDay(lastDay) }

@@ -31,6 +31,7 @@ const ACTIONS: readonly PeopleAction[] = [
   'expire',
   'restrict',
   'unrestrict',
+  'allowLink',
   'enable',
   'disable',
   'remove',

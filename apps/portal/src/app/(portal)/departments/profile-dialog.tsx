@@ -1,5 +1,5 @@
 'use client';
-import { TextInput } from '@mantine/core';
+import { Checkbox, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -9,14 +9,15 @@ import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
 import { type Profile, ProfileFields } from '@/parts/profile-fields';
 import { useViewer } from '@/session/session';
+import type { Person } from './person-menu';
 
-/** Another user's profile and expiry. */
+/** Another user's profile, expiry and campus identity. */
 export function ProfileDialog({
   person,
   onClose,
   onDone,
 }: {
-  person: Profile & { name: string; expiresAt?: string | null; siteAccount?: string | null };
+  person: Person;
   onClose: () => void;
   onDone: () => void;
 }) {
@@ -25,13 +26,20 @@ export function ProfileDialog({
   const [profile, setProfile] = useState<Profile>({ displayName: person.displayName, email: person.email });
   const [lastDay, setLastDay] = useState(dayOf(person.expiresAt));
   const [siteAccount, setSiteAccount] = useState(person.siteAccount ?? '');
+  const [subject, setSubject] = useState(person.oidcSubject ?? '');
+  const [linksByName, setLinksByName] = useState(person.linksByName);
+  const isLinkable = person.role === 'member' && subject === '';
   const { role } = useViewer();
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
   const submit = async () => {
     const expiresAt = lastDay === '' ? null : endOfDay(lastDay);
     const input = lastDay === dayOf(person.expiresAt) ? profile : { ...profile, expiresAt };
     const mapping = siteAccount !== (person.siteAccount ?? '') && { siteAccount: siteAccount || null };
-    if (!(await change({ name: person.name, input: { ...input, ...mapping } })).error) onDone();
+    const link = {
+      ...(subject !== (person.oidcSubject ?? '') && { oidcSubject: subject || null }),
+      ...(isLinkable && linksByName !== person.linksByName && { linksByName }),
+    };
+    if (!(await change({ name: person.name, input: { ...input, ...mapping, ...link } })).error) onDone();
   };
   return (
     <Dialog onClose={onClose} title={tDepartments('editProfileOf', { name: person.name })}>
@@ -54,6 +62,24 @@ export function ProfileDialog({
             readOnly={role !== 'supra-admin'}
             value={siteAccount}
             onChange={(event) => setSiteAccount(event.currentTarget.value.trim())}
+          />
+        )}
+        {(role === 'supra-admin' || !!person.oidcSubject) && (
+          <TextInput
+            label={t('identity')}
+            name="oidcSubject"
+            description={t('identityHint')}
+            value={subject}
+            onChange={(event) => setSubject(event.currentTarget.value.trim())}
+          />
+        )}
+        {isLinkable && (
+          <Checkbox
+            label={t('linksByName')}
+            name="linksByName"
+            description={t('linksByNameHint', { name: person.name })}
+            checked={linksByName}
+            onChange={(event) => setLinksByName(event.currentTarget.checked)}
           />
         )}
         <FormEnd error={error} does={t('save')} isSending={fetching} onClose={onClose} />

@@ -29,7 +29,7 @@ export function FeedbackDialog({
 }): ReactNode {
   const t = useTranslations('courses.feedback');
   const [, give] = useMutation(GiveFeedbackMutation);
-  const [user = ''] = users;
+  const user = `user:${users[0]}`;
   const act = async ({ raw, files }: FormValues): Promise<{ error?: CombinedError }> => {
     const address = `${BASE_PATH}/api/v1/courses/${course}/assignments/${assignment}/feedback/${encodeURIComponent(user)}/files`;
     const error =

@@ -1,0 +1,75 @@
+/** Whose work each submission of an assignment is, and which submission a name means. */
+import { DrvsError, msg } from '@drvs/contracts';
+import type { Assignment } from '../gen/client.js';
+import type { Transaction } from '../platform/database/database.js';
+import type { Member } from './course.repository.js';
+import { type SeatFolder, seatFolders, shortNameOf } from './seat-folders.js';
+
+export interface SubmissionSeat extends SeatFolder {
+  /** Members who joined the team after its deadline, and have no submission. They are not among `people`. */
+  latecomers: Member[];
+}
+
+/** The course's seats, each with the people who did the assignment there, or still can. */
+export async function submissionSeats(
+  tx: Transaction,
+  course: { id: string; name: string },
+  { id: assignmentId, dueAt }: Assignment,
+): Promise<SubmissionSeat[]> {
+  const now = new Date();
+  const seats = await seatFolders(tx, course);
+  const authors = await tx.submissionAuthor.findMany({ where: { assignmentId } });
+  const extended = await tx.submission.findMany({
+    where: { assignmentId, extendedTo: { gt: now } },
+    select: { seatId: true },
+  });
+  const seatOfAuthor = new Map(authors.map(({ userId, seatId }) => [userId, seatId]));
+  const closed = new Set(dueAt > now ? [] : seatOfAuthor.values());
+  for (const { seatId } of extended) closed.delete(seatId);
+  const seatOf = ({ userId, seatId }: Member): string | null =>
+    seatOfAuthor.get(userId) ?? (closed.has(seatId) ? null : seatId);
+  const everybody = seats.flatMap(({ people }) => people).sort((a, b) => a.user.localeCompare(b.user));
+  const bySeat = Map.groupBy(everybody, seatOf);
+  return seats.map((seat) => ({
+    ...seat,
+    people: bySeat.get(seat.id) ?? [],
+    latecomers: seat.people.filter((person) => seatOf(person) === null),
+  }));
+}
+
+/**
+ * @param reference a user's name or id, or a folder; the prefix `user:` or `folder:` says which
+ * @throws DrvsError NotFound; InvalidInput if it could mean several seats
+ */
+export function findSeat(
+  seats: readonly SubmissionSeat[],
+  course: string,
+  reference: string,
+): { seat: SubmissionSeat; latecomer?: Member } {
+  const [, kind, name] = /^(?:(user|folder):)?(.*)$/s.exec(reference.toLowerCase())!;
+  const everybodyIn = ({ people, latecomers }: SubmissionSeat): Member[] => [...people, ...latecomers];
+  const isNamed = ({ user, userId }: Member): boolean =>
+    kind !== 'folder' && (user === name || userId === name);
+  const ofUser = seats.find((seat) => everybodyIn(seat).some(isNamed));
+  const ofFolder = seats.find(({ folder }) => kind !== 'user' && folder === name);
+  if (ofUser && ofFolder && ofFolder !== ofUser && ofFolder.people.length > 0)
+    throw ambiguous(reference, [`user:${name}`, `folder:${name}`]);
+  const seat = ofUser ?? ofFolder;
+  if (seat) return { seat, latecomer: seat.latecomers.find(isNamed) };
+  const namesakes = seats.flatMap(everybodyIn).filter((person) => shortNameOf(person) === name);
+  if (namesakes.length > 1)
+    throw ambiguous(
+      reference,
+      namesakes.map(({ user }) => user),
+    );
+  throw new DrvsError('NotFound', msg`the course ${course} has no member ${name}`, {
+    field: 'user',
+    hint: msg`See \`drvs course show ${course}\`.`,
+  });
+}
+
+const ambiguous = (reference: string, choices: readonly string[]): DrvsError =>
+  new DrvsError('InvalidInput', msg`${reference} could mean several people of the course`, {
+    field: 'user',
+    hint: msg`Give one of these: ${choices.join(', ')}.`,
+  });
