@@ -3,6 +3,9 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { AgentsService } from '../../apps/api/src/drvms/agent-channel/agents.service.js';
 import { accountHolders } from '../../apps/api/src/drvms/people/account-holders.js';
+import { PrimaryService } from '../../apps/api/src/drvms/processes/primary.service.js';
+import { AuthService } from '../../apps/api/src/identity/auth/auth.service.js';
+import { CredentialWatch } from '../../apps/api/src/identity/auth/credential-watch.js';
 import { knownPerson } from '../../apps/api/src/identity/single-sign-on/known-person.js';
 import { newApiToken } from '../../apps/api/src/platform/access/secrets.js';
 import { ApiClient } from '../support/api.js';
@@ -110,6 +113,25 @@ describe('a site account', () => {
     const link = await invite('early');
     (await supra.patch('/users/early', { siteAccount: 'early' })).expect(200);
     expect((await use(link)).body.details).toEqual({ reason: 'revoked' });
+  });
+
+  test("ends a token's open connection when the mapping is removed", async () => {
+    const { app } = site.api;
+    await addUser('gone');
+    (await supra.patch('/users/gone', { siteAccount: 'gone' })).expect(200);
+    const { id } = await db().drvm.create({
+      data: { tenantId: site.tenantId, name: 'homes', state: 'stopped', request: { accounts: 'site' } },
+    });
+    const credentials = { authorization: `Bearer ${(await clientOf('gone')).token}` };
+    const admitted = await app.get(AuthService).authenticate(credentials);
+    await app.get(PrimaryService).find(admitted.actor, id, 'use');
+    const reasons = [];
+    const unwatch = app
+      .get(CredentialWatch)
+      .watch(credentials, admitted, ({ message }) => reasons.push(message));
+    (await supra.patch('/users/gone', { siteAccount: null })).expect(200);
+    await until('the connection ends', async () => reasons.length > 0).finally(unwatch);
+    expect(reasons[0]).toBe('your site account was changed or removed');
   });
 
   test('signs its user out when the mapping is corrected', async () => {
