@@ -1,23 +1,8 @@
-import { Deadline } from '@drvs/drvmm-core/async';
 import type { JobDeps } from './job-deps.js';
 import { elapsedMsOf, hasEnded, type Job } from './job-record.js';
 import { formatDuration } from './times.js';
 
 export type MailDeps = JobDeps<'spec' | 'emit' | 'peers'>;
-
-/** As many as the API sends to one address. More would only crowd the DRVM's other events out on their way there. */
-const MAX_MAILS_PER_HOUR = 200;
-
-export class MailRate {
-  readonly #hours = new Map<string, { end: Deadline; count: number }>();
-
-  /** Counts a message to the person. @returns whether it may be sent */
-  take(user: string): boolean {
-    if (this.#hours.get(user)?.end.hasPassed !== false)
-      this.#hours.set(user, { end: new Deadline(3_600_000), count: 0 });
-    return ++this.#hours.get(user)!.count <= MAX_MAILS_PER_HOUR;
-  }
-}
 
 /** Asks the API to mail the job's person, if `--mail-type` says so. An array counts as one job unless that has ARRAY_TASKS. */
 export function mailAbout(
