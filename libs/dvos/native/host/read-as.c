@@ -3,24 +3,15 @@
  * Opens a regular file as a task would: below its root and with its ids. Prints the file, or its size and version.
  */
 #define _GNU_SOURCE
+#include "become.h"
+
 #include <err.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-enum { MAX_IDS = 256 };
-
-static void become(char *list) {
-  gid_t ids[MAX_IDS];
-  size_t count = 0;
-  for (char *next = list; next && count < MAX_IDS; next = *next ? next + 1 : NULL) ids[count++] = strtoul(next, &next, 10);
-  if (count < 2 || ids[0] == 0) errx(1, "the ids are malformed");
-  if (setgroups(count - 2, ids + 2) < 0 || setgid(ids[1]) < 0 || setuid(ids[0]) < 0) err(1, "cannot change the user");
-}
 
 static void print(int file) {
   static char bytes[1 << 20];

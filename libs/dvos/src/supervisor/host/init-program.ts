@@ -66,6 +66,7 @@ export function hostProgramFolder(): Promise<string> {
     await compile(join(folder, 'drvs-revalidate'), ['-static', source('revalidate.c')]);
     await compile(join(folder, 'drvs-inodes'), ['-static', source('inodes.c')]);
     await compile(join(folder, 'drvs-read-as'), ['-static', '-Werror', source('read-as.c')]);
+    await compile(join(folder, 'drvs-file-calls'), ['-static', source('file-calls.c')]);
     // CRIU loads every `.so` in this folder as a plugin.
     await compile(join(folder, 'criu-preload'), [
       '-shared',
