@@ -4,6 +4,7 @@ import { addPerson, rest, SLOW_MS, setUpSite } from './interactive/site.js';
 import { accountTests, conversionTests } from './people/accounts.js';
 import { containerTests } from './people/containers.js';
 import { diskTests } from './people/disks.js';
+import { convertedFileTests, fileTests, refusedConversionTests } from './people/files.js';
 import { guardTests } from './people/guards.js';
 import { retirementTests } from './people/identity-changes.js';
 import { policyTests } from './people/policy.js';
@@ -13,6 +14,7 @@ import { siteAccountTests } from './people/site-accounts.js';
 
 describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
   describeWith(
+    'acl',
     'ssh',
     'curl',
     'busybox',
@@ -26,13 +28,16 @@ describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
       await rest('PUT', 'drvms/lab/owner', { owner: 'carla' });
       for (const name of ['ana', 'beto']) await rest('PUT', `drvms/lab/shares/${name}`, { access: 'use' });
     }, SLOW_MS);
+    describe('a refused conversion', refusedConversionTests);
     describe('its conversion', conversionTests);
+    describe('the converted /home', convertedFileTests);
     describe('its guards', guardTests);
     describe('privacy', privacyTests);
     describe('its jobs', queueTests);
     describe('its queue', policyTests);
     describe('its disks', diskTests);
     describe('apptainer', containerTests);
+    describe('its files', fileTests);
     describe('an account', accountTests);
     describe('a retired account', retirementTests);
     describe('and then with the site’s accounts', siteAccountTests);

@@ -9,6 +9,12 @@ export const MAX_ARCHIVE_PATH_LENGTH = 16_384;
 
 const Count = z.int().min(0);
 
+/** A POSIX ACL as `getfacl -n` prints it, with commas between its entries. Linux allows 8,191 of them. */
+const Acl = z
+  .string()
+  .max(180_000)
+  .regex(/^(((user|group):\d{0,10}|mask:|other:):[r-][w-][x-](,(?!$)|$))+$/);
+
 /** One name of a DRVM's file tree. A directory comes before its content, a file before its hard links. */
 export const ArchiveEntry = z.object({
   /** Relative to the root, which is the empty path. */
@@ -23,8 +29,15 @@ export const ArchiveEntry = z.object({
   modifiedMs: Count,
   /** Nanoseconds beyond `modifiedMs`. */
   modifiedNanos: Count.max(999_999),
+  /** Only DRVMs with personal accounts store ACLs. */
+  acl: Acl.optional(),
+  defaultAcl: Acl.optional(),
 });
 export type ArchiveEntry = z.infer<typeof ArchiveEntry>;
+
+/** What an entry adds to the size of a batch, besides its data. */
+export const textLengthOf = ({ path, target, acl = '', defaultAcl = '' }: ArchiveEntry): number =>
+  path.length + target.length + acl.length + defaultAcl.length;
 
 /** A range of an entry's data. The bytes of a batch's pieces follow one another in its body. */
 const ArchivePiece = z.object({ entry: ArchiveEntry, offset: Count, length: Count });
@@ -68,7 +81,11 @@ export const ArchiveMethods = {
     params: ArchiveTotals.extend({ dataBytes: Count, localBytes: Count, node: z.string() }),
     result: z.object({ refusal: Refusal.optional() }),
   },
-  'archive.beginImport': { params: Session.extend(ArchiveTotals.shape), result: z.object({}) },
+  /** `isOwn`: the backup was made of this DRVM. */
+  'archive.beginImport': {
+    params: Session.extend({ ...ArchiveTotals.shape, isOwn: z.boolean().optional() }),
+    result: z.object({}),
+  },
   'archive.write': { params: Session.extend({ pieces: Pieces }), result: z.object({}) },
   /** Replaces all files with those that were written, atomically and durably. */
   'archive.commitImport': { params: Session, result: z.object({}) },

@@ -4,7 +4,7 @@ import { ArchiveMethods } from './backups.js';
 import { AllowedSources, CampusAddress } from './campus-address.js';
 import { LinkTicket } from './direct-link.js';
 import { DvosKind } from './dvos.js';
-import { FileTreeMethods } from './file-tree.js';
+import { FileTreeMethods, UploadTarget } from './file-tree.js';
 import { JobCounts, JobMethods } from './job-queue.js';
 import { LinuxSpec } from './linux.js';
 import { MoveCheck } from './linux-checkpoint.js';
@@ -603,6 +603,7 @@ export const ContainerMethods = {
       mustExist: z.boolean().optional(),
       parents: z.boolean().default(false),
       mode: z.int().default(0o644),
+      draftOf: UploadTarget.optional(),
     }),
     result: z.object({ size: z.number() }),
   },
@@ -655,11 +656,16 @@ export const ContainerMethods = {
       to: z.string(),
       /** `from` is a new version of the file `to`, and takes this over from it. */
       keep: z.enum(['owner', 'owner-and-mode']).optional(),
+      draftOf: UploadTarget.optional(),
     }),
     result: z.object({}),
   },
   'file.remove': {
-    params: z.object({ path: z.string(), recursive: z.boolean().default(false) }),
+    params: z.object({
+      path: z.string(),
+      recursive: z.boolean().default(false),
+      draftOf: UploadTarget.optional(),
+    }),
     result: z.object({}),
   },
 } as const;

@@ -19,6 +19,17 @@ export const RelativePath = Text.refine(
   'must be a relative path without ".", ".." or empty components',
 );
 
+export const ModeRule = z
+  .enum(['exact', 'copy', 'default'])
+  .describe(
+    'How modes apply in a DRVM with personal accounts. `exact`: as with `chmod`. `copy`: as with `cp`, what exists keeps its mode, and the umask or a default ACL narrows that of a new file. `default`: as `copy`, from 666 for files and 777 for directories',
+  );
+export type ModeRule = z.infer<typeof ModeRule>;
+
+/** The file that a draft becomes. With personal accounts, the container keeps such a draft in a private place. */
+export const UploadTarget = z.object({ path: z.string(), mode: z.int(), modes: ModeRule });
+export type UploadTarget = z.infer<typeof UploadTarget>;
+
 export const TreeEntry = z.object({
   path: RelativePath,
   /** `special`: a device, /proc or a host folder. It is listed but cannot be copied. */
@@ -30,6 +41,8 @@ export const TreeEntry = z.object({
   /** The file's content is the next `size` bytes of the batch. Without it, a write only sets the mode and time. */
   inline: z.boolean().default(false),
   target: Text.optional(),
+  /** With the rule `copy`: this copy has created and filled the directory, whose owner now loses the permissions that `mode` lacks. */
+  isCreated: z.boolean().optional(),
 });
 export type TreeEntry = z.infer<typeof TreeEntry>;
 
@@ -86,6 +99,9 @@ export const FileTreeMethods = {
     /** `changed`, in a storage pool: the files with a later inode change time, which no guest can set. */
     result: TreePage.extend({ changed: z.array(RelativePath).optional() }),
   },
-  /** (home) Creates or replaces entries below a directory, never through a link. Idempotent. */
-  'file.writeTree': { params: TreeBatch.extend({ path: z.string() }), result: z.object({}) },
+  /** (home) Creates or replaces entries below a directory. Idempotent. Only with personal accounts is a link to a file followed. */
+  'file.writeTree': {
+    params: TreeBatch.extend({ path: z.string(), modes: ModeRule.optional() }),
+    result: z.object({}),
+  },
 } as const;

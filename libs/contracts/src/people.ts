@@ -14,6 +14,8 @@ export const AccountName = z.string().regex(/^\w[\w.+@-]{0,199}$/);
 
 /** Lower ids are the system's. */
 export const FIRST_SITE_UID = 1_000;
+/** `users`, the only system group that people keep: others, such as `disk`, are rights on the node. */
+export const USERS_GID = 100;
 export const NOBODY_UID = 65_534;
 
 /** The user of a task. A personal account has the group `TASK_UID`. */
@@ -40,7 +42,11 @@ export const Asker = z.object({
 export type Asker = z.infer<typeof Asker>;
 
 /** An account with the id of its person, which is null once it is retired. */
-export const StoredAccount = TaskAccount.extend({ personId: z.string().max(100).nullable() });
+export const StoredAccount = TaskAccount.extend({
+  personId: z.string().max(100).nullable(),
+  /** Those who had it before a transfer or its retirement. Unknown for an account that release 0.4.0 created. */
+  formerPersonIds: z.array(z.string().max(100)).optional(),
+});
 export type StoredAccount = z.infer<typeof StoredAccount>;
 
 export const AccountView = z
@@ -62,6 +68,15 @@ export const AccountAction = z
     '`retire` renames the account and its home to NAME.UID. `transfer` gives both to the user who has that name now',
   );
 export type AccountAction = z.infer<typeof AccountAction>;
+
+/** The method of `pool.callFiles` that moves the shared account's files to the group's folder. */
+export const HomeConversion = {
+  method: 'home.convert',
+  /** `mayRefuse`: the DRVM can still keep its shared account, so a path that cannot stay valid is an error. */
+  params: z.object({ number: z.int().min(0), mayRefuse: z.boolean().default(false) }),
+  /** The `reason` of an error after which all files are in their former places. */
+  undone: 'conversion-undone',
+} as const;
 
 export const PeopleMethods = {
   'account.list': { params: z.object({}), result: z.array(StoredAccount) },

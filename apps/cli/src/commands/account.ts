@@ -2,6 +2,9 @@ import { AccountAction, DrvmView, SHARED_FOLDER } from '@drvs/contracts';
 import { Command } from 'commander';
 import { Shell } from '../shell.js';
 
+/** The API responds when it has visited every file, which may take an hour. */
+const CONVERSION_MS = 3_660_000;
+
 const ACTIONS: Record<AccountAction, string> = {
   retire: 'free a name: its account and home are renamed to NAME.UID, and its sessions end',
   transfer: 'give an account and its home to the user who has its name now; its sessions end',
@@ -70,7 +73,11 @@ async function convert(shell: Shell, drvm: string, isSure: boolean | undefined):
   );
   if (mustStop) await shell.ended(await api.post('/drvms/{drvm}/stop', { drvm }), true);
   try {
-    await api.put('/drvms/{drvm}/accounts', { drvm, body: { accounts: 'personal' } });
+    await api.put('/drvms/{drvm}/accounts', {
+      drvm,
+      body: { accounts: 'personal' },
+      silenceMs: CONVERSION_MS,
+    });
   } finally {
     if (mustStop) await shell.ended(await api.post('/drvms/{drvm}/start', { drvm }), true);
   }

@@ -33,34 +33,51 @@ export function registerCopy(program: Command, shell: Shell): void {
     )
     .usage('[options] <source>... <target>')
     .option('-r, --recursive', 'copy directories recursively')
+    .option(
+      '-p, --preserve',
+      'set the exact modes also with personal accounts, where they otherwise end as with cp',
+    )
     .option('--zip', 'download one directory of a DRVM as a ZIP archive')
-    .action(async (first: string, rest: string[], options: { recursive?: boolean; zip?: boolean }) => {
-      const typed = [first, ...rest.slice(0, -1)];
-      const target = parsePlace(rest.at(-1)!);
-      const drvm = drvmOf(typed.map(parsePlace), target);
-      if (options.zip && (typed.length > 1 || target.drvm !== null))
-        throw usage('--zip needs one source in a DRVM', 'Write drvs cp --zip DRVM:/directory FILE.zip.');
-      const abort = new AbortController();
-      const transfer = new Transfer(shell, shell.api, drvm, options.recursive === true, abort.signal);
-      using _ = shell.interrupts.take((_signal, count) =>
-        count === 1 ? abort.abort(new Exit(EXIT_INTERRUPTED)) : shell.exit(EXIT_INTERRUPTED),
-      );
-      try {
-        if (options.zip) await copyArchive(transfer, parsePlace(first).path, target.path);
-        else if (typed.length === 1) await copy(transfer, first, target);
-        else await copySeveral(transfer, typed, target);
-      } catch (error) {
-        abort.signal.throwIfAborted();
-        throw explained(error);
-      } finally {
-        transfer.progress.clear();
-      }
-      transfer.assertComplete();
-      if (target.path === '-' && target.drvm === null) return;
-      shell.result(transfer.counts, ({ files, links, bytes }) =>
-        files + links === 1 ? '' : `${files} files, ${formatBytes(bytes)}\n`,
-      );
-    });
+    .action(
+      async (
+        first: string,
+        rest: string[],
+        options: { recursive?: boolean; zip?: boolean; preserve?: boolean },
+      ) => {
+        const typed = [first, ...rest.slice(0, -1)];
+        const target = parsePlace(rest.at(-1)!);
+        const drvm = drvmOf(typed.map(parsePlace), target);
+        if (options.zip && (typed.length > 1 || target.drvm !== null))
+          throw usage('--zip needs one source in a DRVM', 'Write drvs cp --zip DRVM:/directory FILE.zip.');
+        const abort = new AbortController();
+        const transfer = new Transfer(
+          shell,
+          shell.api,
+          drvm,
+          options.recursive === true,
+          abort.signal,
+          options.preserve ? 'exact' : 'copy',
+        );
+        using _ = shell.interrupts.take((_signal, count) =>
+          count === 1 ? abort.abort(new Exit(EXIT_INTERRUPTED)) : shell.exit(EXIT_INTERRUPTED),
+        );
+        try {
+          if (options.zip) await copyArchive(transfer, parsePlace(first).path, target.path);
+          else if (typed.length === 1) await copy(transfer, first, target);
+          else await copySeveral(transfer, typed, target);
+        } catch (error) {
+          abort.signal.throwIfAborted();
+          throw explained(error);
+        } finally {
+          transfer.progress.clear();
+        }
+        transfer.assertComplete();
+        if (target.path === '-' && target.drvm === null) return;
+        shell.result(transfer.counts, ({ files, links, bytes }) =>
+          files + links === 1 ? '' : `${files} files, ${formatBytes(bytes)}\n`,
+        );
+      },
+    );
 }
 
 /** The one DRVM that has either all the sources or the target. */

@@ -16,8 +16,10 @@ import { posix } from 'node:path';
 import { Readable } from 'node:stream';
 import { encodeFrame, TREE_BATCH_BYTES, TreeBatchBuilder, type TreeEntry } from '@drvs/contracts';
 import { statInside } from '../api/upload.js';
-import { Failure } from '../failure.js';
+import { bodyOf, Failure } from '../failure.js';
 import { copiedMode, nameOf, type Transfer } from './transfer.js';
+
+const OWNER_BITS = 0o700;
 
 export async function copyIn(transfer: Transfer, source: string, target: string): Promise<void> {
   const { api, drvm, signal } = transfer;
@@ -48,6 +50,8 @@ function statSource(path: string): Stats {
 
 class TreeUpload {
   #batch = new TreeBatchBuilder();
+  /** The entries that the DRVM's permissions have refused. What is below them is skipped. */
+  readonly #denied = new Set<string>();
 
   constructor(
     private readonly transfer: Transfer,
@@ -55,6 +59,7 @@ class TreeUpload {
   ) {}
 
   async add(local: string, path: string, stats: Stats): Promise<void> {
+    if (this.#isDenied(path)) return;
     const kind = stats.isDirectory() ? 'directory' : stats.isSymbolicLink() ? 'symlink' : 'file';
     const entry = {
       path,
@@ -64,10 +69,11 @@ class TreeUpload {
       size: 0,
     } as const;
     if (kind === 'directory') {
-      await this.#push(entry);
+      const isCreated = (entry.mode & OWNER_BITS) !== OWNER_BITS && (await this.#isMissing(path));
+      await this.#push({ ...entry, mode: entry.mode | OWNER_BITS });
       await this.addContents(local, `${path}/`);
-      // Again, because filling the directory has changed its time.
-      await this.#push(entry);
+      // Again, because filling the directory has changed its time, and needed write access.
+      await this.#push({ ...entry, ...(isCreated && { isCreated }) });
     } else if (kind === 'symlink') {
       const target = this.#reading(local, () => textOf(readlinkSync(local, 'buffer')));
       if (target === null) return;
@@ -79,7 +85,7 @@ class TreeUpload {
       await this.#push(entry, content);
       this.transfer.copied(content.length);
     } else if (this.#reading(local, () => accessSync(local, constants.R_OK)) !== null) {
-      await this.#stream(local, entry, stats);
+      await this.#stream(local, entry, stats).catch((error: unknown) => this.#noteDenied(error, [path]));
     }
   }
 
@@ -99,17 +105,47 @@ class TreeUpload {
     const { entries, contents } = this.#batch;
     if (entries.length === 0) return;
     this.#batch = new TreeBatchBuilder();
-    const { api, drvm, signal } = this.transfer;
+    const { api, drvm, signal, modes } = this.transfer;
     const body = Buffer.concat([encodeFrame({ entries }), ...contents]);
-    await api.put('/drvms/{drvm}/files/tree', {
-      drvm,
-      query: { path: this.root },
-      bytes: () => body,
-      signal,
-    });
+    await api
+      .put('/drvms/{drvm}/files/tree', {
+        drvm,
+        query: { path: this.root, modes },
+        bytes: () => body,
+        signal,
+      })
+      .catch((error: unknown) => this.#noteDenied(error));
+  }
+
+  /** As with cp, an entry that may not be written does not stop the others. */
+  #noteDenied(error: unknown, paths?: string[]): void {
+    const { details } = bodyOf(error);
+    const denied = (details?.denied as string[] | undefined) ?? paths;
+    if (!this.transfer.isRecursive || details?.reason !== 'permission-denied' || !denied) throw error;
+    for (const path of denied) {
+      this.#denied.add(path);
+      this.transfer.failed(posix.join(this.root, path), 'permission denied');
+    }
+  }
+
+  #isDenied(path: string): boolean {
+    if (this.#denied.size === 0 || path === '.') return false;
+    return this.#denied.has(path) || this.#isDenied(posix.dirname(path));
+  }
+
+  /** What else is wrong with the path is left for the write to report. */
+  async #isMissing(path: string): Promise<boolean> {
+    const { api, drvm } = this.transfer;
+    try {
+      return (await statInside(api, drvm, posix.join(this.root, path))) === null;
+    } catch (error) {
+      if (['NotAllowed', 'InvalidInput'].includes(bodyOf(error).code)) return false;
+      throw error;
+    }
   }
 
   async #push(entry: Omit<TreeEntry, 'inline'>, content?: Buffer): Promise<void> {
+    if (this.#isDenied(entry.path)) return;
     this.#batch.add(entry, content);
     if (this.#batch.isFull) await this.flush();
   }
@@ -117,10 +153,11 @@ class TreeUpload {
   async #stream(local: string, entry: Omit<TreeEntry, 'inline'>, stats: Stats): Promise<void> {
     // After this, the directories above the file exist and are not links.
     await this.flush();
-    const { api, drvm, signal } = this.transfer;
+    if (this.#isDenied(entry.path)) return;
+    const { api, drvm, signal, modes } = this.transfer;
     const { size } = await api.put('/drvms/{drvm}/files/content', {
       drvm,
-      query: { path: posix.join(this.root, entry.path), mode: entry.mode.toString(8) },
+      query: { path: posix.join(this.root, entry.path), mode: entry.mode.toString(8), modes },
       bytes: () =>
         Readable.from(
           this.transfer.withProgress(

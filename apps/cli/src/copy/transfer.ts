@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import type { ModeRule } from '@drvs/contracts';
 import type { ApiClient } from '../api/client.js';
 import { Failure, usage } from '../failure.js';
 import type { Progress } from '../output/progress.js';
@@ -17,6 +18,7 @@ export class Transfer {
     readonly drvm: string,
     readonly isRecursive: boolean,
     readonly signal: AbortSignal,
+    readonly modes: ModeRule = 'copy',
   ) {
     this.progress = shell.progress();
   }

@@ -41,6 +41,21 @@ const batchOf = ({ body = Buffer.alloc(0), ...entry }) => ({
 const packed = (batches) => buffer(toTar(Readable.from(batches)));
 const unpacked = (bytes: Buffer) => Array.fromAsync(fromTar(Readable.from([bytes])));
 
+describe('The ACLs of a backup', () => {
+  const acl = 'user::rwx,user:2001:r-x,group::---,mask::r-x,other::---';
+  const through = async (acls) =>
+    unpacked(await packed([batchOf({ path: 'd', kind: 'directory', ...acls })]));
+
+  it('are stored in its tar archive', async () => {
+    const acls = { acl, defaultAcl: acl.replace('2001', '2002') };
+    expect(await through(acls)).toMatchObject([{ pieces: [{ entry: acls }] }]);
+  });
+
+  it.each([`${acl},`, 'user:ana:rwx', 'mask:1:rwx'])('cannot be %s', (acl) =>
+    expect(through({ acl })).rejects.toThrow('must match pattern'),
+  );
+});
+
 describe('The tar archive of a backup', () => {
   const text = fc
     .string({ unit: 'binary', minLength: 1, maxLength: 300, size: 'max' })

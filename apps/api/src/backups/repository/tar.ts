@@ -7,6 +7,7 @@ import {
   type ArchiveBatch,
   ArchiveEntry,
   type ArchivePiece,
+  textLengthOf,
 } from '@drvs/contracts';
 import { extract, type Header, pack } from 'tar-stream';
 
@@ -14,6 +15,8 @@ import { extract, type Header, pack } from 'tar-stream';
 const MODE_IS_GIVEN = 0o100000;
 /** Smaller chunks, headers above all, are joined: each write to restic is a system call. */
 const MIN_CHUNK_BYTES = 64 * 1024;
+/** The keywords that `tar --acls` reads. */
+const [ACL, DEFAULT_ACL] = ['SCHILY.acl.access', 'SCHILY.acl.default'];
 
 export async function* toTar(batches: AsyncIterable<ArchiveBatch>): AsyncGenerator<Uint8Array> {
   const tar = pack();
@@ -66,7 +69,7 @@ export async function* fromTar(data: Readable): AsyncGenerator<ArchiveBatch> {
   const add = (entry: ArchiveEntry, offset: number, chunk: Uint8Array): boolean => {
     pieces.push({ entry, offset, length: chunk.length });
     chunks.push(chunk);
-    bytes += chunk.length + entry.path.length + entry.target.length;
+    bytes += chunk.length + textLengthOf(entry);
     return bytes >= ARCHIVE_BATCH_BYTES || pieces.length === ARCHIVE_BATCH_PIECES;
   };
   const take = (): ArchiveBatch => {
@@ -100,6 +103,8 @@ function headerOf({
   gid,
   modifiedMs,
   modifiedNanos,
+  acl,
+  defaultAcl,
 }: ArchiveEntry): Partial<Header> & { name: string } {
   const nanos = String((modifiedMs % 1_000) * 1_000_000 + modifiedNanos).padStart(9, '0');
   return {
@@ -109,12 +114,24 @@ function headerOf({
     size,
     mode: mode | MODE_IS_GIVEN,
     mtime: new Date(modifiedMs),
-    pax: { uid, gid, mtime: `${Math.floor(modifiedMs / 1_000)}.${nanos}` },
+    pax: {
+      uid,
+      gid,
+      mtime: `${Math.floor(modifiedMs / 1_000)}.${nanos}`,
+      ...(acl && { [ACL]: acl }),
+      ...(defaultAcl && { [DEFAULT_ACL]: defaultAcl }),
+    },
   };
 }
 
 function entryOf({ name, type, linkname, size, mode, pax }: Header): ArchiveEntry {
-  const { uid, gid, mtime = '' } = (pax ?? {}) as Record<string, string>;
+  const {
+    uid,
+    gid,
+    mtime = '',
+    [ACL]: acl,
+    [DEFAULT_ACL]: defaultAcl,
+  } = (pax ?? {}) as Record<string, string>;
   const [seconds = Number.NaN, nanos = 0] = mtime.split('.').map(Number);
   return ArchiveEntry.parse({
     path: name.slice('./'.length),
@@ -126,5 +143,7 @@ function entryOf({ name, type, linkname, size, mode, pax }: Header): ArchiveEntr
     gid: Number(gid),
     modifiedMs: seconds * 1_000 + Math.floor(nanos / 1_000_000),
     modifiedNanos: nanos % 1_000_000,
+    ...(acl && { acl }),
+    ...(defaultAcl && { defaultAcl }),
   });
 }

@@ -1,8 +1,8 @@
 /** Moves a DRVM's files between its primary container and the API. */
 import { randomUUID } from 'node:crypto';
-import type { ArchiveBatch, ArchiveTotals } from '@drvs/contracts';
+import type { ArchiveBatch } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
-import type { ArchiveSource } from '../repository/stored-backup.js';
+import type { ArchiveSource, Manifest } from '../repository/stored-backup.js';
 
 /** Batches requested ahead, so that the node reads while restic works. */
 const READ_AHEAD = 8;
@@ -57,12 +57,17 @@ export async function exportFiles<T>(
 /** Replaces all files with those that `produce` writes, if it succeeds. */
 export async function importFiles(
   { agent, drvmId, signal }: Primary,
-  { files, bytes }: ArchiveTotals,
+  { files, bytes, drvm }: Pick<Manifest, 'files' | 'bytes' | 'drvm'>,
   produce: (write: (batch: ArchiveBatch) => Promise<unknown>) => Promise<void>,
 ): Promise<void> {
   const session = randomUUID();
   const options = { signal, timeoutMs: CALL_TIMEOUT_MS };
-  await agent.callContainer(drvmId, 'archive.beginImport', { session, files, bytes }, options);
+  await agent.callContainer(
+    drvmId,
+    'archive.beginImport',
+    { session, files, bytes, isOwn: drvm?.id === drvmId },
+    options,
+  );
   await produce(({ pieces, body }) =>
     agent.callContainer(drvmId, 'archive.write', { session, pieces }, { ...options, body }),
   );

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { encodeFrame, RelativePath, TREE_BATCH_BYTES } from '@drvs/contracts';
+import { encodeFrame, ModeRule, RelativePath, TREE_BATCH_BYTES } from '@drvs/contracts';
 import { Get, Param, Put, Req, Res } from '@nestjs/common';
 import { ApiConsumes } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -27,6 +27,7 @@ const Root = z.object({
 });
 const WriteQuery = Root.extend({
   keepModes: z.stringbool().default(false).describe('Files and directories that exist keep their modes'),
+  modes: ModeRule.optional(),
 });
 const ArchiveQuery = Root.extend({
   check: z
@@ -85,17 +86,17 @@ export class FileTreeController {
   @ApiConsumes(OCTET_STREAM)
   @Endpoint({
     summary: 'Write a batch of files, directories and links',
-    description: `${FORMAT} The body has at most 3 MiB. A file that is not inline must exist, and gets the mode and time.`,
+    description: `${FORMAT} The body has at most 3 MiB. A file that is not inline must exist, and gets the mode and time. With personal accounts, a file is written through a link in its place, as by \`cp\`.`,
     status: 204,
     problems: [...ON_FIRST_USE, 'AlreadyExists', 'InsufficientResources', 'PayloadTooLarge'],
   })
   async write(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @ParsedQuery(WriteQuery) { path, keepModes }: z.infer<typeof WriteQuery>,
+    @ParsedQuery(WriteQuery) { path, keepModes, modes }: z.infer<typeof WriteQuery>,
     @Req() request: FastifyRequest,
   ): Promise<void> {
     const { entries, body } = await readBatch(request, MAX_BODY_BYTES);
-    await this.trees.write(actor, drvm, path, entries, body, keepModes);
+    await this.trees.write(actor, drvm, path, entries, body, keepModes, modes);
   }
 }

@@ -1,5 +1,13 @@
 import { posix } from 'node:path';
-import { DrvsError, type FileStat, msg, splitContents, type TreeEntry, type TreePage } from '@drvs/contracts';
+import {
+  DrvsError,
+  type FileStat,
+  type ModeRule,
+  msg,
+  splitContents,
+  type TreeEntry,
+  type TreePage,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Reply } from '../../cluster/agents/agent-link.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -7,7 +15,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import type { DrvmRow } from '../state/drvm-view.js';
-import { FilesService } from './files.service.js';
+import { FilesService, replacementOptions } from './files.service.js';
 import type { ZipEntry } from './zip.js';
 
 /** Directory trees of a DRVM, read and written in batches. Each batch is audited. */
@@ -82,6 +90,7 @@ export class FileTreeService {
     entries: TreeEntry[],
     body: Uint8Array,
     keepModes = false,
+    modes: ModeRule = keepModes ? 'copy' : 'exact',
   ): Promise<void> {
     requirePermission(actor, 'file:write');
     const found = await this.primary.use(actor, drvm, 'use');
@@ -96,7 +105,12 @@ export class FileTreeService {
           };
     await this.audit.around(actor, 'file.write', `drvm/${found.name}`, found.tenantId, details, async () => {
       const written = keepModes ? await this.#withPresentModes(found, path, entries) : entries;
-      await this.primary.call(found, 'file.writeTree', { path, entries: written }, { body });
+      await this.primary.call(
+        found,
+        'file.writeTree',
+        { path, entries: written, modes },
+        { body, ...replacementOptions(found) },
+      );
     });
   }
 
@@ -109,7 +123,7 @@ export class FileTreeService {
           present.set(file.path, file);
       } catch (error) {
         // The batch creates it, or reports what is in its way.
-        if (!['NotFound', 'InvalidInput'].includes(DrvsError.from(error).code)) throw error;
+        if (!['NotFound', 'InvalidInput', 'NotAllowed'].includes(DrvsError.from(error).code)) throw error;
       }
     }
     return entries.map((entry) => {

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { Readable } from 'node:stream';
-import { DrvsError, FileStat, msg, TextFileView } from '@drvs/contracts';
+import { DrvsError, FileStat, ModeRule, msg, TextFileView } from '@drvs/contracts';
 import { Delete, Get, type OnModuleInit, Param, Post, Put, Req, Res } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
 import { ApiConsumes } from '@nestjs/swagger';
@@ -43,6 +43,7 @@ const WriteQuery = z.object({
     .transform((octal) => Number.parseInt(octal.replace(/^0o/, ''), 8))
     .optional()
     .describe('Default: that of the file that it replaces, or 644'),
+  modes: ModeRule.optional(),
 });
 const RemoveQuery = z.object({ path: Path, recursive: z.stringbool().default(false) });
 const FileList = z.object({ items: z.array(FileStat), nextCursor: z.null() });
@@ -100,6 +101,8 @@ export class FilesController implements OnModuleInit {
   @ApiConsumes(STREAM)
   @Endpoint({
     summary: 'Write a file atomically',
+    description:
+      'With personal accounts, a file that would lose its owner or its hard links is overwritten in place, once all its content has arrived.',
     response: FileStat,
     problems: [...PROBLEMS, 'PayloadTooLarge'],
   })

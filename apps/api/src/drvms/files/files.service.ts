@@ -1,11 +1,20 @@
 import { randomUUID } from 'node:crypto';
 import { posix } from 'node:path';
-import { capabilitiesOf, DrvsError, type FileStat, msg, usableDiskGiB } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DrvsError,
+  type FileStat,
+  type ModeRule,
+  msg,
+  type UploadTarget,
+  usableDiskGiB,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { PrimaryService } from '../processes/primary.service.js';
+import { peopleSettingsOf } from '../state/drvm-people.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { readPieces } from './file-pieces.js';
 
@@ -13,6 +22,7 @@ import { readPieces } from './file-pieces.js';
 const PIECE_BYTES = 1_048_576;
 /** A pool takes them in any order, so the API, the agent and the container can work at the same time. */
 const POOL_WRITES_AT_ONCE = 4;
+const REPLACEMENT_TIMEOUT_MS = 3_600_000;
 const GIB = 1_073_741_824;
 
 const NEW_FILE_MODE = 0o644;
@@ -25,6 +35,7 @@ export interface UploadRequest {
   parents: boolean;
   /** Default: that of the file that it replaces, or 644. */
   mode?: number;
+  modes?: ModeRule;
   /** What the client says that will come; null when it does not. */
   announcedBytes: number | null;
   /** Runs when the new content is complete. If it throws, the file stays as it is. */
@@ -90,22 +101,31 @@ export class FilesService {
   async write(
     actor: Actor,
     drvm: string,
-    { path, parents, mode, announcedBytes, beforeReplace }: UploadRequest,
+    { path, parents, mode, modes = 'exact', announcedBytes, beforeReplace }: UploadRequest,
     source: Chunks,
     signal: AbortSignal,
   ): Promise<FileStat> {
     const found = await this.writable(actor, drvm);
     requireFits(announcedBytes ?? 0, diskBytes(found), found.name);
-    const draft = posix.join(posix.dirname(path), `.${posix.basename(path).slice(0, 100)}.${randomUUID()}`);
+    const draft = posix.join(
+      posix.dirname(path),
+      `.${posix.basename(path).slice(0, 60).toWellFormed()}.${randomUUID()}`,
+    );
     await this.#audited(actor, found, 'file.write', { path }, async () => {
       const draftMode = mode ?? (await this.#permissionsOf(found, path));
       const keep = mode === undefined ? 'owner-and-mode' : 'owner';
+      const draftOf: UploadTarget = { path, mode: draftMode, modes: mode === undefined ? 'default' : modes };
       try {
-        await this.#writePieces(found, { path: draft, parents, mode: draftMode }, source, signal);
+        await this.#writePieces(found, { path: draft, parents, mode: draftMode, draftOf }, source, signal);
         await beforeReplace?.();
-        await this.primary.call(found, 'file.rename', { from: draft, to: path, keep }, { signal });
+        await this.primary.call(
+          found,
+          'file.rename',
+          { from: draft, to: path, keep, draftOf },
+          { signal, ...replacementOptions(found) },
+        );
       } catch (error) {
-        await this.primary.call(found, 'file.remove', { path: draft }).catch(() => undefined);
+        await this.primary.call(found, 'file.remove', { path: draft, draftOf }).catch(() => undefined);
         throw error;
       }
     });
@@ -115,7 +135,7 @@ export class FilesService {
   /** No write is under way when it settles. */
   async #writePieces(
     found: DrvmRow,
-    file: { path: string; parents: boolean; mode: number },
+    file: { path: string; parents: boolean; mode: number; draftOf: UploadTarget },
     source: Chunks,
     signal: AbortSignal,
   ): Promise<void> {
@@ -199,6 +219,10 @@ export class FilesService {
     return this.audit.around(actor, action, `drvm/${name}`, tenantId, details, act);
   }
 }
+
+/** With personal accounts, replacing a file may copy all its bytes. */
+export const replacementOptions = ({ request }: DrvmRow): { timeoutMs?: number } =>
+  peopleSettingsOf(request).accounts ? { timeoutMs: REPLACEMENT_TIMEOUT_MS } : {};
 
 const diskBytes = (drvm: DrvmRow): number => Math.floor(usableDiskGiB(drvm, drvm.slices) * GIB);
 

@@ -3,6 +3,7 @@ import {
   AccountView,
   DrvmView,
   DrvsError,
+  HomeConversion,
   homeOf,
   msg,
   requireFeature,
@@ -15,6 +16,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, Transaction } from '../../platform/database/database.js';
 import { isId } from '../../platform/http/reference.js';
+import { PoolFiles } from '../processes/pool-files.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import { drvmViewOf } from '../state/drvm.repository.js';
 import { peopleSettingsOf, requireAccounts, setPeopleSetting } from '../state/drvm-people.js';
@@ -27,6 +29,7 @@ export class AccountsService {
   constructor(
     private readonly database: Database,
     private readonly primary: PrimaryService,
+    private readonly poolFiles: PoolFiles,
     private readonly audit: AuditService,
   ) {}
 
@@ -37,22 +40,46 @@ export class AccountsService {
     return this.#viewsOf(drvm, (await this.primary.call(drvm, 'account.list', {})).result);
   }
 
-  /** The files are moved at its next start. It cannot be undone, as all people could then read all homes. */
+  /**
+   * The setting is stored before the files move, so the DRVM completes an interrupted conversion at its next use.
+   * A complete one cannot be undone, as all people could then read all homes.
+   */
   async convert(actor: Actor, reference: string): Promise<DrvmView> {
     requirePermission(actor, 'process:write');
-    const { id, name, dvos, tenantId } = await this.primary.find(actor, reference, 'manage');
+    const found = await this.primary.find(actor, reference, 'manage');
+    const { id, name, dvos, tenantId } = found;
     requireFeature(dvos, 'slurmJobs');
-    return this.database.system(async (tx) => {
-      await tx.$executeRaw`SELECT FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
-      const drvm = await findDrvm(tx, id);
-      if (peopleSettingsOf(drvm.request).accounts) return drvmViewOf(drvm);
-      await requireAccounts(tx, actor, { dvos, accounts: 'personal' });
-      await requireNotQuarantined(tx, id);
-      await requireConvertible(tx, drvm);
-      await setPeopleSetting(tx, id, 'accounts', 'personal');
-      await this.audit.append(tx, actor, 'drvm.accounts', `drvm/${name}`, tenantId, { accounts: 'personal' });
-      return drvmViewOf(await findDrvm(tx, id));
-    });
+    if (peopleSettingsOf(found.request).accounts) return drvmViewOf(found);
+    const moveFiles = await this.poolFiles.conversionOf(found);
+    const store = (accounts: 'personal' | 'shared'): Promise<DrvmView> =>
+      this.database.system(async (tx) => {
+        await tx.$executeRaw`SELECT FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
+        const drvm = await findDrvm(tx, id);
+        if ((peopleSettingsOf(drvm.request).accounts ?? 'shared') === accounts)
+          throw new DrvsError('StateConflict', msg`${name} is being converted already`);
+        await requireAccounts(tx, actor, { dvos, accounts });
+        await requireNotQuarantined(tx, id);
+        await requireConvertible(tx, drvm);
+        await setPeopleSetting(tx, id, 'accounts', accounts === 'shared' ? undefined : accounts);
+        await this.audit.append(tx, actor, 'drvm.accounts', `drvm/${name}`, tenantId, { accounts });
+        return drvmViewOf(await findDrvm(tx, id));
+      });
+    const view = await store('personal');
+    try {
+      await moveFiles();
+      return view;
+    } catch (cause) {
+      const { code, texts, details } = DrvsError.from(cause);
+      // A DRVM that was started meanwhile keeps its personal accounts.
+      if (details?.reason === HomeConversion.undone && (await store('shared').catch(() => null)))
+        throw new DrvsError(code, msg`${name} keeps its shared account: ${texts.message}`, {
+          hint: texts.hint,
+        });
+      throw new DrvsError('StateConflict', msg`the conversion of ${name} was interrupted: ${texts.message}`, {
+        hint: 'No file is lost. Start the DRVM: its first use completes the conversion.',
+        cause,
+      });
+    }
   }
 
   async reassign(actor: Actor, reference: string, name: string, action: AccountAction): Promise<AccountView> {

@@ -2,7 +2,10 @@ import {
   type ContainerMethod,
   ContainerMethods,
   capabilitiesOf,
+  DrvsError,
+  HomeConversion,
   hasOfflineFiles,
+  msg,
   NODE_DOWN_AFTER_MS,
   type RpcCallOptions,
 } from '@drvs/contracts';
@@ -16,6 +19,9 @@ import { primarySliceOf } from '../state/primary-slice.js';
 
 /** Further nodes of the pool that are tried when the DRVM's own are away. */
 const MAX_OTHER_NODES = 3;
+
+/** A conversion visits every file. */
+const CONVERSION_TIMEOUT_MS = 3_600_000;
 
 /** Calls the file API of one DRVM. */
 export type FileCall = <M extends ContainerMethod>(
@@ -52,6 +58,45 @@ export class PoolFiles {
       if (await call('file.stat', { path: filesRoot }).catch(() => null)) return call;
     }
     return null;
+  }
+
+  /** @returns the call that converts the DRVM's files for personal accounts. @throws DrvsError when no node reaches them */
+  async conversionOf(drvm: DrvmRow): Promise<() => Promise<unknown>> {
+    const { id: drvmId, dvos, name, linuxNumber: number } = drvm;
+    let failure: unknown = new DrvsError(
+      'StateConflict',
+      msg`no node that reaches the files of ${name} is up`,
+      {
+        hint: 'Start and stop the DRVM, and try again.',
+      },
+    );
+    for await (const node of this.nodesOf(drvm)) {
+      try {
+        const agent = await this.links.reach(node.id, node.name);
+        const call = (method: string, params: object, options?: RpcCallOptions): Promise<unknown> =>
+          agent.call('pool.callFiles', { drvmId, dvos, method, params }, options);
+        await call('file.stat', { path: capabilitiesOf(dvos).filesRoot });
+        return () =>
+          call(
+            HomeConversion.method,
+            { number, mayRefuse: true },
+            { timeoutMs: CONVERSION_TIMEOUT_MS },
+          ).catch((error: unknown) => {
+            if (DrvsError.from(error).code !== 'NotFound') throw error;
+            throw new DrvsError(
+              'StateConflict',
+              msg`${node.name} runs a release that cannot convert it safely`,
+              {
+                hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
+                details: { reason: HomeConversion.undone },
+              },
+            );
+          });
+      } catch (error) {
+        failure = error;
+      }
+    }
+    throw failure;
   }
 
   /** The primary's node first, whose cache of the pool is the newest. */

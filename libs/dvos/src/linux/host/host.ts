@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
 import type { ContainerSpec, Verdict } from '@drvs/contracts';
-import { type RpcContext } from '@drvs/contracts';
+import { HomeConversion, type RpcContext } from '@drvs/contracts';
 import type { DvosHost } from '../../driver/host.js';
 import type { ImageJob, ImageRecipe } from '../../host/images/image-job.js';
 import { hostMounts } from '../../host/mount-table.js';
@@ -10,6 +10,7 @@ import type { NodeResources } from '../../host/node-resources.js';
 import { installedProgram } from '../../host/programs.js';
 import { TESTED_VERSIONS } from '../../host/tested-versions.js';
 import { OfflineFiles } from '../../supervisor/files/offline-files.js';
+import { HomeServer } from '../../supervisor/host/home-server.js';
 import { poolClaimOf } from '../../supervisor/host/spec.js';
 import { missingSupport } from '../../supervisor/host/support.js';
 import { diagnoseCriu } from './checkpoint/criu-support.js';
@@ -54,8 +55,11 @@ export class LinuxHost implements DvosHost {
   }
 
   async callFiles(drvmId: string, method: string, params: unknown, context: RpcContext): Promise<unknown> {
+    const folder = await this.#node.pool.pathOf(drvmId);
+    if (method === HomeConversion.method)
+      return HomeServer.convert(this.#node.programPath('home-server.js'), folder, params);
     this.#offlineFiles ??= new OfflineFiles(this.#node.programPath('offline-files.js'));
-    return this.#offlineFiles.call(method, { folder: await this.#node.pool.pathOf(drvmId), params }, context);
+    return this.#offlineFiles.call(method, { folder, params }, context);
   }
 
   sliceOf({ drvmId, linux }: ContainerSpec): LinuxSlice | null {

@@ -10,38 +10,28 @@
 import { basename, relative } from 'node:path';
 import { DrvsError, RpcContext, SHARED_FOLDER, StoredAccount } from '@drvs/contracts';
 import { execute } from '../../host/programs.js';
-import { HomeServer } from '../../supervisor/files/home-server.js';
+import { CONVERSION_JOURNAL, FORMER_STAGING } from '../../supervisor/files/home-conversion.js';
+import { HomeServer } from '../../supervisor/host/home-server.js';
 import { hostUid } from '../../supervisor/host/spec.js';
 import { ACCOUNTS_COPY } from '../../supervisor/people/account-table.js';
 import { idsOf, type SiteAccount } from './site-accounts.js';
 import { SliceResources } from './slice-resources.js';
 
+const UNCONVERTED = 'unconverted';
 /**
  * $1: the DRVM's folder; $2: the host uid of the tasks' root; $3: that of the shared account, and the group.
- * A conversion that is interrupted continues: the change of owner commits it. The shared account's files were open to all
- * people, and stay so. Links keep their absolute paths valid.
+ * It changes nothing while files of the shared account wait for home-conversion.ts.
  */
-const CONVERT = `cd "$1/home" || exit
-if [ "$(stat -c %u .)" != "$2" ]; then
-  setpriv --reuid "$3" --regid "$3" --clear-groups sh -ec '
-    chmod 700 .; rm -rf .drvs/run; rmdir .drvs 2>/dev/null || :
-    [ ! -L .drvs-shared ]; mkdir -p .drvs-shared
-    find . -mindepth 1 -maxdepth 1 ! -name .drvs-shared -exec mv -t .drvs-shared {} +
-    chmod -R g=u .drvs-shared 2>/dev/null || :' && sync -f . && chown "$2:$3" . || exit
+const LAY_OUT = `cd "$1/home" && owner=$(stat -c %u .) && names=$(ls -A) || exit
+if [ -e ../${CONVERSION_JOURNAL} ] || [ -d ${FORMER_STAGING} ] || { [ "$owner" != "$2" ] && [ -n "$names" ]; }; then
+  printf ${UNCONVERTED}; exit
 fi
-chmod 755 . || exit
-if [ -d .drvs-shared ] && [ ! -L .drvs-shared ]; then
-  for path in .drvs-shared/*; do
-    name=\${path#*/}
-    [ "$name" = shared ] || [ ! -e "$path" ] || [ -L "./$name" ] || ln -s -- "shared/$name" "./$name" || exit
-  done
-  chmod 2775 .drvs-shared && mv -T .drvs-shared shared || exit
-fi
+chown "$2:$3" . && chmod 755 . || exit
 [ -d shared ] || install -d -m 2775 -o "$3" -g "$3" shared || exit
 [ -d .drvs ] || install -d -m 755 -o "$2" -g "$3" .drvs || exit
 [ ! -L .drvs ] && [ ! -L .drvs/run ] && install -d -m 1730 -o "$3" -g "$3" .drvs/run || exit
 `;
-const RECORD_ACCOUNTS = `${CONVERT}draft=$(mktemp .drvs-draft.XXXXXX) && cat >"$draft" && chown "$2:$3" "$draft" && mv -T "$draft" ${ACCOUNTS_COPY} || exit
+const RECORD_ACCOUNTS = `${LAY_OUT}draft=$(mktemp .drvs-draft.XXXXXX) && cat >"$draft" && chown "$2:$3" "$draft" && mv -T "$draft" ${ACCOUNTS_COPY} || exit
 [ -n "$4" ] || exit 0
 `;
 /** $4: the name of an account, if any; $5: its host uid. A link of the conversion makes way for a home. */
@@ -55,7 +45,7 @@ const PREPARE_SITE = `${RECORD_ACCOUNTS}[ ! -L "$4" ] || rm "$4" || exit
 [ -d "$4" ] || install -d -m 0 -o "$2" -g "$3" "$4" || exit
 [ -n "$5" ] && [ ! -e "$5" ] && [ ! -L "$5" ] || exit 0
 umask 022; mkdir -p "$(dirname "$5")" && ln -sr "$4" "$5"`;
-/** A conversion and a measurement visit every file. */
+/** A measurement visits every file. */
 const TREE_TIMEOUT_MS = 3_600_000;
 const RENAME = `cd "$1/home" && { [ ! -e "$2" ] || { [ ! -e "$3" ] && mv -T "$2" "$3"; }; }`;
 const MEASURE = `cd "$1/home" && echo $(du -sxB1 . 2>/dev/null)`;
@@ -102,7 +92,7 @@ export class PersonalHomes {
       const path = own ? relative('/home', (await this.slice.accounts.require(own)).home) : '';
       // People can write to the group's folder and to the uploads, so root creates nothing there.
       const link = /^(\.|shared(\/|$))/.test(path) ? '' : path;
-      await this.#run(
+      await this.#layOut(
         PREPARE_SITE,
         [String(hostUid(spec, 0)), String(hostUid(spec)), own?.name ?? '', link && `./${link}`],
         JSON.stringify(accounts),
@@ -110,7 +100,17 @@ export class PersonalHomes {
       return;
     }
     const args = [hostUid(spec, 0), hostUid(spec), own?.name ?? '', hostUid(spec, own?.uid)].map(String);
-    await this.#run(PREPARE, args, JSON.stringify(accounts));
+    await this.#layOut(PREPARE, args, JSON.stringify(accounts));
+  }
+
+  /** First completes a conversion that was interrupted, or that release 0.4.0 could not finish. */
+  async #layOut(script: string, args: readonly string[], accounts: string): Promise<void> {
+    if ((await this.#run(script, args, accounts)) !== UNCONVERTED) return;
+    const { node, spec } = this.slice;
+    await HomeServer.convert(node.programPath('home-server.js'), this.#folder, {
+      number: spec.linux!.number,
+    });
+    await this.#run(script, args, accounts);
   }
 
   async rename(from: string, to: string): Promise<void> {

@@ -11,6 +11,7 @@ import {
   NOBODY_UID,
   TASK_UID,
   type TaskAccount,
+  USERS_GID,
 } from '@drvs/contracts';
 import { Deadline, poll, within } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
@@ -19,8 +20,6 @@ import { runOnPool } from '../../host/pool/pool-command.js';
 import { execute } from '../../host/programs.js';
 import { hostUid } from '../../supervisor/host/spec.js';
 
-/** `users`, the only system group that people keep: others, such as `disk`, are rights on the node. */
-const USERS_GID = 100;
 const MAX_GROUPS = 128;
 const LOOKUP_TIMEOUT_MS = 20_000;
 const CACHED_MS = 60_000;

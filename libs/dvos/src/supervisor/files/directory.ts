@@ -13,11 +13,12 @@ const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY
 /** The names of a directory are sorted in memory. */
 const MAX_DIRECTORY_ENTRIES = 500_000;
 /** Each level holds a descriptor. */
-const MAX_DEPTH = 1_024;
+export const MAX_DEPTH = 1_024;
 const SETUID = 0o4000;
-const SETGID = 0o2000;
+export const SETGID = 0o2000;
 
-export type Access = 'read' | 'write';
+/** `read` and `write` give the owner those permissions meanwhile. `as-is` is for writing with the permissions that exist. */
+export type Access = 'read' | 'write' | 'as-is';
 
 export const isRoot = (): boolean => process.geteuid?.() === 0;
 export const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? '';
@@ -69,7 +70,7 @@ export class Inode implements AsyncDisposable {
 
   async open(access: Access): Promise<fs.FileHandle> {
     if (!this.stats.isFile()) throw systemError(this.stats.isDirectory() ? 'EISDIR' : 'ENXIO');
-    await this.permit(access === 'read' ? 0o400 : 0o200);
+    if (access !== 'as-is') await this.permit(access === 'read' ? 0o400 : 0o200);
     // A guest's lease on the file must not hold a thread.
     return fs.open(this.path, (access === 'read' ? O_RDONLY : O_WRONLY) | O_NONBLOCK);
   }
@@ -102,7 +103,7 @@ export class Directory implements AsyncDisposable {
     const inode = await Inode.at(path);
     try {
       if (!inode.stats.isDirectory()) throw systemError('ENOTDIR');
-      await inode.permit(access === 'read' ? 0o500 : 0o700);
+      if (access !== 'as-is') await inode.permit(access === 'read' ? 0o500 : 0o700);
       return new Directory(inode, owner, depth);
     } catch (error) {
       await inode[Symbol.asyncDispose]();
@@ -164,7 +165,17 @@ export class Directory implements AsyncDisposable {
     await fs.mkdir(this.pathOf(name), 0o700);
     await this.#own(name);
     await using created = await this.enter(name, 'write');
-    await created.inode.setMode(0o755);
+    await created.inode.setMode(0o755 | (modeOf(created.inode.stats) & SETGID));
+  }
+
+  /** Creates a file as a program would: the umask or this directory's default ACL narrows `mode`. The name must be new. */
+  createAsCaller(name: string, mode: number): Promise<fs.FileHandle> {
+    return fs.open(this.pathOf(name), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, mode);
+  }
+
+  /** Creates a directory in the way of `createAsCaller`. */
+  async makeAsCaller(name: string, mode = 0o777): Promise<void> {
+    await fs.mkdir(this.pathOf(name), mode);
   }
 
   async createSymlink(name: string, target: string): Promise<void> {
@@ -172,10 +183,15 @@ export class Directory implements AsyncDisposable {
     await this.#own(name);
   }
 
-  /** Does not follow a link. The time is kept to the microsecond. */
+  /** Does not follow a link. */
   async setAttributes(name: string, mode: number, modifiedMs: number): Promise<void> {
     await using inode = await this.hold(name);
     if (!inode.stats.isSymbolicLink()) await inode.setMode(mode);
+    await this.setTime(name, modifiedMs);
+  }
+
+  /** Does not follow a link. The time is kept to the microsecond. */
+  async setTime(name: string, modifiedMs: number): Promise<void> {
     // libuv truncates to microseconds, and the quotient may be just below one.
     const seconds = (modifiedMs + 0.0005) / 1_000;
     await fs.lutimes(this.pathOf(name), seconds, seconds);

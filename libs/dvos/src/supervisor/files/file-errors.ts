@@ -3,7 +3,7 @@ import { codeOf } from './directory.js';
 
 const REASONS: Readonly<Record<string, string>> = {
   E2BIG: 'a directory has more than 500000 entries',
-  EACCES: 'it belongs to another user, who does not permit that',
+  EACCES: 'the permissions of the file or its folder do not allow that',
   EAGAIN: 'a program holds a lease on it',
   EBUSY: 'it is the root of a file system',
   EFBIG: 'a file cannot be that large',
@@ -17,6 +17,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ENXIO: 'it is a FIFO, socket or device, not a file',
   EPERM: 'it belongs to another user, who does not permit that',
   ETXTBSY: 'it is a program that is running',
+  EXDEV: 'the target is on another file system, so copy it instead',
   ERR_INVALID_ARG_VALUE: 'a name cannot contain NUL bytes',
 };
 

@@ -1,6 +1,6 @@
 /** The operations of the file API on single paths. They throw the host's errors. */
 import type { BigIntStats } from 'node:fs';
-import { rmdir, unlink } from 'node:fs/promises';
+import { rename as renameEntry, rmdir, unlink } from 'node:fs/promises';
 import { DrvsError, type FileStat, MAX_HEADER_BYTES, msg } from '@drvs/contracts';
 import type { Params } from '../../driver/methods.js';
 import { codeOf, type Directory, modeOf, readAt, systemError, unless, writeAt } from './directory.js';
@@ -111,7 +111,8 @@ export class Listing {
 export async function makeDirectory(home: HomeFolder, path: string, parents: boolean): Promise<void> {
   if (parents && isTop(path)) return;
   await using found = await Lookup.of(home, path, 'write', { follow: true, parents });
-  if (!parents || !found.stats?.isDirectory()) await found.directory.createDirectory(found.name);
+  if (home.isAsPerson && found.isDangling) throw systemError('EEXIST');
+  if (!parents || !found.stats?.isDirectory()) await found.createDirectory();
 }
 
 export async function rename(home: HomeFolder, from: string, to: string): Promise<void> {
@@ -122,10 +123,12 @@ export async function rename(home: HomeFolder, from: string, to: string): Promis
   if (source.existing.isFile() && target.stats !== null) {
     // A crash, or a full pool that is noticed late, must not leave neither version.
     await using inode = await source.directory.hold(source.name);
-    await using file = await inode.open('read');
-    await file.datasync();
+    await using file = await inode.open('read').catch(unless('EACCES'));
+    await file?.datasync();
   }
-  await source.directory.move(source.name, target.directory, target.name);
+  if (home.isAsPerson)
+    await renameEntry(source.directory.pathOf(source.name), target.directory.pathOf(target.name));
+  else await source.directory.move(source.name, target.directory, target.name);
 }
 
 /** @returns false for a directory that is not empty */

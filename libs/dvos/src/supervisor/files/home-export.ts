@@ -12,8 +12,10 @@ import {
   MAX_ARCHIVE_PATH_LENGTH,
   msg,
   TASK_UID,
+  textLengthOf,
 } from '@drvs/contracts';
-import { archiveUidOf, type Owners } from './archive-owners.js';
+import { mapAcls, readAcls } from './archive-acls.js';
+import { archiveGidOf, archiveUidOf, type Owners } from './archive-owners.js';
 import { Directory, type Inode, modeOf, readAt, unless } from './directory.js';
 import { kindOf, modifiedMsOf } from './file-operations.js';
 import { HOME, type HomeFolder } from './lookup.js';
@@ -55,8 +57,8 @@ export class HomeExport {
       this.#next ??= (await this.#pieces.next()).value as Piece | undefined;
       if (this.#next === undefined) break;
       const { entry, offset, bytes } = this.#next;
-      room -= bytes.length + entry.path.length + entry.target.length;
-      if (room < 0) break;
+      room -= bytes.length + textLengthOf(entry);
+      if (room < 0 && pieces.length > 0) break;
       pieces.push({ entry, offset, length: bytes.length });
       parts.push(bytes);
     }
@@ -81,7 +83,7 @@ export class HomeExport {
   }
 
   async *#directory(directory: Directory, path: string): AsyncGenerator<Piece> {
-    yield whole(this.#entryOf(path, directory.inode.stats));
+    yield whole(await this.#entryWithAcls(path, directory.inode));
     if (`/${path}` === capabilitiesOf('linux').uploadFolder) return;
     for (const name of await directory.names()) yield* this.#entry(directory, name, `${path}/${name}`);
     if (hasChanged(directory.inode.stats, await directory.inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
@@ -103,7 +105,7 @@ export class HomeExport {
   }
 
   async *#file(inode: Inode, path: string): AsyncGenerator<Piece> {
-    const entry = this.#entryOf(path, inode.stats);
+    const entry = await this.#entryWithAcls(path, inode);
     const first = this.#firstName(inode.stats, path);
     if (first !== path) return yield whole({ ...entry, kind: 'link', target: first, size: 0 });
     await using file = await inode.open('read');
@@ -122,7 +124,24 @@ export class HomeExport {
   }
 
   #entryOf(path: string, stats: BigIntStats): ArchiveEntry {
-    return { ...entryOf(path, stats), uid: archiveUidOf(this.#owners, Number(stats.uid)) };
+    return {
+      ...entryOf(path, stats),
+      uid: archiveUidOf(this.#owners, Number(stats.uid)),
+      gid: archiveGidOf(this.#owners, Number(stats.gid)),
+    };
+  }
+
+  async #entryWithAcls(path: string, inode: Inode): Promise<ArchiveEntry> {
+    const owners = this.#owners;
+    const acls = owners.calls ? await readAcls(owners.calls, inode) : {};
+    return {
+      ...this.#entryOf(path, inode.stats),
+      ...mapAcls(
+        acls,
+        (uid) => archiveUidOf(owners, uid),
+        (gid) => archiveGidOf(owners, gid),
+      ),
+    };
   }
 
   #firstName({ dev, ino, nlink, size, mtimeNs }: BigIntStats, path: string): string {

@@ -15,6 +15,15 @@ import { readTree, writeTree } from './tree-batches.js';
 /** Adds the body to a regular file that exists. */
 export const APPEND = 'file.append';
 
+/** From the agent to home-server-main.ts. */
+export interface HomeRequest {
+  method: string;
+  params: unknown;
+  /** Absent for a method of backups. */
+  ids?: HostIds;
+  homeGiB: number;
+}
+
 export type HomeFileMethods = FileMethods & {
   [APPEND]: (params: { path: string }, context: RpcContext) => Promise<object>;
 };
@@ -33,7 +42,7 @@ export function homeFileMethods(home: HomeFolder, access: PoolAccess, ids?: Host
     const found = await on(path, 'removed', () => Lookup.of(home, path, 'write'));
     try {
       if (await on(path, 'removed', () => removeEntry(found))) return;
-      if (recursive) return await removeTree(access, found.directory, found.name, path, ids);
+      if (recursive) return await removeTree(access, found.directory, found.name, path, ids, home.isAsPerson);
       throw new DrvsError('StateConflict', msg`${path} is a directory that is not empty`, {
         hint: 'Use recursive removal to remove its contents.',
       });

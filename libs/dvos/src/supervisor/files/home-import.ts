@@ -1,8 +1,9 @@
 /** Unpacks a backup into a staging directory that no guest can reach. It follows no link, so an archive cannot leave it. */
 
 import { type FileHandle, link } from 'node:fs/promises';
-import { type ArchiveBatch, type ArchiveEntry, DrvsError, msg, TASK_UID } from '@drvs/contracts';
-import { type Owners, restoredUidOf } from './archive-owners.js';
+import { type ArchiveBatch, type ArchiveEntry, DrvsError, msg } from '@drvs/contracts';
+import { mapAcls, writeAcls } from './archive-acls.js';
+import { type Owners, restoredGidOf, restoredUidOf } from './archive-owners.js';
 import { codeOf, type Directory, DirectoryStack, writeAt } from './directory.js';
 import type { HomeUsage } from './home-usage.js';
 import { HOME } from './lookup.js';
@@ -119,12 +120,17 @@ export class HomeImport {
     }
   }
 
-  async #setAttributes(name: string, { uid, mode, modifiedMs, modifiedNanos }: ArchiveEntry): Promise<void> {
-    const { firstUid } = this.owners;
+  async #setAttributes(name: string, entry: ArchiveEntry): Promise<void> {
+    const { uid, gid, mode, modifiedMs, modifiedNanos } = entry;
+    const { firstUid, calls } = this.owners;
     const { top } = this.#stack;
-    if (firstUid !== undefined)
-      await top.setOwner(name, restoredUidOf(this.owners, uid), firstUid + TASK_UID);
+    const userOf = (id: number): number => restoredUidOf(this.owners, id);
+    const groupOf = (id: number): number => restoredGidOf(this.owners, id);
+    if (firstUid !== undefined) await top.setOwner(name, userOf(uid), groupOf(gid));
     await top.setAttributes(name, mode, modifiedMs + Math.floor(modifiedNanos / 1_000) / 1_000);
+    if (!calls || entry.kind === 'symlink' || !(entry.acl || entry.defaultAcl)) return;
+    await using inode = await top.hold(name);
+    await writeAcls(calls, inode, { mode, ...mapAcls(entry, userOf, groupOf) });
   }
 
   #count(bytes: number): void {

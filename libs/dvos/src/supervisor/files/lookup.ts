@@ -2,6 +2,7 @@
 import type { BigIntStats } from 'node:fs';
 import { DrvsError, msg } from '@drvs/contracts';
 import { type Access, Directory, DirectoryStack, systemError, unless } from './directory.js';
+import type { FileCalls } from './file-calls.js';
 
 export const HOME = 'home';
 /** As in Linux. */
@@ -15,6 +16,12 @@ export interface HomeFolder {
   /** With personal accounts: the first of the DRVM's host uids. Backups then keep the owner of each file. */
   firstUid?: number;
   hasSiteAccounts?: boolean;
+  /** Only the file server of personal accounts has them. */
+  calls?: FileCalls;
+  /** The process has a person's ids and a task's umask, and changes only what their shell could. */
+  isAsPerson?: boolean;
+  /** The kernel's `fs.protected_symlinks`, which applies to a person's shell. */
+  protectsLinks?: boolean;
 }
 
 export interface LookupOptions {
@@ -33,9 +40,13 @@ export const isTop = (path: string): boolean => path.startsWith('/') && componen
 export class Lookup implements AsyncDisposable {
   name = '';
   stats: BigIntStats | null = null;
+  #endsInLink = false;
   readonly #stack: DirectoryStack;
 
-  private constructor(private readonly top: Directory) {
+  private constructor(
+    private readonly home: HomeFolder,
+    private readonly top: Directory,
+  ) {
     this.#stack = new DirectoryStack(top);
   }
 
@@ -52,9 +63,9 @@ export class Lookup implements AsyncDisposable {
     }
     if (Buffer.byteLength(path) > MAX_PATH_BYTES) throw systemError('ENAMETOOLONG');
     // The DRVM's folder stands for `/`.
-    const lookup = new Lookup(await Directory.open(home.folder, home.owner, 'read'));
+    const lookup = new Lookup(home, await Directory.open(home.folder, home.owner, 'read'));
     try {
-      await lookup.#resolve(path, access, options);
+      await lookup.#resolve(path, home.isAsPerson && access === 'write' ? 'as-is' : access, options);
       return lookup;
     } catch (error) {
       await lookup[Symbol.asyncDispose]();
@@ -70,9 +81,23 @@ export class Lookup implements AsyncDisposable {
     return this.directory === this.top;
   }
 
+  /** The path of `directory`, without links. */
+  get parentPath(): string {
+    return `/${this.#stack.names.join('/')}`;
+  }
+
+  /** The path names a link that was followed, and that leads nowhere. */
+  get isDangling(): boolean {
+    return this.#endsInLink && this.stats === null;
+  }
+
   get existing(): BigIntStats {
     if (this.stats === null) throw systemError('ENOENT');
     return this.stats;
+  }
+
+  createDirectory(name = this.name): Promise<void> {
+    return this.home.isAsPerson ? this.directory.makeAsCaller(name) : this.directory.createDirectory(name);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -84,7 +109,11 @@ export class Lookup implements AsyncDisposable {
     const stack = this.#stack;
     const rest = componentsOf(path);
     let links = 0;
+    // The number of names at the end of `rest` that come from the path itself, and not from a link.
+    let ownNames = rest.length;
     for (let name = rest.shift(); name !== undefined; name = rest.shift()) {
+      const isOwnName = rest.length < ownNames;
+      if (isOwnName) ownNames--;
       if (name === '..') {
         await stack.pop();
         continue;
@@ -93,6 +122,9 @@ export class Lookup implements AsyncDisposable {
       const stats = await stack.top.stat(name);
       if (stats?.isSymbolicLink() && (follow || rest.length > 0)) {
         if (++links > MAX_LINKS) throw systemError('ELOOP');
+        this.#endsInLink ||= rest.length === 0;
+        if (rest.length === 0 && this.home.protectsLinks && isUntrusted(stats, stack.top))
+          throw systemError('EACCES');
         const target = await stack.top.target(name);
         if (target.startsWith('/')) await stack.moveTo([], access);
         rest.unshift(...componentsOf(target));
@@ -100,8 +132,8 @@ export class Lookup implements AsyncDisposable {
         Object.assign(this, { name, stats });
         return;
       } else {
-        if (stats === null && parents && !this.isHome)
-          await stack.top.createDirectory(name).catch(unless('EEXIST'));
+        if (stats === null && parents && !this.isHome && (isOwnName || !this.home.isAsPerson))
+          await this.createDirectory(name).catch(unless('EEXIST'));
         await stack.push(name, access);
       }
     }
@@ -111,6 +143,10 @@ export class Lookup implements AsyncDisposable {
     await stack.pop();
   }
 }
+
+/** A third person's link in a sticky directory to which all may write. */
+const isUntrusted = (link: BigIntStats, { inode: { stats } }: Directory): boolean =>
+  (stats.mode & 0o1002n) === 0o1002n && link.uid !== stats.uid && Number(link.uid) !== process.geteuid?.();
 
 export const OUTSIDE_HOME = 'outside-home';
 

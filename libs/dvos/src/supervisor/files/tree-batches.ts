@@ -145,7 +145,7 @@ async function writeEntry(
   }
 }
 
-function conflict(path: string, found: string | null, wanted: string): Error {
+export function conflict(path: string, found: string | null, wanted: string): Error {
   if (found === null) return systemError('ENOENT');
   return new DrvsError('AlreadyExists', msg`${path} is a ${found} and cannot be replaced by a ${wanted}`, {
     hint: 'Remove it, or copy to another place.',

@@ -77,21 +77,34 @@ export class AccountTable {
 
   /** @param personId null retires it under another name */
   reassign(account: StoredAccount, personId: string | null): Promise<StoredAccount> {
-    const changed = { ...account, personId, name: personId === null ? retiredNameOf(account) : account.name };
+    const formerPersonIds = account.formerPersonIds && [...new Set(peopleOf(account))];
+    const name = personId === null ? retiredNameOf(account) : account.name;
+    const changed = { ...account, personId, formerPersonIds, name };
     return this.#changes.run(async () => {
       await this.#store(this.all.map((each) => (each.name === account.name ? changed : each)));
       return changed;
     });
   }
 
-  /** Adds the people of a backup. @returns their uids here, by those in the backup. @throws DrvsError */
-  merge(saved: readonly StoredAccount[]): Promise<Map<number, number>> {
+  /**
+   * Adds the people of a backup. Transfers and retirements since then stay in force.
+   * @param isOwn the backup was made of this DRVM
+   * @returns the accounts here, by their uids in the backup
+   * @throws DrvsError
+   */
+  merge(saved: readonly StoredAccount[], isOwn = false): Promise<Map<number, StoredAccount>> {
     return this.#changes.run(async () => {
       let { all } = this;
-      const uids = new Map<number, number>();
-      for (const { name, uid, personId } of saved) {
-        const same = all.find((each) => each.name === name);
-        if (same && same.personId !== personId)
+      const accounts = new Map<number, StoredAccount>();
+      const savedNames = new Set(saved.map(({ name }) => name));
+      const retiredSince = all.filter(({ name, personId }) => personId === null && !savedNames.has(name));
+      for (const account of saved) {
+        const { name, uid, personId } = account;
+        const namesake = this.named(name);
+        const retired = retiredSince.filter((each) => each.name === retiredNameOf({ name, uid: each.uid }));
+        const candidates = [namesake ?? [], retired].flat().filter((each) => isSame(each, account, isOwn));
+        const same = candidates.find((each) => each.uid === uid) ?? candidates[0];
+        if (namesake && !same)
           throw new DrvsError(
             'StateConflict',
             msg`${name} in the backup is another person than ${name} in this DRVM`,
@@ -99,13 +112,14 @@ export class AccountTable {
               hint: 'Restore the backup as a new DRVM (--as NAME), and copy the files.',
             },
           );
-        // A person who was retired since the backup gets their name back.
         if (!same)
-          all = withAccount(all, name, all.some((each) => each.personId === personId) ? null : personId);
-        uids.set(uid, (same ?? all.at(-1)!).uid);
+          all = withAccount(all, name, all.some((each) => each.personId === personId) ? null : personId, {
+            formerPersonIds: account.formerPersonIds,
+          });
+        accounts.set(uid, same ?? all.at(-1)!);
       }
       await this.#store(all);
-      return uids;
+      return accounts;
     });
   }
 
@@ -118,11 +132,22 @@ export class AccountTable {
 
 export const retiredNameOf = ({ name, uid }: TaskAccount): string => `${name.slice(0, 190)}.${uid}`;
 
+const peopleOf = ({ personId, formerPersonIds = [] }: StoredAccount): string[] =>
+  personId === null ? formerPersonIds : [...formerPersonIds, personId];
+
+/** Whether an account is the one that a backup has under its present or former name. */
+function isSame(account: StoredAccount, saved: StoredAccount, isOwnBackup: boolean): boolean {
+  if (account.personId === saved.personId) return true;
+  if (peopleOf(account).some((id) => peopleOf(saved).includes(id))) return true;
+  // Release 0.4.0 kept no record of transfers, but a DRVM uses no uid twice.
+  return account.formerPersonIds === undefined && isOwnBackup && account.uid === saved.uid;
+}
+
 function withAccount(
   all: readonly StoredAccount[],
   name: string,
   personId: string | null,
-  ids?: TaskAccount,
+  known?: Partial<StoredAccount>,
 ): StoredAccount[] {
   if (!AccountName.safeParse(name).success || RESERVED_NAMES.includes(name))
     throw new DrvsError('NotAllowed', msg`${name} cannot be the name of an account in a DRVM`, {
@@ -144,5 +169,5 @@ function withAccount(
         hint: 'Use another DRVM.',
       },
     );
-  return [...all, { name, personId, uid: FIRST_PERSONAL_UID + all.length, ...ids }];
+  return [...all, { name, personId, uid: FIRST_PERSONAL_UID + all.length, formerPersonIds: [], ...known }];
 }

@@ -1,7 +1,16 @@
 /** Keeps the owners of files through a backup, whose uids may mean other people where it is restored. */
-import { ArchivePiece, DrvsError, FIRST_PERSONAL_UID, StoredAccount, TASK_UID } from '@drvs/contracts';
+
+import {
+  ArchiveEntry,
+  ArchivePiece,
+  DrvsError,
+  FIRST_PERSONAL_UID,
+  StoredAccount,
+  TASK_UID,
+} from '@drvs/contracts';
 import { z } from 'zod';
 import { ArchiveMethods } from '../../driver/methods.js';
+import { mapAcls } from '../files/archive-acls.js';
 import { ACCOUNTS_COPY } from './account-table.js';
 import { People } from './people.js';
 
@@ -9,7 +18,26 @@ const COPY_PATH = `home/${ACCOUNTS_COPY}`;
 
 export function archivesWithAccounts(people: People, methods: ArchiveMethods): ArchiveMethods {
   const { table } = people;
-  let [copy, uids]: [Uint8Array[], Map<number, number> | undefined] = [[], undefined];
+  let copy: Uint8Array[] = [];
+  let isOwn = false;
+  /** By their uids in the backup. */
+  let accounts = new Map<number, StoredAccount>();
+  /** The paths of the homes here, by those in the backup. They differ for an account that was retired since. */
+  let homes = new Map<string, string>();
+
+  async function mergeAccounts(): Promise<void> {
+    const saved = z.array(StoredAccount).parse(JSON.parse(Buffer.concat(copy).toString()));
+    accounts = await table!.merge(saved, isOwn);
+    homes = new Map(saved.map(({ name, uid }) => [`home/${name}`, `home/${accounts.get(uid)!.name}`]));
+  }
+
+  function translated(entry: ArchiveEntry): ArchiveEntry {
+    const uidOf = (uid: number): number =>
+      uid < FIRST_PERSONAL_UID ? uid : (accounts.get(uid)?.uid ?? TASK_UID);
+    const pathOf = (path: string): string => path.replace(/^home\/[^/]+/, (home) => homes.get(home) ?? home);
+    const target = entry.kind === 'link' ? pathOf(entry.target) : entry.target;
+    return { ...entry, ...mapAcls(entry, uidOf), uid: uidOf(entry.uid), path: pathOf(entry.path), target };
+  }
 
   /** The copy of the accounts sorts before all homes. */
   async function withOwners(pieces: readonly ArchivePiece[], body: Uint8Array): Promise<ArchivePiece[]> {
@@ -22,10 +50,8 @@ export function archivesWithAccounts(people: People, methods: ArchiveMethods): A
       const isCopy = entry.path === COPY_PATH && entry.uid === 0;
       if (table ? entry.path === 'home' && entry.uid !== 0 : isCopy) throw otherAccounts(table !== undefined);
       if (isCopy) copy.push(Buffer.from(body.subarray(at, at + length)));
-      if (isCopy && offset + length === entry.size)
-        uids = await table!.merge(z.array(StoredAccount).parse(JSON.parse(Buffer.concat(copy).toString())));
-      const uid = entry.uid < FIRST_PERSONAL_UID ? entry.uid : (uids?.get(entry.uid) ?? TASK_UID);
-      changed.push({ ...piece, entry: { ...entry, uid } });
+      if (isCopy && offset + length === entry.size) await mergeAccounts();
+      changed.push({ ...piece, entry: translated(entry) });
       at += length;
     }
     return changed;
@@ -38,7 +64,7 @@ export function archivesWithAccounts(people: People, methods: ArchiveMethods): A
       return methods['archive.beginExport'](params, context);
     },
     async 'archive.beginImport'(params, context) {
-      [copy, uids] = [[], undefined];
+      [copy, isOwn, accounts, homes] = [[], params.isOwn === true, new Map(), new Map()];
       if (table) await people.prepareHomes();
       return methods['archive.beginImport'](params, context);
     },

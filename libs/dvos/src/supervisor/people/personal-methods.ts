@@ -11,6 +11,8 @@ import {
   NOBODY_UID,
   RpcContext,
   SHARED_FOLDER,
+  TASK_UID,
+  UploadTarget,
 } from '@drvs/contracts';
 import { askerOf, DrvmMethod } from '../../driver/methods.js';
 import { PERMISSION_DENIED } from '../files/file-errors.js';
@@ -92,7 +94,9 @@ interface AnyParams {
   action?: string;
   path?: string;
   from?: string;
+  recursive?: boolean;
   mode?: number;
+  draftOf?: UploadTarget;
   target?: { kind?: string; pid?: number };
   isPublic?: boolean;
 }
@@ -161,6 +165,13 @@ const READS_ONLY = new Set(['console.list', 'job.output', 'job.control', 'applic
 const consolesOf = (table: TaskTable, number: number | undefined): Task[] =>
   table.all().filter(({ screen, record }) => screen && record.console?.number === number);
 
+/** Others see the name of an upload in the list of tasks. */
+const asPrivate = ({ mode, draftOf, ...params }: AnyParams): AnyParams => ({
+  ...params,
+  mode: mode && mode & ~0o077,
+  draftOf: draftOf && { ...draftOf, mode: draftOf.mode & ~0o077, modes: 'exact' },
+});
+
 /** Within the home of another person, a manager acts as that person. So no link there leads to more than its owner may open. */
 async function serveFile(
   { people, files }: Deps,
@@ -171,16 +182,31 @@ async function serveFile(
   const [, top, name] = path.split('/');
   const owner = top === 'home' && people.rights.manages(person.name) ? people.table!.named(name) : undefined;
   people.rights.require(person, method, { owner, subject: homeOf(owner) });
-  const isUpload = posix.dirname(path) === capabilitiesOf('linux').uploadFolder && params.mode !== undefined;
+  const isUpload = posix.dirname(path) === capabilitiesOf('linux').uploadFolder;
   const methods = files.methodsAs(owner?.uid ?? person.uid ?? NOBODY_UID) as unknown as Record<
     string,
     Handler
   >;
   try {
-    // Others see the name of an upload in the list of tasks.
-    return await methods[method]!(isUpload ? { ...params, mode: params.mode! & ~0o077 } : params, context);
+    return await methods[method]!(isUpload ? asPrivate(params) : params, context);
   } catch (error) {
-    const { texts, details } = DrvsError.from(error);
+    const { code, texts, details } = DrvsError.from(error);
+    const isRefusedRemoval =
+      method === 'file.remove' &&
+      !params.draftOf &&
+      (details?.reason === PERMISSION_DENIED || (params.recursive && code === 'StateConflict'));
+    // Nobody has the shared account, so only this can remove the write-protected folders of a conversion.
+    if (
+      isRefusedRemoval &&
+      path.startsWith(`${SHARED_FOLDER}/`) &&
+      people.rights.manages(person.name) &&
+      !people.hasSiteAccounts
+    ) {
+      people.rights.require(person, method, { owner: { name: 'user', uid: TASK_UID }, subject: path });
+      return files
+        .methodsAs(undefined)
+        ['file.remove']({ path: params.path!, recursive: params.recursive === true }, context);
+    }
     if (details?.reason !== PERMISSION_DENIED) throw error;
     throw new DrvsError('NotAllowed', texts.message, {
       hint: msg`Your folder is ${homeOf(person)}, and the group’s is ${SHARED_FOLDER}.`,

@@ -45,7 +45,7 @@ export async function upload(
 ): Outcome {
   const address =
     path === null
-      ? addressOf(drvm, '/tree', { path: folder, keepModes: 'true' })
+      ? addressOf(drvm, '/tree', { path: folder, keepModes: 'true', modes: 'default' })
       : addressOf(drvm, '/content', { path: within(folder, path) });
   return (await sendBytes('PUT', address, body, { signal, onProgress })).error;
 }

@@ -1,36 +1,43 @@
 import { fork } from 'node:child_process';
-import { RpcContext, RpcPeer, withBody } from '@drvs/contracts';
-import { type HostIds } from './acting-as.js';
-import { IDLE_MS } from './home-archives.js';
-import { peerOver } from './offline-files.js';
+import { join } from 'node:path';
+import { HomeConversion, RpcContext, RpcPeer, withBody } from '@drvs/contracts';
+import { IDLE_MS } from '../files/home-archives.js';
+import type { HomeRequest } from '../files/home-files.js';
+import { peerOver } from '../files/offline-files.js';
+import { hostProgramFolder } from './init-program.js';
 
 const IDLE_AFTER_FILES_MS = 60_000;
-
-export interface HomeRequest {
-  method: string;
-  params: unknown;
-  /** Absent for a method of backups. */
-  ids?: HostIds;
-  homeGiB: number;
-}
 
 /** An agent's way to home-server-main.ts, which runs while it is in use. */
 export class HomeServer {
   #peer: RpcPeer | undefined;
+  #fileCalls: string | undefined;
   #calls = 0;
   #idleAtMs = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(private readonly main: string) {}
 
+  /** Converts `/home` in a server of its own, whose ids no person's request changes meanwhile. */
+  static async convert(main: string, folder: string, params: unknown): Promise<unknown> {
+    const server = new HomeServer(main);
+    const { number } = HomeConversion.params.parse(params);
+    try {
+      return await server.call({ folder, number }, { method: HomeConversion.method, params, homeGiB: 0 }, {});
+    } finally {
+      server.close();
+    }
+  }
+
   /** @param home the DRVM's folder in the pool, its number, and that folder with the site's homes in it */
   async call(
     home: { folder: string; number: number; siteView?: string },
     request: HomeRequest,
-    { body, signal }: RpcContext,
+    { body, signal }: Partial<RpcContext>,
   ): Promise<unknown> {
+    this.#fileCalls ??= join(await hostProgramFolder(), 'drvs-file-calls');
     if (this.#peer?.isClosed !== false) {
-      const args = [home.folder, String(home.number), home.siteView ?? ''];
+      const args = [home.folder, String(home.number), home.siteView ?? '', this.#fileCalls];
       this.#peer = peerOver(fork(this.main, args, { serialization: 'advanced', execArgv: [], cwd: '/' }));
     }
     this.#calls++;
