@@ -101,6 +101,8 @@ describeAsRoot('Writing as a person', () => {
           !command.startsWith('cat') ||
             !(given.present.includes('missing') || [1777, 3775].includes(given.folder.mode)),
         );
+        // rm empties a directory that it cannot remove, and DRVS refuses at once.
+        fc.pre(!(command.startsWith('rm') && given.present.startsWith('mkdir')));
         lab.asRoot(arrange(given));
         const { status, output } = lab.sh(ANA, `d=${given.top}/shell/d; ${command}`);
         const [{ reason }] = await Promise.allSettled([
@@ -162,6 +164,13 @@ describeAsRoot('Writing as a person', () => {
       expect(lab.asRoot('cd shared; stat --printf "%n %a %s, " *')).toBe(
         'his 664 4, linked 570 3, new 570 3, own 570 3, twin 570 3, ',
       );
+    });
+
+    test('does not remove the contents of their write-protected folder', async () => {
+      using lab = new PersonalDrvm().layOut();
+      lab.sh(ANA, 'mkdir ana/raw; touch ana/raw/f; chmod 555 ana/raw');
+      const removal = lab.call(ANA, 'file.remove', { path: '/home/ana/raw', recursive: true });
+      await expect(removal).rejects.toThrow('Permission denied');
     });
 
     test('can repeat a batch with a read-only file', async () => {

@@ -30,8 +30,7 @@ export async function writePersonalTree(
   explain: (error: unknown, path: string) => DrvsError,
 ): Promise<void> {
   const pairs = withContents(entries, body);
-  // With exact modes, a read-only directory gets its mode before its contents.
-  const access = modes === 'exact' ? 'write' : 'as-is';
+  const created = new Set<string>();
   const denied = new Map<string, DrvsError>();
   await uploads.holding(async (held) => {
     const stack = await uploads.turn(async () => {
@@ -42,9 +41,14 @@ export async function writePersonalTree(
       if ([...denied.keys()].some((above) => `${path}/`.startsWith(`${above}/`))) continue;
       const entry = { ...rest, modes, path: `${root.replace(/\/+$/, '')}/${path}` };
       try {
-        const isWritten = await uploads.turn(async () =>
-          writeEntry(uploads, await stack.moveTo(path.split('/').slice(0, -1), access), entry, content),
-        );
+        const isWritten = await uploads.turn(async () => {
+          // An exact mode or a default ACL can make a directory read-only before it has its contents.
+          const access = modes === 'exact' || created.has(posix.dirname(path)) ? 'write' : 'as-is';
+          const directory = await stack.moveTo(path.split('/').slice(0, -1), access);
+          if (modes === 'copy' && entry.kind === 'directory' && !(await directory.stat(posix.basename(path))))
+            created.add(path);
+          return writeEntry(uploads, directory, entry, content);
+        });
         if (!isWritten) await replaceContent(uploads, entry, content!);
       } catch (cause) {
         const error = explain(cause, entry.path);
