@@ -24,7 +24,7 @@ export function fileTests() {
     expect((await save('ana', '/home/shared/fixed', 'hers')).body).toMatchObject({
       code: 'NotAllowed',
       detail:
-        '/home/shared/fixed could not be written: the permissions of the file or its folder do not allow that',
+        '/home/shared/fixed could not be written: the mode of the file or its folder does not permit that',
     });
     expect(await sh('ana', 'stat -c %U:%a own; cd ../shared; getfacl marks; cat fixed marks')).toBe(
       `ana:600\n${before}his\nbeto`,

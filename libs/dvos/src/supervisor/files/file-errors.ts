@@ -3,7 +3,7 @@ import { codeOf } from './directory.js';
 
 const REASONS: Readonly<Record<string, string>> = {
   E2BIG: 'a directory has more than 500000 entries',
-  EACCES: 'the permissions of the file or its folder do not allow that',
+  EACCES: 'the mode of the file or its folder does not permit that',
   EAGAIN: 'a program holds a lease on it',
   EBUSY: 'it is the root of a file system',
   EFBIG: 'a file cannot be that large',
