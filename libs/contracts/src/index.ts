@@ -25,6 +25,7 @@ export * from './localizable/index.js';
 export * from './migration-preview.js';
 export * from './node-check.js';
 export * from './people.js';
+export * from './personal-disk.js';
 export * from './port-forward.js';
 export * from './quarantine.js';
 export * from './queue-policy.js';

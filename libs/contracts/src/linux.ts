@@ -5,6 +5,7 @@ import { ApplicationName } from './applications.js';
 import { AddressServices } from './campus-address.js';
 import { EnvironmentSpec } from './environments.js';
 import { AccountName, MAX_ACCOUNTS, StoredAccount, TaskAccount } from './people.js';
+import { DiskBrakes, DiskLimitMiB, MAX_QUOTA_STEPS } from './personal-disk.js';
 import { MAX_SCRATCH_MIB, QueuePolicy } from './queue-policy.js';
 
 /** Each DRVM has this many host uids and gids, mapped to 0 and up in its tasks. */
@@ -37,6 +38,8 @@ export const LinuxSpec = z.object({
   image: ImageDigest.nullable(),
   /** The limit of `/home`: the disk of all slices together. */
   homeGiB: z.int().min(0),
+  /** The disk limit of each account that has none of its own. */
+  personalDiskMiB: DiskLimitMiB.optional(),
   environment: EnvironmentSpec.optional(),
   /** Absent: all people share one account. */
   accounts: z.enum(['personal', 'site']).optional(),
@@ -143,6 +146,28 @@ export const SliceLayout = z.object({
 });
 export type SliceLayout = z.infer<typeof SliceLayout>;
 
+/** An owner is a host uid. Agents before 0.5.0 report none. */
+export const HomeMeasurement = z.object({
+  usedBytes: z.number(),
+  owners: z.array(z.object({ owner: z.uint32(), bytes: z.number() })).optional(),
+});
+export type HomeMeasurement = z.infer<typeof HomeMeasurement>;
+
+export const DeletedFile = z.object({ inode: z.string(), bytes: z.number(), owner: z.uint32().optional() });
+export type DeletedFile = z.infer<typeof DeletedFile>;
+
+/** A file in `/home` that the task `pid` has open for writing, and that is not its person's. */
+export const ForeignFile = DeletedFile.required().extend({ pid: Pid });
+export type ForeignFile = z.infer<typeof ForeignFile>;
+
+export const Braking = z.object({
+  /** While calls have it, processes that write are stopped. When it rises, all processes are. */
+  brake: z.int().min(0).optional(),
+  /** With personal accounts. It replaces `brake`, which agents before 0.5.0 still follow. */
+  brakes: DiskBrakes.optional(),
+});
+export type Braking = z.infer<typeof Braking>;
+
 const Done = z.object({});
 
 /**
@@ -205,18 +230,17 @@ export const LinuxServices = {
   'container.unpack': { params: TaskContainer.pick({ kind: true, digest: true }), result: Done },
   'home.rename': { params: z.object({ from: AccountName, to: AccountName }), result: Done },
   /** With personal accounts, whose files the supervisor cannot read. */
-  'home.measure': { params: z.object({}), result: z.object({ usedBytes: z.number() }) },
+  'home.measure': { params: z.object({}), result: HomeMeasurement },
   /** The deleted files in `/home` that the slice's tasks keep open, which no walk finds. */
-  'home.deletedFiles': {
-    params: z.object({}),
-    result: z.array(z.object({ inode: z.string(), bytes: z.number() })),
-  },
+  'home.deletedFiles': { params: z.object({}), result: z.array(DeletedFile) },
+  'home.foreignFiles': { params: z.object({}), result: z.array(ForeignFile) },
+  /** With personal accounts: puts the pool's quota this many steps past the limit (`quotaStepOf`). */
+  'home.extendQuota': { params: z.object({ steps: z.int().min(1).max(MAX_QUOTA_STEPS) }), result: Done },
   /** The node's room for scratch disks: without this slice's disks, and without anybody's. */
   'scratch.measure': { params: z.object({}), result: z.object({ offeredMiB: z.int(), maxMiB: z.int() }) },
   /** Removes the copy of a task's scratch disk from the pool. */
   'scratch.discard': { params: z.object({ pid: Pid }), result: Done },
-  /** While calls have `brake`, processes that write are stopped. When it rises, all processes are. */
-  'task.usage': { params: z.object({ brake: z.int().min(0).optional() }), result: z.array(TaskUsage) },
+  'task.usage': { params: Braking, result: z.array(TaskUsage) },
 } as const;
 export type LinuxService = keyof typeof LinuxServices;
 

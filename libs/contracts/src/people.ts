@@ -1,5 +1,6 @@
 /** Personal accounts in a `linux` DRVM (docs/internals/people.md). */
 import { z } from 'zod';
+import { DiskLimitMiB } from './personal-disk.js';
 
 export const AccountMode = z.enum(['shared', 'personal', 'site']);
 export type AccountMode = z.infer<typeof AccountMode>;
@@ -46,8 +47,16 @@ export const StoredAccount = TaskAccount.extend({
   personId: z.string().max(100).nullable(),
   /** Those who had it before a transfer or its retirement. Unknown for an account that release 0.4.0 created. */
   formerPersonIds: z.array(z.string().max(100)).optional(),
+  diskLimitMiB: DiskLimitMiB.optional(),
 });
 export type StoredAccount = z.infer<typeof StoredAccount>;
+
+export const AccountDisk = z.object({ usedBytes: z.number(), allowedBytes: z.number() });
+export type AccountDisk = z.infer<typeof AccountDisk>;
+
+/** `disk` is absent until `/home` has been measured. */
+export const MeasuredAccount = StoredAccount.extend({ disk: AccountDisk.optional() });
+export type MeasuredAccount = z.infer<typeof MeasuredAccount>;
 
 export const AccountView = z
   .object({
@@ -58,6 +67,20 @@ export const AccountView = z
       .enum(['active', 'left', 'retired'])
       .describe('`left`: its person no longer exists. `retired`: a manager has freed its former name'),
     isOwn: z.boolean().describe("Whether it is the caller's"),
+    diskUsedBytes: z
+      .number()
+      .nullable()
+      .describe('Size of the files that it owns anywhere in `/home`. Null until they are measured'),
+    diskAllowedBytes: z
+      .number()
+      .nullable()
+      .describe(
+        'How much it may use now: its limit, or less if the disk lacks that room. Past it, its writers are stopped',
+      ),
+    diskLimitMiB: z
+      .int()
+      .nullable()
+      .describe("The limit that a manager has set for it. Null: the DRVM's default applies"),
   })
   .describe("A person's account in a DRVM");
 export type AccountView = z.infer<typeof AccountView>;
@@ -79,11 +102,15 @@ export const HomeConversion = {
 } as const;
 
 export const PeopleMethods = {
-  'account.list': { params: z.object({}), result: z.array(StoredAccount) },
+  'account.list': { params: z.object({}), result: z.array(MeasuredAccount) },
+  'account.limitDisk': {
+    params: z.object({ name: z.string(), limitMiB: DiskLimitMiB.nullable() }),
+    result: MeasuredAccount,
+  },
   /** Gives an account to another person, or retires it if `personId` is null. */
   'account.reassign': {
     params: z.object({ name: z.string(), personId: z.string().nullable() }),
-    result: StoredAccount,
+    result: MeasuredAccount,
   },
   /** Fails unless the asker may act on the task. For what the API then does on its own. */
   'process.authorize': {

@@ -37,6 +37,7 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'memory.answer',
   'pool.usage',
   'account.list',
+  'account.limitDisk',
   'process.authorize',
   'task.checkMoves',
   'guest.copyDisk',

@@ -64,7 +64,8 @@ export class LinuxPrimary implements Primary {
       serveCommand: (task, fields, signal) =>
         fields[0]?.startsWith('slurm') ? slurm.serve(task, fields, signal) : undefined,
       startContainer: (caller, request) => startContainer(withJobs, caller, request),
-      brake: () => this.#diskGuard.round,
+      brake: () => ({ brake: this.#diskGuard.round, brakes: this.#diskGuard.brakes }),
+      brakeReasonOf: (task) => this.#diskGuard.reasonFor(task),
       isHolding: () => this.suspension.isHolding,
       isFrozen: () => freeze.isInForce,
       outsideFreeze: (work) => freeze.outside(work),
@@ -75,6 +76,7 @@ export class LinuxPrimary implements Primary {
       },
       onEnd: (task) => {
         const { record } = task;
+        this.#diskGuard.noteEnd(task);
         if (record.container) chargeCaller(parts, task);
         if (record.queued?.checkpoint || record.suspended) this.checkpoints.collectGarbage();
         if (record.job !== undefined) this.jobs.wake();

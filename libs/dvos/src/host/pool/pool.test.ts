@@ -68,6 +68,14 @@ describeAsRoot('the folder of a DRVM', () => {
       expect.stringContaining("a write past the site's quota has failed"),
     ]);
     expect(fs.readFileSync(join(root, 'calls'), 'utf8')).toContain(`${2 ** 30 + 2 ** 24} ${created.uid}\n`);
+    const pool = new Pool(path, join(root, 'node1'), { warn() {} }, join(root, 'quota'));
+    const personal = { ...created, hasPersonalAccounts: true };
+    await pool.folderOf(personal);
+    await pool.setLimit(personal, 2);
+    await pool.setLimit(personal);
+    expect(fs.readFileSync(join(root, 'calls'), 'utf8').trim().split('\n').slice(-2)).toEqual(
+      [2, 3].map((gib) => `${gib * 2 ** 30} ${created.uid}`),
+    );
   });
 
   test('is created once by nodes that race, and follows a change of its uids', async () => {

@@ -15,6 +15,7 @@ import {
   DrvsError,
   LINUX_UIDS_PER_DRVM,
   msg,
+  quotaStepOf,
   type Verdict,
   verdictOf,
 } from '@drvs/contracts';
@@ -241,14 +242,18 @@ export class Pool {
     return { usedBytes: (blocks - unused) * blockBytes, freeBytes: available * blockBytes };
   }
 
-  /** Sets the directory quota, where the pool has one. Otherwise the supervisor measures. */
-  async setLimit({ drvmId, homeGiB, uid }: PoolClaim): Promise<void> {
-    if (this.#limits.get(drvmId)?.homeGiB === homeGiB) return;
+  /**
+   * Sets the directory quota, where the pool has one. Otherwise the supervisor measures.
+   * @param steps with personal accounts, how far the primary wants the quota past the limit
+   */
+  async setLimit({ drvmId, homeGiB, uid, hasPersonalAccounts }: PoolClaim, steps?: number): Promise<void> {
+    if (steps === undefined && this.#limits.get(drvmId)?.homeGiB === homeGiB) return;
+    const marginBytes = hasPersonalAccounts ? (steps ?? 1) * quotaStepOf(homeGiB * GIB) : QUOTA_MARGIN_BYTES;
     try {
       this.requireUsable();
       let result = await this.#run(SET_QUOTA, checkDrvmId(drvmId), String(homeGiB * GIB));
       if (result.code === MISSING && (await this.#proveQuota()).code === 0) {
-        const args = [`drvms/${drvmId}/home`, String(homeGiB * GIB + QUOTA_MARGIN_BYTES), String(uid)];
+        const args = [`drvms/${drvmId}/home`, String(homeGiB * GIB + marginBytes), String(uid)];
         result = await this.#run(`${ENTER}${SET_LIMIT}`, this.quotaCommand, ...args);
       }
       const { code, error } = result;

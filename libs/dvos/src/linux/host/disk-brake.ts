@@ -1,12 +1,9 @@
-/** Stops the processes that go on writing while their DRVM is over its disk limit.  */
+/** Stops the processes that go on writing while their DRVM or their person is over a disk limit. */
 
 import { readlinkSync } from 'node:fs';
-import { stat } from 'node:fs/promises';
 import { Deadline } from '@drvs/drvmm-core/async';
-import { hostMounts, isLocalFileSystem, mountOf } from '../../host/mount-table.js';
 import { readText } from '../../host/sysfs.js';
-import { distinctFiles } from './checkpoint/file-identity.js';
-import { isInHome, openFilesOf } from './checkpoint/open-files.js';
+import { writeNotice } from './stop-notice.js';
 import { Task } from './task.js';
 
 const POLL_MS = 100;
@@ -23,13 +20,15 @@ export class DiskBrake {
   /** The host pids that it has stopped. They outlast a hold that lapses, or nobody would learn of them and continue them. */
   #braked = new WeakMap<Task, Set<number>>();
   #round = 0;
+  #notice: string | undefined;
   #until = new Deadline(0);
   #timer: NodeJS.Timeout | undefined;
 
   constructor(private readonly tasks: () => readonly Task[]) {}
 
   /** @param round undefined releases it. A higher one stops all processes, as the counters miss `fallocate`. */
-  set(round: number | undefined): void {
+  set(round: number | undefined, notice?: string): void {
+    this.#notice = notice;
     if (round === undefined) this.#release();
     else this.#hold(round);
   }
@@ -44,8 +43,10 @@ export class DiskBrake {
     this.#timer ??= setInterval(() => this.#poll(), POLL_MS).unref();
   }
 
+  /** False again once those processes have been killed. */
   hasStopped(task: Task): boolean {
-    return this.#braked.has(task);
+    const stopped = this.#braked.get(task);
+    return stopped !== undefined && task.group.pids().some((pid) => stopped.has(pid));
   }
 
   /** The primary continues the tasks that it was told of, wherever they have moved. The last report may not have reached it. */
@@ -75,10 +76,12 @@ export class DiskBrake {
 
   #stop(isWriter: (pid: number) => boolean): void {
     for (const task of this.tasks().filter(({ wasStarted }) => wasStarted)) {
+      let notice = this.#notice;
       for (const pid of task.group.pids().filter(isWriter)) {
         try {
           if (isNeededToDelete(pid)) continue;
           process.kill(pid, 'SIGSTOP');
+          if (notice && !this.#braked.get(task)?.has(pid) && writeNotice(pid, notice)) notice = undefined;
           this.#braked.set(task, (this.#braked.get(task) ?? new Set()).add(pid));
         } catch {
           // It has exited meanwhile.
@@ -97,18 +100,4 @@ function isNeededToDelete(pid: number): boolean {
   const [, , , session, terminal] = fields.split(' ').map(Number);
   const isLoginShell = session === pid && terminal !== 0 && /sh$/.test(name ?? '');
   return isLoginShell || name === 'rm' || OWN_PROGRAM.test(readlinkSync(`/proc/${pid}/exe`));
-}
-
-/** NFS gives such files a name until they are closed, and a request to its server could hang. */
-export async function deletedFilesOf(
-  tasks: readonly Task[],
-  poolFolder: string,
-): Promise<{ inode: string; bytes: number }[]> {
-  if (!isLocalFileSystem(mountOf(hostMounts(), poolFolder)?.type ?? '')) return [];
-  const open = await openFilesOf(tasks.flatMap(({ group }) => group.pids()));
-  const deleted = distinctFiles(open.filter((file) => file.isDeleted && isInHome(file)));
-  const statuses = await Promise.all(deleted.map(({ link }) => stat(link).catch(() => null)));
-  return statuses.flatMap((status) =>
-    status?.nlink === 0 ? { inode: String(status.ino), bytes: status.blocks * 512 } : [],
-  );
 }

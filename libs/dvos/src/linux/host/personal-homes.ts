@@ -8,12 +8,13 @@
  */
 
 import { basename, relative } from 'node:path';
-import { DrvsError, RpcContext, SHARED_FOLDER, StoredAccount } from '@drvs/contracts';
+import { DrvsError, HomeMeasurement, RpcContext, SHARED_FOLDER, StoredAccount } from '@drvs/contracts';
 import { execute } from '../../host/programs.js';
 import { CONVERSION_JOURNAL, FORMER_STAGING } from '../../supervisor/files/home-conversion.js';
 import { HomeServer } from '../../supervisor/host/home-server.js';
 import { hostUid } from '../../supervisor/host/spec.js';
 import { ACCOUNTS_COPY } from '../../supervisor/people/account-table.js';
+import { MEASURE_OWNERS, measurementOf } from './home-owners.js';
 import { idsOf, type SiteAccount } from './site-accounts.js';
 import { SliceResources } from './slice-resources.js';
 
@@ -48,7 +49,6 @@ umask 022; mkdir -p "$(dirname "$5")" && ln -sr "$4" "$5"`;
 /** A measurement visits every file. */
 const TREE_TIMEOUT_MS = 3_600_000;
 const RENAME = `cd "$1/home" && { [ ! -e "$2" ] || { [ ! -e "$3" ] && mv -T "$2" "$3"; }; }`;
-const MEASURE = `cd "$1/home" && echo $(du -sxB1 . 2>/dev/null)`;
 
 /** The agent's work on the files of a DRVM with personal accounts. */
 export class PersonalHomes {
@@ -118,8 +118,8 @@ export class PersonalHomes {
     else await this.#run(RENAME, [from, to]);
   }
 
-  async measure(): Promise<{ usedBytes: number }> {
-    return { usedBytes: Number.parseInt(await this.#run(MEASURE, []), 10) };
+  async measure(): Promise<HomeMeasurement> {
+    return measurementOf(await this.#run(MEASURE_OWNERS, []));
   }
 
   close(): void {

@@ -11,8 +11,9 @@ import {
 import type { z } from 'zod';
 import { applicationsFolderOf, installApplication } from '../../supervisor/host/application-store.js';
 import { installSftpServer } from '../../supervisor/host/sftp-server.js';
+import { hostUid, poolClaimOf } from '../../supervisor/host/spec.js';
 import type { Checkpoints } from './checkpoint/checkpoints.js';
-import { deletedFilesOf } from './disk-brake.js';
+import { deletedFilesOf, foreignFilesOf } from './home-owners.js';
 import { PersonalHomes } from './personal-homes.js';
 import { findServers } from './port-servers.js';
 import type { SliceResources } from './slice-resources.js';
@@ -73,9 +74,13 @@ const HANDLERS: Handlers = {
   'home.rename': ({ homes }, { from, to }) => homes.rename(from, to),
   'home.measure': ({ homes }) => homes.measure(),
   'home.deletedFiles': ({ tasks, resources }) => deletedFilesOf(tasks.all, resources.sources.poolFolder),
+  'home.foreignFiles': ({ tasks, resources }) =>
+    foreignFilesOf(tasks.all, (uid) => hostUid(resources.spec, uid)),
+  'home.extendQuota': ({ resources: { node, spec } }, { steps }) =>
+    node.pool.setLimit(poolClaimOf(spec), steps),
   'scratch.measure': ({ tasks }) => tasks.scratch.measure(tasks.all.map(({ identity }) => identity)),
   'scratch.discard': ({ tasks }, { pid }) => tasks.scratch.discardCopy(pid),
-  'task.usage': ({ tasks }, { brake }) => tasks.usage(brake),
+  'task.usage': ({ tasks }, { brake, brakes }) => tasks.usage(brakes ?? { all: brake, owners: [] }),
   'checkpoint.check': ({ checkpoints }, { task }) => checkpoints.check(task),
   'checkpoint.prepare': ({ checkpoints }, { id, task, ...options }) => checkpoints.prepare(id, task, options),
   'checkpoint.preDump': ({ checkpoints }, { id, task, parent }) => checkpoints.preDump(id, task, parent),

@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DrvsError, MAX_TASKS, msg, TaskIdentity, type TaskUsage } from '@drvs/contracts';
+import { type DiskBrakes, DrvsError, MAX_TASKS, msg, TaskIdentity, type TaskUsage } from '@drvs/contracts';
 import { KeyedQueue, Semaphore } from '@drvs/drvmm-core/async';
 import { affinityOf, pin, usableCpus } from '../../host/cgroups/affinity.js';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
@@ -15,7 +15,6 @@ import {
 import { hostUid } from '../../supervisor/host/spec.js';
 import { ContainerImages } from './containers/container-images.js';
 import { mountContainer } from './containers/container-root.js';
-import { DiskBrake } from './disk-brake.js';
 import { identityHook } from './identity-library.js';
 import { coresOf } from './job-cores.js';
 import { maxOpenFiles } from './node.js';
@@ -25,6 +24,7 @@ import { removeRuncState } from './runc.js';
 import { ScratchDisks } from './scratch-disks.js';
 import { ShareView } from './share-view.js';
 import { drvmGidIn, type SiteAccount } from './site-accounts.js';
+import { SliceBrakes } from './slice-brakes.js';
 import type { SliceResources } from './slice-resources.js';
 import { Task } from './task.js';
 import { freeze, thaw } from './task-freezer.js';
@@ -52,7 +52,7 @@ export class SliceTasks {
   readonly limits: TaskLimits;
   readonly scratch: ScratchDisks;
   readonly images: ContainerImages;
-  readonly #brake = new DiskBrake(() => this.all);
+  readonly #brake = new SliceBrakes(() => this.all);
   readonly #view: ShareView;
   readonly #oomScores = new OomScores();
   readonly #tasks = new Map<number, Task>();
@@ -220,8 +220,8 @@ export class SliceTasks {
   }
 
   /** Also shares the memory out anew, shows the tasks what is left, and ranks them for the OOM killer. */
-  usage(brake?: number): TaskUsage[] {
-    this.#brake.set(brake);
+  usage(brakes: DiskBrakes): TaskUsage[] {
+    this.#brake.set(brakes);
     this.limits.share();
     if (this.#tasks.size > 0) this.#updateView();
     const usages = new Map(this.all.map((task) => [task, task.usage()]));

@@ -111,7 +111,7 @@ export class Jobs {
       records * JSON.stringify({ ...fields, indexes: undefined }).length +
       Math.floor(JSON.stringify(payload ?? null).length / PAYLOAD_BYTES_PER_WEIGHT);
     requireRoom(table, submission.user, { jobs: count, records, weight });
-    await deps.files.requireRoom();
+    await deps.files.requireRoom(owner?.uid);
     const id = table.nextId();
     if (payload) await table.payloads.write(id, payload);
     const job: Job = { ...fields, id, submission: id, state: 'PENDING' };

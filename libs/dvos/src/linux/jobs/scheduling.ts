@@ -37,6 +37,7 @@ const STUCK = [
   'Dependency',
   'BadConstraints',
   'InvalidAccount',
+  'DiskLimit',
 ];
 /** How often the first in line is checked for what would make its start fail. */
 const CHECK_START_EVERY_MS = 5_000;
@@ -184,6 +185,10 @@ export class Scheduling {
       this.deps.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
     if (!isMet)
       this.#obstacles.set(job.id, { reason: isMet === false ? 'DependencyNeverSatisfied' : 'Dependency' });
+    else if (this.deps.files.usage.isOverLimit(this.table.submissionOf(job).owner?.uid)) {
+      this.#obstacles.set(job.id, { reason: 'DiskLimit' });
+      return false;
+    }
     return isMet === true && ownReasonOf(job) === undefined;
   }
 

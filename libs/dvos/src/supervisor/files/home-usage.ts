@@ -1,6 +1,7 @@
 /** The size of /home against its limit: read from the pool's directory quota if it has one, otherwise measured. */
-import { DrvsError, msg } from '@drvs/contracts';
-import { within } from '@drvs/drvmm-core/async';
+import { AccountDisk, DeletedFile, DrvsError, HomeMeasurement, Localizable, msg } from '@drvs/contracts';
+import { Deadline, within } from '@drvs/drvmm-core/async';
+import { logFailure } from '../../driver/log-failure.js';
 import { POOL_TIMEOUT_MS, unlessHung } from '../../host/pool/pool-command.js';
 import { MORE_DISK_HINT } from './file-errors.js';
 import type { PoolAccess } from './pool-access.js';
@@ -10,6 +11,8 @@ const GIB = 1_024 * MIB;
 const MEASURE_EVERY_MS = 20_000;
 /** Measuring a large tree takes at most this part of the time. */
 const MEASURING_SHARE = 1 / 20;
+/** A measurement that takes less is repeated for each list of the accounts, which waits this long for it. */
+const QUICK_MS = 1_000;
 
 /** Prints the mode and the bytes. The quota's columns are the current value, the soft and the hard limit. */
 const MEASURE = `cd "$1/home" || exit
@@ -18,23 +21,44 @@ if [ -e "$(stat -c %m .)/.masterinfo" ]; then
 fi
 echo measured $(du -sxB1 . 2>/dev/null)`;
 
+/** The limits of people. Once they are measured, they decide in place of the DRVM's limit. A uid is an account's. */
+export interface PersonalLimits {
+  readonly isMeasured: boolean;
+  /** The names of those who have filled the disk. */
+  readonly causes: readonly string[];
+  /** @param used by host uid; undefined if the agent is of a release that does not report it */
+  measured(used: ReadonlyMap<number, number> | undefined, usedBytes: number): Promise<void>;
+  diskOf(uid: number): AccountDisk | undefined;
+  fits(uid: number, bytes: number): boolean;
+  count(uid: number, bytes: number): void;
+  refusal(uid: number, refused: Localizable): DrvsError;
+}
+
+/** What a primary adds to the measurements. */
+interface UsageSources {
+  listDeleted(): Promise<DeletedFile[]>;
+  limits?: PersonalLimits;
+}
+
 export class HomeUsage {
   /** True when the pool itself stops writes at the limit. */
   hasQuota = false;
   usedBytes = 0;
-  /** Of deleted files that are still open. The next measurement adds it. */
+  /** Of deleted files that are still open. `usedBytes` includes it. */
   deletedBytes = 0;
   #measuring: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isWatching = false;
   #isKnown = false;
+  #sources: UsageSources | undefined;
+  #fresh = new Deadline(0);
 
   constructor(
     private readonly access: PoolAccess,
     private readonly folder: string,
     private readonly limitGiB: () => number,
     /** For a process that cannot read all files. */
-    private readonly measureAsRoot?: () => Promise<{ usedBytes: number }>,
+    private readonly measureAsRoot?: () => Promise<HomeMeasurement>,
   ) {}
 
   /** An empty directory takes some space too. */
@@ -44,7 +68,9 @@ export class HomeUsage {
 
   get trouble(): string | null {
     if (!this.#isWatching || this.usedBytes < this.limitBytes) return null;
-    return `${this.#describe()}: ${this.hasQuota ? 'writes fail' : 'uploads and new tasks are refused'}`;
+    const causes = this.#limits?.causes.join(', ');
+    if (causes) return `${this.#describe()}: uploads and new tasks are refused for ${causes}`;
+    return `${this.#describe()}: ${this.hasQuota && !this.#limits ? 'writes fail' : 'uploads and new tasks are refused'}`;
   }
 
   /** Undefined until it has been measured. */
@@ -58,7 +84,29 @@ export class HomeUsage {
     return this.measure();
   }
 
+  /** Until `close`. */
+  attach(sources: UsageSources): void {
+    this.#sources = sources;
+    if (sources.limits) void this.measure();
+  }
+
+  /** Undefined until the files of people have been measured. */
+  diskOf(uid: number): AccountDisk | undefined {
+    return this.#limits?.diskOf(uid);
+  }
+
+  /** As last measured. @param uid undefined for the shared account */
+  isOverLimit(uid: number | undefined): boolean {
+    return uid !== undefined && this.#limits?.fits(uid, 0) === false;
+  }
+
+  /** Measures again, unless the tree is large and was measured recently. */
+  async refresh(): Promise<void> {
+    if (this.#fresh.hasPassed) await within(QUICK_MS, this.measure());
+  }
+
   close(): void {
+    this.#sources = undefined;
     this.#isWatching = false;
     clearTimeout(this.#timer);
   }
@@ -72,21 +120,23 @@ export class HomeUsage {
 
   /** Measures again. If that takes long, the last result decides. @throws DrvsError Timeout when there is none */
   async latest(): Promise<number> {
-    // A measurement that is under way may have missed the latest changes.
-    const measuring = Promise.resolve(this.#measuring).then(() => this.measure());
-    await within(POOL_TIMEOUT_MS, measuring);
+    await within(POOL_TIMEOUT_MS, this.#measureAnew());
     if (this.#isKnown) return this.usedBytes;
     throw new DrvsError('Timeout', 'the size of /home has not been measured yet', {
       hint: 'Try again later. If it persists, check the storage pool.',
     });
   }
 
-  /** Counts bytes that are about to be written. A quota needs no help. @throws DrvsError InsufficientResources */
-  async reserve(bytes: number, refused: string): Promise<void> {
-    const fits = (): boolean => this.hasQuota || this.usedBytes + bytes <= this.limitBytes;
+  /** Counts bytes that the account `uid` is about to write. @throws DrvsError InsufficientResources */
+  async reserve(bytes: number, refused: Localizable, uid?: number): Promise<void> {
+    const fits = (): boolean =>
+      this.#limits
+        ? uid === undefined || this.#limits.fits(uid, bytes)
+        : this.hasQuota || this.usedBytes + bytes <= this.limitBytes;
     // Files may have been removed since. If measuring takes long, the last result decides.
-    if (!fits()) await unlessHung(this.access.pool, this.measure()).catch(() => {});
+    if (!fits()) await unlessHung(this.access.pool, this.#measureAnew()).catch(() => {});
     if (!fits()) {
+      if (this.#limits) throw this.#limits.refusal(uid!, refused);
       const { usedBytes, limitBytes } = this;
       throw new DrvsError('InsufficientResources', msg`${refused}: ${this.#describe()}`, {
         hint: msg`${MORE_DISK_HINT} A console still opens.`,
@@ -94,26 +144,49 @@ export class HomeUsage {
       });
     }
     if (!this.hasQuota) this.usedBytes += bytes;
+    if (uid !== undefined) this.#limits?.count(uid, bytes);
+  }
+
+  get #limits(): PersonalLimits | undefined {
+    return this.#sources?.limits?.isMeasured ? this.#sources.limits : undefined;
+  }
+
+  /** A measurement that is under way may have missed the latest changes. */
+  #measureAnew(): Promise<void> {
+    return Promise.resolve(this.#measuring).then(() => this.measure());
   }
 
   async #measure(): Promise<void> {
     clearTimeout(this.#timer);
     const startedMs = performance.now();
+    const deleted = (await this.#sources?.listDeleted()) ?? [];
     // A hung pool is reported by its own probe.
-    const measuring =
-      this.measureAsRoot?.().then(({ usedBytes }) => ({ line: `measured ${usedBytes}` })) ??
-      this.access.command(MEASURE, this.folder);
-    const result = await measuring.catch(() => null);
-    const [, mode, bytes] = /^(quota|measured) +(\d+)/.exec(result?.line ?? '') ?? [];
-    if (bytes !== undefined)
-      Object.assign(this, {
-        hasQuota: this.hasQuota || mode === 'quota',
-        usedBytes: Number(bytes) + this.deletedBytes,
-      });
-    this.#isKnown ||= bytes !== undefined;
+    const found = await (this.measureAsRoot?.() ?? this.#measureAsSelf()).catch(() => null);
+    if (found) await this.#record(found, deleted);
     if (!this.#isWatching) return;
-    const delayMs = bytes === undefined ? 0 : (performance.now() - startedMs) / MEASURING_SHARE;
-    this.#timer = setTimeout(() => void this.measure(), Math.max(MEASURE_EVERY_MS, delayMs)).unref();
+    const tookMs = found ? performance.now() - startedMs : 0;
+    const delayMs = Math.max(MEASURE_EVERY_MS, tookMs / MEASURING_SHARE);
+    this.#fresh = new Deadline(tookMs < QUICK_MS ? 0 : delayMs);
+    this.#timer = setTimeout(() => void this.measure(), delayMs).unref();
+  }
+
+  async #measureAsSelf(): Promise<HomeMeasurement | null> {
+    const { line } = await this.access.command(MEASURE, this.folder);
+    const [, mode, bytes] = /^(quota|measured) +(\d+)/.exec(line) ?? [];
+    this.hasQuota ||= mode === 'quota';
+    return bytes === undefined ? null : { usedBytes: Number(bytes) };
+  }
+
+  async #record({ usedBytes, owners }: HomeMeasurement, deleted: readonly DeletedFile[]): Promise<void> {
+    this.deletedBytes = deleted.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.usedBytes = usedBytes + this.deletedBytes;
+    this.#isKnown = true;
+    const used = new Map<number, number>();
+    for (const { owner = 0, bytes } of [...(owners ?? []), ...deleted])
+      used.set(owner, (used.get(owner) ?? 0) + bytes);
+    await this.#sources?.limits
+      ?.measured(owners && used, this.usedBytes)
+      .catch(logFailure('measuring the files of people'));
   }
 
   #describe(): string {

@@ -1,6 +1,14 @@
 /** A supervisor's end of the file server that its agent runs for personal accounts (home-server-main.ts). */
 
-import { ContainerMethods, LinuxServices, NOBODY_UID, RpcHandler, TASK_UID, withBody } from '@drvs/contracts';
+import {
+  ContainerMethods,
+  HomeMeasurement,
+  LinuxServices,
+  NOBODY_UID,
+  RpcHandler,
+  TASK_UID,
+  withBody,
+} from '@drvs/contracts';
 import { CallAgent } from '../../driver/container.js';
 import { ArchiveMethods } from '../../driver/methods.js';
 import { RECOVER } from './home-archives.js';
@@ -19,7 +27,7 @@ export class PersonalFiles {
     this.methods = this.#forward(methodsOf('archive.'));
   }
 
-  readonly measure = async (): Promise<{ usedBytes: number }> =>
+  readonly measure = async (): Promise<HomeMeasurement> =>
     LinuxServices['home.measure'].result.parse((await this.agent('home.measure', {})).result);
 
   /** @param uid inside a task; undefined for the shared account */

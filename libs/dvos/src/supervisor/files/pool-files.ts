@@ -34,6 +34,8 @@ const SWEEP_EVERY_MS = 10 * 60_000;
 /** The sticky bit marks an upload as temporary. */
 const TEMPORARY = 0o1000;
 const INPUT_PIECE_BYTES = 65_536;
+/** What the disk brake keeps free in every pool. */
+const POOL_RESERVE = { share: 0.02, maxBytes: 2 ** 30 };
 
 export interface PoolFilesOptions {
   folder: string;
@@ -106,16 +108,16 @@ export class PoolFiles {
     this.#access.close();
   }
 
-  /** @throws DrvsError when the pool hangs or is full, or /home is over a limit that the pool does not enforce */
-  async requireRoom(): Promise<void> {
+  /** @throws DrvsError when the pool hangs or is full, or /home or the account `uid` is over a limit that the pool does not enforce */
+  async requireRoom(uid?: number): Promise<void> {
     this.#access.requireResponsive();
     if (this.#access.isFull) throw fileError(systemError('ENOSPC'), this.#access.pool, 'the task', 'started');
-    await this.#usage.reserve(0, 'no task can start');
+    await this.#usage.reserve(0, 'no task can start', uid);
   }
 
   /** Counts bytes that an SFTP server is about to write. @throws DrvsError InsufficientResources */
-  reserveUpload(bytes: number): Promise<void> {
-    return this.#usage.reserve(bytes, 'the upload does not fit');
+  reserveUpload(bytes: number, uid?: number): Promise<void> {
+    return this.#usage.reserve(bytes, 'the upload does not fit', uid);
   }
 
   /** Of /home, as last measured. */
@@ -123,13 +125,20 @@ export class PoolFiles {
     return { limitBytes: this.#usage.limitBytes, usedBytes: this.#usage.usedBytes };
   }
 
+  get usage(): Pick<HomeUsage, 'attach' | 'deletedBytes' | 'diskOf' | 'isOverLimit' | 'refresh' | 'trouble'> {
+    return this.#usage;
+  }
+
   get hasQuota(): boolean {
     return this.#usage.hasQuota;
   }
 
-  async poolSpace(): Promise<{ freeBytes: number; sizeBytes: number }> {
+  /** `spareBytes` is what is free beyond the pool's reserve. */
+  async poolSpace(): Promise<{ freeBytes: number; spareBytes: number }> {
     const { bavail, blocks, bsize } = await this.guard(() => statfs(join(this.#home.folder, 'state')));
-    return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
+    const freeBytes = bavail * bsize;
+    const reserveBytes = Math.min(POOL_RESERVE.maxBytes, blocks * bsize * POOL_RESERVE.share);
+    return { freeBytes, spareBytes: blocks > 0 ? freeBytes - reserveBytes : Number.POSITIVE_INFINITY };
   }
 
   get measuredMiB(): number | undefined {
@@ -137,8 +146,7 @@ export class PoolFiles {
   }
 
   /** Of /home. @throws DrvsError Timeout while that is unknown */
-  usedBytes(deletedBytes = this.#usage.deletedBytes): Promise<number> {
-    this.#usage.deletedBytes = deletedBytes;
+  usedBytes(): Promise<number> {
     return this.#usage.latest();
   }
 
@@ -264,7 +272,8 @@ export class PoolFiles {
     const counted =
       <P, R>(method: (files: HomeFileMethods) => (params: P, context: RpcContext) => R) =>
       async (params: P, context: RpcContext): Promise<Awaited<R>> => {
-        if (context.body.length > 0) await this.#reserve((params as { path: string }).path, context.body);
+        if (context.body.length > 0)
+          await this.#reserve((params as { path: string }).path, context.body, uid);
         const reply = await method(this.#filesOf(uid))(params, context);
         if (reply instanceof WithBody) this.counters.readBytes += reply.body.length;
         return reply;
@@ -280,7 +289,7 @@ export class PoolFiles {
       'file.rename': counted((files) => files['file.rename']),
       'file.remove': async (params, context) => {
         await this.#filesOf(uid)['file.remove'](params, context);
-        if (this.#usage.trouble !== null) void this.#usage.measure();
+        if (this.#usage.trouble !== null || this.#usage.isOverLimit(uid)) void this.#usage.measure();
         return {};
       },
     };
@@ -301,8 +310,8 @@ export class PoolFiles {
     return reply as WithBody<{ size: number }>;
   }
 
-  async #reserve(path: string, { length }: Uint8Array): Promise<void> {
-    await this.#usage.reserve(length, `${path} could not be written`);
+  async #reserve(path: string, { length }: Uint8Array, uid?: number): Promise<void> {
+    await this.#usage.reserve(length, msg`${path} could not be ${'written'}`, uid);
     this.counters.writtenBytes += length;
   }
 

@@ -54,7 +54,8 @@ export class Interactive {
     },
     'stream.write': async ({ stream, offset, isEnd, reserveBytes }, context) => {
       const channel = this.#require(stream);
-      if (reserveBytes) await this.deps.uploads.reserveUpload(reserveBytes);
+      if (reserveBytes)
+        await this.deps.uploads.reserveUpload(reserveBytes, this.#taskWith(channel)?.record.account?.uid);
       await this.#until(channel, context, () => channel.write(offset, context.body, isEnd));
       return { nextOffset: channel.state.writeOffset, isClosed: channel.state.phase === 'closed' };
     },
@@ -92,6 +93,10 @@ export class Interactive {
   #all(): ResumableChannel[] {
     const open = this.deps.table.alive().flatMap(({ session }) => session.connections.resumable);
     return [...new Set([...open, ...this.#known.values()])];
+  }
+
+  #taskWith(channel: ResumableChannel): Task | undefined {
+    return this.deps.table.alive().find(({ session }) => session.connections.resumable.includes(channel));
   }
 
   #find(name: string): ResumableChannel | undefined {
@@ -134,9 +139,7 @@ export class Interactive {
   async #open(name: string, target: StreamTarget, signal: AbortSignal): Promise<number | undefined> {
     // A repeated call must not run a command twice.
     const earlier = this.#find(name);
-    if (earlier && (await this.#connects(earlier, signal)))
-      return this.deps.table.alive().find(({ session }) => session.connections.resumable.includes(earlier))
-        ?.pid;
+    if (earlier && (await this.#connects(earlier, signal))) return this.#taskWith(earlier)?.pid;
     // The login task may be older than the current version of the software environment.
     const command =
       target.kind === 'session' &&

@@ -6,11 +6,37 @@ import { endSessions, isSession } from './account-sessions.js';
 
 /** @param hasJobs whether jobs of the account wait or run */
 export const accountMethods = (
-  { people, table, nodes, tasks, signal }: Parts<'people' | 'table' | 'nodes' | 'tasks' | 'signal'>,
+  {
+    people,
+    table,
+    nodes,
+    tasks,
+    signal,
+    files,
+  }: Parts<'people' | 'table' | 'nodes' | 'tasks' | 'signal' | 'files'>,
   hasJobs: (uid: number) => boolean,
   renameInQueue: (from: string, to: string) => Promise<void>,
-): Pick<Required<PrimaryMethods>, 'account.list' | 'account.reassign' | 'process.authorize'> => ({
-  'account.list': () => [...(people.table?.all ?? [])],
+): Pick<
+  Required<PrimaryMethods>,
+  'account.list' | 'account.limitDisk' | 'account.reassign' | 'process.authorize'
+> => ({
+  async 'account.list'() {
+    await files.usage.refresh();
+    return (people.table?.all ?? []).map((account) => ({
+      ...account,
+      disk: files.usage.diskOf(account.uid),
+    }));
+  },
+  async 'account.limitDisk'({ name, limitMiB }) {
+    const account = await people.table?.limitDisk(name, limitMiB ?? undefined);
+    if (account === undefined)
+      throw new DrvsError('NotFound', msg`the DRVM has no account ${name}`, {
+        field: 'name',
+        hint: 'A person gets an account at their first use of the DRVM.',
+      });
+    await files.usage.refresh();
+    return { ...account, disk: files.usage.diskOf(account.uid) };
+  },
   async 'account.reassign'({ name, personId }) {
     const account = people.table?.named(name);
     if (!account?.personId)
@@ -29,7 +55,7 @@ export const accountMethods = (
     const changed = await people.reassign(account, personId);
     if (changed.name !== name) await renameInQueue(name, changed.name);
     await nodes.sendSettings();
-    return changed;
+    return { ...changed, disk: files.usage.diskOf(changed.uid) };
   },
   // personal-methods.ts has decided.
   'process.authorize': () => ({}),

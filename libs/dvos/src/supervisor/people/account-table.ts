@@ -75,6 +75,14 @@ export class AccountTable {
     });
   }
 
+  /** @param diskLimitMiB undefined applies the DRVM's default. @returns undefined if there is no such account */
+  limitDisk(name: string, diskLimitMiB: number | undefined): Promise<StoredAccount | undefined> {
+    return this.#changes.run(async () => {
+      await this.#store(this.all.map((each) => (each.name === name ? { ...each, diskLimitMiB } : each)));
+      return this.named(name);
+    });
+  }
+
   /** @param personId null retires it under another name */
   reassign(account: StoredAccount, personId: string | null): Promise<StoredAccount> {
     const formerPersonIds = account.formerPersonIds && [...new Set(peopleOf(account))];

@@ -70,6 +70,7 @@ const RULES: Record<Exclude<DrvmMethod, `${'archive' | 'guest'}.${string}`>, Rul
   'job.requeueOn': 'open',
   'job.listUnfit': 'open',
   'account.list': 'open',
+  'account.limitDisk': 'open',
   'account.reassign': 'open',
   'file.write': 'file',
   'file.read': 'file',

@@ -1,4 +1,4 @@
-import type { ApplicationName, ProcessRow } from '@drvs/contracts';
+import type { ApplicationName, Braking, ProcessRow } from '@drvs/contracts';
 import type { PoolFiles } from '../files/pool-files.js';
 import { type GuestStart } from '../guest-commands.js';
 import type { Command } from '../init/command.js';
@@ -32,8 +32,9 @@ export interface TaskKind {
   serveCommand?(task: Task, fields: string[], signal: AbortSignal): Promise<string> | undefined;
   /** Starts the task of an `apptainer` command. */
   startContainer?(caller: Task, request: GuestStart): Promise<{ readonly pid: number }>;
-  /** As `brake` of `task.usage`. */
-  brake?(): number | undefined;
+  brake?(): Braking;
+  /** Why a task is braked, if a person's disk limit is the cause. */
+  brakeReasonOf?(task: Task): string | undefined;
   /** Whether a suspension keeps all tasks from starting, moving and restarting. */
   isHolding(): boolean;
   /** Whether tasks are frozen for the move of a file lock. */

@@ -6,11 +6,11 @@ import { measure, type UsageDeps } from './usage.js';
 const done = (_: unknown): Record<string, never> => ({});
 
 export const processMethods = (
-  deps: UsageDeps & Parts<'launcher' | 'streams' | 'uploads'>,
+  deps: UsageDeps & Parts<'launcher' | 'streams' | 'uploads' | 'people'>,
   rows: () => ProcessRow[],
 ): ProcessMethods & OptionalMethods['streamedInput'] => ({
   async 'process.start'({ program, args, stdinPath, ...request }) {
-    await deps.uploads.requireRoom();
+    await deps.uploads.requireRoom(deps.people.accountOf(request.user)?.uid);
     const { pid, record } = await deps.launcher.start({
       ...request,
       argv: [program, ...args],

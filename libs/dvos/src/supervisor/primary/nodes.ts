@@ -158,7 +158,7 @@ export class Nodes {
     const { places, signal } = this.deps;
     const nodes = this.usable().map(({ name, cpuMilli, isOpen }) => ({ name, cpuMilli, isOpen }));
     const accounts = this.deps.people.table?.all.map(({ name, uid, gid }) => ({ name, uid, gid }));
-    const settings = { nodes, disk: this.deps.files.disk, accounts, brake: this.deps.brake?.() };
+    const settings = { nodes, disk: this.deps.files.disk, accounts, ...this.deps.brake?.() };
     const hosts = JSON.stringify(settings);
     const sends = [...this.#members].map(async ([index, member]) => {
       if (!member.isAdmitted || member.hosts === hosts || signal.aborted) return;

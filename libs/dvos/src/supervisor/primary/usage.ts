@@ -9,7 +9,9 @@ import type { Task } from './task.js';
 /** A single report may have been taken before the task started or arrived. */
 const MAX_MISSED_REPORTS = 3;
 
-export type UsageDeps = Parts<'table' | 'links' | 'nodes' | 'tasks' | 'places' | 'announce'>;
+export type UsageDeps = Parts<
+  'table' | 'links' | 'nodes' | 'tasks' | 'places' | 'announce' | 'brakeReasonOf'
+>;
 
 export function applyReport(deps: UsageDeps, index: number, report: SliceReport): void {
   const { nodes, table, tasks, links } = deps;
@@ -54,10 +56,11 @@ function reportLimits(deps: UsageDeps, task: Task, { memoryKills, refusedForks, 
   if (isBraked && !task.record.isBraked) {
     task.record.isBraked = true;
     deps.table.saveLater(task);
+    const reason = deps.brakeReasonOf?.(task) ?? '/home or its storage pool is full';
     deps.announce(
       'process.limited',
       task,
-      `${command} was stopped because /home or its storage pool is full. It continues when there is room`,
+      `${command} was stopped because ${reason}. It continues when there is room`,
     );
   }
   if (refusedForks > 0 && !usage?.refusedForks)

@@ -1,5 +1,6 @@
 /** What the supervisors of one DRVM send to each other, besides forwarded ContainerMethods. */
 import {
+  DiskBrakes,
   Flows,
   HomePlace,
   LinuxServices,
@@ -60,6 +61,7 @@ export const PeerMethods = {
       disk: z.object({ limitBytes: z.number(), usedBytes: z.number() }).optional(),
       accounts: z.array(TaskAccount).optional(),
       brake: z.int().optional(),
+      brakes: DiskBrakes.optional(),
     }),
     result: Done,
   },
@@ -68,6 +70,7 @@ export const PeerMethods = {
   'address.release': { params: Claim, result: z.object({ term: z.int(), flows: Flows }) },
   'address.findServers': LinuxServices['address.findServers'],
   'home.deletedFiles': LinuxServices['home.deletedFiles'],
+  'home.foreignFiles': LinuxServices['home.foreignFiles'],
   'scratch.measure': LinuxServices['scratch.measure'],
   'container.import': LinuxServices['container.import'],
   'container.unpack': LinuxServices['container.unpack'],

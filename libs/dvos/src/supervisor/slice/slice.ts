@@ -1,7 +1,14 @@
 /** What every supervisor does for its own node: it opens the slice, runs the tasks that the primary sends, and reports usage. */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { type ContainerSpec, DrvsError, msg, type SliceLayout, type TaskUsage } from '@drvs/contracts';
+import {
+  type Braking,
+  type ContainerSpec,
+  DrvsError,
+  msg,
+  type SliceLayout,
+  type TaskUsage,
+} from '@drvs/contracts';
 import { Deadline, poll, within } from '@drvs/drvmm-core/async';
 import { Changes } from '../../driver/changes.js';
 import { CallAgent, guestMemoryBytes } from '../../driver/container.js';
@@ -49,7 +56,7 @@ export class Slice {
   /** Applies the spec to an open slice: when it opens, and after each change. */
   onSpec: (layout: SliceLayout) => void = () => {};
   #usage: readonly TaskUsage[] = [];
-  #brake: number | undefined;
+  #braking: Braking = {};
   #opened: { layout: SliceLayout; files: PoolFiles } | null = null;
   #measuring: Promise<TaskUsage[] | null> | null = null;
   #reporter: NodeJS.Timeout | undefined;
@@ -173,17 +180,18 @@ export class Slice {
       return {};
     });
     servePeers(peers, 'slice.measure', async () => this.#reportOf(await this.#measure()));
-    servePeers(peers, 'slice.hosts', async ({ nodes, disk, accounts, brake }) => {
+    servePeers(peers, 'slice.hosts', async ({ nodes, disk, accounts, brake, brakes }) => {
       writeGuestSettings(this.layout.settingsFolder, nodes, disk);
       if (accounts) writePasswd(this.layout, accounts);
-      if (brake !== this.#brake) {
-        this.#brake = brake;
+      if (JSON.stringify({ brake, brakes }) !== JSON.stringify(this.#braking)) {
+        this.#braking = { brake, brakes };
         await this.#measuring;
         this.#report(await this.#measure());
       }
       return {};
     });
     servePeers(peers, 'home.deletedFiles', () => agent('home.deletedFiles', {}));
+    servePeers(peers, 'home.foreignFiles', () => agent('home.foreignFiles', {}));
     servePeers(peers, 'container.import', (params) => agent('container.import', params, NO_TIMEOUT));
     servePeers(peers, 'container.unpack', (params) => agent('container.unpack', params, NO_TIMEOUT));
     servePeers(peers, 'scratch.measure', () => agent('scratch.measure', {}));
@@ -215,7 +223,7 @@ export class Slice {
   /** One request at a time, so that none pile up while the agent is away. */
   async #measure(): Promise<TaskUsage[] | null> {
     this.#measuring ??= this.o
-      .agent('task.usage', { brake: this.#brake })
+      .agent('task.usage', this.#braking)
       .catch((error: unknown) => logFailure('measuring the tasks')(error) ?? null)
       .finally(() => {
         this.#measuring = null;

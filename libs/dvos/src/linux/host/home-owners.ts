@@ -1,0 +1,79 @@
+/** Finds whose files take the room in `/home`. An owner is a host uid. */
+
+import { stat } from 'node:fs/promises';
+import { DeletedFile, ForeignFile, HomeMeasurement, homeOf } from '@drvs/contracts';
+import { hostMounts, isLocalFileSystem, mountOf } from '../../host/mount-table.js';
+import { execute } from '../../host/programs.js';
+import { distinctFiles } from './checkpoint/file-identity.js';
+import { isInHome, OpenFile, openFilesOf } from './checkpoint/open-files.js';
+import { Task } from './task.js';
+
+const BLOCK_BYTES = 512;
+const STAT_TIMEOUT_MS = 10_000;
+
+/** $1: the DRVM's folder. Prints each owner and their blocks. As in `du`, a file with several names counts once. */
+export const MEASURE_OWNERS = `cd "$1/home" && find . -xdev -printf '%U %b %y %n %i\\n' 2>/dev/null |
+awk '$3 == "d" || $4 < 2 || !seen["i" $5]++ { blocks[$1 ""] += $2 }
+  END { for (owner in blocks) printf "%s %.0f\\n", owner, blocks[owner]; exit NR == 0 }'`;
+
+/** @param output of MEASURE_OWNERS */
+export function measurementOf(output: string): HomeMeasurement {
+  const owners = rowsOf(output).map(([owner, blocks]) => ({
+    owner: Number(owner),
+    bytes: Number(blocks) * BLOCK_BYTES,
+  }));
+  return { usedBytes: owners.reduce((sum, { bytes }) => sum + bytes, 0), owners };
+}
+
+/** NFS gives such files a name until they are closed, and a request to its server could hang. */
+export async function deletedFilesOf(tasks: readonly Task[], poolFolder: string): Promise<DeletedFile[]> {
+  if (!isLocalFileSystem(mountOf(hostMounts(), poolFolder)?.type ?? '')) return [];
+  const deleted: OpenFile[] = [];
+  for (const task of tasks) deleted.push(...(await poolFilesOf(task, ({ isDeleted }) => isDeleted)));
+  const statuses = await Promise.all(deleted.map(({ link }) => stat(link).catch(() => null)));
+  return statuses.flatMap((status) =>
+    status?.nlink === 0
+      ? { inode: String(status.ino), bytes: status.blocks * BLOCK_BYTES, owner: status.uid }
+      : [],
+  );
+}
+
+/** The files of others that tasks have open for writing. A child process reads their sizes, as the pool may hang. */
+export async function foreignFilesOf(
+  tasks: readonly Task[],
+  hostUidOf: (uid: number) => number,
+): Promise<ForeignFile[]> {
+  const writers = new Map<string, Task>();
+  for (const task of tasks.filter(({ identity }) => identity.account))
+    for (const { link } of await poolFilesOf(task, ({ isWritable }) => isWritable)) writers.set(link, task);
+  if (writers.size === 0) return [];
+  // It fails for a file that was closed meanwhile.
+  const output = await execute('sh', ['-c', `xargs stat -L -c '%n %u %i %b' 2>/dev/null || :`], {
+    input: [...writers.keys()].join('\n'),
+    timeoutMs: STAT_TIMEOUT_MS,
+  });
+  return rowsOf(output).flatMap(([link, owner, inode, blocks]) => {
+    const { pid, account } = writers.get(link!)!.identity;
+    const own = account!.gid === undefined ? hostUidOf(account!.uid) : account!.uid;
+    return Number(owner) === own
+      ? []
+      : { pid, owner: Number(owner), inode: inode!, bytes: Number(blocks) * BLOCK_BYTES };
+  });
+}
+
+/** The home of one of the site's accounts is not in the pool. */
+async function poolFilesOf(
+  { group, identity: { account } }: Task,
+  isWanted: (file: OpenFile) => boolean,
+): Promise<OpenFile[]> {
+  const isOfSite = ({ path }: OpenFile): boolean =>
+    account?.gid !== undefined && path.startsWith(`${homeOf(account)}/`);
+  const open = await openFilesOf(group.pids());
+  return distinctFiles(open.filter((file) => isWanted(file) && isInHome(file) && !isOfSite(file)));
+}
+
+const rowsOf = (output: string): string[][] =>
+  output
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => line.split(' '));
