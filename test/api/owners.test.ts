@@ -187,7 +187,7 @@ describe('the permission matrix', () => {
         runs.list runs.show runs.output runs run runOutput fileTree.archive files.readText textFile
         jobQueue.list jobQueue.show jobQueue.output jobQueue.usage jobs job jobOutput jobUsage guests.list guests
         consoles endedProcesses file files migrationPreview output snapshots processes processPage
-        people.list people.showPolicy drvmAccounts jobPolicy`,
+        people.list people.showPolicy drvmAccounts jobPolicy people.showDiskPolicy diskPolicy`,
       use: `consoles.open consoles.close consoles.ticket files.remove files.write files.makeDirectory files.rename
         files.saveText saveTextFile jobQueue.submit jobQueue.control submitJob controlJob guests.control controlGuest
         guestExports.prepare guestExports.download
@@ -197,6 +197,7 @@ describe('the permission matrix', () => {
         killProcess migrateProcess createSnapshot snapshots.remove snapshots.restore deleteSnapshot restoreSnapshot`,
       manage: `drvms.start drvms.stop drvms.suspend drvms.resume sharing.share sharing.unshare
         startDrvm stopDrvm suspendDrvm resumeDrvm shareDrvm unshareDrvm guests.configure configureGuests
+        people.limitDisk people.replaceDiskPolicy setAccountDiskLimit setDiskPolicy
         people.convert people.reassign people.replacePolicy convertDrvmAccounts reassignDrvmAccount setJobPolicy`,
       admin: `drvms.remove resize.resize devices.attach devices.detach devices.move leases.set leases.remove leases.extend
         drvmContainers.changeLimits drvmContainers.rotateKeys drvmNetwork.change drvmRules.change mending.mend

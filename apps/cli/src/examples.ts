@@ -168,6 +168,11 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs job policy lab --default-time 1h --max-time 3d --max-cpus 16 --licenses matlab:5',
     'drvs job policy lab --max-cpus none',
   ],
+  'account limit': [
+    'drvs account limit lab --disk 50Gi',
+    'drvs account limit lab ana --disk 200Gi',
+    'drvs account limit lab ana --disk none',
+  ],
   'account retire': ['drvs account retire lab ana'],
   'account transfer': ['drvs account transfer lab ana'],
   'job submit': ['drvs job submit lab job.sh', 'drvs job submit lab job.sh --mem=2G --array=1-30 --wait'],

@@ -67,6 +67,9 @@ export const parseMemoryMiB = (text: string, options: AmountOptions = {}): numbe
 export const parseDiskGiB = (text: string, options: AmountOptions = {}): number =>
   parseSize(text, options, GIB, 'disk');
 
+/** Whole MiB, rounded up. @throws InputError */
+export const parseDiskMiB = (text: string): number => parseSize(text, {}, MIB, 'disk');
+
 /** Mbit/s: `100`, `100M`, `1 Gbit/s`. Bytes per second, `100 MB/s`, are refused. @throws InputError */
 export function parseNetworkMbps(text: string, options: AmountOptions = {}): number {
   const { digits, unit } = splitUnit(text);

@@ -3,6 +3,7 @@ export {
   type AmountOptions,
   parseCpu,
   parseDiskGiB,
+  parseDiskMiB,
   parseDurationSeconds,
   parseMemoryMiB,
   parseNetworkMbps,

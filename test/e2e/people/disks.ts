@@ -1,8 +1,9 @@
 import { globSync } from 'node:fs';
 import { expect, jest, test } from '@jest/globals';
 import { labTest } from '../../support/lab.js';
-import { rest, run, SLOW_MS, stack } from '../interactive/site.js';
+import { attempt, rest, run, SLOW_MS, stack, tokens } from '../interactive/site.js';
 import {
+  cli,
   drvs,
   ended,
   gate,
@@ -22,12 +23,27 @@ import {
 jest.setTimeout(SLOW_MS);
 
 const untilState = (state) => until(state, async () => (await rest('GET', 'drvms/lab')).state === state);
-const untilStopped = (pid) =>
+const untilStopped = (pid, reason) =>
   until('its owner is told', async () =>
     (await stack.list('events?order=newest')).some(
-      ({ data, text }) => data?.pid === pid && text.includes('was stopped because'),
+      ({ data, text }) => data?.pid === pid && text.includes(`was stopped because ${reason}`),
     ),
   );
+
+const MIB = 2 ** 20;
+const WRITE_MIB = 'do head -c 1M /dev/zero; sleep 0.05; done';
+const slowly = (mib) => `for part in $(seq ${mib}); ${WRITE_MIB}`;
+const endlessUntil = (name) => `until [ -e /home/shared/${name}.open ]; ${WRITE_MIB}`;
+const accountOf = async (name) => (await stack.list('drvms/lab/accounts')).find((each) => each.name === name);
+
+async function save(user, body) {
+  const response = await fetch(`${stack.url}/api/v1/drvms/lab/files/content?path=/home/${user}/saved`, {
+    method: 'PUT',
+    headers: { authorization: `Bearer ${tokens[user]}`, 'content-type': 'application/octet-stream' },
+    body,
+  });
+  return response.json();
+}
 
 export function diskTests() {
   test('scratch has a hard size, is no memory, and follows its job through a move and a suspension', async () => {
@@ -52,20 +68,87 @@ export function diskTests() {
     );
   });
 
-  test('an endless writer stops at the limit while others work, and continues when there is room', async () => {
-    await sh('beto', 'fallocate -l 2000M ballast');
-    const endless =
-      'for part in $(seq 400); do head -c 1M /dev/zero; sleep 0.02; done >large; stat -c %s large';
-    const { pid } = await start('ana', endless);
-    await untilStopped(pid);
+  test('an endless writer stops while a larger colleague works, and continues when there is room', async () => {
+    await sh('beto', 'fallocate -l 1300M ballast');
+    await until('it is measured', async () => (await accountOf('beto')).diskUsedBytes > 1300 * MIB);
+    // It writes several times the brake's allowance, over many of the brake's polls.
+    const job = await submit(
+      'beto',
+      '--mem=60',
+      `echo ready; ${gate('full')}; ${slowly(40)} >result; stat -c %s result`,
+    );
+    await untilOutput('beto', job, 'ready');
+    const { pid } = await start(
+      'ana',
+      `fallocate -l 1G /home/shared/ballast; ${endlessUntil('room')} >large; echo done`,
+    );
+    await untilStopped(pid, 'ana uses');
     await untilState('degraded');
-    const [, size] = (await run("ssh lab@drvs 'echo note >small; cat small; stat -c %s large'")).split('\n');
-    expect(size / 2 ** 20).toBeLessThan(300);
-    await run('ssh lab@drvs rm ballast', 'beto');
+    expect((await cli('carla', 'account', 'list', 'lab')).stdout.match(/^\w+(?=.*\(over\))/gm)).toEqual([
+      'ana',
+    ]);
+    const sizeOfLarge = () => run('ssh lab@drvs stat -c %s large');
+    const size = await sizeOfLarge();
+
+    await run('ssh lab@drvs touch /home/shared/full.open', 'beto');
+    await untilJob(job, { state: 'COMPLETED' });
+    expect(await outputOf('beto', job)).toBe(`ready\n${40 * MIB}\n`);
+    expect(await save('beto', 'saved')).toMatchObject({ size: 5 });
+    await untilJob(await submit('beto', '--mem=60', 'grep saved saved'), { state: 'COMPLETED' });
+
+    expect((await save('ana', 'saved')).detail).toMatch(/because ana uses .* kept for other people/);
+    await expect(start('ana', 'true')).rejects.toThrow('no task can start, because ana uses');
+    // The shell's last child may have finished its write.
+    expect((await sizeOfLarge()) - size).toBeLessThanOrEqual(MIB);
+    await run("ssh lab@drvs 'touch /home/shared/room.open; rm /home/shared/ballast'");
     await ended(pid);
     await untilState('running');
-    expect(await printed('ana', pid)).toBe(`${400 * 2 ** 20}\n`);
-    await sh('ana', 'rm large');
+    expect(await printed('ana', pid)).toMatch(/^done\ndrvs: stopped because ana uses \d+ MiB of \/home/);
+    await run('ssh lab@drvs rm large');
+    await run('ssh lab@drvs rm ballast result saved', 'beto');
+  });
+
+  test('the limits that a manager sets hold for uploads and jobs, and only a manager changes them', async () => {
+    for (const [path, body] of [
+      ['accounts/ana/disk-limit', { limitMiB: 9000 }],
+      ['disk-policy', { defaultLimitMiB: 9000 }],
+    ])
+      await expect(rest('PUT', `drvms/lab/${path}`, body, 'ana')).rejects.toThrow(
+        'this needs manage access to lab',
+      );
+    await expect(rest('PUT', 'drvms/lab/accounts/eva/disk-limit', { limitMiB: 1 })).rejects.toThrow(
+      'has no account eva',
+    );
+    await run('ssh lab@drvs fallocate -l 200M ballast');
+    const job = await submit('ana', '--mem=60 --hold', 'rm -f ballast upload');
+    await drvs('account limit lab --disk 100Mi');
+    await until('it applies', async () => {
+      const { diskUsedBytes, diskAllowedBytes } = await accountOf('ana');
+      return diskUsedBytes > 200 * MIB && diskAllowedBytes === 100 * MIB;
+    });
+    await run(`ssh lab@drvs scontrol release ${job}`);
+    await untilJob(job, { state: 'PENDING', reason: 'DiskLimit' });
+    await expect(submit('ana', '--mem=60', 'true')).rejects.toThrow('has a limit of 100 MiB');
+    expect((await attempt('scp config lab@drvs:upload')).stderr).toContain('has a limit of 100 MiB');
+
+    const raised = await cli('carla', 'account', 'limit', 'lab', 'ana', '--disk', '1Gi');
+    expect(raised.stdout).toBe('ana has a disk limit of 1 GiB\n');
+    await untilJob(job, { state: 'COMPLETED' });
+    await drvs('account limit lab --disk none');
+    await rest('PUT', 'drvms/lab/accounts/ana/disk-limit', { limitMiB: null });
+  });
+
+  test('a writer to the file of a colleague stops at that colleague’s limit', async () => {
+    await run("ssh lab@drvs 'umask 002; touch /home/shared/common'", 'beto');
+    await rest('PUT', 'drvms/lab/accounts/beto/disk-limit', { limitMiB: 10 });
+    const { pid } = await start(
+      'ana',
+      `${endlessUntil('common')} >>/home/shared/common; rm /home/shared/common`,
+    );
+    await untilStopped(pid, 'beto uses');
+    await run('ssh lab@drvs touch /home/shared/common.open');
+    await rest('PUT', 'drvms/lab/accounts/beto/disk-limit', { limitMiB: null });
+    expect(await ended(pid)).toMatchObject({ exitCode: 0 });
   });
 
   labTest('no job starts while a backup reads the files', async () => {
@@ -85,7 +168,8 @@ export function diskTests() {
     const script =
       "exec 3>hidden; rm hidden; for size in $(seq 2100 100 6000); do fallocate -l $size'M' /proc/self/fd/3; sleep 0.3; done";
     const { pid } = await start('ana', script);
-    await untilStopped(pid);
+    await untilStopped(pid, 'ana uses');
+    expect((await accountOf('ana')).diskUsedBytes).toBeGreaterThan(2100 * MIB);
     await rest('POST', `drvms/lab/processes/${pid}/kill`, { signal: 'KILL' }, 'ana');
     await untilState('running');
   });

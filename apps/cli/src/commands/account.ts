@@ -1,9 +1,13 @@
-import { AccountAction, DrvmView, SHARED_FOLDER } from '@drvs/contracts';
+import { AccountAction, AccountView, DrvmView, SHARED_FOLDER } from '@drvs/contracts';
+import { parseDiskMiB } from '@drvs/input';
 import { Command } from 'commander';
+import { usage } from '../failure.js';
+import { formatBytes, formatMiB } from '../quantities.js';
 import { Shell } from '../shell.js';
 
 /** The API responds when it has visited every file, which may take an hour. */
 const CONVERSION_MS = 3_660_000;
+const NONE = 'none';
 
 const ACTIONS: Record<AccountAction, string> = {
   retire: 'free a name: its account and home are renamed to NAME.UID, and its sessions end',
@@ -16,7 +20,7 @@ export function registerAccount(program: Command, shell: Shell): void {
   accounts
     .command('list')
     .alias('ls')
-    .description('list the people who have used a DRVM')
+    .description('list the people who have used a DRVM, and their use of its disk')
     .argument('<drvm>')
     .action(async (drvm: string) =>
       shell.table(
@@ -26,10 +30,28 @@ export function registerAccount(program: Command, shell: Shell): void {
           UID: ({ uid }) => String(uid),
           HOME: ({ home }) => home,
           STATE: ({ state }) => state,
+          DISK: (account) => `${sizeOf(account.diskUsedBytes)}${isOver(account) ? ' (over)' : ''}`,
+          ALLOWED: ({ diskAllowedBytes }) => sizeOf(diskAllowedBytes),
+          LIMIT: ({ diskLimitMiB }) => (diskLimitMiB ? formatMiB(diskLimitMiB) : 'default'),
         },
         'no personal accounts',
       ),
     );
+
+  accounts
+    .command('limit')
+    .description('set the disk limit of an account; without an account, show or set the default')
+    .argument('<drvm>')
+    .argument('[account]')
+    .option('--disk <size>', `such as 50Gi; ${NONE} removes the setting`, (text) =>
+      text === NONE ? NONE : parseDiskMiB(text),
+    )
+    .action((drvm: string, account: string | undefined, { disk }: { disk?: number | typeof NONE }) => {
+      const limitMiB = disk === NONE ? null : disk;
+      return account === undefined
+        ? limitAll(shell, drvm, limitMiB)
+        : limitOne(shell, drvm, account, limitMiB);
+    });
 
   accounts
     .command('convert')
@@ -60,6 +82,39 @@ export function registerAccount(program: Command, shell: Shell): void {
         ),
       );
   }
+}
+
+const sizeOf = (bytes: number | null): string => (typeof bytes === 'number' ? formatBytes(bytes) : '-');
+
+const isOver = ({ diskUsedBytes, diskAllowedBytes }: AccountView): boolean =>
+  (diskUsedBytes ?? 0) > (diskAllowedBytes ?? 0);
+
+async function limitAll(shell: Shell, drvm: string, limitMiB: number | null | undefined): Promise<void> {
+  shell.result(
+    limitMiB === undefined
+      ? await shell.api.get('/drvms/{drvm}/disk-policy', { drvm })
+      : await shell.api.put('/drvms/{drvm}/disk-policy', { drvm, body: { defaultLimitMiB: limitMiB } }),
+    ({ defaultLimitMiB }) =>
+      `default disk limit per person: ${defaultLimitMiB === null ? NONE : formatMiB(defaultLimitMiB)}\n`,
+  );
+}
+
+async function limitOne(
+  shell: Shell,
+  drvm: string,
+  account: string,
+  limitMiB: number | null | undefined,
+): Promise<void> {
+  if (limitMiB === undefined)
+    throw usage(
+      `no limit is given for ${account}`,
+      'Add --disk, or see the limits with `drvs account list`.',
+    );
+  shell.result(
+    await shell.api.put('/drvms/{drvm}/accounts/{account}/disk-limit', { drvm, account, body: { limitMiB } }),
+    (view) =>
+      `${view.name} has ${limitMiB === null ? 'the default disk limit' : `a disk limit of ${formatMiB(limitMiB)}`}${isOver(view) ? `, and must remove ${formatBytes(view.diskUsedBytes! - view.diskAllowedBytes!)} to write again` : ''}\n`,
+  );
 }
 
 async function convert(shell: Shell, drvm: string, isSure: boolean | undefined): Promise<DrvmView> {

@@ -8,6 +8,9 @@ export const DrvmAccountsQuery = graphql(`
       home
       state
       isOwn
+      diskUsedBytes
+      diskAllowedBytes
+      diskLimitMiB
     }
   }
 `);
@@ -22,6 +25,30 @@ export const ReassignDrvmAccountMutation = graphql(`
   mutation ReassignDrvmAccount($drvm: ID!, $account: String!, $action: String!) {
     reassignDrvmAccount(drvm: $drvm, account: $account, action: $action) {
       name
+    }
+  }
+`);
+
+export const SetAccountDiskLimitMutation = graphql(`
+  mutation SetAccountDiskLimit($drvm: ID!, $account: String!, $limitMiB: Int) {
+    setAccountDiskLimit(drvm: $drvm, account: $account, limitMiB: $limitMiB) {
+      name
+    }
+  }
+`);
+
+export const DiskPolicyQuery = graphql(`
+  query DiskPolicy($drvm: ID!) {
+    diskPolicy(drvm: $drvm) {
+      defaultLimitMiB
+    }
+  }
+`);
+
+export const SetDiskPolicyMutation = graphql(`
+  mutation SetDiskPolicy($drvm: ID!, $defaultLimitMiB: Int) {
+    setDiskPolicy(drvm: $drvm, defaultLimitMiB: $defaultLimitMiB) {
+      defaultLimitMiB
     }
   }
 `);

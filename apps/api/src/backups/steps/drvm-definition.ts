@@ -95,6 +95,7 @@ export async function relatedSettingsOf(
     affinity: others('together'),
     antiAffinity: [...new Set([...others('apart'), ...affinityOfOthers.map(({ drvmId }) => drvmId)])],
   };
+  const { personalDiskMiB } = peopleSettingsOf(request);
   const manual = {
     lease: lease
       ? [
@@ -109,6 +110,7 @@ export async function relatedSettingsOf(
     'job policy': Object.entries(peopleSettingsOf(request).queue ?? {}).map(
       ([name, value]) => `${name} ${JSON.stringify(value)}`,
     ),
+    'disk limit per person': personalDiskMiB ? [`${personalDiskMiB} MiB`] : [],
     'pinned CPUs': pinnedCpus.map(String),
   };
   const given = <T>(lists: Record<string, T[]>) =>

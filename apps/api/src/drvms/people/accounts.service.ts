@@ -5,9 +5,9 @@ import {
   DrvsError,
   HomeConversion,
   homeOf,
+  MeasuredAccount,
   msg,
   requireFeature,
-  StoredAccount,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
@@ -22,6 +22,7 @@ import { drvmViewOf } from '../state/drvm.repository.js';
 import { peopleSettingsOf, requireAccounts, setPeopleSetting } from '../state/drvm-people.js';
 import { DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { TOKEN_PREFIX } from '../state/person.js';
+import { requireDiskLimits } from './disk-policy.service.js';
 
 /** The personal accounts of a DRVM. Its primary keeps them with the files, so they survive a restore of the database. */
 @Injectable()
@@ -98,6 +99,27 @@ export class AccountsService {
     return (await this.#viewsOf(drvm, [result]))[0]!;
   }
 
+  /** @param limitMiB null applies the DRVM's default */
+  async limitDisk(
+    actor: Actor,
+    reference: string,
+    name: string,
+    limitMiB: number | null,
+  ): Promise<AccountView> {
+    requirePermission(actor, 'process:write');
+    const drvm = await this.primary.find(actor, reference, 'manage');
+    await requireDiskLimits(this.database.unrestricted, drvm);
+    const { result } = await this.audit.around(
+      actor,
+      'account.limit',
+      `drvm/${drvm.name}`,
+      drvm.tenantId,
+      { name, limitMiB },
+      () => this.primary.call(drvm, 'account.limitDisk', { name, limitMiB }),
+    );
+    return (await this.#viewsOf(drvm, [result]))[0]!;
+  }
+
   /** A site account has the name of a login on the nodes, which may also be the name of an unrelated user. */
   async #userNamed(name: string, { tenantId, request }: DrvmRow): Promise<string> {
     const where =
@@ -117,14 +139,14 @@ export class AccountsService {
     });
   }
 
-  async #viewsOf(drvm: DrvmRow, accounts: readonly StoredAccount[]): Promise<AccountView[]> {
+  async #viewsOf(drvm: DrvmRow, accounts: readonly MeasuredAccount[]): Promise<AccountView[]> {
     const ids = accounts.flatMap(({ personId }) => (personId !== null && isId(personId) ? personId : []));
     const users = await this.database.unrestricted.user.findMany({
       where: { id: { in: ids } },
       select: { id: true },
     });
     const present = new Set(users.map(({ id }) => id));
-    return accounts.map(({ name, uid, personId }) => ({
+    return accounts.map(({ name, uid, personId, disk, diskLimitMiB }) => ({
       name,
       uid,
       home: homeOf({ name }),
@@ -135,6 +157,9 @@ export class AccountsService {
             ? 'active'
             : 'left',
       isOwn: personId === this.primary.askerOf(drvm)?.id,
+      diskUsedBytes: disk?.usedBytes ?? null,
+      diskAllowedBytes: disk?.allowedBytes ?? null,
+      diskLimitMiB: diskLimitMiB ?? null,
     }));
   }
 }

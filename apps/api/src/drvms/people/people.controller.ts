@@ -1,4 +1,11 @@
-import { AccountAction, AccountView, DrvmView, QueuePolicy } from '@drvs/contracts';
+import {
+  AccountAction,
+  AccountDiskLimit,
+  AccountView,
+  DiskPolicy,
+  DrvmView,
+  QueuePolicy,
+} from '@drvs/contracts';
 import { Get, Param, Post, Put } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -6,6 +13,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, RestController } from '../../platform/openapi/endpoint.js';
 import { AccountsService } from './accounts.service.js';
+import { DiskPolicyService } from './disk-policy.service.js';
 import { JobPolicyService } from './job-policy.service.js';
 
 const Conversion = z.object({ accounts: z.literal('personal') });
@@ -17,6 +25,7 @@ export class PeopleController {
   constructor(
     private readonly accounts: AccountsService,
     private readonly policy: JobPolicyService,
+    private readonly disks: DiskPolicyService,
   ) {}
 
   @Get('accounts')
@@ -62,6 +71,43 @@ export class PeopleController {
     @ParsedBody(Reassignment) { action }: z.infer<typeof Reassignment>,
   ): Promise<AccountView> {
     return this.accounts.reassign(actor, drvm, account, action);
+  }
+
+  @Put('accounts/:account/disk-limit')
+  @Endpoint({
+    summary: 'Set the disk limit of a personal account',
+    description: 'A limit below its use deletes nothing, and stops its writers. It needs `manage`.',
+    response: AccountView,
+    problems: ['InvalidInput', 'StateConflict', 'ContainerUnreachable'],
+  })
+  limitDisk(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('account') account: string,
+    @ParsedBody(AccountDiskLimit) { limitMiB }: AccountDiskLimit,
+  ): Promise<AccountView> {
+    return this.accounts.limitDisk(actor, drvm, account, limitMiB);
+  }
+
+  @Get('disk-policy')
+  @Endpoint({ summary: "Show the default disk limit of a linux DRVM's people", response: DiskPolicy })
+  showDiskPolicy(@CurrentActor() actor: Actor, @Param('drvm') drvm: string): Promise<DiskPolicy> {
+    return this.disks.show(actor, drvm);
+  }
+
+  @Put('disk-policy')
+  @Endpoint({
+    summary: "Set the default disk limit of a linux DRVM's people",
+    description: 'It applies at once to all accounts without a limit of their own. It needs `manage`.',
+    response: DiskPolicy,
+    problems: ['InvalidInput', 'StateConflict'],
+  })
+  replaceDiskPolicy(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @ParsedBody(DiskPolicy) policy: DiskPolicy,
+  ): Promise<DiskPolicy> {
+    return this.disks.replace(actor, drvm, policy);
   }
 
   @Get('job-policy')

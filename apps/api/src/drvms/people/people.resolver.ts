@@ -1,5 +1,5 @@
-import { AccountAction, AccountView, QueuePolicy } from '@drvs/contracts';
-import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { AccountAction, AccountDiskLimit, AccountView, DiskPolicy, QueuePolicy } from '@drvs/contracts';
+import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
@@ -7,9 +7,11 @@ import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { AccountsService } from './accounts.service.js';
+import { DiskPolicyService } from './disk-policy.service.js';
 import { JobPolicyService } from './job-policy.service.js';
 
 const Account = objectType('DrvmAccount', AccountView);
+const DiskPolicyType = objectType('DiskPolicy', DiskPolicy);
 const JobPolicy = objectType('JobPolicy', QueuePolicy, { licenses: 'JobLicense' });
 const JobPolicyInput = inputType('JobPolicyInput', QueuePolicy, { licenses: 'JobLicenseInput' });
 
@@ -18,6 +20,7 @@ export class PeopleResolver {
   constructor(
     private readonly accounts: AccountsService,
     private readonly policy: JobPolicyService,
+    private readonly disks: DiskPolicyService,
   ) {}
 
   @Query(() => [Account], {
@@ -50,6 +53,34 @@ export class PeopleResolver {
       account,
       z.object({ action: AccountAction }).parse({ action }).action,
     );
+  }
+
+  @Mutation(() => Account, {
+    description: "Sets the disk limit of an account. Null applies the DRVM's default",
+  })
+  setAccountDiskLimit(
+    @Changer() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @Args('account') account: string,
+    @Args('limitMiB', { type: () => Int, nullable: true }) limitMiB: number | null = null,
+  ): Promise<AccountView> {
+    return this.accounts.limitDisk(actor, drvm, account, AccountDiskLimit.parse({ limitMiB }).limitMiB);
+  }
+
+  @Query(() => DiskPolicyType, { description: "The default disk limit of a linux DRVM's people" })
+  diskPolicy(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<DiskPolicy> {
+    return this.disks.show(actor, drvm);
+  }
+
+  @Mutation(() => DiskPolicyType, {
+    description: "Sets the default disk limit of a linux DRVM's people. Null removes it",
+  })
+  setDiskPolicy(
+    @Changer() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @Args('defaultLimitMiB', { type: () => Int, nullable: true }) defaultLimitMiB: number | null = null,
+  ): Promise<DiskPolicy> {
+    return this.disks.replace(actor, drvm, DiskPolicy.parse({ defaultLimitMiB }));
   }
 
   @Query(() => JobPolicy)

@@ -1,4 +1,4 @@
-/** How a `linux` DRVM treats its people. Both settings are kept in its request. */
+/** How a `linux` DRVM treats its people. The settings are kept in its request. */
 
 import { AccountMode, capabilitiesOf, DrvsError, LinuxSpec, msg, QueuePolicy } from '@drvs/contracts';
 import { linuxNodeBefore } from '../../cluster/nodes/mixed-releases.js';
@@ -9,16 +9,26 @@ import { mayDo } from '../../platform/access/permissions.js';
 import { Transaction } from '../../platform/database/database.js';
 import { drvmRepository } from './drvm.repository.js';
 
-export function peopleSettingsOf(request: Prisma.JsonValue): Pick<LinuxSpec, 'accounts' | 'queue'> {
-  const { accounts, jobPolicy } = request as { accounts?: AccountMode; jobPolicy?: QueuePolicy };
-  return { ...(accounts && accounts !== 'shared' && { accounts }), ...(jobPolicy && { queue: jobPolicy }) };
+export function peopleSettingsOf(
+  request: Prisma.JsonValue,
+): Pick<LinuxSpec, 'accounts' | 'queue' | 'personalDiskMiB'> {
+  const { accounts, jobPolicy, personalDiskMiB } = request as {
+    accounts?: AccountMode;
+    jobPolicy?: QueuePolicy;
+    personalDiskMiB?: number;
+  };
+  return {
+    ...(accounts && accounts !== 'shared' && { accounts }),
+    ...(jobPolicy && { queue: jobPolicy }),
+    ...(personalDiskMiB && { personalDiskMiB }),
+  };
 }
 
 /** Raises the generation, and renews the specs. Undefined removes a setting. */
 export async function setPeopleSetting(
   tx: Transaction,
   id: string,
-  name: 'accounts' | 'jobPolicy',
+  name: 'accounts' | 'jobPolicy' | 'personalDiskMiB',
   value: unknown,
 ): Promise<void> {
   await drvmRepository.reviseRequest(tx, id, name, value);

@@ -16,6 +16,7 @@ import { Note, SmallButton } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
+import { AccountDiskLimit, AccountDiskUse, DefaultDiskLimit } from './disk-limits';
 
 export function AccountsSection({
   drvm,
@@ -36,6 +37,7 @@ export function AccountsSection({
       }
     >
       <Note>{t((drvm.accounts ?? 'shared') as 'site' | 'personal' | 'shared')}</Note>
+      {isPersonal && <DefaultDiskLimit drvm={drvm.id} mayManage={mayManage} />}
       {isPersonal && drvm.state !== 'stopped' && <AccountTable drvm={drvm.id} mayManage={mayManage} />}
       {isConverting && (
         <ConfirmDialog
@@ -65,15 +67,29 @@ function AccountTable({ drvm, mayManage }: { drvm: string; mayManage: boolean })
             <th>{t('name')}</th>
             <th>uid</th>
             <th>{t('home')}</th>
+            <th>{t('disk.use')}</th>
+            <th>{t('disk.limit')}</th>
             <th>{t('state')}</th>
           </tr>
         </thead>
         <tbody>
-          {data.drvmAccounts.map(({ name, uid, home, state, isOwn }) => (
+          {data.drvmAccounts.map(({ name, uid, home, state, isOwn, ...disk }) => (
             <tr key={name}>
               <td>{isOwn ? t('own', { name }) : name}</td>
               <td>{uid}</td>
               <td>{home}</td>
+              <td>
+                <AccountDiskUse {...disk} />
+              </td>
+              <td>
+                <AccountDiskLimit
+                  drvm={drvm}
+                  name={name}
+                  diskLimitMiB={disk.diskLimitMiB}
+                  mayManage={mayManage}
+                  onChange={refresh}
+                />
+              </td>
               <td>
                 <Group gap="xs">
                   {t(`states.${state as 'active' | 'left' | 'retired'}`)}

@@ -1,0 +1,60 @@
+import { DiskPolicy, DrvsError, msg, requireFeature } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { linuxNodeBefore } from '../../cluster/nodes/mixed-releases.js';
+import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
+import { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database, Transaction } from '../../platform/database/database.js';
+import { PrimaryService } from '../processes/primary.service.js';
+import { peopleSettingsOf, setPeopleSetting } from '../state/drvm-people.js';
+import { DrvmRow } from '../state/drvm-view.js';
+import { SpecPush } from '../state/spec-push.js';
+
+/** The default disk limit of a DRVM's people. It is part of its spec, so it holds while the API is down. */
+@Injectable()
+export class DiskPolicyService {
+  constructor(
+    private readonly database: Database,
+    private readonly primary: PrimaryService,
+    private readonly audit: AuditService,
+    private readonly specs: SpecPush,
+  ) {}
+
+  async show(actor: Actor, reference: string): Promise<DiskPolicy> {
+    requirePermission(actor, 'process:read');
+    const { request } = await this.primary.find(actor, reference, 'view');
+    return { defaultLimitMiB: peopleSettingsOf(request).personalDiskMiB ?? null };
+  }
+
+  async replace(actor: Actor, reference: string, policy: DiskPolicy): Promise<DiskPolicy> {
+    requirePermission(actor, 'process:write');
+    const drvm = await this.primary.find(actor, reference, 'manage');
+    const { id, name, tenantId, slices } = drvm;
+    await this.database.system(async (tx) => {
+      await requireDiskLimits(tx, drvm);
+      await requireNotQuarantined(tx, id);
+      await setPeopleSetting(tx, id, 'personalDiskMiB', policy.defaultLimitMiB ?? undefined);
+      await this.audit.append(tx, actor, 'account.limit', `drvm/${name}`, tenantId, policy);
+    });
+    await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
+    return policy;
+  }
+}
+
+/** An earlier release would ignore a limit, or drop it. @throws DrvsError */
+export async function requireDiskLimits(
+  tx: Pick<Transaction, 'node'>,
+  { name, dvos, request }: DrvmRow,
+): Promise<void> {
+  requireFeature(dvos, 'slurmJobs');
+  if (!peopleSettingsOf(request).accounts)
+    throw new DrvsError('StateConflict', msg`the people of ${name} share one account, which owns all files`, {
+      hint: 'Give it personal accounts first (`drvs account convert`).',
+    });
+  const old = await linuxNodeBefore(tx, '0.5.0');
+  if (old !== undefined)
+    throw new DrvsError('StateConflict', msg`${old} runs a release without disk limits per person`, {
+      hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
+    });
+}
