@@ -109,13 +109,13 @@ export function diskTests() {
   });
 
   test('the limits that a manager sets hold for uploads and jobs, and only a manager changes them', async () => {
-    for (const [path, body] of [
-      ['accounts/ana/disk-limit', { limitMiB: 9000 }],
-      ['disk-policy', { defaultLimitMiB: 9000 }],
-    ])
-      await expect(rest('PUT', `drvms/lab/${path}`, body, 'ana')).rejects.toThrow(
-        'this needs manage access to lab',
-      );
+    const asAna = async (path, body) =>
+      (await stack.rest('PUT', `drvms/lab/${path}`, body, tokens.ana)).body.detail;
+    const refused = expect.stringContaining('this needs manage access to lab');
+    expect([
+      await asAna('accounts/ana/disk-limit', { limitMiB: 9000 }),
+      await asAna('disk-policy', { defaultLimitMiB: 9000 }),
+    ]).toEqual([refused, refused]);
     await expect(rest('PUT', 'drvms/lab/accounts/eva/disk-limit', { limitMiB: 1 })).rejects.toThrow(
       'has no account eva',
     );
