@@ -141,14 +141,16 @@ export function diskTests() {
   test('a writer to the file of a colleague stops at that colleague’s limit', async () => {
     await run("ssh lab@drvs 'umask 002; touch /home/shared/common'", 'beto');
     await rest('PUT', 'drvms/lab/accounts/beto/disk-limit', { limitMiB: 10 });
-    const { pid } = await start(
+    const job = await submit(
       'ana',
+      '--mem=60',
       `${endlessUntil('common')} >>/home/shared/common; rm /home/shared/common`,
     );
-    await untilStopped(pid, 'beto uses');
+    await untilJob(job, { state: 'STOPPED', reason: 'DiskFull' });
+    await untilStopped((await taskOf(job)).pid, 'beto uses');
     await run('ssh lab@drvs touch /home/shared/common.open');
     await rest('PUT', 'drvms/lab/accounts/beto/disk-limit', { limitMiB: null });
-    expect(await ended(pid)).toMatchObject({ exitCode: 0 });
+    await untilJob(job, { state: 'COMPLETED' });
   });
 
   labTest('no job starts while a backup reads the files', async () => {

@@ -67,7 +67,7 @@ async function openPrimary(): Promise<void> {
     peers,
     stateFolder,
     slice: { layout: {}, agent: async (method, params) => serve(method, params) },
-    files: { requireRoom: async () => {}, append: async () => {} },
+    files: { requireRoom: async () => {}, append: async () => {}, usage: { attach() {}, isOverLimit: () => false } },
     spec: () => ({ drvmName: 'lab', linux }),
     emit: (event) => events.push(event),
   };
