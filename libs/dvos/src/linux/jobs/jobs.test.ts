@@ -67,7 +67,11 @@ async function openPrimary(): Promise<void> {
     peers,
     stateFolder,
     slice: { layout: {}, agent: async (method, params) => serve(method, params) },
-    files: { requireRoom: async () => {}, append: async () => {}, usage: { attach() {}, isOverLimit: () => false } },
+    files: {
+      requireRoom: async () => {},
+      append: async () => {},
+      usage: { attach() {}, diskOf() {}, isOverLimit: () => false },
+    },
     spec: () => ({ drvmName: 'lab', linux }),
     emit: (event) => events.push(event),
   };

@@ -33,6 +33,14 @@ describe('The account of a backup', () => {
     expect([...(await table.merge(table.all)).values()]).toEqual([retired, later]);
   });
 
+  test('brings its disk limit to a new DRVM, and leaves a later limit in force', async () => {
+    const table = await tableOf();
+    const saved = { name: 'ana', uid: 2_000, personId: 'first', diskLimitMiB: 100 };
+    expect((await table.merge([saved])).get(2_000).diskLimitMiB).toBe(100);
+    await table.limitDisk('ana', 200);
+    expect((await table.merge([saved])).get(2_000).diskLimitMiB).toBe(200);
+  });
+
   test('does not pass to a namesake with its uid, as after `start --fresh`', async () => {
     const table = await tableOf();
     const namesake = await table.ensure({ id: 'namesake', name: 'ana' });

@@ -123,6 +123,7 @@ export class AccountTable {
         if (!same)
           all = withAccount(all, name, all.some((each) => each.personId === personId) ? null : personId, {
             formerPersonIds: account.formerPersonIds,
+            diskLimitMiB: account.diskLimitMiB,
           });
         accounts.set(uid, same ?? all.at(-1)!);
       }
