@@ -1,5 +1,6 @@
 import { DrvsError, type ExitStatus, type RunView } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { runRepository } from '../../apps/api/src/drvms/runs/run.repository.js';
 import { RunRecorder } from '../../apps/api/src/drvms/runs/run-recorder.js';
 import { stateOfExit } from '../../apps/api/src/drvms/runs/run-state.js';
 import { RetentionService } from '../../apps/api/src/platform/retention/retention.service.js';
@@ -206,6 +207,24 @@ test('keeps the last 1 MiB of a run, 16 MiB and 500 runs of a DRVM, for 90 days'
   expect(await counts()).toEqual({ runs: 500, outputs: 16, kept: 16 * MIB });
   await site.api.app.get(RetentionService).sweep(Date.now() + 2 * 86_400_000);
   expect(await counts()).toEqual({ runs: 1, outputs: 1, kept: MIB });
+});
+
+test("one person's runs do not push out the older runs and output of a colleague", async () => {
+  const id = await create('fair');
+  const { pool, unrestricted } = site.database;
+  await pool.query(`
+    INSERT INTO run (drvm_id, number, pid, command, started_by, person_id, started_at, state, kept_bytes)
+      SELECT '${id}', n, 0, 'old', '', CASE WHEN n <= 3 THEN 'beto' ELSE 'ana' END, now(), 'exited', ${MIB}
+      FROM generate_series(1, 600) n`);
+  await runRepository.prune(unrestricted, id);
+  const { rows } = await pool.query(`
+    SELECT person_id AS person, min(number) AS oldest, count(*)::int AS runs, sum(kept_bytes)::int AS kept
+    FROM run WHERE drvm_id = '${id}' GROUP BY 1 ORDER BY 1`);
+  expect(rows).toEqual([
+    { person: 'ana', oldest: 104, runs: 497, kept: 13 * MIB },
+    { person: 'beto', oldest: 1, runs: 3, kept: 3 * MIB },
+  ]);
+  await pool.query(`DELETE FROM run WHERE drvm_id = '${id}'`);
 });
 
 test('PostgreSQL hides private runs from classmates and auditors, and all output from auditors', async () => {

@@ -4,7 +4,7 @@ import type { Transaction } from '../../platform/database/database.js';
 
 /** Of one run, the end of its output. */
 export const MAX_KEPT_BYTES = 1_048_576;
-/** Of one DRVM. The oldest finished runs lose their output first. */
+/** Of one DRVM. */
 const MAX_DRVM_KEPT_BYTES = 16 * MAX_KEPT_BYTES;
 const MAX_DRVM_RUNS = 500;
 /** How often the output of a running program is saved. */
@@ -108,12 +108,21 @@ export const runRepository = {
         AND pid = coalesce(${where.pid ?? null}::int, pid) AND number = coalesce(${where.number ?? null}::int, number)`;
   },
 
-  /** Enforces the limits of one DRVM on its final records. Rows that others are changing are left to the next time. */
+  /**
+   * Enforces the limits of one DRVM on its final records. The newest stay, up to half of each limit. Of the rest, the person
+   * who holds the most loses their oldest first. Rows that others are changing are left to the next time.
+   */
   async prune(tx: Transaction, drvmId: string): Promise<void> {
     await tx.$executeRaw`
-      WITH ranked AS (
-        SELECT number, row_number() OVER newer AS place, sum(kept_bytes) OVER newer AS bytes FROM run
-        WHERE drvm_id = ${drvmId}::uuid AND check_at IS NULL WINDOW newer AS (ORDER BY number DESC)
+      WITH held AS (
+        SELECT number, kept_bytes,
+          CASE WHEN count(*) OVER newer > ${MAX_DRVM_RUNS / 2} THEN count(*) OVER own ELSE 0 END AS own_runs,
+          CASE WHEN sum(kept_bytes) OVER newer > ${MAX_DRVM_KEPT_BYTES / 2} THEN sum(kept_bytes) OVER own ELSE 0 END AS own_bytes
+        FROM run WHERE drvm_id = ${drvmId}::uuid AND check_at IS NULL
+        WINDOW newer AS (ORDER BY number DESC), own AS (PARTITION BY person_id ORDER BY number DESC)
+      ), ranked AS (
+        SELECT number, row_number() OVER (ORDER BY own_runs, number DESC) AS place,
+          sum(kept_bytes) OVER (ORDER BY own_bytes, number DESC) AS bytes FROM held
       ), excess AS (
         SELECT r.drvm_id, r.number, place > ${MAX_DRVM_RUNS} AS is_surplus FROM run r JOIN ranked USING (number)
         WHERE r.drvm_id = ${drvmId}::uuid
