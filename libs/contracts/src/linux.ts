@@ -240,7 +240,13 @@ export const LinuxServices = {
   'scratch.measure': { params: z.object({}), result: z.object({ offeredMiB: z.int(), maxMiB: z.int() }) },
   /** Removes the copy of a task's scratch disk from the pool. */
   'scratch.discard': { params: z.object({ pid: Pid }), result: Done },
-  'task.usage': { params: Braking, result: z.array(TaskUsage) },
+  'task.usage': {
+    params: Braking.extend({
+      /** Whether the DRVM has more than one account. */
+      hasColleagues: z.boolean().optional(),
+    }),
+    result: z.array(TaskUsage),
+  },
 } as const;
 export type LinuxService = keyof typeof LinuxServices;
 

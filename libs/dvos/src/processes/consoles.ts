@@ -44,6 +44,8 @@ export interface Console {
 
 export interface ConsoleProvider {
   readonly maxConsoles: number;
+  /** Refuses a console beyond its person's share. @param open the numbers in use. @throws DrvsError */
+  requireShare?(request: OpenConsole, open: ReadonlySet<number>): void;
   /** The first viewer gets all that is kept, and not only the last screen. */
   readonly replaysToFirstViewer: boolean;
   /** Aborted when this container stops being the primary. */
@@ -77,7 +79,7 @@ export class ConsoleManager {
   async #open(request: OpenConsole): Promise<ConsoleRow> {
     // A shell that is fed a script must not run the rest of it without the state that its beginning made.
     const restart = request.command.length === 0 && request.echo;
-    const opened = await this.provider.start(request, this.#freeNumber(), restart);
+    const opened = await this.provider.start(request, this.#freeNumber(request), restart);
     const row = rowOf(opened);
     if (row === null) throw new DrvsError('NotFound', msg`console ${opened.number} has ended`);
     return row;
@@ -132,7 +134,7 @@ export class ConsoleManager {
       .sort((a, b) => a.number - b.number);
   }
 
-  #freeNumber(): number {
+  #freeNumber(request: OpenConsole): number {
     const { maxConsoles } = this.provider;
     const taken = new Set(this.#listed().map(({ number }) => number));
     let number = 1;
@@ -142,6 +144,7 @@ export class ConsoleManager {
         hint: 'Attach to one of them, or stop its program: `drvs console DRVM --list` shows them.',
       });
     }
+    this.provider.requireShare?.(request, taken);
     for (const each of this.#all()) if (each.number === number) each.forget();
     return number;
   }

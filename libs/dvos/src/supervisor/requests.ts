@@ -8,7 +8,8 @@ import {
   redirectTargetOf,
   WAITING_METHODS,
 } from '../driver/forwarded-call.js';
-import { type DrvmMethod, forward, invoke, type Params, type Reply } from '../driver/methods.js';
+import { askerOf, type DrvmMethod, forward, invoke, type Params, type Reply } from '../driver/methods.js';
+import { OpenRequests } from './people/open-requests.js';
 import type { Role } from './role.js';
 import type { Peers } from './slice/peers.js';
 import type { Slice } from './slice/slice.js';
@@ -23,6 +24,8 @@ const CHANGING_FILES: ReadonlySet<DrvmMethod> = new Set([
 ]);
 
 export class Requests {
+  readonly #open = new OpenRequests();
+
   constructor(
     private readonly role: Role,
     private readonly slice: Slice,
@@ -78,9 +81,11 @@ export class Requests {
     const admission = primary.admit(method, params, context.signal);
     if (admission) await admission;
     const methods = { ...primary.methods, 'home.move': ({ to }: Params<'home.move'>) => role.move(to) };
-    const { spec, outsideFreeze, track } = primary.system.parts;
+    const { spec, outsideFreeze, track, people } = primary.system.parts;
     const work = async (): Promise<Reply<M>> => invoke(spec().dvos, methods, method, params, context);
-    const reply = CHANGING_FILES.has(method) ? outsideFreeze(work) : work();
+    const begin = (): Promise<Reply<M>> => (CHANGING_FILES.has(method) ? outsideFreeze(work) : work());
+    const asker = people.table && askerOf(params);
+    const reply = asker ? this.#open.run(asker.id, begin) : begin();
     return WAITING_METHODS.has(method) ? reply : track(reply);
   }
 }

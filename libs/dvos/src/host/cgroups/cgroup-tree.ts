@@ -149,6 +149,10 @@ export class Cgroup {
     private readonly path: readonly string[],
   ) {}
 
+  child(name: string): Cgroup {
+    return new Cgroup(this.places, [...this.path, name]);
+  }
+
   /** One folder per hierarchy. */
   get folders(): string[] {
     return [...new Set(this.places.map((place) => join(place.base, ...this.path)))];
@@ -241,6 +245,11 @@ export class Cgroup {
     const stat = this.#read('memory', 'memory.stat');
     const number = (v1: string, v2: string) => keyedNumber(stat, v1) ?? keyedNumber(stat, v2) ?? 0;
     return number('total_rss', 'anon') + number('total_shmem', 'shmem');
+  }
+
+  /** Processes and threads in the group and below it. */
+  threads(): number {
+    return Number(this.#read('pids', 'pids.current'));
   }
 
   refusedForks(): number {

@@ -52,6 +52,11 @@ export class Hierarchies {
     }
   }
 
+  /** Removes a group and those below it, except those that have processes. */
+  removeIfEmpty(...path: string[]): void {
+    for (const folder of this.foldersOf(path).flatMap(descendantsFirst)) tryRemove(folder);
+  }
+
   /** Removes what runc has created above the slices, where it is empty. */
   prune(): void {
     const own = new Set(this.tree.places.map(({ base }) => base));

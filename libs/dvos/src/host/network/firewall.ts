@@ -2,6 +2,7 @@
 
 import {
   type CampusAddress,
+  FIRST_SITE_UID,
   INTERNET,
   ipv4ToNumber,
   isSameNetwork,
@@ -28,10 +29,13 @@ import {
 
 /** Outbound connections of a slice at a time. */
 const MAX_CONNECTIONS = 1_024;
+/** Of those, for one person's tasks together. */
+const PERSONAL_SHARE = 4 / 5;
 /** No grant includes these: they would mean the node itself, or the uplink's own addresses. */
 const NEVER = ['0.0.0.0/8', '127.0.0.0/8', '198.18.0.0/15'];
 /** Matches a connection of a task to an open port of its own DRVM. */
 const HAIRPIN = `ct status dnat ct original ip saddr ${TASK_NETWORK}`;
+const NEW_OUTBOUND = `oifname { ${UPLINK}, ${CAMPUS} } ct state new`;
 /** Only a vm slice has sockets for these (native/router). */
 const ROUTER_SERVICES = `iifname "task*" udp dport { 67, 123 } accept
     ip saddr ${TASK_NETWORK} ip daddr ${RELAY_NETWORK} meta l4proto tcp accept`;
@@ -206,6 +210,28 @@ table ip slice {
 `;
 
 /**
+ * Limits each person to their share of the slice's outbound connections. It reads the uid that `peopleRules` has put in the
+ * packet's mark, and has a table of its own because that one is replaced, with all counts, whenever a task starts.
+ */
+export const outboundShareRules = (hasAddress: boolean): string => `
+add table ip shares
+delete table ip shares
+table ip shares {
+  set connections {
+    type mark; flags dynamic; size 65535
+  }
+  chain forward {
+    type filter hook forward priority filter - 1
+    ${NEW_OUTBOUND} meta mark >= ${FIRST_SITE_UID} jump person
+  }
+  chain person {
+    add @connections { meta mark ct count over ${Math.floor(PERSONAL_SHARE * (hasAddress ? MAX_FLOWS_EACH_WAY : MAX_CONNECTIONS))} } reject with icmp type admin-prohibited
+    meta mark set 0
+  }
+}
+`;
+
+/**
  * Lets only the tasks of one person connect to each other. Only the first packet of a TCP connection is checked, so no
  * update disturbs an open one. A task that is not listed yet is not refused: its packets are dropped, and sent again.
  * Linux 6.1 cannot use a map as a set, so the addresses stand in both.
@@ -232,7 +258,8 @@ table ip people {
     ${elements((address, uid) => `${address} . ${uid}`)}
   }
   chain forward {
-    type filter hook forward priority filter - 1
+    type filter hook forward priority filter - 2
+    ${NEW_OUTBOUND} meta mark set ip saddr map @owner
     oifname != "task*" accept
     ip saddr != ${TASK_NETWORK} accept
     ${HAIRPIN} accept

@@ -41,7 +41,7 @@ import {
 } from './addresses.js';
 import { CampusLink } from './campus-link.js';
 import { Daemon } from './daemon.js';
-import { campusFirewallRules, firewallRules, peopleRules } from './firewall.js';
+import { campusFirewallRules, firewallRules, outboundShareRules, peopleRules } from './firewall.js';
 import { Namespace } from './namespace.js';
 import type { NodeKey } from './node-key.js';
 import { setRateLimit } from './rate-limit.js';
@@ -401,7 +401,10 @@ export class SliceNetwork {
     const rules = address
       ? campusFirewallRules(outbound, this.#ofCluster, { ...address, isHeld, servers: this.#servers })
       : firewallRules(outbound, this.#ofCluster);
-    await this.#ifChanged('firewall', rules, () => namespace.run('nft', ['--file', '-'], rules));
+    const shares = spec.separatesPeople && outbound.length > 0 ? outboundShareRules(Boolean(address)) : '';
+    await this.#ifChanged('firewall', rules + shares, () =>
+      namespace.run('nft', ['--file', '-'], rules + shares),
+    );
   }
 
   async #applyRate(): Promise<void> {

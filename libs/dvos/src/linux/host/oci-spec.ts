@@ -63,6 +63,8 @@ const BUILD_CAPABILITIES = [
 const MASKED = ['acpi', 'cmdline', 'kcore', 'key-users', 'keys', 'scsi', 'timer_list'];
 const READ_ONLY = ['bus', 'fs', 'irq', 'sys', 'sysrq-trigger'];
 const TTY_GID = 5;
+/** Of a task with a personal account. By default, all containers of a host share 3,072 pseudo-terminals. */
+const MAX_TERMINALS = 256;
 
 export function ociSpec(options: OciOptions) {
   const { firstUid, site } = options;
@@ -78,7 +80,7 @@ export function ociSpec(options: OciOptions) {
     root: { path: options.root, readonly: !options.build },
     process: processOf(options),
     mounts: [
-      ...kernelMounts(options.memoryBytes).filter(
+      ...kernelMounts(options).filter(
         (mount) => !options.binds.some(({ destination }) => destination === mount.destination),
       ),
       ...options.binds.map(bindMount),
@@ -124,7 +126,7 @@ function processOf({ args, env, cwd, uid, site, build, maxOpenFiles, allowsAmx }
   };
 }
 
-function kernelMounts(memoryBytes: number) {
+function kernelMounts({ memoryBytes, uid }: OciOptions) {
   const mount = (type: string, destination: string, ...options: string[]) => ({
     type,
     source: type,
@@ -132,10 +134,11 @@ function kernelMounts(memoryBytes: number) {
     options: ['nosuid', ...options],
   });
   const size = (share: number) => `size=${Math.ceil((memoryBytes * share) / 1_024)}k`;
+  const terminals = [`gid=${TTY_GID}`, ...(uid ? [`max=${MAX_TERMINALS}`] : [])];
   return [
     mount('proc', '/proc', 'nodev', 'noexec'),
     mount('tmpfs', '/dev', 'mode=755', 'size=4m'),
-    mount('devpts', '/dev/pts', 'noexec', 'newinstance', 'ptmxmode=0666', 'mode=0620', `gid=${TTY_GID}`),
+    mount('devpts', '/dev/pts', 'noexec', 'newinstance', 'ptmxmode=0666', 'mode=0620', ...terminals),
     mount('tmpfs', '/dev/shm', 'nodev', 'mode=1777', size(1 / 4)),
     mount('tmpfs', '/tmp', 'nodev', 'mode=1777', size(1 / 2)),
   ];

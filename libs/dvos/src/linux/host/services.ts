@@ -80,7 +80,10 @@ const HANDLERS: Handlers = {
     node.pool.setLimit(poolClaimOf(spec), steps),
   'scratch.measure': ({ tasks }) => tasks.scratch.measure(tasks.all.map(({ identity }) => identity)),
   'scratch.discard': ({ tasks }, { pid }) => tasks.scratch.discardCopy(pid),
-  'task.usage': ({ tasks }, { brake, brakes }) => tasks.usage(brakes ?? { all: brake, owners: [] }),
+  'task.usage': ({ tasks }, { brake, brakes, hasColleagues = false }) => {
+    tasks.limits.hasColleagues = hasColleagues;
+    return tasks.usage(brakes ?? { all: brake, owners: [] });
+  },
   'checkpoint.check': ({ checkpoints }, { task }) => checkpoints.check(task),
   'checkpoint.prepare': ({ checkpoints }, { id, task, ...options }) => checkpoints.prepare(id, task, options),
   'checkpoint.preDump': ({ checkpoints }, { id, task, parent }) => checkpoints.preDump(id, task, parent),

@@ -6,6 +6,7 @@
  *         network             helper processes of the private network
  *         guests              the slice's memory less the supervisor's
  *             <pid>           processes, and the memory that older tasks have left; of a job, its reservation
+ *             uid-<uid>       with personal accounts, a person's tasks (person-groups.ts)
  */
 
 import { existsSync, readFileSync, rmSync } from 'node:fs';

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { type DiskBrakes, DrvsError, MAX_TASKS, msg, TaskIdentity, type TaskUsage } from '@drvs/contracts';
 import { KeyedQueue, Semaphore } from '@drvs/drvmm-core/async';
+import { withReserve } from '../../driver/fair-share.js';
 import { affinityOf, pin, usableCpus } from '../../host/cgroups/affinity.js';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
 import {
@@ -20,6 +21,7 @@ import { coresOf } from './job-cores.js';
 import { maxOpenFiles } from './node.js';
 import { ociSpec } from './oci-spec.js';
 import { OomScores } from './oom-scores.js';
+import { PersonGroups, parentGroupsOf } from './person-groups.js';
 import { removeRuncState } from './runc.js';
 import { ScratchDisks } from './scratch-disks.js';
 import { ShareView } from './share-view.js';
@@ -35,7 +37,7 @@ import { siteGroupsOf, writeReadable } from './task-root.js';
 const MIB = 1_048_576;
 /** Not `tasks`, which is a file in each group of cgroup v1. */
 const TASKS_GROUP = 'guests';
-/** Per slice, as a start also runs under the slice's CPU quota. */
+/** Per person, as a start also runs under the slice's CPU quota. */
 const MAX_CONCURRENT_STARTS = 4;
 /** A thaw starts a process for each task. */
 const MAX_CONCURRENT_FREEZES = 16;
@@ -58,14 +60,22 @@ export class SliceTasks {
   readonly #tasks = new Map<number, Task>();
   /** By pid. */
   readonly #queue = new KeyedQueue<number>();
-  readonly #starts = new Semaphore(MAX_CONCURRENT_STARTS);
+  readonly #starts = new Semaphore(withReserve(MAX_CONCURRENT_STARTS));
+  /** By uid. A person's starts wait here first, so that those of a colleague pass them. */
+  readonly #ownStarts = new Map<number | undefined, Semaphore>();
+  readonly #people: PersonGroups;
 
   constructor(
     private readonly slice: SliceResources,
     private readonly beforeDestroy: (task: Task) => void,
   ) {
-    this.limits = new TaskLimits(slice.group(TASKS_GROUP), () =>
-      this.all.sort((a, b) => a.identity.pid - b.identity.pid),
+    this.#people = new PersonGroups(slice.group(TASKS_GROUP), (name) =>
+      slice.node.hierarchies.removeIfEmpty(...slice.groupPath(TASKS_GROUP, name)),
+    );
+    this.limits = new TaskLimits(
+      slice.group(TASKS_GROUP),
+      () => this.all.sort((a, b) => a.identity.pid - b.identity.pid),
+      this.#people,
     );
     this.#view = new ShareView(slice.folder.path);
     this.scratch = new ScratchDisks(slice);
@@ -94,7 +104,7 @@ export class SliceTasks {
       const file = join(folder, name, 'task.json');
       if (!existsSync(file)) continue;
       const stored = JSON.parse(readFileSync(file, 'utf8'));
-      this.#add(TaskIdentity.parse(stored), stored.replacedMiB);
+      this.#add(TaskIdentity.parse(stored), stored.parentGroups ?? [], stored.replacedMiB);
     }
   }
 
@@ -114,16 +124,25 @@ export class SliceTasks {
           ? await accounts.require(identity.account)
           : undefined;
       try {
-        const task = await this.prepare(identity, { folders: spec.site?.folders ?? [], site }, 'new');
-        const options = ['--detach', '--no-new-keyring', '--bundle', task.bundle, '--pid-file', task.pidFile];
-        const { signal } = this.slice;
-        await this.#starts.run(() => task.runc(['run', ...options, task.id], { signal }), signal);
+        const task = await this.#run(identity, { folders: spec.site?.folders ?? [], site });
         if (this.slice.isPinned || identity.reservation) await this.pin(task);
       } catch (error) {
         await this.#remove(identity.pid);
         throw error;
       }
     });
+  }
+
+  #run(identity: TaskIdentity, access: SiteAccess): Promise<Task> {
+    const { signal } = this.slice;
+    const uid = identity.account?.uid;
+    if (!this.#ownStarts.has(uid)) this.#ownStarts.set(uid, new Semaphore(MAX_CONCURRENT_STARTS));
+    return this.#ownStarts.get(uid)!.run(async () => {
+      const task = await this.prepare(identity, access, 'new');
+      const options = ['--detach', '--no-new-keyring', '--bundle', task.bundle, '--pid-file', task.pidFile];
+      await this.#starts.run(() => task.runc(['run', ...options, task.id], { signal }), signal);
+      return task;
+    }, signal);
   }
 
   /**
@@ -148,11 +167,18 @@ export class SliceTasks {
     const gpus = isNew ? (identity.reservation?.gpus ?? 'all') : [];
     const common = image === undefined ? await slice.ensure(folders, gpus, { site }) : undefined;
     this.#requireRoom(identity);
-    const task = this.#add(identity, replacedMiB);
+    const parentGroups = parentGroupsOf(identity);
+    const task = this.#add(identity, parentGroups, replacedMiB);
     makeFolder(task.bundle, 0o711);
     const { root, binds, environment } =
       common ?? (await mountContainer(slice, task, image!, { folders, gpus, site }));
-    replaceJson(join(task.bundle, 'task.json'), { ...identity, environment, site, replacedMiB });
+    replaceJson(join(task.bundle, 'task.json'), {
+      ...identity,
+      environment,
+      site,
+      replacedMiB,
+      parentGroups,
+    });
     if (site) {
       const groups = [...site.groups, { name: 'user', gid: drvmGidIn(site) }];
       writeReadable(join(task.bundle, 'group'), siteGroupsOf(root, groups));
@@ -173,7 +199,7 @@ export class SliceTasks {
       uid: identity.account?.uid,
       site,
       firstUid: hostUid(slice.spec, 0),
-      cgroupsPath: slice.node.hierarchies.pathOf(...this.#groupPath(identity.pid)),
+      cgroupsPath: slice.node.hierarchies.pathOf(...this.#groupPath(task)),
       memoryBytes: this.limits.memoryMiB * MIB,
       binds: [
         ...scratch,
@@ -208,6 +234,7 @@ export class SliceTasks {
     await this.scratch.removeAll();
     await this.images.removeUnpacked();
     this.#tasks.clear();
+    this.#people.forgetAll();
   }
 
   /** Freezes every task but one, until `thaw`. A task that starts later runs. */
@@ -251,9 +278,14 @@ export class SliceTasks {
   ): Promise<void> {
     const { node, signal } = this.slice;
     const semaphore = new Semaphore(MAX_CONCURRENT_FREEZES);
-    const all = [...this.#tasks.keys()]
-      .filter((pid) => pid !== except)
-      .map((pid) => semaphore.run(() => work(pid, node.hierarchies.foldersOf(this.#groupPath(pid))), signal));
+    const all = this.all
+      .filter(({ identity }) => identity.pid !== except)
+      .map((task) =>
+        semaphore.run(
+          () => work(task.identity.pid, node.hierarchies.foldersOf(this.#groupPath(task))),
+          signal,
+        ),
+      );
     await Promise.allSettled(all);
     await Promise.all(all);
   }
@@ -271,12 +303,13 @@ export class SliceTasks {
     if (other) throw new DrvsError('StateConflict', `slot ${slot} belongs to task ${other.identity.pid}`);
   }
 
-  #add(identity: TaskIdentity, replacedMiB?: number): Task {
+  #add(identity: TaskIdentity, parentGroups: readonly string[], replacedMiB?: number): Task {
     const task = new Task(
       identity,
-      this.slice.group(TASKS_GROUP, String(identity.pid)),
+      this.slice.group(TASKS_GROUP, ...parentGroups, String(identity.pid)),
       this.slice.folder,
       replacedMiB,
+      parentGroups,
     );
     this.#tasks.set(identity.pid, task);
     return task;
@@ -297,7 +330,7 @@ export class SliceTasks {
     const { node, network, folder } = this.slice;
     const { pid, slot } = task.identity;
     this.beforeDestroy(task);
-    await node.hierarchies.remove(...this.#groupPath(pid));
+    await node.hierarchies.remove(...this.#groupPath(task));
     await network.removeTask(slot);
     await removeRuncState(folder.runc, task.id);
     if (task.identity.container) await this.slice.unmountContainer(pid);
@@ -309,7 +342,7 @@ export class SliceTasks {
     return this.slice.node.hierarchies.remove(...this.slice.groupPath(TASKS_GROUP));
   }
 
-  #groupPath(pid: number): string[] {
-    return this.slice.groupPath(TASKS_GROUP, String(pid));
+  #groupPath({ identity, parentGroups }: Task): string[] {
+    return this.slice.groupPath(TASKS_GROUP, ...parentGroups, String(identity.pid));
   }
 }

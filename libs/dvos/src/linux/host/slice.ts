@@ -58,7 +58,7 @@ export class LinuxSlice implements HostSlice {
   }
 
   async adopt(spec: ContainerSpec): Promise<void> {
-    this.#tasks.limits.setCap(spec.linux?.queue);
+    this.#tasks.limits.configure(spec);
     this.#tasks.limits.assume(taskMemoryMiB(spec));
     await this.resources.adopt(spec, () => this.#tasks.adopt());
   }
@@ -68,12 +68,12 @@ export class LinuxSlice implements HostSlice {
   }
 
   limit(spec: ContainerSpec): void {
-    this.#tasks.limits.setCap(spec.linux?.queue);
+    this.#tasks.limits.configure(spec);
     this.#tasks.limits.set(taskMemoryMiB(spec));
   }
 
   async update(spec: ContainerSpec, devices: readonly GivenDevice[]): Promise<void> {
-    this.#tasks.limits.setCap(spec.linux?.queue);
+    this.#tasks.limits.configure(spec);
     const mustPin = this.resources.isPinned || Boolean(spec.tuning?.cpus);
     await this.resources.update(spec, devices, async () => {
       if (mustPin) for (const task of this.#tasks.all) await this.#tasks.pin(task);

@@ -1,5 +1,15 @@
-import { DrvsError, QueuePolicy, type Reservation, TASK_HEADROOM_MIB, TaskUsage } from '@drvs/contracts';
+import {
+  type ContainerSpec,
+  DrvsError,
+  msg,
+  QueuePolicy,
+  type Reservation,
+  TASK_HEADROOM_MIB,
+  TaskUsage,
+} from '@drvs/contracts';
+import { shareUsedUp, withReserve } from '../../driver/fair-share.js';
 import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import { type PersonGroups, type TaskLoad, weightOf } from './person-groups.js';
 import { type Task } from './task.js';
 
 const MIB = 1_048_576;
@@ -21,8 +31,13 @@ const MAX_PROCESSES = 16_384;
  *
  * Each task is limited to what the older ones leave, so a newcomer that wants too much is killed inside its own group. When
  * an older one grows, their common group runs out of memory, and oom-scores.ts decides. A job's task is limited to its reservation.
+ * With personal accounts, the same holds within each person's share.
  */
 export class TaskLimits {
+  /** Whether the DRVM has more than one account, as its supervisor says. */
+  hasColleagues = false;
+  #hasAccounts = false;
+  #cpuMilli = 0;
   #memoryMiB = 0;
   /** Counts the changes of the slice, which in cgroup v1 can lower the CPU quotas below it. */
   #generation = 0;
@@ -30,15 +45,17 @@ export class TaskLimits {
   readonly #written = new WeakMap<Cgroup, string>();
   /** Admitted to start, not to be restored. Their person's cap holds from the beginning. */
   readonly #new = new WeakSet<Task>();
+  readonly #restored = new WeakSet<Task>();
   #timer: NodeJS.Timeout | undefined;
   /** Of each person's tasks outside the queue. */
   #cap: Pick<QueuePolicy, 'outsideCpu' | 'outsideMemoryMiB'> = {};
-  readonly #cpuUse = new WeakMap<Task, { cpuMs: number; atMs: number; isBusy: boolean }>();
+  readonly #cpuUse = new WeakMap<Task, { cpuMs: number; atMs: number; cpus?: number; isBusy: boolean }>();
 
   /** @param all the parent of the tasks' groups */
   constructor(
     private readonly all: Cgroup,
     private readonly oldestFirst: () => readonly Task[],
+    private readonly people: PersonGroups,
   ) {}
 
   get memoryMiB(): number {
@@ -52,6 +69,12 @@ export class TaskLimits {
   get usedBytes(): number {
     const ofTasks = this.oldestFirst().reduce((sum, { group }) => sum + group.memoryBytes(), 0);
     return Math.max(ofTasks, this.all.memoryBytes());
+  }
+
+  configure({ linux, limits }: ContainerSpec): void {
+    this.#hasAccounts = linux?.accounts !== undefined;
+    this.#cpuMilli = limits.cpuMilli;
+    this.setCap(linux?.queue);
   }
 
   setCap({ outsideCpu, outsideMemoryMiB }: QueuePolicy = {}): void {
@@ -69,6 +92,7 @@ export class TaskLimits {
       this.#cpuUse.set(task, {
         cpuMs,
         atMs,
+        cpus: last && (cpuMs - last.cpuMs) / (atMs - last.atMs),
         isBusy: !last || cpuMs - last.cpuMs > BUSY_CPU * (atMs - last.atMs),
       });
     }
@@ -93,6 +117,10 @@ export class TaskLimits {
   /** The limit that a former agent has set. */
   assume(memoryMiB: number): void {
     this.#memoryMiB = memoryMiB;
+    if (!this.#hasAccounts) return;
+    // An earlier release has left no reserve of processes.
+    this.all.create();
+    this.all.set({ pids: this.#totalProcesses(memoryMiB) });
   }
 
   /** @throws DrvsError StateConflict when the tasks use more; cgroup v2 would kill them instead of refusing */
@@ -114,11 +142,11 @@ export class TaskLimits {
         },
       );
     }
-    // One task at its limit of processes leaves as many for the others.
-    this.all.set({ memoryMiB, pids: 2 * maxProcesses(memoryMiB) });
+    this.all.set({ memoryMiB, pids: this.#totalProcesses(memoryMiB) });
     this.#memoryMiB = memoryMiB;
     this.share();
     this.#generation++;
+    if (this.#hasAccounts) this.people.forgetQuotas();
   }
 
   /** Creates the group of a new task. @throws DrvsError InsufficientResources */
@@ -134,21 +162,25 @@ export class TaskLimits {
         },
       );
     }
-    if (isNew) this.#new.add(task);
+    (isNew ? this.#new : this.#restored).add(task);
+    const shareMiB = this.#sharePeople().get(task) ?? leftMiB;
+    if (isNew && shareMiB < MIN_TASK_MEMORY_MIB) throw shareUsedUp('InsufficientResources', msg`memory`);
     group.create();
     const own = reservation && limitsOf(reservation, isNew ? JOB_OVERHEAD_MIB : RESTORE_OVERHEAD_MIB);
     // A person at their cap can still log in to end something, and a move needs more for a moment.
     const cap = isNew ? this.#capOf(task) : { memoryMiB: leftMiB };
     group.set({
       ...cap,
-      memoryMiB: Math.min(leftMiB, Math.max(MIN_TASK_MEMORY_MIB, cap.memoryMiB)),
+      memoryMiB: Math.min(leftMiB, shareMiB, Math.max(MIN_TASK_MEMORY_MIB, cap.memoryMiB)),
       ...own,
+      cpuWeight: reservation && task.identity.account && weightOf(reservation.cpus),
       pids: maxProcesses(this.#memoryMiB),
     });
   }
 
   share(): void {
     const pids = maxProcesses(this.#memoryMiB);
+    const shares = this.#sharePeople();
     let olderBytes = 0;
     for (const task of this.oldestFirst()) {
       const { group, allowance: reservation } = task;
@@ -160,7 +192,7 @@ export class TaskLimits {
       const memoryMiB = Math.max(
         MIN_TASK_MEMORY_MIB,
         Math.ceil(usedBytes / MIB) + 1,
-        Math.min(cap.memoryMiB, this.#leftMiB(olderBytes)),
+        Math.min(cap.memoryMiB, this.#leftMiB(olderBytes), shares.get(task) ?? this.#memoryMiB),
       );
       olderBytes += usedBytes;
       const limits = {
@@ -186,6 +218,48 @@ export class TaskLimits {
       this.#timer = undefined;
       this.share();
     }, SHARE_DELAY_MS).unref();
+  }
+
+  /** Sets each person's limits. @returns for each task outside the queue, the MiB that its person's older tasks leave */
+  #sharePeople(): Map<Task, number> {
+    const left = new Map<Task, number>();
+    if (!this.#hasAccounts) return left;
+    const loads = new Map(this.oldestFirst().map((task) => [task, this.#loadOf(task)]));
+    const { memoryMiB, hasColleagues } = this;
+    const pids = this.#totalProcesses(memoryMiB);
+    this.people.update({ ...this.#cap, cpuMilli: this.#cpuMilli, memoryMiB, pids, hasColleagues }, [
+      ...loads.values(),
+    ]);
+    const older = new Map<number, number>();
+    for (const [task, { uid, memoryMiB: usedMiB }] of loads) {
+      if (uid === undefined || task.identity.reservation) continue;
+      const olderMiB = older.get(uid) ?? 0;
+      const headroomMiB = olderMiB > TASK_HEADROOM_MIB ? TASK_HEADROOM_MIB : 0;
+      left.set(task, Math.floor(this.people.memoryMiBOf(uid) - olderMiB - headroomMiB));
+      older.set(uid, olderMiB + usedMiB);
+    }
+    return left;
+  }
+
+  #loadOf(task: Task): TaskLoad {
+    const { account, reservation, container } = task.identity;
+    const reservedCpus = reservation && (container ? 0 : reservation.cpus);
+    const { cpus = reservedCpus ?? 0, isBusy = true } = this.#cpuUse.get(task) ?? {};
+    return {
+      uid: task.parentGroups.length > 0 ? account?.uid : undefined,
+      reservedCpus,
+      // The counter goes with the group when the task is saved.
+      cpus: Math.max(0, cpus),
+      isBusy,
+      memoryMiB: task.group.memoryBytes() / MIB,
+      isRestoring: this.#restored.has(task) && !task.wasStarted,
+    };
+  }
+
+  /** One task at its limit of processes leaves as many for the others. */
+  #totalProcesses(memoryMiB: number): number {
+    const pids = 2 * maxProcesses(memoryMiB);
+    return this.#hasAccounts ? Math.floor(withReserve(pids)) : pids;
   }
 
   #leftMiB(olderBytes: number): number {

@@ -27,6 +27,8 @@ export class Task {
     readonly group: Cgroup,
     private readonly folder: SliceFolder,
     private readonly replacedMiB = 0,
+    /** Its person's control groups. A task that an earlier release has started has none. */
+    readonly parentGroups: readonly string[] = [],
   ) {
     this.id = `task-${identity.pid}`;
     this.bundle = join(folder.tasks, String(identity.pid));

@@ -3,6 +3,7 @@
 import type { JobRequest } from '@drvs/contracts';
 import { capabilitiesOf } from '@drvs/contracts';
 import { type NodeAmounts, placeJob } from '@drvs/policy';
+import { shareOf } from '../../driver/fair-share.js';
 import { type Params } from '../../driver/methods.js';
 import { slotsOf } from '../../supervisor/init/settings.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
@@ -52,6 +53,9 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
     const others = here.filter(({ record }) => !record.reservation);
     const usedCpus = others.reduce((sum, { cpus }) => sum + (cpus ?? 0), 0);
     const usedMiB = Math.ceil(others.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0) / MIB);
+    // With personal accounts, the agent takes CPU time from these tasks as soon as a job uses it.
+    const yieldsCpus = others.some(({ record }) => record.account);
+    const maxTakenCpus = yieldsCpus ? Math.floor(shareOf(size.cpus)) : Number.POSITIVE_INFINITY;
     const takenGpus = here.flatMap(({ record }) => record.reservation?.gpus ?? []);
     return {
       index,
@@ -60,7 +64,7 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
       ceiling: amounts(terms.ceilingCpuMilli, terms.ceilingMemoryBytes),
       offered: {
         ...size,
-        cpus: size.cpus - Math.floor(usedCpus + 1 - BUSY_CPU),
+        cpus: size.cpus - Math.min(maxTakenCpus, Math.floor(usedCpus + 1 - BUSY_CPU)),
         memoryMiB: size.memoryMiB - Math.max(0, usedMiB - KEPT_MIB / 2),
       },
       freeGpus: terms.gpus.filter((key) => !takenGpus.includes(key)),

@@ -1,4 +1,5 @@
 import { Changes } from '../../driver/changes.js';
+import { fitsShare, withReserve } from '../../driver/fair-share.js';
 import type { Task } from '../../supervisor/primary/task.js';
 
 /** More would only lengthen each other's pauses. */
@@ -15,7 +16,9 @@ export class Turns {
 
   async take<T>(task: Task, work: () => Promise<T>): Promise<T> {
     const isFree = (): boolean =>
-      !this.#busy.has(task) && this.#busy.size < MAX_AT_ONCE && this.#exclusive.size === 0;
+      !this.#busy.has(task) &&
+      fitsShare(withReserve(MAX_AT_ONCE), [...this.#busy], task) &&
+      this.#exclusive.size === 0;
     while (!isFree()) await this.#changes.until(isFree, this.signal);
     this.#busy.add(task);
     try {

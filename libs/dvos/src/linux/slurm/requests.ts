@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
+import { surplusOf } from '../../driver/fair-share.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { apptainer } from '../apptainer/command.js';
 import { type Actions, ask } from '../jobs/actions.js';
@@ -49,6 +50,7 @@ const MAX_LISTINGS = 8;
 
 /** Output that is longer than a page. The last page is kept, as its request may be repeated. */
 interface Listing {
+  readonly uid: number | undefined;
   readonly lines: Iterator<string>;
   /** What follows the last page. */
   readonly end: Actions;
@@ -88,7 +90,11 @@ export class SlurmRequests {
     if (Array.isArray(reply)) return reply;
     const { name, token } = invocation;
     const end = reply.repeatSeconds ? ['out', '\n', ...ask(name, 'repeat', reply.repeatSeconds)] : SUCCESS;
-    return this.#page(name, token, 0, { lines: reply.lines[Symbol.iterator](), end });
+    return this.#page(name, token, 0, {
+      uid: record.account?.uid,
+      lines: reply.lines[Symbol.iterator](),
+      end,
+    });
   }
 
   async #followUp([name = '', kind, subject = '', ...rest]: string[], signal: AbortSignal): Promise<Actions> {
@@ -117,7 +123,8 @@ export class SlurmRequests {
       actions: ['out', text, ...(isDone ? listing.end : ask(name, 'page', token, number + 1))],
     };
     if (!isDone) this.#listings.set(token, listing);
-    if (this.#listings.size > MAX_LISTINGS) this.#listings.delete(this.#listings.keys().next().value!);
+    for (const [key] of surplusOf(MAX_LISTINGS, [...this.#listings], ([, each]) => each))
+      this.#listings.delete(key);
     return listing.last.actions;
   }
 }

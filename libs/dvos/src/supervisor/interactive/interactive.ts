@@ -10,6 +10,7 @@ import {
   type StreamTarget,
   withBody,
 } from '@drvs/contracts';
+import { fitsShare, shareUsedUp, withReserve } from '../../driver/fair-share.js';
 import type { OptionalMethods } from '../../driver/methods.js';
 import { type ResumableChannel, streamEnded } from '../init/resumable-channel.js';
 import type { TaskPorts } from '../network/task-ports.js';
@@ -20,7 +21,7 @@ import { isReachable } from './listening.js';
 import { LOGIN_PORT, type LoginDeps, Logins, sessionCommand, sessionGreeting } from './logins.js';
 
 const MAX_STREAMS = 384;
-/** A few streams get a large window. Together they hold at most 19 MiB in each direction. */
+/** A few streams get a large window. Together they hold at most 19 MiB in each direction, or 24 with personal accounts. */
 const WINDOWS = { largeBytes: 512 * 1024, maxLarge: 16, smallBytes: 30 * 1024 };
 const WAIT_MS = 20_000;
 const LOOPBACK = ['127.0.0.1'];
@@ -40,6 +41,8 @@ export class Interactive {
   readonly #applications: Applications;
   /** Keeps what a task has sent just before its end. */
   readonly #known = new Map<string, ResumableChannel>();
+  /** The uid of each stream's task, which may have ended. */
+  readonly #owners = new WeakMap<ResumableChannel, number | undefined>();
   #sftpServerName: string | undefined;
 
   readonly methods: OptionalMethods['logins'] = {
@@ -156,7 +159,13 @@ export class Interactive {
         const greeting = command && sessionGreeting(task, command);
         this.#requireServing();
         signal.throwIfAborted();
-        const channel = task.session.connections.openResumable(name, this.#nextWindowBytes(), address, port);
+        const channel = task.session.connections.openResumable(
+          name,
+          this.#nextWindowBytes(task),
+          address,
+          port,
+        );
+        this.#owners.set(channel, task.uid);
         if (greeting) channel.greet(greeting);
         if (!(await this.#connects(channel, signal))) continue;
         if (target.kind === 'forward') this.ports.noteServed(task, port);
@@ -177,9 +186,13 @@ export class Interactive {
     return !isRefused;
   }
 
-  #nextWindowBytes(): number {
-    const all = this.#all();
-    if (all.length >= MAX_STREAMS)
+  #nextWindowBytes({ uid }: Task): number {
+    // A former primary may have opened some.
+    for (const task of this.deps.table.alive())
+      for (const channel of task.session.connections.resumable) this.#owners.set(channel, task.uid);
+    const all = this.#all().map((channel) => ({ uid: this.#owners.get(channel), state: channel.state }));
+    if (!fitsShare(withReserve(MAX_STREAMS), all, { uid })) {
+      if (uid !== undefined) throw shareUsedUp('TooManyRequests', msg`connections`);
       throw new DrvsError(
         'TooManyRequests',
         msg`the DRVM has ${MAX_STREAMS} connections of SSH and applications already`,
@@ -187,8 +200,9 @@ export class Interactive {
           hint: 'Close some of them.',
         },
       );
+    }
     const large = all.filter(({ state }) => state.windowBytes === WINDOWS.largeBytes);
-    return large.length < WINDOWS.maxLarge ? WINDOWS.largeBytes : WINDOWS.smallBytes;
+    return fitsShare(withReserve(WINDOWS.maxLarge), large, { uid }) ? WINDOWS.largeBytes : WINDOWS.smallBytes;
   }
 
   async #routesTo(target: StreamTarget, signal: AbortSignal): Promise<Route[]> {

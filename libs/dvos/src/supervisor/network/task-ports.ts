@@ -3,6 +3,7 @@
 import type { Duplex } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { DrvsError, msg, type RpcContext } from '@drvs/contracts';
+import { type Claim, fitsShare, shareUsedUp, withReserve } from '../../driver/fair-share.js';
 import type { OptionalMethods, Params } from '../../driver/methods.js';
 import { isReachable } from '../interactive/listening.js';
 import type { Task } from '../primary/task.js';
@@ -13,7 +14,7 @@ const MAX_CONNECTIONS = 256;
 
 export class TaskPorts {
   readonly #streams = new Map<string, Duplex>();
-  readonly #counts = { forwarded: 0, published: 0 };
+  readonly #claims = { forwarded: new Set<Claim>(), published: new Set<Claim>() };
   /** The ports on which a task has accepted a connection. It is asked first the next time. */
   readonly #served = new WeakMap<Task, Set<number>>();
 
@@ -30,12 +31,14 @@ export class TaskPorts {
 
   /** Carries the connection that `open` makes, until it ends. */
   async serve(
-    params: { connection: string; isPublic?: boolean },
+    params: { connection: string; isPublic?: boolean; uid?: number },
     context: RpcContext,
     open: () => Promise<{ pid: number; stream: Duplex }>,
   ): Promise<void> {
     const kind = params.isPublic ? 'published' : 'forwarded';
-    if (this.#counts[kind] >= MAX_CONNECTIONS) {
+    const claim = { uid: params.uid };
+    if (!fitsShare(withReserve(MAX_CONNECTIONS), [...this.#claims[kind]], claim)) {
+      if (claim.uid !== undefined) throw shareUsedUp('TooManyRequests', msg`connections`);
       throw new DrvsError(
         'TooManyRequests',
         msg`the DRVM has ${MAX_CONNECTIONS} ${kind} connections already`,
@@ -44,14 +47,14 @@ export class TaskPorts {
         },
       );
     }
-    this.#counts[kind]++;
+    this.#claims[kind].add(claim);
     try {
       const { pid, stream } = await open();
       this.#streams.set(params.connection, stream);
       await relay(pid, stream, context);
     } finally {
       this.#streams.delete(params.connection);
-      this.#counts[kind]--;
+      this.#claims[kind].delete(claim);
     }
   }
 

@@ -1,5 +1,7 @@
 /** A console is a task on a terminal. */
 
+import { msg } from '@drvs/contracts';
+import { fitsShare, shareUsedUp, withReserve } from '../../driver/fair-share.js';
 import { type Console, ConsoleManager } from '../../processes/consoles.js';
 import { TERMINAL_PROGRAM } from '../interactive/logins.js';
 import { imageEnvironment } from './image-environment.js';
@@ -15,10 +17,19 @@ const END_OF_FILE = 0x04;
 const HANG_UP_GRACE_MS = 5_000;
 
 export const taskConsoles = (
-  deps: Parts<'table' | 'tasks' | 'launcher' | 'slice' | 'signal'>,
+  deps: Parts<'table' | 'tasks' | 'launcher' | 'slice' | 'signal' | 'people'>,
 ): ConsoleManager =>
   new ConsoleManager({
-    maxConsoles: MAX_CONSOLES,
+    maxConsoles: deps.people.table ? withReserve(MAX_CONSOLES) : MAX_CONSOLES,
+    requireShare({ user }, open) {
+      const account = deps.people.accountOf(user);
+      if (account === undefined) return;
+      const held = deps.table
+        .all()
+        .filter(({ screen, record }) => screen && open.has(record.console!.number));
+      if (!fitsShare(withReserve(MAX_CONSOLES), held, account))
+        throw shareUsedUp('InsufficientResources', msg`consoles`);
+    },
     replaysToFirstViewer: true,
     closed: deps.signal,
     all: () => deps.table.all().flatMap((task) => (task.screen ? consoleOf(deps, task) : [])),

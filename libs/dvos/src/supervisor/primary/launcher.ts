@@ -2,14 +2,15 @@
 
 import { constants } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
-import { DrvsError, homeOf, msg } from '@drvs/contracts';
+import { DrvsError, homeOf, MAX_TASKS, msg } from '@drvs/contracts';
+import { fitsShare, shareUsedUp, withReserve } from '../../driver/fair-share.js';
 import { logFailure } from '../../driver/log-failure.js';
 import { type Command, encodeCommand } from '../init/command.js';
 import { forAccount } from '../people/account-environment.js';
 import { imageEnvironment } from './image-environment.js';
 import type { Basics, TaskKind } from './kind.js';
 import type { Nodes } from './nodes.js';
-import { leastLoaded, withOneOpen } from './placement.js';
+import { leastLoaded, type NodeLoad, withOneOpen, withRoomFor } from './placement.js';
 import { proxyEnvironment, shareEnvironment, withDeviceEnvironment } from './site-environment.js';
 import { softwareEnvironment } from './software-environment.js';
 import type { Task, TaskRequest } from './task.js';
@@ -84,7 +85,7 @@ export class Launcher {
     const { uploads, tasks } = this.deps;
     const command = this.#commandOf(request);
     const commandBytes = encodeCommand(command).length;
-    if (request.restart) this.#requireRoomToKeep(commandBytes);
+    if (request.restart) this.#requireRoomToKeep(commandBytes, request.user);
     if (request.stdinPath !== undefined)
       (
         await uploads.openInput(request.stdinPath, { uid: this.deps.people.accountOf(request.user)?.uid })
@@ -125,10 +126,14 @@ export class Launcher {
     return { argv, env: environment, cwd, stdin, terminals: terminals ?? attach?.terminals, caller };
   }
 
-  #requireRoomToKeep(bytes: number): void {
-    const kept = this.deps.table.alive().flatMap(({ record }) => record.restart ?? []);
-    if (kept.reduce((sum, command) => sum + encodeCommand(command).length, bytes) <= MAX_KEPT_COMMAND_BYTES)
-      return;
+  #requireRoomToKeep(bytes: number, user: string | undefined): void {
+    const kept = this.deps.table
+      .alive()
+      .flatMap(({ uid, record }) =>
+        record.restart ? { uid, amount: encodeCommand(record.restart).length } : [],
+      );
+    const wanted = { uid: this.deps.people.accountOf(user)?.uid, amount: bytes };
+    if (fitsShare(withReserve(MAX_KEPT_COMMAND_BYTES), kept, wanted)) return;
     throw new DrvsError(
       'InsufficientResources',
       'the arguments and environments of all tasks that restart exceed 8 MiB',
@@ -139,20 +144,22 @@ export class Launcher {
   }
 
   #add(request: TaskRequest, { argv, env, cwd, stdin, terminals }: Command): Task {
-    const { nodes, places, claim, table, streams, isStopping } = this.deps;
+    const { nodes, places, claim, table, streams, people, isStopping } = this.deps;
     const { requestKey, stdinPath, temporaryFiles, console, ppid = 0, name = argv[0], attach } = request;
     if (isStopping()) throw new DrvsError('StateConflict', 'the DRVM is stopping and accepts no tasks');
+    const account = people.accountOf(request.user);
+    if (account) this.#requireTaskShare(account.uid);
     const node =
       request.node === null
         ? isQueued(request)
           ? { index: claim.index, name: '' }
-          : leastLoaded(withOneOpen(nodes.usable(), claim.index), request.avoid)
+          : this.#place(account?.uid, request.avoid)
         : nodes.require(places.indexOf(request.node));
     const task = table.add({
       ppid,
       user: request.user,
       personId: this.deps.people.idOf(request.user, request.personId ?? table.find(ppid)?.record.personId),
-      account: this.deps.people.accountOf(request.user),
+      account,
       loginKey: request.loginKey,
       application: request.application,
       container: request.container,
@@ -178,6 +185,22 @@ export class Launcher {
     });
     if (attach) streams.attach(task, attach);
     return task;
+  }
+
+  /** The tasks of jobs count as nobody's, so that a person with many jobs can still log in. */
+  #requireTaskShare(uid: number): void {
+    const held = this.deps.table
+      .alive()
+      .map((task) => (task.record.job === undefined ? task : { uid: undefined }));
+    if (!fitsShare(MAX_TASKS, held, { uid })) throw shareUsedUp('InsufficientResources', msg`tasks`);
+  }
+
+  #place(uid: number | undefined, avoid: readonly string[] = []): NodeLoad {
+    const { nodes, claim, table } = this.deps;
+    const all = withOneOpen(nodes.usable(), claim.index);
+    if (uid === undefined) return leastLoaded(all, avoid);
+    const open = all.filter(({ isOpen, name }) => isOpen && !avoid.includes(name));
+    return leastLoaded(withRoomFor(uid, open, table.alive()));
   }
 
   /** Starts the container of a task in the state `starting`, and gives it the command. */

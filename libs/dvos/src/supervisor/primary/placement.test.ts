@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { leastLoaded } from './placement.js';
+import { leastLoaded, withRoomFor } from './placement.js';
 
 const node = (name, more = {}) => ({
   name,
@@ -30,4 +30,13 @@ test('a node that is drained, avoided or out of memory gets no task', () => {
   expect(leastLoaded([...others, node('busy', { taskCpus: [1] })], ['avoided']).name).toBe('busy');
   expect(() => leastLoaded(others, ['avoided'])).toThrow('memory');
   expect(() => leastLoaded(others.slice(0, 2), ['avoided'])).toThrow('accepts new tasks');
+});
+
+test('a person’s task avoids the node where their share is used up, and may use what jobs have only reserved', () => {
+  const GIB = 2 ** 30;
+  const sized = (index, freeGiB) =>
+    node(`node${index}`, { index, memoryLimitBytes: 10 * GIB, freeBytes: freeGiB * GIB });
+  const tasks = [{ index: 1, uid: 2_000, memoryBytes: 8 * GIB, record: {} }];
+  const placeFor = (uid) => leastLoaded(withRoomFor(uid, [sized(1, 2), sized(2, 0)], tasks)).name;
+  expect([2_000, 2_001].map(placeFor)).toEqual(['node2', 'node1']);
 });

@@ -1,10 +1,14 @@
 /** Chooses the node for a new task. */
 import { DrvsError } from '@drvs/contracts';
+import { shareOf } from '../../driver/fair-share.js';
+import type { Task } from './task.js';
 
 /** A task that uses more of a CPU than this is busy; one that uses less counts this much. */
 const IDLE_LOAD = 0.05;
 /** A node with less free memory gets no task. */
 const MIN_FREE_BYTES = 8 * 1_048_576;
+/** A node on which a person has less of their share left is their last choice. */
+const MIN_SHARE_BYTES = 32 * 1_048_576;
 
 export interface NodeLoad {
   readonly index: number;
@@ -28,6 +32,23 @@ export const withOneOpen = (nodes: readonly NodeLoad[], primary: number): readon
   nodes.some(({ isOpen }) => isOpen)
     ? nodes
     : nodes.map((node) => ({ ...node, isOpen: node.index === primary }));
+
+/**
+ * The nodes on which a person has some of their share of the memory left. If there is none, memory that jobs have reserved
+ * and do not use counts as free, so that a full queue locks nobody out.
+ */
+export function withRoomFor(uid: number, nodes: readonly NodeLoad[], tasks: readonly Task[]): NodeLoad[] {
+  const byNode = Map.groupBy(tasks, ({ index }) => index);
+  const bytesOn = ({ index }: NodeLoad, counts: (task: Task) => boolean = () => true): number =>
+    (byNode.get(index) ?? []).filter(counts).reduce((sum, { memoryBytes }) => sum + memoryBytes, 0);
+  const hasRoom = (node: NodeLoad): boolean => {
+    const ownBytes = bytesOn(node, (task) => task.uid === uid && !task.record.reservation);
+    return shareOf(node.freeBytes + ownBytes) - ownBytes >= MIN_SHARE_BYTES;
+  };
+  if (nodes.some(hasRoom)) return nodes.filter(hasRoom);
+  const byUse = nodes.map((node) => ({ ...node, freeBytes: node.memoryLimitBytes - bytesOn(node) }));
+  return byUse.some(hasRoom) ? byUse.filter(hasRoom) : byUse;
+}
 
 /** The node on which the task would get the largest share of a CPU. @throws DrvsError if none takes it */
 export function leastLoaded(nodes: readonly NodeLoad[], avoid: readonly string[] = []): NodeLoad {

@@ -8,6 +8,7 @@ import type { ConsoleManager } from '../../processes/consoles.js';
 import { serveGuestRequest } from '../guest-commands.js';
 import { Interactive } from '../interactive/interactive.js';
 import { TaskPorts } from '../network/task-ports.js';
+import { OutputPacer } from '../people/output-pacer.js';
 import { adopt, joinHandlers } from './adoption.js';
 import { taskConsoles } from './consoles.js';
 import { guestSystem } from './guest-system.js';
@@ -39,6 +40,7 @@ export class TaskSystem {
   readonly ports: TaskPorts;
   readonly recovery: Recovery;
   readonly methods: PrimaryMethods;
+  readonly #pacer = new OutputPacer();
 
   constructor(options: TermOptions, handover: Handover, kind: TaskKind) {
     const { files, stateFolder } = options;
@@ -145,6 +147,11 @@ export class TaskSystem {
     return {
       exit: (ending) => this.parts.tasks.exited(task, ending),
       violation: (reason) => this.parts.tasks.abort(task, reason),
+      printed: (bytes) => {
+        // An attached client sets the pace itself.
+        if (this.parts.people.areSeveral && task.uid !== undefined && task.streams.acknowledged === null)
+          this.#pacer.charge(task.uid, task, bytes);
+      },
       ...joinHandlers(() => this.parts, task),
       request: (fields, signal) => {
         if (fields[0] === 'login') return this.interactive.logins.serveTerminal(task, signal);

@@ -1,6 +1,7 @@
 /** The tasks that are alive and the latest that have ended, with their journal. Pids are never reused. */
 import { DrvsError, MAX_TASKS, msg } from '@drvs/contracts';
 import { z } from 'zod';
+import { type Claim, surplusOf } from '../../driver/fair-share.js';
 import { logFailure } from '../../driver/log-failure.js';
 import { listSegments, OutputLog } from '../../processes/output-log.js';
 import type { StateFolder } from '../../processes/state-folder.js';
@@ -8,8 +9,10 @@ import { readTaskJournal, TaskJournal } from '../state/task-journal.js';
 import { TaskRecord } from '../state/task-record.js';
 import { LiveState, Task, type TaskHandlers } from './task.js';
 
+/** Jobs leave these to logins and consoles. */
+const SLOTS_OUTSIDE_JOBS = 64;
 const MAX_ENDED_TASKS = 1_000;
-/** Of the tasks that have ended, together. The oldest lose their output first. */
+/** Of the tasks that have ended, together. */
 const MAX_ENDED_OUTPUT_BYTES = 128 * 1_048_576;
 
 /** The table as the primary passes it to its successor, or as it is read from the pool. */
@@ -68,8 +71,9 @@ export class TaskTable {
     return this.alive().flatMap(({ record }) => record.temporaryFiles ?? []);
   }
 
+  /** For jobs. */
   get freeSlots(): number {
-    return MAX_TASKS - this.#slots.size;
+    return MAX_TASKS - SLOTS_OUTSIDE_JOBS - this.#slots.size;
   }
 
   /** Oldest first. */
@@ -159,13 +163,11 @@ export class TaskTable {
   }
 
   #prune(): void {
-    let keptBytes = this.ended().reduce((sum, { log }) => sum + log.keptBytes, 0);
-    for (const { pid, log } of this.#ended.values()) {
-      const isForgotten = this.#ended.size > MAX_ENDED_TASKS;
-      if (!isForgotten && keptBytes <= MAX_ENDED_OUTPUT_BYTES) break;
-      if (isForgotten) this.#ended.delete(pid);
-      keptBytes -= log.keptBytes;
+    for (const { pid, log } of surplusOf(MAX_ENDED_TASKS, this.ended(), ({ uid }) => ({ uid }))) {
+      this.#ended.delete(pid);
       void log.clear();
     }
+    const outputOf = ({ uid, log }: Task): Claim => ({ uid, amount: log.keptBytes });
+    for (const { log } of surplusOf(MAX_ENDED_OUTPUT_BYTES, this.ended(), outputOf)) void log.clear();
   }
 }

@@ -77,7 +77,10 @@ export interface TaskRequest
 }
 
 /** The init's messages that concern more than the task itself. */
-export type TaskHandlers = Pick<InitHandlers, 'exit' | 'violation' | 'request' | 'joined' | 'resumesOutput'>;
+export type TaskHandlers = Pick<
+  InitHandlers,
+  'exit' | 'violation' | 'request' | 'joined' | 'resumesOutput'
+> & { printed(bytes: number): void };
 
 export class Task {
   state: TaskState;
@@ -101,6 +104,8 @@ export class Task {
   readonly suspects = new Map<number, number[]>();
   /** It was asked to end, so it does not start again. */
   isTerminating = false;
+  /** Its person prints faster than their rate allows. */
+  isThrottled = false;
   /** Why the DRVM is ending it, if a failure is the cause. */
   givenUpBecause: string | undefined;
   /** After its end: resolves when its container is removed, and its last usage is known. */
@@ -141,6 +146,11 @@ export class Task {
     return this.record.slot;
   }
 
+  /** Undefined where the people share an account. */
+  get uid(): number | undefined {
+    return this.record.account?.uid;
+  }
+
   /** Of its node. */
   get index(): number {
     return this.record.index;
@@ -177,14 +187,14 @@ export class Task {
     return { pid, slot, reservation, account, user, container };
   }
 
-  /** Blocks the task's output while the pool, the attached client or a console's viewers are behind. */
+  /** Blocks the task's output while it is throttled, or the pool, the attached client or a console's viewers are behind. */
   pace(): void {
     const { log, screen } = this;
     const acknowledged = this.streams.acknowledged ?? Number.POSITIVE_INFINITY;
     log.retain(acknowledged);
     if (this.state === 'ended') return;
     this.session.pauseOutput(
-      log.isBehind || log.end - acknowledged >= OUTPUT_WINDOW_BYTES || !!screen?.isBehind,
+      this.isThrottled || log.isBehind || log.end - acknowledged >= OUTPUT_WINDOW_BYTES || !!screen?.isBehind,
     );
   }
 
@@ -272,12 +282,14 @@ export class Task {
   }
 
   #newSession(state?: InitSessionState): InitSession {
+    const { printed, ...given } = this.handlersOf(this);
     const handlers: InitHandlers = {
-      ...this.handlersOf(this),
+      ...given,
       log: this.record.console ? undefined : this.log,
       output: (stream, bytes) => {
         if (this.record.console) this.screen?.append(bytes);
         else this.log.append(stream, bytes);
+        printed(bytes.length);
         this.pace();
         this.changes.notify();
       },

@@ -56,7 +56,7 @@ export class Slice {
   /** Applies the spec to an open slice: when it opens, and after each change. */
   onSpec: (layout: SliceLayout) => void = () => {};
   #usage: readonly TaskUsage[] = [];
-  #braking: Braking = {};
+  #restraints: Braking & { hasColleagues: boolean } = { hasColleagues: false };
   #opened: { layout: SliceLayout; files: PoolFiles } | null = null;
   #measuring: Promise<TaskUsage[] | null> | null = null;
   #reporter: NodeJS.Timeout | undefined;
@@ -183,8 +183,9 @@ export class Slice {
     servePeers(peers, 'slice.hosts', async ({ nodes, disk, accounts, brake, brakes }) => {
       writeGuestSettings(this.layout.settingsFolder, nodes, disk);
       if (accounts) writePasswd(this.layout, accounts);
-      if (JSON.stringify({ brake, brakes }) !== JSON.stringify(this.#braking)) {
-        this.#braking = { brake, brakes };
+      const restraints = { brake, brakes, hasColleagues: (accounts?.length ?? 0) > 1 };
+      if (JSON.stringify(restraints) !== JSON.stringify(this.#restraints)) {
+        this.#restraints = restraints;
         await this.#measuring;
         this.#report(await this.#measure());
       }
@@ -223,7 +224,7 @@ export class Slice {
   /** One request at a time, so that none pile up while the agent is away. */
   async #measure(): Promise<TaskUsage[] | null> {
     this.#measuring ??= this.o
-      .agent('task.usage', this.#braking)
+      .agent('task.usage', this.#restraints)
       .catch((error: unknown) => logFailure('measuring the tasks')(error) ?? null)
       .finally(() => {
         this.#measuring = null;

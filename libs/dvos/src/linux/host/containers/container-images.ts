@@ -9,6 +9,7 @@ import { chown, mkdir, readdir, rename, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DrvsError, MAX_IMAGE_FILES, msg, type TaskContainer } from '@drvs/contracts';
 import { KeyedQueue } from '@drvs/drvmm-core/async';
+import { fitsShare, withReserve } from '../../../driver/fair-share.js';
 import { removeFolder } from '../../../host/images/child.js';
 import { UNPACKER_UID } from '../../../host/images/host-users.js';
 import { hexOf } from '../../../host/images/image-pool.js';
@@ -37,7 +38,10 @@ const ENTER = 'cd "$1" && mkdir -p -m 700 containers && cd containers || exit; s
 const HAS_COPY = `${ENTER}true <.; if [ -f "$1.sif" ]; then touch "$1.sif" && echo yes; fi`;
 /** Prints the free bytes, and then a line for each copy. */
 const LIST = `${ENTER}find . -name 'draft.*' -mmin +120 -delete
-echo $(($(stat -f -c '%a * %S' .))); find . -name '*.sif' -printf '%f %s %T@\\n'`;
+echo $(($(stat -f -c '%a * %S' .)))
+find . -name '*.sif' -printf '%f %s %T@\\n' | while read -r name rest; do echo "$name $rest $(readlink "$name.uid")"; done`;
+/** $1: the digest; $2: the uid of the person whose share the copy counts against. */
+const CHARGE = `${ENTER}ln -sfn "$2" "$1.sif.uid"`;
 const REMOVE = `${ENTER}rm -f -- "$@"`;
 /** $1: the digest; $2: the size; then the command that reads the file. */
 const COPY = `${ENTER}hex=$1 bytes=$2; shift 2; draft=$(mktemp draft.XXXXXX) || exit; trap 'rm -f "$draft"' EXIT
@@ -50,6 +54,14 @@ const AS_UNPACKER = `exec 3<"$1" && cd "$2" && uid=$3 && shift 3 && exec unshare
 /** $1: unsquashfs; $2: the offset. Prints the number of files and their bytes, up to the limit. */
 const MEASURE = `"$1" -o "$2" -lln /dev/fd/3 | awk '{ bytes += $3 + 4096 } NR > ${MAX_IMAGE_FILES} { exit } END { printf "%d %.0f", NR, bytes }'`;
 const UNPACK = `"$1" -o "$2" -d root -no-xattrs -quiet -no-progress -processors 2 -excludes /dev/fd/3 dev >&2 && chmod -R a+rX,u+w,ug-s root`;
+
+interface Copy {
+  hex: string;
+  bytes: number;
+  usedAt: number;
+  /** Of the person who ran it first. */
+  uid: number | undefined;
+}
 
 export class ContainerImages {
   /** Digests, by the identity and version of a file. */
@@ -74,8 +86,10 @@ export class ContainerImages {
       const bytes = Number.parseInt(version, 10);
       const hex = this.#known.get(version) ?? (await this.#digestOf(reader, bytes));
       if ((await this.#inPool(HAS_COPY, hex)) === '') {
-        await this.#makeRoom(bytes, keep);
+        const uid = task.identity.account?.uid;
+        await this.#makeRoom(bytes, keep, uid);
         await this.#inPool(COPY, hex, String(bytes), ...reader);
+        if (uid !== undefined) await this.#inPool(CHARGE, hex, String(uid));
       }
       if (this.#known.size >= MAX_KNOWN_FILES) this.#known.clear();
       this.#known.set(version, hex);
@@ -134,19 +148,23 @@ export class ContainerImages {
   }
 
   /** Removes the copies that were used longest ago. They are made again from their files. */
-  async #makeRoom(bytes: number, keep: readonly string[]): Promise<void> {
+  async #makeRoom(bytes: number, keep: readonly string[], uid: number | undefined): Promise<void> {
     const { freeBytes, copies } = await this.#list();
     const limitGiB = Math.max(MIN_CACHE_GIB, this.slice.spec.linux!.homeGiB);
     const usedBytes = copies.reduce((sum, copy) => sum + copy.bytes, 0);
-    let lacking = bytes - Math.min(limitGiB * GIB - usedBytes, freeBytes - RESERVE_BYTES);
+    const isInUse = ({ hex, usedAt }: Copy): boolean =>
+      keep.includes(`sha256:${hex}`) || Date.now() / 1_000 - usedAt < PROTECTED_SECONDS;
+    const capacity = uid === undefined ? limitGiB * GIB : withReserve(limitGiB * GIB);
+    const inUse = copies.filter(isInUse).map((copy) => ({ uid: copy.uid, amount: copy.bytes }));
+    const isWithinShare = uid === undefined || fitsShare(capacity, inUse, { uid, amount: bytes });
+    let lacking = bytes - Math.min(capacity - usedBytes, freeBytes - RESERVE_BYTES);
     const unused: string[] = [];
-    for (const { hex, bytes: size, usedAt } of copies.sort((a, b) => a.usedAt - b.usedAt)) {
-      if (lacking <= 0 || keep.includes(`sha256:${hex}`) || Date.now() / 1_000 - usedAt < PROTECTED_SECONDS)
-        continue;
-      unused.push(`${hex}.sif`);
-      lacking -= size;
+    for (const copy of copies.sort((a, b) => a.usedAt - b.usedAt)) {
+      if (lacking <= 0 || isInUse(copy)) continue;
+      unused.push(`${copy.hex}.sif`, `${copy.hex}.sif.uid`);
+      lacking -= copy.bytes;
     }
-    if (lacking > 0)
+    if (lacking > 0 || !isWithinShare)
       throw new DrvsError(
         'InsufficientResources',
         msg`the images in use and this one exceed the DRVM's ${limitGiB} GiB for them, or the room in the pool`,
@@ -157,14 +175,15 @@ export class ContainerImages {
     if (unused.length > 0) await this.#inPool(REMOVE, ...unused);
   }
 
-  async #list(): Promise<{ freeBytes: number; copies: { hex: string; bytes: number; usedAt: number }[] }> {
+  async #list(): Promise<{ freeBytes: number; copies: Copy[] }> {
     const [free, ...lines] = (await this.#inPool(LIST)).trim().split('\n');
     const copies = lines
       .map((line) => line.split(' '))
-      .map(([name, bytes, usedAt]) => ({
+      .map(([name, bytes, usedAt, uid]) => ({
         hex: name!.slice(0, 64),
         bytes: Number(bytes),
         usedAt: Number(usedAt),
+        uid: uid ? Number(uid) : undefined,
       }));
     return { freeBytes: Number(free), copies };
   }
