@@ -7,6 +7,7 @@ import { diskTests } from './people/disks.js';
 import { convertedFileTests, fileTests, refusedConversionTests } from './people/files.js';
 import { guardTests } from './people/guards.js';
 import { retirementTests } from './people/identity-changes.js';
+import { limitTests } from './people/limits.js';
 import { policyTests } from './people/policy.js';
 import { privacyTests } from './people/privacy.js';
 import { queueTests } from './people/queue.js';
@@ -37,6 +38,7 @@ describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
     describe('its queue', policyTests);
     describe('its disks', diskTests);
     describe('apptainer', containerTests);
+    describe('beto logs in, saves a file and finishes a job', limitTests);
     describe('its files', fileTests);
     describe('an account', accountTests);
     describe('a retired account', retirementTests);
