@@ -12,7 +12,7 @@ export const tasksOf = (table: TaskTable, { id, run }: Job): (Task | undefined)[
   });
 
 /** Notes where a job is and what it uses, and stops its clock while it cannot run. */
-export function measure({ jobs, table }: JobDeps<'table'>, job: Job): void {
+export function measure({ jobs, table, files }: JobDeps<'table' | 'files'>, job: Job): void {
   const run = job.run!;
   const tasks = tasksOf(table, job).filter((task) => task !== undefined);
   const charged = tasks.flatMap((task) => [task, ...containersOf({ table }, task)]);
@@ -25,8 +25,11 @@ export function measure({ jobs, table }: JobDeps<'table'>, job: Job): void {
     sum(({ memoryBytes }) => memoryBytes),
   );
   run.isBraked = charged.some(({ record }) => record.isBraked) || undefined;
+  // With its clock stopped, the job of whoever filled the disk would keep its room from colleagues for ever.
+  const isInTheWay = (): boolean =>
+    jobs.isContended && files.usage.isOverLimit(jobs.table.submissionOf(job).owner?.uid);
   const isPaused =
-    run.isBraked ??
+    (run.isBraked && !isInTheWay()) ||
     charged.some(
       ({ state, record }) => state === 'migrating' || record.suspended || record.queued?.checkpoint,
     );

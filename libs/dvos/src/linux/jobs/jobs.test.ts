@@ -539,3 +539,21 @@ test('a job that the disk brake has stopped says so, and its clock stops, also u
   exit(job, 143);
   await until(() => rowOf(job).state === 'TIMEOUT');
 });
+
+test('only the stopped job of the person who filled the disk uses up its time, and only while a colleague waits', async () => {
+  await reopen({ accounts: 'personal' });
+  const { files, people } = primary.system.parts;
+  const cause = await running({}, { limitSeconds: 600 });
+  const other = await running({ user: 'beto' }, { limitSeconds: 600 });
+  files.usage.isOverLimit = (uid) => uid === people.accountOf('ana').uid;
+  for (const job of [cause, other]) headOf(job).record.isBraked = true;
+  await waits(cause, 'DiskFull');
+  await skipMinutes(20);
+  expect(rowOf(cause).state).toBe('STOPPED');
+  const waiting = await submit(1, { user: 'beto' });
+  await until(() => cause.run.pausedAt === undefined);
+  await skipMinutes(11);
+  exit(cause, 143);
+  await reaches(waiting, 'RUNNING');
+  expect([cause, other].map((job) => rowOf(job).state)).toEqual(['TIMEOUT', 'STOPPED']);
+});

@@ -36,6 +36,8 @@ export class Jobs {
   readonly pacer: CommandPacer;
   readonly scratch: ScratchSpace;
   readonly mailRate = new MailRate();
+  /** As of the last pass: a job waits only for the room that running jobs hold. */
+  isContended = false;
   /** Those that are being stored, started, saved or finished. Passes leave them alone. */
   readonly #busy = new Set<Job>();
   readonly #submitting = new Map<string, Promise<Job>>();

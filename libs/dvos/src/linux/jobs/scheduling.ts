@@ -42,7 +42,7 @@ const STUCK = [
 /** How often the first in line is checked for what would make its start fail. */
 const CHECK_START_EVERY_MS = 5_000;
 const STOPPED_DETAIL =
-  'stopped because a disk limit is reached or the storage pool is full; it continues when there is room, and its time does not count meanwhile';
+  'stopped because a disk limit is reached or the storage pool is full; it continues when there is room. Its time counts only while its owner is over their limit and other jobs wait';
 
 export class Scheduling {
   counts: JobCounts = { active: 0, waiting: 0 };
@@ -105,6 +105,7 @@ export class Scheduling {
         job.id,
         prospects.of(job, table.submissionOf(job)).obstacle ?? { reason: 'Resources' },
       );
+    deps.jobs.isContended = Boolean(first);
     if (first) this.#noteFirst(table.find(first.id)!);
     const oversized = active.filter(({ id }) => this.#obstacles.get(id)?.lacksResources);
     this.counts = {
