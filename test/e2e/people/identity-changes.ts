@@ -44,18 +44,18 @@ export function retirementTests() {
 /** Takes the site accounts of ana and beto. */
 export function remappingTests(anas, betos) {
   test("a corrected mapping ends that user's shell, and not that of the account's owner", async () => {
-    await addMember('fede');
-    await drvs(`user set fede --site-account ${anas}`);
-    const [wrong, owners] = [await openShell('fede'), await openShell('ana')];
-    await drvs(`user set fede --site-account ${betos}`);
+    await addMember('gabi');
+    await drvs(`user set gabi --site-account ${anas}`);
+    const [wrong, owners] = [await openShell('gabi'), await openShell('ana')];
+    await drvs(`user set gabi --site-account ${betos}`);
     expect(await wrong.ended).toMatchObject({
       code: 255,
       stderr: expect.stringContaining('your site account was changed'),
     });
     await expectWorking(owners);
     owners.close();
-    expect(await run('ssh lab@drvs whoami', 'fede')).toBe(`${betos}\n`);
-    await drvs('user remove fede --yes');
+    expect(await run('ssh lab@drvs whoami', 'gabi')).toBe(`${betos}\n`);
+    await drvs('user remove gabi --yes');
   });
 
   test('a removed mapping ends a detached console, and leaves a run', async () => {
