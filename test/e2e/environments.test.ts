@@ -250,6 +250,7 @@ describeAsRoot('A software environment', () => {
     });
 
     test('that site accounts use is changed only by a supra-administrator', async () => {
+      await drvs('tenant allow fisica linux');
       const { token } = await drvs('token create head --role tenant-admin --tenant fisica');
       await drvs(
         'drvm create hpc --tenant fisica --accounts site --environment stats --cpu 0.1 --memory 256Mi --nodes 1',
