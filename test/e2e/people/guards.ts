@@ -1,5 +1,7 @@
 // One case for each guard between two members. Each expects that guard's own message, so another refusal cannot stand in for it.
+import { once } from 'node:events';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { WebSocket } from 'ws';
 import { attempt, rest, SLOW_MS, stack, tokens } from '../interactive/site.js';
 import { ended, eventuallyPrints, gate, refusalOf, sh, start, submit, taskOf, untilJob } from './lab.js';
 
@@ -45,6 +47,18 @@ export function guardTests() {
       stdout: '',
       stderr: expect.stringContaining('open failed'),
     });
+  });
+
+  test('beto’s `drvs port-forward` does not lead there either', async () => {
+    async function firstMessageFor(user) {
+      const url = `${stack.url.replace('http', 'ws')}/api/v1/port-forward?drvm=lab&port=8001`;
+      const socket = new WebSocket(url, { headers: { authorization: `Bearer ${tokens[user]}` } });
+      const [message] = await once(socket, 'message');
+      socket.close();
+      return JSON.parse(message);
+    }
+    expect(await firstMessageFor('ana')).toEqual({ connected: { pid: ids.task } });
+    expect((await firstMessageFor('beto')).problem?.detail).toBe('no task listens on port 8001');
   });
 
   test('beto cannot read the input that ana uploads for a run', async () => {
