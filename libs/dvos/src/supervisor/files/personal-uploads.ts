@@ -8,6 +8,7 @@
 import { randomUUID } from 'node:crypto';
 import { rename, unlink } from 'node:fs/promises';
 import { capabilitiesOf, DrvsError, msg, SHARED_FOLDER, type UploadTarget } from '@drvs/contracts';
+import { KeyedQueue } from '@drvs/drvmm-core/async';
 import { actingAs, type HostIds } from './acting-as.js';
 import { codeOf, type Directory, type Inode, modeOf, systemError, unless, writeAt } from './directory.js';
 import { type FileCalls, PARTLY_WRITTEN } from './file-calls.js';
@@ -18,8 +19,8 @@ const { uploadFolder } = capabilitiesOf('linux');
 /** The sticky bit lets the supervisor remove an abandoned draft from the upload folder. */
 const DRAFT_MODE = 0o1600;
 
-/** By device and inode, the last write in place that has begun. Two at once would mix their bytes. */
-const overwrites = new Map<string, Promise<void>>();
+/** The writes in place, by device and inode. Two at once would mix their bytes. */
+const overwrites = new KeyedQueue();
 
 export class PersonalUploads {
   constructor(
@@ -170,16 +171,9 @@ export class PersonalUploads {
     return isRenamed;
   }
 
-  async #overwrite(draft: Inode, file: Inode): Promise<void> {
+  #overwrite(draft: Inode, file: Inode): Promise<void> {
     const key = `${file.stats.dev}:${file.stats.ino}`;
-    const write = (): Promise<void> => this.calls.overwrite(this.ids, draft, file);
-    const written = (overwrites.get(key) ?? Promise.resolve()).then(write, write);
-    overwrites.set(key, written);
-    try {
-      await written;
-    } finally {
-      if (overwrites.get(key) === written) overwrites.delete(key);
-    }
+    return overwrites.run(key, () => this.calls.overwrite(this.ids, draft, file));
   }
 }
 
