@@ -125,13 +125,15 @@ void actions_run(char **words) {
   }
 }
 
-/* For `srun --jobid`. The server is no child of the script, which might wait for it. */
+/* For `srun --jobid`. The server is no child of the script, which might wait for it, and must not prolong the job. */
 static void serve_beside(void) {
   unsetenv("DRVS_JOB_SERVES");
-  pid_t child = fork();
+  pid_t init = getppid(), child = fork();
   if (child > 0) waitpid(child, NULL, 0);
   if (child != 0) return;
-  if (fork() != 0) _exit(0);
+  pid_t server = fork();
+  if (server > 0) sigqueue(init, SIGHELPER, (union sigval){.sival_int = server});
+  if (server != 0) _exit(0);
   for (int stream = 0, fd = open("/dev/null", O_RDWR | O_CLOEXEC); stream < STREAMS; stream++) dup2(fd, stream);
   for (int *number = (int[]){SIGHUP, SIGINT, SIGUSR1, SIGUSR2, 0}; *number; number++) signal(*number, SIG_IGN);
   step_server_main();

@@ -16,6 +16,9 @@
 
 #include "protocol.h"
 
+/* Sent to init with the pid of a helper process, which init then kills when the command ends. */
+#define SIGHELPER SIGRTMIN
+
 /* buffer.c: a queue of bytes that grows as needed. Its user limits the size. */
 typedef struct {
   uint8_t *memory;

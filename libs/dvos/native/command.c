@@ -9,7 +9,7 @@
 enum { GRACE_MS = 1000 };
 
 static enum { WAITING, RUNNING, GRACE, DRAINING, ENDED } phase;
-static pid_t pid;
+static pid_t pid, helper;
 static int status, signal_fd;
 static bool is_stopped, has_children, is_terminating, is_killed;
 static int64_t grace_end_ms;
@@ -19,7 +19,7 @@ static int execute_error = -1;
 
 void command_open(void) {
   prctl(PR_SET_CHILD_SUBREAPER, 1);
-  signal_fd = open_signal_fd((int[]){SIGCHLD, 0});
+  signal_fd = open_signal_fd((int[]){SIGCHLD, SIGHELPER, 0});
 }
 
 bool command_is_started(void) { return phase != WAITING; }
@@ -110,12 +110,16 @@ static void note_change(int new_status) {
 static void reap(void *unused) {
   (void)unused;
   struct signalfd_siginfo signal;
-  while (read(signal_fd, &signal, sizeof signal) > 0) continue;
+  while (read(signal_fd, &signal, sizeof signal) > 0) {
+    if ((int)signal.ssi_signo == SIGHELPER && signal.ssi_code == SI_QUEUE) helper = signal.ssi_int;
+  }
   pid_t child;
   int new_status;
   while ((child = waitpid(-1, &new_status, WNOHANG | WUNTRACED | WCONTINUED | __WALL)) > 0) {
     if (child == pid && phase == RUNNING) note_change(new_status);
+    if (child == helper && (WIFEXITED(new_status) || WIFSIGNALED(new_status))) helper = 0;
   }
+  if (phase == GRACE && helper > 0) kill(helper, SIGKILL);
   has_children = child == 0;
 }
 

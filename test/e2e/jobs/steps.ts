@@ -44,6 +44,14 @@ export function stepTests() {
     expect(await completed(id)).toBe(`${'alone\n'.repeat(5)}free\nfree\n`);
   });
 
+  test('the step server ends with the script, so that the job does not wait for it', async () => {
+    const id = await submit(
+      '-n 1',
+      'server=$(pgrep -x drvs-job) || exit; (while kill -0 $server 2>/dev/null; do :; done; echo gone) &',
+    );
+    expect(await completed(id)).toBe('gone\n');
+  });
+
   test('srun --pty gives a terminal', async () => {
     expect(await stack.drvs('run', 'lab', 'timeout', '200', 'python3', '-c', TYPIST)).toEqual(
       succeeded('4\n'),
