@@ -1,3 +1,4 @@
+import { symlinkSync, writeFileSync } from 'node:fs';
 import { HomeConversion } from '@drvs/contracts';
 import { expect, jest, test } from '@jest/globals';
 import {
@@ -76,6 +77,17 @@ describeAsRoot('The conversion to personal accounts', () => {
       using lab = drvmWith('touch {1..20}', { tmpfs: 'nr_inodes=35' });
       const before = lab.describe('.');
       await expect(convert(lab)).rejects.toMatchObject(undone('is full'));
+      expect(lab.describe('.')).toBe(before);
+    });
+
+    test('is refused in a pool without locks', async () => {
+      using lab = drvmWith('touch a');
+      const [before, main] = [lab.describe('.'), `${lab.folder}/main.mjs`];
+      symlinkSync('/bin/false', `${lab.folder}/flock`);
+      writeFileSync(main, `process.env.PATH = '${lab.folder}:/usr/bin'; await import('${SERVER_MAIN}');`);
+      await expect(
+        HomeServer.convert(main, lab.folder, { number: NUMBER, mayRefuse: true }),
+      ).rejects.toMatchObject(undone('refuses file locks'));
       expect(lab.describe('.')).toBe(before);
     });
 

@@ -68,7 +68,7 @@ class Conversion {
   async run(): Promise<void> {
     // The DRVM may be started meanwhile, also on another node. The lock stays with this descriptor.
     await using lock = await open(join(this.folder, 'conversion.lock'), 'w', 0o600);
-    await once(spawn('flock', ['0'], { stdio: [lock.fd, 'ignore', 'inherit'] }), 'exit');
+    const [lockStatus] = await once(spawn('flock', ['0'], { stdio: [lock.fd, 'ignore', 'inherit'] }), 'exit');
     const { uid } = await lstat(join(this.folder, 'state'));
     const rootUid = uid - TASK_UID;
     await using top = await Directory.open(this.folder, uid, 'write');
@@ -78,6 +78,9 @@ class Conversion {
       await top.setOwner(HOME, uid, uid);
       await undoFormerRelease(home);
     } else if (recorded === null && Number(home.inode.stats.uid) === rootUid) return;
+    // Without locks, only the DRVM's own first use converts, so two conversions still never overlap.
+    if (lockStatus !== 0 && recorded === null && this.mayRefuse)
+      throw new DrvsError('StateConflict', 'the storage pool refuses file locks, which a conversion needs');
     const journal = recorded === null ? await this.#plan(home) : Journal.parse(JSON.parse(recorded));
     this.hasBegun = true;
     try {
