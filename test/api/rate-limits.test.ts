@@ -1,6 +1,6 @@
 import type { Problem } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { type ApiClient, startApi, type TestApi } from '../support/api.js';
+import { ApiClient, startApi, type TestApi } from '../support/api.js';
 import { until } from '../support/cluster.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 
@@ -21,6 +21,7 @@ afterAll(async () => {
 
 const set = async (key: string, value: unknown) =>
   (await api.admin.send('PUT', `/settings/rateLimits.${key}`, { value })).expect(200);
+const PASSWORD = 'a long enough passphrase';
 const RARELY = { perSecond: 0.001, burst: 3 };
 
 /** Asks until it is refused; the settings hold after a moment. */
@@ -41,6 +42,35 @@ test('what is answered tells the limit and what is left of it', async () => {
   expect(status).toBe(200);
   expect(headers.get('ratelimit-policy')).toBe('"token";q=5000;w=10');
   expect(headers.get('ratelimit')).toBe('"token";r=4999;t=0');
+});
+
+test('one person’s tokens leave a part of the department’s rate to the others', async () => {
+  (await api.admin.post('/tenants', { name: 'optics' })).expect(201);
+  const tokenOf = async (name, label) => {
+    const { body, headers } = await new ApiClient(api.url, null).post('/auth/login', {
+      name,
+      password: PASSWORD,
+    });
+    const session = { cookie: headers.get('set-cookie').split(';')[0], 'x-csrf-token': body.csrfToken };
+    const request = { name: label, role: 'member', tenant: 'optics' };
+    const { token } = (await new ApiClient(api.url, null).post('/tokens', request, session)).expect(201);
+    return new ApiClient(api.url, token);
+  };
+  for (const name of ['ana', 'beto'])
+    (await api.admin.post('/users', { name, password: PASSWORD, role: 'member', tenant: 'optics' })).expect(
+      201,
+    );
+  const [first, second, colleague] = [
+    await tokenOf('ana', 'a1'),
+    await tokenOf('ana', 'a2'),
+    await tokenOf('beto', 'b1'),
+  ];
+  await set('tenant', { perSecond: 0.001, burst: 10 });
+  expect((await refusal(first)).headers.get('ratelimit')).toMatch(/^"person";r=0/);
+  expect((await second.get('/auth/me')).status).toBe(429);
+  expect((await colleague.get('/auth/me')).status).toBe(200);
+  await set('tenant', null);
+  await until('the limit is lifted', async () => (await first.get('/auth/me')).status === 200);
 });
 
 test('a token that asks too often is told to wait, over REST and GraphQL, and no other with it', async () => {

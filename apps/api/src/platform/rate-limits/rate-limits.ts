@@ -11,16 +11,18 @@ import { TokenBuckets } from './token-buckets.js';
 const FRESH_MS = 2_000;
 /** Lets a lecture hall behind one address open the sign-in page at once. */
 const ANONYMOUS_RATE: Rate = { perSecond: 50, burst: 2_000 };
+/** Of a department's rate, for all sessions and tokens of one person. */
+const PERSONAL_SHARE = 4 / 5;
 
-/** As they are set. */
 interface Rates {
   token: Rate | null;
   tenant: Rate | null;
+  person: Rate | null;
   cluster: Rate | null;
 }
 
 interface Limit {
-  kind: 'token' | 'tenant' | 'address';
+  kind: 'token' | 'tenant' | 'person' | 'address';
   key: string;
   rate: Rate;
 }
@@ -68,9 +70,14 @@ export class RateLimits {
   }
 
   async #read(): Promise<Rates> {
+    const tenant = await this.settings.get('rateLimits.tenant');
     const rates = {
       token: await this.settings.get('rateLimits.token'),
-      tenant: await this.settings.get('rateLimits.tenant'),
+      tenant,
+      person: tenant && {
+        perSecond: tenant.perSecond * PERSONAL_SHARE,
+        burst: Math.ceil(tenant.burst * PERSONAL_SHARE),
+      },
       cluster: await this.settings.get('rateLimits.cluster'),
     };
     this.#rates = rates;
@@ -95,18 +102,25 @@ export class RateLimits {
   }
 }
 
-function limitsOf(actor: Actor, { token, tenant, cluster }: Rates): Limit[] {
+function limitsOf(actor: Actor, { token, tenant, person, cluster }: Rates): Limit[] {
   const own = actor.tenantId === null ? cluster : token;
   const limits: Limit[] = [];
   if (own) limits.push({ kind: 'token', key: `t/${actor.tokenId ?? actor.userId ?? actor.name}`, rate: own });
   if (actor.tenantId !== null && tenant)
     limits.push({ kind: 'tenant', key: `d/${actor.tenantId}`, rate: tenant });
+  if (actor.tenantId !== null && actor.userId !== null && person)
+    limits.push({ kind: 'person', key: `p/${actor.tenantId}/${actor.userId}`, rate: person });
   return limits;
 }
 
 function tooMany({ kind, rate }: Limit, seconds: number): DrvsError {
   const retryAfterSeconds = Math.max(1, Math.ceil(seconds));
-  const whose = { token: 'this token or user', tenant: 'this department', address: 'this address' }[kind];
+  const whose = {
+    token: 'this token or user',
+    tenant: 'this department',
+    person: 'this person',
+    address: 'this address',
+  }[kind];
   const remedy =
     kind === 'address'
       ? 'signed-in users have a limit of their own'
