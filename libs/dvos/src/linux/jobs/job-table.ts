@@ -83,11 +83,6 @@ export class JobTable {
     return [...this.#ended.values().map(({ job }) => job), ...this.#active.values()];
   }
 
-  /** Each submission with its jobs. */
-  families(): Iterable<{ readonly submission: Submission; readonly jobs: readonly Job[] }> {
-    return this.#submissions.values();
-  }
-
   find(id: number): Job | undefined {
     return this.#active.get(id) ?? this.#ended.get(id)?.job;
   }

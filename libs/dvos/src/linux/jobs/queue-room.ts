@@ -22,16 +22,15 @@ export const isWithinShare = (limit: number, own: number, others: number): boole
 /** @throws JobError past the person's share of the queue */
 export function requireRoom(table: JobTable, user: string, added: Partial<Load>): void {
   const [own, others] = [noLoad(), noLoad()];
-  for (const { submission, jobs } of table.families()) {
+  const weighed = new Set<Submission>();
+  for (const job of table.active()) {
+    const submission = table.submissionOf(job);
     const load = submission.user === user ? own : others;
-    const before = load.records;
-    for (const job of jobs) {
-      if (hasEnded(job)) continue;
-      load.jobs += countOf(job);
-      load.records++;
-      load.text += textOf(job);
-    }
-    if (load.records > before) load.weight += submission.weight;
+    load.jobs += countOf(job);
+    load.records++;
+    load.text += textOf(job);
+    if (!weighed.has(submission)) load.weight += submission.weight;
+    weighed.add(submission);
   }
   const fits = (Object.entries(added) as [keyof Load, number][]).every(
     ([name, amount]) => amount <= 0 || isWithinShare(LIMITS[name], own[name] + amount, others[name]),
