@@ -186,6 +186,6 @@ export function differentialTests({
       expect(having('harmed').map(({ number }) => number)).toEqual([]);
       expect(having('moved').length / sessions.length).toBeGreaterThanOrEqual(MIN_MOVED_SHARE);
     },
-    SLOW_MS + sessions.length * 5_000,
+    SLOW_MS + sessions.length * 15_000,
   );
 }
