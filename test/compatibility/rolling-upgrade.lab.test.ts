@@ -3,6 +3,7 @@ import { beforeAll, expect, jest, test } from '@jest/globals';
 import { WebSocket } from 'ws';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, ROOT, untilRunning } from '../support/stack.js';
+import { Member } from './member.js';
 import { VERSIONS } from './release.js';
 import { NODES, ReleaseStack } from './release-stack.js';
 
@@ -23,6 +24,8 @@ describeAsRoot('A cluster', () => {
       const site = new ReleaseStack(release);
       const { drvs } = site;
       const counters = [];
+      const people = release >= '0.4.0' ? ['ana', 'beto'].map((name) => new Member(site, name)) : [];
+      const jobs = [];
       const versions = async () =>
         (await site.stack.list('nodes')).map((node) =>
           [node.agentVersion, ...node.containerVersions].join(' '),
@@ -45,6 +48,12 @@ describeAsRoot('A cluster', () => {
           await site.startCounter('lab', 'replicated', { node: 'node2', replicate: true }),
         );
         await site.untilBackedUp('lab', counters.at(-1).pid);
+        if (people.length > 0) await drvs(`drvm create personal --dvos linux --accounts personal ${size}`);
+        for (const person of people) {
+          await person.create();
+          jobs.push(await person.submit('personal', 'id -un; until [ -e stop ]; do sleep 1; done; id -un'));
+          await person.untilPrinted(jobs.at(-1));
+        }
 
         await site.upgradeApi();
         await untilRunning(site.stack, 'native', 'lab');
@@ -90,6 +99,10 @@ describeAsRoot('A cluster', () => {
         await site.untilBackedUp('lab', counters.at(-1).pid);
         expect(await site.shell('native', 'flock -n /home/lock true || echo held')).toBe('held\n');
         await site.finishCounters(counters);
+        for (const [index, person] of people.entries()) {
+          await person.run('personal', 'touch stop');
+          expect(await person.finish(jobs[index])).toBe(`${person.name}\n`.repeat(2));
+        }
       });
     });
 });

@@ -130,6 +130,41 @@ describeWith(
       );
     });
 
+    test('a save keeps the ACL that the server has, and spares a colleague’s read-only file', async () => {
+      const save = (user, path) =>
+        as(user, 'PUT', `drvms/lab/files/content?path=${path}`, 'new', 'application/octet-stream');
+      const onServer = (code) => site.server.sh(`cd /export/homes/ana; python3 -c "import os; ${code}"`);
+      // user::rw-, user:70002:r--, group::---, mask::r--, other::---
+      const acl = '0200000001000600ffffffff020004007211010004000000ffffffff10000400ffffffff20000000ffffffff';
+      await site.server.sh('install -m 600 -o 1000 -g 70100 /etc/passwd /export/homes/ana/marks');
+      await onServer(`os.setxattr('marks', 'system.posix_acl_access', bytes.fromhex('${acl}'))`);
+      await save('ana', '/home/ana/marks');
+      expect(
+        await onServer(
+          `print(open('marks').read(), os.stat('marks').st_gid, os.getxattr('marks', 'system.posix_acl_access').hex())`,
+        ),
+      ).toBe(`new 70100 ${acl}\n`);
+      await save('ana', '/home/shared/notes');
+      await expect(save('beto', '/home/shared/notes')).rejects.toThrow('does not permit');
+    });
+
+    test('cgroup v2 leaves a colleague memory and processes', async () => {
+      const fill = `$| = 1; for (1 .. 40) { pipe R, W; fork or do { vec($x, 32 << 20, 8) = 1; close W; sleep; };
+        close W; <R>; last if waitpid(-1, 1) > 0 } open F, ">signal"; print F $?; close F; sleep`;
+      const request = { program: 'perl', args: ['-e', fill], node: 'node1' };
+      const { pid } = await (await as('ana', 'POST', 'drvms/lab/processes', request)).json();
+      expect(
+        await soon('it is full', () => site.server.sh('cat /export/homes/ana/signal 2>/dev/null || :')),
+      ).toBe('9');
+      expect(await resultOf('beto', await submit('beto', '#SBATCH -w node1\necho room'))).toBe('room\n');
+      const limits = await site.nodes[0].sh(
+        `cd "$(find /sys/fs/cgroup -path '*/outside/${pid}')/../.."; cat pids.max ../pids.max outside/memory.max ../memory.max`,
+      );
+      const [pids, allPids, bytes, allBytes] = limits.split('\n').map(Number);
+      for (const share of [pids / allPids, bytes / allBytes]) expect(share).toBeCloseTo(0.8, 1);
+      await drvs(`kill lab ${pid}`);
+    });
+
     test('an endless writer stops at the limit while others work', async () => {
       const other = await submit('beto', 'echo ready; until ls | grep -q go$; do sleep 2; done; echo done');
       await soon('it runs', () => outputOf('beto', other));
