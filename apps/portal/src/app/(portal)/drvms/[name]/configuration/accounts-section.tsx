@@ -1,5 +1,5 @@
 'use client';
-import { Group, Text } from '@mantine/core';
+import { Box, Group, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { useState } from 'react';
@@ -65,8 +65,12 @@ function AccountTable({ drvm, mayManage }: { drvm: string; mayManage: boolean })
         <thead>
           <tr>
             <th>{t('name')}</th>
-            <th>uid</th>
-            <th>{t('home')}</th>
+            <Box component="th" visibleFrom="sm">
+              uid
+            </Box>
+            <Box component="th" visibleFrom="sm">
+              {t('home')}
+            </Box>
             <th>{t('disk.use')}</th>
             <th>{t('disk.limit')}</th>
             <th>{t('state')}</th>
@@ -76,8 +80,12 @@ function AccountTable({ drvm, mayManage }: { drvm: string; mayManage: boolean })
           {data.drvmAccounts.map(({ name, uid, home, state, isOwn, ...disk }) => (
             <tr key={name}>
               <td>{isOwn ? t('own', { name }) : name}</td>
-              <td>{uid}</td>
-              <td>{home}</td>
+              <Box component="td" visibleFrom="sm">
+                {uid}
+              </Box>
+              <Box component="td" visibleFrom="sm">
+                {home}
+              </Box>
               <td>
                 <AccountDiskUse {...disk} />
               </td>
