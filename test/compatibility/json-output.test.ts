@@ -38,8 +38,6 @@ const NOT_IN_SCRIPT = [
   ...['totp enable', 'totp disable', 'totp recovery-codes'],
   ...['app open', 'folder add', 'folder remove', 'switch', 'job requeue', 'guest restart', 'guest reset'],
   ...['node refresh', 'image capture', 'guest set', 'account transfer'],
-  // It prints the same as `job hold`.
-  'job uhold',
   // It needs a guest, so stored/guests.ts compares its fields.
   'guest list',
   // Likewise, in stored/imported-guests.ts.
