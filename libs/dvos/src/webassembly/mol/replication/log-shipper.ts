@@ -110,7 +110,8 @@ export class LogShipper {
     const seat = this.host.seat();
     if (!this.recorder.isOn || this.set.isDismissing || seat === null) return;
     const entries = this.recorder.takeEntries();
-    if (this.areRowsDirty) {
+    // A process's row goes in the same batch as its descriptors. A new primary would never close descriptors without a row.
+    if (this.areRowsDirty || this.rows.hasChanges) {
       this.areRowsDirty = false;
       const rows = this.rows.follow(seat.primary, ({ programHash }) => this.#sendProgram(programHash));
       if (rows.length > 0) entries.push({ kind: 'home', rows });

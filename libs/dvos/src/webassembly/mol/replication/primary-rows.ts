@@ -45,6 +45,11 @@ export class PrimaryRows {
   #table: ProcessTable | null = null;
   readonly #changed = new Set<ProcessEntry>();
 
+  /** Whether the row of a process has changed since the last `follow`. */
+  get hasChanges(): boolean {
+    return this.#changed.size > 0;
+  }
+
   /**
    * As `update`, in a time that does not grow with the number of processes.
    * @param onAlive is given each living process whose row has changed
