@@ -5,7 +5,6 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { runCommand } from '../../apps/cli/src/testing/command-line.js';
 import { program } from '../../libs/dvos/src/host/programs.js';
 import { fetchCriu } from '../../libs/dvos/src/linux/host/checkpoint/criu-programs.js';
-import { labTest } from '../support/lab.js';
 import { type Host, MooseFs } from '../support/moosefs.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { Site } from '../support/site.js';
@@ -156,90 +155,79 @@ while not os.path.exists('shared.end'): time.sleep(0.1)`;
       await write('/home/shared.end', '');
     });
 
-    labTest(
-      'a backup restores in place and as another DRVM, whose deletion removes only its own folder',
-      async () => {
-        await sh(
-          'node1',
-          `mkdir closed; echo a >closed/"$(printf 'caf\\351')"; ln thesis closed/link; mkfifo fifo
+    test('a backup restores in place and as another DRVM, whose deletion removes only its own folder', async () => {
+      await sh(
+        'node1',
+        `mkdir closed; echo a >closed/"$(printf 'caf\\351')"; ln thesis closed/link; mkfifo fifo
         chmod 0 closed/caf* closed`,
-        );
-        const { stdout, stderr } = await attempt('backup', 'create', 'lab');
-        expect(stderr).toContain('warning: /home/fifo is a FIFO');
-        const check =
-          'stat -c %a closed; chmod 700 closed; stat -c "%a %u" closed/caf*; stat -c %h thesis; cat thesis';
-        const expected = '0\n0 1000\n2\nchapter 1\n';
-        expect(await sh('node2', `${check}; rm thesis; touch later`)).toBe(expected);
-        await drvs('backup', 'restore', stdout.trim(), '--yes');
-        expect(await sh('node2', `${check}; [ ! -e later ]`)).toBe(expected);
-        await drvs('backup', 'restore', stdout.trim(), ...'--as twin --nodes node1 --cpu 0.5'.split(' '));
-        expect(await sh('node1', `${check}; cmp second copy/sub/large`, 'twin')).toBe(expected);
-        await drvs('drvm', 'delete', 'twin', '--yes');
-        await soon('its files are gone', async () => (await node1.sh(`ls -A ${pool}/trash`)) === '');
-        expect(await node1.sh(`ls -d ${pool}/drvms/*`)).toBe(`${folder}\n`);
-      },
-    );
+      );
+      const { stdout, stderr } = await attempt('backup', 'create', 'lab');
+      expect(stderr).toContain('warning: /home/fifo is a FIFO');
+      const check =
+        'stat -c %a closed; chmod 700 closed; stat -c "%a %u" closed/caf*; stat -c %h thesis; cat thesis';
+      const expected = '0\n0 1000\n2\nchapter 1\n';
+      expect(await sh('node2', `${check}; rm thesis; touch later`)).toBe(expected);
+      await drvs('backup', 'restore', stdout.trim(), '--yes');
+      expect(await sh('node2', `${check}; [ ! -e later ]`)).toBe(expected);
+      await drvs('backup', 'restore', stdout.trim(), ...'--as twin --nodes node1 --cpu 0.5'.split(' '));
+      expect(await sh('node1', `${check}; cmp second copy/sub/large`, 'twin')).toBe(expected);
+      await drvs('drvm', 'delete', 'twin', '--yes');
+      await soon('its files are gone', async () => (await node1.sh(`ls -A ${pool}/trash`)) === '');
+      expect(await node1.sh(`ls -d ${pool}/drvms/*`)).toBe(`${folder}\n`);
+    });
 
-    labTest(
-      'a hung pool is reported and refused, while nodes and tasks stay up, and work resumes with it',
-      async () => {
-        const isAlive = await site.sleeper('lab', 'node2');
-        // Its unread input keeps a file of the pool open in the supervisor.
-        await site.rest('POST', 'drvms/lab/processes', {
-          program: 'sleep',
-          args: ['3600'],
-          stdinPath: '/home/second',
-        });
-        mfs.hang();
-        try {
-          const message = `the storage pool ${pool} is not responding`;
-          const early = Array.from({ length: 8 }, () => read('/home/uncached').catch(String));
-          await untilDetail(message);
-          await untilPools([false, false]);
-          for (const outcome of await Promise.all(early)) expect(outcome).toContain('Timeout');
-          await expect(read('/home/thesis')).rejects.toThrow(message);
-          expect((await attempt('run', 'lab', 'true')).stderr).toContain(message);
-          await site.untilHeard(['node1', 'node2']);
-          expect(await isAlive()).toBe(true);
-        } finally {
-          mfs.resume();
-        }
-        await untilRunning();
-        expect([await sh('node2', 'cat thesis'), await isAlive()]).toEqual(['chapter 1\n', true]);
-      },
-    );
+    test('a hung pool is reported and refused, while nodes and tasks stay up, and work resumes with it', async () => {
+      const isAlive = await site.sleeper('lab', 'node2');
+      // Its unread input keeps a file of the pool open in the supervisor.
+      await site.rest('POST', 'drvms/lab/processes', {
+        program: 'sleep',
+        args: ['3600'],
+        stdinPath: '/home/second',
+      });
+      mfs.hang();
+      try {
+        const message = `the storage pool ${pool} is not responding`;
+        const early = Array.from({ length: 8 }, () => read('/home/uncached').catch(String));
+        await untilDetail(message);
+        await untilPools([false, false]);
+        for (const outcome of await Promise.all(early)) expect(outcome).toContain('Timeout');
+        await expect(read('/home/thesis')).rejects.toThrow(message);
+        expect((await attempt('run', 'lab', 'true')).stderr).toContain(message);
+        await site.untilHeard(['node1', 'node2']);
+        expect(await isAlive()).toBe(true);
+      } finally {
+        mfs.resume();
+      }
+      await untilRunning();
+      expect([await sh('node2', 'cat thesis'), await isAlive()]).toEqual(['chapter 1\n', true]);
+    });
 
-    labTest(
-      'a node without the pool, or with another or a copy, takes no tasks and writes nothing there',
-      async () => {
-        await mfs.unmount(node2);
-        await untilDetail(`${pool} is not a storage pool`);
-        await untilPools([true, false]);
-        expect(await drvs('node', 'show', 'node2')).toContain('Mount the pool there');
-        expect(await node2.sh(`ls -A ${pool}`)).toBe('');
+    test('a node without the pool, or with another or a copy, takes no tasks and writes nothing there', async () => {
+      await mfs.unmount(node2);
+      await untilDetail(`${pool} is not a storage pool`);
+      await untilPools([true, false]);
+      expect(await drvs('node', 'show', 'node2')).toContain('Mount the pool there');
+      expect(await node2.sh(`ls -A ${pool}`)).toBe('');
 
-        const agent = `${process.execPath} ${join(ROOT, 'apps/node-agent/dist/main.js')}`;
-        await node2.sh(`mount -t tmpfs tmpfs ${pool}; ${agent} init-pool ${pool}`);
-        await untilDetail('has no folder');
-        expect(await node2.sh(`ls -A ${pool}/drvms`)).toBe('');
+      const agent = `${process.execPath} ${join(ROOT, 'apps/node-agent/dist/main.js')}`;
+      await node2.sh(`mount -t tmpfs tmpfs ${pool}; ${agent} init-pool ${pool}`);
+      await untilDetail('has no folder');
+      expect(await node2.sh(`ls -A ${pool}/drvms`)).toBe('');
 
-        const copy = join(site.folder, 'copy');
-        await node1.sh(
-          `mkdir -p ${copy}${folder.slice(pool.length)}/home; cp ${pool}/drvs-pool.json ${copy}`,
-        );
-        await node2.sh(`umount --lazy ${pool}; mount --bind ${copy} ${pool}`);
-        await untilDetail('node2 does not share the storage pool');
-        expect((await attempt('run', '--node', 'node2', 'lab', 'true')).code).not.toBe(0);
-        expect(await sh('node1', 'cat thesis')).toBe('chapter 1\n');
+      const copy = join(site.folder, 'copy');
+      await node1.sh(`mkdir -p ${copy}${folder.slice(pool.length)}/home; cp ${pool}/drvs-pool.json ${copy}`);
+      await node2.sh(`umount --lazy ${pool}; mount --bind ${copy} ${pool}`);
+      await untilDetail('node2 does not share the storage pool');
+      expect((await attempt('run', '--node', 'node2', 'lab', 'true')).code).not.toBe(0);
+      expect(await sh('node1', 'cat thesis')).toBe('chapter 1\n');
 
-        await node2.sh(`umount --lazy ${pool}; rm -r ${copy}`);
-        await mfs.mount(node2);
-        await untilRunning();
-        expect(await sh('node2', 'cat thesis')).toBe('chapter 1\n');
-      },
-    );
+      await node2.sh(`umount --lazy ${pool}; rm -r ${copy}`);
+      await mfs.mount(node2);
+      await untilRunning();
+      expect(await sh('node2', 'cat thesis')).toBe('chapter 1\n');
+    });
 
-    labTest('a DRVM whose folder is gone starts empty only with --fresh', async () => {
+    test('a DRVM whose folder is gone starts empty only with --fresh', async () => {
       await drvs('drvm', 'stop', 'lab');
       await node1.sh(`mv ${folder} ${pool}/aside`);
       const { stderr } = await attempt('drvm', 'start', 'lab');
