@@ -118,3 +118,7 @@ export const PeopleMethods = {
     result: z.object({}),
   },
 } as const;
+
+/** Of a limit that people share, one person may hold four fifths of what the others leave. */
+export const personalShare = (capacity: number, heldByOthers = 0): number =>
+  ((capacity - heldByOthers) * 4) / 5;

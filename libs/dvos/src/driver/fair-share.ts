@@ -2,10 +2,7 @@
  * The two rules by which the people of a DRVM share its limits (docs/using/people.md).
  * Neither depends on how many people there are, so there is room for somebody who has no account yet.
  */
-import { DrvsError, type Localizable, msg } from '@drvs/contracts';
-
-/** A person may hold four fifths of what the others leave. */
-export const shareOf = (capacity: number, heldByOthers = 0): number => ((capacity - heldByOthers) * 4) / 5;
+import { DrvsError, type Localizable, msg, personalShare } from '@drvs/contracts';
 
 /** The capacity at which a person who is alone gets all of `limit`. */
 export const withReserve = (limit: number): number => (limit * 5) / 4;
@@ -20,7 +17,7 @@ const sumOf = (claims: readonly Claim[]): number => claims.reduce((sum, { amount
 
 export function fitsShare(capacity: number, held: readonly Claim[], wanted: Claim): boolean {
   const own = sumOf(held.filter(({ uid }) => uid === wanted.uid));
-  return own + sumOf([wanted]) <= Math.ceil(shareOf(capacity, sumOf(held) - own));
+  return own + sumOf([wanted]) <= Math.ceil(personalShare(capacity, sumOf(held) - own));
 }
 
 export const shareUsedUp = (

@@ -1,4 +1,4 @@
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, msg, personalShare } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import type { Actor } from '../access/actor.js';
@@ -11,8 +11,6 @@ import { TokenBuckets } from './token-buckets.js';
 const FRESH_MS = 2_000;
 /** Lets a lecture hall behind one address open the sign-in page at once. */
 const ANONYMOUS_RATE: Rate = { perSecond: 50, burst: 2_000 };
-/** Of a department's rate, for all sessions and tokens of one person. */
-const PERSONAL_SHARE = 4 / 5;
 
 interface Rates {
   token: Rate | null;
@@ -75,8 +73,8 @@ export class RateLimits {
       token: await this.settings.get('rateLimits.token'),
       tenant,
       person: tenant && {
-        perSecond: tenant.perSecond * PERSONAL_SHARE,
-        burst: Math.ceil(tenant.burst * PERSONAL_SHARE),
+        perSecond: Number(personalShare(tenant.perSecond).toPrecision(12)),
+        burst: Math.ceil(personalShare(tenant.burst)),
       },
       cluster: await this.settings.get('rateLimits.cluster'),
     };

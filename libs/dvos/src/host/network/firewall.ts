@@ -11,6 +11,7 @@ import {
   NOT_INTERNET,
   numberToIpv4,
   type PortServers,
+  personalShare,
   TASK_NETWORK,
   taskAddress,
 } from '@drvs/contracts';
@@ -29,8 +30,6 @@ import {
 
 /** Outbound connections of a slice at a time. */
 const MAX_CONNECTIONS = 1_024;
-/** Of those, for one person's tasks together. */
-const PERSONAL_SHARE = 4 / 5;
 /** No grant includes these: they would mean the node itself, or the uplink's own addresses. */
 const NEVER = ['0.0.0.0/8', '127.0.0.0/8', '198.18.0.0/15'];
 /** Matches a connection of a task to an open port of its own DRVM. */
@@ -225,7 +224,7 @@ table ip shares {
     ${NEW_OUTBOUND} meta mark >= ${FIRST_SITE_UID} jump person
   }
   chain person {
-    add @connections { meta mark ct count over ${Math.floor(PERSONAL_SHARE * (hasAddress ? MAX_FLOWS_EACH_WAY : MAX_CONNECTIONS))} } reject with icmp type admin-prohibited
+    add @connections { meta mark ct count over ${Math.floor(personalShare(hasAddress ? MAX_FLOWS_EACH_WAY : MAX_CONNECTIONS))} } reject with icmp type admin-prohibited
     meta mark set 0
   }
 }

@@ -7,8 +7,7 @@
  *         outside         memory and CPU time
  *             <pid>       a task outside the queue
  */
-import type { QueuePolicy, TaskIdentity } from '@drvs/contracts';
-import { shareOf } from '../../driver/fair-share.js';
+import { personalShare, type QueuePolicy, type TaskIdentity } from '@drvs/contracts';
 import type { Cgroup, GroupLimits } from '../../host/cgroups/cgroup-tree.js';
 
 const OUTSIDE = 'outside';
@@ -140,7 +139,7 @@ const lowestLimit = (used: number, free: number, limit = Number.POSITIVE_INFINIT
   Math.min(limit, used + Math.max(0, free) / 2);
 
 const processLimit = (used: number, free: number, limit: number | undefined): number =>
-  Math.ceil(Math.max(MIN_PROCESSES, shareOf(used + free), lowestLimit(used, free, limit)));
+  Math.ceil(Math.max(MIN_PROCESSES, personalShare(used + free), lowestLimit(used, free, limit)));
 
 function memoryLimit(
   { hasColleagues }: SliceRoom,
@@ -148,7 +147,7 @@ function memoryLimit(
   free: number,
   limit: number | undefined,
 ): number {
-  const share = Math.min(used + free - LOGIN_MIB, hasColleagues ? shareOf(used + free) : used + free);
+  const share = Math.min(used + free - LOGIN_MIB, hasColleagues ? personalShare(used + free) : used + free);
   return Math.ceil(Math.max(MIN_MEMORY_MIB, share, lowestLimit(used, free, limit)));
 }
 

@@ -1,9 +1,7 @@
 /** What the slices have for jobs. */
 
-import type { JobRequest } from '@drvs/contracts';
-import { capabilitiesOf } from '@drvs/contracts';
+import { capabilitiesOf, type JobRequest, personalShare } from '@drvs/contracts';
 import { type NodeAmounts, placeJob } from '@drvs/policy';
-import { shareOf } from '../../driver/fair-share.js';
 import { type Params } from '../../driver/methods.js';
 import { slotsOf } from '../../supervisor/init/settings.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
@@ -55,7 +53,7 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
     const usedMiB = Math.ceil(others.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0) / MIB);
     // With personal accounts, the agent takes CPU time from these tasks as soon as a job uses it.
     const yieldsCpus = others.some(({ record }) => record.account);
-    const maxTakenCpus = yieldsCpus ? Math.floor(shareOf(size.cpus)) : Number.POSITIVE_INFINITY;
+    const maxTakenCpus = yieldsCpus ? Math.floor(personalShare(size.cpus)) : Number.POSITIVE_INFINITY;
     const takenGpus = here.flatMap(({ record }) => record.reservation?.gpus ?? []);
     return {
       index,

@@ -1,5 +1,6 @@
 /** The size of the queue. A person who is alone gets all of each limit, and a reserve beyond it remains for the others. */
-import { shareOf, withReserve } from '../../driver/fair-share.js';
+import { personalShare } from '@drvs/contracts';
+import { withReserve } from '../../driver/fair-share.js';
 import { JobError } from './job-error.js';
 import { countOf, hasEnded, type Job, type Submission } from './job-record.js';
 import { type JobTable, MAX_WEIGHT, type Selection } from './job-table.js';
@@ -17,7 +18,7 @@ const textOf = ({ name, comment = '', dependency }: Job): number =>
 
 /** Whether a person may hold `own` of something that one person alone may hold `limit` of. */
 export const isWithinShare = (limit: number, own: number, others: number): boolean =>
-  own <= Math.ceil(shareOf(withReserve(limit), others));
+  own <= Math.ceil(personalShare(withReserve(limit), others));
 
 /** @throws JobError past the person's share of the queue */
 export function requireRoom(table: JobTable, user: string, added: Partial<Load>): void {

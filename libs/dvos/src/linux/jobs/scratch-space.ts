@@ -1,7 +1,6 @@
 /** The nodes' room for scratch disks. Other DRVMs and the nodes' own data use it too, so it is measured when jobs need it. */
-import { DrvsError, type JobRequest, msg } from '@drvs/contracts';
+import { DrvsError, type JobRequest, msg, personalShare } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
-import { shareOf } from '../../driver/fair-share.js';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { callPeer, type PeerResult } from '../../supervisor/slice/protocol.js';
@@ -42,7 +41,7 @@ export class ScratchSpace {
   /** The most that such a job could get on the node. */
   maxMiB(node: string, request: JobRequest): number | undefined {
     const maxMiB = this.#rooms.get(node)?.maxMiB;
-    return maxMiB && this.isShared(request) ? Math.floor(shareOf(maxMiB)) : maxMiB;
+    return maxMiB && this.isShared(request) ? Math.floor(personalShare(maxMiB)) : maxMiB;
   }
 
   /** Whether the job must leave space for the jobs of colleagues beside it. */
@@ -52,7 +51,9 @@ export class ScratchSpace {
 
   /** By node, what is left of a person's share. */
   leftMiB(user: string | undefined): Record<string, number> {
-    const left = new Map(this.#rooms.entries().map(([node, { offeredMiB }]) => [node, shareOf(offeredMiB)]));
+    const left = new Map(
+      this.#rooms.entries().map(([node, { offeredMiB }]) => [node, personalShare(offeredMiB)]),
+    );
     for (const { record, state } of this.deps.table.alive())
       if (record.user === user && state !== 'lost' && left.has(record.node))
         left.set(record.node, left.get(record.node)! - (record.reservation?.scratchMiB ?? 0));

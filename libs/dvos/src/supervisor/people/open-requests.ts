@@ -1,5 +1,5 @@
-import { msg } from '@drvs/contracts';
-import { shareOf, shareUsedUp } from '../../driver/fair-share.js';
+import { msg, personalShare } from '@drvs/contracts';
+import { shareUsedUp } from '../../driver/fair-share.js';
 
 /** Below the 4,096 calls that a connection to an agent or a supervisor carries at a time. */
 const MAX_REQUESTS = 3_200;
@@ -13,7 +13,7 @@ export class OpenRequests {
   /** @throws DrvsError TooManyRequests */
   async run<T>(person: string, work: () => Promise<T>): Promise<T> {
     const own = this.#counts.get(person) ?? 0;
-    if (own >= shareOf(MAX_REQUESTS, this.#total - own))
+    if (own >= personalShare(MAX_REQUESTS, this.#total - own))
       throw shareUsedUp('TooManyRequests', msg`open requests`);
     this.#add(person, 1);
     try {

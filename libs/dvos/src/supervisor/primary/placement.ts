@@ -1,6 +1,5 @@
 /** Chooses the node for a new task. */
-import { DrvsError } from '@drvs/contracts';
-import { shareOf } from '../../driver/fair-share.js';
+import { DrvsError, personalShare } from '@drvs/contracts';
 import type { Task } from './task.js';
 
 /** A task that uses more of a CPU than this is busy; one that uses less counts this much. */
@@ -43,7 +42,7 @@ export function withRoomFor(uid: number, nodes: readonly NodeLoad[], tasks: read
     (byNode.get(index) ?? []).filter(counts).reduce((sum, { memoryBytes }) => sum + memoryBytes, 0);
   const hasRoom = (node: NodeLoad): boolean => {
     const ownBytes = bytesOn(node, (task) => task.uid === uid && !task.record.reservation);
-    return shareOf(node.freeBytes + ownBytes) - ownBytes >= MIN_SHARE_BYTES;
+    return personalShare(node.freeBytes + ownBytes) - ownBytes >= MIN_SHARE_BYTES;
   };
   if (nodes.some(hasRoom)) return nodes.filter(hasRoom);
   const byUse = nodes.map((node) => ({ ...node, freeBytes: node.memoryLimitBytes - bytesOn(node) }));
