@@ -15,11 +15,10 @@ const INCLUDED = [
 const EXCLUDED = [
   'apps/api/src/backups/**',
   'apps/api/src/platform/jobs/ledger-session.test.ts',
-  'apps/cli/src/commands/completion-shells.test.ts',
   'apps/node-agent/src/{agent,guest,update}.test.ts',
   'libs/drvmm-core/src/{simulation/ipc-world,transport/link-session}.test.ts',
   'libs/dvos/src/supervisor/files/pool-files.test.ts',
-  'libs/dvos/src/webassembly/loader/{compile-cost,guest-programs,instrument}.test.ts',
+  'libs/dvos/src/webassembly/loader/instrument.test.ts',
   'libs/dvos/src/webassembly/mol/cache/cache.test.ts',
   'libs/dvos/src/webassembly/storage/extents/simulation.test.ts',
   'libs/dvos/src/webassembly/wasm/wasi/differential.test.ts',

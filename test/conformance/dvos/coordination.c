@@ -1,4 +1,4 @@
-/* The roles of coordination.test.ts: coordination ROLE. */
+/* The roles of coordination.lab.test.ts: coordination ROLE. */
 #include "../../../libs/dvos/sdk/dvos.h"
 #include "check.h"
 #include <fcntl.h>

@@ -7,7 +7,7 @@
  *    call, so an interpreter's main loop can need gigabytes.
  *
  * The factors are fitted to `node --trace-wasm-compilation-times` on Ruby, CPython and generated functions;
- * compile-cost.test.ts compares them with the installed V8.
+ * compile-cost.lab.test.ts compares them with the installed V8.
  */
 import { BinaryReader } from './binary.js';
 import { decode, EMPTY_BLOCK, Instruction, op } from './instructions.js';

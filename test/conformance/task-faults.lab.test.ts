@@ -10,7 +10,7 @@ import { scaled } from '../support/lab.js';
 import { Drvm } from './drvm.js';
 import { assemble } from './programs.js';
 
-/** Of each kind in each task. `FAULTS=200 ./drvs test -- test/conformance/task-faults` tells what docs/internals/faults.md says. */
+/** Of each kind in each task. `FAULTS=200 ./drvs test --lab -- test/conformance/task-faults` tells what docs/internals/faults.md says. */
 const FAULTS = Number(process.env.FAULTS ?? scaled({ ci: 2, lab: 50 }));
 const TIMEOUT_MS = Math.max(120_000, FAULTS * 5_000);
 const SPIN = '(module (memory (export "memory") 1) (func (export "_start") (loop $ever (br $ever))))';
