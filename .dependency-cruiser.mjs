@@ -7,32 +7,44 @@ const mayImport = {
   'libs/policy': ['contracts'],
   'libs/client': ['contracts'],
   'libs/drvmm-core': ['contracts'],
-  'libs/dvos': ['contracts', 'drvmm-core', 'policy'],
+  'libs/dvos': ['contracts', 'drvmm-core', 'policy', 'webassembly'],
+  // A plug-in of libs/dvos. Two rules below limit the imports between them.
+  'libs/webassembly': ['contracts', 'drvmm-core', 'dvos'],
 };
-const libraries = ['contracts', 'input', 'policy', 'drvmm-core', 'dvos', 'client'];
+const libraries = ['contracts', 'input', 'policy', 'drvmm-core', 'dvos', 'webassembly', 'client'];
 
 /** The folders of libs/dvos/src, from the top. Each other folder of source is a kind of DVOS. `linux` and `vm` share `supervisor`. */
 const belowKinds = ['processes', 'driver', 'host'];
 const kinds = readdirSync(new URL('libs/dvos/src', import.meta.url), { withFileTypes: true })
   .filter((entry) => entry.isDirectory() && !belowKinds.includes(entry.name))
   .map(({ name }) => name);
-const inWebassembly = (...folders) => folders.map((folder) => `webassembly/${folder}`);
-const belowMolAndBatch = [...inWebassembly('storage', 'wasm', 'sockets', 'loader', 'abi'), ...belowKinds];
 const dvosMayImport = {
   ...Object.fromEntries(kinds.map((kind) => [kind, belowKinds])),
   linux: ['supervisor', ...belowKinds],
   vm: ['supervisor', ...belowKinds],
-  'webassembly/mol': belowMolAndBatch,
-  'webassembly/batch': belowMolAndBatch,
-  'webassembly/storage': [...inWebassembly('sockets', 'abi'), 'processes', 'driver'],
-  'webassembly/wasm': [...inWebassembly('sockets', 'loader', 'abi'), 'processes', 'driver'],
-  'webassembly/sockets': ['webassembly/abi', 'processes'],
-  'webassembly/loader': [],
-  'webassembly/abi': ['processes'],
   processes: ['driver'],
   driver: ['host'],
   host: [],
 };
+const belowMolAndBatch = ['storage', 'wasm', 'sockets', 'loader', 'abi'];
+const webassemblyMayImport = {
+  mol: belowMolAndBatch,
+  batch: belowMolAndBatch,
+  storage: ['sockets', 'abi'],
+  wasm: ['sockets', 'loader', 'abi'],
+  sockets: ['abi'],
+  loader: [],
+  abi: [],
+};
+
+/** @type {(library: string, folders: Record<string, string[]>) => object[]} */
+const layerRules = (library, folders) =>
+  Object.entries(folders).map(([from, allowed]) => ({
+    name: `${library}-${from}-imports-only-what-is-below-it`,
+    severity: 'error',
+    from: { path: `^libs/${library}/src/${from}/`, pathNot: '\\.test\\.ts$' },
+    to: { path: `^libs/${library}/src/`, pathNot: `^libs/${library}/src/(${[from, ...allowed].join('|')})/` },
+  }));
 
 /**
  * The layers of apps/api/src and the folders of each, from the top down. A folder imports only from those after it, so
@@ -135,12 +147,24 @@ export default {
         path: `^(apps/|libs/(${libraries.filter((name) => !allowed.includes(name) && `libs/${name}` !== from).join('|')})/)`,
       },
     })),
-    ...Object.entries(dvosMayImport).map(([from, allowed]) => ({
-      name: `dvos-${from}-imports-only-what-is-below-it`,
+    ...layerRules('dvos', dvosMayImport),
+    ...layerRules('webassembly', webassemblyMayImport),
+    {
+      name: 'webassembly-is-frozen',
+      comment: 'libs/dvos registers its kinds and re-exports its released names. No other source imports it.',
       severity: 'error',
-      from: { path: `^libs/dvos/src/${from}/`, pathNot: '\\.test\\.ts$' },
-      to: { path: '^libs/dvos/src/', pathNot: `^libs/dvos/src/(${[from, ...allowed].join('|')})/` },
-    })),
+      from: {
+        path: '^(apps|libs)/',
+        pathNot: ['^libs/webassembly/', '^libs/dvos/src/(index|kinds|loader)\\.ts$'],
+      },
+      to: { path: ['^libs/webassembly/', '^libs/dvos/src/loader\\.ts$'] },
+    },
+    {
+      name: 'webassembly-imports-only-driver-and-processes',
+      severity: 'error',
+      from: { path: '^libs/webassembly/src/' },
+      to: { path: '^libs/dvos/', pathNot: '^libs/dvos/src/(driver|processes)/index\\.ts$' },
+    },
 
     ...apiFolders.map((folder, position) => ({
       name: `api/${folder}imports-only-downward`,
@@ -170,7 +194,7 @@ export default {
         path: '^libs/([^/]+)/(src|dist)/',
         pathNot: [
           '^libs/$2/',
-          '/(src|dist)/((async|loader|localizable|graphql|host|membership|node|pipes|storage|tables)/)?index\\.(ts|js)$',
+          '/(src|dist)/((async|driver|loader|localizable|graphql|host|membership|node|pipes|processes|storage|tables)/)?index\\.(ts|js)$',
         ],
       },
     },
@@ -204,7 +228,7 @@ export default {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '(/dist/|/\\.next/|/gen/|libs/dvos/src/webassembly/guest/|libs/dvos/sdk/)' },
+    exclude: { path: '(/dist/|/\\.next/|/gen/|libs/webassembly/src/guest/|libs/[^/]+/sdk/)' },
     tsConfig: { fileName: 'tsconfig.json' },
     tsPreCompilationDeps: true,
     enhancedResolveOptions: {

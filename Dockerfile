@@ -13,6 +13,7 @@ COPY libs/drvmm-core/package.json libs/drvmm-core/
 COPY libs/dvos/package.json libs/dvos/
 COPY libs/input/package.json libs/input/
 COPY libs/policy/package.json libs/policy/
+COPY libs/webassembly/package.json libs/webassembly/
 RUN npm ci --ignore-scripts
 COPY . .
 # The path under which a reverse proxy serves DRVS, such as /drvs. It is written into the portal's pages.

@@ -7,8 +7,9 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-const source = join(root, 'libs/dvos/src/webassembly/guest');
-const packages = join(root, 'libs/dvos/sdk/assemblyscript');
+const source = join(root, 'libs/webassembly/src/guest');
+const packages = join(root, 'libs/webassembly/sdk/assemblyscript');
+/** A released path: users run these files, and containers that outlive an upgrade read them. */
 const target = join(root, 'libs/dvos/dist/guest');
 
 const changedAt = async (path) => (await stat(path).catch(() => null))?.mtimeMs ?? 0;
@@ -62,7 +63,7 @@ export async function buildGuests({ force = false, folder = '.' } = {}) {
     if (!force && (await changedAt(out)) > Math.max(sharedAt, ...own)) continue;
     const { default: asc } = await import('assemblyscript/asc');
     const result = await asc.main([
-      join('libs/dvos/src/webassembly/guest', folder, entry),
+      join('libs/webassembly/src/guest', folder, entry),
       '--baseDir',
       root,
       '--outFile',

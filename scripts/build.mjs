@@ -24,6 +24,7 @@ const libraries = [
   'libs/contracts',
   'libs/drvmm-core',
   'libs/dvos',
+  'libs/webassembly',
   'libs/input',
   'libs/policy',
   'libs/client',
@@ -56,7 +57,7 @@ const changedAt = async (path) => (await stat(path).catch(() => null))?.mtimeMs 
  * and starts vCPU threads from the installed files, so their entry point has the same path in every release.
  */
 const FORWARDERS = {
-  'libs/dvos': { 'wasm/kernel/vcpu/main.js': '../../../webassembly/wasm/kernel/vcpu/main.js' },
+  'libs/dvos': { 'wasm/kernel/vcpu/main.js': '../../../../../webassembly/dist/wasm/kernel/vcpu/main.js' },
 };
 
 async function transpile(name) {
@@ -70,7 +71,7 @@ async function transpile(name) {
   let written = 0;
   for await (const path of files(source)) {
     if (!path.endsWith('.ts') || path.endsWith('.test.ts') || path.endsWith('.d.ts')) continue;
-    if (relative(source, path).startsWith('webassembly/guest/')) continue; // AssemblyScript, built on its own
+    if (relative(root, path).startsWith('libs/webassembly/src/guest/')) continue; // AssemblyScript, built on its own
     const out = join(target, relative(source, path)).replace(/\.ts$/, '.js');
     wanted.add(out).add(`${out}.map`);
     if ((await changedAt(out)) > (await changedAt(path))) continue;
@@ -243,8 +244,8 @@ async function buildAll() {
   // The guest programs before the portal, not beside it: on a small machine the two together swap.
   if (await exists('scripts/build-guests.mjs')) {
     const reads = [
-      'libs/dvos/src/webassembly/guest',
-      'libs/dvos/sdk/assemblyscript',
+      'libs/webassembly/src/guest',
+      'libs/webassembly/sdk/assemblyscript',
       'scripts/build-guests.mjs',
       'node_modules/assemblyscript/package.json',
     ];

@@ -25,12 +25,12 @@ export const apps = {
     programs: {
       main: 'apps/node-agent/src/main.ts',
       container: 'apps/node-agent/src/container/main.ts',
-      loader: 'libs/dvos/src/webassembly/loader/main.ts',
+      loader: 'libs/webassembly/src/loader/main.ts',
       'image-converter': 'libs/dvos/src/host/images/converter/main.ts',
       'home-server': 'libs/dvos/src/supervisor/files/home-server-main.ts',
       'offline-files': 'libs/dvos/src/supervisor/files/offline-main.ts',
     },
-    libraries: ['client', 'contracts', 'drvmm-core', 'dvos', 'input', 'policy'],
+    libraries: ['client', 'contracts', 'drvmm-core', 'dvos', 'input', 'policy', 'webassembly'],
   },
   'apps/cli': {
     programs: { main: 'apps/cli/src/main.ts', supervisor: 'apps/cli/src/stack/supervisor-main.ts' },
@@ -38,9 +38,9 @@ export const apps = {
     // It is also installed alone, where Node.js is whatever the user has.
     syntax: 'node20',
   },
-  'test/bench': {
-    programs: { main: 'test/bench/support/container-code.ts' },
-    libraries: ['contracts', 'drvmm-core', 'dvos', 'policy'],
+  'libs/webassembly/bench': {
+    programs: { main: 'libs/webassembly/bench/support/container-code.ts' },
+    libraries: ['contracts', 'drvmm-core', 'dvos', 'webassembly'],
   },
 };
 

@@ -10,10 +10,10 @@ const DEPENDENCY = /(?<="@drvs\/[\w-]+": ")[^"]+/g;
 const COPIES = {
   '{apps,libs}/*/package.json': [OWN_VERSION, DEPENDENCY],
   'package-lock.json': [/(?<="name": "(?:drvs|@drvs\/[\w-]+)",\s+"version": ")[^"]+/g, DEPENDENCY],
-  'libs/dvos/sdk/assemblyscript/dvos/package.json': [OWN_VERSION],
-  'libs/dvos/sdk/rust/Cargo.toml': [/(?<=^version = ")[^"]+/gm],
+  'libs/webassembly/sdk/assemblyscript/dvos/package.json': [OWN_VERSION],
+  'libs/webassembly/sdk/rust/Cargo.toml': [/(?<=^version = ")[^"]+/gm],
   // What `uname -r` prints in a DRVM.
-  'libs/dvos/src/webassembly/guest/userland/system.ts': [/(?<=has\("r"\)\) parts\.push\(")[^"]+/g],
+  'libs/webassembly/src/guest/userland/system.ts': [/(?<=has\("r"\)\) parts\.push\(")[^"]+/g],
   'apps/api/openapi.json': [OWN_VERSION],
   'docs/api/README.md': [/(?<=^# DRVS )\S+/gm],
 };

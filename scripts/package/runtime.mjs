@@ -28,7 +28,7 @@ const PARTS = {
   agent: {
     app: 'apps/node-agent',
     packages: ['bufferutil', 'pino'],
-    modules: ['libs/dvos/dist/wasm/kernel/vcpu/main.js'],
+    modules: ['libs/dvos/dist/wasm/kernel/vcpu/main.js', 'libs/webassembly/dist/wasm/kernel/vcpu/main.js'],
     files: ['libs/dvos/dist/guest', 'libs/dvos/native'],
   },
   server: {

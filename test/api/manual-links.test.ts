@@ -5,7 +5,7 @@ import { expect, test } from '@jest/globals';
 const ROOT = join(import.meta.dirname, '../..');
 const read = (path) => readFileSync(join(ROOT, path), 'utf8');
 const isMissing = (path) => !existsSync(join(ROOT, path));
-const pages = globSync(['*.md', 'docs/**/*.md'], { cwd: ROOT });
+const pages = globSync(['*.md', 'docs/**/*.md', 'libs/webassembly/*.md'], { cwd: ROOT });
 
 /** The targets of a page's relative links and images, from the repository's root. */
 function linksOf(page) {
@@ -26,7 +26,7 @@ test('every page that a document, a message or a comment names by its path exist
   const sources = globSync(
     [
       '{apps,libs}/*/{src,sdk}/**/*.{ts,tsx,json,h,c,inc,rs}',
-      '{scripts,test}/**/*.{ts,mjs,sh}',
+      '{scripts,test,libs/*/test,libs/*/bench}/**/*.{ts,mjs,sh}',
       'deploy/*/*.service',
       '{Dockerfile,docker-compose.yml,drvs}',
     ],

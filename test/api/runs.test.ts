@@ -4,7 +4,7 @@ import { runRepository } from '../../apps/api/src/drvms/runs/run.repository.js';
 import { RunRecorder } from '../../apps/api/src/drvms/runs/run-recorder.js';
 import { stateOfExit } from '../../apps/api/src/drvms/runs/run-state.js';
 import { RetentionService } from '../../apps/api/src/platform/retention/retention.service.js';
-import * as reasons from '../../libs/dvos/src/webassembly/mol/primary/exit-reasons.js';
+import * as reasons from '../../libs/webassembly/src/mol/primary/exit-reasons.js';
 import type { AgentPeer, ContainerCall } from '../support/agent-peer.js';
 import { type StartedCluster, startCluster, until } from '../support/cluster.js';
 

@@ -9,13 +9,14 @@ import { fileURLToPath } from 'node:url';
 const folder = dirname(fileURLToPath(import.meta.url));
 const entryOf = (entry) => {
   if (entry.isDirectory())
-    return readdirSync(join(folder, entry.name)).includes('main.mjs') ? 'main.mjs' : null;
+    return readdirSync(join(entry.parentPath, entry.name)).includes('main.mjs') ? 'main.mjs' : null;
   return entry.name.endsWith('.mjs') && entry.name !== 'main.mjs' ? '' : null;
 };
 const known = new Map(
-  readdirSync(folder, { withFileTypes: true })
+  [folder, join(folder, '../../libs/webassembly/bench')]
+    .flatMap((path) => readdirSync(path, { withFileTypes: true }))
     .filter((entry) => entryOf(entry) !== null)
-    .map((entry) => [entry.name.replace(/\.mjs$/, ''), join(folder, entry.name, entryOf(entry))]),
+    .map((entry) => [entry.name.replace(/\.mjs$/, ''), join(entry.parentPath, entry.name, entryOf(entry))]),
 );
 
 const words = process.argv.slice(2);

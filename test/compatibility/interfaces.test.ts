@@ -1,7 +1,7 @@
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from '@jest/globals';
-import { KNOWN_IMPORTS } from '../../libs/dvos/src/webassembly/loader/imports.js';
+import { KNOWN_IMPORTS } from '../../libs/webassembly/src/loader/imports.js';
 import { describeWith } from '../support/requirements.js';
 import { ROOT } from '../support/stack.js';
 import {
@@ -43,7 +43,7 @@ for (const version of VERSIONS)
     });
 
     test('every guest import keeps its signature, and every guest program is there', async () => {
-      const [imports] = globSync('libs/dvos/dist/{,webassembly/}loader/imports.js', { cwd: release });
+      const [imports] = globSync('libs/*/dist/{,webassembly/}loader/imports.js', { cwd: release });
       const released = await import(join(release, imports));
       expectKept(
         guestPromises(release, released.KNOWN_IMPORTS),

@@ -18,9 +18,9 @@ import {
 } from '@drvs/contracts';
 import { createTransport } from '@drvs/drvmm-core';
 import { createContainer, type DvosContainer } from '@drvs/dvos';
-import { instrument } from '@drvs/dvos/loader';
+import { instrument } from '@drvs/webassembly/loader';
 import type { z } from 'zod';
-import type { Supervision } from '../../libs/dvos/src/webassembly/mol/servers/rs/rs.js';
+import type { Supervision } from '../../libs/webassembly/src/mol/servers/rs/rs.js';
 import { freePort } from '../support/ports.js';
 import { Authority, type Identity } from './authority.js';
 

@@ -6,11 +6,11 @@ import { posix } from 'node:path';
 import { capabilitiesOf, DvosKind } from '@drvs/contracts';
 import { DVOS_DRIVERS, fingerprintHost } from '@drvs/dvos';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { assemble } from '../../libs/webassembly/test/programs.js';
 import { labDescribe } from '../support/lab.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { AgentDrvm, SLOW_MS } from './agent-drvm.js';
 import { Drvm } from './drvm.js';
-import { assemble } from './programs.js';
 
 jest.setTimeout(SLOW_MS);
 

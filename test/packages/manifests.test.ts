@@ -22,11 +22,7 @@ test('a new version reaches every manifest, the lock file, the references and `u
   expect([...changes.keys()]).toEqual(
     expect.arrayContaining([
       ...manifests.trim().split('\n'),
-      ...[
-        'apps/api/openapi.json',
-        'docs/api/README.md',
-        'libs/dvos/src/webassembly/guest/userland/system.ts',
-      ],
+      ...['apps/api/openapi.json', 'docs/api/README.md', 'libs/webassembly/src/guest/userland/system.ts'],
     ]),
   );
   const changed = JSON.parse(changes.get('package-lock.json')).packages;

@@ -5,7 +5,7 @@ import { expect } from '@jest/globals';
 import { testWith } from '../support/requirements.js';
 
 const cwd = join(import.meta.dirname, '../..');
-const INCLUDES = ['-Ilibs/dvos/native', '-Ilibs/dvos/sdk'];
+const INCLUDES = ['-Ilibs/dvos/native', '-Ilibs/webassembly/sdk'];
 
 function addedFiles(pattern: string) {
   const args = ['diff', '-z', '--name-only', '--diff-filter=A', '-M', '7f7ea1db', '--', pattern];

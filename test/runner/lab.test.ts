@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import { LAB_PARTS, partsOf, runsInLab } from './lab.mjs';
 
 const ROOT = join(import.meta.dirname, '../..');
-const files = globSync(['test/**/*.test.ts', '{apps,libs}/*/src/**/*.test.ts'], { cwd: ROOT }).filter(
+const files = globSync(['test/**/*.test.ts', '{apps,libs}/*/{src,test}/**/*.test.ts'], { cwd: ROOT }).filter(
   (file) => runsInLab(join(ROOT, file)),
 );
 

@@ -9,7 +9,7 @@ const RECORDED = JSON.parse(readFileSync(join(import.meta.dirname, 'durations.js
 const ESTIMATES = [
   [/^test\/(chaos\/operator|compatibility\/stored|e2e\/(cluster-guide|linux-))/, 300],
   [/^test\/(chaos|compatibility|e2e|vm)\//, 150],
-  [/^test\/(api|conformance)\//, 30],
+  [/^(test\/(api|conformance)|libs\/webassembly\/test)\//, 30],
   [/^/, 1],
 ];
 

@@ -3,11 +3,12 @@ import { readFileSync } from 'node:fs';
 import { matchesGlob } from 'node:path';
 
 const INCLUDED = [
-  '{apps,libs}/**',
+  '{apps,libs}/*/src/**',
+  'libs/webassembly/test/{batch,commands,primary-failover,processes,shell,terminals}.test.ts',
   'test/{portal,runner}/**',
   'test/packages/manifests.test.ts',
   'test/api/{accounts,allocation,apply,client,courses,graphql,manual-links,one-origin,processes-files}.test.ts',
-  'test/conformance/{batch,commands,kinds,linux-on,primary-failover,processes,shell,terminals}.test.ts',
+  'test/conformance/{kinds,linux-on}.test.ts',
   'test/e2e/{main-job,portal}.test.ts',
 ];
 
@@ -18,10 +19,10 @@ const EXCLUDED = [
   'apps/node-agent/src/{agent,guest,update}.test.ts',
   'libs/drvmm-core/src/{simulation/ipc-world,transport/link-session}.test.ts',
   'libs/dvos/src/supervisor/files/pool-files.test.ts',
-  'libs/dvos/src/webassembly/loader/instrument.test.ts',
-  'libs/dvos/src/webassembly/mol/cache/cache.test.ts',
-  'libs/dvos/src/webassembly/storage/extents/simulation.test.ts',
-  'libs/dvos/src/webassembly/wasm/wasi/differential.test.ts',
+  'libs/webassembly/src/loader/instrument.test.ts',
+  'libs/webassembly/src/mol/cache/cache.test.ts',
+  'libs/webassembly/src/storage/extents/simulation.test.ts',
+  'libs/webassembly/src/wasm/wasi/differential.test.ts',
 ];
 
 /** @type {(file: string) => boolean} */

@@ -25,14 +25,11 @@ const NEXT_MODULES = {
   'next/navigation': 'next/navigation.js',
 };
 
-/** Subpaths whose folder in src/ has another name. */
-const FOLDERS = { '@drvs/dvos/loader': 'webassembly/loader' };
-
 /** `@drvs/x` is libs/x/src/index.ts, `@drvs/x/y` is libs/x/src/y/index.ts. */
 function sourceOfLibrary(specifier) {
   const [, library, door] = /^@drvs\/([^/]+)(?:\/(.+))?$/.exec(specifier) ?? [];
   if (library === undefined) return null;
-  const path = join(root, 'libs', library, 'src', FOLDERS[specifier] ?? door ?? '', 'index.ts');
+  const path = join(root, 'libs', library, 'src', door ?? '', 'index.ts');
   return existsSync(path) ? pathToFileURL(path).href : null;
 }
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { globSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { assemble } from '../conformance/programs.js';
+import { assemble } from '../../libs/webassembly/test/programs.js';
 import { eventually } from './stack.js';
 
 export const BALLAST = '/home/ballast';

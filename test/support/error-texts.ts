@@ -7,7 +7,7 @@ import ts from 'typescript';
 const ROOT = join(import.meta.dirname, '../..');
 const SOURCES = [
   'apps/{api,node-agent}/src/**/*.ts',
-  'libs/{contracts,drvmm-core,dvos,input,policy}/src/**/*.ts',
+  'libs/{contracts,drvmm-core,dvos,input,policy,webassembly}/src/**/*.ts',
 ];
 const NOT_SOURCE = /\.test\.ts$|\/gen\/|\/testing\//;
 /** Start-up, commands on the API's host, agents and the protocols themselves: only tagged texts need a translation. */

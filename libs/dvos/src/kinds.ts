@@ -3,16 +3,14 @@
  * container's bundle no host half.
  */
 import type { DvosKind } from '@drvs/contracts';
+import type { MolContainerOptions } from '@drvs/webassembly';
+import { BatchContainer, MolContainer, wasmDriver } from '@drvs/webassembly';
 import type { ContainerOptions, DvosContainer } from './driver/container.js';
 import type { DvosDriver } from './driver/driver.js';
 import { LinuxContainer } from './linux/container.js';
 import { linuxDriver } from './linux/driver.js';
 import { VmContainer } from './vm/container.js';
 import { vmDriver } from './vm/driver.js';
-import { BatchContainer } from './webassembly/batch/container.js';
-import { MolContainer } from './webassembly/mol/container/container.js';
-import type { MolContainerOptions } from './webassembly/mol/container/parts.js';
-import { wasmDriver } from './webassembly/wasm/driver.js';
 
 export const DVOS_DRIVERS: Record<DvosKind, DvosDriver> = {
   mol: wasmDriver,

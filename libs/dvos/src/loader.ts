@@ -1,0 +1,2 @@
+/** Keeps the released subpath `@drvs/dvos/loader`. */
+export * from '@drvs/webassembly/loader';
