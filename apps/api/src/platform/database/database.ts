@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Inject, Injectable, type OnApplicationShutdown } from '@nestjs/common';
-import { PrismaPg } from '@prisma/adapter-pg';
 import type pg from 'pg';
 import { type Prisma, PrismaClient } from '../../gen/client.js';
 import type { Actor } from '../access/actor.js';
@@ -8,6 +7,7 @@ import { CONFIG, type Config } from '../config/config.js';
 import { ActorStatements, RESPONSE_TIMEOUT_MS, type Statement } from './actor-statements.js';
 import { BatchLoader } from './batch-loader.js';
 import { CONNECTION_WAIT_MS, openPool } from './pool.js';
+import { SerialPrismaPg } from './prisma-adapter.js';
 import { BIND_ACTOR, bindingOf, requireBound } from './row-security.js';
 import { isRetryable } from './sql-state.js';
 
@@ -54,7 +54,7 @@ export class Database implements OnApplicationShutdown {
   constructor(@Inject(CONFIG) config: Config) {
     const connectionString = config.databaseUrl;
     this.pool = openPool({ connectionString, max: config.databasePool, application_name: 'drvs-api' });
-    this.#client = new PrismaClient({ adapter: new PrismaPg(this.pool) });
+    this.#client = new PrismaClient({ adapter: new SerialPrismaPg(this.pool) });
     // Triggers make one statement lock rows of several tables, in another order than the heartbeats do.
     this.unrestricted = this.#client.$extends({
       query: { $allOperations: ({ args, query }) => retried(() => query(args)) },

@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs';
 import { rename, stat, writeFile } from 'node:fs/promises';
 import { DrvsError } from '@drvs/contracts';
-import { PrismaPg } from '@prisma/adapter-pg';
 import { PrismaClient } from '../../gen/client.js';
 import { GONE_AFTER_MS } from '../../platform/api-processes/api-processes.js';
 import type { Config } from '../../platform/config/config.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { openPool } from '../../platform/database/pool.js';
+import { SerialPrismaPg } from '../../platform/database/prisma-adapter.js';
 import { opens, sealedValues } from './sealed-values.js';
 
 type SecretConfig = Pick<Config, 'databaseUrl' | 'secretFile'>;
@@ -126,7 +126,7 @@ async function writeCheck(tx: Transaction, secrets: SecretBox): Promise<void> {
 
 async function exclusively<T>(connectionString: string, work: (tx: Transaction) => Promise<T>): Promise<T> {
   const pool = openPool({ connectionString, max: 1, application_name: 'drvs-secret' });
-  const client = new PrismaClient({ adapter: new PrismaPg(pool) });
+  const client = new PrismaClient({ adapter: new SerialPrismaPg(pool) });
   try {
     return await client.$transaction(
       async (tx) => {
