@@ -7,7 +7,7 @@ const INCLUDED = [
   'libs/webassembly/test/{batch,commands,primary-failover,processes,shell,terminals}.test.ts',
   'test/{portal,runner}/**',
   'test/packages/manifests.test.ts',
-  'test/api/{accounts,allocation,apply,client,courses,graphql,manual-links,one-origin,processes-files}.test.ts',
+  'test/api/{accounts,allocation,apply,client,courses,database-code,graphql,manual-links,one-origin,processes-files}.test.ts',
   'test/conformance/{kinds,linux-on}.test.ts',
   'test/e2e/{main-job,portal}.test.ts',
 ];

@@ -10,7 +10,7 @@ const ROOT = join(import.meta.dirname, '../../..');
 const SOURCES = [
   '{apps,libs}/*/src/**/*.{ts,tsx,json}',
   'scripts/*.mjs',
-  'prisma/migrations/*/*.sql',
+  'prisma/**/*.sql',
   'docs/**/*.md',
   'README.md',
   'drvs',

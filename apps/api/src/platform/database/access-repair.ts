@@ -1,6 +1,6 @@
 /**
  * pg_dump carries no roles. Restored on a server that lacks `drvs_app`, a database loses every grant and policy that
- * names it; `--no-acl` loses the grants anyway. The migrations stay the only definition of both: they are replayed in a
+ * names it; `--no-acl` loses the grants anyway. The migrations create both: they are replayed in a
  * scratch schema that is rolled back, and what they granted there is granted on the real tables.
  */
 import { DrvsError } from '@drvs/contracts';

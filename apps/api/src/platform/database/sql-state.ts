@@ -1,4 +1,4 @@
-/** SQLSTATEs that the ledger raises (see the migration). */
+/** SQLSTATEs that the ledger raises (see prisma/code). */
 export const CAPACITY_EXCEEDED = 'DR001';
 export const EXCLUSIVITY_VIOLATED = 'DR002';
 export const NOT_IN_STEP = 'DR004';

@@ -1,0 +1,82 @@
+-- The acting user, as the row-level security policies in policies/ see them. The API takes the role `drvs_app` and sets
+-- `app.role`, `app.tenant` and `app.user` (apps/api/src/platform/database/row-security.ts).
+
+-- The actor's department, or null.
+CREATE FUNCTION app_tenant() RETURNS UUID LANGUAGE sql STABLE AS $$
+  SELECT nullif(current_setting('app.tenant', true), '')::uuid
+$$;
+
+-- Whether the actor may read the rows of all departments.
+CREATE FUNCTION app_sees_all() RETURNS BOOLEAN LANGUAGE sql STABLE AS $$
+  SELECT coalesce(current_setting('app.role', true) IN ('supra-admin', 'auditor')
+    AND coalesce(current_setting('app.tenant', true), '') = '', false)
+$$;
+
+-- Whether the actor may write a row of the department `owner`. With null, only a supra-admin may.
+CREATE FUNCTION app_may_write(owner UUID) RETURNS BOOLEAN LANGUAGE sql STABLE AS $$
+  SELECT coalesce(current_setting('app.role', true) = 'supra-admin'
+    OR (current_setting('app.role', true) IN ('tenant-admin', 'member') AND owner = app_tenant()), false)
+$$;
+
+CREATE FUNCTION app_is_member() RETURNS BOOLEAN LANGUAGE sql STABLE AS $$
+  SELECT current_setting('app.role', true) = 'member'
+$$;
+
+-- Whether the actor is a restricted member, who reaches only what they own or are granted.
+CREATE FUNCTION app_is_restricted() RETURNS BOOLEAN
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path FROM CURRENT AS $$
+BEGIN
+  IF app_is_member() IS NOT TRUE THEN RETURN false; END IF;
+  RETURN EXISTS (SELECT FROM "app_user"
+    WHERE "id" = nullif(current_setting('app.user', true), '')::uuid AND "role" = 'member' AND "restricted");
+END $$;
+
+-- The person who acts. A token that an administrator made for another role or department acts for nobody.
+CREATE FUNCTION app_person() RETURNS UUID
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path FROM CURRENT AS $$
+BEGIN
+  RETURN (SELECT "id" FROM "app_user" WHERE "id" = nullif(current_setting('app.user', true), '')::uuid
+    AND "role" = current_setting('app.role', true) AND "tenant_id" = app_tenant());
+END $$;
+
+-- The DRVMs that the acting person reaches as owner, through a share or as course staff. One may be listed several
+-- times.
+CREATE FUNCTION app_grants() RETURNS TABLE ("id" UUID, "access" TEXT)
+LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 10 SET search_path FROM CURRENT AS $$
+DECLARE
+  person UUID := app_person();
+BEGIN
+  RETURN QUERY
+    SELECT p."drvm_id", 'owner' FROM "private_drvm" p WHERE p."owner_id" = person
+    UNION ALL SELECT s."drvm_id", s."access" FROM "drvm_share" s WHERE s."user_id" = person
+    UNION ALL SELECT s."drvm_id", s."access" FROM "group_member" m JOIN "drvm_share" s USING ("group_id")
+      WHERE m."user_id" = person
+    UNION ALL SELECT s."drvm_id", CASE t."role" WHEN 'teacher' THEN 'use' ELSE 'view' END
+      FROM "course_staff" t JOIN "course_seat" s USING ("course_id") WHERE t."user_id" = person AND s."drvm_id" IS NOT NULL;
+END $$;
+
+-- The acting person's groups, and those of the courses in which the person teaches.
+CREATE FUNCTION app_groups() RETURNS SETOF UUID
+LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 10 SET search_path FROM CURRENT AS $$
+DECLARE
+  person UUID := app_person();
+BEGIN
+  RETURN QUERY SELECT m."group_id" FROM "group_member" m WHERE m."user_id" = person
+    UNION SELECT c."group_id" FROM "course" c JOIN "course_staff" s ON s."course_id" = c."id" WHERE s."user_id" = person;
+END $$;
+
+-- The operations that the acting member may be able to see, or null if there are more than `at_most`. It grants nothing.
+-- The planner cannot know how few a student has, and would read the whole table in the order of the list.
+CREATE FUNCTION app_operation_candidates(at_most INT) RETURNS UUID[]
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path FROM CURRENT SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE
+  tenant UUID := app_tenant();
+  ids UUID[];
+BEGIN
+  ids := ARRAY(
+    SELECT o."id" FROM "operation" o WHERE o."tenant_id" = tenant AND o."private_id" IS NULL
+    UNION ALL SELECT o."id" FROM "operation" o
+      WHERE o."tenant_id" = tenant AND o."private_id" = ANY (ARRAY(SELECT g."id" FROM app_grants() g))
+    LIMIT at_most + 1);
+  RETURN CASE WHEN cardinality(ids) <= at_most THEN ids END;
+END $$;
