@@ -13,6 +13,7 @@ import {
 import { EnvironmentMethods } from './environments.js';
 import { ImageMethods } from './images.js';
 import { JobCounts } from './job-queue.js';
+import type { MethodContract } from './method-contract.js';
 import { NodeCheck } from './node-check.js';
 import { StoredCopy } from './quarantine.js';
 import { FIRST_RELEASE, isVersion } from './releases.js';
@@ -187,32 +188,44 @@ export type WitnessMark = z.infer<typeof WitnessMark>;
 
 const UdpAddress = z.object({ host: z.string().max(255), port: z.int().min(1).max(65_535) });
 
-/** API → agent. Each may be done twice with the effect of once. */
+/** API → agent. These declare no policy: only the API calls them, on the agent's channel, and each is idempotent. */
 export const AgentMethods = {
   /** Makes key and port for this DRVM's container here (kept), and returns the certificate request. */
   'drvm.prepare': {
+    tags: ['changesContainer'],
     params: z.object({ drvmId: z.string(), index: z.int() }),
     result: z.object({ certificateRequest: z.string(), host: z.string(), port: z.int() }),
   },
   /** A request for the certificate of a new key: of the same one, until a spec has brought that certificate. */
   'drvm.rekey': {
+    tags: ['changesContainer'],
     params: z.object({ drvmId: z.string() }),
     result: z.object({ certificateRequest: z.string() }),
   },
   /** Keeps the spec and sees to it that the container runs under it; returns when it is up. */
-  'drvm.start': { params: ContainerSpec, result: ContainerState },
+  'drvm.start': {
+    tags: ['changesContainer'],
+    params: ContainerSpec,
+    result: ContainerState,
+  },
   /**
    * Keeps a newer spec and gives it to the container as it runs: limits, peers, primary, certificates. Nothing restarts; one that is
    * stopped stays stopped and gets it at its next start. All of it or (with an error) nothing.
    */
-  'drvm.update': { params: ContainerSpec, result: ContainerState },
+  'drvm.update': {
+    tags: ['changesContainer'],
+    params: ContainerSpec,
+    result: ContainerState,
+  },
   /** Stops the container; its files stay. */
   'drvm.stop': {
+    tags: ['changesContainer'],
     params: z.object({ drvmId: z.string(), graceMs: z.number().default(5_000) }),
     result: z.object({}),
   },
   /** On the primary's node: suspends the whole DRVM, then stops this container. After an error all programs run on. */
   'drvm.suspend': {
+    tags: ['changesContainer'],
     params: z.object({ drvmId: z.string(), timeoutMs: z.number().positive() }),
     /** Null: the container was stopped already. */
     result: SuspendResult.nullable(),
@@ -311,10 +324,15 @@ export const AgentMethods = {
   },
   /** What this node stores of the DRVM; null: nothing. */
   'drvm.describe': {
+    tags: ['routine'],
     params: z.object({ drvmId: z.string() }),
     result: z.object({ copy: StoredCopy.nullable() }),
   },
-  'drvm.list': { params: z.object({}), result: z.array(ContainerState) },
+  'drvm.list': {
+    tags: ['routine'],
+    params: z.object({}),
+    result: z.array(ContainerState),
+  },
   /** Hands a call on to a container; chunks and bodies pass both ways. */
   'container.call': {
     params: z.object({
@@ -331,6 +349,7 @@ export const AgentMethods = {
   'node.shutdown': { params: z.object({}), result: z.object({}) },
   /** Tries to reach another node and says what it met at each address. Nothing is sent over a connection that opens. */
   'node.witness': {
+    tags: ['routine'],
     params: z.object({
       targets: z.array(z.object({ host: z.string().max(255), port: z.int().min(1).max(65_535) })).max(16),
       timeoutMs: z.int().min(100).max(10_000).default(2_000),
@@ -339,7 +358,7 @@ export const AgentMethods = {
   },
   ...ImageMethods,
   ...EnvironmentMethods,
-} as const;
+} as const satisfies Record<string, MethodContract>;
 export type AgentMethod = keyof typeof AgentMethods;
 
 /** Events agent → API over the channel. */

@@ -1,5 +1,6 @@
 /** A client attached to the standard streams of a process, as `drvs run` is (docs/using/streams.md). */
 import { z } from 'zod';
+import type { ContainerContracts } from './method-contract.js';
 
 /** An attached process blocks in `write` while this much of its output is unacknowledged. */
 export const OUTPUT_WINDOW_BYTES = 2 * 1_048_576;
@@ -38,13 +39,28 @@ const Position = Process.extend({ offset: z.int().min(0) });
 export const AttachmentMethods = {
   /** The client has consumed the output before `offset`. `close`: it wants no more, and writes fail with EPIPE. */
   'process.acknowledge': {
+    policy: { rights: 'task', retry: 'safe', route: 'primary' },
     params: Position.extend({ close: z.boolean().default(false) }),
     result: z.object({}),
   },
   /** The body is standard input from `offset` on; as much is accepted as fits. `end`: end of file follows it. */
-  'process.input': { params: Position.extend({ end: z.boolean().default(false) }), result: InputStatus },
+  'process.input': {
+    policy: { rights: 'task', retry: 'safe', route: 'primary', feature: 'streamedInput' },
+    tags: ['activity', 'routine'],
+    params: Position.extend({ end: z.boolean().default(false) }),
+    result: InputStatus,
+  },
   /** Returns when more input fits, or after some seconds. */
-  'process.awaitInputRoom': { params: Process, result: z.object({}) },
+  'process.awaitInputRoom': {
+    policy: { rights: 'task', retry: 'safe', route: 'primary', feature: 'streamedInput' },
+    tags: ['waits'],
+    params: Process,
+    result: z.object({}),
+  },
   /** Stops waiting for the client, unless it is connected. */
-  'process.detach': { params: Process, result: z.object({}) },
-} as const;
+  'process.detach': {
+    policy: { rights: 'task', retry: 'safe', route: 'primary' },
+    params: Process,
+    result: z.object({}),
+  },
+} as const satisfies ContainerContracts;

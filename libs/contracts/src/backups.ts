@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { ERROR_CODES, type ErrorCode } from './errors.js';
+import type { ContainerContracts } from './method-contract.js';
 
 /** A batch of an archive holds at most this many bytes of data and names, and this many pieces. */
 export const ARCHIVE_BATCH_BYTES = 512 * 1024;
@@ -63,6 +64,8 @@ const Refusal = z.object({
 export const ArchiveMethods = {
   /** Freezes the tree for this session, and ends any earlier export. A kind that cannot freeze it estimates the totals. */
   'archive.beginExport': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'link' },
+    tags: ['keepsFiles'],
     params: Session,
     result: ArchiveTotals.extend({
       isEstimate: z.boolean().optional(),
@@ -72,24 +75,43 @@ export const ArchiveMethods = {
   },
   /** The next batch, numbered from 0. At the end it has no pieces, and warnings of what was left out or changed meanwhile. */
   'archive.read': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'link' },
+    tags: ['keepsFiles', 'returnsBody', 'routine'],
     params: Session.extend({ sequence: Count }),
     result: z.object({ pieces: Pieces, warnings: z.array(z.string()).optional() }),
   },
-  'archive.endExport': { params: Session, result: z.object({}) },
+  'archive.endExport': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'link' },
+    tags: ['keepsFiles'],
+    params: Session,
+    result: z.object({}),
+  },
   /** Says why an import would fail, and changes nothing. `dataBytes` is without holes; `localBytes` of it go to the primary's `node`. */
   'archive.checkImport': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'primary' },
+    tags: ['keepsFiles'],
     params: ArchiveTotals.extend({ dataBytes: Count, localBytes: Count, node: z.string() }),
     result: z.object({ refusal: Refusal.optional() }),
   },
   /** `isOwn`: the backup was made of this DRVM. */
   'archive.beginImport': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'link' },
     params: Session.extend({ ...ArchiveTotals.shape, isOwn: z.boolean().optional() }),
     result: z.object({}),
   },
-  'archive.write': { params: Session.extend({ pieces: Pieces }), result: z.object({}) },
+  'archive.write': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'link' },
+    tags: ['routine', 'storesBody'],
+    params: Session.extend({ pieces: Pieces }),
+    result: z.object({}),
+  },
   /** Replaces all files with those that were written, atomically and durably. */
-  'archive.commitImport': { params: Session, result: z.object({}) },
-} as const;
+  'archive.commitImport': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'link' },
+    params: Session,
+    result: z.object({}),
+  },
+} as const satisfies ContainerContracts;
 
 export const BackupView = z.object({
   id: z.uuid(),

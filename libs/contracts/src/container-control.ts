@@ -8,6 +8,7 @@ import { FileTreeMethods, UploadTarget } from './file-tree.js';
 import { JobCounts, JobMethods } from './job-queue.js';
 import { LinuxSpec } from './linux.js';
 import { MoveCheck } from './linux-checkpoint.js';
+import type { ContainerContracts } from './method-contract.js';
 import { PeopleMethods } from './people.js';
 import { PortMethods } from './port-forward.js';
 import { ResourceAmounts, WireGuardKey } from './resources.js';
@@ -426,10 +427,12 @@ export const Refused = z.object({
 export const MemoryShiftState = z.enum(['working', 'granted', 'refused']);
 export type MemoryShiftState = z.infer<typeof MemoryShiftState>;
 
-/** Methods of a container. Those marked (primary) are served by the primary only. */
+/** Methods of a container. method-contract.ts explains `policy` and `tags`. */
 export const ContainerMethods = {
   /** Returns at once; also the liveness check. */
   'container.status': {
+    policy: { rights: 'api', retry: 'safe', route: 'container' },
+    tags: ['routine'],
     params: z.object({}),
     result: z.object({
       drvmId: z.string(),
@@ -496,11 +499,20 @@ export const ContainerMethods = {
    * (StateConflict) when guests use more memory, or files more disk, than it allows, and when a node that it
    * leaves out still has processes or is the primary.
    */
-  'container.update': { params: ContainerSpec, result: z.object({}) },
+  'container.update': {
+    policy: { rights: 'api', retry: 'safe', route: 'container' },
+    params: ContainerSpec,
+    result: z.object({}),
+  },
   /** Opens a direct link, and returns when it stands. */
-  'container.connect': { params: LinkTicket, result: z.object({}) },
+  'container.connect': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'container' },
+    params: LinkTicket,
+    result: z.object({}),
+  },
   /** Ends guests (SIGTERM, then SIGKILL after graceMs), flushes the file system, responds, exits. */
   'container.stop': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'container' },
     params: z.object({
       graceMs: z.number(),
       /** Only this node is stopping, not the DRVM. */
@@ -508,27 +520,47 @@ export const ContainerMethods = {
     }),
     result: z.object({}),
   },
-  /** (primary) */
-  'process.list': { params: z.object({}), result: z.array(ProcessRow) },
-  /** (primary) The programs that users started and that ended last, newest first. */
-  'process.listEnded': { params: z.object({ limit: z.int().min(1) }), result: z.array(ProcessRow) },
-  /** (primary) Starts a program that is in the file system. */
+  'process.list': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary' },
+    tags: ['listsTasks', 'routine'],
+    params: z.object({}),
+    result: z.array(ProcessRow),
+  },
+  /** The programs that users started and that ended last, newest first. */
+  'process.listEnded': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary' },
+    tags: ['listsTasks', 'routine'],
+    params: z.object({ limit: z.int().min(1) }),
+    result: z.array(ProcessRow),
+  },
+  /** Starts a program that is in the file system. */
   'process.start': {
+    policy: { rights: 'account', retry: 'with-key', route: 'primary' },
+    tags: ['activity', 'entersGuest'],
     params: StartProcess.extend({ user: z.string().optional(), personId: z.string().optional() }),
     result: z.object({ pid: z.int(), node: z.string() }),
   },
-  /** (primary) `signal` is a name (SIGTERM or TERM) or a number. */
+  /** `signal` is a name (SIGTERM or TERM) or a number. */
   'process.kill': {
+    policy: { rights: 'task', retry: 'unsafe', route: 'primary' },
+    tags: ['controlOnly'],
     params: z.object({ pid: z.int(), signal: z.string().default('SIGTERM') }),
     result: z.object({ pid: z.int(), signal: z.string() }),
   },
-  /** (primary) Returns when the process has ended. */
-  'process.wait': { params: z.object({ pid: z.int() }), result: ExitStatus },
+  /** Returns when the process has ended. */
+  'process.wait': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary' },
+    tags: ['routine', 'waits'],
+    params: z.object({ pid: z.int() }),
+    result: ExitStatus,
+  },
   /**
-   * (primary) The output kept of a process, from a byte offset. Chunks: {stream: 'stdout'|'stderr', offset} + bytes.
+   * The output kept of a process, from a byte offset. Chunks: {stream: 'stdout'|'stderr', offset} + bytes.
    * With follow it goes on until the process has ended and all is sent. `lost`: bytes before the kept part.
    */
   'process.output': {
+    policy: { rights: 'task', retry: 'resume', route: 'primary' },
+    tags: ['routine', 'waits'],
     params: z.object({
       pid: z.int(),
       offset: z.number().default(0),
@@ -539,15 +571,26 @@ export const ContainerMethods = {
     result: z.object({ nextOffset: z.number(), lost: z.number(), exit: ExitStatus.nullable() }),
   },
   ...AttachmentMethods,
-  /** (primary) A terminal, and a process whose standard streams it is. */
-  'console.open': { params: OpenConsole, result: ConsoleRow },
-  /** (primary) */
-  'console.list': { params: z.object({}), result: z.array(ConsoleRow) },
+  /** A terminal, and a process whose standard streams it is. */
+  'console.open': {
+    policy: { rights: 'account', retry: 'unsafe', route: 'primary', feature: 'consoles' },
+    tags: ['activity', 'entersGuest'],
+    params: OpenConsole,
+    result: ConsoleRow,
+  },
+  'console.list': {
+    policy: { rights: 'person', retry: 'safe', route: 'primary', feature: 'consoles' },
+    tags: ['listsTasks', 'routine'],
+    params: z.object({}),
+    result: z.array(ConsoleRow),
+  },
   /**
-   * (primary) What the console shows, until it ends. Chunks: {offset} + bytes, the first one at once. `offset` null: from where
+   * What the console shows, until it ends. Chunks: {offset} + bytes, the first one at once. `offset` null: from where
    * the present screen begins. `lost`: bytes between `offset` and the part that is kept.
    */
   'console.attach': {
+    policy: { rights: 'console', retry: 'resume', route: 'primary', feature: 'consoles' },
+    tags: ['routine', 'waits'],
     params: z.object({
       console: z.int(),
       offset: z.number().nullable().default(null),
@@ -556,17 +599,29 @@ export const ContainerMethods = {
     }),
     result: z.object({ lost: z.number(), exit: ExitStatus.nullable() }),
   },
-  /** (primary) The body is typed. Fewer bytes are taken when what runs there does not read: the rest is to be sent again. */
-  'console.input': { params: z.object({ console: z.int() }), result: z.object({ taken: z.int() }) },
-  /** (primary) */
+  /** The body is typed. Fewer bytes are taken when what runs there does not read: the rest is to be sent again. */
+  'console.input': {
+    policy: { rights: 'console', retry: 'unsafe', route: 'blocks', feature: 'consoles' },
+    tags: ['activity', 'routine'],
+    params: z.object({ console: z.int() }),
+    result: z.object({ taken: z.int() }),
+  },
   'console.resize': {
+    policy: { rights: 'console', retry: 'safe', route: 'primary', feature: 'consoles' },
+    tags: ['routine'],
     params: z.object({ console: z.int(), rows: TerminalSide, columns: TerminalSide }),
     result: z.object({}),
   },
-  /** (primary) Hangs up: what runs there gets SIGHUP. */
-  'console.close': { params: z.object({ console: z.int() }), result: z.object({}) },
-  /** (primary) The migration mechanism, with the place said by the caller; the same key twice gives the same result. */
+  /** Hangs up: what runs there gets SIGHUP. */
+  'console.close': {
+    policy: { rights: 'console', retry: 'unsafe', route: 'primary', feature: 'consoles' },
+    params: z.object({ console: z.int() }),
+    result: z.object({}),
+  },
+  /** The migration mechanism, with the place said by the caller; the same key twice gives the same result. */
   'process.migrate': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'migration' },
+    tags: ['controlOnly'],
     params: z.object({
       pid: z.int(),
       to: z.string(),
@@ -576,23 +631,33 @@ export const ContainerMethods = {
     result: MigrationResult,
   },
   /**
-   * (primary) Makes container `to` the primary: the files, the process table, open files and output move there while programs run,
+   * Makes container `to` the primary: the files, the process table, open files and output move there while programs run,
    * with a short pause at the end. Refused or failed, all stays where it is. The same key twice gives the same result;
    * asked for the container that is the primary already, it does nothing.
    */
   'home.move': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary' },
+    tags: ['keepsFiles', 'waits'],
     params: z.object({ to: z.int().min(0).max(1023), requestKey: z.string().max(200) }),
     result: HomeMoveResult,
   },
-  /** (primary) Checks, without a pause, whether the tasks on a node could leave it. A task that cannot be checked is left out. */
+  /** Checks, without a pause, whether the tasks on a node could leave it. A task that cannot be checked is left out. */
   'task.checkMoves': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary' },
     params: z.object({ node: z.string() }),
     result: z.array(MoveCheck.extend({ pid: z.int(), user: z.string().optional() })),
   },
-  /** (primary) What the files of a DRVM in a storage pool take, measured anew unless that takes long. */
-  'pool.usage': { params: z.object({}), result: z.object({ usedBytes: z.number() }) },
-  /** (primary) Writes the body at `offset`, making the file (and with `parents` its directories). `truncate` first. */
+  /** What the files of a DRVM in a storage pool take, measured anew unless that takes long. */
+  'pool.usage': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary' },
+    tags: ['keepsFiles', 'routine'],
+    params: z.object({}),
+    result: z.object({ usedBytes: z.number() }),
+  },
+  /** Writes the body at `offset`, making the file (and with `parents` its directories). `truncate` first. */
   'file.write': {
+    policy: { rights: 'file', retry: 'safe', route: 'blocks' },
+    tags: ['activity', 'routine', 'storesBody'],
     params: z.object({
       path: z.string(),
       offset: z.number().default(0),
@@ -607,8 +672,10 @@ export const ContainerMethods = {
     }),
     result: z.object({ size: z.number() }),
   },
-  /** (primary) Result's body holds the bytes, at most 1 MiB. */
+  /** Result's body holds the bytes, at most 1 MiB. */
   'file.read': {
+    policy: { rights: 'file', retry: 'safe', route: 'blocks' },
+    tags: ['activity', 'keepsFiles', 'returnsBody', 'routine'],
     params: z.object({
       path: z.string(),
       offset: z.number().default(0),
@@ -622,17 +689,20 @@ export const ContainerMethods = {
     }),
   },
   /**
-   * (primary) Copies the disk `from` onto `to` (both NODE/NAME) while it is in use; when that is done, and it is asked again, who
+   * Copies the disk `from` onto `to` (both NODE/NAME) while it is in use; when that is done, and it is asked again, who
    * uses `from` goes on with the bytes at `to`, and `to` has the old ones. It goes on by itself; asked again it says how far it is.
    * Character devices are exchanged in the same way, without the copy.
    */
   'device.move': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'deviceMoves' },
     params: z.object({ from: z.string().max(200), to: z.string().max(200) }),
     result: z.object({ copiedBytes: z.number(), sizeBytes: z.number(), isDone: z.boolean() }),
   },
   ...SuspendMethods,
-  /** (primary) Responds to the event `memory.wanted`, first with `working`. `isAwaited` false: the request is outdated. */
+  /** Responds to the event `memory.wanted`, first with `working`. `isAwaited` false: the request is outdated. */
   'memory.answer': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary' },
+    tags: ['routine'],
     params: z.object({ id: z.string().max(100), state: MemoryShiftState }),
     result: z.object({ isAwaited: z.boolean() }),
   },
@@ -643,14 +713,28 @@ export const ContainerMethods = {
   ...GuestMethods,
   ...FileTreeMethods,
   /** `ofLink`, in a storage pool: a link is not followed. */
-  'file.stat': { params: z.object({ path: z.string(), ofLink: z.boolean().optional() }), result: FileStat },
-  'file.list': { params: z.object({ path: z.string() }), result: z.array(FileStat) },
+  'file.stat': {
+    policy: { rights: 'file', retry: 'safe', route: 'primary' },
+    tags: ['keepsFiles', 'routine'],
+    params: z.object({ path: z.string(), ofLink: z.boolean().optional() }),
+    result: FileStat,
+  },
+  'file.list': {
+    policy: { rights: 'file', retry: 'safe', route: 'primary' },
+    tags: ['keepsFiles', 'routine'],
+    params: z.object({ path: z.string() }),
+    result: z.array(FileStat),
+  },
   'file.makeDirectory': {
+    policy: { rights: 'file', retry: 'unsafe', route: 'primary' },
+    tags: ['activity'],
     params: z.object({ path: z.string(), parents: z.boolean().default(false) }),
     result: z.object({}),
   },
   ...ArchiveMethods,
   'file.rename': {
+    policy: { rights: 'file', retry: 'unsafe', route: 'primary' },
+    tags: ['activity'],
     params: z.object({
       from: z.string(),
       to: z.string(),
@@ -661,6 +745,8 @@ export const ContainerMethods = {
     result: z.object({}),
   },
   'file.remove': {
+    policy: { rights: 'file', retry: 'unsafe', route: 'primary' },
+    tags: ['activity'],
     params: z.object({
       path: z.string(),
       recursive: z.boolean().default(false),
@@ -668,7 +754,7 @@ export const ContainerMethods = {
     }),
     result: z.object({}),
   },
-} as const;
+} as const satisfies ContainerContracts;
 export type ContainerMethod = keyof typeof ContainerMethods;
 
 /** What a container asks of its agent over the same socket. */

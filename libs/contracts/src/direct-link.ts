@@ -20,22 +20,3 @@ export const LINK_PING = 'link.ping';
 export const LINK_PING_EVERY_MS = 5_000;
 /** Either end closes a link that has been silent for this long. */
 export const LINK_SILENCE_MS = 30_000;
-
-/** A container serves no other method on a direct link. */
-export const LINK_METHODS = [
-  'application.start',
-  'archive.beginExport',
-  'archive.beginImport',
-  'archive.commitImport',
-  'archive.endExport',
-  'archive.read',
-  'archive.write',
-  'console.input',
-  'file.read',
-  'file.write',
-  'port.write',
-  'stream.close',
-  'stream.open',
-  'stream.read',
-  'stream.write',
-] as const;

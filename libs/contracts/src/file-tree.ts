@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { DrvsError } from './errors.js';
 import { msg } from './localizable/index.js';
+import type { ContainerContracts } from './method-contract.js';
 
 /** A batch is applied in one turn of the container's event loop, which this keeps short. */
 export const MAX_BATCH_ENTRIES = 500;
@@ -89,8 +90,10 @@ export const fileChanged = (path: string): DrvsError =>
   });
 
 export const FileTreeMethods = {
-  /** (home) What is below a directory, depth first and sorted by name. Links are not followed. */
+  /** What is below a directory, depth first and sorted by name. Links are not followed. */
   'file.readTree': {
+    policy: { rights: 'file', retry: 'safe', route: 'primary' },
+    tags: ['activity', 'keepsFiles', 'returnsBody'],
     params: z.object({
       path: z.string(),
       after: RelativePath.nullable().default(null),
@@ -99,9 +102,11 @@ export const FileTreeMethods = {
     /** `changed`, in a storage pool: the files with a later inode change time, which no guest can set. */
     result: TreePage.extend({ changed: z.array(RelativePath).optional() }),
   },
-  /** (home) Creates or replaces entries below a directory. Idempotent. Only with personal accounts is a link to a file followed. */
+  /** Creates or replaces entries below a directory. Idempotent. Only with personal accounts is a link to a file followed. */
   'file.writeTree': {
+    policy: { rights: 'file', retry: 'safe', route: 'primary' },
+    tags: ['activity', 'storesBody'],
     params: TreeBatch.extend({ path: z.string(), modes: ModeRule.optional() }),
     result: z.object({}),
   },
-} as const;
+} as const satisfies ContainerContracts;

@@ -49,7 +49,11 @@ const Done = z.object({});
 /** API to agent. An image's bytes are in the pool under its id, and are shared with other images of the same digest. */
 export const ImageMethods = {
   /** Writes the body into the upload, on this node's own disk. */
-  'image.upload': { params: z.object({ id, offset: z.int().min(0) }), result: Done },
+  'image.upload': {
+    tags: ['routine'],
+    params: z.object({ id, offset: z.int().min(0) }),
+    result: Done,
+  },
   /** Stores an image in the pool. Chunks `{ line }` are its log. */
   'image.create': {
     params: z.object({
@@ -68,7 +72,11 @@ export const ImageMethods = {
     result: z.object({ missing: z.array(ImageDigest) }),
   },
   /** The bodies of its chunks are the stored archive. It fails at the end if that is damaged. */
-  'image.read': { params: z.object({ digest: ImageDigest }), result: Done },
+  'image.read': {
+    tags: ['routine'],
+    params: z.object({ digest: ImageDigest }),
+    result: Done,
+  },
   /** Stores an upload that `image.read` gave, if it has this digest, as the image `id`. */
   'image.restore': { params: z.object({ upload: id, id, digest: ImageDigest }), result: Done },
 } as const;

@@ -22,6 +22,8 @@ export * from './linux-checkpoint.js';
 export * from './linux-cpu.js';
 export * from './local-power.js';
 export * from './localizable/index.js';
+export * from './method-contract.js';
+export * from './method-lookup.js';
 export * from './migration-preview.js';
 export * from './node-check.js';
 export * from './people.js';

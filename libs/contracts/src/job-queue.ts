@@ -1,5 +1,6 @@
 /** The job queue of a DRVM, as its primary serves it. (jobs.ts is about the work that the API gives to agents.) */
 import { z } from 'zod';
+import type { ContainerContracts } from './method-contract.js';
 
 export const MAX_JOB_SCRIPT_BYTES = 512 * 1024;
 
@@ -149,20 +150,44 @@ const OfJob = z.object({ job: z.string().max(4_096) });
 
 export const JobMethods = {
   'job.submit': {
+    policy: { rights: 'account', retry: 'with-key', route: 'primary', feature: 'slurmJobs' },
     params: SubmitJob.extend({ user: z.string(), personId: z.string().optional() }),
     result: JobRow,
   },
   /** Newest first, below the number `before`. */
   'job.list': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['routine'],
     params: JobFilter.extend({ before: z.int().nullable(), limit: z.int().min(1) }),
     result: z.array(JobRow),
   },
-  'job.show': { params: OfJob, result: JobRow },
-  'job.output': { params: OfJob.extend({ stream: JobStream }), result: JobOutput },
-  'job.control': { params: OfJob.extend({ action: JobAction, user: z.string() }), result: JobRow },
-  'job.usage': { params: z.object({}), result: z.array(JobUsage) },
+  'job.show': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    params: OfJob,
+    result: JobRow,
+  },
+  'job.output': {
+    policy: { rights: 'person', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['routine'],
+    params: OfJob.extend({ stream: JobStream }),
+    result: JobOutput,
+  },
+  'job.control': {
+    policy: { rights: 'person', retry: 'unsafe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['controlOnly'],
+    params: OfJob.extend({ action: JobAction, user: z.string() }),
+    result: JobRow,
+  },
+  'job.usage': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['routine'],
+    params: z.object({}),
+    result: z.array(JobUsage),
+  },
   /** The waiting jobs that fit the DRVM now, and would not once `node` has left it and the others have grown by `gains`. */
   'job.listUnfit': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['routine'],
     params: z.object({
       node: z.string(),
       gains: z.array(z.object({ node: z.string(), cpuMilli: z.number(), memoryMiB: z.number() })),
@@ -170,7 +195,15 @@ export const JobMethods = {
     result: z.array(UnfitJob),
   },
   /** Requeues the running jobs that have a task on the node, and may be requeued. Returns their numbers. */
-  'job.requeueOn': { params: z.object({ node: z.string() }), result: z.array(z.int()) },
+  'job.requeueOn': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    params: z.object({ node: z.string() }),
+    result: z.array(z.int()),
+  },
   /** No job starts for this long from now, so that the room made for moving jobs stays free. */
-  'job.pause': { params: z.object({ durationMs: z.int().min(0).max(60_000) }), result: z.object({}) },
-} as const;
+  'job.pause': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    params: z.object({ durationMs: z.int().min(0).max(60_000) }),
+    result: z.object({}),
+  },
+} as const satisfies ContainerContracts;

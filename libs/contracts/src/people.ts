@@ -1,5 +1,6 @@
 /** Personal accounts in a `linux` DRVM (docs/internals/people.md). */
 import { z } from 'zod';
+import type { ContainerContracts } from './method-contract.js';
 import { DiskLimitMiB } from './personal-disk.js';
 
 export const AccountMode = z.enum(['shared', 'personal', 'site']);
@@ -102,22 +103,30 @@ export const HomeConversion = {
 } as const;
 
 export const PeopleMethods = {
-  'account.list': { params: z.object({}), result: z.array(MeasuredAccount) },
+  'account.list': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary' },
+    tags: ['routine'],
+    params: z.object({}),
+    result: z.array(MeasuredAccount),
+  },
   'account.limitDisk': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary' },
     params: z.object({ name: z.string(), limitMiB: DiskLimitMiB.nullable() }),
     result: MeasuredAccount,
   },
   /** Gives an account to another person, or retires it if `personId` is null. */
   'account.reassign': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'primary' },
     params: z.object({ name: z.string(), personId: z.string().nullable() }),
     result: MeasuredAccount,
   },
   /** Fails unless the asker may act on the task. For what the API then does on its own. */
   'process.authorize': {
+    policy: { rights: 'task', retry: 'safe', route: 'primary' },
     params: z.object({ pid: z.int(), action: z.string().max(100) }),
     result: z.object({}),
   },
-} as const;
+} as const satisfies ContainerContracts;
 
 /** Of a limit that people share, one person may hold four fifths of what the others leave. */
 export const personalShare = (capacity: number, heldByOthers = 0): number =>

@@ -1,5 +1,6 @@
 /** TCP connections into the tasks of a DRVM. */
 import { z } from 'zod';
+import type { ContainerContracts } from './method-contract.js';
 
 /** A client of the WebSocket sends at most this many bytes that the API has not acknowledged, and so does the API. */
 export const PORT_FORWARD_WINDOW_BYTES = 1024 * 1024;
@@ -10,10 +11,12 @@ const Connection = z.uuid();
 
 export const PortMethods = {
   /**
-   * (home) Connects to a port in task `pid`, or in any task that listens on it. Chunks: `PortChunk`, with the task's
+   * Connects to a port in task `pid`, or in any task that listens on it. Chunks: `PortChunk`, with the task's
    * bytes. It returns when the connection has closed in good order; cancelling it closes the connection.
    */
   'port.connect': {
+    policy: { rights: 'account', retry: 'unsafe', route: 'primary', feature: 'portForwarding' },
+    tags: ['entersGuest', 'waits'],
     params: z.object({
       connection: Connection,
       port: Port,
@@ -25,12 +28,15 @@ export const PortMethods = {
     }),
     result: z.object({}),
   },
-  /** (home) Sends the body, and returns when the task has room for more. One call at a time for a connection. */
+  /** Sends the body, and returns when the task has room for more. One call at a time for a connection. */
   'port.write': {
+    // Only the caller that opened the connection knows its random name.
+    policy: { rights: 'api', retry: 'unsafe', route: 'blocks', feature: 'portForwarding' },
+    tags: ['activity', 'routine', 'waits'],
     params: z.object({ connection: Connection, isEnd: z.boolean().default(false) }),
     result: z.object({}),
   },
-} as const;
+} as const satisfies ContainerContracts;
 
 /** The first chunk names the task, and the last one is the end of its stream. */
 export const PortChunk = z.object({ pid: z.int().optional(), isEnd: z.boolean().optional() });

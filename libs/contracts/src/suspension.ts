@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { ContainerContracts } from './method-contract.js';
 
 /** A task that a suspension at shutdown could not save. */
 export const UnsavedTask = z.object({
@@ -23,10 +24,12 @@ export type SuspendResult = z.infer<typeof SuspendResult>;
 
 export const SuspendMethods = {
   /**
-   * (home) Saves all programs at one instant. They run no more, and all containers must be stopped next. After an error,
+   * Saves all programs at one instant. They run no more, and all containers must be stopped next. After an error,
    * they all run on. Concurrent and repeated calls get the same result.
    */
   'system.suspend': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'primary', feature: 'suspension' },
+    tags: ['waits'],
     params: z.object({
       timeoutMs: z.number().positive(),
       /** Writes no image if no program runs. */
@@ -39,7 +42,7 @@ export const SuspendMethods = {
     }),
     result: SuspendResult,
   },
-} as const;
+} as const satisfies ContainerContracts;
 export type SuspendParams = z.infer<(typeof SuspendMethods)['system.suspend']['params']>;
 
 /** Why the primary cannot resume its image at present. It keeps the image and tries again. */

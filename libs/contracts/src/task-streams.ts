@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { ApplicationName } from './applications.js';
+import type { ContainerContracts } from './method-contract.js';
 
 const Stream = z.object({ stream: z.uuid() });
 const Position = Stream.extend({ offset: z.int().min(0) });
@@ -38,13 +39,23 @@ export const STREAM_ABANDONED_MS = 180_000;
 
 export const StreamMethods = {
   'stream.open': {
+    policy: { rights: 'account', retry: 'safe', route: 'link', feature: 'logins' },
+    tags: ['entersGuest', 'gateway', 'waits'],
     params: Stream.extend({ target: StreamTarget }),
     result: z.object({ pid: z.int().optional() }),
   },
   /** Acknowledges the bytes before `offset`. The body has the next ones, or none after some seconds. */
-  'stream.read': { params: Position, result: z.object({ isEnd: z.boolean() }) },
+  'stream.read': {
+    // Only the caller that opened the stream knows its random name.
+    policy: { rights: 'api', retry: 'safe', route: 'blocks', feature: 'logins' },
+    tags: ['gateway', 'returnsBody', 'routine', 'waits'],
+    params: Position,
+    result: z.object({ isEnd: z.boolean() }),
+  },
   /** Takes what fits of the body within some seconds. `isEnd` holds once all of it is taken. */
   'stream.write': {
+    policy: { rights: 'api', retry: 'safe', route: 'blocks', feature: 'logins' },
+    tags: ['gateway', 'routine', 'waits'],
     params: Position.extend({
       isEnd: z.boolean(),
       /** Counts an upload of this size against the disk limit first, and fails if it does not fit. */
@@ -53,15 +64,26 @@ export const StreamMethods = {
     /** With `isClosed`, the task has closed the connection, and the bytes were discarded. */
     result: z.object({ nextOffset: z.int(), isClosed: z.boolean().optional() }),
   },
-  'stream.close': { params: Stream, result: z.object({}) },
+  'stream.close': {
+    policy: { rights: 'api', retry: 'safe', route: 'link', feature: 'logins' },
+    tags: ['gateway'],
+    params: Stream,
+    result: z.object({}),
+  },
   /** Starts the person's instance unless it runs, and waits some seconds for it to listen. Call it again until it is `ready`. */
   'application.start': {
+    policy: { rights: 'account', retry: 'safe', route: 'link', feature: 'logins' },
+    tags: ['entersGuest', 'gateway', 'waits'],
     params: z.object({ name: ApplicationName, user: Person }),
     result: z.object({ state: z.enum(['installing', 'launching', 'ready']) }),
   },
   /** Stops the person's instance. With `orAll`, a person who has none stops everybody's. */
-  'application.stop': { params: Instance.extend({ orAll: z.boolean().optional() }), result: z.object({}) },
-} as const;
+  'application.stop': {
+    policy: { rights: 'person', retry: 'unsafe', route: 'primary', feature: 'logins' },
+    params: Instance.extend({ orAll: z.boolean().optional() }),
+    result: z.object({}),
+  },
+} as const satisfies ContainerContracts;
 
 /** A frame is a type (1 byte), the body's length (3) and the body. libs/dvos/native/login.h is the other side. */
 export const LoginFrame = {

@@ -5,6 +5,7 @@ import { DrvsError } from './errors.js';
 import { GuestHardware, UserData } from './guest-hardware.js';
 import { TASK_HEADROOM_MIB } from './linux.js';
 import { msg } from './localizable/index.js';
+import type { ContainerContracts } from './method-contract.js';
 import { DVOS_MEMORY_MIB } from './resources.js';
 
 export const MAX_GUESTS = 16;
@@ -183,30 +184,57 @@ export type CopyOfGuest = z.infer<typeof CopyOfGuest>;
 export const GuestMethods = {
   /** As `port.connect`, to the VNC server of the guest's screen. `port.write` carries the input. */
   'guest.connectScreen': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'primary', feature: 'guests' },
+    tags: ['waits'],
     params: z.object({ guest: z.string().max(100), connection: z.uuid() }),
     result: z.object({}),
   },
   /** Copies the guest's disk within the pool. Call it again until the copy is ready. */
-  'guest.copyDisk': { params: CopyOfGuest, result: DiskCopy },
+  'guest.copyDisk': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'guests' },
+    tags: ['waits'],
+    params: CopyOfGuest,
+    result: DiskCopy,
+  },
   /** Gives the running guests their parts of this total. */
   'guest.growDisks': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'primary', feature: 'guests' },
     params: z.object({ diskGiB: z.int() }),
     result: z.object({ warnings: z.array(z.string()) }),
   },
-  'guest.list': { params: z.object({}), result: z.array(GuestRow) },
+  'guest.list': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'guests' },
+    tags: ['routine', 'whileStopping'],
+    params: z.object({}),
+    result: z.array(GuestRow),
+  },
   'guest.control': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'primary', feature: 'guests' },
+    tags: ['changesGuest'],
     params: z.object({ guest: z.string().max(100), action: GuestAction, force: z.boolean().optional() }),
     result: GuestRow,
   },
   /** Makes the stop of the DRVM, which is under way or about to begin, cut the power of its guests. */
-  'guest.skipShutdown': { params: z.object({}), result: z.object({}) },
-  'guest.listSnapshots': { params: z.object({}), result: z.array(z.string()) },
+  'guest.skipShutdown': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'primary', feature: 'guests' },
+    tags: ['whileStopping'],
+    params: z.object({}),
+    result: z.object({}),
+  },
+  'guest.listSnapshots': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'guests' },
+    tags: ['routine'],
+    params: z.object({}),
+    result: z.array(z.string()),
+  },
   /** Of the disks of all guests. `restore` restarts them. */
   'guest.snapshot': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'primary', feature: 'guests' },
+    tags: ['changesGuest'],
     params: z.object({ name: z.string().max(255), action: z.enum(['create', 'restore', 'delete']) }),
     result: z.object({ warnings: z.array(z.string()).optional() }),
   },
-} as const;
+} as const satisfies ContainerContracts;
 
 /** The methods of `pool.callFiles` for a `vm` DRVM. Their parameters also have the fields of `PoolDisksOwner`. */
 export const PoolDiskMethods = {

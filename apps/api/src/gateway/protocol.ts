@@ -3,7 +3,7 @@
  * fields may be added here, and none removed.
  */
 
-import { Asker, LinkTicket, StartProgressView } from '@drvs/contracts';
+import { Asker, LinkTicket, methodsTagged, StartProgressView } from '@drvs/contracts';
 import { z } from 'zod';
 
 export const GATEWAY_CHANNEL_PATH = '/gateway/v1/channel';
@@ -77,7 +77,7 @@ export const GatewayMethods = {
   /** For a primary without a direct link. */
   'session.call': {
     params: Session.extend({
-      method: z.enum(['application.start', 'stream.open', 'stream.read', 'stream.write', 'stream.close']),
+      method: z.enum(methodsTagged('gateway')),
       params: z.unknown(),
     }),
     result: z.unknown(),

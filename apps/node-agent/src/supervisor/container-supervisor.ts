@@ -6,6 +6,7 @@ import {
   type ContainerState,
   containerName,
   DrvsError,
+  hasTag,
   type RpcContext,
   type SuspendParams,
   type SuspendResult,
@@ -24,9 +25,6 @@ import type { DrvmStore, Place } from './drvm-store.js';
 import { keyOf, newestKey } from './key-ring.js';
 import type { SupervisorSettings } from './settings.js';
 import { SpecUpdates } from './spec-updates.js';
-
-/** Guests may take minutes to shut down. Users can watch that, and cut it short. */
-const SERVED_WHILE_ENDING: readonly ContainerMethod[] = ['guest.list', 'guest.skipShutdown'];
 
 /**
  * The requests for one DRVM's container on this node. While the container is wanted, a ContainerWatch owns its process.
@@ -243,7 +241,7 @@ export class ContainerSupervisor {
 
   /** Forwards a call, with body, chunks and cancellation in both directions. The caller sets the time limit. */
   async call(method: ContainerMethod, params: unknown, context: RpcContext): Promise<unknown> {
-    const ending = SERVED_WHILE_ENDING.includes(method) ? this.#ending : null;
+    const ending = hasTag(method, 'whileStopping') ? this.#ending : null;
     const link = (this.#watch.running ?? ending ?? (await this.#watch.adopted()))?.link;
     if (!link || link.peer.isClosed) {
       throw new DrvsError(

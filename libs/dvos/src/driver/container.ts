@@ -5,13 +5,13 @@ import {
   type ContainerSpec,
   capabilitiesOf,
   DrvsError,
+  hasTag,
   type RpcCallOptions,
   type RpcContext,
   type RpcReply,
 } from '@drvs/contracts';
 import type { Transport } from '@drvs/drvmm-core';
 import type { z } from 'zod';
-import { WAITING_METHODS } from './forwarded-call.js';
 import { type DrvmMethod, type Params, parseParameters, type Reply } from './methods.js';
 
 const MIB = 1_048_576;
@@ -87,7 +87,7 @@ export async function callContainer(
     }
     default: {
       const response = container.request(method, parseParameters(method, params), context);
-      if (WAITING_METHODS.has(method)) return response;
+      if (hasTag(method, 'waits')) return response;
       countRequests(container, 1);
       return response.finally(() => countRequests(container, -1));
     }

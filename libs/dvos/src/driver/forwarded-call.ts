@@ -1,62 +1,13 @@
 /** Calls about a whole DRVM, which are made to any of its containers and served by the primary. */
-import { type ContainerMethod, DrvsError, HomePlace, msg, type RpcContext } from '@drvs/contracts';
-
-/** These wait for processes, and may take forever: a switchover does not wait for them, and they are retried. */
-export const WAITING_METHODS: ReadonlySet<ContainerMethod> = new Set([
-  'process.wait',
-  'process.awaitInputRoom',
-  'process.output',
-  'console.attach',
-  'guest.connectScreen',
-  'guest.copyDisk',
-  'port.connect',
-  'port.write',
-  'stream.open',
-  'stream.read',
-  'stream.write',
-  'application.start',
-  'home.move',
-  'system.suspend',
-]);
-/** Doing these a second time does no harm: they are retried when the former primary is gone before it responded. */
-const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
-  'process.wait',
-  'process.output',
-  'console.attach',
-  'process.acknowledge',
-  'process.input',
-  'process.awaitInputRoom',
-  'process.detach',
-  'console.list',
-  'console.resize',
-  'process.list',
-  'process.listEnded',
-  'process.migrate',
-  'home.move',
-  'device.move',
-  'memory.answer',
-  'pool.usage',
-  'account.list',
-  'account.limitDisk',
-  'process.authorize',
-  'task.checkMoves',
-  'guest.copyDisk',
-  'guest.list',
-  'guest.listSnapshots',
-  'job.list',
-  'job.show',
-  'job.output',
-  'job.usage',
-  'job.pause',
-  'job.requeueOn',
-  'job.listUnfit',
-  'file.read',
-  'file.stat',
-  'file.list',
-  'file.write',
-  'file.readTree',
-  'file.writeTree',
-]);
+import {
+  type ContainerMethod,
+  DrvsError,
+  HomePlace,
+  isRepeatable,
+  msg,
+  policyOf,
+  type RpcContext,
+} from '@drvs/contracts';
 
 /** There is no link to the primary: the call was not made. */
 export class PrimaryUnreachable extends DrvsError {
@@ -67,23 +18,21 @@ export class PrimaryUnreachable extends DrvsError {
   }
 }
 
-/** Their chunks have offsets. */
-const STREAMING_METHODS: ReadonlySet<ContainerMethod> = new Set(['process.output', 'console.attach']);
-
 /** A call to the primary across its retries: output continues where it was. */
 export class ForwardedCall {
   params: unknown;
   readonly context: RpcContext;
   /** Doing it a second time does no harm. */
   readonly isRepeatable: boolean;
+  readonly #resumes: boolean;
   #lost = 0;
 
   constructor(method: ContainerMethod, params: unknown, context: RpcContext) {
-    const { requestKey } = params as { requestKey?: string };
-    this.isRepeatable = REPEATABLE_METHODS.has(method) || requestKey !== undefined;
+    this.isRepeatable = isRepeatable(method, params);
+    this.#resumes = policyOf(method).retry === 'resume';
     this.params = params;
     this.context = context;
-    if (!STREAMING_METHODS.has(method)) return;
+    if (!this.#resumes) return;
     this.context = {
       method,
       body: context.body,
@@ -100,7 +49,7 @@ export class ForwardedCall {
 
   /** The last attempt's response does not count what was lost before it. */
   finalResponse(response: unknown): unknown {
-    if (!STREAMING_METHODS.has(this.context.method as ContainerMethod)) return response;
+    if (!this.#resumes) return response;
     const { nextOffset } = response as { nextOffset?: number };
     const lostAtEnd = nextOffset === undefined ? 0 : nextOffset - (this.params as { offset: number }).offset;
     return { ...(response as object), lost: this.#lost + lostAtEnd };

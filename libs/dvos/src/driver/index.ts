@@ -15,7 +15,6 @@ export {
   PrimaryUnreachable,
   redirectTargetOf,
   redirectTo,
-  WAITING_METHODS,
 } from './forwarded-call.js';
 export { checkImport, requireFreeBytes } from './import-check.js';
 export {

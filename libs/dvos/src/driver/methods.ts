@@ -9,7 +9,11 @@ import {
   DrvsError,
   type DvosFeature,
   type DvosKind,
+  isContainerMethod,
+  type MethodWith,
+  methodsWhere,
   msg,
+  policyOf,
   type RpcContext,
   type RpcPeer,
   requireFeature,
@@ -19,7 +23,7 @@ import {
 import type { z } from 'zod';
 
 /** All but the lifecycle of a single container. */
-export type DrvmMethod = Exclude<ContainerMethod, `container.${string}`>;
+export type DrvmMethod = Exclude<ContainerMethod, MethodWith<{ route: 'container' }>>;
 
 export type Params<M extends ContainerMethod> = z.output<(typeof ContainerMethods)[M]['params']>;
 type Result<M extends ContainerMethod> = z.input<(typeof ContainerMethods)[M]['result']>;
@@ -31,51 +35,18 @@ type Group<Names extends string> = {
 
 export type ProcessMethods =
   Group<`process.${'start' | 'list' | 'listEnded' | 'kill' | 'wait' | 'output' | 'acknowledge' | 'detach'}`>;
-export type FileMethods = Group<`file.${string}`>;
+export type FileMethods = Group<MethodWith<{ rights: 'file' }>>;
 export type ArchiveMethods = Group<`archive.${string}`>;
 export type PrimaryMethods = Group<'home.move'>;
 
 /** The groups that a kind implements if it declares the capability of that name. */
-export interface OptionalMethods {
-  streamedInput: Group<'process.input' | 'process.awaitInputRoom'>;
-  migration: Group<'process.migrate'>;
-  consoles: Group<`console.${string}`>;
-  deviceMoves: Group<'device.move'>;
-  portForwarding: Group<`port.${string}`>;
-  pooledFiles: Group<'pool.usage'>;
-  suspension: Group<'system.suspend'>;
-  guests: Group<`guest.${string}`>;
-  slurmJobs: Group<`job.${string}`>;
-  logins: Group<`${'stream' | 'application'}.${string}`>;
-}
+export type OptionalMethods = { [F in DvosFeature]: Group<MethodWith<{ feature: F }>> };
 
 export type DrvmMethods = ProcessMethods &
   FileMethods &
   ArchiveMethods &
   PrimaryMethods &
   Partial<Group<DrvmMethod>>;
-
-const FEATURE_OF: Partial<Record<DrvmMethod, DvosFeature & keyof OptionalMethods>> = {
-  'process.input': 'streamedInput',
-  'process.awaitInputRoom': 'streamedInput',
-  'process.migrate': 'migration',
-  'console.open': 'consoles',
-  'console.list': 'consoles',
-  'console.attach': 'consoles',
-  'console.input': 'consoles',
-  'console.resize': 'consoles',
-  'console.close': 'consoles',
-  'device.move': 'deviceMoves',
-  'port.connect': 'portForwarding',
-  'port.write': 'portForwarding',
-  'system.suspend': 'suspension',
-  'stream.open': 'logins',
-  'stream.read': 'logins',
-  'stream.write': 'logins',
-  'stream.close': 'logins',
-  'application.start': 'logins',
-  'application.stop': 'logins',
-};
 
 /** @throws DrvsError StateConflict when the kind lacks the method's capability */
 export function invoke<M extends DrvmMethod>(
@@ -89,7 +60,7 @@ export function invoke<M extends DrvmMethod>(
     | ((params: Params<M>, context: RpcContext) => Reply<M> | Promise<Reply<M>>)
     | undefined;
   if (handler !== undefined) return handler(params, context);
-  const feature = method.startsWith('job.') ? 'slurmJobs' : FEATURE_OF[method];
+  const { feature } = policyOf(method);
   if (feature !== undefined) requireFeature(kind, feature);
   throw new DrvsError('Internal', `the ${kind} driver does not implement ${method}`);
 }
@@ -115,17 +86,16 @@ export function serveForwarded(
   peer: RpcPeer,
   serve: <M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext) => Promise<Reply<M>>,
 ): void {
-  for (const method of Object.keys(ContainerMethods) as DrvmMethod[]) {
-    if (method.startsWith('container.')) continue;
+  for (const method of methodsWhere(({ route }) => route !== 'container') as DrvmMethod[]) {
     peer.handle(method, (params, context) => serve(method, parseParameters(method, params), context));
   }
 }
 
 /** @throws DrvsError InvalidInput */
 export function parseParameters<M extends ContainerMethod>(method: M, params: unknown): Params<M> {
-  const shape = ContainerMethods[method];
-  if (shape === undefined) throw new DrvsError('NotFound', msg`a container has no method ${String(method)}`);
-  const parsed = (shape.params as z.ZodType).safeParse(params ?? {});
+  if (!isContainerMethod(method))
+    throw new DrvsError('NotFound', msg`a container has no method ${String(method)}`);
+  const parsed = (ContainerMethods[method].params as z.ZodType).safeParse(params ?? {});
   const asker = askerOf(params);
   if (parsed.success) return (asker ? { ...(parsed.data as object), asker } : parsed.data) as Params<M>;
   const [issue] = parsed.error.issues;

@@ -1,5 +1,5 @@
 /** What the kinds that can be suspended have in common: which requests an image survives, and their messages. */
-import { DrvsError, msg, type ResumeRefusal } from '@drvs/contracts';
+import { DrvsError, hasTag, msg, type ResumeRefusal } from '@drvs/contracts';
 import type { DrvmMethod } from './methods.js';
 
 /** Nodes do not all boot at once. The programs of one that is still absent then resume on the others. */
@@ -7,22 +7,6 @@ export const AWAIT_NODES_MS = 30_000;
 export const RESUME_RETRY_MS = 5_000;
 export const RESUMING = 'its programs are being resumed';
 export const RESTORED = 'its files are being restored from a backup';
-
-/** They change no file. */
-const READING: ReadonlySet<DrvmMethod> = new Set([
-  'file.read',
-  'file.readTree',
-  'file.stat',
-  'file.list',
-  'archive.beginExport',
-  'archive.read',
-  'archive.endExport',
-  'archive.checkImport',
-  'pool.usage',
-  'home.move',
-]);
-/** Drains and backups ask these, and see no processes. */
-const LISTING: ReadonlySet<DrvmMethod> = new Set(['process.list', 'process.listEnded', 'console.list']);
 
 export const suspendedError = (drvm: string): DrvsError =>
   new DrvsError('StateConflict', msg`${drvm} is suspended`, {
@@ -40,7 +24,7 @@ export function discardsImage(
   isStorageOnly: boolean,
   refusal: ResumeRefusal | null,
 ): boolean {
-  if (READING.has(method)) return false;
+  if (hasTag(method, 'keepsFiles')) return false;
   if (!isStorageOnly) {
     if (refusal !== null)
       throw new DrvsError(refusal.code as DrvsError['code'], refusal.message, { hint: refusal.hint });
@@ -48,7 +32,7 @@ export function discardsImage(
       hint: 'Try again in a moment.',
     });
   }
-  if (LISTING.has(method)) return false;
+  if (hasTag(method, 'listsTasks')) return false;
   if (method === 'archive.beginImport') return true;
   throw suspendedError(drvm);
 }

@@ -1,13 +1,8 @@
 /** Routes requests about the whole DRVM to the primary, and retries them while that moves. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, type RpcContext } from '@drvs/contracts';
+import { DrvsError, hasTag, policyOf, type RpcContext } from '@drvs/contracts';
 import type { Transport } from '@drvs/drvmm-core';
-import {
-  ForwardedCall,
-  PrimaryUnreachable,
-  redirectTargetOf,
-  WAITING_METHODS,
-} from '../driver/forwarded-call.js';
+import { ForwardedCall, PrimaryUnreachable, redirectTargetOf } from '../driver/forwarded-call.js';
 import { askerOf, type DrvmMethod, forward, invoke, type Params, type Reply } from '../driver/methods.js';
 import { OpenRequests } from './people/open-requests.js';
 import type { Role } from './role.js';
@@ -16,12 +11,6 @@ import type { Slice } from './slice/slice.js';
 
 const MAX_ATTEMPTS = 100;
 const RETRY_MS = 100;
-const CHANGING_FILES: ReadonlySet<DrvmMethod> = new Set([
-  'file.write',
-  'file.writeTree',
-  'file.rename',
-  'file.remove',
-]);
 
 export class Requests {
   readonly #open = new OpenRequests();
@@ -83,9 +72,10 @@ export class Requests {
     const methods = { ...primary.methods, 'home.move': ({ to }: Params<'home.move'>) => role.move(to) };
     const { spec, outsideFreeze, track, people } = primary.system.parts;
     const work = async (): Promise<Reply<M>> => invoke(spec().dvos, methods, method, params, context);
-    const begin = (): Promise<Reply<M>> => (CHANGING_FILES.has(method) ? outsideFreeze(work) : work());
+    const changesFiles = policyOf(method).rights === 'file' && !hasTag(method, 'keepsFiles');
+    const begin = (): Promise<Reply<M>> => (changesFiles ? outsideFreeze(work) : work());
     const asker = people.table && askerOf(params);
     const reply = asker ? this.#open.run(asker.id, begin) : begin();
-    return WAITING_METHODS.has(method) ? reply : track(reply);
+    return hasTag(method, 'waits') ? reply : track(reply);
   }
 }

@@ -7,6 +7,7 @@ import {
   DrvsError,
   describeCall,
   HEARTBEAT_MS,
+  hasTag,
   msg,
   type RpcCallOptions,
   RpcPeer,
@@ -67,15 +68,6 @@ export class AgentCalls {
   }
 }
 
-const CHANGES_CONTAINER: ReadonlySet<AgentMethod> = new Set([
-  'drvm.prepare',
-  'drvm.rekey',
-  'drvm.start',
-  'drvm.update',
-  'drvm.stop',
-  'drvm.suspend',
-]);
-
 const log = new Logger('AgentCalls');
 
 /** One agent that is connected to this process. */
@@ -90,7 +82,7 @@ export class AgentLink extends AgentCalls {
     guard?: (drvmId: string) => Promise<void>,
   ) {
     super(nodeId, nodeName, async (method, params, options) => {
-      if (CHANGES_CONTAINER.has(method)) await guard?.((params as { drvmId: string }).drvmId);
+      if (hasTag(method, 'changesContainer')) await guard?.((params as { drvmId: string }).drvmId);
       const { requestId } = options;
       const { level, ...call } = describeCall(method, params, requestId);
       log[level === 'info' ? 'log' : level]({ msg: 'calling the agent', requestId, node: nodeName, ...call });

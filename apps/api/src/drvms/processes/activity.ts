@@ -1,25 +1,9 @@
-import type { ContainerMethod } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { Database } from '../../platform/database/database.js';
 import { leaseRepository } from '../state/lease.repository.js';
 
 /** Well below the shortest idle time of a lease. */
 const RECORD_EVERY_MS = 2_000;
-
-/** Calls that show that a person is there. */
-export const ACTIVE_METHODS: ReadonlySet<ContainerMethod> = new Set([
-  'console.open',
-  'console.input',
-  'process.start',
-  'process.input',
-  'file.read',
-  'file.readTree',
-  'file.write',
-  'file.writeTree',
-  'file.rename',
-  'file.remove',
-  'port.write',
-]);
 
 /** A DRVM is not idle while somebody uses it, however little CPU that takes. */
 @Injectable()

@@ -1,4 +1,4 @@
-import { type ContainerMethod, DrvsError, type RpcCallOptions } from '@drvs/contracts';
+import { type ContainerMethod, DrvsError, isRepeatable, type RpcCallOptions } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { AgentCalls, ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
@@ -7,15 +7,6 @@ import type { DrvmRow } from '../state/drvm-view.js';
 
 /** A former primary forwards calls, and no failover is this quick. */
 const ROUTE_KEPT_MS = 1_000;
-/** A transfer makes one for each block. */
-export const BLOCK_METHODS: ReadonlySet<ContainerMethod> = new Set([
-  'file.read',
-  'file.write',
-  'console.input',
-  'port.write',
-  'stream.read',
-  'stream.write',
-]);
 
 interface Route {
   agent: Promise<AgentCalls>;
@@ -49,11 +40,11 @@ export class BlockRoutes {
       return await (await this.#route(drvm)).callContainer(drvm.id, method, params, options);
     } catch (error) {
       this.#routes.set(drvm, null);
-      // The former primary may have left meanwhile. Only the blocks of files and streams name their offsets.
+      // The former primary may have left meanwhile.
       const isStale = ['NodeUnreachable', 'ContainerUnreachable', 'NotFound'].includes(
         DrvsError.from(error).code,
       );
-      if (isStale && /^(file|stream)\./.test(method)) return throughAgent();
+      if (isStale && isRepeatable(method, params)) return throughAgent();
       throw error;
     }
   }

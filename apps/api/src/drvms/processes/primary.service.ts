@@ -5,8 +5,10 @@ import {
   capabilitiesOf,
   DrvsError,
   type ErrorCode,
+  hasTag,
   includesAccess,
   msg,
+  policyOf,
   type RpcCallOptions,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
@@ -20,8 +22,8 @@ import { FirstUse, isUp } from '../lifecycle/first-use.js';
 import { refuseSuspended } from '../lifecycle/suspension.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { askerFor } from '../state/person.js';
-import { ACTIVE_METHODS, Activity } from './activity.js';
-import { BLOCK_METHODS, BlockRoutes } from './block-routes.js';
+import { Activity } from './activity.js';
+import { BlockRoutes } from './block-routes.js';
 import { type FileCall, PoolFiles } from './pool-files.js';
 
 /** A call may wait for a guest to boot or to shut down. */
@@ -105,7 +107,7 @@ export class PrimaryService {
     const offline = this.#offline.get(drvm);
     if (offline) return offline(method, params, options);
     requireUp(drvm);
-    if (ACTIVE_METHODS.has(method)) this.activity.note(drvm.id);
+    if (hasTag(method, 'activity')) this.activity.note(drvm.id);
     const { id, replicas } = drvm;
     const defaults = capabilitiesOf(drvm.dvos).guests && { timeoutMs: GUEST_TIMEOUT_MS };
     // A transfer uses one row for all its calls, and a drain may move the primary between them.
@@ -113,7 +115,7 @@ export class PrimaryService {
       const asker = this.#askers.get(drvm);
       const sent: ContainerParams<M> = asker ? { ...params, asker } : params;
       const all = { ...defaults, ...options };
-      return BLOCK_METHODS.has(method) && capabilitiesOf(drvm.dvos).logins
+      return policyOf(method).route === 'blocks' && capabilitiesOf(drvm.dvos).logins
         ? this.blocks.call(drvm, method, sent, all)
         : this.agents.containerCall(id, 'primary', method, sent, all);
     }

@@ -1,5 +1,5 @@
 /** Who may change a job, or read its output. */
-import { isGoverned } from '@drvs/contracts';
+import { isContainerMethod, isGoverned } from '@drvs/contracts';
 import { JobDeps } from './job-deps.js';
 import { JobError } from './job-error.js';
 import { Job } from './job-record.js';
@@ -18,10 +18,12 @@ export function requireOwnJobs(
   selections: readonly Selection[],
 ): void {
   const person = people.table?.named(user) ?? { name: user };
+  // The verbs of scancel and scontrol, such as `job.hold`, are no methods of their own.
+  const method = isContainerMethod(action) ? action : 'job.control';
   for (const { id, owner } of new Set(selections.map(({ job }) => table.submissionOf(job)))) {
     if (owner && owner.uid !== people.table?.named(user)?.uid && !people.rights.manages(user))
       throw denied(`job ${id} belongs to ${owner.name}`);
-    people.rights.require(person, action, { owner, subject: `job ${id}` });
+    people.rights.require(person, action, { owner, subject: `job ${id}` }, method);
   }
 }
 

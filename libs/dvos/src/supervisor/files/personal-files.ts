@@ -1,9 +1,11 @@
 /** A supervisor's end of the file server that its agent runs for personal accounts (home-server-main.ts). */
 
 import {
-  ContainerMethods,
+  ArchiveMethods as ArchiveContracts,
   HomeMeasurement,
+  hasTag,
   LinuxServices,
+  methodsWhere,
   NOBODY_UID,
   RpcHandler,
   TASK_UID,
@@ -14,8 +16,7 @@ import { ArchiveMethods } from '../../driver/methods.js';
 import { RECOVER } from './home-archives.js';
 import { APPEND, HomeFileMethods } from './home-files.js';
 
-const methodsOf = (prefix: string): string[] =>
-  Object.keys(ContainerMethods).filter((method) => method.startsWith(prefix));
+const FILE_METHODS = [...methodsWhere(({ rights }) => rights === 'file'), APPEND];
 
 export class PersonalFiles {
   readonly methods: ArchiveMethods;
@@ -24,7 +25,7 @@ export class PersonalFiles {
     private readonly agent: CallAgent,
     private readonly hasSiteAccounts: boolean,
   ) {
-    this.methods = this.#forward(methodsOf('archive.'));
+    this.methods = this.#forward(Object.keys(ArchiveContracts));
   }
 
   readonly measure = async (): Promise<HomeMeasurement> =>
@@ -33,10 +34,7 @@ export class PersonalFiles {
   /** @param uid inside a task; undefined for the shared account */
   filesOf(uid: number | undefined): HomeFileMethods {
     const isOfSite = this.hasSiteAccounts && uid !== undefined && uid !== NOBODY_UID;
-    return this.#forward(
-      [...methodsOf('file.'), APPEND],
-      isOfSite ? { siteUid: uid } : { uid: uid ?? TASK_UID },
-    );
+    return this.#forward(FILE_METHODS, isOfSite ? { siteUid: uid } : { uid: uid ?? TASK_UID });
   }
 
   async recover(): Promise<void> {
@@ -56,7 +54,7 @@ export class PersonalFiles {
           { method, params, ...user },
           { body: context.body, signal: context.signal },
         );
-        return method.includes('.read') ? withBody(result, body) : result;
+        return hasTag(method, 'returnsBody') ? withBody(result, body) : result;
       };
     return Object.fromEntries(names.map((method) => [method, handlerOf(method)])) as Methods;
   }

@@ -1,6 +1,6 @@
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
-import { HomeConversion, RpcContext, RpcPeer, withBody } from '@drvs/contracts';
+import { ArchiveMethods, HomeConversion, RpcContext, RpcPeer, withBody } from '@drvs/contracts';
 import { IDLE_MS } from '../files/home-archives.js';
 import type { HomeRequest } from '../files/home-files.js';
 import { peerOver } from '../files/offline-files.js';
@@ -51,7 +51,7 @@ export class HomeServer {
     } finally {
       this.#calls--;
       // A backup or a restore keeps its position between calls.
-      this.#closeAfter(request.method.startsWith('archive.') ? IDLE_MS : IDLE_AFTER_FILES_MS);
+      this.#closeAfter(Object.hasOwn(ArchiveMethods, request.method) ? IDLE_MS : IDLE_AFTER_FILES_MS);
     }
   }
 

@@ -1,4 +1,4 @@
-/** Applies the rights of people to each request of the API. Every method has a rule, so a new one cannot be forgotten. */
+/** Applies the rights of people to each request of the API, by the `rights` that its method declares. */
 
 import { posix } from 'node:path';
 import {
@@ -7,87 +7,22 @@ import {
   capabilitiesOf,
   DrvsError,
   homeOf,
+  MethodRights,
   msg,
   NOBODY_UID,
+  policyOf,
   RpcContext,
   SHARED_FOLDER,
   TASK_UID,
   UploadTarget,
 } from '@drvs/contracts';
-import { askerOf, DrvmMethod } from '../../driver/methods.js';
+import { askerOf } from '../../driver/methods.js';
 import { PERMISSION_DENIED } from '../files/file-errors.js';
 import { Parts } from '../primary/parts.js';
 import { Task } from '../primary/task.js';
 import { PrimaryMethods } from '../primary/task-system.js';
 import { TaskTable } from '../primary/task-table.js';
 import { workOfTask } from './rights.js';
-
-type Rule =
-  /** The API alone decides. */
-  | 'open'
-  /** It acts on the task `pid`. The control plane may too. */
-  | 'task'
-  | 'console'
-  /** It acts as the person: the parameter `user` is theirs. */
-  | 'own'
-  | 'file';
-
-const RULES: Record<Exclude<DrvmMethod, `${'archive' | 'guest'}.${string}`>, Rule> = {
-  'process.list': 'open',
-  'process.listEnded': 'open',
-  'process.wait': 'open',
-  'process.migrate': 'open',
-  'process.start': 'own',
-  'process.authorize': 'task',
-  'process.kill': 'task',
-  'process.output': 'task',
-  'process.acknowledge': 'task',
-  'process.detach': 'task',
-  'process.input': 'task',
-  'process.awaitInputRoom': 'task',
-  'console.open': 'own',
-  'console.list': 'own',
-  'console.attach': 'console',
-  'console.input': 'console',
-  'console.resize': 'console',
-  'console.close': 'console',
-  'port.connect': 'own',
-  'stream.open': 'own',
-  'application.start': 'own',
-  'application.stop': 'own',
-  // Only the caller that has opened a connection or a stream knows its random name.
-  'port.write': 'open',
-  'stream.read': 'open',
-  'stream.write': 'open',
-  'stream.close': 'open',
-  'job.submit': 'own',
-  'job.control': 'own',
-  'job.output': 'own',
-  'job.list': 'open',
-  'job.show': 'open',
-  'job.usage': 'open',
-  'job.pause': 'open',
-  'job.requeueOn': 'open',
-  'job.listUnfit': 'open',
-  'account.list': 'open',
-  'account.limitDisk': 'open',
-  'account.reassign': 'open',
-  'file.write': 'file',
-  'file.read': 'file',
-  'file.readTree': 'file',
-  'file.writeTree': 'file',
-  'file.stat': 'file',
-  'file.list': 'file',
-  'file.makeDirectory': 'file',
-  'file.rename': 'file',
-  'file.remove': 'file',
-  'home.move': 'open',
-  'pool.usage': 'open',
-  'task.checkMoves': 'open',
-  'system.suspend': 'open',
-  'memory.answer': 'open',
-  'device.move': 'open',
-};
 
 interface AnyParams {
   pid?: number;
@@ -111,12 +46,12 @@ interface Person {
 
 export function personalMethods(deps: Deps, methods: PrimaryMethods): PrimaryMethods {
   const guarded = Object.entries(methods as unknown as Record<string, Handler>).map(([method, handler]) => {
-    const rule = RULES[method as keyof typeof RULES] ?? 'open';
     const serve: Handler = (params, context) => {
+      const rule = policyOf(method).rights;
       const asker = askerOf(params);
       const { table, rights } = deps.people;
       if (asker) rights.note(deps.people.nameOf(asker), asker.access);
-      if (table === undefined || rule === 'open') return handler(params, context);
+      if (table === undefined || rule === 'api') return handler(params, context);
       if (asker) return serveFor(deps, asker, { method, rule, handler, params, context });
       if (rule === 'task' || (method === 'port.connect' && params.isPublic)) return handler(params, context);
       throw new DrvsError('NotAllowed', 'the DRVM has personal accounts, and the request names no person', {
@@ -130,7 +65,7 @@ export function personalMethods(deps: Deps, methods: PrimaryMethods): PrimaryMet
 
 interface Call {
   method: string;
-  rule: Rule;
+  rule: MethodRights;
   handler: Handler;
   params: AnyParams;
   context: RpcContext;
@@ -139,8 +74,7 @@ interface Call {
 async function serveFor(deps: Deps, asker: Asker, call: Call): Promise<unknown> {
   const { people, table, nodes } = deps;
   const { method, rule, handler, params, context } = call;
-  const needsAccount =
-    asker.access !== 'view' && (rule === 'own' || rule === 'file') && !READS_ONLY.has(method);
+  const needsAccount = asker.access !== 'view' && (rule === 'account' || rule === 'file');
   const account = needsAccount ? await people.admit(asker, () => nodes.sendSettings()) : people.find(asker);
   const person: Person = account ?? { name: people.nameOf(asker) };
   if (rule === 'file') return serveFile(deps, person, call);
@@ -159,9 +93,6 @@ async function serveFor(deps: Deps, asker: Asker, call: Call): Promise<unknown> 
     ({ pid }) => person.uid !== undefined && table.find(pid)?.record.account?.uid === person.uid,
   );
 }
-
-/** They create no account. */
-const READS_ONLY = new Set(['console.list', 'job.output', 'job.control', 'application.stop']);
 
 const consolesOf = (table: TaskTable, number: number | undefined): Task[] =>
   table.all().filter(({ screen, record }) => screen && record.console?.number === number);

@@ -1,6 +1,6 @@
 /** Who manages the DRVM, and who may act on whose work. */
 
-import { Asker, DrvsError, Localizable, msg, TaskAccount } from '@drvs/contracts';
+import { Asker, DrvsError, hasTag, Localizable, msg, TaskAccount } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { TermOptions } from '../primary/term.js';
 
@@ -9,9 +9,6 @@ const MANAGES_FOR_MS = 60_000;
 /** One entry of the audit stands for the same action on the same subject within this time. */
 const AUDITED_FOR_MS = 60_000;
 const MAX_REMEMBERED_ENTRIES = 1_000;
-
-/** The actions that give no way into a person's files. A site's home is not the DRVM's to manage. */
-const CONTROLS_ONLY = /^(process\.(kill|migrate)|job\.(?!output)\w+)$/;
 
 /** A task, a job or a file. */
 export interface Work {
@@ -36,14 +33,22 @@ export class Rights {
     return this.#managers.get(name)?.hasPassed === false;
   }
 
-  /** A manager may act on the work of others, which is audited. @throws DrvsError NotAllowed */
-  require(by: { name: string; uid?: number }, action: string, { owner, subject }: Work): void {
+  /**
+   * A manager may act on the work of others, which is audited as `action`.
+   * @param method whose rights apply. @throws DrvsError NotAllowed
+   */
+  require(
+    by: { name: string; uid?: number },
+    action: string,
+    { owner, subject }: Work,
+    method = action,
+  ): void {
     if (owner === undefined || owner.uid === by.uid) return;
     if (!this.manages(by.name))
       throw new DrvsError('NotAllowed', msg`${subject} belongs to ${owner.name}`, {
         hint: 'Only its owner and the managers of the DRVM may do that.',
       });
-    if (this.deps.spec().linux?.accounts === 'site' && !CONTROLS_ONLY.test(action))
+    if (this.deps.spec().linux?.accounts === 'site' && !hasTag(method, 'controlOnly'))
       throw new DrvsError('NotAllowed', msg`${subject} belongs to ${owner.name}`, {
         hint: "With the site's accounts, a manager can end or move the work of others, and cannot look into it.",
       });

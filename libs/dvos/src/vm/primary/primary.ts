@@ -6,15 +6,17 @@ import {
   type ApplicationName,
   DrvsError,
   guestName,
+  hasTag,
   msg,
   type OpenConsole,
   type ProcessRow,
+  policyOf,
   requireFeature,
   taskAddress,
 } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
-import type { DrvmMethod, FileMethods, Params } from '../../driver/methods.js';
+import type { DrvmMethod, Params } from '../../driver/methods.js';
 import { suspendedError } from '../../driver/suspension.js';
 import { People } from '../../supervisor/people/people.js';
 import { slicePlaces } from '../../supervisor/primary/places.js';
@@ -42,27 +44,6 @@ import { Slices } from './slices.js';
 import { isSuspended } from './suspension.js';
 
 const MEASURE_EVERY_MS = 5_000;
-
-type Need = 'readFiles' | 'writeFiles' | 'agent' | 'console' | 'disk';
-/** What a request needs of a guest. Other requests are admitted at once. */
-const NEEDS: Record<keyof FileMethods, Need> & Partial<Record<DrvmMethod, Need>> = {
-  'file.list': 'readFiles',
-  'file.read': 'readFiles',
-  'file.readTree': 'readFiles',
-  'file.stat': 'readFiles',
-  'file.makeDirectory': 'writeFiles',
-  'file.remove': 'writeFiles',
-  'file.rename': 'writeFiles',
-  'file.write': 'writeFiles',
-  'file.writeTree': 'writeFiles',
-  'application.start': 'agent',
-  'port.connect': 'agent',
-  'process.start': 'agent',
-  'stream.open': 'agent',
-  'console.open': 'console',
-  'guest.control': 'disk',
-  'guest.snapshot': 'disk',
-};
 
 export class VmPrimary implements Primary {
   readonly system: TaskSystem;
@@ -132,16 +113,18 @@ export class VmPrimary implements Primary {
   }
 
   admit(method: DrvmMethod, params: unknown, signal: AbortSignal): Promise<void> | undefined {
-    const need = NEEDS[method];
-    if (need === undefined) return undefined;
+    const needsFiles = policyOf(method).rights === 'file';
+    const entersGuest = needsFiles || hasTag(method, 'entersGuest');
+    const changesGuest = hasTag(method, 'changesGuest');
+    if (!entersGuest && !changesGuest) return undefined;
     const { guests } = this;
     const { spec, isStopping, signal: closed } = this.system.parts;
-    if (this.#reader && !isStopping() && need === 'readFiles') return this.#reader.open();
-    const needsFiles = need === 'readFiles' || need === 'writeFiles';
-    const needsAgent = needsFiles || need === 'agent';
-    if (isSuspended(guests) && (need === 'disk' || (needsAgent && guests.isHeld)))
+    if (this.#reader && !isStopping() && needsFiles && hasTag(method, 'keepsFiles'))
+      return this.#reader.open();
+    const needsAgent = entersGuest && method !== 'console.open';
+    if (isSuspended(guests) && (changesGuest || (needsAgent && guests.isHeld)))
       throw suspendedError(spec().drvmName);
-    if (need === 'disk') return undefined;
+    if (!entersGuest) return undefined;
     // Only its own kernel may read a guest's disk, so a course's hand-out or collection boots it.
     if (guests.isHeld && !isStopping() && needsFiles) {
       guests.isHeld = false;

@@ -5,6 +5,7 @@ import {
   compareVersions,
   DrvsError,
   type ExtentStatus,
+  hasTag,
   MAX_OVERFLOW_GIB,
   msg,
   type RpcContext,
@@ -37,8 +38,6 @@ const CALL_TIMEOUT_MS = 10_000;
 const LINGER_MS = 1_000;
 /** Ticks without a move after which no more room is expected. */
 const IDLE_TICKS = 10;
-/** They bring file data, which replicas take whatever happens here, so they wait for room before they begin. */
-const WRITING_METHODS: ReadonlySet<DrvmMethod> = new Set(['file.write', 'file.writeTree', 'archive.write']);
 
 /** From a container to all others: the disk of its slice. The primary refuses a shrink that leaves too little. */
 const Disk = z.object({ diskGiB: z.int().min(0), isShrink: z.boolean() });
@@ -315,7 +314,8 @@ export class Overflow {
     const active = this.#active;
     if (method === 'archive.beginImport' && this.#replacedBytes === 0)
       this.#replacedBytes = active?.storage.extents.localBytes ?? 0;
-    while (active !== null && body.length > 0 && WRITING_METHODS.has(method)) {
+    // Replicas take file data whatever happens here, so a write waits for room before it begins.
+    while (active !== null && body.length > 0 && hasTag(method, 'storesBody')) {
       const { extents } = active.storage;
       const status = extents.localBytes <= extents.quietBytes ? OK : active.placer.admit(body.length);
       // A restore has always been allowed to exceed the disk until it replaces the present files.

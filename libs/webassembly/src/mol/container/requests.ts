@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, type RpcContext, type RpcPeer } from '@drvs/contracts';
+import { DrvsError, hasTag, type RpcContext, type RpcPeer } from '@drvs/contracts';
 import type { Endpoint } from '@drvs/drvmm-core';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import {
@@ -12,7 +12,6 @@ import {
   type Reply,
   redirectTargetOf,
   serveForwarded,
-  WAITING_METHODS,
 } from '@drvs/dvos/driver';
 import type { GuestProcess } from '../../wasm/kernel/process.js';
 import { EndedReport, PM_ENDED } from '../nodes/systask.js';
@@ -117,7 +116,7 @@ export class Requests {
       await this.parts.replicas.shipper.settled();
       return response;
     };
-    return WAITING_METHODS.has(method) ? work() : primary.trackInProgress(work);
+    return hasTag(method, 'waits') ? work() : primary.trackInProgress(work);
   }
 
   serve(peer: number, rpc: RpcPeer): void {

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { endingOfExit } from '@drvs/dvos/processes';
 import { expect, test } from '@jest/globals';
-import { endingOfExit } from '../../../processes/ending.js';
 import { ProcessTable } from '../servers/pm/table.js';
 import { decodeEntries } from './log.js';
 import { LogShipper } from './log-shipper.js';

@@ -1,0 +1,76 @@
+import { expect, test } from '@jest/globals';
+import { AgentMethods } from './agent-channel.js';
+import { ContainerMethods } from './container-control.js';
+import {
+  hasTag,
+  isContainerMethod,
+  isRepeatable,
+  LINK_METHODS,
+  methodsTagged,
+  methodsWhere,
+  policyOf,
+} from './method-lookup.js';
+
+const names = (text) => text.split(/\s+/).sort();
+
+test('each method has the expected rights', () => {
+  expect(Object.groupBy(Object.keys(ContainerMethods).sort(), (method) => policyOf(method).rights)).toEqual({
+    task: names(`process.acknowledge process.authorize process.awaitInputRoom process.detach process.input
+      process.kill process.output`),
+    console: names('console.attach console.close console.input console.resize'),
+    person: names('application.stop console.list job.control job.output'),
+    account: names('application.start console.open job.submit port.connect process.start stream.open'),
+    file: names(`file.list file.makeDirectory file.read file.readTree file.remove file.rename file.stat
+      file.write file.writeTree`),
+    api: names(`account.limitDisk account.list account.reassign
+      archive.beginExport archive.beginImport archive.checkImport archive.commitImport archive.endExport
+      archive.read archive.write
+      container.connect container.status container.stop container.update
+      device.move home.move memory.answer pool.usage system.suspend task.checkMoves
+      guest.connectScreen guest.control guest.copyDisk guest.growDisks guest.list guest.listSnapshots
+      guest.skipShutdown guest.snapshot
+      job.list job.listUnfit job.pause job.requeueOn job.show job.usage
+      port.write stream.close stream.read stream.write
+      process.list process.listEnded process.migrate process.wait`),
+  });
+});
+
+test('a manager can only end, move or control the work of a site account', () => {
+  expect(methodsTagged('controlOnly')).toEqual(names('job.control process.kill process.migrate'));
+});
+
+test('a gateway may call only streams and applications, which it can retry and send on a direct link', () => {
+  const methods = methodsTagged('gateway');
+  expect(methods).toEqual(names('application.start stream.close stream.open stream.read stream.write'));
+  expect(methods.filter((method) => isRepeatable(method, {}) && LINK_METHODS.includes(method))).toEqual(
+    methods,
+  );
+});
+
+test('a call is repeated only if it cannot take effect twice', () => {
+  expect(isRepeatable('file.write', { offset: 0 })).toBe(true);
+  expect(isRepeatable('console.input', { requestKey: 'a' })).toBe(false);
+  expect(isRepeatable('process.start', {})).toBe(false);
+  expect(isRepeatable('process.start', { requestKey: 'a' })).toBe(true);
+});
+
+test.each([
+  ['retry', 'with-key', 'requestKey'],
+  ['retry', 'resume', 'offset'],
+  ['rights', 'task', 'pid'],
+  ['rights', 'console', 'console'],
+])('methods with the %s "%s" have the parameter %s', (field, value, parameter) => {
+  const methods = methodsWhere((policy) => policy[field] === value);
+  expect(methods).not.toEqual([]);
+  expect(methods.filter((method) => !ContainerMethods[method].params.shape[parameter])).toEqual([]);
+});
+
+test.each(['job.unknown', 'constructor', '__proto__', ''])('the unknown method "%s" is refused', (method) => {
+  expect(() => policyOf(method)).toThrow('a container has no method');
+  expect(() => isRepeatable(method, { requestKey: 'a' })).toThrow('a container has no method');
+  expect(hasTag(method, 'controlOnly')).toBe(false);
+});
+
+test('agents and containers share no method name, since tags are looked up by name', () => {
+  expect(Object.keys(AgentMethods).filter(isContainerMethod)).toEqual([]);
+});
