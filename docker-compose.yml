@@ -55,6 +55,7 @@ services:
       REDIS_URL: redis://redis:6379
       HOST: 0.0.0.0
       PORT: "3000"
+      DRVS_LINK_PORT: ${DRVS_LINK_PORT:-3004}
       PORTAL_URL: http://portal:3001
       DRVS_DATA: /data
       DRVS_SECRET_FILE: /data/secret
@@ -78,6 +79,7 @@ services:
       DRVS_PLAIN_HTTP_FROM: ${DRVS_SUBNET:-172.30.57.0/24}
     ports:
       - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_PORT:-3000}:3000"
+      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_LINK_PORT:-3004}:${DRVS_LINK_PORT:-3004}"
     volumes:
       - api:/data
       # Better a folder on another disk, owned by uid 1000: `down --volumes` deletes the volume.

@@ -1,9 +1,10 @@
-// `drvs cp` into a `linux` DRVM: 1 GiB against a bare TLS relay that syncs the file, and a conda environment against rsync
-// through `drvs run`. Needs root, rsync and micromamba.
+// `drvs cp` into a `linux` DRVM: 1 GiB, with a shared and with personal accounts, against a bare TLS relay that syncs the
+// file, and a conda environment against rsync through `drvs run`. Needs root, rsync and micromamba.
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { settleMemory } from './support/memory.mjs';
+import { freePort } from './support/ports.mjs';
 import { Report } from './support/report.mjs';
 import { CLI, timeScript } from './support/shell.mjs';
 import { source } from './support/source.mjs';
@@ -14,6 +15,7 @@ const { makeAuthority } = await source('test/sim/ipc-certificates.ts');
 const ROUNDS = process.argv.includes('--quick') ? 1 : 3;
 const MIB = 1_024;
 const report = new Report();
+process.env.DRVS_LINK_PORT = String(await freePort());
 const stack = await startStack(1);
 const seconds = (script) => timeScript(stack, script);
 const children = ['copy', 'relay', 'copy'].map((name) =>
@@ -21,7 +23,7 @@ const children = ['copy', 'relay', 'copy'].map((name) =>
 );
 const ask = async (child, message) => child.send(message) && (await once(child, 'message'))[0];
 
-async function compareFile(home) {
+async function compareFile(name, target, home) {
   const [sender, relay, listener] = children;
   const { key, certificate } = await (await makeAuthority()).issue('peer');
   const { port } = await ask(relay, {
@@ -29,11 +31,10 @@ async function compareFile(home) {
     certificate,
     ...(await ask(listener, { key, certificate, into: home })),
   });
-  await seconds(`head -c ${MIB}M /dev/urandom >large; sync large`);
   const [ours, peers] = [[], []];
   for (let round = 0; round < ROUNDS; round++) {
     await settleMemory();
-    ours.push(MIB / (await seconds('drvs cp large lab:/home/')));
+    ours.push(MIB / (await seconds(`drvs cp large ${target}`)));
     await seconds(`cmp large ${home}/large; rm ${home}/large`);
     await settleMemory();
     const begun = performance.now();
@@ -43,7 +44,7 @@ async function compareFile(home) {
     await seconds(`rm ${home}/large`);
   }
   report.add({
-    name: 'a file of 1 GiB',
+    name,
     unit: 'MiB/s',
     ours,
     peer: 'a TLS relay',
@@ -65,12 +66,22 @@ async function compareTree(home) {
   report.add({ name: 'a conda environment', unit: 's', ours, peer: 'rsync', peers, wanted: { most: 1.2 } });
 }
 
+async function createDrvm(name, accounts) {
+  await seconds(
+    `drvs drvm create ${name} --tenant bench --dvos linux --accounts ${accounts} --cpu 1 --memory 1Gi --disk 8Gi`,
+  );
+  return join(stack.folder, 'data/pool/drvms', (await stack.rest('GET', `/drvms/${name}`)).id, 'home');
+}
+
 try {
   await stack.rest('POST', '/tenants', { name: 'bench' });
-  await seconds('drvs drvm create lab --tenant bench --dvos linux --cpu 1 --memory 1Gi --disk 8Gi');
-  const home = join(stack.folder, 'data/pool/drvms', (await stack.rest('GET', '/drvms/lab')).id, 'home');
-  await compareFile(home);
-  await compareTree(home);
+  await seconds(`head -c ${MIB}M /dev/urandom >large; sync large`);
+  const shared = join(await createDrvm('group', 'personal'), 'shared');
+  await compareFile('a file of 1 GiB, personal accounts', 'group:/home/shared/', shared);
+  await seconds('drvs drvm delete group --yes');
+  const home = await createDrvm('lab', 'shared');
+  await compareFile('a file of 1 GiB', 'lab:/home/', home);
+  if (!process.argv.includes('--files-only')) await compareTree(home);
 } finally {
   for (const child of children) child.kill();
   await stack.stop();

@@ -229,6 +229,8 @@ export class AgentPeer {
     // As an agent of a version that knows nothing of the others.
     if (
       method === 'drvm.describe' ||
+      method === 'node.connect' ||
+      (raw as { method?: string }).method === 'container.connect' ||
       method === 'cluster.prepare' ||
       method === 'cluster.join' ||
       method === 'cluster.found' ||

@@ -2,6 +2,7 @@ import { DrvsError } from '@drvs/contracts';
 import { programsFolder } from '@drvs/drvmm-core/host';
 import { initPool } from '@drvs/drvmm-core/storage';
 import { DVOS_DRIVERS } from '@drvs/dvos';
+import { tuneGcForTransfers } from '@drvs/dvos/host';
 import { SettingsError } from '@drvs/input';
 import { Agent } from './agent.js';
 import { parseCommand, parseConfig, USAGE } from './config.js';
@@ -14,6 +15,7 @@ import { AGENT_VERSION } from './version.js';
 /** After SIGUSR2 or `stop-containers` guests get this long to end by themselves. */
 const STOP_GRACE_MS = 5_000;
 
+tuneGcForTransfers();
 const args = process.argv.slice(2);
 
 async function main(): Promise<void> {

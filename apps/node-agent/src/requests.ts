@@ -1,16 +1,19 @@
 import {
+  AGENT_LINK_METHODS,
   type AgentMethod,
   AgentMethods,
   CONFIRM_EVENTS,
   DrvsError,
   msg,
   type RpcContext,
+  type RpcHandler,
   type RpcPeer,
 } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 import { checkAddress, hostsOfWritableFolders, requireSiteFolder, requireUplink } from '@drvs/dvos/host';
 import type { z } from 'zod';
 import { logCall } from './channel/call-log.js';
+import { openDirectLink } from './channel/direct-link.js';
 import { checkNode } from './inventory/check.js';
 import { echo, ping } from './inventory/udp-check.js';
 import type { AgentParts } from './parts.js';
@@ -24,11 +27,12 @@ const CONFIRM_MS = 5_000;
 /** Serves AgentMethods on a new connection to the API. */
 export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
   const { config, data, log, supervisor, membership, pool, imageJobs, environmentJobs, drivers } = parts;
+  const handlers = new Map<AgentMethod, RpcHandler>();
   const serve = <M extends AgentMethod>(
     method: M,
     work: (params: z.output<(typeof AgentMethods)[M]['params']>, context: RpcContext) => unknown,
   ) =>
-    peer.handle(method, (params, context) => {
+    handlers.set(method, (params, context) => {
       const parsed = AgentMethods[method].params.safeParse(params);
       if (!parsed.success) {
         const issue = parsed.error.issues[0];
@@ -77,6 +81,11 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
     isInstalled: await environmentJobs.isInstalled(version),
   }));
   serve('environment.delete', ({ version }) => environmentJobs.delete(version).then(() => ({})));
+  serve('node.connect', (ticket) =>
+    openDirectLink(new URL(config.apiUrl).hostname, ticket, AGENT_LINK_METHODS, (method, ...call) =>
+      handlers.get(method)!(...call),
+    ),
+  );
   serve('node.check', () => checkNode(data.path));
   serve('node.diagnose', async () => {
     const [ofPool, checkpoints, versions] = await Promise.all([
@@ -126,4 +135,5 @@ export function serveRequests(peer: RpcPeer, parts: AgentParts): void {
   serve('node.witness', ({ targets, timeoutMs }) =>
     Promise.all(targets.map((target) => witness(target, timeoutMs))),
   );
+  for (const [method, handler] of handlers) peer.handle(method, handler);
 }

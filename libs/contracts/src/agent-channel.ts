@@ -10,6 +10,7 @@ import {
   Refused,
   SiteAccess,
 } from './container-control.js';
+import { LinkTicket } from './direct-link.js';
 import { EnvironmentMethods } from './environments.js';
 import { ImageMethods } from './images.js';
 import { JobCounts } from './job-queue.js';
@@ -246,9 +247,12 @@ export const AgentMethods = {
   'drvm.provision': { params: ContainerSpec, result: z.object({}) },
   /** A `file.…` method of ContainerMethods on the folder of a stopped DRVM. Any node of its storage pool serves it. */
   'pool.callFiles': {
+    tags: ['bulk'],
     params: z.object({ drvmId: z.string(), dvos: z.string(), method: z.string(), params: z.unknown() }),
     result: z.unknown(),
   },
+  /** Opens the agent's own direct link, and returns when it is connected. */
+  'node.connect': { params: LinkTicket, result: z.object({}) },
   /** The burn-in check of CPU, memory, disk and clock: seconds, and harmless beside running containers. */
   'node.check': { params: z.object({}), result: NodeCheck },
   /** The checks of `drvs doctor` that only the node can make. One that does not apply is left out. */

@@ -1,6 +1,6 @@
 /**
- * A direct link: a TLS connection that a container opens to a gateway or an API process, for bulk data. It bypasses the
- * agent. Both ends prove a pre-shared key that the container has received through its agent, and that is valid once.
+ * A direct link: a TLS connection for bulk data, which a container or an agent opens to a gateway or an API process.
+ * Both ends prove a pre-shared key that was sent on the agent's channel, and that is valid once.
  */
 
 import { z } from 'zod';

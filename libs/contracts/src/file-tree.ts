@@ -92,7 +92,7 @@ export const fileChanged = (path: string): DrvsError =>
 export const FileTreeMethods = {
   /** What is below a directory, depth first and sorted by name. Links are not followed. */
   'file.readTree': {
-    policy: { rights: 'file', retry: 'safe', route: 'primary' },
+    policy: { rights: 'file', retry: 'safe', route: 'blocks' },
     tags: ['activity', 'keepsFiles', 'returnsBody'],
     params: z.object({
       path: z.string(),
@@ -104,7 +104,7 @@ export const FileTreeMethods = {
   },
   /** Creates or replaces entries below a directory. Idempotent. Only with personal accounts is a link to a file followed. */
   'file.writeTree': {
-    policy: { rights: 'file', retry: 'safe', route: 'primary' },
+    policy: { rights: 'file', retry: 'safe', route: 'blocks' },
     tags: ['activity', 'storesBody'],
     params: TreeBatch.extend({ path: z.string(), modes: ModeRule.optional() }),
     result: z.object({}),

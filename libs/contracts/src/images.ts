@@ -50,7 +50,7 @@ const Done = z.object({});
 export const ImageMethods = {
   /** Writes the body into the upload, on this node's own disk. */
   'image.upload': {
-    tags: ['routine'],
+    tags: ['bulk', 'routine'],
     params: z.object({ id, offset: z.int().min(0) }),
     result: Done,
   },
@@ -73,7 +73,7 @@ export const ImageMethods = {
   },
   /** The bodies of its chunks are the stored archive. It fails at the end if that is damaged. */
   'image.read': {
-    tags: ['routine'],
+    tags: ['bulk', 'routine'],
     params: z.object({ digest: ImageDigest }),
     result: Done,
   },

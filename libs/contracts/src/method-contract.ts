@@ -48,6 +48,8 @@ export interface MethodPolicy {
 export type MethodTag =
   /** Shows that a person is using the DRVM, which is then not idle. */
   | 'activity'
+  /** Agent method that carries bulk data, and is also served on the agent's direct link. */
+  | 'bulk'
   /** Agent method that changes a DRVM's container. The API refuses it for a quarantined copy. */
   | 'changesContainer'
   /** Changes the power state or the disk of a `vm` guest, and is refused while that is suspended. */

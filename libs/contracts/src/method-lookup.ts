@@ -1,5 +1,5 @@
 /** Reads what methods declare. Names may come from the network: an unknown method has no policy and no tag. */
-import { AgentMethods } from './agent-channel.js';
+import { type AgentMethod, AgentMethods } from './agent-channel.js';
 import { type ContainerMethod, ContainerMethods } from './container-control.js';
 import { DrvsError } from './errors.js';
 import { msg } from './localizable/index.js';
@@ -50,6 +50,11 @@ type AtLeast15<T> = [...Five<T>, ...Five<T>, ...Five<T>, ...T[]];
 export const LINK_METHODS = methodsWhere(({ route }) => route === 'link' || route === 'blocks') as AtLeast15<
   MethodWith<{ route: 'link' | 'blocks' }>
 >;
+
+/** An agent serves no other method on its direct link. */
+export const AGENT_LINK_METHODS = (Object.keys(AgentMethods) as AgentMethod[]).filter((method) =>
+  hasTag(method, 'bulk'),
+);
 
 /** What both ends log of a call to an agent. The other parameters may hold secrets. */
 export function describeCall(

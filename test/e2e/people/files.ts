@@ -1,3 +1,5 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, jest, test } from '@jest/globals';
 import { succeed } from '../../support/drvm-files.js';
@@ -50,6 +52,24 @@ export function fileTests() {
     expect(await sh('ana', compare)).toBe('beto:660\nana:2550\n');
     await cli('ana', 'cp', '-p', join(folder, 'tree/sub/run'), 'lab:/home/ana/');
     expect(await sh('ana', 'stat -c %a run; chmod -R u+w tree; rm -r tree run')).toBe('777\n');
+  });
+
+  test('`drvs cp -r` carries large and small files in both directions past the agents', async () => {
+    await run('mkdir bulk; cd bulk; head -c 24M /dev/urandom >large; split -b 500K large');
+    const agents = (await stack.parts()).filter(({ name }) => name.startsWith('node'));
+    const readMiB = () =>
+      agents.reduce(
+        (sum, { pid }) =>
+          sum + /rchar: (\d+)/.exec(readFileSync(`/proc/${pid}/task/${pid}/io`, 'utf8'))[1] / 2 ** 20,
+        0,
+      );
+    const before = readMiB();
+    expect(before).toBeGreaterThan(0);
+    await cli('ana', 'cp', '-r', `${folder}/bulk`, 'lab:/home/ana/');
+    await cli('ana', 'cp', '-r', 'lab:/home/ana/bulk', `${folder}/back`);
+    expect(readMiB() - before).toBeLessThan(20);
+    execFileSync('sh', ['-c', 'diff -r bulk back'], { cwd: folder });
+    expect(await sh('ana', 'stat -c %U bulk/large; rm -r bulk')).toBe('ana\n');
   });
 
   test('a backup is restored in place after a transfer and a retirement, with its ACLs', async () => {

@@ -29,10 +29,18 @@ export class Gateway {
     () => ({ host: this.#settings!.host, port: this.#settings!.linkPort }),
     (message) => new Logger('Gateway').warn(message),
   );
-  readonly #sessions = new Sessions(this.#control, this.#links);
-  readonly #ssh = new SshServer(this.#sessions);
-  readonly applications = new ApplicationProxy(this.#sessions, () => this.#settings?.applicationsUrl);
-  readonly #web = new WebServer(this.applications, () => this.#configuredBy?.isClosed === false);
+  readonly #sessions: Sessions;
+  readonly #ssh: SshServer;
+  readonly applications: ApplicationProxy;
+  readonly #web: WebServer;
+
+  /** @param apiLinks inside an API process, which accepts all direct links on one port */
+  constructor(apiLinks?: DirectLinks) {
+    this.#sessions = new Sessions(this.#control, apiLinks ?? this.#links);
+    this.#ssh = new SshServer(this.#sessions);
+    this.applications = new ApplicationProxy(this.#sessions, () => this.#settings?.applicationsUrl);
+    this.#web = new WebServer(this.applications, () => this.#configuredBy?.isClosed === false);
+  }
 
   /** Takes a new channel to the API. */
   connect(peer: RpcPeer): void {

@@ -169,6 +169,7 @@ function apiPart(settings: StackSettings): Part {
           DRVS_BASE_PATH: settings.env.DRVS_BASE_PATH || undefined,
           DRVS_TRUST_PROXY: settings.env.DRVS_TRUST_PROXY || undefined,
           ...exposureVariables(stack.exposure, settings.env),
+          DRVS_LINK_PORT: settings.env.DRVS_LINK_PORT,
           DRVS_GATEWAY: 'process',
           DRVS_GATEWAY_PORT: stack.gatewayPort?.toString(),
           DRVS_GATEWAY_LINK_PORT: settings.env.DRVS_GATEWAY_LINK_PORT,

@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { ContainerSpec, DrvsError, LinkTicket } from '@drvs/contracts';
+import { ContainerSpec, DrvsError, LINK_METHODS, LinkTicket } from '@drvs/contracts';
 import { createTransport } from '@drvs/drvmm-core';
 import { createContainer } from '@drvs/dvos';
+import { openDirectLink } from '../channel/direct-link.js';
 import { EventBacklog } from '../channel/event-backlog.js';
 import {
   API_HOST_VARIABLE,
@@ -13,7 +14,6 @@ import {
 } from '../supervisor/drvm-folder.js';
 import { keyOf } from '../supervisor/key-ring.js';
 import { AgentLink } from './agent-link.js';
-import { openDirectLink } from './direct-link.js';
 
 /**
  * The process that holds one DRVM's share of this node: it reads its spec and key, opens its control socket, and runs
@@ -91,8 +91,11 @@ async function run(files: Files): Promise<void> {
   const backlog = new EventBacklog(files.events, (error) => say(`events not stored: ${error}`));
   const link: AgentLink = new AgentLink(backlog, async (method, params, context) => {
     if (method === 'container.connect')
-      return openDirectLink(process.env[API_HOST_VARIABLE] ?? '', LinkTicket.parse(params), (...call) =>
-        container.call(...call),
+      return openDirectLink(
+        process.env[API_HOST_VARIABLE] ?? '',
+        LinkTicket.parse(params),
+        LINK_METHODS,
+        (...call) => container.call(...call),
       );
     const result = await container.call(method, params, context);
     if (method === 'container.update') rotate(ContainerSpec.parse(params));

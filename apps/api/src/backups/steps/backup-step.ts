@@ -62,9 +62,14 @@ export class BackupStep {
     const { node } = primarySliceOf(drvm);
     const agent = await this.agentOf(node);
     const direct = capabilitiesOf(drvm.dvos).logins
-      ? await this.links.direct(agent, drvm.id, true)
-      : undefined;
-    return { agent: direct ?? agent, drvmId: drvm.id, signal: this.signal };
+      ? await this.links.direct(agent, { drvmId: drvm.id })
+      : agent;
+    return { agent: direct, drvmId: drvm.id, signal: this.signal };
+  }
+
+  /** The agent of the primary's node, with its own direct link. */
+  async imageAgent(): Promise<AgentCalls> {
+    return this.links.direct(await this.agentOf(primarySliceOf(await this.drvm()).node));
   }
 
   /** Maps this step's progress to a range of the operation's. */

@@ -2,9 +2,9 @@ import { PassThrough } from 'node:stream';
 import { DiskFacts, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
-import { inPieces } from '../../drvms/files/files.service.js';
 import { imageRepository } from '../../drvms/images/image.repository.js';
 import { roomFor } from '../../drvms/images/image-room.js';
+import { uploadImage } from '../../drvms/images/image-upload.js';
 import { digestOf, pinnedName } from '../../drvms/state/drvm-image.js';
 import { IMAGE_TRANSFER_MS, missingImages } from '../../drvms/state/missing-images.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
@@ -68,7 +68,7 @@ export class ImageBackups {
     const [copy] = await this.catalog.copiesOf(digest, { isForeign: false });
     if (copy && (await this.#isIntact(step, restic, copy))) return { ...facts, snapshot: copy.snapshot };
     const { clusterId } = await this.catalog.state();
-    const { agent, signal } = await step.primary();
+    const [agent, { signal }] = [await step.imageAgent(), step];
     try {
       return {
         ...facts,
@@ -90,7 +90,7 @@ export class ImageBackups {
     const row = await this.#imageOf(step);
     if (row === null) return undefined;
     const { id, digest, name } = row;
-    const { agent, signal } = await step.primary();
+    const [agent, { signal }] = [await step.imageAgent(), step];
     const { name: drvm } = await step.drvm();
     const isMissing = (await missingImages(agent, [digest], { verify: true, signal })).length > 0;
     // A new image needs a file under its own id, also if another department has the same digest.
@@ -161,7 +161,7 @@ export class ImageBackups {
   /** Whether a restore that is rolled back has stored the files of its new image, which then stays. */
   async isStored(step: BackupStep): Promise<boolean> {
     const row = await this.#imageOf(step);
-    return row !== null && (await missingImages((await step.primary()).agent, [row.digest])).length === 0;
+    return row !== null && (await missingImages(await step.imageAgent(), [row.digest])).length === 0;
   }
 
   async #imageOf(step: BackupStep) {
@@ -211,14 +211,7 @@ async function upload(
 ): Promise<void> {
   const upload = newId();
   try {
-    await readImage(restic, copy, async (data) => {
-      let offset = 0;
-      for await (const body of inPieces(data)) {
-        const { length } = body;
-        await agent.call('image.upload', { id: upload, offset }, { body, signal });
-        offset += length;
-      }
-    });
+    await readImage(restic, copy, (data) => uploadImage(agent, upload, data, null, signal));
     await agent.call(
       'image.restore',
       { upload, id, digest: copy.digest },

@@ -1,5 +1,6 @@
 import type { AgentMethod } from '@drvs/contracts';
 import {
+  AGENT_LINK_METHODS,
   AgentMethods,
   type ContainerMethod,
   ContainerMethods,
@@ -34,9 +35,9 @@ const StatusCall = z.object({ drvmId: z.string(), method: z.literal('container.s
 /** The agents whose channel this process holds, at most one link a node; and the way to those of other processes. */
 @Injectable()
 export class AgentLinks implements OnApplicationShutdown {
-  readonly #direct = new DirectLinks(
-    () => ({ host: this.config.host, port: 0 }),
-    (message) => new Logger('Agents').log(message),
+  readonly directLinks = new DirectLinks(
+    () => ({ host: this.config.host, port: this.config.linkPort }),
+    (message) => new Logger('Agents').warn(message),
   );
   readonly #links = new Map<string, AgentLink>();
 
@@ -100,25 +101,31 @@ export class AgentLinks implements OnApplicationShutdown {
   }
 
   /**
-   * The agent's calls to one of its containers, over a direct link where the container opens one.
-   * @param waits for a link that does not stand yet
+   * The path of all bulk data: the same calls as `agent`, of which the data methods take a direct link.
+   * The only fallback is the agent's channel, for a node that has no link or does not serve the method on it.
+   * @param drvmId the link is that of this DRVM's container, and otherwise the agent's own
+   * @param waits for a link that is not connected yet
    */
-  async direct(agent: AgentCalls, drvmId: string, waits: boolean): Promise<AgentCalls | undefined> {
-    const container = `${drvmId} on ${agent.nodeName}`;
-    const invite: Invite = (ticket) => agent.callContainer(drvmId, 'container.connect', ticket);
-    const link = waits ? await this.#direct.connect(container, invite) : this.#direct.find(container, invite);
-    if (link === undefined) return undefined;
-    return new AgentCalls(agent.nodeId, agent.nodeName, (method, params, options) => {
-      const inner = params as { method?: string; params?: unknown };
-      const served = LINK_METHODS.find((each) => each === inner.method);
-      return served && !link.peer.isClosed
-        ? link.call(served, inner.params, options)
-        : agent.send(method, params, options);
+  async direct(
+    agent: AgentCalls,
+    { drvmId, waits = true }: { drvmId?: string; waits?: boolean } = {},
+  ): Promise<AgentCalls> {
+    const name = `${drvmId ?? agent.nodeId} on ${agent.nodeName}`;
+    const invite: Invite = (ticket) =>
+      drvmId ? agent.callContainer(drvmId, 'container.connect', ticket) : agent.call('node.connect', ticket);
+    const link = waits ? await this.directLinks.connect(name, invite) : this.directLinks.find(name, invite);
+    if (link === undefined) return agent;
+    const served: readonly string[] = drvmId ? LINK_METHODS : AGENT_LINK_METHODS;
+    return new AgentCalls(agent.nodeId, agent.nodeName, async (method, params, options) => {
+      const call =
+        method === 'container.call' ? (params as { method: string; params: unknown }) : { method, params };
+      const reply = served.includes(call.method) && (await link.tryCall(call.method, call.params, options));
+      return reply || agent.send(method, params, options);
     });
   }
 
   onApplicationShutdown(): void {
-    this.#direct.close();
+    this.directLinks.close();
   }
 
   /** Hands on what another process asks: its own time limit and cancellation hold. */

@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { LINK_TLS } from '@drvs/contracts';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
@@ -45,4 +46,16 @@ test('a ticket opens one link, and its replay is refused', async () => {
 
 test('a wrong key opens none, and the data goes through the agent', async () => {
   expect(await links.connect('lab', (ticket) => dial({ ...ticket, key: '00'.repeat(32) }))).toBeUndefined();
+});
+
+test('nobody waits for a node that has failed to connect, and its link is used once it connects', async () => {
+  expect(await links.connect('lab', () => Promise.reject(new Error('it does not respond')))).toBeUndefined();
+  let ticket = null;
+  const invite = (sent) => new Promise(() => (ticket = sent));
+  while (ticket === null) {
+    expect(await links.connect('lab', invite)).toBeUndefined();
+    await sleep(50);
+  }
+  await dial(ticket);
+  while ((await links.connect('lab', invite)) === undefined) await sleep(10);
 });

@@ -22,10 +22,12 @@ const HANDSHAKE_MS = 10_000;
 /** Links, and connections that have not proven a key yet. */
 const MAX_CONNECTIONS = 4_096;
 
-/** Passes the ticket to the container, as `container.connect`. */
+/** Passes the ticket to a container or an agent, as `container.connect` or `node.connect`. */
 export type Invite = (ticket: LinkTicket) => Promise<unknown>;
 
 export class DirectLink {
+  /** The methods that a node of an earlier release has refused on this link. */
+  readonly #unserved = new Set<string>();
   #calls = 0;
   #usedAtMs = performance.now();
 
@@ -35,6 +37,16 @@ export class DirectLink {
       peer.call(LINK_PING, {}, { timeoutMs: LINK_SILENCE_MS }).catch(() => peer.close('it does not respond'));
     }, LINK_PING_EVERY_MS).unref();
     peer.onClosed(() => clearInterval(timer));
+  }
+
+  /** @returns undefined if the call has had no effect, and must go through the agent */
+  async tryCall(method: string, params: unknown, options: RpcCallOptions): Promise<RpcReply | undefined> {
+    if (this.peer.isClosed || this.#unserved.has(method)) return undefined;
+    return this.call(method, params, options).catch((error: Error) => {
+      if (!error.message.endsWith(`there is no call named ${method}`)) throw error;
+      this.#unserved.add(method);
+      return undefined;
+    });
   }
 
   async call(method: string, params: unknown, options: RpcCallOptions): Promise<RpcReply> {
@@ -48,7 +60,7 @@ export class DirectLink {
   }
 }
 
-/** Accepts the direct links of containers (contracts, direct-link.ts). It listens from the first invitation on. */
+/** Accepts the direct links of nodes (contracts, direct-link.ts). It listens from the first invitation on. */
 export class DirectLinks {
   readonly #links = new Map<string, DirectLink>();
   readonly #attempts = new Map<string, Promise<DirectLink | undefined>>();
@@ -87,12 +99,19 @@ export class DirectLinks {
   /** The link to a container if it stands. Otherwise the container is invited in the background. */
   find(container: string, invite: Invite): DirectLink | undefined {
     const link = this.#links.get(container);
-    if (link === undefined) void this.connect(container, invite);
+    if (link === undefined) void this.#connect(container, invite);
     return link;
   }
 
-  /** Never throws. @returns undefined if the caller must go through the agent */
+  /**
+   * Waits for the link, unless the last invitation has failed: a closed port then delays nobody again. Never throws.
+   * @returns undefined if the caller must go through the agent
+   */
   async connect(container: string, invite: Invite): Promise<DirectLink | undefined> {
+    return this.#pausesMs.has(container) ? this.find(container, invite) : this.#connect(container, invite);
+  }
+
+  async #connect(container: string, invite: Invite): Promise<DirectLink | undefined> {
     const known = this.#links.get(container) ?? this.#attempts.get(container);
     if (known !== undefined || this.#isClosed) return known;
     const attempt = this.#attempt(container, invite);
@@ -122,7 +141,7 @@ export class DirectLinks {
     const accepted = Promise.withResolvers<DirectLink>();
     const accept = (socket: TLSSocket): void => {
       const link = new DirectLink(
-        new RpcPeer(new SocketPipe(socket.unref(), { keepsBodies: true }), 'the DRVM'),
+        new RpcPeer(new SocketPipe(socket.unref(), { keepsBodies: true }), 'the node'),
       );
       this.#links.set(container, link);
       link.peer.onClosed(() => this.#links.delete(container));

@@ -7,7 +7,7 @@ import { hash } from 'node:crypto';
 import { fileChanged } from '@drvs/contracts';
 import type { ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
 
-const PIECE_BYTES = 1_048_576;
+export const PIECE_BYTES = 1_048_576;
 
 type Piece = Reply<ContainerResult<'file.read'>>;
 type Read = (range: { path: string; offset: number; length: number }) => Promise<Piece>;

@@ -16,18 +16,13 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import { peopleSettingsOf } from '../state/drvm-people.js';
 import type { DrvmRow } from '../state/drvm-view.js';
-import { readPieces } from './file-pieces.js';
+import { PIECE_BYTES, readPieces } from './file-pieces.js';
+import { type Chunks, WRITES_AT_ONCE, writePieces } from './write-pieces.js';
 
-/** Files travel in pieces of this size, one at a time, so that neither end's memory holds more. */
-const PIECE_BYTES = 1_048_576;
-/** A pool takes them in any order, so the API, the agent and the container can work at the same time. */
-const POOL_WRITES_AT_ONCE = 4;
 const REPLACEMENT_TIMEOUT_MS = 3_600_000;
 const GIB = 1_073_741_824;
 
 const NEW_FILE_MODE = 0o644;
-
-type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 export interface UploadRequest {
   path: string;
@@ -132,37 +127,25 @@ export class FilesService {
     return (await this.primary.call(found, 'file.stat', { path })).result;
   }
 
-  /** No write is under way when it settles. */
-  async #writePieces(
+  #writePieces(
     found: DrvmRow,
     file: { path: string; parents: boolean; mode: number; draftOf: UploadTarget },
     source: Chunks,
     signal: AbortSignal,
   ): Promise<void> {
-    const window = capabilitiesOf(found.dvos).pooledFiles ? POOL_WRITES_AT_ONCE : 1;
-    const writes: Promise<unknown>[] = [];
-    let offset = 0;
-    try {
-      for await (const body of inPieces(source)) {
-        signal.throwIfAborted();
-        requireFits(offset + body.length, diskBytes(found), found.name);
-        const params = { ...file, offset, parents: file.parents && offset === 0, mustExist: offset > 0 };
-        const write = this.primary.call(found, 'file.write', params, { body, signal });
-        // Its error is thrown in its turn.
-        write.catch(() => {});
-        // The first creates the file.
-        if (writes.push(write) >= window || offset === 0) await writes.shift();
-        offset += body.length;
-      }
-      await Promise.all(writes);
-    } catch (error) {
-      if (offset === 0 || DrvsError.from(error).code !== 'NotFound') throw error;
-      throw new DrvsError('StateConflict', msg`a program removed the unfinished upload ${file.path}`, {
-        hint: 'Try again.',
+    const write = (body: Uint8Array, offset: number): Promise<unknown> => {
+      signal.throwIfAborted();
+      requireFits(offset + body.length, diskBytes(found), found.name);
+      const params = { ...file, offset, parents: file.parents && offset === 0, mustExist: offset > 0 };
+      return this.primary.call(found, 'file.write', params, { body, signal }).catch((error: unknown) => {
+        if (offset === 0 || DrvsError.from(error).code !== 'NotFound') throw error;
+        throw new DrvsError('StateConflict', msg`a program removed the unfinished upload ${file.path}`, {
+          hint: 'Try again.',
+        });
       });
-    } finally {
-      await Promise.allSettled(writes);
-    }
+    };
+    // Only a pool takes pieces in any order.
+    return writePieces(source, write, capabilitiesOf(found.dvos).pooledFiles ? WRITES_AT_ONCE : 1);
   }
 
   /** What is wrong with the path is left for the write to report. */
@@ -236,25 +219,4 @@ function requireFits(bytes: number, limit: number, drvm: string): void {
       details: { limit },
     },
   );
-}
-
-/** Bytes as they come, gathered to pieces of PIECE_BYTES; one empty piece when there are none. */
-export async function* inPieces(source: Chunks): AsyncGenerator<Uint8Array> {
-  let gathered: Uint8Array[] = [];
-  let bytes = 0;
-  let isEmpty = true;
-  for await (let chunk of source) {
-    while (bytes + chunk.length >= PIECE_BYTES) {
-      const room = PIECE_BYTES - bytes;
-      yield Buffer.concat([...gathered, chunk.subarray(0, room)]);
-      isEmpty = false;
-      chunk = chunk.subarray(room);
-      gathered = [];
-      bytes = 0;
-    }
-    if (chunk.length === 0) continue;
-    gathered.push(chunk);
-    bytes += chunk.length;
-  }
-  if (bytes > 0 || isEmpty) yield Buffer.concat(gathered);
 }

@@ -99,7 +99,11 @@ export class ImageExecutor implements StepExecutor {
     const agent = await this.links.reach(node.id, node.name);
     const warnings =
       capture &&
-      (await this.captures.run(capture, (bytes) => uploadImage(agent, id, bytes, room, signal), signal));
+      (await this.captures.run(
+        capture,
+        async (bytes) => uploadImage(await this.links.direct(agent), id, bytes, room, signal),
+        signal,
+      ));
     const onChunk = (chunk: unknown) => context.log(LogChunk.parse(chunk).line);
     const { result: facts } = await agent
       .call(

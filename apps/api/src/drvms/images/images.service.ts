@@ -93,7 +93,7 @@ export class ImagesService {
     const work = await this.#workOf(request, tenant, { kind: 'import' }, '');
     const agent = await this.links.reach(work.node.id, work.node.name);
     try {
-      await uploadImage(agent, work.id, archive, room, signal);
+      await uploadImage(await this.links.direct(agent), work.id, archive, room, signal);
       return await this.#start(actor, work);
     } catch (error) {
       await this.executor.deleteOn(work.node, work.id).catch(() => undefined);

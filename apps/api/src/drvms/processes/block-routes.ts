@@ -16,8 +16,8 @@ interface Route {
 /** Sends the blocks of a transfer to the primary over a direct link, and looks the primary up once a second. */
 @Injectable()
 export class BlockRoutes {
-  /** By the row that a transfer uses for all its calls. Null after its first block. */
-  readonly #routes = new WeakMap<DrvmRow, Route | null>();
+  /** By the row that a transfer uses for all its calls. */
+  readonly #routes = new WeakMap<DrvmRow, Route>();
 
   constructor(
     private readonly agents: AgentsService,
@@ -30,21 +30,17 @@ export class BlockRoutes {
     params: ContainerParams<M>,
     options: RpcCallOptions,
   ): Promise<Reply<ContainerResult<M>>> {
-    const throughAgent = (): Promise<Reply<ContainerResult<M>>> =>
-      this.agents.containerCall(drvm.id, 'primary', method, params, options);
-    if (!this.#routes.has(drvm)) {
-      this.#routes.set(drvm, null);
-      return throughAgent();
-    }
     try {
-      return await (await this.#route(drvm)).callContainer(drvm.id, method, params, options);
+      const agent = await this.links.direct(await this.#route(drvm), { drvmId: drvm.id, waits: false });
+      return await agent.callContainer(drvm.id, method, params, options);
     } catch (error) {
-      this.#routes.set(drvm, null);
-      // The former primary may have left meanwhile.
+      this.#routes.delete(drvm);
+      // The former primary may have left meanwhile, or its link was cut.
       const isStale = ['NodeUnreachable', 'ContainerUnreachable', 'NotFound'].includes(
         DrvsError.from(error).code,
       );
-      if (isStale && isRepeatable(method, params)) return throughAgent();
+      if (isStale && isRepeatable(method, params))
+        return this.agents.containerCall(drvm.id, 'primary', method, params, options);
       throw error;
     }
   }
@@ -52,12 +48,8 @@ export class BlockRoutes {
   #route(drvm: DrvmRow): Promise<AgentCalls> {
     const known = this.#routes.get(drvm);
     if (known && known.untilMs > performance.now()) return known.agent;
-    const find = async (): Promise<AgentCalls> => {
-      const { id, name } = await this.agents.nodeOf(drvm.id, 'primary');
-      const agent = await this.links.reach(id, name);
-      return (await this.links.direct(agent, drvm.id, false)) ?? agent;
-    };
-    const route = { agent: find(), untilMs: performance.now() + ROUTE_KEPT_MS };
+    const agent = this.agents.nodeOf(drvm.id, 'primary').then(({ id, name }) => this.links.reach(id, name));
+    const route = { agent, untilMs: performance.now() + ROUTE_KEPT_MS };
     this.#routes.set(drvm, route);
     return route.agent;
   }

@@ -47,7 +47,7 @@ export class PoolFiles {
     if (peopleSettingsOf(drvm.request).accounts) return null;
     for await (const node of this.nodesOf(drvm)) {
       const call: FileCall = async (method, params, options) => {
-        const agent = await this.links.reach(node.id, node.name);
+        const agent = await this.links.direct(await this.links.reach(node.id, node.name), { waits: false });
         const { result, body } = await agent.call(
           'pool.callFiles',
           { drvmId, dvos, method, params },

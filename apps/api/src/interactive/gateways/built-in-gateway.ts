@@ -9,6 +9,7 @@ import {
 } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
 import type { FastifyInstance } from 'fastify';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { Gateway } from '../../gateway/gateway.js';
 import { Listener } from '../../gateway/listener.js';
 import { guardSessionCookie } from '../../identity/auth/session-cookie.js';
@@ -32,14 +33,17 @@ function pipePair(): [FramePipe, FramePipe] {
  */
 @Injectable()
 export class BuiltInGateway implements OnApplicationBootstrap, BeforeApplicationShutdown {
-  readonly #gateway = new Gateway();
+  readonly #gateway: Gateway;
   readonly #listeners: Listener[] = [];
 
   constructor(
     @Inject(CONFIG) private readonly config: Config,
     private readonly adapter: HttpAdapterHost,
     private readonly service: GatewayService,
-  ) {}
+    links: AgentLinks,
+  ) {
+    this.#gateway = new Gateway(links.directLinks);
+  }
 
   async onApplicationBootstrap(): Promise<void> {
     const { config } = this;

@@ -1,4 +1,5 @@
 import { Module } from '@nestjs/common';
+import { LinksModule } from '../../cluster/agents/links.module.js';
 import { AgentsModule } from '../../drvms/agent-channel/agents.module.js';
 import { ApplicationsModule } from '../applications/applications.module.js';
 import { SshModule } from '../ssh/ssh.module.js';
@@ -7,7 +8,7 @@ import { GatewayChannels } from './gateway-channels.js';
 import { GatewayService } from './gateway-service.js';
 
 @Module({
-  imports: [AgentsModule, ApplicationsModule, SshModule],
+  imports: [AgentsModule, ApplicationsModule, LinksModule, SshModule],
   providers: [BuiltInGateway, GatewayChannels, GatewayService],
 })
 export class GatewaysModule {}

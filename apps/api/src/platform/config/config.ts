@@ -26,6 +26,8 @@ const Environment = z.object({
   REDIS_URL: z.url({ protocol: /^rediss?$/, error: 'must be a URL such as redis://HOST:6379' }).optional(),
   PORT: port.default(3000),
   HOST: z.string().default('127.0.0.1'),
+  /** Where the API accepts the direct links of nodes, on HOST; by default any free port. */
+  DRVS_LINK_PORT: port.default(0),
   /** SSH into DRVMs, on HOST. Without it there is none. */
   DRVS_SSH_PORT: port.optional(),
   /** `process`: a gateway process serves SSH. Otherwise the API runs the gateway's code itself. */
@@ -94,6 +96,7 @@ export interface Config {
   redisUrl: string | null;
   port: number;
   host: string;
+  linkPort: number;
   sshPort?: number;
   /** Absent where the API runs the gateway's code itself. */
   gateway?: { port?: number; linkPort: number };
@@ -167,6 +170,7 @@ function configOf(env: z.infer<typeof Environment>): Config {
     databaseUrl: env.DATABASE_URL,
     redisUrl: env.REDIS_URL ?? null,
     port: env.PORT,
+    linkPort: env.DRVS_LINK_PORT,
     sshPort: env.DRVS_SSH_PORT,
     gateway:
       env.DRVS_GATEWAY === 'process'

@@ -48,7 +48,7 @@ export class ImageJobs {
   ) {}
 
   async upload(id: string, offset: number, bytes: Uint8Array): Promise<void> {
-    await mkdir(this.folder, { recursive: true, mode: 0o700 });
+    if (offset === 0) await mkdir(this.folder, { recursive: true, mode: 0o700 });
     await requireFreeDisk(this.folder);
     await using file = await open(this.#uploadOf(id), offset === 0 ? 'w' : 'r+', 0o600);
     for (let at = 0; at < bytes.length; ) at += (await file.write(bytes, at, null, offset + at)).bytesWritten;
@@ -102,9 +102,7 @@ export class ImageJobs {
     return this.#queue.run(id, async () => {
       const archive = this.#uploadOf(upload);
       try {
-        const hash = createHash('sha256');
-        for await (const chunk of createReadStream(archive, { signal })) hash.update(chunk);
-        if (`sha256:${hash.digest('hex')}` !== digest)
+        if ((await digestOf(archive, signal)) !== digest)
           throw new DrvsError('BackupDamaged', `the image in the backup does not match its digest ${digest}`);
         await this.store.pool.store(id, digest, archive, signal);
       } finally {
@@ -127,8 +125,10 @@ export class ImageJobs {
   }
 
   async #create(source: ImageSource, job: ImageJob): Promise<ImageFacts> {
-    const { facts, archive } = await this.#convert(source, job);
-    await this.store.pool.store(job.id, facts.digest, archive, job.signal);
+    const { facts: known, archive } = await this.#convert(source, job);
+    const digest = (known as Partial<ImageFacts>).digest ?? digestOf(archive, job.signal);
+    await Promise.all([digest, this.store.pool.store(job.id, digest, archive, job.signal)]);
+    const facts = { ...known, digest: await digest };
     await job.log(
       `stored ${facts.digest}: ${facts.files} files, ${Math.ceil(facts.sizeBytes / 2 ** 20)} MiB`,
     );
@@ -166,6 +166,18 @@ export class ImageJobs {
   #uploadOf(id: string): string {
     return join(this.folder, id + UPLOAD);
   }
+}
+
+async function digestOf(path: string, signal: AbortSignal): Promise<string> {
+  const hash = createHash('sha256');
+  await using file = await open(path);
+  // A stream's new buffer for each read costs half as much again as the hash.
+  const buffer = Buffer.allocUnsafe(4 * 2 ** 20);
+  for (let read = await file.read(buffer); read.bytesRead > 0; read = await file.read(buffer)) {
+    signal.throwIfAborted();
+    hash.update(buffer.subarray(0, read.bytesRead));
+  }
+  return `sha256:${hash.digest('hex')}`;
 }
 
 const tookTooLong = (timeoutMs: number): DrvsError =>

@@ -8,15 +8,21 @@ import { DrvsError } from '@drvs/contracts';
 import { type Child, startChild } from './child.js';
 
 const MISSING = 'no such image';
-/** $2: the digest; $3: the id; $4: the archive; $5: a unique name. */
+/**
+ * $2: the id; $3: the archive; $4: a unique name; standard input: the digest.
+ * An archive of a new size equals no stored image, so it is copied while its digest is still being computed.
+ */
 const STORE = `set -e; umask 077; cd "$1"; mkdir -p images; cd images
-draft=".$3.$5.part"
+draft=".$2.$4.part"
 trap 'rm -f "$draft"' EXIT
-rm -f ."$3".*.part
-for same in "$2".*.tar; do cmp -s "$same" "$4" && ln "$same" "$draft" 2>/dev/null && break; done
-[ -e "$draft" ] || { cp "$4" "$draft"; sync "$draft"; }
-rm -f *."$3".tar
-mv "$draft" "$2.$3.tar"
+rm -f ."$2".*.part
+copy() { cp "$1" "$draft"; sync "$draft"; }
+[ -n "$(find . -maxdepth 1 -name '*.tar' -size "$(stat -c %s "$3")c")" ] || copy "$3"
+read -r digest
+for same in "$digest".*.tar; do cmp -s "$same" "$3" && ln -f "$same" "$draft" 2>/dev/null && break; done
+[ -e "$draft" ] || copy "$3"
+rm -f *."$2".tar
+mv "$draft" "$digest.$2.tar"
 sync .`;
 /** The newest copy: an image whose file was damaged is repaired by importing it again. */
 const READ = `file=$(ls -t "$1"/images/"$2".*.tar 2>/dev/null | head -n 1)
@@ -46,8 +52,19 @@ export class ImagePool {
   /** @param folder the pool's; it throws while the pool is unusable */
   constructor(private readonly folder: () => string) {}
 
-  async store(id: string, digest: string, archive: string, signal: AbortSignal): Promise<void> {
-    await this.#run(STORE, [hexOf(digest), id, archive, randomUUID()], signal).done;
+  async store(
+    id: string,
+    digest: string | Promise<string>,
+    archive: string,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { process, done } = this.#run(STORE, [id, archive, randomUUID()], signal);
+    try {
+      process.stdin!.write(`${hexOf(await digest)}\n`);
+    } finally {
+      process.stdin!.end();
+    }
+    await done;
   }
 
   /** The archive is the child's standard output. */

@@ -57,7 +57,7 @@ export class PersonalHomes {
   readonly #siteNames = new Map<number, string>();
 
   constructor(private readonly slice: SliceResources) {
-    this.#server = new HomeServer(slice.node.programPath('home-server.js'));
+    this.#server = new HomeServer(slice.node.programPath('home-server.js'), slice.folder.files);
   }
 
   async call(

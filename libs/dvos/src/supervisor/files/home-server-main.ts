@@ -3,11 +3,21 @@
  * A method of the file API runs with the ids of its person. Backups run as root.
  */
 
-import { ContainerMethod, DrvsError, HomeConversion, hostUidOf, RpcHandler, TASK_UID } from '@drvs/contracts';
+import {
+  ContainerMethod,
+  DrvsError,
+  HomeConversion,
+  hostUidOf,
+  RpcContext,
+  RpcHandler,
+  TASK_UID,
+} from '@drvs/contracts';
 import { parseParameters } from '../../driver/methods.js';
+import { tuneGcForTransfers } from '../../host/garbage-collector.js';
 import { readText } from '../../host/sysfs.js';
 import type { HostIds } from './acting-as.js';
 import { FileCalls } from './file-calls.js';
+import { FileGrants, GRANT } from './file-grants.js';
 import { HomeArchives, RECOVER } from './home-archives.js';
 import { convertHome } from './home-conversion.js';
 import { APPEND, type HomeFileMethods, type HomeRequest, homeFileMethods } from './home-files.js';
@@ -27,12 +37,14 @@ const usage = new HomeUsage(access, folder, () => limitGiB);
 const archives = new HomeArchives({ folder, owner: gid, firstUid, hasSiteAccounts, calls }, access, usage);
 const peer = peerOver(process);
 
+tuneGcForTransfers();
 process.setgroups!([]);
 // Tasks start with this umask.
 process.umask(0o022);
 // The parents of the pool may be closed to people.
 process.chdir(siteView || folder);
 process.on('disconnect', () => process.exit());
+const grants = process.argv[6] ? new FileGrants(process.argv[6], gid) : undefined;
 
 function fileMethodsOf(ids: HostIds): HomeFileMethods {
   const home = { folder: '.', owner: gid, hasSiteAccounts, protectsLinks };
@@ -46,9 +58,19 @@ peer.handle('call', async (request, context) => {
   if (method === RECOVER) return archives.recover().then(() => ({}));
   if (method === HomeConversion.method)
     return convertHome(folder, calls, HomeConversion.params.parse(params)).then(() => ({}));
+  if (method === GRANT && grants && ids) return grants.issue((...call) => serve(ids, ...call), context);
+  return serve(ids, method, params, context);
+});
+
+async function serve(
+  ids: HostIds | undefined,
+  method: string,
+  params: unknown,
+  context: RpcContext,
+): Promise<unknown> {
   const methods = ids === undefined ? archives.methods : fileMethodsOf(ids);
   if (!Object.hasOwn(methods, method))
     throw new DrvsError('NotFound', `the file server has no method ${method}`);
   const parsed = parseParameters(method === APPEND ? 'file.stat' : (method as ContainerMethod), params);
   return (methods as unknown as Record<string, RpcHandler>)[method]!(parsed, context);
-});
+}

@@ -39,9 +39,11 @@ export class PersonalUploads {
   ): Promise<{ size: number }> {
     return this.turn(async () => {
       await using held = new AsyncDisposableStack();
-      const found = held.use(await this.#find(target.path, parents));
-      if (offset === 0) await this.#holdTarget(held, found, target);
-      const folder = await this.#draftFolder(held, found);
+      // Later pieces need the target only where it decides the draft's folder.
+      const found =
+        (offset === 0 || this.home.hasSiteAccounts) && held.use(await this.#find(target.path, parents));
+      if (found && offset === 0) await this.#holdTarget(held, found, target);
+      const folder = await (found ? this.#draftFolder(held, found) : this.#uploadFolder(held));
       const isNew = offset === 0 && (await folder.stat(draft)) === null;
       await using file = await (isNew
         ? folder.createAsCaller(draft, DRAFT_MODE)
@@ -128,7 +130,10 @@ export class PersonalUploads {
     const isInPool = !this.home.hasSiteAccounts || `${found.parentPath}/`.startsWith(`${SHARED_FOLDER}/`);
     const { stats } = found.directory.inode;
     const isOnlyWriter = this.owns(found.directory.inode) && (modeOf(stats) & 0o222) === 0o200;
-    if (!isInPool && isOnlyWriter) return found.directory;
+    return !isInPool && isOnlyWriter ? found.directory : this.#uploadFolder(held);
+  }
+
+  async #uploadFolder(held: AsyncDisposableStack): Promise<Directory> {
     const uploads = held.use(await Lookup.of(this.home, uploadFolder, 'write'));
     return held.use(await uploads.directory.enter(uploads.name, 'as-is'));
   }

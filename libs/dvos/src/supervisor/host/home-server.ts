@@ -7,6 +7,10 @@ import { peerOver } from '../files/offline-files.js';
 import { hostProgramFolder } from './init-program.js';
 
 const IDLE_AFTER_FILES_MS = 60_000;
+/** Each change of ids interrupts every thread, so the server has few. */
+const NODE_FLAGS = ['--v8-pool-size=1'];
+/** glibc then reuses the memory of a file's pieces, and does not map it again for each. */
+const MALLOC = { MALLOC_MMAP_THRESHOLD_: '4000000', MALLOC_TRIM_THRESHOLD_: '64000000' };
 
 /** An agent's way to home-server-main.ts, which runs while it is in use. */
 export class HomeServer {
@@ -16,7 +20,11 @@ export class HomeServer {
   #idleAtMs = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(private readonly main: string) {}
+  /** @param socket where the server listens for the supervisor (file-grants.ts) */
+  constructor(
+    private readonly main: string,
+    private readonly socket = '',
+  ) {}
 
   /** Converts `/home` in a server of its own, whose ids no person's request changes meanwhile. */
   static async convert(main: string, folder: string, params: unknown): Promise<unknown> {
@@ -33,18 +41,26 @@ export class HomeServer {
   async call(
     home: { folder: string; number: number; siteView?: string },
     request: HomeRequest,
-    { body, signal }: Partial<RpcContext>,
+    { body, signal, chunk }: Partial<RpcContext>,
   ): Promise<unknown> {
     this.#fileCalls ??= join(await hostProgramFolder(), 'drvs-file-calls');
     if (this.#peer?.isClosed !== false) {
-      const args = [home.folder, String(home.number), home.siteView ?? '', this.#fileCalls];
-      this.#peer = peerOver(fork(this.main, args, { serialization: 'advanced', execArgv: [], cwd: '/' }));
+      const args = [home.folder, String(home.number), home.siteView ?? '', this.#fileCalls, this.socket];
+      this.#peer = peerOver(
+        fork(this.main, args, {
+          serialization: 'advanced',
+          execArgv: NODE_FLAGS,
+          env: { ...process.env, ...MALLOC },
+          cwd: '/',
+        }),
+      );
     }
     this.#calls++;
     try {
       const response = await this.#peer.call('call', request, {
         body,
         signal,
+        onChunk: chunk,
         timeoutMs: Number.POSITIVE_INFINITY,
       });
       return withBody(response.result, response.body);

@@ -30,6 +30,7 @@ import { execute } from '../../host/programs.js';
  *         network/        the private network's state
  *         hosts           /etc/hosts
  *         meminfo, …      the slice's size as tasks see it (share-view.ts)
+ *         files           the socket of the file server for personal accounts
  *         link/<pid>/     sockets of the supervisor
  *         settings/       /etc/drvs, written by the supervisor
  *
@@ -46,6 +47,7 @@ export function sliceFolder(path: string) {
     runc: inside('runc'),
     network: inside('network'),
     hosts: inside('hosts'),
+    files: inside('files'),
     link: inside('link'),
     settings: inside('settings'),
   };

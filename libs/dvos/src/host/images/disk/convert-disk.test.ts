@@ -82,10 +82,11 @@ describeWith('qemu')('An uploaded disk', () => {
       const { facts, archive } = await convert(`${script}; cp upload whole`);
       expect(facts.disk).toMatchObject({ firmware: 'uefi', diskBus, cdrom: false });
       sh(`qemu-img compare -f raw -F qcow2 disk ${archive}`);
+      const whole = fs.readFileSync(archive);
       // A cut that only takes padding away does no harm.
       for (const size of ['-20000', '-1M', '1M']) {
         const cut = await convert(`cp whole upload; truncate -s ${size} upload`).catch((error) => error);
-        if (cut.facts) expect(cut.facts.digest).toBe(facts.digest);
+        if (cut.facts) expect(fs.readFileSync(cut.archive).equals(whole)).toBe(true);
         else expect(cut.message).toContain('the disk image cannot be imported');
       }
     });

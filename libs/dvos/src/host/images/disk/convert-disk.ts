@@ -4,7 +4,6 @@
  *     upload ─decompress─▶ OVA ─extract─▶ disk ─decompress─▶ disk ─check, convert─▶ image
  */
 
-import { createHash } from 'node:crypto';
 import { constants, type FileHandle, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
@@ -119,7 +118,7 @@ async function inspect(
   return { format, virtualBytes: info['virtual-size'] };
 }
 
-async function convert(sandbox: Sandbox, maxBytes: number): Promise<ImageFacts> {
+async function convert(sandbox: Sandbox, maxBytes: number): Promise<Omit<ImageFacts, 'digest'>> {
   const { name, described } = await unpack(sandbox);
   const { format, virtualBytes } = await inspect(sandbox, name);
   const head = Buffer.concat(
@@ -129,9 +128,6 @@ async function convert(sandbox: Sandbox, maxBytes: number): Promise<ImageFacts> 
   await using image = await openFile(join(sandbox.files, FILES.image));
   const { size: sizeBytes } = await image.stat();
   if (sizeBytes > maxBytes) throw tooLarge(maxBytes);
-  const hash = createHash('sha256');
-  for await (const chunk of image.createReadStream({ highWaterMark: 2 ** 20, autoClose: false }))
-    hash.update(chunk);
   const hardware = hardwareOf({
     firmware: firmwareOf(head),
     cdrom: isCd(head),
@@ -139,7 +135,6 @@ async function convert(sandbox: Sandbox, maxBytes: number): Promise<ImageFacts> 
     ...described,
   });
   return {
-    digest: `sha256:${hash.digest('hex')}`,
     sizeBytes,
     files: 0,
     architecture: ARCHITECTURE,
@@ -162,7 +157,7 @@ function explain(error: unknown): unknown {
 export async function convertDisk(
   upload: string,
   { folder, maxBytes, signal }: ImageJob,
-): Promise<{ facts: ImageFacts; archive: string } | null> {
+): Promise<{ facts: Omit<ImageFacts, 'digest'>; archive: string } | null> {
   if (!(await isMachine(upload, signal))) return null;
   const pathOf = (name: string): string => join(new Sandbox(folder, signal).files, name);
   const checkSizes = async (): Promise<void> => {
