@@ -60,6 +60,7 @@ export const AgentJobs = {
   'drvm.stop': z.object({ operationId: z.string(), drvmId: z.string(), graceMs: z.number() }),
   'drvm.suspend': z.object({ operationId: z.string(), drvmId: z.string(), timeoutMs: z.number() }),
   'drvm.delete': z.object({ operationId: z.string(), drvmId: z.string() }),
+  /** Only releases up to 0.4 queue this job. */
   'process.migrate': z.object({
     operationId: z.string(),
     drvmId: z.string(),

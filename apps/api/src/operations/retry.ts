@@ -5,6 +5,16 @@ import { Deadline } from '@drvs/drvmm-core/async';
 import type { NodeJobOptions } from '../platform/jobs/node-jobs.js';
 import { TRANSIENT_ERRORS } from '../platform/jobs/transient-errors.js';
 
+export interface Clock {
+  nowMs(): number;
+  sleep(ms: number, signal: AbortSignal): Promise<void>;
+}
+
+const MONOTONIC_CLOCK: Clock = {
+  nowMs: () => performance.now(),
+  sleep: (ms, signal) => delay(ms, undefined, { signal }),
+};
+
 export interface RetryPolicy {
   /** Before the second attempt. It doubles with each further one, up to `maxPauseMs` if that is given. */
   pauseMs: number;
@@ -12,6 +22,7 @@ export interface RetryPolicy {
   /** By default, the transient errors. */
   isRetryable?(error: DrvsError): boolean;
   onRetry?(error: DrvsError, pauseMs: number): void;
+  clock?: Clock;
 }
 
 /**
@@ -25,20 +36,21 @@ export async function retry<T>(
     maxPauseMs = pauseMs,
     isRetryable = ({ code }) => TRANSIENT_ERRORS.has(code),
     onRetry,
+    clock = MONOTONIC_CLOCK,
   }: RetryPolicy,
   { withinMs, signal }: Pick<NodeJobOptions, 'withinMs' | 'signal'>,
   attempt: (withinMs: number) => Promise<T>,
 ): Promise<T> {
-  const deadline = new Deadline(withinMs);
+  const endMs = clock.nowMs() + withinMs;
   for (let pause = pauseMs; ; pause = Math.min(2 * pause, maxPauseMs)) {
     try {
-      return await attempt(Math.max(1, Math.ceil(deadline.remainingMs)));
+      return await attempt(Math.max(1, Math.ceil(endMs - clock.nowMs())));
     } catch (thrown) {
       signal.throwIfAborted();
       const error = DrvsError.from(thrown);
-      if (!isRetryable(error) || pause >= deadline.remainingMs) throw thrown;
+      if (!isRetryable(error) || pause >= endMs - clock.nowMs()) throw thrown;
       onRetry?.(error, pause);
-      await delay(pause, undefined, { signal }).catch(() => signal.throwIfAborted());
+      await clock.sleep(pause, signal).catch(() => signal.throwIfAborted());
     }
   }
 }

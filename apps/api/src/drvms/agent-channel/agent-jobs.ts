@@ -1,13 +1,12 @@
 import { type AgentJob, AgentJobs, DrvsError, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
-import { transferTimeMs } from '../../operations/transfer-time.js';
 import { Database } from '../../platform/database/database.js';
 import { CopyVerdicts } from '../quarantine/copy-verdicts.js';
 import { readGuestStopMs } from '../state/vm-spec.js';
 
 /** Longer than an agent needs when all is well; the operation's own deadline is the one that the user sees. */
-const TIMEOUT_MS: Readonly<Record<AgentJob, number>> = {
+const TIMEOUT_MS: Readonly<Record<Exclude<AgentJob, 'process.migrate'>, number>> = {
   'drvm.prepare': 30_000,
   'drvm.start': 110_000,
   'drvm.update': 30_000,
@@ -15,7 +14,6 @@ const TIMEOUT_MS: Readonly<Record<AgentJob, number>> = {
   /** Beyond the time for saving, which the job names. */
   'drvm.suspend': 40_000,
   'drvm.delete': 80_000,
-  'process.migrate': 170_000,
   'node.shutdown': 25_000,
   'node.witness': 7_000,
 };
@@ -35,7 +33,8 @@ export class AgentJobProcessor {
   ) {}
 
   async perform(nodeId: string, name: AgentJob, data: unknown, signal: AbortSignal): Promise<unknown> {
-    if (name === 'process.migrate') return this.#migrate(nodeId, data, signal);
+    // A release up to 0.4 left this job in the queue. Its operation resumes through the Mover.
+    if (name === 'process.migrate') return null;
     if (name === 'node.shutdown') return this.#shutDown(nodeId, data, signal);
     if (name === 'node.witness') return this.#witness(nodeId, data, signal);
     const drvmId = drvmOf(name, data);
@@ -77,23 +76,6 @@ export class AgentJobProcessor {
         return (await link.call(name, { drvmId }, options)).result;
       }
     }
-  }
-
-  async #migrate(nodeId: string, data: unknown, signal: AbortSignal): Promise<unknown> {
-    const {
-      operationId,
-      drvmId,
-      pid,
-      to,
-      mode,
-      requestKey,
-      bytes = 0,
-    } = AgentJobs['process.migrate'].parse(data);
-    await this.#requireUnderWay(operationId);
-    const options = { timeoutMs: TIMEOUT_MS['process.migrate'] + transferTimeMs(bytes), signal };
-    const params = { pid, to, mode, requestKey: requestKey ?? operationId };
-    return (await this.links.require(nodeId).callContainer(drvmId, 'process.migrate', params, options))
-      .result;
   }
 
   /** It changes nothing, so it may also come late. */

@@ -56,6 +56,13 @@ export type ChangeDetails = z.infer<typeof ChangeDetails>;
 
 export const NOTHING_MOVED: SliceMove = { processes: 0, bytes: 0, pauseMs: 0, home: false };
 
+export const addMoves = (a: SliceMove, b: SliceMove): SliceMove => ({
+  processes: a.processes + b.processes,
+  bytes: a.bytes + b.bytes,
+  pauseMs: Math.max(a.pauseMs, b.pauseMs),
+  home: a.home || b.home,
+});
+
 export type ChangeRecord = Omit<SliceChange, 'details'> & { details: ChangeDetails };
 const parsed = (row: SliceChange): ChangeRecord => ({ ...row, details: ChangeDetails.parse(row.details) });
 

@@ -39,6 +39,8 @@ import { recordSliceRemoval } from '../state/tombstones.js';
 export interface SliceChangeOptions extends NodeJobOptions {
   /** Of the operation under way that the change belongs to. */
   operationId: string;
+  /** Adds a line to that operation's log. */
+  log?: (text: string) => void;
 }
 
 /** How often a container that is coming up is asked. */
@@ -334,7 +336,7 @@ export class ContainerWork {
 
   /**
    * Asks a container over the channel of its node's agent, and again while that is away. No job: whoever asks is a step of
-   * an operation, which is written down and asks anew after a crash; a node that is emptied is asked for each process.
+   * an operation, which is written down and asks anew after a crash.
    */
   async call<M extends ContainerMethod>(
     nodeId: string,

@@ -1,14 +1,25 @@
 import { Module } from '@nestjs/common';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { RunsModule } from '../runs/runs.module.js';
 import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { ChangeRecords } from './change-records.js';
 import { ContainerWork } from './container-work.js';
+import { Mover } from './mover.js';
 import { SliceChanges } from './slice-changes.js';
 
 /** Changes of single slices, for the operations that are made of them. */
 @Module({
   imports: [RunsModule, DrvmStateModule],
-  providers: [ChangeRecords, ContainerWork, SliceChanges],
-  exports: [ContainerWork, SliceChanges],
+  providers: [
+    ChangeRecords,
+    ContainerWork,
+    SliceChanges,
+    {
+      provide: Mover,
+      inject: [ContainerWork, AgentLinks],
+      useFactory: (work: ContainerWork, links: AgentLinks) => new Mover(work, links),
+    },
+  ],
+  exports: [ContainerWork, Mover, SliceChanges],
 })
 export class SliceChangesModule {}

@@ -24,6 +24,7 @@ import {
 import { ContainerWork, type SliceChangeOptions } from './container-work.js';
 import { ExtentHandover } from './extent-handover.js';
 import { whileJobsPause } from './job-pause.js';
+import { Mover } from './mover.js';
 import { ReplicaHandover } from './replica-handover.js';
 import { SliceDrain, successorIdOf } from './slice-drain.js';
 import {
@@ -111,11 +112,12 @@ export class SliceChanges {
   constructor(
     private readonly records: ChangeRecords,
     private readonly work: ContainerWork,
+    mover: Mover,
   ) {
     this.#handover = new ReplicaHandover(work);
     this.#extents = new ExtentHandover(work);
     this.#stopped = new StoppedContainers(work);
-    this.#drain = new SliceDrain(records, work, this.#handover, this.#extents, this.#stopped);
+    this.#drain = new SliceDrain(records, work, mover, this.#handover, this.#extents, this.#stopped);
   }
 
   /**

@@ -1,9 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { capabilitiesOf, DrvsError, MigrationResult, msg, type ProcessRow } from '@drvs/contracts';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
-import { isEvicted, type SpecifiedDrvm } from '../state/container-spec.js';
-import { primarySliceOf } from '../state/primary-slice.js';
+import { capabilitiesOf, DrvsError, msg, type ProcessRow } from '@drvs/contracts';
+import { isEvicted } from '../state/container-spec.js';
 import {
+  addMoves,
   type ChangeDetails,
   type ChangeRecord,
   type ChangeRecords,
@@ -12,17 +11,14 @@ import {
 } from './change-records.js';
 import type { ContainerWork, SliceChangeOptions } from './container-work.js';
 import type { ExtentHandover } from './extent-handover.js';
+import { between, type Mover } from './mover.js';
 import { roomsOf, spreadProcesses } from './process-moves.js';
 import type { ReplicaHandover } from './replica-handover.js';
 import type { StoppedContainers } from './stopped-containers.js';
 
-/** Migrations of one slice's processes at once. */
-export const MIGRATIONS_AT_ONCE = 4;
 /** Rounds in which the processes of a slice are moved away: those that were born meanwhile go in the next. */
 const DRAIN_ROUNDS = 20;
 const DRAIN_PAUSE_MS = 200;
-/** A migration is also rolled back when a slow node runs out of time, or its target restarts. */
-export const MIGRATION_ATTEMPTS = 3;
 
 /** The one slice that takes everything, if there is one. */
 export const successorIdOf = ({ sourceId, sliceId, heirId }: ChangeDetails): string | undefined =>
@@ -33,6 +29,7 @@ export class SliceDrain {
   constructor(
     private readonly records: ChangeRecords,
     private readonly work: ContainerWork,
+    private readonly mover: Mover,
     private readonly handover: ReplicaHandover,
     private readonly extents: ExtentHandover,
     private readonly stopped: StoppedContainers,
@@ -60,14 +57,12 @@ export class SliceDrain {
     const { drvmId } = record;
     if (record.stage === 'taken') await this.records.note(record, 'draining');
     await this.setRetiring(record, sliceId, true, options);
-    const moved: SliceMove = { ...NOTHING_MOVED, ...record.details.moved };
     for (let round = 1; ; round++) {
       const drvm = await this.work.drvm(drvmId);
       const source = drvm.slices.find(({ id }) => id === sliceId);
       if (!source || isEvicted(drvm, source)) return;
       const processes = await this.work.processes(drvmId, options);
       const leaving = processes.filter(({ node }) => node === source.node.name);
-      const settled = leaving.filter(({ state }) => state !== 'migrating' && state !== 'starting');
       if (leaving.length === 0) break;
       requireNonePinned(leaving);
       if (round > DRAIN_ROUNDS) {
@@ -78,23 +73,27 @@ export class SliceDrain {
         );
       }
       if (round > 1) await this.#close(record, sliceId, options);
-      const details = record.details;
-      const heirId = successorIdOf(details);
+      const heirId = successorIdOf(record.details);
       const targets = drvm.slices.filter(
         ({ id, leaving: goes, certificate }) =>
           id !== sliceId && !goes && certificate !== null && (heirId === undefined || id === heirId),
       );
       const suited = await this.work.suitedTo(drvm, source.nodeId, targets);
-      // Without any, the refusal of a target says why.
-      const rooms = roomsOf(drvm, suited.length > 0 ? suited : targets, processes);
+      const place = (rows: ProcessRow[]): Map<number, string> =>
+        spreadProcesses(
+          rows.filter(({ node, state }) => node === source.node.name && state !== 'starting'),
+          // Without a suited target, the refusal of another says why.
+          roomsOf(drvm, suited.length > 0 ? suited : targets, rows),
+        );
       const own = { ...options, key: `${options.key}.${round}` };
-      await this.#migrate(drvm, spreadProcesses(settled, rooms), moved, own).catch((error: unknown) => {
-        if (DrvsError.from(error).code !== 'MigrationFailed' || round >= MIGRATION_ATTEMPTS) throw error;
-      });
-      await this.records.note(record, record.stage, { ...details, moved });
-      if (settled.length < leaving.length) await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
+      const { moved, stuck } = await this.mover.moveAll(drvmId, place, own);
+      requireNonePinned(stuck);
+      if (stuck[0]) throw stuck[0].error;
+      await this.#noteMoved(record, moved);
+      if (leaving.some(({ state }) => state === 'starting'))
+        await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
     }
-    await this.#movePrimary(record, sliceId, moved, options);
+    await this.#movePrimary(record, sliceId, options);
     await this.handover.requireReplaced(drvmId, record.details.hadReplicas ?? 0, options);
     await this.vacate(record, sliceId, options);
   }
@@ -134,41 +133,13 @@ export class SliceDrain {
     await this.work.announce(record.drvmId, options);
   }
 
-  async #migrate(
-    drvm: SpecifiedDrvm,
-    targets: ReadonlyMap<number, string>,
-    moved: SliceMove,
-    options: SliceChangeOptions,
-  ): Promise<void> {
-    const primary = primarySliceOf(drvm);
-    const failures: DrvsError[] = [];
-    await forEachConcurrently(MIGRATIONS_AT_ONCE, targets, async ([pid, to]) => {
-      const requestKey = `${options.key}.${pid}.${to}`;
-      try {
-        const response = MigrationResult.parse(
-          await this.work.call(primary.nodeId, drvm.id, 'process.migrate', { pid, to, requestKey }, options),
-        );
-        moved.processes++;
-        moved.bytes += response.bytes;
-        moved.pauseMs = Math.max(moved.pauseMs, response.pauseMs);
-      } catch (error) {
-        options.signal.throwIfAborted();
-        // One that has ended meanwhile, or that somebody else moves, is checked again in the next round.
-        const refusal = DrvsError.from(error);
-        if (!['NotFound', 'MigrationUnderWay', 'StateConflict'].includes(refusal.code))
-          failures.push(refusal);
-      }
-    });
-    if (failures[0]) throw failures[0];
+  async #noteMoved(record: ChangeRecord, more: SliceMove): Promise<void> {
+    const moved = addMoves(record.details.moved ?? NOTHING_MOVED, more);
+    await this.records.note(record, record.stage, { ...record.details, moved });
   }
 
   /** The servers and files go last, to the slice that comes, or to the one with the most memory. */
-  async #movePrimary(
-    record: ChangeRecord,
-    sliceId: string,
-    moved: SliceMove,
-    options: SliceChangeOptions,
-  ): Promise<void> {
+  async #movePrimary(record: ChangeRecord, sliceId: string, options: SliceChangeOptions): Promise<void> {
     const drvm = await this.work.drvm(record.drvmId);
     const source = drvm.slices.find(({ id }) => id === sliceId);
     if (source?.index !== drvm.homeIndex) return;
@@ -182,10 +153,7 @@ export class SliceDrain {
     if (!target) return;
     const { bytes, pauseMs } = await this.work.movePrimary(drvm, target.index, record.id, options);
     if (!capabilitiesOf(drvm.dvos).switchover) await this.stopped.hasContainers(record, options);
-    moved.home = true;
-    moved.bytes += bytes;
-    moved.pauseMs = Math.max(moved.pauseMs, pauseMs);
-    await this.records.note(record, record.stage, { ...details, moved });
+    await this.#noteMoved(record, { processes: 0, bytes, pauseMs, home: true });
   }
 
   /** What a move has taken to the new slice already goes back to the old one. */
@@ -209,10 +177,9 @@ export class SliceDrain {
         await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
         continue;
       }
-      const away = processes.filter(({ node }) => node === from);
-      if (away.length === 0) return;
-      const targets = new Map(away.map(({ pid }) => [pid, to]));
-      await this.#migrate(drvm, targets, { ...NOTHING_MOVED }, options);
+      if (!processes.some(({ node }) => node === from)) return;
+      const { stuck } = await this.mover.moveAll(drvm.id, between(from, to), options);
+      if (stuck[0]) throw stuck[0].error;
     }
     throw new DrvsError('MigrationUnderWay', 'processes are still migrating', {
       hint: 'The step is retried automatically.',

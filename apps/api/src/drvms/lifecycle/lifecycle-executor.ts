@@ -11,8 +11,6 @@ import {
   DvosKind,
   joinMessages,
   type Localizable,
-  type MigrationMode,
-  MigrationResult,
   msg,
   type OperationKind,
   type ProcessRow,
@@ -26,6 +24,7 @@ import { unlessDown, whileUp } from '../../cluster/nodes/while-up.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import { type PlannedSlice, phasesOf } from '../../operations/operation-plan.js';
+import { reworded } from '../../operations/reworded.js';
 import type {
   OperationContext,
   Rollback,
@@ -40,6 +39,7 @@ import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { AgentJobData, NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import { ContainerWork } from '../containers/container-work.js';
+import { type Move, Mover } from '../containers/mover.js';
 import { ReplicaHandover } from '../containers/replica-handover.js';
 import { SliceChanges } from '../containers/slice-changes.js';
 import { RunRecorder } from '../runs/run-recorder.js';
@@ -101,6 +101,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     private readonly secrets: SecretBox,
     private readonly containers: ContainerWork,
     private readonly changes: SliceChanges,
+    private readonly mover: Mover,
     private readonly runs: RunRecorder,
     handlers: OperationHandlers,
   ) {
@@ -153,7 +154,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       case 'release':
         return this.#release(context);
       case 'migrate':
-        return this.#migrate(context, step.memoryBytes, options);
+        return this.#migrate(context, options);
       case 'make-room':
         return this.#makeRoom(context, options);
       case 'start-moved':
@@ -582,33 +583,10 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     };
   }
 
-  async #migrate(
-    context: OperationContext,
-    bytes: number | undefined,
-    options: NodeJobOptions,
-  ): Promise<StepOutcome> {
-    const { name, homeIndex } = await this.#drvm(context.drvmId);
-    const primary = primarySliceOf({ name, homeIndex, slices: context.slices });
-    const { pid, from, to, mode } = context.params as {
-      pid: number;
-      from?: string;
-      to: string;
-      mode?: MigrationMode;
-    };
-    const deadline = new Deadline(options.withinMs);
-    const isOverdue = () => deadline.hasPassed && this.links.get(primary.nodeId) !== undefined;
-    const response = await this.#run(
-      primary,
-      'process.migrate',
-      { ...ids(context), pid, to, mode, bytes },
-      options,
-      from ?? null,
-    ).catch((error: unknown) => {
-      throw DrvsError.from(error).code === 'NodeUnreachable' && isOverdue()
-        ? stillMigrating(name, pid)
-        : error;
-    });
-    const result = MigrationResult.parse(response);
+  async #migrate(context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
+    const { drvmId, operationId, params, log } = context;
+    const result = await this.mover.move(drvmId, params as Move, { ...options, operationId, log });
+    const { pid } = result;
     return {
       result,
       event: {
@@ -631,15 +609,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       return await this.jobs.nodes.run(slice.nodeId, job, data, options);
     } catch (error) {
       if (!(error instanceof DrvsError) || options.signal.aborted) throw error;
-      const {
-        code,
-        field,
-        details,
-        texts: { message, hint },
-      } = error;
-      const node = TRANSIENT_ERRORS.has(code) ? slice.nodeName : about;
-      if (node === null) throw error;
-      throw new DrvsError(code, msg`${node}: ${message}`, { hint, field, details, cause: error });
+      const node = TRANSIENT_ERRORS.has(error.code) ? slice.nodeName : about;
+      throw node === null ? error : reworded(error, msg`${node}: ${error.texts.message}`);
     }
   }
 
@@ -677,13 +648,3 @@ export function stateColumns(state: ContainerState) {
     processes: state.processes,
   };
 }
-
-/** The node responds, and goes on with a move that nobody waits for. */
-const stillMigrating = (drvm: string, pid: number): DrvsError =>
-  new DrvsError(
-    'Timeout',
-    msg`the migration of process ${pid} did not finish in time, and may still be under way`,
-    {
-      hint: msg`\`drvs ps ${drvm}\` shows where it is, and \`drvs events\` how the migration ends.`,
-    },
-  );

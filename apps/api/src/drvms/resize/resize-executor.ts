@@ -56,8 +56,8 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
     if (change === undefined) return this.#settle(context, options.signal);
-    const { drvmId, operationId } = context;
-    const own: SliceChangeOptions = { ...options, operationId };
+    const { drvmId, operationId, log } = context;
+    const own: SliceChangeOptions = { ...options, operationId, log };
     const { nodeId } = change;
     switch (change.kind) {
       case 'add': {

@@ -1,18 +1,10 @@
-import {
-  type ClusterPlanStep,
-  DrvsError,
-  MigrationResult,
-  msg,
-  type OperationKind,
-  type PlanOutcome,
-  type ProcessRow,
-} from '@drvs/contracts';
+import { type ClusterPlanStep, DrvsError, msg, type OperationKind, type PlanOutcome } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { cordon } from '../../cluster/nodes/cordon.js';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
 import { uncordon } from '../../cluster/nodes/uncordon.js';
 import { PowerService } from '../../cluster/power/power.service.js';
+import { Mover } from '../../drvms/containers/mover.js';
 import type { Prisma } from '../../gen/client.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
@@ -26,9 +18,7 @@ import type {
 import { transferTimeMs, vacateTimeMs } from '../../operations/transfer-time.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
-import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import { forgetDepartures, leftBusy } from './departures.js';
 import { outcomeOf, summaryOf } from './plan-outcome.js';
 import { PlanSlices } from './plan-slices.js';
@@ -39,7 +29,6 @@ import { TaskMoves } from './task-moves.js';
 type Move = Extract<ClusterPlanStep, { action: 'migrate-process' }>;
 type Switch = Extract<ClusterPlanStep, { action: 'power-on' | 'power-off' }>;
 
-const LIST_TIMEOUT_MS = 10_000;
 /** What takes a moment and is under way when the plan is cancelled comes to its end, if it can: a process moves in milliseconds. */
 export const CANCEL_GRACE_MS = 3_000;
 
@@ -54,8 +43,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
 
   constructor(
     private readonly database: Database,
-    private readonly jobs: JobsService,
-    private readonly links: AgentLinks,
+    private readonly mover: Mover,
     private readonly slices: PlanSlices,
     private readonly tasks: TaskMoves,
     private readonly power: PowerService,
@@ -201,65 +189,25 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     };
   }
 
-  async #move(move: Move, { operationId }: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
+  async #move(
+    move: Move,
+    { operationId, log }: OperationContext,
+    options: NodeJobOptions,
+  ): Promise<StepOutcome> {
     const drvm = await this.database.unrestricted.drvm.findUnique({
       where: { id: move.drvmId },
       include: {
-        slices: { include: { node: { select: { id: true, name: true, wantedState: true } } } },
+        slices: { include: { node: { select: { name: true, wantedState: true } } } },
       },
     });
     if (!drvm) return { skipped: `${move.drvm} was deleted meanwhile` };
     if (drvm.state === 'stopped') return { skipped: `${drvm.name} was stopped meanwhile` };
-    const primary = drvm.slices.find(({ index }) => index === drvm.homeIndex)?.node;
     const target = drvm.slices.find(({ node }) => node.name === move.to)?.node;
-    if (!primary || !target) return { skipped: `${drvm.name} is no longer on ${move.to}` };
+    if (!target) return { skipped: `${drvm.name} is no longer on ${move.to}` };
     if (target.wantedState !== 'active') return { skipped: `${move.to} was cordoned meanwhile` };
-    const needless = await this.#needless(move, primary, options.signal);
-    if (needless !== null) return { skipped: needless };
-    try {
-      const { drvmId, pid, to, bytes } = move;
-      const response = await this.jobs.nodes.run(
-        primary.id,
-        'process.migrate',
-        { operationId, drvmId, pid, to, bytes, requestKey: options.key },
-        options,
-      );
-      const result = MigrationResult.parse(response);
-      // The container reports the move itself.
-      return { output: { ...result, drvm: drvm.name, drvmId } };
-    } catch (thrown) {
-      options.signal.throwIfAborted();
-      const error = DrvsError.from(thrown);
-      if (TRANSIENT_ERRORS.has(error.code)) throw error;
-      if (error.code === 'MigrationUnderWay') throw busy(move);
-      const meanwhile = await this.#needless(move, primary, options.signal);
-      if (meanwhile !== null) return { skipped: meanwhile };
-      const {
-        code,
-        details,
-        texts: { message, hint },
-      } = error;
-      throw new DrvsError(code, msg`it stays on ${move.from}: ${message}`, { hint, details, cause: error });
-    }
-  }
-
-  /**
-   * Why the move is not wanted any more; null when it is.
-   * @throws DrvsError Timeout while somebody else moves the process, and all that `callContainer` throws
-   */
-  async #needless(
-    move: Move,
-    primary: { id: string; name: string },
-    signal: AbortSignal,
-  ): Promise<string | null> {
-    const options = { signal, timeoutMs: LIST_TIMEOUT_MS };
-    const { result } = await this.links.callContainer(primary, move.drvmId, 'process.list', {}, options);
-    const row = result.find(({ pid }: ProcessRow) => pid === move.pid);
-    if (!row || row.state === 'zombie') return `process ${move.pid} has ended`;
-    if (row.state === 'migrating' || row.state === 'starting') throw busy(move);
-    if (row.node === move.to) return `process ${move.pid} is on ${move.to} already`;
-    if (row.node !== move.from) return `process ${move.pid} has gone to ${row.node} meanwhile`;
-    return null;
+    const outcome = await this.mover.moveIfNeeded(drvm.id, move, { ...options, operationId, log });
+    // The container reports the move itself.
+    return 'skipped' in outcome ? outcome : { output: { ...outcome, drvm: drvm.name, drvmId: drvm.id } };
   }
 
   /** Of the DRVMs that a drain leaves on the node. */
@@ -396,8 +344,3 @@ function withGrace({ cancel }: NodeJobOptions): AbortSignal | undefined {
   cancel.addEventListener('abort', later, { once: true });
   return end.signal;
 }
-
-const busy = ({ pid }: Move): DrvsError =>
-  new DrvsError('Timeout', msg`process ${pid} is only just starting, or is already being migrated`, {
-    hint: 'Wait until that has ended, then plan again.',
-  });

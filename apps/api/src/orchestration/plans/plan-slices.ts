@@ -1,28 +1,24 @@
 import {
   type ClusterPlanStep,
   DrvsError,
-  MigrationResult,
   msg,
   RESOURCE_CLASSES,
   type ResourceAmounts,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { type SliceMove as Moved, NOTHING_MOVED } from '../../drvms/containers/change-records.js';
+import { addMoves, type SliceMove as Moved, NOTHING_MOVED } from '../../drvms/containers/change-records.js';
 import type { SliceChangeOptions } from '../../drvms/containers/container-work.js';
+import { between, Mover } from '../../drvms/containers/mover.js';
 import { SliceChanges } from '../../drvms/containers/slice-changes.js';
-import { MIGRATIONS_AT_ONCE } from '../../drvms/containers/slice-drain.js';
 import { addSizes, type SliceSize, sizeFrom } from '../../drvms/containers/slice-terms.js';
 import { guaranteedOf, heldOf, termsOf } from '../../drvms/state/container-spec.js';
-import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { Prisma } from '../../gen/client.js';
 import { operationRepository } from '../../operations/operation.repository.js';
 import { cancellable, compensating, type RetryPolicy, retry } from '../../operations/retry.js';
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
 import { Database } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
-import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import { eachClass, fromAmounts, toAmounts } from '../../platform/resources/amounts.js';
@@ -70,7 +66,7 @@ type MovedSlice = z.infer<typeof MovedSlice>;
 export class PlanSlices {
   constructor(
     private readonly database: Database,
-    private readonly jobs: JobsService,
+    private readonly mover: Mover,
     private readonly changes: SliceChanges,
     private readonly settings: SettingsService,
     private readonly tasks: TaskMoves,
@@ -123,7 +119,7 @@ export class PlanSlices {
       return { skipped: `${drvm} has gained or lost a slice on ${to} meanwhile` };
     if (!isBegun && step.isPart && source?.isReleased)
       return { skipped: `${drvm} has released its resources, and moves only as a whole` };
-    const { operationId } = context;
+    const { operationId, log } = context;
     const hasTasks = step.action === 'move-slice' && hasNativeTasks(row) && row.wantedState === 'running';
     const moveTasks =
       source && hasTasks
@@ -131,8 +127,8 @@ export class PlanSlices {
         : undefined;
     const { part, ...moved } =
       step.merges || step.isPart
-        ? await this.#exchange(step, position, { ...options, operationId }, aims, moveTasks)
-        : await whenFree({ ...options, operationId }, async (own) => {
+        ? await this.#exchange(step, position, { ...options, operationId, log }, aims, moveTasks)
+        : await whenFree({ ...options, operationId, log }, async (own) => {
             const { borrowedMiB } = plannedSize(step);
             const change = { drvmId, from: fromId, to: toId, borrowedMiB, moveTasks };
             if (step.action === 'move-slice') return this.changes.move(change, own);
@@ -218,7 +214,7 @@ export class PlanSlices {
       }
       if (!step.isPart) {
         const removal = { drvmId, nodeId: fromId, successorNodeId: toId };
-        return together(tasks ?? NOTHING_MOVED, await this.changes.remove(removal, own));
+        return addMoves(tasks ?? NOTHING_MOVED, await this.changes.remove(removal, own));
       }
       const moved = tasks ?? (await this.#processes(step, own));
       if (aims.source) await this.changes.resize({ drvmId, nodeId: fromId, ...aims.source }, own);
@@ -264,38 +260,11 @@ export class PlanSlices {
     await operationRepository.updateStep(this.database.unrestricted, operationId, position, { output });
   }
 
-  async #processes(step: SliceMove, options: SliceChangeOptions): Promise<Moved> {
-    const row = await this.#drvm(step.drvmId);
-    const moved = { ...NOTHING_MOVED };
-    if (!row) return moved;
-    const primary = primarySliceOf(row);
-    await forEachConcurrently(MIGRATIONS_AT_ONCE, step.pids, async (pid) => {
-      const requestKey = `${options.operationId}.${step.toId}.${pid}`;
-      try {
-        const response = MigrationResult.parse(
-          await this.jobs.nodes.run(
-            primary.nodeId,
-            'process.migrate',
-            {
-              operationId: options.operationId,
-              drvmId: step.drvmId,
-              pid,
-              to: step.to,
-              requestKey,
-              bytes: step.bytes,
-            },
-            { ...options, key: `${options.key}.${pid}` },
-          ),
-        );
-        moved.processes++;
-        moved.bytes += response.bytes;
-        moved.pauseMs = Math.max(moved.pauseMs, response.pauseMs);
-      } catch (error) {
-        options.signal.throwIfAborted();
-        // One that has ended meanwhile, or is there already, needs no move.
-        if (!['NotFound', 'StateConflict'].includes(DrvsError.from(error).code)) throw error;
-      }
-    });
+  async #processes({ drvmId, from, to, pids }: SliceMove, options: SliceChangeOptions): Promise<Moved> {
+    // A stopped DRVM has no primary to ask.
+    if (pids.length === 0) return NOTHING_MOVED;
+    const { moved, stuck } = await this.mover.moveAll(drvmId, between(from, to, pids), options);
+    if (stuck[0]) throw stuck[0].error;
     return moved;
   }
 
@@ -355,13 +324,6 @@ function throwAsFinal(cause: unknown): never {
     cause,
   });
 }
-
-const together = (a: Moved, b: Moved): Moved => ({
-  processes: a.processes + b.processes,
-  bytes: a.bytes + b.bytes,
-  pauseMs: Math.max(a.pauseMs, b.pauseMs),
-  home: a.home || b.home,
-});
 
 const sizeOf = (slice: Parameters<typeof termsOf>[0]): Required<SliceSize> => sizeFrom(termsOf(slice));
 

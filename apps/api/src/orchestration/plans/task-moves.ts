@@ -5,27 +5,21 @@ import {
   capabilitiesOf,
   committedBytes,
   DrvsError,
-  MigrationResult,
   msg,
   type ProcessRow,
 } from '@drvs/contracts';
 import { partForTasks } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
-import {
-  NOTHING_MOVED,
-  requireNothingUnderWay,
-  type SliceMove,
-} from '../../drvms/containers/change-records.js';
+import { requireNothingUnderWay, type SliceMove } from '../../drvms/containers/change-records.js';
 import { ContainerWork, type SliceChangeOptions } from '../../drvms/containers/container-work.js';
 import { whileJobsPause } from '../../drvms/containers/job-pause.js';
+import { between, Mover, type StuckProcess } from '../../drvms/containers/mover.js';
 import { roomsOf, spreadProcesses } from '../../drvms/containers/process-moves.js';
-import { MIGRATION_ATTEMPTS, MIGRATIONS_AT_ONCE } from '../../drvms/containers/slice-drain.js';
 import { type SliceSize, sizeFrom, termsFrom } from '../../drvms/containers/slice-terms.js';
 import type { SpecifiedDrvm } from '../../drvms/state/container-spec.js';
 import { isHeard } from '../../drvms/state/pool-failover.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { Database } from '../../platform/database/database.js';
-import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { eachClass } from '../../platform/resources/amounts.js';
 
 type Step = Extract<ClusterPlanStep, { action: 'move-slice' | 'rebuild-slice' }>;
@@ -41,34 +35,16 @@ export class TaskMoves {
   constructor(
     private readonly database: Database,
     private readonly work: ContainerWork,
+    private readonly mover: Mover,
   ) {}
 
   /** @returns in `stayed`, the tasks that could not leave and why */
-  move(step: Step, options: SliceChangeOptions): Promise<SliceMove> {
-    return whileJobsPause(
-      (durationMs) => this.work.pauseJobs(step.drvmId, durationMs),
-      () => this.#move(step, options),
+  async move({ drvmId, from, to, pids, isPart }: Step, options: SliceChangeOptions): Promise<SliceMove> {
+    const { moved, stuck } = await whileJobsPause(
+      (durationMs) => this.work.pauseJobs(drvmId, durationMs),
+      () => this.mover.moveAll(drvmId, between(from, to, isPart ? pids : undefined), options),
     );
-  }
-
-  async #move({ drvmId, from, to, pids, isPart }: Step, options: SliceChangeOptions): Promise<SliceMove> {
-    const moved = { ...NOTHING_MOVED };
-    const failures = new Map<number, string>();
-    for (let attempt = 1; ; attempt++) {
-      const rows = (await this.work.processes(drvmId, options)).filter(
-        ({ pid, node }) => node === from && (!isPart || pids.includes(pid)),
-      );
-      const next = attempt === 1 ? rows : rows.filter(({ pid, pinned }) => failures.has(pid) && !pinned);
-      if (next.length === 0 || attempt > MIGRATION_ATTEMPTS) {
-        const stayed = rows.filter(({ pid }) => failures.has(pid));
-        return stayed.length === 0 ? moved : { ...moved, stayed: named(stayed, failures) };
-      }
-      const targets = new Map(next.map(({ pid }) => [pid, to]));
-      await this.#migrate(drvmId, targets, moved, failures, {
-        ...options,
-        key: `${options.key}.t${attempt}`,
-      });
-    }
+    return stuck.length === 0 ? moved : { ...moved, stayed: named(stuck) };
   }
 
   /**
@@ -78,9 +54,9 @@ export class TaskMoves {
   async partFor(step: Step, whole: SliceSize, options: SliceChangeOptions): Promise<SliceSize | null> {
     const drvm = await this.work.drvm(step.drvmId);
     const rows = await this.work.processes(step.drvmId, options);
-    const arrived = rows.filter(
-      ({ pid, node }) => node === step.to && (!step.merges || step.pids.includes(pid)),
-    );
+    const hasArrived = ({ pid, node }: ProcessRow): boolean =>
+      node === step.to && (!step.merges || step.pids.includes(pid));
+    const arrived = rows.filter(hasArrived);
     if (arrived.length === 0) return null;
     const loadOf = (row: ProcessRow) => ({ imageBytes: committedBytes(row) });
     const overheadMiB = capabilitiesOf(drvm.dvos).memoryOverheadMiB;
@@ -95,8 +71,10 @@ export class TaskMoves {
     const smallestMiB = Math.min(whole.guaranteed.memoryMiB - memoryMiB, step.merges ? Infinity : memoryMiB);
     if (part === null || smallestMiB < overheadMiB) {
       const others = openSlices(drvm).filter(({ nodeId }) => nodeId !== step.toId && nodeId !== step.fromId);
-      const rooms = roomsOf(drvm, await this.work.suitedTo(drvm, step.toId, others), rows);
-      await this.#migrate(drvm.id, spreadProcesses(arrived, rooms), { ...NOTHING_MOVED }, new Map(), options);
+      const suited = await this.work.suitedTo(drvm, step.toId, others);
+      const place = (all: ProcessRow[]) =>
+        spreadProcesses(all.filter(hasArrived), roomsOf(drvm, suited, all));
+      await this.mover.moveAll(drvm.id, place, options);
       return null;
     }
     const guaranteed = { ...part, memoryMiB };
@@ -116,33 +94,6 @@ export class TaskMoves {
     const target = openSlices(drvm).find((slice) => slice.nodeId !== nodeId);
     if (target) await this.work.movePrimary(drvm, target.index, `${options.key}.primary`, options);
   }
-
-  async #migrate(
-    drvmId: string,
-    targets: ReadonlyMap<number, string>,
-    moved: SliceMove,
-    failures: Map<number, string>,
-    options: SliceChangeOptions,
-  ): Promise<void> {
-    const { nodeId } = primarySliceOf(await this.work.drvm(drvmId));
-    await forEachConcurrently(MIGRATIONS_AT_ONCE, targets, async ([pid, to]) => {
-      const params = { pid, to, requestKey: `${options.key}.${pid}.${to}` };
-      failures.delete(pid);
-      try {
-        const reply = await this.work.call(nodeId, drvmId, 'process.migrate', params, options);
-        const { bytes, pauseMs } = MigrationResult.parse(reply);
-        moved.processes++;
-        moved.bytes += bytes;
-        moved.pauseMs = Math.max(moved.pauseMs, pauseMs);
-      } catch (error) {
-        options.signal.throwIfAborted();
-        const { code, message } = DrvsError.from(error);
-        if (code === 'MigrationFailed') failures.set(pid, message);
-        // Otherwise it has ended, is starting, or is being moved by somebody else.
-        else if (!['NotFound', 'MigrationUnderWay', 'StateConflict'].includes(code)) throw error;
-      }
-    });
-  }
 }
 
 const openSlices = ({ slices }: SpecifiedDrvm): SpecifiedDrvm['slices'] =>
@@ -151,12 +102,12 @@ const openSlices = ({ slices }: SpecifiedDrvm): SpecifiedDrvm['slices'] =>
       !slice.leaving && slice.certificate !== null && slice.node.wantedState === 'active' && isHeard(slice),
   );
 
-function named(rows: readonly ProcessRow[], failures: ReadonlyMap<number, string>): string {
+function named(rows: readonly StuckProcess[]): string {
   const names = rows
     .slice(0, MAX_TASKS_NAMED)
     .map(
-      ({ pid, command, pinned }) =>
-        `pid ${pid} (${command.slice(0, MAX_COMMAND_LENGTH)}: ${pinned ?? failures.get(pid)})`,
+      ({ pid, command, pinned, error }) =>
+        `pid ${pid} (${command.slice(0, MAX_COMMAND_LENGTH)}: ${pinned ?? error.message})`,
     );
   return names.join(', ') + (rows.length > names.length ? ` and ${rows.length - names.length} more` : '');
 }
