@@ -11,7 +11,8 @@
 // folder wait for each other.
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { cp, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { cp, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -42,15 +43,18 @@ const say = (text) => {
   if (!options.quiet) console.error(text);
 };
 
-async function* files(folder) {
-  for (const entry of await readdir(folder, { withFileTypes: true }).catch(() => [])) {
-    const path = join(folder, entry.name);
-    if (entry.isDirectory()) yield* files(path);
-    else yield path;
-  }
-}
+// Each `./drvs up` checks thousands of files. Synchronous calls take a fraction of the CPU time for that.
+const statOf = (path) => statSync(path, { throwIfNoEntry: false });
+const changedAt = (path) => statOf(path)?.mtimeMs ?? 0;
 
-const changedAt = async (path) => (await stat(path).catch(() => null))?.mtimeMs ?? 0;
+/** @param {RegExp} [skipped] matches the folders to leave out, with a trailing slash */
+function files(folder, skipped) {
+  if (skipped?.test(`${folder}/`) || !statOf(folder)) return [];
+  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
+    const path = `${folder}/${entry.name}`;
+    return entry.isDirectory() ? files(path, skipped) : path;
+  });
+}
 
 /**
  * Modules in a library's dist/ that only import another one. A container outlives an upgrade or a rollback of its agent
@@ -61,7 +65,6 @@ const FORWARDERS = {
 };
 
 async function transpile(name) {
-  const { transform } = await import('@swc/core');
   const swcrc = JSON.parse(await readFile(join(root, '.swcrc'), 'utf8'));
   delete swcrc.$schema;
   swcrc.sourceMaps = true;
@@ -69,12 +72,13 @@ async function transpile(name) {
   const target = join(root, name, 'dist');
   const wanted = new Set();
   let written = 0;
-  for await (const path of files(source)) {
+  for (const path of files(source)) {
     if (!path.endsWith('.ts') || path.endsWith('.test.ts') || path.endsWith('.d.ts')) continue;
     if (relative(root, path).startsWith('libs/webassembly/src/guest/')) continue; // AssemblyScript, built on its own
     const out = join(target, relative(source, path)).replace(/\.ts$/, '.js');
     wanted.add(out).add(`${out}.map`);
-    if ((await changedAt(out)) > (await changedAt(path))) continue;
+    if (changedAt(out) > changedAt(path)) continue;
+    const { transform } = await import('@swc/core');
     const { code, map } = await transform(await readFile(path, 'utf8'), {
       ...swcrc,
       filename: path,
@@ -93,7 +97,7 @@ async function transpile(name) {
     await mkdir(dirname(out), { recursive: true });
     await write(out, `import '${imported}';\n`);
   }
-  for await (const path of files(target)) {
+  for (const path of files(target)) {
     if (!wanted.has(path) && !path.includes('/guest/') && !path.endsWith('.part'))
       await rm(path, { force: true });
   }
@@ -109,21 +113,31 @@ async function write(path, text) {
 /** Grows when a step makes something else from the same files. */
 const BUILD_VERSION = '1';
 
-/** The hash of all that a step reads: names and contents, in a fixed order. */
-async function hashOf(paths, options = '') {
-  const hash = createHash('sha256').update(BUILD_VERSION).update(options);
-  const found = [];
-  for (const path of paths) {
-    const full = join(root, path);
-    if ((await stat(full).catch(() => null))?.isDirectory())
-      for await (const file of files(full)) found.push(file);
-    else found.push(full);
-  }
-  for (const file of found.sort()) {
-    if (/\/(gen|dist|\.next|node_modules)\//.test(file) || /\.test\.tsx?$/.test(file)) continue;
+const GENERATED = /\/(gen|dist|\.next|node_modules)\//;
+/** By path. Several steps read the same libraries. */
+const digests = new Map();
+
+/** The hash of the names and contents of a file or of a folder's sources, in a fixed order. */
+function digestOf(path) {
+  const hash = createHash('sha256');
+  const full = join(root, path);
+  const found = statOf(full);
+  if (!found) return '';
+  for (const file of found.isDirectory() ? files(full, GENERATED).sort() : [full]) {
+    if (/\.test\.tsx?$/.test(file)) continue;
     if (/\/next-env\.d\.ts$|\.tsbuildinfo$/.test(file)) continue; // written by the step itself, and by checks
-    const content = await readFile(file).catch(() => null);
-    if (content) hash.update(relative(root, file)).update('\0').update(content).update('\0');
+    // An editor's lock file is a dangling link.
+    if (statOf(file)?.isFile()) hash.update(`\0${file.slice(root.length)}\0`).update(readFileSync(file));
+  }
+  return hash.digest('hex');
+}
+
+/** The hash of all that a step reads. */
+function hashOf(paths, options = '') {
+  const hash = createHash('sha256').update(BUILD_VERSION).update(options);
+  for (const path of paths) {
+    if (!digests.has(path)) digests.set(path, digestOf(path));
+    hash.update(digests.get(path));
   }
   return hash.digest('hex');
 }
@@ -159,13 +173,14 @@ function run(command, args, { cwd = root, env = {} } = {}) {
 /** Does a step unless its inputs, and the options that it is done with, are those of the last time and its product is there. */
 async function step(name, { reads, makes, options }, work) {
   const stampPath = join(root, '.cache/build', name.replaceAll(/[ /]/g, '-'));
-  const hash = await hashOf(reads, options);
+  const hash = hashOf(reads, options);
   const stamp = await readFile(stampPath, 'utf8').catch(() => '');
   if (stamp === hash && (await stat(join(root, makes)).catch(() => null))) return;
   const started = Date.now();
   say(`building the ${name} …`);
   await rm(stampPath, { force: true });
   await work();
+  digests.clear();
   await mkdir(dirname(stampPath), { recursive: true });
   await writeFile(stampPath, hash);
   say(`built the ${name} in ${((Date.now() - started) / 1000).toFixed(1)} s`);

@@ -123,6 +123,9 @@ export async function bundle(app) {
       format: 'esm',
       sourcemap: true,
       keepNames: true,
+      // V8 scans all of the text at each start and keeps it in memory, at two bytes a character unless it is Latin-1.
+      charset: 'ascii',
+      comments: { legal: true, annotation: false, jsdoc: false },
       entryFileNames: '[name].js',
       chunkFileNames: '[name]-[hash].js',
     });
