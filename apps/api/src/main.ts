@@ -1,4 +1,5 @@
 import type { Server } from 'node:http';
+import { setFlagsFromString } from 'node:v8';
 import { DrvsError } from '@drvs/contracts';
 import { createApp } from './app.js';
 import { recoverAdministrator } from './identity/users/recover-administrator.js';
@@ -32,6 +33,9 @@ async function main(): Promise<void> {
     return;
   }
   const { pino: log } = new PinoLogger(config.logLevel);
+  // Prisma's query compiler is WebAssembly, and its results are cached. With the default budget, V8 spends a tenth of
+  // the start's CPU time optimizing functions that then rarely run.
+  setFlagsFromString('--wasm-tiering-budget=1000000000');
   const app = await createApp(config);
   let isStopping = false;
   const stop = (signal: string) => {

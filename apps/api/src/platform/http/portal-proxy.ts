@@ -1,5 +1,4 @@
 import { DrvsError, msg } from '@drvs/contracts';
-import httpProxy from '@fastify/http-proxy';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import type { FastifyInstance } from 'fastify';
 import { isOwnPath } from './own-paths.js';
@@ -11,6 +10,7 @@ import { sendProblem } from './problem.filter.js';
  */
 export async function proxyPortal(app: NestFastifyApplication, portalUrl: string): Promise<void> {
   const fastify = app.getHttpAdapter().getInstance() as unknown as FastifyInstance;
+  const { default: httpProxy } = await import('@fastify/http-proxy');
   await fastify.register(httpProxy, {
     upstream: portalUrl,
     websocket: true,

@@ -1,5 +1,4 @@
 import { Injectable, Logger } from '@nestjs/common';
-import { createTransport } from 'nodemailer';
 import { SecretBox } from '../config/secret-box.js';
 import { Database, type Transaction } from '../database/database.js';
 import { MAX_ATTEMPTS, pauseMs } from '../jobs/delivery-retry.js';
@@ -62,6 +61,7 @@ export class MailDispatcher extends RecurringService {
   }
 
   async #send(smtp: Smtp, mail: MailRow): Promise<void> {
+    const { createTransport } = await import('nodemailer');
     const transport = createTransport({
       host: smtp.host,
       port: smtp.port,

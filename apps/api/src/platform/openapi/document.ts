@@ -3,7 +3,7 @@ import type { INestApplication } from '@nestjs/common';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import { DocumentBuilder, SwaggerModule } from '@nestjs/swagger';
 import type { FastifyInstance } from 'fastify';
-import { openApiSchema } from './endpoint.js';
+import { describeEndpoints, openApiSchema } from './endpoint.js';
 import { namedSchemas } from './named-schemas.js';
 import { type ApiDocument, tidy, wholeDocument } from './whole-document.js';
 
@@ -11,6 +11,7 @@ export const OPENAPI_PATH = '/api/v1/openapi.json';
 
 /** The description of REST, made from the controllers and the schemas that they parse with. */
 export function apiDocument(app: INestApplication, version: string): ApiDocument {
+  describeEndpoints();
   const description = new DocumentBuilder()
     .setOpenAPIVersion('3.1.0')
     .setTitle('DRVS')

@@ -59,8 +59,24 @@ export const pageResponse = (item: z.ZodType) =>
 export const RestController = (path: string, tag: string): ClassDecorator =>
   applyDecorators(Controller(path), ApiTags(tag));
 
-/** Sets the status of a controller's method, and describes it for OpenAPI. */
-export function Endpoint(description: EndpointDescription): MethodDecorator {
+const undescribed: (() => void)[] = [];
+
+/** Sets the status of a controller's method, and registers it for `describeEndpoints`. */
+export const Endpoint =
+  (description: EndpointDescription): MethodDecorator =>
+  (...method) => {
+    plainParameterTypes(...method);
+    HttpCode(description.status ?? 200)(...method);
+    if (description.idempotent) UseInterceptors(IdempotencyInterceptor)(...method);
+    undescribed.push(() => openApiDecorator(description)(...method));
+  };
+
+/** Adds the endpoints' OpenAPI metadata. Converting all their schemas is too slow to do at startup. */
+export function describeEndpoints(): void {
+  for (const describe of undescribed.splice(0)) describe();
+}
+
+function openApiDecorator(description: EndpointDescription): MethodDecorator {
   const {
     summary,
     response,
@@ -72,7 +88,6 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
     idempotent,
   } = description;
   const decorators: MethodDecorator[] = [
-    HttpCode(status),
     inputsOf(description),
     ApiOperation({ summary, description: description.description }),
     ApiExtension(OWN_PROBLEMS, problems),
@@ -101,7 +116,6 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
   }
   if (idempotent) {
     decorators.push(
-      UseInterceptors(IdempotencyInterceptor) as MethodDecorator,
       ApiHeader({
         name: 'Idempotency-Key',
         required: false,
@@ -109,7 +123,7 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
       }),
     );
   }
-  return applyDecorators(plainParameterTypes, ...decorators);
+  return applyDecorators(...decorators);
 }
 
 const IF_MATCH_HEADER = ApiHeader({

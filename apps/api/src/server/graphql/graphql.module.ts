@@ -151,6 +151,8 @@ function configuration(
   return {
     autoSchemaFile: true,
     sortSchema: true,
+    // The check is a full introspection query at each start. Mercurius validates the schema anyway.
+    buildSchemaOptions: { skipCheck: true },
     path: '/graphql',
     graphiql: false,
     ide: false,
