@@ -20,6 +20,11 @@ const OFFLINE_KINDS = DvosKind.options.filter(hasOfflineFiles);
 const MIB = 1_048_576;
 /** Of one person's copy, which is kept in the database. */
 const LIMITS = { entries: 5_000, bytes: 128 * MIB, fileBytes: 32 * MIB };
+const RECENT_DEADLINES = {
+  name: 'recent-deadlines',
+  text: `SELECT 1 FROM (SELECT due_at FROM assignment UNION ALL SELECT extended_to FROM submission) AS deadlines
+    WHERE due_at BETWEEN now() - interval '1 minute' AND now()`,
+};
 
 /** An entry of a stored copy; a directory has no `sha256`. */
 export type SubmittedEntry = Pick<WorkEntry, 'name' | 'kind' | 'mode' | 'modifiedMs'> & { sha256?: string };
@@ -54,7 +59,7 @@ export class DeadlineLoop extends RecurringService {
   }
 
   async #round(stop: AbortSignal): Promise<void> {
-    if (this.#sweep?.hasPassed === false && !(await this.#hasRecentDeadline())) return;
+    if (this.#sweep?.hasPassed === false && !(await this.database.exists(RECENT_DEADLINES))) return;
     this.#sweep = new Deadline(RETRY_AFTER_MS);
     const copy = async (signal: AbortSignal): Promise<void> => {
       const due = await this.#due();
@@ -64,13 +69,6 @@ export class DeadlineLoop extends RecurringService {
       await forEachConcurrently(COPIES_AT_ONCE, next, (each) => this.#copy(each, signal));
     };
     while ((await this.#due()).length > 0 && (await this.session.alone('deadlines', copy, stop)));
-  }
-
-  async #hasRecentDeadline(): Promise<boolean> {
-    const rows = await this.database.unrestricted.$queryRaw<unknown[]>`
-      SELECT 1 FROM (SELECT due_at FROM assignment UNION ALL SELECT extended_to FROM submission) AS deadlines
-      WHERE due_at BETWEEN now() - interval '1 minute' AND now() LIMIT 1`;
-    return rows.length > 0;
   }
 
   #due(): Promise<Due[]> {

@@ -14,6 +14,7 @@ const CHECK_WITHIN_MS = 120_000;
 const POLL_INTERVAL_MS = 2_000;
 /** A node whose clock is further from the API's reports unusable times. */
 const MAX_CLOCK_SKEW_MS = 5_000;
+const PENDING = { name: 'pending-nodes', text: `SELECT id FROM node WHERE probation = 'pending'` };
 
 /**
  * Makes the burn-in check of nodes on probation, by the process that holds the node's channel. A check that could not
@@ -49,13 +50,7 @@ export class BurnIn extends RecurringService {
   }
 
   async #checkPending(): Promise<void> {
-    const held = this.links.all();
-    if (held.length === 0) return;
-    const pending = await this.database.unrestricted.node.findMany({
-      where: { probation: 'pending', id: { in: held.map(({ nodeId }) => nodeId) } },
-      select: { id: true },
-    });
-    for (const { id } of pending) {
+    for (const { id } of await this.database.readSystem<{ id: string }>(PENDING, [])) {
       const link = this.links.get(id);
       if (link) void this.checkIfPending(link);
     }

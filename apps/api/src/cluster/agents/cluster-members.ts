@@ -88,9 +88,10 @@ export class ClusterMembers {
 
   async note(nodeId: string, known: readonly KnownNode[] | undefined): Promise<void> {
     if (known === undefined) return;
-    await this.database.unrestricted.clusterMember.updateMany({
-      where: { nodeId },
-      data: { known: known as KnownNode[], knownAt: new Date() },
+    await this.database.pool.query({
+      name: 'heartbeat-known-nodes',
+      text: 'UPDATE cluster_member SET known = $2, known_at = $3 WHERE node_id = $1',
+      values: [nodeId, JSON.stringify(known), new Date()],
     });
   }
 

@@ -39,13 +39,14 @@ interface Row {
 export const IS_BUSY = `EXISTS (SELECT FROM operation o WHERE o.drvm_id = d.id AND o.state IN ('queued', 'running') AND o.kind LIKE 'drvm.%')
   OR EXISTS (SELECT FROM slice_change c WHERE c.drvm_id = d.id AND c.ended_at IS NULL)`;
 
+/** The subquery hides the number of nodes from PostgreSQL, which would otherwise plan this again for each heartbeat. */
 const SLICES = {
   name: 'expected-slices',
   text: `SELECT s.node_id::text, s.slice_index, s.spec_generation::text, s.terms_generation::text, s.host, s.certificate,
       d.id::text, d.name, d.state::text, d.wanted_state::text,
       ${IS_BUSY}
         OR EXISTS (SELECT FROM quarantined_copy q WHERE q.drvm_id = d.id AND q.reason = 'newer') AS is_busy
-    FROM slice s JOIN drvm d ON d.id = s.drvm_id WHERE s.node_id = ANY($1::uuid[])`,
+    FROM slice s JOIN drvm d ON d.id = s.drvm_id WHERE s.node_id = ANY((SELECT $1::uuid[])::uuid[])`,
 };
 
 /** Reads what nodes should hold; those that report at the same moment are read together. */

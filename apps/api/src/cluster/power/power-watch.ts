@@ -7,6 +7,10 @@ import { PowerService } from './power.service.js';
 const POLL_INTERVAL_MS = 1_000;
 /** Nodes that are off or failed are checked only this often, in case somebody switched them on by hand. */
 const RESTING_EVERY = 5;
+const IN_STATES = {
+  name: 'power-states',
+  text: 'SELECT node_id AS "nodeId" FROM node_power WHERE state = ANY($1)',
+};
 
 /** Goes on with what was asked for when whoever asked does not wait any more, and notices nodes switched on by hand. */
 @Injectable()
@@ -25,10 +29,8 @@ export class PowerWatch extends RecurringService {
 
   async #check(signal: AbortSignal): Promise<void> {
     const resting = this.#round++ % RESTING_EVERY === 0 ? ['off', 'failed'] : [];
-    const rows = await this.database.unrestricted.nodePower.findMany({
-      where: { state: { in: ['powering-off', 'powering-on', 'joining', ...resting] } },
-      select: { nodeId: true },
-    });
+    const states = ['powering-off', 'powering-on', 'joining', ...resting];
+    const rows = await this.database.readSystem<{ nodeId: string }>(IN_STATES, [states]);
     const outcomes = await Promise.allSettled(rows.map(({ nodeId }) => this.power.advance(nodeId, signal)));
     for (const outcome of outcomes) {
       if (outcome.status === 'rejected' && !signal.aborted)

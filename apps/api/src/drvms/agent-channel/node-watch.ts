@@ -10,6 +10,11 @@ import { DrvmConditions } from '../state/drvm-conditions.js';
 const POLL_INTERVAL_MS = 2_000;
 const KINDS = { up: 'node.up', down: 'node.down' } as const;
 type State = keyof typeof KINDS;
+/** A node that is off on purpose is not missed. */
+const WATCHED = {
+  name: 'watched-nodes',
+  text: `SELECT id, name, last_seen_at AS "lastSeenAt" FROM node WHERE last_seen_at IS NOT NULL AND wanted_state <> 'off'`,
+};
 
 /**
  * Notices that a node went down or came back, records an event once (however many API processes run: the last event about the
@@ -30,15 +35,13 @@ export class NodeWatch extends RecurringService {
 
   async #check(): Promise<void> {
     const downSince = Date.now() - NODE_DOWN_AFTER_MS;
-    const nodes = await this.database.unrestricted.node.findMany({
-      // One that is off on purpose is not missed.
-      where: { lastSeenAt: { not: null }, wantedState: { not: 'off' } },
-      select: { id: true, name: true, lastSeenAt: true },
-    });
-    const heard = await nodeRepository.heardWhileLocked(this.database.pool, new Date(downSince));
+    const nodes = await this.database.readSystem<{ id: string; name: string; lastSeenAt: Date }>(WATCHED, []);
+    const heard = nodes.some(({ lastSeenAt }) => lastSeenAt.getTime() < downSince)
+      ? await nodeRepository.heardWhileLocked(this.database.pool, new Date(downSince))
+      : new Set();
     const changed = nodes
       .map(({ id, name, lastSeenAt }) => {
-        const now: State = (lastSeenAt?.getTime() ?? 0) < downSince && !heard.has(id) ? 'down' : 'up';
+        const now: State = lastSeenAt.getTime() < downSince && !heard.has(id) ? 'down' : 'up';
         return { id, name, now };
       })
       .filter(({ id, now }) => this.#known.get(id) !== now);

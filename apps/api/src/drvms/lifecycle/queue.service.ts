@@ -40,6 +40,10 @@ const MAX_WAITING_PER_TENANT = 200;
 /** Requests that no longer wait are shown for so long. */
 const ENDED_SHOWN_MS = 7 * 86_400_000;
 const REASON_LENGTH = 500;
+const DUE_REQUESTS = {
+  name: 'due-requests',
+  text: `SELECT 1 FROM waiting_request WHERE state = 'waiting' AND (not_before IS NULL OR not_before <= $1)`,
+};
 
 type Created = { operation: OperationView; drvm: DrvmView };
 
@@ -211,11 +215,8 @@ export class QueueService extends RecurringService {
 
   /** One pass, in this process while in no other. */
   async check(): Promise<void> {
-    const now = new Date();
-    const some = await this.database.unrestricted.waitingRequest.count({
-      where: { state: 'waiting', OR: [{ notBefore: null }, { notBefore: { lte: now } }] },
-    });
-    if (some > 0) await this.session.alone('queue', (held) => this.#letIn(held));
+    if (await this.database.exists(DUE_REQUESTS, [new Date()]))
+      await this.session.alone('queue', (held) => this.#letIn(held));
   }
 
   async #letIn(held: AbortSignal): Promise<void> {

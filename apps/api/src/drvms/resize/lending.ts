@@ -19,6 +19,10 @@ const LOCK = 'drvs.lending';
 /** In the ledger while there may be loans of CPU that are lending's to take back. */
 const LENDS = 'lending.lends';
 
+/** SQL: the nodes where a slice has borrowed or lent CPU, or may borrow. */
+const concernedNodes = (isOn: boolean): string => `SELECT DISTINCT node_id FROM slice
+  WHERE held_cpu_milli <> cpu_milli OR (${isOn} AND ceiling_cpu_milli > cpu_milli AND container_state = 'running')`;
+
 interface LendingRow {
   id: string;
   node_id: string;
@@ -73,6 +77,7 @@ export class Lending extends RecurringService {
   }
 
   async #check(stop: AbortSignal): Promise<void> {
+    if (await this.#hasNoWork()) return this.#idleSince.clear();
     if (!(await this.session.lead(LOCK))) return;
     const signal = this.session.whileHeld(LOCK, stop);
     const now = Date.now();
@@ -89,6 +94,17 @@ export class Lending extends RecurringService {
     else if (!(await this.#mayHaveLent())) return;
     const hasChanged = await this.#change(isOn, now, signal);
     if (!isOn && !hasChanged) await this.#unmark();
+  }
+
+  /** Whether the leader can skip a round, as it mostly can in a cluster without ceilings. */
+  async #hasNoWork(): Promise<boolean> {
+    return (
+      this.#isMarked &&
+      !this.session.whileHeld(LOCK).aborted &&
+      Date.now() - this.#orphansAt < ORPHANS_EVERY_MS &&
+      (await this.settings.get('lending.enabled')) &&
+      !(await this.database.exists({ name: 'lending-nodes', text: concernedNodes(true) }))
+    );
   }
 
   /** False when everybody holds what they should. */
@@ -123,11 +139,9 @@ export class Lending extends RecurringService {
 
   /** Of nodes that are up: all slices where somebody may borrow, or has; nobody else is concerned. */
   #rows(isOn: boolean): Promise<LendingRow[]> {
-    return this.database.unrestricted.$queryRaw<LendingRow[]>`
-      WITH concerned AS (
-        SELECT DISTINCT node_id FROM slice
-        WHERE held_cpu_milli <> cpu_milli OR (${isOn} AND ceiling_cpu_milli > cpu_milli AND container_state = 'running')
-      )
+    // Without parameters, PostgreSQL plans it once. Planning takes ten times as long as running it.
+    const text = `
+      WITH concerned AS (${concernedNodes(isOn)})
       SELECT s.id::text, s.node_id::text, n.name AS node, s.drvm_id::text, d.name AS drvm, s.tenant_id::text,
         t.name AS tenant, t.weight, s.cpu_milli AS guaranteed, s.ceiling_cpu_milli AS ceiling,
         s.held_cpu_milli AS held,
@@ -148,6 +162,7 @@ export class Lending extends RecurringService {
         JOIN inventory i ON i.node_id = s.node_id AND i.class = 'cpuMilli'
       WHERE NOT s.is_released
       ORDER BY s.node_id, s.id`;
+    return this.database.readSystem<LendingRow>({ name: `lending-${isOn}`, text }, []);
   }
 
   #watchIdle(rows: readonly LendingRow[], now: number): void {

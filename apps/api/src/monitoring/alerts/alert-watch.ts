@@ -64,11 +64,21 @@ export class AlertWatch extends RecurringService {
       where: { enabled: true },
       include: { tenant: { select: { name: true } } },
     });
+    const open = await this.database.unrestricted.alert.groupBy({
+      by: ['ruleId'],
+      where: { state: { not: 'resolved' } },
+    });
+    const alerting = new Set(open.map(({ ruleId }) => ruleId));
     const byMetric = Map.groupBy(rules, ({ metric }) => metric as AlertMetric);
     for (const [metric, watching] of byMetric) {
+      const measurements = await measure(this.database.unrestricted, metric);
+      const affected = watching.filter(
+        (rule) =>
+          alerting.has(rule.id) || measurements.some((each) => stepOf(rule, null, each, now).to !== 'none'),
+      );
+      if (affected.length === 0) continue;
       await this.database.system(async (tx) => {
-        const measurements = await measure(tx, metric);
-        for (const rule of watching) await this.#judge(tx, rule, measurements, now);
+        for (const rule of affected) await this.#judge(tx, rule, measurements, now);
         held?.throwIfAborted();
       });
     }
@@ -87,12 +97,7 @@ export class AlertWatch extends RecurringService {
     for (const subject of new Set([...values.keys(), ...alerts.keys()])) {
       const alert = alerts.get(subject) ?? null;
       const measurement = values.get(subject) ?? null;
-      const step = evaluate(
-        { ...rule, comparison: rule.comparison as 'above' | 'below', forMs: rule.forSeconds * 1_000 },
-        alert && openAlert(alert),
-        measurement?.value ?? null,
-        now,
-      );
+      const step = stepOf(rule, alert, measurement, now);
       await this.#take(tx, rule, { subject, alert, measurement, step, now });
     }
   }
@@ -154,6 +159,19 @@ export class AlertWatch extends RecurringService {
     if (step.to === 'firing' && step.isNew) await announce(tx, rule, row, subject, value, 'raised', now);
   }
 }
+
+const stepOf = (
+  rule: RuleRow,
+  alert: Alert | null,
+  measurement: Measurement | null,
+  now: number,
+): AlertStep =>
+  evaluate(
+    { ...rule, comparison: rule.comparison as 'above' | 'below', forMs: rule.forSeconds * 1_000 },
+    alert && openAlert(alert),
+    measurement?.value ?? null,
+    now,
+  );
 
 function openAlert({ state, since, firedAt }: Alert): OpenAlert {
   return {

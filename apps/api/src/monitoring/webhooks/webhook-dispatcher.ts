@@ -18,6 +18,8 @@ import { deliveryBody, deliveryHeaders, webhookSecretContext } from './webhooks.
 
 /** In case a notification is lost, or an event was not yet settled when it was announced. */
 const POLL_INTERVAL_MS = 250;
+/** The poll interval while no webhook is enabled. */
+const IDLE_POLL_INTERVAL_MS = 1_000;
 /** Several events that come close together are fetched together. */
 const GATHER_MS = 20;
 /** Webhooks that this process serves at once; each is one request under way. */
@@ -29,9 +31,14 @@ const NOTED_TOGETHER = 10;
 /** With more than this waiting, the oldest are given up: a receiver that is away for long does not fill the ledger. */
 const MAX_BACKLOG = 10_000;
 
-interface DueRow {
-  id: string;
-}
+/** Enabled webhooks, beginning with those whose first delivery may go out now. */
+const ENABLED = {
+  name: 'enabled-webhooks',
+  text: `SELECT w.id::text, (w.retry_at IS NULL OR w.retry_at <= now())
+      AND EXISTS (SELECT FROM webhook_delivery d WHERE d.webhook_id = w.id AND d.state = 'pending') AS is_due
+    FROM webhook w WHERE w.enabled ORDER BY is_due DESC, w.retry_at NULLS FIRST LIMIT ${WEBHOOKS_AT_ONCE}`,
+};
+
 interface DeliveryRow {
   id: bigint;
   kind: string;
@@ -78,10 +85,13 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
 
   async #run(): Promise<void> {
     const { signal } = this.#stop;
+    let intervalMs = POLL_INTERVAL_MS;
     while (!signal.aborted) {
-      const next = this.session.nextOf('drvs_event', POLL_INTERVAL_MS, signal).catch(() => undefined);
+      const next = this.session.nextOf('drvs_event', intervalMs, signal).catch(() => undefined);
       try {
-        for (const { id } of await this.#due()) this.#serve(id);
+        const hooks = await this.database.readSystem<{ id: string; is_due: boolean }>(ENABLED, []);
+        intervalMs = hooks.length > 0 ? POLL_INTERVAL_MS : IDLE_POLL_INTERVAL_MS;
+        for (const { id, is_due } of hooks) if (is_due) this.#serve(id);
       } catch (error) {
         if (!signal.aborted) this.#logger.warn((error as Error).message);
       }
@@ -90,20 +100,8 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
     }
   }
 
-  /** Webhooks whose first delivery may go out now. */
-  #due(): Promise<DueRow[]> {
-    const room = WEBHOOKS_AT_ONCE - this.#served.size;
-    if (room <= 0) return Promise.resolve([]);
-    const busy = [...this.#served.keys()];
-    return this.database.unrestricted.$queryRaw<DueRow[]>`
-      SELECT w.id::text FROM webhook w
-      WHERE w.enabled AND (w.retry_at IS NULL OR w.retry_at <= now()) AND NOT w.id = ANY(${busy}::uuid[])
-        AND EXISTS (SELECT FROM webhook_delivery d
-          WHERE d.webhook_id = w.id AND d.state = 'pending')
-      ORDER BY w.retry_at NULLS FIRST LIMIT ${room}`;
-  }
-
   #serve(id: string): void {
+    if (this.#served.has(id) || this.#served.size >= WEBHOOKS_AT_ONCE) return;
     const serving = this.#serveAlone(id)
       .catch((error: unknown) => {
         if (!this.#stop.signal.aborted) this.#logger.warn(`webhook ${id}: ${(error as Error).message}`);

@@ -45,6 +45,10 @@ const OFF_ON_PURPOSE: ReadonlySet<string> = new Set([
   'joining',
   'quarantined',
 ]);
+const SUSPECTS = {
+  name: 'suspect-nodes',
+  text: `SELECT 1 FROM node WHERE last_seen_at < $1 UNION ALL SELECT 1 FROM node_failure WHERE phase <> 'well'`,
+};
 
 const watched = {
   id: true,
@@ -110,6 +114,7 @@ export class FailureWatch extends RecurringService {
     const now = Date.now();
     if (!this.#wasHereBefore(now)) return;
     const silentSince = new Date(now - NODE_DOWN_AFTER_MS);
+    if (!(await this.database.exists(SUSPECTS, [silentSince]))) return;
     const nodes = await this.database.unrestricted.node.findMany({
       where: {
         lastSeenAt: { not: null },

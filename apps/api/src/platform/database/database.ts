@@ -125,6 +125,11 @@ export class Database implements OnApplicationShutdown {
     return (await this.pool.query<Row>(query)).rows;
   }
 
+  /** Whether a `readSystem` query has a row. For polls that mostly find nothing: a Prisma query costs several times as much. */
+  async exists({ name, text }: Statement, values: unknown[] = []): Promise<boolean> {
+    return (await this.readSystem({ name, text: `${text} LIMIT 1` }, values)).length > 0;
+  }
+
   /** Runs once the transaction has been committed, before its caller goes on; never when it was rolled back. */
   afterCommit(tx: Transaction, followUp: () => void | Promise<void>): void {
     const followUps = this.#followUps.get(tx);

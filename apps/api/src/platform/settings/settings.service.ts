@@ -13,6 +13,7 @@ import { SETTING_KEYS, SETTINGS, type SettingKey, type SettingValue } from './se
 
 /** A value set in another API process holds here after this at the latest. */
 const FRESH_MS = 2_000;
+const VALUE = { name: 'setting-value', text: 'SELECT value FROM setting WHERE key = $1' };
 
 interface AnySetting {
   schema: z.ZodType;
@@ -37,7 +38,7 @@ export class SettingsService {
     const known = this.#known.get(key);
     if (known && known.until > performance.now()) return known.value as SettingValue<K>;
     const changes = this.#changes;
-    const row = await this.database.unrestricted.setting.findUnique({ where: { key } });
+    const [row] = await this.database.readSystem<{ value: unknown }>(VALUE, [key]);
     const value = row ? this.#parse(key, row.value) : SETTINGS[key].default;
     // What was read while it was being changed may be what was before.
     if (changes === this.#changes) this.#known.set(key, { value, until: performance.now() + FRESH_MS });
