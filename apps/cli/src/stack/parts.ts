@@ -7,6 +7,7 @@ import type { NodeView } from '@drvs/contracts';
 import { SUSPEND_AT_SHUTDOWN_MS, SUSPEND_REQUEST_FILE } from '@drvs/contracts';
 import { downloadVariables } from '@drvs/drvmm-core/host';
 import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
+import { HttpConnections } from '../api/http-request.js';
 import { backupPrograms } from './backup-programs.js';
 import type { DataFolder, StackFile } from './data-folder.js';
 import { exposureVariables } from './exposure.js';
@@ -387,36 +388,35 @@ async function enrolmentToken({ folder, stack }: StackSettings): Promise<string>
         'set DRVS_TOKEN to a token with the role supra-admin',
     );
   }
-  const response = await fetch(`${urlOf(stack.port)}/api/v1/nodes/enroll-tokens`, {
-    method: 'POST',
-    headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
-    body: '{}',
-    signal: AbortSignal.timeout(PROBE_MS),
-  });
-  if (!response.ok)
-    throw new Error(`no enrolment token: status ${response.status}: ${await response.text()}`);
-  return ((await response.json()) as { token: string }).token;
+  const { status, text } = await probe(`${urlOf(stack.port)}/api/v1/nodes/enroll-tokens`, token, '{}');
+  if (status === null) throw new Error(`no enrolment token from the API: ${text}`);
+  if (status >= 300) throw new Error(`no enrolment token: status ${status}: ${text}`);
+  return (JSON.parse(text) as { token: string }).token;
 }
 
-async function probe(url: string, token?: string): Promise<{ status: number | null; text: string }> {
+const connections = new HttpConnections();
+
+/** @param body JSON to post */
+async function probe(
+  url: string,
+  token?: string,
+  body?: string,
+): Promise<{ status: number | null; text: string }> {
+  const signal = AbortSignal.timeout(PROBE_MS);
   try {
-    const response = await fetch(url, {
-      headers: token ? { authorization: `Bearer ${token}` } : {},
-      redirect: 'manual',
-      signal: AbortSignal.timeout(PROBE_MS),
+    const response = await connections.request(new URL(url), {
+      method: body ? 'POST' : 'GET',
+      headers: {
+        ...(token && { authorization: `Bearer ${token}` }),
+        ...(body && { 'content-type': 'application/json' }),
+      },
+      body,
+      signal,
     });
-    return { status: response.status, text: await response.text() };
+    return { status: response.statusCode!, text: (await response.setEncoding('utf8').toArray()).join('') };
   } catch (error) {
-    const cause = (error as { cause?: NodeJS.ErrnoException }).cause;
-    const reason = cause?.code ?? (error as Error).name;
-    return {
-      status: null,
-      text:
-        reason === 'ECONNREFUSED'
-          ? 'it is not listening yet'
-          : reason === 'TimeoutError'
-            ? 'it is not responding'
-            : reason,
-    };
+    if (signal.aborted) return { status: null, text: 'it is not responding' };
+    const { code, name } = error as NodeJS.ErrnoException;
+    return { status: null, text: code === 'ECONNREFUSED' ? 'it is not listening yet' : (code ?? name) };
   }
 }

@@ -20,7 +20,7 @@ import { liveProcessOf, type PartStatus, type RunFile, removeRunFile, writeRunFi
 const WATCH_MS = 200;
 const HEALTH_MS = 2_000;
 /** While it starts, so that the start does not wait for the clock. */
-const HEALTH_STARTING_MS = 250;
+const HEALTH_STARTING_MS = 400;
 /** A part that was healthy may miss this many health checks (a machine under load) before it is called unhealthy. */
 const MAX_MISSED_CHECKS = 3;
 const FIRST_PAUSE_MS = 500;
@@ -103,6 +103,7 @@ class Keeper {
   async #once(adopted: ProcessIdentity | null): Promise<string> {
     let ended: string | null = null;
     let identity = adopted ?? this.part.find?.() ?? null;
+    const isChild = identity === null;
     if (identity) this.report(`${this.part.name} is already running (pid ${identity.pid}): adopted`);
     else {
       this.#set('starting', 'it is starting', null);
@@ -129,6 +130,7 @@ class Keeper {
         });
         child.on('exit', (code, signal) => {
           ended = signal ? `was terminated by ${signal}` : `exited with code ${code}`;
+          if (this.status.process?.pid === child.pid) this.#wake?.();
         });
         child.unref();
         identity = child.pid === undefined ? null : identify(child.pid);
@@ -140,12 +142,13 @@ class Keeper {
     }
     if (identity === null) return ended ?? 'exited immediately';
     this.#set('starting', 'it is starting', identity);
-    await this.#watch(identity);
+    await this.#watch(identity, isChild);
     await sleep(20);
     return ended ?? 'is gone';
   }
 
-  async #watch(identity: ProcessIdentity): Promise<void> {
+  /** @param isChild the exit of a child ends the pause, while an adopted process must be polled */
+  async #watch(identity: ProcessIdentity, isChild: boolean): Promise<void> {
     let missed = 0;
     let isHealthy = false;
     let nextHealthAt = 0;
@@ -154,7 +157,7 @@ class Keeper {
         const health = await this.part
           .health()
           .catch((error: Error) => ({ isHealthy: false, detail: error.message }));
-        if (this.#isToEnd) return;
+        if (this.#isToEnd || !isAlive(identity)) return;
         if (health.isHealthy) {
           missed = 0;
           if (!isHealthy) this.report(`${this.part.name} is healthy (pid ${identity.pid})`);
@@ -163,9 +166,11 @@ class Keeper {
           this.#set('healthy', health.detail, identity);
         } else if (!isHealthy) this.#set('starting', health.detail, identity);
         else if (++missed >= MAX_MISSED_CHECKS) this.#set('unhealthy', health.detail, identity);
-        nextHealthAt = performance.now() + (isHealthy && missed === 0 ? HEALTH_MS : HEALTH_STARTING_MS);
+        const now = performance.now();
+        // Healthy parts are checked at the same moments, so the agents share one request to the API.
+        nextHealthAt = now + (isHealthy && missed === 0 ? HEALTH_MS - (now % HEALTH_MS) : HEALTH_STARTING_MS);
       }
-      await this.#pause(WATCH_MS);
+      await this.#pause(isChild ? Math.max(1, nextHealthAt - performance.now()) : WATCH_MS);
     }
   }
 

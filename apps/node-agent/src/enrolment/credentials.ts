@@ -5,7 +5,7 @@ import { ReconnectPolicy } from '../channel/reconnect-policy.js';
 import type { AgentConfig } from '../config.js';
 import type { Credential, DataFolder } from '../data-folder.js';
 import type { Log } from '../log.js';
-import { EnrolmentRefused, enrol } from './enrol.js';
+import { EnrolmentRefused, enrol, reasonOf } from './enrol.js';
 
 /** The running agent's credential for the API. */
 export class Credentials {
@@ -88,10 +88,4 @@ export class Credentials {
       this.log.warn({ err: error }, "the API's fingerprint could not be saved");
     }
   }
-}
-
-/** fetch() wraps the reason (ECONNREFUSED and the like) as cause. */
-function reasonOf(error: unknown): string {
-  const { message, cause } = error as Error;
-  return cause instanceof Error && cause.message ? `${message}: ${cause.message}` : message;
 }

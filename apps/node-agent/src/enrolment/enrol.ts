@@ -1,5 +1,7 @@
 import { hash } from 'node:crypto';
-import { trustingFetch, UntrustedApi } from '@drvs/client/node';
+import { request as httpRequest, type IncomingMessage } from 'node:http';
+import { request as httpsRequest } from 'node:https';
+import { trustingAgent, UntrustedApi } from '@drvs/client/node';
 import {
   DrvsError,
   EnrolmentAnswer,
@@ -28,12 +30,12 @@ export async function enrol(
   inventory: NodeInventory,
   signal?: AbortSignal,
 ): Promise<EnrolmentAnswer> {
-  const { response, text } = await post(api, 'enrol', { token, name, inventory }, signal);
-  if (response.ok) return EnrolmentAnswer.parse(JSON.parse(text));
+  const { status, text } = await post(api, 'enrol', { token, name, inventory }, signal);
+  if (status < 400) return EnrolmentAnswer.parse(JSON.parse(text));
   const problem = parseProblem(text);
-  const message = `the API refused to enrol node ${name} (${response.status}): ${problem.detail ?? text.slice(0, 300)}`;
+  const message = `the API refused to enrol node ${name} (${status}): ${problem.detail ?? text.slice(0, 300)}`;
   // Overloaded or not up yet: not a refusal.
-  if (response.status >= 500 || response.status === 429) throw new Error(message);
+  if (status >= 500 || status === 429) throw new Error(message);
   const code = problem.code && problem.code in ERROR_CODES ? (problem.code as ErrorCode) : 'NotAuthenticated';
   throw new EnrolmentRefused(code, message, {
     hint:
@@ -44,8 +46,8 @@ export async function enrol(
 
 /** @throws as `enrol` does */
 export async function enrolmentStatus(api: ApiAddress, credential: string): Promise<EnrolmentStatus> {
-  const { response, text } = await post(api, 'enrol/status', { credentialHash: hash('sha256', credential) });
-  if (!response.ok) throw new Error(parseProblem(text).detail ?? `status ${response.status}`);
+  const { status, text } = await post(api, 'enrol/status', { credentialHash: hash('sha256', credential) });
+  if (status >= 400) throw new Error(parseProblem(text).detail ?? `status ${status}`);
   try {
     return EnrolmentStatus.parse(JSON.parse(text));
   } catch {
@@ -53,25 +55,38 @@ export async function enrolmentStatus(api: ApiAddress, credential: string): Prom
   }
 }
 
+/** Avoids `fetch`, which would add a fifth to the CPU time of the agent's start. */
 async function post(
   { url, fingerprint }: ApiAddress,
   path: string,
   body: object,
   signal = new AbortController().signal,
-): Promise<{ response: Response; text: string }> {
-  const send = fingerprint === null ? fetch : trustingFetch({ fingerprint });
-  const request = new Request(`${url}/agent/v1/${path}`, {
+): Promise<{ status: number; text: string }> {
+  const target = new URL(`${url}/agent/v1/${path}`);
+  const send = target.protocol === 'https:' ? httpsRequest : httpRequest;
+  const options = {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
-    body: JSON.stringify(body),
+    agent: fingerprint === null ? undefined : trustingAgent({ fingerprint }),
     signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
-    redirect: 'error',
-  });
-  const response = await send(request).catch((error: unknown) => {
+  };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    send(target, options, resolve).on('error', reject).end(JSON.stringify(body));
+  }).catch((error: unknown) => {
     if (!(error instanceof UntrustedApi)) throw error;
     throw new EnrolmentRefused(error.code, error.message, { hint: error.hint, field: 'DRVS_ENROL_TOKEN' });
   });
-  return { response, text: (await response.text()).slice(0, MAX_RESPONSE_BYTES) };
+  const status = response.statusCode!;
+  const text = (await response.setEncoding('utf8').toArray()).join('').slice(0, MAX_RESPONSE_BYTES);
+  if (status >= 300 && status < 400) throw new Error(`unexpected redirect to ${response.headers.location}`);
+  return { status, text };
+}
+
+/** Why a request failed. An abort has its reason as the cause, and a name with several addresses has an error for each. */
+export function reasonOf(error: unknown): string {
+  if (error instanceof AggregateError) return error.errors.map(reasonOf).join(', ');
+  const { message, cause } = error as Error;
+  return cause instanceof Error && cause.message ? cause.message : message;
 }
 
 function parseProblem(text: string): { detail?: string; hint?: string; code?: string } {

@@ -17,7 +17,7 @@ import { discoverHost, offeredShare } from '../inventory/discover.js';
 import { diskBytes } from '../supervisor/drvm-store.js';
 import { AGENT_VERSION } from '../version.js';
 import { agentUnit } from './agent-unit.js';
-import { enrol, enrolmentStatus } from './enrol.js';
+import { enrol, enrolmentStatus, reasonOf } from './enrol.js';
 import { addressTowards, requireOwnAddress } from './own-address.js';
 
 const CONNECTED_WITHIN_MS = 120_000;
@@ -140,9 +140,7 @@ async function reaching<T>({ url }: ApiAddress, request: Promise<T>): Promise<T>
     return await request;
   } catch (error) {
     if (error instanceof DrvsError) throw error;
-    const { message, cause } = error as Error;
-    const reason = cause instanceof Error && cause.message ? cause.message : message;
-    throw new DrvsError('Timeout', `${url} does not respond as a DRVS server: ${reason}`, {
+    throw new DrvsError('Timeout', `${url} does not respond as a DRVS server: ${reasonOf(error)}`, {
       hint: 'Check the address, that the server runs, and that this machine can reach its port. Nothing was changed.',
     });
   }

@@ -66,8 +66,9 @@ async function checkMemory(clocks: Clocks): Promise<NodeCheckItem> {
     await pause(0);
   }
   let wrong = 0;
+  const expected = Buffer.alloc(MEMORY_BLOCK_BYTES);
   for (const [place, block] of blocks.entries()) {
-    if (!block.equals(Buffer.alloc(MEMORY_BLOCK_BYTES, seeds[place]))) wrong++;
+    if (!block.equals(expected.fill(seeds[place]!))) wrong++;
     await pause(0);
   }
   return {
@@ -113,10 +114,6 @@ function checkClock(wallMs: number, steadyMs: number): NodeCheckItem {
   };
 }
 
-function countingPattern(): Buffer {
-  const pattern = Buffer.alloc(CPU_ROUND_BYTES);
-  for (let at = 0; at < pattern.length; at++) pattern[at] = at & 0xff;
-  return pattern;
-}
+const countingPattern = (): Buffer => Buffer.alloc(CPU_ROUND_BYTES, Uint8Array.from(Array(256).keys()));
 
 const perSecond = (amount: number, ms: number): number => (ms <= 0 ? 0 : Math.round((amount * 1_000) / ms));

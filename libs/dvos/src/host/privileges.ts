@@ -26,6 +26,9 @@ export interface UserRange {
 }
 
 const PROBE_TIMEOUT_MS = 10_000;
+/** A shell script: $0 is Node.js, and the arguments are pairs of a test(1) flag and a path. */
+const CHECK_ACCESS =
+  'while [ $# -gt 0 ]; do test "$1" "$2" || { echo "no access to $2" >&2; exit 1; }; shift 2; done; exec "$0" --version';
 
 const UNSHARE_FLAGS = ['--pid', '--mount', '--ipc', '--uts', '--fork', '--kill-child', '--mount-proc'];
 const CANDIDATES: readonly { namespaces: Namespace[]; unshare: string[] }[] = [
@@ -103,11 +106,18 @@ export function detectPrivileges(mustRead: readonly string[], mustEnter: readonl
   const range = userRange(readOr('/proc/self/uid_map', ''));
   let hasOwnUsers = false;
   if (isRoot && range) {
-    const check =
-      'const fs = require("node:fs");' +
-      `for (const path of ${JSON.stringify(mustRead)}) fs.accessSync(path, fs.constants.R_OK);` +
-      `for (const path of ${JSON.stringify(mustEnter)}) fs.accessSync(path, fs.constants.X_OK);`;
-    const failure = attempt([...giveUpPrivileges(range.first), process.execPath, '-e', check]);
+    const checks = [
+      ...mustRead.flatMap((path) => ['-r', path]),
+      ...mustEnter.flatMap((path) => ['-x', path]),
+    ];
+    const failure = attempt([
+      ...giveUpPrivileges(range.first),
+      '/bin/sh',
+      '-c',
+      CHECK_ACCESS,
+      process.execPath,
+      ...checks,
+    ]);
     hasOwnUsers = failure === null;
     if (failure !== null) {
       notes.push(
