@@ -2,16 +2,15 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { arrayOf, NOW } from './support/job-scripts.mjs';
 import { Report } from './support/report.mjs';
 import { startStack } from './support/stack.mjs';
 
 const CLUSTER = join(import.meta.dirname, '../slurm/cluster.sh');
 /** Each script prints milliseconds, a line for each round. */
-const NOW = 'now() { date +%s%3N; }; settle() { while squeue -h | grep -q .; do sleep 0.2; done; }';
 const LATENCY = `for round in 1 2 3 4 5 6 7; do
   sleep 1.$round; began=$(now); sbatch -Q -o began --wrap 'date +%s%3N'; settle; echo $(($(cat began) - began))
 done`;
-const ARRAY = 'began=$(now); sbatch -Q -a 1-300 -o /dev/null --wrap true; settle; echo $(($(now) - began))';
 const queueOf = (jobs) => `began=$(now)
   for _ in $(seq ${jobs / 100}); do sbatch -Q -a 1-100 -t 60 --wrap 'sleep 3000'; done
   [ $(squeue -hr | wc -l) = ${jobs} ] || exit 1
@@ -24,7 +23,7 @@ const ours = async (script) => numbersIn(await stack.drvs('run', 'lab', 'bash', 
 try {
   await stack.rest('POST', '/tenants', { name: 'bench' });
   await stack.drvs(...'drvm create lab --tenant bench --dvos linux --cpu 2 --memory 1200Mi'.split(' '));
-  const both = `${LATENCY}; ${ARRAY}`;
+  const both = `${LATENCY}; ${arrayOf(300)}`;
   const env = { ...process.env, SCHEDULER_PARAMETERS: 'batch_sched_delay=0,sched_min_interval=0' };
   const [own, slurms] = [
     await ours(both),
@@ -37,7 +36,7 @@ try {
     ours: [300_000 / own.pop()],
     peer,
     peers: [300_000 / slurms.pop()],
-    wanted: { least: 1 },
+    wanted: { least: 3 },
   });
   report.add({
     name: 'submission to start',

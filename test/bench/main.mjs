@@ -1,6 +1,7 @@
 // Runs the benchmarks, one after another (they would take each other's time), and prints each figure as a ratio to a peer
 // that ran in turn with ours. `npm run bench` all, `npm run bench -- migration ipc` some, `-- --list` their names.
 // `ipc/local,remote` runs parts of one that has parts; flags such as --json are handed on.
+// `-- --against COMMIT [PATH…]` instead compares the main paths (support/main-paths.mjs) with that commit.
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -22,6 +23,18 @@ const known = new Map(
 const words = process.argv.slice(2);
 const flags = words.filter((word) => word.startsWith('--'));
 const wanted = words.filter((word) => !flags.includes(word)).map((word) => word.split(/[/,]/));
+const against = words.findIndex((word) => /^--against(=|$)/.test(word));
+if (against >= 0) {
+  /** A smaller ratio is within the noise of a shared machine. */
+  const SLOWDOWN = 1.25;
+  const commit = words[against].split('=')[1] ?? words.splice(against + 1, 1)[0] ?? '';
+  const paths = words.filter((word) => !flags.includes(word)).flatMap((word) => word.split(','));
+  const { compareWith } = await import('./support/comparison.mjs');
+  const { missed, failed } = await compareWith(commit, paths, SLOWDOWN);
+  for (const { name, ratio } of missed) console.error(`SLOWER than ${commit}: ${name}, ${ratio.toFixed(2)}×`);
+  for (const name of failed) console.error(`FAILED: ${name}`);
+  process.exit(missed.length + failed.length === 0 ? 0 : 1);
+}
 if (flags.includes('--list')) {
   console.log([...known.keys()].join('\n'));
   process.exit(0);

@@ -12,7 +12,7 @@ export async function timeScript(stack, script) {
     '-eo',
     'pipefail',
     '-c',
-    `drvs() { "$0" "${CLI}" "$@"; }; ${script}`,
+    `drvs() { "$0" "${stack.cli ?? CLI}" "$@"; }; ${script}`,
     process.execPath,
   ];
   const begun = performance.now();

@@ -55,6 +55,7 @@ export async function startStack(nodes, { portal = false, checkout = root } = {}
     url,
     token,
     folder,
+    cli: join(checkout, 'apps/cli/dist/main.js'),
     drvs,
     rest,
     json: async (...words) => JSON.parse(await drvs(...words, '--json')),
