@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { ForgotPasswordForm } from './forgot-password-form';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('forgotPassword'))('title') };
-}
+export const generateMetadata = pageTitle('forgotPassword.title');
 
 export default function ForgotPasswordPage() {
   return <ForgotPasswordForm />;

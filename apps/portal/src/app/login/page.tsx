@@ -1,11 +1,8 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
 import { Suspense } from 'react';
+import { pageTitle } from '@/i18n/page-title';
 import { LoginForm } from './login-form';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('login'))('title') };
-}
+export const generateMetadata = pageTitle('login.title');
 
 export default function LoginPage() {
   return (

@@ -1,12 +1,9 @@
-import { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
 import { ReactNode } from 'react';
+import { pageTitle } from '@/i18n/page-title';
 import { SessionGate } from '@/session/session';
 import { OpenScreen } from './open-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('applications'))('title') };
-}
+export const generateMetadata = pageTitle('applications.title');
 
 export default async function OpenPage({
   searchParams,

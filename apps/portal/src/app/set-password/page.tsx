@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { SetPasswordForm } from './set-password-form';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('setPassword'))('title') };
-}
+export const generateMetadata = pageTitle('setPassword.title');
 
 export default function SetPasswordPage() {
   return <SetPasswordForm />;

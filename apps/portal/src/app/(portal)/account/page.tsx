@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { AccountScreen } from './account-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('account'))('title') };
-}
+export const generateMetadata = pageTitle('account.title');
 
 export default function AccountPage() {
   return <AccountScreen />;

@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { ActivityScreen } from './activity-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('activity'))('title') };
-}
+export const generateMetadata = pageTitle('activity.title');
 
 export default function ActivityPage() {
   return <ActivityScreen />;

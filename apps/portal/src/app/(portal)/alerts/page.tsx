@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { AlertsScreen } from './alerts-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('alerts'))('title') };
-}
+export const generateMetadata = pageTitle('alerts.title');
 
 export default function AlertsPage() {
   return <AlertsScreen />;

@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { BackupsScreen } from './backups-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('backups'))('title') };
-}
+export const generateMetadata = pageTitle('backups.title');
 
 export default function BackupsPage() {
   return <BackupsScreen />;

@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { CoursesScreen } from './courses-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('courses'))('title') };
-}
+export const generateMetadata = pageTitle('courses.title');
 
 export default function CoursesPage() {
   return <CoursesScreen />;

@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { DepartmentsScreen } from './departments-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('departments'))('title') };
-}
+export const generateMetadata = pageTitle('departments.title');
 
 export default function DepartmentsPage() {
   return <DepartmentsScreen />;

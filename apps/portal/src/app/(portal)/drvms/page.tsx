@@ -1,13 +1,10 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
 import { DrvmsQuery } from '@/graphql/drvm';
 import { prefetch } from '@/graphql/prefetch';
 import { Prefetched } from '@/graphql/provider';
+import { pageTitle } from '@/i18n/page-title';
 import { DrvmsScreen } from './drvms-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('drvms'))('title') };
-}
+export const generateMetadata = pageTitle('drvms.title');
 
 export default async function DrvmsPage() {
   return (

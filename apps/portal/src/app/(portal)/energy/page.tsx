@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { EnergyScreen } from './energy-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('energy'))('title') };
-}
+export const generateMetadata = pageTitle('energy.title');
 
 export default function EnergyPage() {
   return <EnergyScreen />;

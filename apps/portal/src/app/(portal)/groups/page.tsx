@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { GroupsScreen } from './groups-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('groups'))('title') };
-}
+export const generateMetadata = pageTitle('groups.title');
 
 export default function GroupsPage() {
   return <GroupsScreen />;

@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { ImagesScreen } from './images-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('images'))('title') };
-}
+export const generateMetadata = pageTitle('images.title');
 
 export default function ImagesPage() {
   return <ImagesScreen />;

@@ -1,11 +1,8 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
 import type { ReactNode } from 'react';
+import { pageTitle } from '@/i18n/page-title';
 import { NetworkScreen } from './network-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('shell'))('network') };
-}
+export const generateMetadata = pageTitle('shell.network');
 
 export default function Page(): ReactNode {
   return <NetworkScreen />;

@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { OperationsScreen } from './operations-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('operations'))('title') };
-}
+export const generateMetadata = pageTitle('operations.title');
 
 export default function OperationsPage() {
   return <OperationsScreen />;

@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { PlansScreen } from './plans-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('plans'))('title') };
-}
+export const generateMetadata = pageTitle('plans.title');
 
 export default function PlansPage() {
   return <PlansScreen />;

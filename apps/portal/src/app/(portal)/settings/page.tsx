@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { SettingsScreen } from './settings-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('settings'))('title') };
-}
+export const generateMetadata = pageTitle('settings.title');
 
 export default function SettingsPage() {
   return <SettingsScreen />;

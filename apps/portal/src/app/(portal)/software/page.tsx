@@ -1,11 +1,8 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
 import type { ReactNode } from 'react';
+import { pageTitle } from '@/i18n/page-title';
 import { SoftwareScreen } from './software-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('shell'))('software') };
-}
+export const generateMetadata = pageTitle('shell.software');
 
 export default function Page(): ReactNode {
   return <SoftwareScreen />;

@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { TemplatesScreen } from './templates-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('templates'))('title') };
-}
+export const generateMetadata = pageTitle('templates.title');
 
 export default function TemplatesPage() {
   return <TemplatesScreen />;

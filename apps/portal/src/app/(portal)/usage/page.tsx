@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { UsageScreen } from './usage-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('usage'))('title') };
-}
+export const generateMetadata = pageTitle('usage.title');
 
 export default function UsagePage() {
   return <UsageScreen />;

@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { WhatIfScreen } from './what-if-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('whatIf'))('title') };
-}
+export const generateMetadata = pageTitle('whatIf.title');
 
 export default function WhatIfPage() {
   return <WhatIfScreen />;

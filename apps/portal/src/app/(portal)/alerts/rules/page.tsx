@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { RulesScreen } from './rules-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('alertRules'))('title') };
-}
+export const generateMetadata = pageTitle('alertRules.title');
 
 export default function RulesPage() {
   return <RulesScreen />;

@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { NewCourseScreen } from './new-course-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('courses'))('create') };
-}
+export const generateMetadata = pageTitle('courses.create');
 
 export default function NewCoursePage() {
   return <NewCourseScreen />;

@@ -1,10 +1,7 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { pageTitle } from '@/i18n/page-title';
 import { NewDrvmScreen } from './new-drvm-screen';
 
-export async function generateMetadata(): Promise<Metadata> {
-  return { title: (await getTranslations('newDrvm'))('title') };
-}
+export const generateMetadata = pageTitle('newDrvm.title');
 
 export default function NewDrvmPage() {
   return <NewDrvmScreen />;

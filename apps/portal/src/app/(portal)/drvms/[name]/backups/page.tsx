@@ -1,12 +1,8 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { namedPageTitle } from '@/i18n/page-title';
 import type { DrvmPageProps } from '../page-props';
 import { DrvmBackupsScreen } from './drvm-backups-screen';
 
-export async function generateMetadata({ params }: DrvmPageProps): Promise<Metadata> {
-  const t = await getTranslations('backups');
-  return { title: t('titleOf', { name: decodeURIComponent((await params).name) }) };
-}
+export const generateMetadata = namedPageTitle('backups.titleOf');
 
 export default async function DrvmBackupsPage({ params, searchParams }: DrvmPageProps) {
   return (

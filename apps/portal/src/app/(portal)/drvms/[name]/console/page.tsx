@@ -1,12 +1,8 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { namedPageTitle } from '@/i18n/page-title';
 import type { DrvmPageProps } from '../page-props';
 import { ConsoleScreen } from './console-screen';
 
-export async function generateMetadata({ params }: DrvmPageProps): Promise<Metadata> {
-  const t = await getTranslations('console');
-  return { title: t('title', { name: decodeURIComponent((await params).name) }) };
-}
+export const generateMetadata = namedPageTitle('console.title');
 
 export default async function ConsolePage({ params, searchParams }: DrvmPageProps) {
   return (

@@ -1,12 +1,8 @@
-import type { Metadata } from 'next';
-import { getTranslations } from 'next-intl/server';
+import { namedPageTitle } from '@/i18n/page-title';
 import type { DrvmPageProps } from '../page-props';
 import { FilesScreen } from './files-screen';
 
-export async function generateMetadata({ params }: DrvmPageProps): Promise<Metadata> {
-  const t = await getTranslations('files');
-  return { title: t('title', { name: decodeURIComponent((await params).name) }) };
-}
+export const generateMetadata = namedPageTitle('files.title');
 
 export default async function FilesPage({ params, searchParams }: DrvmPageProps) {
   return <FilesScreen name={decodeURIComponent((await params).name)} id={(await searchParams).id ?? null} />;
