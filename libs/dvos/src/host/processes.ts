@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { readText } from './sysfs.js';
 
 /**
  * A process of the host, named so that a reused pid is never mistaken for it: the kernel's start time (clock ticks
@@ -35,11 +36,8 @@ export function parseStat(text: string): ProcessStat {
 
 /** Null when there is no such process. */
 export function readStat(pid: number): ProcessStat | null {
-  try {
-    return parseStat(readFileSync(`/proc/${pid}/stat`, 'utf8'));
-  } catch {
-    return null;
-  }
+  const text = readText(`/proc/${pid}/stat`);
+  return text === null ? null : parseStat(text);
 }
 
 /** The process itself, not one that came later under its pid. A zombie has ended. */

@@ -1,8 +1,9 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Pressure } from '@drvs/contracts';
 import { groupPressure } from '../pressure.js';
+import { readText } from '../sysfs.js';
 
 /**
  * Control groups, version 1 and 2 behind one interface (Linux: admin-guide/cgroup-v1, admin-guide/cgroup-v2).
@@ -51,21 +52,13 @@ export interface GroupUsage {
 const isMissing = (error: unknown): boolean =>
   ['ENOENT', 'ENODEV'].includes((error as NodeJS.ErrnoException).code ?? '');
 
-function read(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return null;
-  }
-}
-
 /** Version 1 refuses a quota above that of an ancestor, where version 2 applies the lower one. With overcommit, a slice may exceed its node. */
 function inheritedQuotaUs(folder: string): number {
   const parent = dirname(folder);
-  const quota = read(join(parent, 'cpu.cfs_quota_us'));
+  const quota = readText(join(parent, 'cpu.cfs_quota_us'));
   if (quota === null) return Number.POSITIVE_INFINITY;
   if (Number(quota) < 0) return inheritedQuotaUs(parent);
-  return Math.floor((Number(quota) * CPU_PERIOD_US) / Number(read(join(parent, 'cpu.cfs_period_us'))));
+  return Math.floor((Number(quota) * CPU_PERIOD_US) / Number(readText(join(parent, 'cpu.cfs_period_us'))));
 }
 
 /** It also refuses a quota below that of a descendant. */
@@ -74,7 +67,7 @@ function lowerQuotasBelow(folder: string, quotaUs: number): void {
     const file = join(folder, entry.name, 'cpu.cfs_quota_us');
     try {
       lowerQuotasBelow(dirname(file), quotaUs);
-      if (Number(read(file)) > quotaUs) writeQuota(file, quotaUs);
+      if (Number(readText(file)) > quotaUs) writeQuota(file, quotaUs);
     } catch (error) {
       if (!isMissing(error)) throw error;
     }
@@ -99,7 +92,7 @@ function writeQuota(file: string, quotaUs: number): void {
 
 function setQuota1(folder: string, quotaUs: number): void {
   const [quota, period] = [join(folder, 'cpu.cfs_quota_us'), join(folder, 'cpu.cfs_period_us')];
-  if (Number(read(period)) !== CPU_PERIOD_US) {
+  if (Number(readText(period)) !== CPU_PERIOD_US) {
     // The quota goes first to "none": a new period alone could ask for more than the parent has.
     writeFileSync(quota, '-1');
     writeFileSync(period, String(CPU_PERIOD_US));
@@ -205,7 +198,7 @@ export class Cgroup {
     const memory = join(folder, 'memory.limit_in_bytes');
     const both = join(folder, 'memory.memsw.limit_in_bytes');
     const hasSwapFile = existsSync(both);
-    const isGrowing = Number(read(memory)) < bytes;
+    const isGrowing = Number(readText(memory)) < bytes;
     if (hasSwapFile && isGrowing) writeFileSync(both, String(bytes));
     writeFileSync(memory, String(bytes));
     if (hasSwapFile && !isGrowing) writeFileSync(both, String(bytes));
@@ -227,14 +220,14 @@ export class Cgroup {
     for (const { controller, version, base } of this.places) {
       const folder = join(base, ...this.path);
       if (version === 2 && controller === 'cpu') {
-        const microseconds = keyedNumber(read(join(folder, 'cpu.stat')), 'usage_usec');
+        const microseconds = keyedNumber(readText(join(folder, 'cpu.stat')), 'usage_usec');
         if (microseconds !== null) cpuMs = microseconds / 1_000;
       } else if (controller === 'cpuacct') {
-        const nanoseconds = read(join(folder, 'cpuacct.usage'));
+        const nanoseconds = readText(join(folder, 'cpuacct.usage'));
         if (nanoseconds !== null) cpuMs = Number(nanoseconds) / 1e6;
       } else if (controller === 'memory') {
         const file = version === 2 ? 'memory.events' : 'memory.oom_control';
-        memoryKills = keyedNumber(read(join(folder, file)), 'oom_kill') ?? 0;
+        memoryKills = keyedNumber(readText(join(folder, file)), 'oom_kill') ?? 0;
       }
     }
     return { cpuMs, memoryKills };
@@ -258,7 +251,7 @@ export class Cgroup {
 
   #read(controller: Controller, file: string): string | null {
     const place = this.places.find((candidate) => candidate.controller === controller);
-    return place ? read(join(place.base, ...this.path, file)) : null;
+    return place ? readText(join(place.base, ...this.path, file)) : null;
   }
 
   /** How much the group waited for CPU, memory and disk; null where the kernel does not count it. */
@@ -271,7 +264,7 @@ export class Cgroup {
   pids(): number[] {
     const pids = new Set<number>();
     for (const file of this.procsFiles) {
-      for (const line of read(file)?.split('\n') ?? []) if (Number(line) > 0) pids.add(Number(line));
+      for (const line of readText(file)?.split('\n') ?? []) if (Number(line) > 0) pids.add(Number(line));
     }
     return [...pids];
   }

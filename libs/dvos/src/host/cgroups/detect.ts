@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { readText } from '../sysfs.js';
 import { CgroupTree, type Controller, type ControllerPlace } from './cgroup-tree.js';
 
 /**
@@ -104,11 +105,7 @@ function* candidates(
 }
 
 function readWords(path: string): string[] {
-  try {
-    return readFileSync(path, 'utf8').split(/\s+/).filter(Boolean);
-  } catch {
-    return [];
-  }
+  return (readText(path) ?? '').split(/\s+/).filter(Boolean);
 }
 
 async function firstThatWorks(
