@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { DrvsError, GivenDevice, parseFingerprint, parseJoinToken } from '@drvs/contracts';
+import { DrvsError, GivenDevice, parseFingerprint, parseJoinToken, valueOr } from '@drvs/contracts';
 import { decodeText, SettingsError, SettingsFile } from '@drvs/input';
 import { z } from 'zod';
 import type { DeclaredDevice } from './inventory/devices.js';
@@ -211,13 +211,7 @@ function validSettingsIn(path: string): GivenSettings {
   const schemas: Record<string, z.ZodType> = Settings.shape;
   const settings = decodeText(readFileSync(path))
     .split(/[\r\n]/)
-    .flatMap((line) => {
-      try {
-        return Object.entries(new SettingsFile(path, line, NAMES).values);
-      } catch {
-        return [];
-      }
-    });
+    .flatMap((line) => valueOr(() => Object.entries(new SettingsFile(path, line, NAMES).values), []));
   return Object.fromEntries(settings.filter(([name, value]) => schemas[name]?.safeParse(value).success));
 }
 

@@ -104,3 +104,12 @@ export class DrvsError extends Error {
     return new DrvsError('Internal', message, { cause: thrown });
   }
 }
+
+/** The result of a synchronous `read`, or `fallback` if it throws for any reason. */
+export function valueOr<T>(read: () => T, fallback: T): T {
+  try {
+    return read();
+  } catch {
+    return fallback;
+  }
+}

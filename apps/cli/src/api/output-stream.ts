@@ -3,7 +3,7 @@
  * {stream, offset, base64} and a last {exit, nextOffset, lost}; after a break it goes on at the offset reached, so that
  * nothing is lost and nothing is said twice.
  */
-import type { ExitStatus } from '@drvs/contracts';
+import { type ExitStatus, valueOr } from '@drvs/contracts';
 import { Failure } from '../failure.js';
 import { type ApiClient, FOLLOW_RETRY_MS, isNodeAway, isPassing, type ProcessId, sleep } from './client.js';
 
@@ -115,11 +115,7 @@ export async function followOutput(
 /** null for an empty line (sent to keep the connection open) or one that a break cut off. */
 function parseLine(line: string): Line | null {
   if (line.trim() === '') return null;
-  try {
-    return JSON.parse(line) as Line;
-  } catch {
-    return null;
-  }
+  return valueOr(() => JSON.parse(line) as Line, null);
 }
 
 export async function* linesOf(body: AsyncIterable<Buffer>): AsyncGenerator<string> {

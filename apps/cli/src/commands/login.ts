@@ -1,5 +1,5 @@
 import type { Schema } from '@drvs/client';
-import { DrvsError, isPlainBeyondLoopback } from '@drvs/contracts';
+import { DrvsError, isPlainBeyondLoopback, valueOr } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { ApiClient } from '../api/client.js';
 import { type TrustOptions, trustOf } from '../api/trust.js';
@@ -111,11 +111,7 @@ export function clusterOf(shell: Shell, address: string | undefined, options: Tr
 
 /** Signing in is how a damaged file is replaced. */
 function savedConfig(shell: Shell): ConfigFile | null {
-  try {
-    return readConfig(shell.env);
-  } catch {
-    return null;
-  }
+  return valueOr(() => readConfig(shell.env), null);
 }
 
 function clusterUrl(shell: Shell, address: string | undefined, fallback: string | undefined): string {

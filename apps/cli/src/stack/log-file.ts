@@ -1,6 +1,7 @@
 /** Logs of the parts: written by the parts themselves (so that they go on when their supervisor dies), kept bounded by it. */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { copyFile, stat, truncate } from 'node:fs/promises';
+import { valueOr } from '@drvs/contracts';
 
 /** A log larger than this is copied to NAME.1 (replacing the one before) and begun again. */
 const MAX_LOG_BYTES = 16 * 1024 * 1024;
@@ -19,12 +20,8 @@ const TAIL_BYTES = 16 * 1024;
 
 /** The last lines of a log, for an error message. */
 export function tail(path: string, lines: number, since = 0): string {
-  let file: number;
-  try {
-    file = openSync(path, 'r');
-  } catch {
-    return '';
-  }
+  const file = valueOr(() => openSync(path, 'r'), null);
+  if (file === null) return '';
   try {
     const { size } = statSync(path);
     const from = Math.max(size < since ? 0 : since, size - TAIL_BYTES);
@@ -37,9 +34,5 @@ export function tail(path: string, lines: number, since = 0): string {
 }
 
 export function sizeOf(path: string): number {
-  try {
-    return statSync(path).size;
-  } catch {
-    return 0;
-  }
+  return valueOr(() => statSync(path).size, 0);
 }

@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { guestStopMs, VmSpec } from '@drvs/contracts';
+import { guestStopMs, VmSpec, valueOr } from '@drvs/contracts';
 import { z } from 'zod';
 import { isAlive, type ProcessIdentity } from './process-identity.js';
 
@@ -30,19 +30,14 @@ export function longestGuestStopMs(...agentFolders: string[]): number {
 
 /** The packaged command line also runs on Node 20, which has no `globSync`. */
 function drvmFoldersOf(agentFolder: string): string[] {
-  try {
-    return readdirSync(join(agentFolder, 'drvms')).map((name) => join(agentFolder, 'drvms', name));
-  } catch {
-    // The agent has had no DRVM, or its folder is damaged.
-    return [];
-  }
+  // The agent has had no DRVM, or its folder is damaged.
+  return valueOr(
+    () => readdirSync(join(agentFolder, 'drvms')).map((name) => join(agentFolder, 'drvms', name)),
+    [],
+  );
 }
 
 function read<T>(schema: z.ZodType<T>, path: string): T | undefined {
-  try {
-    return schema.parse(JSON.parse(readFileSync(path, 'utf8')));
-  } catch {
-    // A stack with a damaged folder must still stop.
-    return undefined;
-  }
+  // A stack with a damaged folder must still stop.
+  return valueOr(() => schema.parse(JSON.parse(readFileSync(path, 'utf8'))), undefined);
 }

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
+import { valueOr } from '@drvs/contracts';
 
 /** The host's own reason when it cannot be listened on (EADDRINUSE, EACCES, EADDRNOTAVAIL), else null. */
 export function whyNotFree(port: number, host = '127.0.0.1'): Promise<string | null> {
@@ -33,12 +34,7 @@ const LISTENING = '0A';
 export function holderOf(port: number): { pid: number; command: string } | null {
   const inodes = new Set<string>();
   for (const table of ['/proc/net/tcp', '/proc/net/tcp6']) {
-    let lines: string[];
-    try {
-      lines = readFileSync(table, 'utf8').split('\n').slice(1);
-    } catch {
-      continue;
-    }
+    const lines = valueOr(() => readFileSync(table, 'utf8').split('\n').slice(1), []);
     for (const line of lines) {
       const fields = line.trim().split(/\s+/);
       const localPort = Number.parseInt(fields[1]?.split(':')[1] ?? '', 16);

@@ -14,6 +14,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
+import { valueOr } from '@drvs/contracts';
 import {
   fromCondaForge,
   fromDebian,
@@ -92,11 +93,7 @@ export async function findPostgres(
 
 /** The version of the cluster in a folder; null when there is none yet. */
 function majorOf(cluster: string): number | null {
-  try {
-    return Number.parseInt(readFileSync(join(cluster, 'PG_VERSION'), 'utf8'), 10) || null;
-  } catch {
-    return null;
-  }
+  return valueOr(() => Number.parseInt(readFileSync(join(cluster, 'PG_VERSION'), 'utf8'), 10) || null, null);
 }
 
 const majorIn = ({ version }: PostgresPrograms): number => Number.parseInt(version, 10);

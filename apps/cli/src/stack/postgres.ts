@@ -11,6 +11,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { chown, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { valueOr } from '@drvs/contracts';
 import { Failure } from '../failure.js';
 import { findPostgres, type PostgresPrograms } from './postgres-programs.js';
 import { identify, type ProcessIdentity } from './process-identity.js';
@@ -229,12 +230,8 @@ export interface Postmaster {
 
 /** The server that runs on this cluster, whoever started it, from its postmaster.pid (pid, folder, start, port, …, status). */
 export function findPostmaster(folder: string): Postmaster | null {
-  let lines: string[];
-  try {
-    lines = readFileSync(join(folder, 'postmaster.pid'), 'utf8').split('\n');
-  } catch {
-    return null;
-  }
+  const lines = valueOr(() => readFileSync(join(folder, 'postmaster.pid'), 'utf8').split('\n'), null);
+  if (lines === null) return null;
   const pid = Number(lines[0]);
   if (!Number.isSafeInteger(pid) || pid < 1) return null;
   const process = identify(pid);
@@ -245,9 +242,8 @@ export function findPostmaster(folder: string): Postmaster | null {
 /** After a crash of the machine the file may name a pid that is somebody else's now. */
 function isPostgres(pid: number): boolean {
   if (!existsSync('/proc/self/cmdline')) return true;
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0')[0]!.endsWith('postgres');
-  } catch {
-    return false;
-  }
+  return valueOr(
+    () => readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0')[0]!.endsWith('postgres'),
+    false,
+  );
 }

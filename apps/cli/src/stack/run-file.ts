@@ -6,6 +6,7 @@
 
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { valueOr } from '@drvs/contracts';
 import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import type { DataFolder } from './data-folder.js';
@@ -46,11 +47,7 @@ export type RunFile = z.infer<typeof RunFile>;
 
 /** null when nothing is known to run. One that cannot be read is the same: nobody's pid is to be guessed. */
 export function readRunFile(folder: DataFolder): RunFile | null {
-  try {
-    return RunFile.parse(JSON.parse(readFileSync(folder.runFile, 'utf8')));
-  } catch {
-    return null;
-  }
+  return valueOr(() => RunFile.parse(JSON.parse(readFileSync(folder.runFile, 'utf8'))), null);
 }
 
 export const writeRunFile = (folder: DataFolder, run: RunFile): Promise<void> =>

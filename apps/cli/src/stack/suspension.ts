@@ -6,6 +6,7 @@ import {
   SUSPEND_REPORT_FILE,
   SUSPEND_REQUEST_FILE,
   SuspendReport,
+  valueOr,
 } from '@drvs/contracts';
 
 const NOTICE_POLL_MS = 100;
@@ -57,11 +58,7 @@ function noticesIn(folder: string): string[] {
 
 /** An agent that was killed leaves none. */
 function readReport(path: string): SuspendReport {
-  try {
-    return SuspendReport.parse(JSON.parse(readFileSync(path, 'utf8')));
-  } catch {
-    return [];
-  }
+  return valueOr(() => SuspendReport.parse(JSON.parse(readFileSync(path, 'utf8'))), []);
 }
 
 const describeUnsaved = (reports: SuspendReport): string[] =>

@@ -3,6 +3,7 @@
  * value per line, so that they outlive the process.
  */
 import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { valueOr } from '@drvs/contracts';
 import { z } from 'zod';
 
 /** Beyond twice as many, only the newest of this number stay. */
@@ -16,11 +17,7 @@ type KeptEvent = z.infer<typeof KeptEvent> & { isTransient?: boolean };
 const lineOf = (event: KeptEvent): string => (event.isTransient ? '' : `\n${JSON.stringify(event)}`);
 
 function parse(line: string): KeptEvent[] {
-  try {
-    return [KeptEvent.parse(JSON.parse(line))];
-  } catch {
-    return [];
-  }
+  return valueOr(() => [KeptEvent.parse(JSON.parse(line))], []);
 }
 
 export class EventBacklog {

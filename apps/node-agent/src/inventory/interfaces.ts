@@ -1,17 +1,15 @@
 import { readdirSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
-import type { NetworkInterface } from '@drvs/contracts';
+import { type NetworkInterface, valueOr } from '@drvs/contracts';
 import { readText } from '@drvs/dvos/host';
 
 /** Real and virtual interfaces of the host, from /sys/class/net (sysfs-class-net) and their addresses. */
 export function discoverInterfaces(): NetworkInterface[] {
   const addresses = networkInterfaces();
-  let names: string[];
-  try {
-    names = readdirSync('/sys/class/net').filter((name) => name !== 'bonding_masters');
-  } catch {
-    names = Object.keys(addresses);
-  }
+  const names = valueOr(
+    () => readdirSync('/sys/class/net').filter((name) => name !== 'bonding_masters'),
+    Object.keys(addresses),
+  );
   // In a network namespace, /sys may be that of the host.
   return [...new Set([...names, ...Object.keys(addresses)])].sort().map((name) => {
     const folder = `/sys/class/net/${name}`;

@@ -1,5 +1,5 @@
 import { accessSync, chmodSync, chownSync, constants, realpathSync, statSync } from 'node:fs';
-import type { GivenDevice } from '@drvs/contracts';
+import { type GivenDevice, valueOr } from '@drvs/contracts';
 import { StateFile } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import type { Log } from '../log.js';
@@ -133,9 +133,5 @@ function requireAccess(path: string): void {
 }
 
 function realOr(path: string): string {
-  try {
-    return realpathSync(path);
-  } catch {
-    return path;
-  }
+  return valueOr(() => realpathSync(path), path);
 }

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
+import { valueOr } from '@drvs/contracts';
 import { type ProcessIdentity, readStat } from '@drvs/dvos/host';
 import { FOLDER_ARGUMENT } from './drvm-folder.js';
 
@@ -18,12 +19,8 @@ export function findContainers(folder: string): FoundContainer[] {
   const found: FoundContainer[] = [];
   for (const name of readdirSync('/proc')) {
     if (!/^\d+$/.test(name) || Number(name) === process.pid) continue;
-    let words: string[];
-    try {
-      words = readFileSync(`/proc/${name}/cmdline`, 'utf8').split('\0');
-    } catch {
-      continue; // It ended meanwhile.
-    }
+    const words = valueOr(() => readFileSync(`/proc/${name}/cmdline`, 'utf8').split('\0'), null);
+    if (words === null) continue; // It ended meanwhile.
     const at = words.indexOf(FOLDER_ARGUMENT);
     if (at < 0 || words[at + 1] !== folder) continue;
     const stat = readStat(Number(name));

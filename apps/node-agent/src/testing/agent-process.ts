@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { ContainerSpec, ContainerState, ResourceAmounts } from '@drvs/contracts';
+import { type ContainerSpec, type ContainerState, type ResourceAmounts, valueOr } from '@drvs/contracts';
 import { findContainers } from '../supervisor/find-containers.js';
 import { ApiPeer, until } from './api-peer.js';
 import { TestAuthority } from './authority.js';
@@ -158,11 +158,7 @@ export class AgentWorld implements AsyncDisposable {
 }
 
 function readdirOr(path: string): string[] {
-  try {
-    return readdirSync(path);
-  } catch {
-    return [];
-  }
+  return valueOr(() => readdirSync(path), []);
 }
 
 /** Control groups of this world's agents, deepest first; the kernel lets go of them when their processes are reaped. */

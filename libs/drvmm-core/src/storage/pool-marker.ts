@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { chmodSync, linkSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, valueOr } from '@drvs/contracts';
 import { z } from 'zod';
 import { writeDurably } from './durable-file.js';
 
@@ -14,12 +14,7 @@ const Marker = z.object({ version: z.literal(VERSION), id: z.uuid() });
 
 /** @throws DrvsError when the marker is damaged or from a later version */
 export function poolIdIn(text: string, folder: string): string {
-  let json: unknown;
-  try {
-    json = JSON.parse(text);
-  } catch {
-    json = null;
-  }
+  const json: unknown = valueOr(() => JSON.parse(text), null);
   const marker = Marker.safeParse(json);
   if (marker.success) return marker.data.id;
   const version = Versioned.safeParse(json).data?.version ?? VERSION;

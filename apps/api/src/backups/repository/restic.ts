@@ -4,7 +4,7 @@ import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, msg, valueOr } from '@drvs/contracts';
 import { z } from 'zod';
 import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { runProgram } from './child-program.js';
@@ -240,11 +240,7 @@ export const unreadableSnapshots = (location: string, ids: readonly string[]): D
 const own = (all: ResticSnapshot[]): ResticSnapshot[] => all.filter(({ hostname }) => hostname === HOST);
 
 function plainText(line: string): string {
-  try {
-    return JsonError.parse(JSON.parse(line)).message;
-  } catch {
-    return line;
-  }
+  return valueOr(() => JsonError.parse(JSON.parse(line)).message, line);
 }
 
 /** Unlike `pipeline`, leaves the input open when the data fails. @returns the bytes written */

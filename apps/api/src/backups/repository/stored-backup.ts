@@ -11,6 +11,7 @@ import {
   ImageFacts,
   msg,
   PackageSpec,
+  valueOr,
 } from '@drvs/contracts';
 import { z } from 'zod';
 import type { Listing, Restic, ResticSnapshot } from './restic.js';
@@ -157,11 +158,7 @@ export const tagOf = ({ tags }: ResticSnapshot, prefix: string): string | undefi
   tags.find((tag) => tag.startsWith(prefix))?.slice(prefix.length);
 
 function parseManifest(tag = ''): Manifest | undefined {
-  try {
-    return Manifest.parse(JSON.parse(Buffer.from(tag, 'base64url').toString()));
-  } catch {
-    return undefined;
-  }
+  return valueOr(() => Manifest.parse(JSON.parse(Buffer.from(tag, 'base64url').toString())), undefined);
 }
 
 async function* counted(

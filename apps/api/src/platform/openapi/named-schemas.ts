@@ -46,9 +46,5 @@ function componentName(exported: string): string {
 
 /** null for one that JSON Schema cannot say (a transformation, for instance). */
 function writtenSchema(schema: z.ZodType, io: 'input' | 'output'): JsonSchema | null {
-  try {
-    return tidy(openApiSchema(schema, io), io);
-  } catch {
-    return null;
-  }
+  return contracts.valueOr(() => tidy(openApiSchema(schema, io), io), null);
 }

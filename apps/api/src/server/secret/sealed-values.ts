@@ -1,3 +1,4 @@
+import { valueOr } from '@drvs/contracts';
 import { CLUSTER_AUTHORITY_CONTEXT, replaceClusterAuthority } from '../../cluster/agents/cluster-members.js';
 import { powerRepository } from '../../cluster/power/power.repository.js';
 import { secretContext } from '../../cluster/power/power-config.js';
@@ -26,11 +27,7 @@ export function opens(
   secrets: SecretBox | null,
   { sealed, context }: Pick<SealedValue, 'sealed' | 'context'>,
 ): boolean {
-  try {
-    return secrets?.open(sealed, context) !== undefined;
-  } catch {
-    return false;
-  }
+  return valueOr(() => secrets?.open(sealed, context) !== undefined, false);
 }
 
 /** Everything lasting that the database keeps under the installation's secret. */
