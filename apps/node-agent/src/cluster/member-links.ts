@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { agentNumberOf } from '@drvs/contracts';
 import { MEMBERSHIP_FRAME_BYTES } from '@drvs/drvmm-core/membership';
@@ -64,14 +65,8 @@ export class MemberLinks {
       this.onRefused('connections');
       socket.destroy();
     });
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject);
-      server.listen(port, host, () => {
-        server.off('error', reject);
-        server.on('error', () => undefined);
-        resolve();
-      });
-    });
+    await once(server.listen(port, host), 'listening');
+    server.on('error', () => undefined);
     server.unref();
     this.#server = server;
   }

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { chmodSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import {
@@ -52,22 +53,11 @@ export class AgentLink {
   /** Listens on the socket, which nobody but this user (and root) can open. */
   async listen(path: string): Promise<void> {
     rmSync(path, { force: true });
-    await withSocketPath(
-      path,
-      (short, done) =>
-        new Promise<void>((resolve, reject) => {
-          this.#server.once('error', (error) => {
-            done();
-            reject(error);
-          });
-          // The umask (077) already makes the socket private from its first moment.
-          this.#server.listen({ path: short }, () => {
-            chmodSync(path, 0o600);
-            done();
-            resolve();
-          });
-        }),
-    );
+    // A failed accept must not end the container.
+    this.#server.on('error', () => undefined);
+    // The umask (077) already makes the socket private from its first moment.
+    await withSocketPath(path, (short) => once(this.#server.listen({ path: short }), 'listening'));
+    chmodSync(path, 0o600);
   }
 
   emit(event: ContainerEvent): void {

@@ -15,8 +15,9 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 async function pair(path: string): Promise<{ server: RpcPeer; client: RpcPeer; close(): void }> {
   const peers: RpcPeer[] = [];
   const listener = createServer((socket) => peers.push(new RpcPeer(new SocketPipe(socket), 'client')));
-  await withSocketPath(path, (short, done) =>
-    new Promise<void>((resolve) => listener.listen({ path: short }, resolve)).finally(done),
+  await withSocketPath(
+    path,
+    (short) => new Promise<void>((resolve) => listener.listen({ path: short }, resolve)),
   );
   const client = new RpcPeer(new SocketPipe(await connectSocket(path)), 'server');
   client.emit('hello');

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { closeSync, constants, openSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { basename, dirname } from 'node:path';
@@ -75,34 +76,19 @@ export class SocketPipe implements FramePipe {
  * Runs `use` with a name of the socket that fits into sockaddr_un: a long path is reached through its open folder
  * (/proc/self/fd/N/name).
  */
-export function withSocketPath<T>(path: string, use: (path: string, done: () => void) => T): T {
-  if (Buffer.byteLength(path) <= MAX_SOCKET_PATH_BYTES) return use(path, () => {});
+export async function withSocketPath<T>(path: string, use: (path: string) => Promise<T>): Promise<T> {
+  if (Buffer.byteLength(path) <= MAX_SOCKET_PATH_BYTES) return use(path);
   const fd = openSync(dirname(path), constants.O_RDONLY | constants.O_DIRECTORY);
-  let isOpen = true;
-  return use(`/proc/self/fd/${fd}/${basename(path)}`, () => {
-    if (isOpen) closeSync(fd);
-    isOpen = false;
-  });
+  return use(`/proc/self/fd/${fd}/${basename(path)}`).finally(() => closeSync(fd));
 }
 
 /** Connects to a Unix socket. @throws Error when nobody listens there. */
 export function connectSocket(path: string): Promise<Socket> {
-  return withSocketPath(
-    path,
-    (short, done) =>
-      new Promise<Socket>((resolve, reject) => {
-        const socket = connect({ path: short });
-        socket.once('error', (error) => {
-          done();
-          reject(error);
-        });
-        socket.once('connect', () => {
-          done();
-          socket.removeAllListeners('error');
-          // Between here and its pipe, an error must not be uncaught.
-          socket.on('error', () => {});
-          resolve(socket);
-        });
-      }),
-  );
+  return withSocketPath(path, async (short) => {
+    const socket = connect({ path: short });
+    // Between here and its pipe, an error must not be uncaught.
+    socket.on('error', () => {});
+    await once(socket, 'connect');
+    return socket;
+  });
 }

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import {
   type AddressInfo,
   connect as connectPlain,
@@ -187,25 +188,22 @@ class TlsTransport implements Transport {
       socket.destroy();
     });
     this.#server = server;
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', (error: NodeJS.ErrnoException) => {
-        reject(
-          new DrvsError('StateConflict', `cannot listen on ${listen.host}:${listen.port}: ${error.message}`, {
-            hint:
-              error.code === 'EADDRINUSE'
-                ? 'Another process holds the port; choose another or stop it.'
-                : undefined,
-            cause: error,
-          }),
-        );
-      });
-      // The backlog holds the checks of all peers (`isAlive`) while this process gets no CPU.
-      server.listen(listen.port, listen.host, MAX_CONNECTIONS, () => {
-        server.removeAllListeners('error');
-        server.on('error', (error) => console.error(`transport: ${error.message}`));
-        resolve();
-      });
+    // The backlog holds the checks of all peers (`isAlive`) while this process gets no CPU.
+    server.listen(listen.port, listen.host, MAX_CONNECTIONS);
+    await once(server, 'listening').catch((error: NodeJS.ErrnoException) => {
+      throw new DrvsError(
+        'StateConflict',
+        `cannot listen on ${listen.host}:${listen.port}: ${error.message}`,
+        {
+          hint:
+            error.code === 'EADDRINUSE'
+              ? 'Another process holds the port; choose another or stop it.'
+              : undefined,
+          cause: error,
+        },
+      );
     });
+    server.on('error', (error) => console.error(`transport: ${error.message}`));
     if (this.#options.prefersUnixSocket && process.platform === 'linux') this.#listenOnUnixSocket(server);
     this.#lastTickMs = performance.now();
     const everyMs = Math.min(500, Math.max(10, this.#lostAfterMs / 12));
