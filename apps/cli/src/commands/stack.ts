@@ -5,11 +5,11 @@ import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { type DataFolder, dataFolder, readStack } from '../stack/data-folder.js';
 import { assertPurgeable, purge, stopStack } from '../stack/down.js';
-import { type Exposure, LISTEN_ADDRESSES } from '../stack/exposure.js';
+import { LISTEN_ADDRESSES } from '../stack/exposure.js';
 import { DRVS, defaultData, repositoryRoot } from '../stack/repository.js';
 import { isSupervised, readRunFile } from '../stack/run-file.js';
 import { statusOf } from '../stack/status.js';
-import { type UpResult, up } from '../stack/up.js';
+import { type UpOptions, type UpResult, up } from '../stack/up.js';
 
 const FOREGROUND_POLL_MS = 500;
 const DATA_HELP = 'data folder (default: .drvs in a checkout, else ~/.local/share/drvs/stack)';
@@ -52,30 +52,17 @@ export function registerStack(program: Command, shell: Shell): void {
     .option('--no-portal', 'do not start the web portal')
     .option('--restore <repository>', 'restore the database and the secret from a backup repository')
     .option('--backup <id>', 'with --restore: the control plane backup to use (default: the newest)')
-    .action(
-      async (
-        options: Exposure & {
-          nodes?: number;
-          port?: number;
-          data?: string;
-          detach?: boolean;
-          demo?: boolean;
-          portal: boolean;
-          restore?: string;
-          backup?: string;
-        },
-      ) => {
-        const root = repositoryRoot();
-        const folder = folderOf(options);
-        const result = await up(shell, root, { ...options, data: folder.root });
-        if (result.publicUrl?.startsWith('http:') && !shell.env.DRVS_TRUST_PROXY)
-          shell.note('warning: passwords and tokens cross the network unencrypted; add --tls');
-        const hasDemo = Boolean((await readStack(folder))?.demo);
-        const where = folder.root === folderOf({}).root ? '' : ` --data ${folder.root}`;
-        shell.result(result, () => renderUp(result, hasDemo, where));
-        if (!options.detach && !result.wasRunning) await stayInForeground(shell, root, folder);
-      },
-    );
+    .action(async (options: Omit<UpOptions, 'data'> & { data?: string; detach?: boolean }) => {
+      const root = repositoryRoot();
+      const folder = folderOf(options);
+      const result = await up(shell, root, { ...options, data: folder.root });
+      if (result.publicUrl?.startsWith('http:') && !shell.env.DRVS_TRUST_PROXY)
+        shell.note('warning: passwords and tokens cross the network unencrypted; add --tls');
+      const hasDemo = Boolean((await readStack(folder))?.demo);
+      const where = folder.root === folderOf({}).root ? '' : ` --data ${folder.root}`;
+      shell.result(result, () => renderUp(result, hasDemo, where));
+      if (!options.detach && !result.wasRunning) await stayInForeground(shell, root, folder);
+    });
 
   program
     .command('down')

@@ -8,7 +8,6 @@ import {
   type RaftEvent,
   type RaftOptions,
   RaftRole,
-  type RaftTiming,
   type RefusalReason,
 } from './raft.js';
 import { decodeRaftFrame, encodeRaftFrame } from './raft-message.js';
@@ -50,18 +49,12 @@ export type ReplicaEffect =
   | { kind: 'answer'; id: number; result: Uint8Array }
   | { kind: 'refuse'; id: number; reason: RefusalReason | 'unknown'; leader: ReplicaId };
 
-export interface ReplicaOptions {
-  readonly id: ReplicaId;
+export interface ReplicaOptions extends Omit<RaftOptions, 'state'> {
   readonly group: number;
   readonly recovered: RecoveredLog;
   readonly machine: StateMachine;
-  readonly timing: RaftTiming;
-  readonly random: () => number;
-  readonly nowMs: number;
   /** The log is compacted when its entries take more than this. Default: 16 MiB, much less of one in memory only. */
   readonly compactAfterBytes?: number;
-  readonly trailingEntries?: number;
-  readonly appendBytes?: number;
   /** Sees every effect of Raft before it is carried out: for audits and counters. */
   readonly observe?: (effect: RaftEffect) => void;
   readonly createRaft?: (options: RaftOptions) => Raft;

@@ -19,7 +19,6 @@ export const PowerModelInput = z
     curve: z.array(z.strictObject({ use: z.number().min(0).max(1), watts: Watts })).max(MAX_CURVE_POINTS),
   })
   .partial();
-export type PowerModelInput = z.infer<typeof PowerModelInput>;
 
 /**
  * The stated model of a machine that nobody has measured: 30 W, and 4 W idle to 14 W busy for each of its CPUs; 2 W when

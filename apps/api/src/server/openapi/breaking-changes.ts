@@ -1,29 +1,12 @@
 /**
  * What of an older description of REST a newer one no longer keeps: what a client that was written for the old one would
- * run into. Pure, and without imports, so that a script can run it as it stands.
+ * run into. Pure, and imports only types, so that a script can run it as it stands.
  *
  * A client may count on every route and its parameters, on every property of a response, and on every value of a
  * request. It has to tolerate properties that are added to responses, and members added to their enumerations.
  */
 
-interface Schema {
-  $ref?: string;
-  type?: string | string[];
-  properties?: Record<string, Schema>;
-  required?: string[];
-  items?: Schema;
-  enum?: unknown[];
-  const?: unknown;
-  additionalProperties?: boolean | Schema;
-  anyOf?: Schema[];
-  oneOf?: Schema[];
-  minimum?: number;
-  maximum?: number;
-  minLength?: number;
-  maxLength?: number;
-  pattern?: string;
-  [other: string]: unknown;
-}
+import type { JsonSchema as Schema } from '../../platform/openapi/examples.js';
 
 interface Parameter {
   name: string;
