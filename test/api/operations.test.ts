@@ -255,7 +255,8 @@ describe('the life of a DRVM', () => {
     const keys: unknown[] = [];
     nodes[0]!.containerCall = (_, method, params) => {
       keys.push(params.requestKey);
-      if (keys.length === 1) throw new DrvsError('MigrationFailed', 'node2 refused the image');
+      // A real primary remembers a failure by its key.
+      if (params.requestKey === keys[0]) throw new DrvsError('MigrationFailed', 'node2 refused the image');
       expect(method).toBe('process.migrate');
       return { pid: 12, from: 'node1', to: 'node2', bytes: 65_536, pauseMs: 1.5, totalMs: 4, rounds: 1 };
     };
@@ -267,7 +268,7 @@ describe('the life of a DRVM', () => {
       result: { pid: 12, from: 'node1', to: 'node2', bytes: 65_536 },
       error: null,
     });
-    expect(keys).toEqual([migration, migration]);
+    expect(keys).toEqual([migration, expect.any(String)]);
     await expect(operations.retry(SYSTEM, migration)).rejects.toMatchObject({ code: 'StateConflict' });
     await expect(operations.cancel(SYSTEM, migration)).rejects.toMatchObject({ code: 'StateConflict' });
   });

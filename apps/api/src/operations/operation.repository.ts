@@ -67,6 +67,10 @@ export const operationRepository = {
     return true;
   },
 
+  async renewRequestKey(tx: Transaction, id: string): Promise<void> {
+    await tx.$executeRaw`UPDATE operation SET params = params || jsonb_build_object('requestKey', gen_random_uuid()) WHERE id = ${id}::uuid`;
+  },
+
   /** @param confirmations by node id */
   async addConfirmations(tx: Transaction, id: string, confirmations: Record<string, object>): Promise<void> {
     await tx.$executeRaw`UPDATE operation SET answers = answers || ${JSON.stringify(confirmations)}::jsonb WHERE id = ${id}::uuid`;

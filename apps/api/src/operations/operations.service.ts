@@ -1,5 +1,6 @@
 import {
   DrvsError,
+  type ErrorCode,
   msg,
   type OperationKind,
   type OperationState,
@@ -20,6 +21,7 @@ import { requireUseOfAll, withinReach } from '../platform/grants/drvm-access.js'
 import { keyset, type PageQuery } from '../platform/http/paging.js';
 import { isId } from '../platform/http/reference.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
+import { TRANSIENT_ERRORS } from '../platform/jobs/transient-errors.js';
 import { requestedDeadline } from './deadline.js';
 import { operationRepository } from './operation.repository.js';
 import { OperationHandlers } from './operation-handlers.js';
@@ -278,6 +280,9 @@ export class OperationsService {
       ) {
         throw conflict(before, 'Only a failed operation can be retried; send a new request instead.');
       }
+      // The primary would answer the same key with the same failure. After a timeout, that key fetches the outcome.
+      if (before.kind === 'process.migrate' && !TRANSIENT_ERRORS.has(before.error?.code as ErrorCode))
+        await operationRepository.renewRequestKey(tx, id);
       await this.#record(tx, actor, 'operation.retry', id);
       this.database.afterCommit(tx, () => this.#admit());
     });

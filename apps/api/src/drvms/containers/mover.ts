@@ -29,6 +29,8 @@ export type Move = {
   from?: string;
   to: string;
   mode?: MigrationMode;
+  /** Replaces the operation's id as the key, once a person has retried a failed migration. */
+  requestKey?: string;
 };
 type Outcome = MigrationResult | { skipped: string };
 export type StuckProcess = ProcessRow & { error: DrvsError };
@@ -46,7 +48,7 @@ export class Mover {
 
   /** A move that a person requested. Its key is the operation's id, so a resumed operation joins its own migration. */
   async move(drvmId: string, move: Move, options: SliceChangeOptions): Promise<MigrationResult> {
-    const own = { ...options, key: options.operationId };
+    const own = { ...options, key: move.requestKey ?? options.operationId };
     const outcome = await this.#migrate(await this.work.drvm(drvmId), move, own).catch((thrown: unknown) => {
       const error = refusalOf(thrown, options);
       throw move.from ? reworded(error, msg`${move.from}: ${error.texts.message}`) : error;
