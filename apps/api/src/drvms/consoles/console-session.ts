@@ -1,25 +1,21 @@
 import { ConsoleFirst, ConsoleSize, DrvsError } from '@drvs/contracts';
 import type { WebSocket } from 'ws';
-import { toDrvsError, toProblem } from '../../platform/http/problem.filter.js';
 import { parseJson } from '../../platform/http/valid-input.js';
 import type { PrimaryService } from '../processes/primary.service.js';
 import type { DrvmRow } from '../state/drvm-view.js';
+import { SocketSession } from './socket-session.js';
 
 /** What is typed and not taken yet; the WebSocket is not read while there is more. */
 const MAX_TYPED_BYTES = 256 * 1024;
 /** A program that does not read is offered the rest again so much later. */
 const RETRY_MS = 50;
 const PING_EVERY_MS = 15_000;
-const POLICY_VIOLATION = 1008;
-const INTERNAL_ERROR = 1011;
+const MAX_MISSED_PINGS = 1;
 
 const ChunkHeader = (params: unknown): number => (params as { offset: number }).offset;
 
 /** One WebSocket on one console. */
-export class ConsoleSession {
-  readonly #stop = new AbortController();
-  readonly #ping: NodeJS.Timeout;
-  #isAlive = true;
+export class ConsoleSession extends SocketSession {
   #isAttached = false;
   #typed: Buffer[] = [];
   #typedBytes = 0;
@@ -28,48 +24,13 @@ export class ConsoleSession {
   #offset = -1;
 
   constructor(
-    private readonly socket: WebSocket,
+    socket: WebSocket,
     private readonly primary: PrimaryService,
     private readonly drvm: DrvmRow,
     private readonly console: number,
   ) {
-    this.#ping = setInterval(() => this.#checkAlive(), PING_EVERY_MS);
-    socket.on('pong', () => {
-      this.#isAlive = true;
-    });
-    socket.on('message', (data: Buffer, isBinary: boolean) => {
-      if (this.#stop.signal.aborted) return;
-      try {
-        if (isBinary) this.#type(data);
-        else this.#control(data.toString('utf8'));
-      } catch (error) {
-        this.end(toDrvsError(error), POLICY_VIOLATION);
-      }
-    });
-    socket.on('error', () => socket.terminate());
-    socket.on('close', () => {
-      clearInterval(this.#ping);
-      this.#stop.abort();
-    });
-  }
-
-  /** Says why, and closes. */
-  end(error: DrvsError, code = INTERNAL_ERROR): void {
-    if (this.#stop.signal.aborted) return;
-    // At once: a client that ignores the close frame could otherwise go on typing.
-    this.#stop.abort();
-    this.#sendControl({ problem: toProblem(error) });
-    this.socket.close(code, error.code);
-  }
-
-  #checkAlive(): void {
-    if (!this.#isAlive) this.socket.terminate();
-    this.#isAlive = false;
-    this.socket.ping();
-  }
-
-  #sendControl(message: object): void {
-    this.socket.send(JSON.stringify(message));
+    super(socket, PING_EVERY_MS, MAX_MISSED_PINGS);
+    this.onMessage((data, isBinary) => (isBinary ? this.#type(data) : this.#control(data.toString('utf8'))));
   }
 
   #control(text: string): void {
@@ -92,17 +53,17 @@ export class ConsoleSession {
       'console.attach',
       { console: this.console, ...first },
       {
-        signal: this.#stop.signal,
+        signal: this.stop.signal,
         timeoutMs: Number.POSITIVE_INFINITY,
         onChunk: (params, bytes) => this.#send(ChunkHeader(params), bytes),
       },
     );
-    this.#sendControl({ ended: result.exit });
+    this.sendControl({ ended: result.exit });
     this.socket.close(1000);
   }
 
   async #send(offset: number, bytes: Uint8Array): Promise<void> {
-    if (offset !== this.#offset) this.#sendControl({ offset });
+    if (offset !== this.#offset) this.sendControl({ offset });
     this.#offset = offset + bytes.length;
     if (bytes.length === 0) return;
     await new Promise<void>((resolve) => this.socket.send(bytes, { binary: true }, () => resolve()));
@@ -119,7 +80,7 @@ export class ConsoleSession {
 
   /** One call at a time: keys keep their order. */
   async #typeAll(): Promise<void> {
-    while (this.#typed.length > 0 && !this.#stop.signal.aborted) {
+    while (this.#typed.length > 0 && !this.stop.signal.aborted) {
       const body = Buffer.concat(this.#typed);
       this.#typed = [];
       const { result } = await this.primary.call(

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import { DrvsError, ERROR_CODES, msg } from '@drvs/contracts';
-import { Injectable } from '@nestjs/common';
+import { type BeforeApplicationShutdown, Injectable } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
 import type { FastifyInstance } from 'fastify';
-import type { WebSocket, WebSocketServer } from 'ws';
+import { type WebSocket, WebSocketServer } from 'ws';
 import { refuseUpgrade } from '../../cluster/agents/upgrade-router.js';
 import { AuthService, type Credentials, SESSION_COOKIE } from '../../identity/auth/auth.service.js';
 import {
@@ -16,18 +16,16 @@ import { requireOneself } from '../../platform/access/current-actor.js';
 import { isOwnOrigin } from '../../platform/http/own-origin.js';
 import { toProblem } from '../../platform/http/problem.filter.js';
 import { AgentsService } from '../agent-channel/agents.service.js';
-
-export interface SocketSession {
-  /** Says why, and closes with the code. */
-  end(error: DrvsError, code: number): void;
-}
+import type { SocketSession } from './socket-session.js';
 
 /** Runs before the upgrade, which an error refuses. */
 export type Admit = (actor: Actor, query: URLSearchParams) => Promise<(socket: WebSocket) => SocketSession>;
 
 /** WebSockets into a DRVM: each needs a user's credentials, comes from no other origin, and ends when they are revoked. */
 @Injectable()
-export class SocketAdmission {
+export class SocketAdmission implements BeforeApplicationShutdown {
+  readonly #servers: WebSocketServer[] = [];
+
   constructor(
     private readonly adapter: HttpAdapterHost,
     private readonly agents: AgentsService,
@@ -36,7 +34,9 @@ export class SocketAdmission {
   ) {}
 
   /** @param what the socket opens, for messages */
-  serve(path: string, what: string, server: WebSocketServer, admit: Admit): void {
+  serve(path: string, what: string, maxPayload: number, admit: Admit): void {
+    const server = new WebSocketServer({ noServer: true, maxPayload, perMessageDeflate: false });
+    this.#servers.push(server);
     this.agents.claimUpgrades(path, async (request, socket, head) => {
       try {
         const { credentials, authenticated } = await this.#authenticate(request, what);
@@ -60,6 +60,13 @@ export class SocketAdmission {
     });
   }
 
+  beforeApplicationShutdown(): void {
+    for (const server of this.#servers) {
+      for (const socket of server.clients) socket.close(1012, 'The API is going down');
+      server.close();
+    }
+  }
+
   async #authenticate({ headers }: IncomingMessage, what: string) {
     if (!isOwnOrigin(headers)) {
       throw new DrvsError('NotAllowed', msg`a page of another origin cannot open ${what}`);
@@ -75,9 +82,4 @@ export class SocketAdmission {
     requireOneself(authenticated);
     return { credentials, authenticated };
   }
-}
-
-export function closeAtShutdown(server: WebSocketServer): void {
-  for (const socket of server.clients) socket.close(1012, 'The API is going down');
-  server.close();
 }

@@ -1,8 +1,7 @@
 import { PORT_FORWARD_WINDOW_BYTES, requireFeature } from '@drvs/contracts';
-import { type BeforeApplicationShutdown, Injectable, type OnModuleInit } from '@nestjs/common';
-import { WebSocketServer } from 'ws';
+import { Injectable, type OnModuleInit } from '@nestjs/common';
 import { z } from 'zod';
-import { closeAtShutdown, SocketAdmission } from '../../drvms/consoles/socket-admission.js';
+import { SocketAdmission } from '../../drvms/consoles/socket-admission.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -24,13 +23,7 @@ const Query = z.object({
  * authentication are messages, because standard WebSocket clients cannot read the body of a refused upgrade.
  */
 @Injectable()
-export class PortSockets implements OnModuleInit, BeforeApplicationShutdown {
-  readonly #server = new WebSocketServer({
-    noServer: true,
-    maxPayload: PORT_FORWARD_WINDOW_BYTES,
-    perMessageDeflate: false,
-  });
-
+export class PortSockets implements OnModuleInit {
   constructor(
     private readonly admission: SocketAdmission,
     private readonly uses: DrvmUses,
@@ -42,13 +35,9 @@ export class PortSockets implements OnModuleInit, BeforeApplicationShutdown {
     this.admission.serve(
       PATH,
       'a forwarded port',
-      this.#server,
+      PORT_FORWARD_WINDOW_BYTES,
       async (actor, query) => (socket) => new PortSession(socket, this.#admit(actor, query)),
     );
-  }
-
-  beforeApplicationShutdown(): void {
-    closeAtShutdown(this.#server);
   }
 
   /** @returns null for a request without a port, which only checks the user's rights */

@@ -1,18 +1,15 @@
 import { randomUUID } from 'node:crypto';
-import { type DrvsError, requireFeature } from '@drvs/contracts';
-import { type BeforeApplicationShutdown, Injectable, type OnModuleInit } from '@nestjs/common';
-import { createWebSocketStream, type WebSocket, WebSocketServer } from 'ws';
+import { requireFeature } from '@drvs/contracts';
+import { Injectable, type OnModuleInit } from '@nestjs/common';
+import { createWebSocketStream, type WebSocket } from 'ws';
 import { z } from 'zod';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
-import {
-  closeAtShutdown,
-  SocketAdmission,
-  type SocketSession,
-} from '../../drvms/consoles/socket-admission.js';
+import { SocketAdmission } from '../../drvms/consoles/socket-admission.js';
+import { SocketSession } from '../../drvms/consoles/socket-session.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
-import { toDrvsError, toProblem } from '../../platform/http/problem.filter.js';
+import { toDrvsError } from '../../platform/http/problem.filter.js';
 import { RateLimits } from '../../platform/rate-limits/rate-limits.js';
 import { DrvmUses } from '../streams/drvm-use.js';
 
@@ -26,19 +23,12 @@ const Query = z.object({
 const MAX_MESSAGE_BYTES = 64 * 1024;
 /** Keeps proxies from closing the connection of a screen that does not change. */
 const PING_EVERY_MS = 30_000;
-const INTERNAL_ERROR = 1011;
 /** RFB's KeyEvent, PointerEvent, and QEMU's extended key event. An open screen alone is no activity. */
 const INPUT_TYPES = [4, 5, 255];
 
 /** A guest's screen: RFB (RFC 6143) in binary messages, as noVNC speaks it. A text message says why the socket closes. */
 @Injectable()
-export class ScreenSockets implements OnModuleInit, BeforeApplicationShutdown {
-  readonly #server = new WebSocketServer({
-    noServer: true,
-    maxPayload: MAX_MESSAGE_BYTES,
-    perMessageDeflate: false,
-  });
-
+export class ScreenSockets implements OnModuleInit {
   constructor(
     private readonly admission: SocketAdmission,
     private readonly uses: DrvmUses,
@@ -51,34 +41,18 @@ export class ScreenSockets implements OnModuleInit, BeforeApplicationShutdown {
     this.admission.serve(
       '/api/v1/screen',
       'a console',
-      this.#server,
+      MAX_MESSAGE_BYTES,
       async (actor, query) => (socket) => this.#start(socket, actor, query),
     );
   }
 
-  beforeApplicationShutdown(): void {
-    closeAtShutdown(this.#server);
-  }
-
   #start(socket: WebSocket, actor: Actor, query: URLSearchParams): SocketSession {
-    const stop = new AbortController();
-    const ping = setInterval(() => socket.ping(), PING_EVERY_MS);
-    socket.on('error', () => socket.terminate());
-    socket.on('close', () => {
-      clearInterval(ping);
-      stop.abort();
-    });
-    const end = (error: DrvsError, code = INTERNAL_ERROR): void => {
-      if (stop.signal.aborted) return;
-      stop.abort();
-      socket.send(JSON.stringify({ problem: toProblem(error) }));
-      socket.close(code, error.code);
-    };
-    this.#relay(socket, actor, query, stop.signal).then(
+    const session = new SocketSession(socket, PING_EVERY_MS, Number.POSITIVE_INFINITY);
+    this.#relay(socket, actor, query, session.stop.signal).then(
       () => socket.close(1000),
-      (error: unknown) => end(toDrvsError(error)),
+      (error: unknown) => session.end(toDrvsError(error)),
     );
-    return { end };
+    return session;
   }
 
   async #relay(socket: WebSocket, actor: Actor, query: URLSearchParams, signal: AbortSignal): Promise<void> {
