@@ -9,7 +9,7 @@ import {
 } from '@drvs/contracts';
 import type { Prisma } from '../gen/client.js';
 import type { Transaction } from '../platform/database/database.js';
-import { byReference } from '../platform/http/reference.js';
+import { byTenantReference } from '../platform/http/reference.js';
 
 export const WITH_NAMES = {
   tenant: { select: { id: true, name: true } },
@@ -35,9 +35,8 @@ export interface Member extends Omit<CourseMemberView, 'invitationExpiresAt'> {
 
 /** By id, name or `tenant~name`. @throws DrvsError NotFound; InvalidInput when the name is ambiguous */
 export async function findCourse(tx: Transaction, reference: string): Promise<CourseRow> {
-  const [tenant, name] = reference.split('~', 2) as [string, string?];
   const [row, other] = await tx.course.findMany({
-    where: name === undefined ? byReference(reference) : { name, tenant: { name: tenant } },
+    where: byTenantReference(reference),
     include: WITH_NAMES,
     take: 2,
   });

@@ -2,7 +2,7 @@ import { DiskFacts, DrvsError, type ImageView, msg } from '@drvs/contracts';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Image, Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
-import { isId } from '../../platform/http/reference.js';
+import { byTenantReference } from '../../platform/http/reference.js';
 import { pinnedName } from '../state/drvm-image.js';
 
 export const WITH_TENANT = { tenant: { select: { name: true } } } as const;
@@ -23,9 +23,8 @@ export const imageRepository = {
 
 /** By id, by name, or by `tenant~name`. @throws DrvsError NotFound, also for what the actor may not see */
 export async function findImage(tx: Transaction, reference: string, tenantId?: string): Promise<ImageRow> {
-  const [tenant, name] = reference.includes('~') ? reference.split('~', 2) : [undefined, reference];
   const [row, other] = await tx.image.findMany({
-    where: { tenantId, ...(isId(reference) ? { id: reference } : { name, tenant: { name: tenant } }) },
+    where: { tenantId, ...byTenantReference(reference) },
     include: WITH_TENANT,
     take: 2,
   });

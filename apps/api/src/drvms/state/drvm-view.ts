@@ -1,7 +1,7 @@
 import { DrvsError, msg } from '@drvs/contracts';
 import type { Drvm, Node, Slice, Tenant } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
-import { isId } from '../../platform/http/reference.js';
+import { byTenantReference } from '../../platform/http/reference.js';
 
 export const WITH_SLICES = {
   tenant: true,
@@ -24,17 +24,11 @@ export type DrvmRow = Drvm & {
  * @throws DrvsError NotFound, also for what the transaction's actor may not see; InvalidInput when the name is ambiguous.
  */
 export async function findDrvm(tx: Transaction, reference: string): Promise<DrvmRow> {
-  const [tenant, name] = reference.includes('~')
-    ? (reference.split('~', 2) as [string, string])
-    : [null, reference];
-  const rows = await tx.drvm.findMany({
-    where: isId(reference)
-      ? { id: reference }
-      : { name, ...(tenant === null ? {} : { tenant: { name: tenant } }) },
+  const [row, other] = await tx.drvm.findMany({
+    where: byTenantReference(reference),
     include: WITH_SLICES,
     take: 2,
   });
-  const [row, other] = rows;
   if (!row) throw await notFound(tx, reference);
   if (other) {
     throw new DrvsError('InvalidInput', msg`several tenants have a DRVM named ${reference}`, {

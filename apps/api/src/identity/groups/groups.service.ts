@@ -9,7 +9,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, PageQuery } from '../../platform/http/paging.js';
-import { byReference } from '../../platform/http/reference.js';
+import { byTenantReference } from '../../platform/http/reference.js';
 import { findTenant, Name } from '../tenants/tenants.service.js';
 import { findUsersOf, type Named } from '../users/department-users.js';
 
@@ -125,9 +125,8 @@ export class GroupsService {
 
 /** By id, name or `tenant~name`. @throws DrvsError NotFound; InvalidInput when the name is ambiguous */
 export async function findGroup(tx: Transaction, reference: string): Promise<GroupRow> {
-  const [tenant, name] = reference.split('~', 2) as [string, string?];
   const [row, other] = await tx.userGroup.findMany({
-    where: name === undefined ? byReference(reference) : { name, tenant: { name: tenant } },
+    where: byTenantReference(reference),
     include: WITH_MEMBERS,
     take: 2,
   });

@@ -11,3 +11,11 @@ export function isId(reference: string): boolean {
 export function byReference(reference: string): { id: string } | { name: string } {
   return isId(reference) ? { id: reference } : { name: reference };
 }
+
+/** As `byReference` for a row that belongs to a tenant, which `tenant~name` also names. */
+export function byTenantReference(
+  reference: string,
+): { id: string } | { name: string; tenant?: { name: string } } {
+  const [tenant, name] = reference.split('~', 2) as [string, string?];
+  return name === undefined ? byReference(reference) : { name, tenant: { name: tenant } };
+}
