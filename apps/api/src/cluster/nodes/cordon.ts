@@ -3,6 +3,11 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { announceNode } from './announce-node.js';
 import { nodeRepository } from './node.repository.js';
 
+const CHANGES = {
+  cordoned: { from: 'active', to: 'drained', kind: 'node.cordoned' },
+  uncordoned: { from: 'drained', to: 'active', kind: 'node.restored' },
+} as const;
+
 /**
  * Closes a node to what is new; what is on it stays. Placements that counted on the node have ended when this goes on,
  * and later ones see it closed: both take the lock of its inventory. A transaction of the system.
@@ -11,20 +16,29 @@ import { nodeRepository } from './node.repository.js';
  */
 export async function cordon(tx: Transaction, nodeId: string, by: string): Promise<boolean> {
   await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ${nodeId}::uuid ORDER BY class FOR UPDATE`;
-  const { count } = await nodeRepository.reviseIf(
-    tx,
-    { id: nodeId, wantedState: 'active' },
-    { wantedState: 'drained' },
-  );
+  return change(tx, nodeId, by, 'cordoned');
+}
+
+/**
+ * Opens a node again that was closed to what is new. A transaction of the system.
+ * @param by whom the event names
+ * @returns false when it was not closed
+ */
+export function uncordon(tx: Transaction, nodeId: string, by: string): Promise<boolean> {
+  return change(tx, nodeId, by, 'uncordoned');
+}
+
+async function change(
+  tx: Transaction,
+  nodeId: string,
+  by: string,
+  verb: keyof typeof CHANGES,
+): Promise<boolean> {
+  const { from, to, kind } = CHANGES[verb];
+  const { count } = await nodeRepository.reviseIf(tx, { id: nodeId, wantedState: from }, { wantedState: to });
   if (count === 0) return false;
   await announceNode(tx, nodeId);
   const { name } = await tx.node.findUniqueOrThrow({ where: { id: nodeId }, select: { name: true } });
-  await recordEvent(tx, {
-    kind: 'node.cordoned',
-    nodeId,
-    node: name,
-    text: `${by} cordoned ${name}`,
-    data: { by },
-  });
+  await recordEvent(tx, { kind, nodeId, node: name, text: `${by} ${verb} ${name}`, data: { by } });
   return true;
 }

@@ -17,7 +17,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { cordon } from './cordon.js';
+import { cordon, uncordon } from './cordon.js';
 import { inventoryRepository } from './inventory.repository.js';
 import {
   type InventoryChange,
@@ -30,7 +30,6 @@ import { nodeRepository } from './node.repository.js';
 import { placeOf, probationOf } from './node-rules.js';
 import { type NodeRow, nodeState, occupies } from './node-view.js';
 import { findNode } from './nodes.service.js';
-import { uncordon } from './uncordon.js';
 
 type NodeChange = 'node.inventory' | 'node.traits' | 'node.taints' | 'node.accept' | 'node.check';
 

@@ -1,8 +1,7 @@
 /** Writes the steps of a node's failure record, with what follows from them for the node and its DRVMs. */
 import { capabilitiesOf, discardHint } from '@drvs/contracts';
-import { cordon } from '../../cluster/nodes/cordon.js';
+import { cordon, uncordon } from '../../cluster/nodes/cordon.js';
 import { isFenced } from '../../cluster/nodes/fenced.js';
-import { uncordon } from '../../cluster/nodes/uncordon.js';
 import { isReadOff } from '../../cluster/power/power-state.js';
 import { isImageOnPrimary } from '../../drvms/state/image-node.js';
 import { applyFence } from '../../drvms/state/pool-failover.js';

@@ -1,8 +1,7 @@
 import { type ClusterPlanStep, DrvsError, msg, type OperationKind, type PlanOutcome } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { cordon } from '../../cluster/nodes/cordon.js';
+import { cordon, uncordon } from '../../cluster/nodes/cordon.js';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
-import { uncordon } from '../../cluster/nodes/uncordon.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import { Mover } from '../../drvms/containers/mover.js';
 import type { Prisma } from '../../gen/client.js';

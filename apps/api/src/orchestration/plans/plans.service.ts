@@ -13,10 +13,9 @@ import {
 import type { Departure } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { cordon } from '../../cluster/nodes/cordon.js';
+import { cordon, uncordon } from '../../cluster/nodes/cordon.js';
 import { nodeDetailViewOf } from '../../cluster/nodes/node-view.js';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
-import { uncordon } from '../../cluster/nodes/uncordon.js';
 import { DemandForecast } from '../../cluster/power/demand-forecast.js';
 import { findDrvm } from '../../drvms/state/drvm-view.js';
 import type { Plan, Prisma } from '../../gen/client.js';
