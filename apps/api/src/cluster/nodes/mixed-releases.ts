@@ -3,7 +3,7 @@
  * has agents of both kinds, DRVMs are kept from spanning them.
  */
 
-import { compareReleases, hasOldProcessFormat } from '@drvs/contracts';
+import { compareReleases, DrvsError, hasOldProcessFormat, type Localizable } from '@drvs/contracts';
 import { NEEDS_UPGRADE } from '@drvs/policy';
 import { Transaction } from '../../platform/database/database.js';
 
@@ -22,11 +22,12 @@ export const isOldContainer = (slice: {
   node: { agentVersion: string };
 }): boolean => hasOldProcessFormat(slice.containerVersion ?? slice.node.agentVersion);
 
-/** The name of a node for `linux` DRVMs whose agent or a container is of an earlier release. */
-export async function linuxNodeBefore(
+/** @throws DrvsError StateConflict if the agent or a container of a node for `linux` DRVMs is of an earlier release */
+export async function requireLinuxRelease(
   tx: Pick<Transaction, 'node'>,
   release: string,
-): Promise<string | undefined> {
+  refusal: (node: string) => Localizable,
+): Promise<void> {
   const nodes = await tx.node.findMany({
     where: { foundTraits: { has: 'dvos:linux' } },
     select: {
@@ -40,5 +41,8 @@ export async function linuxNodeBefore(
       (version) => compareReleases(version, release) < 0,
     ),
   );
-  return old?.name;
+  if (!old) return;
+  throw new DrvsError('StateConflict', refusal(old.name), {
+    hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
+  });
 }

@@ -10,7 +10,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { linuxNodeBefore } from '../../cluster/nodes/mixed-releases.js';
+import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { findTenant, readTenant } from '../../identity/tenants/tenants.service.js';
 import { OperationsService } from '../../operations/operations.service.js';
@@ -128,7 +128,12 @@ export class EnvironmentsService {
   async startBuild(actor: Actor, build: NewBuild, repaired?: string): Promise<OperationView> {
     const { name, tenant } = build;
     const [kind, subject, tenantId] = ['environment.build', `environment/${name}`, tenant.id] as const;
-    await requireUpgraded(this.database.unrestricted);
+    // An earlier release would start tasks without the environment.
+    await requireLinuxRelease(
+      this.database.unrestricted,
+      SINCE_RELEASE,
+      (old) => msg`${old} runs a release without software environments`,
+    );
     const ofSite = { tenantId, environment: name, request: { path: ['accounts'], equals: 'site' } };
     if (!repaired && (await this.database.unrestricted.drvm.count({ where: ofSite })) > 0)
       requireSiteAuthority(actor);
@@ -226,15 +231,6 @@ export class EnvironmentsService {
     await Promise.all(drvm.slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
     return drvmViewOf(drvm);
   }
-}
-
-/** An earlier release would start tasks without the environment. */
-async function requireUpgraded(tx: Transaction): Promise<void> {
-  const old = await linuxNodeBefore(tx, SINCE_RELEASE);
-  if (old === undefined) return;
-  throw new DrvsError('StateConflict', msg`${old} runs a release without software environments`, {
-    hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
-  });
 }
 
 async function requireTurn(

@@ -1,6 +1,6 @@
 import { DiskPolicy, DrvsError, msg, requireFeature } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { linuxNodeBefore } from '../../cluster/nodes/mixed-releases.js';
+import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -52,9 +52,5 @@ export async function requireDiskLimits(
     throw new DrvsError('StateConflict', msg`the people of ${name} share one account, which owns all files`, {
       hint: 'Give it personal accounts first (`drvs account convert`).',
     });
-  const old = await linuxNodeBefore(tx, '0.5.0');
-  if (old !== undefined)
-    throw new DrvsError('StateConflict', msg`${old} runs a release without disk limits per person`, {
-      hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
-    });
+  await requireLinuxRelease(tx, '0.5.0', (old) => msg`${old} runs a release without disk limits per person`);
 }

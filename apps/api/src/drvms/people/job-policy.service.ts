@@ -1,6 +1,6 @@
 import { DrvsError, msg, QueuePolicy, requireFeature } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { linuxNodeBefore } from '../../cluster/nodes/mixed-releases.js';
+import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -36,11 +36,7 @@ export class JobPolicyService {
     requireConsistent(policy);
     await this.database.system(async (tx) => {
       await requireNotQuarantined(tx, id);
-      const old = await linuxNodeBefore(tx, '0.4.0');
-      if (old !== undefined)
-        throw new DrvsError('StateConflict', msg`${old} runs a release without queue policies`, {
-          hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
-        });
+      await requireLinuxRelease(tx, '0.4.0', (old) => msg`${old} runs a release without queue policies`);
       await setPeopleSetting(tx, id, 'jobPolicy', Object.keys(policy).length > 0 ? policy : undefined);
       await this.audit.append(tx, actor, 'job.policy', `drvm/${name}`, tenantId, policy);
     });

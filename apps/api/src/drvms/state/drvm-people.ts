@@ -1,7 +1,7 @@
 /** How a `linux` DRVM treats its people. The settings are kept in its request. */
 
 import { AccountMode, capabilitiesOf, DrvsError, LinuxSpec, msg, QueuePolicy } from '@drvs/contracts';
-import { linuxNodeBefore } from '../../cluster/nodes/mixed-releases.js';
+import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Prisma } from '../../gen/client.js';
 import { type Actor } from '../../platform/access/actor.js';
@@ -48,11 +48,7 @@ export async function requireAccounts(
       field: 'accounts',
       hint: 'Only linux DRVMs can.',
     });
-  const old = await linuxNodeBefore(tx, '0.4.0');
-  if (old !== undefined)
-    throw new DrvsError('StateConflict', msg`${old} runs a release without personal accounts`, {
-      hint: 'Ask a supra-administrator to finish the upgrade of the nodes.',
-    });
+  await requireLinuxRelease(tx, '0.4.0', (old) => msg`${old} runs a release without personal accounts`);
 }
 
 /** Whoever chooses the software of such a DRVM can act as its people, on their own files. @throws DrvsError NotAllowed */
