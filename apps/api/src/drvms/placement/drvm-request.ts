@@ -26,6 +26,7 @@ import {
 } from '@drvs/policy';
 import { z } from 'zod';
 import { Name } from '../../identity/tenants/tenants.service.js';
+import { reworded } from '../../operations/reworded.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { OwnerReference } from '../state/drvm-owner.js';
@@ -217,10 +218,5 @@ function countByRule(rejected: readonly RejectedNode[]): [RejectionRule, number]
 export function withoutNodes(error: DrvsError): DrvsError {
   if (error.code !== 'InsufficientResources' || !error.details) return error;
   const { rejected: _, ...details } = error.details;
-  return new DrvsError(error.code, error.texts.message, {
-    ...error,
-    hint: error.texts.hint,
-    details,
-    cause: error,
-  });
+  return reworded(error, error.texts.message, details);
 }

@@ -1,5 +1,6 @@
 import { DrvsError, msg, NodeInventory } from '@drvs/contracts';
 import type { PlacementRefusal } from '@drvs/policy';
+import { reworded } from '../../operations/reworded.js';
 import type { Transaction } from '../../platform/database/database.js';
 
 const MAX_NODES_NAMED = 5;
@@ -27,9 +28,5 @@ export async function withHostNotes(
     const notes = inventory?.enforcement.notes.filter((note) => note.startsWith(prefix)) ?? [];
     return `${node}: ${notes.map((note) => note.slice(prefix.length)).join(', ') || reason}`;
   });
-  return new DrvsError(error.code, msg`${error.texts.message} (${causes.join('; ')})`, {
-    ...error,
-    hint: error.texts.hint,
-    cause: error,
-  });
+  return reworded(error, msg`${error.texts.message} (${causes.join('; ')})`);
 }

@@ -27,6 +27,7 @@ import { NODE_BINDINGS, type NodeBindings, outagesOfLeaving } from '../../cluste
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
 import { OperationsService } from '../../operations/operations.service.js';
+import { reworded } from '../../operations/reworded.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission, seesWholeCluster } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -374,12 +375,7 @@ function planFor(actor: Actor, work: () => ResizePlan): ResizePlan {
   } catch (error) {
     if (!(error instanceof DrvsError) || seesWholeCluster(actor) || !error.details) throw error;
     const { free: _free, rejected: _rejected, ...details } = error.details;
-    throw new DrvsError(error.code, error.texts.message, {
-      ...error,
-      hint: error.texts.hint,
-      details,
-      cause: error,
-    });
+    throw reworded(error, error.texts.message, details);
   }
 }
 
