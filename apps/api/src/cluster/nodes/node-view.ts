@@ -210,10 +210,7 @@ export function allocationViewOf(slice: SliceRow, node: string): AllocationView 
     tenant: slice.tenant.name,
     node,
     index: slice.index,
-    cpu: slice.cpuMilli / 1000,
-    memoryMiB: slice.memoryMiB,
-    diskGiB: slice.diskGiB,
-    networkMbps: slice.networkMbps,
+    ...toAmounts(slice),
     exclusive: slice.exclusive,
   };
 }

@@ -17,7 +17,7 @@ import type { ChecksummedNode } from '../placement/cluster-snapshot.js';
 import { plannedGuestMemory, vmSpecAsked } from '../placement/guest-request.js';
 import { chargeOf } from '../placement/on-demand.js';
 import type { Affinities } from '../placement/placement-terms.js';
-import { ceilingColumns } from '../placement/placement-writes.js';
+import { ceilingColumns } from '../state/container-spec.js';
 import { type DrvmViewRow, drvmViewOf, INITIAL_COLUMNS } from '../state/drvm.repository.js';
 import { noImage } from '../state/drvm-image.js';
 import type { PlacedMember } from './drvm-batch.js';
@@ -136,7 +136,7 @@ export class Creation {
           nodeId,
           index,
           ...amounts,
-          ...ceilingColumns(ceiling),
+          ...(ceiling && ceilingColumns(ceiling)),
           exclusive,
         })),
       )

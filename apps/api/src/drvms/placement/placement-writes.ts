@@ -1,4 +1,4 @@
-import { DrvsError, NO_RESOURCES, type ResourceAmounts } from '@drvs/contracts';
+import { DrvsError, NO_RESOURCES } from '@drvs/contracts';
 import type { PlacementPlan, PlacementRequest } from '@drvs/policy';
 import type { Actor } from '../../platform/access/actor.js';
 import type { Database, Transaction } from '../../platform/database/database.js';
@@ -73,14 +73,4 @@ export async function writeDevices(tx: Transaction, drvm: NewRow, plan: Placemen
   for (const { nodeId, deviceId } of given) {
     await deviceRepository.attach(tx, { deviceId, nodeId, drvmId: drvm.id, tenantId: drvm.tenantId });
   }
-}
-
-export function ceilingColumns(ceiling: ResourceAmounts | undefined) {
-  if (!ceiling) return {};
-  return {
-    ceilingCpuMilli: ceiling.cpuMilli,
-    ceilingMemoryMiB: ceiling.memoryMiB,
-    ceilingDiskGiB: ceiling.diskGiB,
-    ceilingNetworkMbps: ceiling.networkMbps,
-  };
 }

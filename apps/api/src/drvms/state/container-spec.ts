@@ -251,20 +251,8 @@ export function givenOf(device: SpecifiedDrvm['devices'][number]['device']): Giv
     : [{ key, name, path, ...(isDisk && { diskBytes: Number(sizeBytes) }), ...(isFolder && { isFolder }) }];
 }
 
-interface SliceAmounts {
-  cpuMilli: number;
-  memoryMiB: number;
-  diskGiB: number;
-  networkMbps: number;
-  ceilingCpuMilli: number;
-  ceilingMemoryMiB: number;
-  ceilingDiskGiB: number;
-  ceilingNetworkMbps: number;
-  heldCpuMilli: number;
-  heldMemoryMiB: number;
-  heldDiskGiB: number;
-  heldNetworkMbps: number;
-}
+type SliceAmounts = ResourceAmounts &
+  Record<`${'ceiling' | 'held'}${Capitalize<keyof ResourceAmounts>}`, number>;
 
 export const guaranteedOf = (slice: SliceAmounts): ResourceAmounts => ({
   cpuMilli: slice.cpuMilli,
@@ -278,6 +266,13 @@ export const ceilingOf = (slice: SliceAmounts): ResourceAmounts => ({
   memoryMiB: slice.ceilingMemoryMiB,
   diskGiB: slice.ceilingDiskGiB,
   networkMbps: slice.ceilingNetworkMbps,
+});
+
+export const ceilingColumns = (ceiling: ResourceAmounts) => ({
+  ceilingCpuMilli: ceiling.cpuMilli,
+  ceilingMemoryMiB: ceiling.memoryMiB,
+  ceilingDiskGiB: ceiling.diskGiB,
+  ceilingNetworkMbps: ceiling.networkMbps,
 });
 
 export const heldOf = (slice: SliceAmounts): ResourceAmounts => ({
@@ -302,10 +297,7 @@ export const termsOf = (slice: SliceAmounts): SliceTerms => ({
 
 export const termColumns = ({ guaranteed, ceiling, held }: SliceTerms): SliceAmounts => ({
   ...guaranteed,
-  ceilingCpuMilli: ceiling.cpuMilli,
-  ceilingMemoryMiB: ceiling.memoryMiB,
-  ceilingDiskGiB: ceiling.diskGiB,
-  ceilingNetworkMbps: ceiling.networkMbps,
+  ...ceilingColumns(ceiling),
   heldCpuMilli: held.cpuMilli,
   heldMemoryMiB: held.memoryMiB,
   heldDiskGiB: held.diskGiB,

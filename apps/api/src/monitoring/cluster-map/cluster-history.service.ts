@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { NodeObjects } from '../../cluster/nodes/node-objects.js';
 import type { Node, Slice } from '../../cluster/nodes/nodes.types.js';
@@ -11,17 +11,13 @@ const DAY_MS = 24 * 3_600_000;
 /** What was measured up to so long before a moment counts for it: some steps of the resolution, since one may be missing. */
 const FROM_STEPS = { telemetry_10s: '1 minute', telemetry_5min: '11 minutes' } as const;
 
-interface Span {
+interface Span extends ResourceAmounts {
   sliceId: string;
   nodeId: string;
   node: string;
   drvmId: string;
   drvm: string;
   tenant: string;
-  cpuMilli: number;
-  memoryMiB: number;
-  diskGiB: number;
-  networkMbps: number;
 }
 interface Measured {
   nodeId: string;

@@ -1,14 +1,12 @@
+import type { ResourceAmounts } from '@drvs/contracts';
+
 /**
  * What was held, integrated over time. Pure, and exact: amounts are whole numbers, times whole milliseconds, and their
  * products are summed as big integers; only the result is divided into hours.
  */
-export interface HeldSpan {
+export interface HeldSpan extends ResourceAmounts {
   tenant: string;
   drvm: string;
-  cpuMilli: number;
-  memoryMiB: number;
-  diskGiB: number;
-  networkMbps: number;
   /** Milliseconds since 1970; null: it is held still. */
   from: number;
   to: number | null;

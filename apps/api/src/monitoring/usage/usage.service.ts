@@ -28,14 +28,8 @@ export const UsageQuery = z.object({
 });
 export type UsageQuery = Pick<z.infer<typeof UsageQuery>, 'tenant' | 'from' | 'to' | 'by'>;
 
-interface SpanRow {
+interface SpanRow extends Omit<HeldSpan, 'from' | 'to'> {
   id: bigint;
-  tenant: string;
-  drvm: string;
-  cpu_milli: number;
-  memory_mib: number;
-  disk_gib: number;
-  network_mbps: number;
   from_at: Date;
   to_at: Date | null;
 }
@@ -209,22 +203,12 @@ async function windowOf(tx: Transaction, { from, to, tenant }: UsageQuery): Prom
 async function* spansOf(tx: Transaction, { from, to, tenantId }: Window): AsyncGenerator<HeldSpan> {
   for (let last = 0n; ; ) {
     const rows = await tx.$queryRaw<SpanRow[]>`
-      SELECT id, tenant, drvm, cpu_milli, memory_mib, disk_gib, network_mbps, from_at, to_at FROM usage_span
+      SELECT id, tenant, drvm, cpu_milli AS "cpuMilli", memory_mib AS "memoryMiB", disk_gib AS "diskGiB",
+        network_mbps AS "networkMbps", from_at, to_at FROM usage_span
       WHERE id > ${last} AND from_at < ${to} AND (to_at IS NULL OR to_at > ${from})
         AND (${tenantId}::uuid IS NULL OR tenant_id = ${tenantId}::uuid)
       ORDER BY id LIMIT ${SPANS_AT_ONCE}`;
-    for (const row of rows) {
-      yield {
-        tenant: row.tenant,
-        drvm: row.drvm,
-        cpuMilli: row.cpu_milli,
-        memoryMiB: row.memory_mib,
-        diskGiB: row.disk_gib,
-        networkMbps: row.network_mbps,
-        from: row.from_at.getTime(),
-        to: row.to_at?.getTime() ?? null,
-      };
-    }
+    for (const row of rows) yield { ...row, from: row.from_at.getTime(), to: row.to_at?.getTime() ?? null };
     if (rows.length < SPANS_AT_ONCE) return;
     last = rows.at(-1)!.id;
   }

@@ -9,6 +9,7 @@ import {
   type Page,
   PLANNER_KINDS,
   type PlannerKind,
+  type ResourceAmounts,
 } from '@drvs/contracts';
 import type { Departure } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
@@ -505,12 +506,8 @@ function basisOf(seen: Observation, { steps }: PlannedCluster, node: { id: strin
   return { nodes: only(all.nodes, nodes), drvms: only(all.drvms, drvms), slices: Object.fromEntries(slices) };
 }
 
-const termsOf = (slice: {
-  cpuMilli: number;
-  memoryMiB: number;
-  diskGiB: number;
-  networkMbps: number;
-}): string => [slice.cpuMilli, slice.memoryMiB, slice.diskGiB, slice.networkMbps].join('/');
+const termsOf = (slice: ResourceAmounts): string =>
+  [slice.cpuMilli, slice.memoryMiB, slice.diskGiB, slice.networkMbps].join('/');
 
 async function requireFresh(tx: Transaction, row: Plan): Promise<void> {
   const again =
