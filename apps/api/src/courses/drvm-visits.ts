@@ -18,7 +18,7 @@ import { refuseUnfinishedRestore } from '../drvms/lifecycle/start-request.js';
 import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
 import { PoolFiles } from '../drvms/processes/pool-files.js';
 import { PrimaryService } from '../drvms/processes/primary.service.js';
-import { type DrvmRow, findDrvm } from '../drvms/state/drvm-view.js';
+import { type DrvmRow, findDrvm, onDrvm } from '../drvms/state/drvm-view.js';
 import type { Prisma } from '../gen/client.js';
 import { OperationsService } from '../operations/operations.service.js';
 import { SYSTEM } from '../platform/access/actor.js';
@@ -174,9 +174,7 @@ export class DrvmVisits {
         requireNodesUp(drvm);
         const { id } = await this.operations.start(tx, {
           kind: 'drvm.open',
-          subject: `drvm/${drvm.name}`,
-          tenantId: drvm.tenantId,
-          drvmId,
+          ...onDrvm(drvm),
           params: { lock },
           actor: SYSTEM,
         });

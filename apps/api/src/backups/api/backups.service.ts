@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
 import { DrvmsService } from '../../drvms/lifecycle/drvms.service.js';
 import { BACKUP_KINDS, type BackupWork, CONTROL_PLANE } from '../../drvms/state/backup-work.js';
-import { type DrvmRow, findDrvm } from '../../drvms/state/drvm-view.js';
+import { type DrvmRow, findDrvm, onDrvm } from '../../drvms/state/drvm-view.js';
 import type { Backup, Prisma } from '../../gen/client.js';
 import { type OperationRequest, OperationsService } from '../../operations/operations.service.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -64,7 +64,7 @@ export class BackupsService {
         return { kind: 'backup.create', subject: CONTROL_PLANE, tenantId: null, drvmId: null, params };
       return {
         kind: drvm.wantedState === 'stopped' ? 'drvm.backup' : 'backup.create',
-        ...about(drvm),
+        ...onDrvm(drvm),
         params,
       };
     });
@@ -118,7 +118,7 @@ export class BackupsService {
     }
     return this.#start(actor, 'backup.restore', async (tx) => ({
       kind: 'drvm.restore',
-      ...about(await lockDrvm(tx, target.id)),
+      ...onDrvm(await lockDrvm(tx, target.id)),
       params: { backup: id, ifLost: ifLost === true, ifNewest },
     }));
   }
@@ -176,12 +176,6 @@ function ofDrvm(reference: string): Prisma.BackupWhereInput {
   const [tenant, drvm] = reference.includes('~') ? reference.split('~', 2) : [undefined, reference];
   return { tenant, drvm };
 }
-
-const about = ({ id, name, tenantId }: DrvmRow): Pick<Work, 'subject' | 'tenantId' | 'drvmId'> => ({
-  subject: `drvm/${name}`,
-  tenantId,
-  drvmId: id,
-});
 
 async function lockDrvm(tx: Transaction, id: string): Promise<DrvmRow> {
   await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;

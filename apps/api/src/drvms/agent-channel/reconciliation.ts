@@ -10,6 +10,7 @@ import { Database } from '../../platform/database/database.js';
 import { violates } from '../../platform/database/sql-state.js';
 import { CopyReview } from '../quarantine/copy-review.js';
 import { findSpecifiedDrvm, specOf } from '../state/container-spec.js';
+import { onDrvm } from '../state/drvm-view.js';
 
 /** After an attempt to bring a DRVM to its wanted state, the next waits this long, and twice as long each time. */
 const FIRST_BACKOFF_MS = 5_000;
@@ -147,9 +148,7 @@ export class Reconciliation {
         if (drvm?.wantedState !== 'running') return;
         await this.operations.start(tx, {
           kind: 'drvm.start',
-          subject: `drvm/${name}`,
-          tenantId: drvm.tenantId,
-          drvmId,
+          ...onDrvm(drvm),
           params: { isAutomatic: true },
           actor: SYSTEM,
         });

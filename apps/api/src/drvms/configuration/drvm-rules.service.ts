@@ -5,6 +5,7 @@ import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
@@ -64,10 +65,7 @@ export class DrvmRules {
       await drvmRepository.revise(tx, id, { request: request as Prisma.InputJsonObject });
       await recordEvent(tx, {
         kind: 'drvm.rules-changed',
-        tenantId: drvm.tenantId,
-        tenant: drvm.tenant.name,
-        drvmId: id,
-        drvm: drvm.name,
+        ...aboutDrvm(drvm),
         text: `${actorLabel(actor)} changed the placement rules of ${drvm.name}: ${Object.keys(change).join(', ')}`,
         data: { by: actorLabel(actor) },
       });

@@ -14,7 +14,7 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { specifiedDrvm } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { type DrvmRow, findDrvm, onDrvm } from '../state/drvm-view.js';
 import { requireImageNode } from '../state/image-node.js';
 import { isReplicated } from '../state/protection.js';
 import { warningParams } from './event-warnings.js';
@@ -177,9 +177,7 @@ export class DrvmCommandsService {
       });
       const operation = await this.operations.start(tx, {
         kind,
-        subject: `drvm/${drvm.name}`,
-        tenantId: drvm.tenantId,
-        drvmId: drvm.id,
+        ...onDrvm(drvm),
         params: {
           wantedBefore: drvm.wantedState,
           ...(wasReleased && { wasReleased, needsRoom }),

@@ -51,7 +51,7 @@ import {
   WITH_SPEC,
 } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { type DrvmRow, findDrvm, onDrvm } from '../state/drvm-view.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { replicasOf } from '../state/protection.js';
 import { vmSpecOf } from '../state/vm-spec.js';
@@ -119,9 +119,7 @@ export class ResizeService {
       const kind = isElsewhere ? 'drvm.reconfigure' : 'drvm.resize';
       const operation = await this.operations.start(tx, {
         kind,
-        subject: `drvm/${drvm.name}`,
-        tenantId: drvm.tenantId,
-        drvmId: id,
+        ...onDrvm(drvm),
         params: { changes: JSON.parse(JSON.stringify(changes)), ...(primary && { primary }) },
         actor,
       });

@@ -15,7 +15,7 @@ import { requireNothingUnderWay } from '../containers/change-records.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { ceilingOf, findSpecifiedDrvm, guaranteedOf } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
-import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { type DrvmRow, findDrvm, onDrvm } from '../state/drvm-view.js';
 import { takeGrowth } from './resize.service.js';
 
 const MIB = 1_048_576;
@@ -120,9 +120,7 @@ export class ShiftOperations {
     const subject = `drvm/${drvm.name}`;
     const operation = await this.operations.start(tx, {
       kind: 'drvm.resize',
-      subject,
-      tenantId: drvm.tenantId,
-      drvmId: drvm.id,
+      ...onDrvm(drvm),
       params: { changes: JSON.parse(JSON.stringify(changes)), memory },
       actor: SYSTEM,
     });

@@ -19,6 +19,13 @@ export type DrvmRow = Drvm & {
   slices: (Slice & { node: Pick<Node, 'id' | 'name' | 'lastSeenAt' | 'wantedState'> })[];
 };
 
+/** The part of an operation that names its DRVM. */
+export const onDrvm = ({ id, name, tenantId }: Pick<Drvm, 'id' | 'name' | 'tenantId'>) => ({
+  subject: `drvm/${name}`,
+  tenantId,
+  drvmId: id,
+});
+
 /**
  * A DRVM by id, by name, or by `tenant~name` where several tenants have one of that name.
  * @throws DrvsError NotFound, also for what the transaction's actor may not see; InvalidInput when the name is ambiguous.

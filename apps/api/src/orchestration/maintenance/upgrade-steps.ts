@@ -2,6 +2,7 @@ import { DrvsError, isOlderVersion } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { nodeState } from '../../cluster/nodes/node-view.js';
 import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
+import { onDrvm } from '../../drvms/state/drvm-view.js';
 import { readGuestStopMs } from '../../drvms/state/vm-spec.js';
 import type { Node } from '../../gen/client.js';
 import { OperationsService } from '../../operations/operations.service.js';
@@ -52,9 +53,7 @@ export class UpgradeSteps {
       await requireNothingUnderWay(tx, drvmId, null);
       return this.operations.start(tx, {
         kind: 'drvm.start',
-        subject: `drvm/${drvm.name}`,
-        tenantId: drvm.tenantId,
-        drvmId,
+        ...onDrvm(drvm),
         params: { isRestart: true, cause, shutdownMs: await readGuestStopMs(tx, drvm.id) },
         actor,
       });
