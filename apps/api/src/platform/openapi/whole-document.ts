@@ -292,11 +292,7 @@ function named(
 }
 
 function problemsByStatus(codes: readonly ErrorCode[]): Record<string, Response> {
-  const byStatus = new Map<number, ErrorCode[]>();
-  for (const code of codes) {
-    const { status } = ERROR_CODES[code];
-    byStatus.set(status, [...(byStatus.get(status) ?? []), code]);
-  }
+  const byStatus = Map.groupBy(codes, (code): number => ERROR_CODES[code].status);
   const responses: Record<string, Response> = {};
   for (const [status, own] of byStatus) {
     const [code] = own;
