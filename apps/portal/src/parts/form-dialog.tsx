@@ -7,6 +7,12 @@ import { Form, FormEnd } from './form';
 import { type FormValues, valuesOf } from './form-values';
 import { OperationLog } from './operation-log';
 
+/** The callbacks that a dialog passes on to its `FormDialog`. */
+export interface DialogEnds {
+  onClose: () => void;
+  onDone: () => void;
+}
+
 interface Outcome {
   error?: CombinedError | null;
   /** Its progress and log take the place of the form. */
@@ -20,31 +26,39 @@ export function FormDialog({
   title,
   what,
   does,
+  isNarrow = false,
   act,
   onClose,
+  onDone,
   children,
 }: {
   title: string;
   what?: ReactNode;
   /** On the button that submits it. */
   does: string;
+  isNarrow?: boolean;
   act: (values: FormValues) => Promise<Outcome>;
   onClose: () => void;
+  /** Called if the action succeeded, even if its result keeps the dialog open. */
+  onDone?: () => void;
   children?: ReactNode;
 }): ReactNode {
   const [isSending, setSending] = useState(false);
   const [{ error, operationId, result }, setOutcome] = useState<Outcome>({});
   const submit = async (form: HTMLFormElement): Promise<void> => {
     setSending(true);
+    setOutcome({});
     const outcome = await act(valuesOf(form));
     setSending(false);
     setOutcome(outcome);
-    if (!outcome.error && !outcome.operationId && !outcome.result) onClose();
+    if (outcome.error) return;
+    if (!outcome.operationId && !outcome.result) onClose();
+    onDone?.();
   };
   return (
     <Dialog
       title={title}
-      size="lg"
+      size={isNarrow ? undefined : 'lg'}
       onClose={onClose}
       operation={operationId}
       afterwards={operationId && <OperationLog id={operationId} />}

@@ -65,10 +65,6 @@ export function DepartmentsScreen() {
   const departments = [...data.tenants.nodes].sort((a, b) => byName(a.name, b.name));
   const people = users.items.toSorted((a, b) => byName(a.name, b.name));
   const close = () => setAsked(null);
-  const done = () => {
-    close();
-    refresh();
-  };
   const names = departments.map(({ name }) => name);
   return (
     <Stack gap="lg">
@@ -165,10 +161,10 @@ export function DepartmentsScreen() {
       <QuotaRequests departments={departments} onDecided={refresh} />
       <PeoplePanel people={people} departments={names} onChanged={refresh} />
       {asked?.about === 'department' && (
-        <DepartmentDialog department={asked.department} onClose={close} onDone={done} />
+        <DepartmentDialog department={asked.department} onClose={close} onDone={refresh} />
       )}
       {asked?.about === 'dvos' && (
-        <AllowedDvosDialog department={asked.department} onClose={close} onDone={done} />
+        <AllowedDvosDialog department={asked.department} onClose={close} onDone={refresh} />
       )}
       {asked?.about === 'remove-department' && (
         <ConfirmDialog

@@ -172,7 +172,7 @@ export function PeoplePanel({
           person={asked.person}
           departments={departments}
           onClose={close}
-          onDone={done}
+          onDone={onChanged}
         />
       )}
       {asked?.about === 'selected' && (

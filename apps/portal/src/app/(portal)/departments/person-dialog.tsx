@@ -5,6 +5,7 @@ import { ChangeUserMutation, RemoveUserMutation } from '@/graphql/departments';
 import { ResetTotpMutation } from '@/graphql/totp';
 import { ConfirmDialog } from '@/parts/confirm-dialog';
 import { Dialog } from '@/parts/dialog';
+import type { DialogEnds } from '@/parts/form-dialog';
 import { ScrollBox } from '@/parts/scroll-box';
 import { SessionList } from '@/parts/session-list';
 import { LinkForm } from './link-form';
@@ -18,21 +19,18 @@ export function PersonDialog({
   action,
   person,
   departments,
-  onClose,
-  onDone,
-}: {
+  ...ends
+}: DialogEnds & {
   action: PersonAction;
   person: Person;
   departments: readonly string[];
-  onClose: () => void;
-  onDone: () => void;
 }) {
   const t = useTranslations('departments');
   const [, change] = useMutation(ChangeUserMutation);
   const [, resetTotp] = useMutation(ResetTotpMutation);
   const [, remove] = useMutation(RemoveUserMutation);
   const { name } = person;
-  const ends = { onClose, onDone };
+  const { onClose } = ends;
   const words = { title: t(`${action}Of`, { name }), does: t(action) };
   switch (action) {
     case 'editProfile':

@@ -5,33 +5,25 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import { ChangeUserMutation } from '@/graphql/departments';
 import { dayOf, endOfDay } from '@/parts/days';
-import { Dialog } from '@/parts/dialog';
-import { Form, FormEnd } from '@/parts/form';
+import { type DialogEnds, FormDialog } from '@/parts/form-dialog';
+import type { FormValues } from '@/parts/form-values';
 import { type Profile, ProfileFields } from '@/parts/profile-fields';
 import { useViewer } from '@/session/session';
 import type { Person } from './person-menu';
 
 /** Another user's profile, expiry and campus identity. */
-export function ProfileDialog({
-  person,
-  onClose,
-  onDone,
-}: {
-  person: Person;
-  onClose: () => void;
-  onDone: () => void;
-}) {
+export function ProfileDialog({ person, ...ends }: DialogEnds & { person: Person }) {
   const t = useTranslations('profile');
   const tDepartments = useTranslations('departments');
   const [profile, setProfile] = useState<Profile>({ displayName: person.displayName, email: person.email });
-  const [lastDay, setLastDay] = useState(dayOf(person.expiresAt));
   const [siteAccount, setSiteAccount] = useState(person.siteAccount ?? '');
   const [subject, setSubject] = useState(person.oidcSubject ?? '');
   const [linksByName, setLinksByName] = useState(person.linksByName);
   const isLinkable = person.role === 'member' && subject === '';
   const { role } = useViewer();
-  const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
-  const submit = async () => {
+  const [, change] = useMutation(ChangeUserMutation);
+  const act = ({ text }: FormValues) => {
+    const lastDay = text('expiresAt');
     const expiresAt = lastDay === '' ? null : endOfDay(lastDay);
     const input = lastDay === dayOf(person.expiresAt) ? profile : { ...profile, expiresAt };
     const mapping = siteAccount !== (person.siteAccount ?? '') && { siteAccount: siteAccount || null };
@@ -39,51 +31,53 @@ export function ProfileDialog({
       ...(subject !== (person.oidcSubject ?? '') && { oidcSubject: subject || null }),
       ...(isLinkable && linksByName !== person.linksByName && { linksByName }),
     };
-    if (!(await change({ name: person.name, input: { ...input, ...mapping, ...link } })).error) onDone();
+    return change({ name: person.name, input: { ...input, ...mapping, ...link } });
   };
   return (
-    <Dialog onClose={onClose} title={tDepartments('editProfileOf', { name: person.name })}>
-      <Form onSubmit={submit}>
-        <ProfileFields profile={profile} onChange={setProfile} />
+    <FormDialog
+      title={tDepartments('editProfileOf', { name: person.name })}
+      does={t('save')}
+      isNarrow
+      act={act}
+      {...ends}
+    >
+      <ProfileFields profile={profile} onChange={setProfile} />
+      <TextInput
+        label={t('lastDay')}
+        name="expiresAt"
+        description={t('lastDayHint')}
+        type="date"
+        max="9999-12-30"
+        defaultValue={dayOf(person.expiresAt)}
+      />
+      {(role === 'supra-admin' || siteAccount !== '') && (
         <TextInput
-          label={t('lastDay')}
-          name="expiresAt"
-          description={t('lastDayHint')}
-          type="date"
-          max="9999-12-30"
-          value={lastDay}
-          onChange={(event) => setLastDay(event.currentTarget.value)}
+          label={t('siteAccount')}
+          name="siteAccount"
+          description={t('siteAccountHint')}
+          readOnly={role !== 'supra-admin'}
+          value={siteAccount}
+          onChange={(event) => setSiteAccount(event.currentTarget.value.trim())}
         />
-        {(role === 'supra-admin' || siteAccount !== '') && (
-          <TextInput
-            label={t('siteAccount')}
-            name="siteAccount"
-            description={t('siteAccountHint')}
-            readOnly={role !== 'supra-admin'}
-            value={siteAccount}
-            onChange={(event) => setSiteAccount(event.currentTarget.value.trim())}
-          />
-        )}
-        {(role === 'supra-admin' || !!person.oidcSubject) && (
-          <TextInput
-            label={t('identity')}
-            name="oidcSubject"
-            description={t('identityHint')}
-            value={subject}
-            onChange={(event) => setSubject(event.currentTarget.value.trim())}
-          />
-        )}
-        {isLinkable && (
-          <Checkbox
-            label={t('linksByName')}
-            name="linksByName"
-            description={t('linksByNameHint', { name: person.name })}
-            checked={linksByName}
-            onChange={(event) => setLinksByName(event.currentTarget.checked)}
-          />
-        )}
-        <FormEnd error={error} does={t('save')} isSending={fetching} onClose={onClose} />
-      </Form>
-    </Dialog>
+      )}
+      {(role === 'supra-admin' || !!person.oidcSubject) && (
+        <TextInput
+          label={t('identity')}
+          name="oidcSubject"
+          description={t('identityHint')}
+          value={subject}
+          onChange={(event) => setSubject(event.currentTarget.value.trim())}
+        />
+      )}
+      {isLinkable && (
+        <Checkbox
+          label={t('linksByName')}
+          name="linksByName"
+          description={t('linksByNameHint', { name: person.name })}
+          checked={linksByName}
+          onChange={(event) => setLinksByName(event.currentTarget.checked)}
+        />
+      )}
+    </FormDialog>
   );
 }

@@ -4,8 +4,8 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { CreateUserMutation } from '@/graphql/departments';
-import { Dialog } from '@/parts/dialog';
-import { Form, FormEnd } from '@/parts/form';
+import { type DialogEnds, FormDialog } from '@/parts/form-dialog';
+import type { FormValues } from '@/parts/form-values';
 import { type Profile, ProfileFields } from '@/parts/profile-fields';
 import { type Rights, RoleFields } from '@/parts/role-fields';
 import { ShownOnce } from '@/parts/shown-once';
@@ -13,18 +13,9 @@ import { useViewer } from '@/session/session';
 import { LinkForm } from './link-form';
 
 /** A new person. They are invited to choose a password, or the system makes one and shows it once. */
-export function UserDialog({
-  departments,
-  onClose,
-  onDone,
-}: {
-  departments: readonly string[];
-  onClose: () => void;
-  onDone: () => void;
-}) {
+export function UserDialog({ departments, ...ends }: DialogEnds & { departments: readonly string[] }) {
   const t = useTranslations('departments');
   const viewer = useViewer();
-  const [name, setName] = useState('');
   const [profile, setProfile] = useState<Profile>({});
   const [invites, setInvites] = useState(false);
   const [isRestricted, setRestricted] = useState(false);
@@ -32,63 +23,49 @@ export function UserDialog({
     const tenant = viewer.tenant ?? departments[0] ?? null;
     return { tenant, role: tenant === null ? 'auditor' : 'member' };
   });
-  const [{ data, error, fetching }, create] = useMutation(CreateUserMutation);
-  const submit = async () => {
-    const response = await create({
+  const [, create] = useMutation(CreateUserMutation);
+  const act = async ({ text }: FormValues) => {
+    const { data, error } = await create({
       input: {
-        name: name.trim(),
+        name: text('name'),
         ...rights,
         ...profile,
         withoutPassword: invites,
         restricted: isRestricted && rights.role === 'member',
       },
     });
-    if (!response.error) onDone();
+    if (!data) return { error };
+    const { name, password } = data.createUser;
+    const result = invites ? (
+      <LinkForm name={name} email={profile.email} firstPurpose="invitation" onClose={ends.onClose} />
+    ) : (
+      <ShownOnce
+        title={t('userCreated', { name })}
+        what={t('passwordOnce')}
+        secret={password ?? ''}
+        onDone={ends.onClose}
+      />
+    );
+    return { error, result };
   };
   return (
-    <Dialog onClose={onClose} title={t('createUser')}>
-      {data && invites ? (
-        <LinkForm
-          name={data.createUser.name}
-          email={profile.email}
-          firstPurpose="invitation"
-          onClose={onClose}
+    <FormDialog title={t('createUser')} does={t('createUser')} isNarrow act={act} {...ends}>
+      <TextInput label={t('name')} name="name" required data-autofocus />
+      <ProfileFields profile={profile} onChange={setProfile} />
+      <RoleFields departments={departments} rights={rights} onChange={setRights} />
+      {rights.role === 'member' && (
+        <Checkbox
+          label={t('restricted')}
+          description={t('restrictWhat')}
+          checked={isRestricted}
+          onChange={(event) => setRestricted(event.currentTarget.checked)}
         />
-      ) : data ? (
-        <ShownOnce
-          title={t('userCreated', { name: data.createUser.name })}
-          what={t('passwordOnce')}
-          secret={data.createUser.password ?? ''}
-          onDone={onClose}
-        />
-      ) : (
-        <Form onSubmit={submit}>
-          <TextInput
-            label={t('name')}
-            name="name"
-            required
-            value={name}
-            onChange={(change) => setName(change.currentTarget.value)}
-            data-autofocus
-          />
-          <ProfileFields profile={profile} onChange={setProfile} />
-          <RoleFields departments={departments} rights={rights} onChange={setRights} />
-          {rights.role === 'member' && (
-            <Checkbox
-              label={t('restricted')}
-              description={t('restrictWhat')}
-              checked={isRestricted}
-              onChange={(event) => setRestricted(event.currentTarget.checked)}
-            />
-          )}
-          <Checkbox
-            label={t('invite')}
-            checked={invites}
-            onChange={(event) => setInvites(event.currentTarget.checked)}
-          />
-          <FormEnd error={error} does={t('createUser')} isSending={fetching} onClose={onClose} />
-        </Form>
       )}
-    </Dialog>
+      <Checkbox
+        label={t('invite')}
+        checked={invites}
+        onChange={(event) => setInvites(event.currentTarget.checked)}
+      />
+    </FormDialog>
   );
 }

@@ -1,12 +1,11 @@
 'use client';
 import { Textarea } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { useState } from 'react';
 import { useMutation } from 'urql';
 import type { GroupsQuery } from '@/gen/graphql';
 import { ChangeGroupMutation, CreateGroupMutation } from '@/graphql/groups';
-import { Dialog } from '@/parts/dialog';
-import { Form, FormEnd } from '@/parts/form';
+import { type DialogEnds, FormDialog } from '@/parts/form-dialog';
+import type { FormValues } from '@/parts/form-values';
 import { NameInput } from '@/parts/name-input';
 
 export type Group = GroupsQuery['groups']['nodes'][number];
@@ -15,51 +14,35 @@ export type Group = GroupsQuery['groups']['nodes'][number];
 export function GroupDialog({
   tenant,
   group,
-  onClose,
-  onDone,
-}: {
-  tenant: string;
-  group: Group | null;
-  onClose: () => void;
-  onDone: () => void;
-}) {
+  ...ends
+}: DialogEnds & { tenant: string; group: Group | null }) {
   const t = useTranslations('groups');
-  const [name, setName] = useState('');
-  const [people, setPeople] = useState(group?.members.join('\n') ?? '');
-  const [created, create] = useMutation(CreateGroupMutation);
-  const [changed, change] = useMutation(ChangeGroupMutation);
-  const submit = async () => {
-    const members = people.split(/[\s,;]+/).filter(Boolean);
-    const { error } = await (group === null
-      ? create({ input: { name: name.trim(), tenant, members } })
+  const [, create] = useMutation(CreateGroupMutation);
+  const [, change] = useMutation(ChangeGroupMutation);
+  const act = ({ text }: FormValues) => {
+    const members = text('users')
+      .split(/[\s,;]+/)
+      .filter(Boolean);
+    return group === null
+      ? create({ input: { name: text('name'), tenant, members } })
       : change({
           group: group.id,
           input: {
             add: members.filter((each) => !group.members.includes(each)),
             remove: group.members.filter((each) => !members.includes(each)),
           },
-        }));
-    if (!error) onDone();
+        });
   };
   return (
-    <Dialog title={group?.name ?? t('create')} onClose={onClose}>
-      <Form onSubmit={submit}>
-        {group === null && <NameInput value={name} onChange={setName} />}
-        <Textarea
-          label={t('people')}
-          name="users"
-          description={t('peopleHint')}
-          rows={8}
-          value={people}
-          onChange={(event) => setPeople(event.currentTarget.value)}
-        />
-        <FormEnd
-          error={created.error ?? changed.error}
-          does={t('save')}
-          isSending={created.fetching || changed.fetching}
-          onClose={onClose}
-        />
-      </Form>
-    </Dialog>
+    <FormDialog title={group?.name ?? t('create')} does={t('save')} isNarrow act={act} {...ends}>
+      {group === null && <NameInput />}
+      <Textarea
+        label={t('people')}
+        name="users"
+        description={t('peopleHint')}
+        rows={8}
+        defaultValue={group?.members.join('\n')}
+      />
+    </FormDialog>
   );
 }

@@ -45,10 +45,6 @@ export function GroupsScreen() {
     .sort((a, b) => byName(a.name, b.name));
   const mayManage = mayManageDrvms(viewer.role);
   const close = () => setAsked(null);
-  const done = () => {
-    close();
-    refresh();
-  };
   if (tenant === undefined)
     return (
       <Stack gap="lg">
@@ -110,7 +106,7 @@ export function GroupsScreen() {
       )}
       <SelfServicePanel key={tenant} tenant={tenant} mayManage={mayManage} />
       {asked?.about === 'edit' && (
-        <GroupDialog tenant={tenant} group={asked.group} onClose={close} onDone={done} />
+        <GroupDialog tenant={tenant} group={asked.group} onClose={close} onDone={refresh} />
       )}
       {asked?.about === 'delete' && (
         <ConfirmDialog

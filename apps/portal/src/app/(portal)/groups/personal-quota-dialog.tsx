@@ -6,8 +6,7 @@ import { useMutation } from 'urql';
 import type { SelfServiceQuery } from '@/gen/graphql';
 import { SetSelfServiceMutation } from '@/graphql/groups';
 import { METRICS } from '@/parts/amounts';
-import { Dialog } from '@/parts/dialog';
-import { Form, FormEnd } from '@/parts/form';
+import { FormDialog } from '@/parts/form-dialog';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { AmountFields, type TypedAmounts } from '../departments/amount-fields';
 
@@ -30,39 +29,25 @@ export function PersonalQuotaDialog({
     memoryMiB: quota?.memoryMiB ?? '',
     diskGiB: quota?.diskGiB ?? '',
   });
-  const [{ error, fetching }, set] = useMutation(SetSelfServiceMutation);
-  const submit = async () => {
+  const [, set] = useMutation(SetSelfServiceMutation);
+  const act = () => {
     const limits = Object.fromEntries(
       METRICS.map((metric) => [metric, amounts[metric] === '' ? null : Number(amounts[metric])]),
     );
-    if (!(await set({ tenant, quota: isOn ? { drvms: Number(drvms), ...limits } : null })).error) onClose();
+    return set({ tenant, quota: isOn ? { drvms: Number(drvms), ...limits } : null });
   };
   return (
-    <Dialog title={t('title')} onClose={onClose}>
-      <Form onSubmit={submit}>
-        <Checkbox
-          label={t('allow')}
-          checked={isOn}
-          onChange={(event) => setOn(event.currentTarget.checked)}
-        />
-        {isOn && (
-          <>
-            <QuantityInput
-              kind="whole"
-              label={t('count')}
-              value={drvms}
-              onChange={setDrvms}
-              min={1}
-              required
-            />
-            <AmountFields typed={amounts} onType={setAmounts} />
-            <Text size="xs" c="dimmed">
-              {t('noLimit')}
-            </Text>
-          </>
-        )}
-        <FormEnd error={error} does={t('save')} isSending={fetching} onClose={onClose} />
-      </Form>
-    </Dialog>
+    <FormDialog title={t('title')} does={t('save')} isNarrow act={act} onClose={onClose}>
+      <Checkbox label={t('allow')} checked={isOn} onChange={(event) => setOn(event.currentTarget.checked)} />
+      {isOn && (
+        <>
+          <QuantityInput kind="whole" label={t('count')} value={drvms} onChange={setDrvms} min={1} required />
+          <AmountFields typed={amounts} onType={setAmounts} />
+          <Text size="xs" c="dimmed">
+            {t('noLimit')}
+          </Text>
+        </>
+      )}
+    </FormDialog>
   );
 }

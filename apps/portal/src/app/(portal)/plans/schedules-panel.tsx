@@ -44,10 +44,6 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
   const [, remove] = useMutation(DeleteScheduleMutation);
   const mayChange = viewer.role === 'supra-admin';
   const schedules = data?.schedules.nodes;
-  const done = () => {
-    setMaking(false);
-    refresh();
-  };
   const report = async (asked: Promise<{ error?: CombinedError }>, notice: string) => {
     const response = await asked;
     if (response.error) notifyFailure(t('failed'), response.error);
@@ -133,7 +129,7 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
           })}
         </ListTable>
       )}
-      {isMaking && <ScheduleDialog nodes={nodes} onClose={() => setMaking(false)} onDone={done} />}
+      {isMaking && <ScheduleDialog nodes={nodes} onClose={() => setMaking(false)} onDone={refresh} />}
       {removed && (
         <ConfirmDialog
           title={t('removeOf', { name: removed.name })}

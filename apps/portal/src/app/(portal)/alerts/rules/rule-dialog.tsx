@@ -3,8 +3,8 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { ChangeAlertRuleMutation, CreateAlertRuleMutation } from '@/graphql/alert-rules';
-import { Dialog } from '@/parts/dialog';
-import { Form, FormEnd } from '@/parts/form';
+import { type DialogEnds, FormDialog } from '@/parts/form-dialog';
+import type { FormValues } from '@/parts/form-values';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { useViewer } from '@/session/session';
 import { useMetricWords } from '../use-metric-words';
@@ -39,146 +39,123 @@ const MINUTE_S = 60;
 export function RuleDialog({
   rule,
   webhooks,
-  onClose,
-  onDone,
-}: {
-  rule: Rule | null;
-  webhooks: readonly Webhook[];
-  onClose: () => void;
-  onDone: () => void;
-}) {
+  ...ends
+}: DialogEnds & { rule: Rule | null; webhooks: readonly Webhook[] }) {
   const t = useTranslations('alertRules');
   const tAlerts = useTranslations('alerts');
   const metricWords = useMetricWords();
   const viewer = useViewer();
   const metrics = viewer.tenant ? OF_DEPARTMENTS : [...OF_NODES, ...OF_DEPARTMENTS];
   const [typed, setTyped] = useState({
-    name: rule?.name ?? '',
-    metric: rule?.metric ?? metrics[0]!,
     comparison: rule?.comparison ?? 'above',
     threshold: (rule?.threshold ?? 90) as Quantity,
     clearThreshold: (rule?.clearThreshold ?? '') as Quantity,
     minutes: (rule ? rule.forSeconds / MINUTE_S : 5) as Quantity,
     severity: rule?.severity ?? 'warning',
-    mailTo: rule?.mailTo.join(', ') ?? '',
     webhooks: rule?.webhooks ?? [],
   });
   const type = (some: Partial<typeof typed>) => setTyped((before) => ({ ...before, ...some }));
-  const [creating, create] = useMutation(CreateAlertRuleMutation);
-  const [changing, change] = useMutation(ChangeAlertRuleMutation);
-  const submit = async () => {
-    const { name, metric, comparison, severity } = typed;
+  const [, create] = useMutation(CreateAlertRuleMutation);
+  const [, change] = useMutation(ChangeAlertRuleMutation);
+  const act = ({ text, words }: FormValues) => {
+    const { comparison, severity } = typed;
     const input = {
       threshold: Number(typed.threshold),
       clearThreshold: Number(typed.clearThreshold === '' ? typed.threshold : typed.clearThreshold),
       forSeconds: Math.round(Number(typed.minutes) * MINUTE_S),
       severity,
-      mailTo: typed.mailTo.split(/[\s,]+/).filter(Boolean),
+      mailTo: words('mailTo'),
       webhooks: typed.webhooks,
     };
-    const { error } = rule
-      ? await change({ rule: rule.id, input })
-      : await create({ input: { name: name.trim(), metric, comparison, ...input } });
-    if (!error) onDone();
+    return rule
+      ? change({ rule: rule.id, input })
+      : create({ input: { name: text('name'), metric: text('metric'), comparison, ...input } });
   };
   // A webhook serves its own department; a cluster-wide one serves only the cluster's rules.
   const own = webhooks.filter((each) => each.tenant === (rule ? rule.tenant : viewer.tenant));
   return (
-    <Dialog onClose={onClose} title={rule ? t('changeOf', { name: rule.name }) : t('create')} size="lg">
-      <Form onSubmit={submit}>
-        {!rule && (
-          <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
-            <TextInput
-              label={t('name')}
-              name="name"
-              required
-              value={typed.name}
-              onChange={(event) => type({ name: event.currentTarget.value })}
-              data-autofocus
-            />
-            <NativeSelect
-              label={t('metric')}
-              name="metric"
-              data={metrics.map((value) => ({ value, label: metricWords(value) }))}
-              value={typed.metric}
-              onChange={(event) => type({ metric: event.currentTarget.value })}
-            />
-          </SimpleGrid>
-        )}
-        <SimpleGrid cols={{ base: 1, xs: 3 }} className="fields">
-          {rule ? (
-            <Text size="sm" style={{ alignSelf: 'end' }}>
-              {metricWords(rule.metric)}
-            </Text>
-          ) : (
-            <NativeSelect
-              label={t('comparison')}
-              data={['above', 'below'].map((value) => ({ value, label: t(`comparisons.${value}`) }))}
-              value={typed.comparison}
-              onChange={(event) => type({ comparison: event.currentTarget.value })}
-            />
-          )}
-          <QuantityInput
-            kind="number"
-            label={t('threshold')}
-            name="threshold"
-            required
-            value={typed.threshold}
-            onChange={(threshold) => type({ threshold })}
-          />
-          <QuantityInput
-            kind="number"
-            label={t('clears')}
-            name="clearThreshold"
-            placeholder={String(typed.threshold)}
-            value={typed.clearThreshold}
-            onChange={(clearThreshold) => type({ clearThreshold })}
-          />
-        </SimpleGrid>
+    <FormDialog
+      title={rule ? t('changeOf', { name: rule.name }) : t('create')}
+      does={t(rule ? 'keep' : 'create')}
+      act={act}
+      {...ends}
+    >
+      {!rule && (
         <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
-          <QuantityInput
-            kind="number"
-            required
-            withAsterisk={false}
-            label={t('minutes')}
-            min={0}
-            value={typed.minutes}
-            onChange={(minutes) => type({ minutes })}
-          />
+          <TextInput label={t('name')} name="name" required data-autofocus />
           <NativeSelect
-            label={t('severity')}
-            data={SEVERITIES.map((value) => ({ value, label: tAlerts(`severities.${value}`) }))}
-            value={typed.severity}
-            onChange={(event) => type({ severity: event.currentTarget.value })}
+            label={t('metric')}
+            name="metric"
+            data={metrics.map((value) => ({ value, label: metricWords(value) }))}
           />
         </SimpleGrid>
-        <TextInput
-          label={t('mailTo')}
-          name="mailTo"
-          description={t('mailToHint')}
-          value={typed.mailTo}
-          onChange={(event) => type({ mailTo: event.currentTarget.value })}
-        />
-        {own.length > 0 && (
-          <Checkbox.Group
-            label={t('webhooks')}
-            value={typed.webhooks}
-            onChange={(chosen) => type({ webhooks: chosen })}
-          >
-            <Stack gap={6} mt={6}>
-              {own.map(({ id, url, description }) => (
-                <Checkbox key={id} value={id} label={description || url} />
-              ))}
-            </Stack>
-          </Checkbox.Group>
+      )}
+      <SimpleGrid cols={{ base: 1, xs: 3 }} className="fields">
+        {rule ? (
+          <Text size="sm" style={{ alignSelf: 'end' }}>
+            {metricWords(rule.metric)}
+          </Text>
+        ) : (
+          <NativeSelect
+            label={t('comparison')}
+            data={['above', 'below'].map((value) => ({ value, label: t(`comparisons.${value}`) }))}
+            value={typed.comparison}
+            onChange={(event) => type({ comparison: event.currentTarget.value })}
+          />
         )}
-        <FormEnd
-          error={creating.error ?? changing.error}
-          does={t(rule ? 'keep' : 'create')}
-          isSending={creating.fetching || changing.fetching}
-          onClose={onClose}
+        <QuantityInput
+          kind="number"
+          label={t('threshold')}
+          name="threshold"
+          required
+          value={typed.threshold}
+          onChange={(threshold) => type({ threshold })}
         />
-      </Form>
-    </Dialog>
+        <QuantityInput
+          kind="number"
+          label={t('clears')}
+          name="clearThreshold"
+          placeholder={String(typed.threshold)}
+          value={typed.clearThreshold}
+          onChange={(clearThreshold) => type({ clearThreshold })}
+        />
+      </SimpleGrid>
+      <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
+        <QuantityInput
+          kind="number"
+          required
+          withAsterisk={false}
+          label={t('minutes')}
+          min={0}
+          value={typed.minutes}
+          onChange={(minutes) => type({ minutes })}
+        />
+        <NativeSelect
+          label={t('severity')}
+          data={SEVERITIES.map((value) => ({ value, label: tAlerts(`severities.${value}`) }))}
+          value={typed.severity}
+          onChange={(event) => type({ severity: event.currentTarget.value })}
+        />
+      </SimpleGrid>
+      <TextInput
+        label={t('mailTo')}
+        name="mailTo"
+        description={t('mailToHint')}
+        defaultValue={rule?.mailTo.join(', ')}
+      />
+      {own.length > 0 && (
+        <Checkbox.Group
+          label={t('webhooks')}
+          value={typed.webhooks}
+          onChange={(chosen) => type({ webhooks: chosen })}
+        >
+          <Stack gap={6} mt={6}>
+            {own.map(({ id, url, description }) => (
+              <Checkbox key={id} value={id} label={description || url} />
+            ))}
+          </Stack>
+        </Checkbox.Group>
+      )}
+    </FormDialog>
   );
 }

@@ -36,10 +36,6 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
   const [removed, setRemoved] = useState<Rule | null>(null);
   const [, change] = useMutation(ChangeAlertRuleMutation);
   const [, remove] = useMutation(DeleteAlertRuleMutation);
-  const done = () => {
-    setChanged(null);
-    refresh();
-  };
   const turn = async ({ id, name, enabled }: Rule) => {
     const response = await change({ rule: id, input: { enabled: !enabled } });
     if (response.error) notifyFailure(t('notChanged', { name }), response.error);
@@ -119,7 +115,12 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
         </ListTable>
       )}
       {changed && (
-        <RuleDialog rule={changed.rule} webhooks={webhooks} onClose={() => setChanged(null)} onDone={done} />
+        <RuleDialog
+          rule={changed.rule}
+          webhooks={webhooks}
+          onClose={() => setChanged(null)}
+          onDone={refresh}
+        />
       )}
       {removed && (
         <ConfirmDialog

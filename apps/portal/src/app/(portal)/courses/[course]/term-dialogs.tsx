@@ -6,7 +6,8 @@ import type { CourseFieldsFragment as Course } from '@/gen/graphql';
 import { EndCourseMutation, ExtendCourseMutation } from '@/graphql/courses';
 import { dayOf, endOfDay } from '@/parts/days';
 import { Dialog } from '@/parts/dialog';
-import { DialogButtons, Form, FormEnd } from '@/parts/form';
+import { DialogButtons, Form } from '@/parts/form';
+import { FormDialog } from '@/parts/form-dialog';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Refusal } from '@/parts/refusal';
 
@@ -21,37 +22,37 @@ export function ExtendDialog({ course, onClose }: Props) {
   const t = useTranslations('courses');
   const format = useFormatter();
   const [lastDay, setLastDay] = useState('');
-  const [{ error, fetching }, extend] = useMutation(ExtendCourseMutation);
+  const [, extend] = useMutation(ExtendCourseMutation);
   const earliest = dayOf((course.state === 'active' && course.endsAt) || new Date().toISOString());
-  const submit = async () => {
-    if (!(await extend({ course: course.id, endsAt: endOfDay(lastDay) })).error) onClose();
-  };
   return (
-    <Dialog title={t('extend.title', { name: course.name })} onClose={onClose}>
-      <Form onSubmit={submit}>
-        <Text size="sm">{t('extend.what')}</Text>
-        <TextInput
-          name="endsAt"
-          label={t('lastDay')}
-          description={t('untilEndOfDay')}
-          type="date"
-          min={earliest}
-          max="9999-12-30"
-          value={lastDay}
-          onChange={(event) => setLastDay(event.currentTarget.value)}
-          required
-          data-autofocus
-        />
-        {lastDay >= earliest && (
-          <Text size="sm">
-            {t('ends', {
-              at: format.dateTime(new Date(endOfDay(lastDay)), { dateStyle: 'long', timeStyle: 'long' }),
-            })}
-          </Text>
-        )}
-        <FormEnd error={error} does={t('extend.does')} isSending={fetching} onClose={onClose} />
-      </Form>
-    </Dialog>
+    <FormDialog
+      title={t('extend.title', { name: course.name })}
+      what={t('extend.what')}
+      does={t('extend.does')}
+      isNarrow
+      act={() => extend({ course: course.id, endsAt: endOfDay(lastDay) })}
+      onClose={onClose}
+    >
+      <TextInput
+        name="endsAt"
+        label={t('lastDay')}
+        description={t('untilEndOfDay')}
+        type="date"
+        min={earliest}
+        max="9999-12-30"
+        value={lastDay}
+        onChange={(event) => setLastDay(event.currentTarget.value)}
+        required
+        data-autofocus
+      />
+      {lastDay >= earliest && (
+        <Text size="sm">
+          {t('ends', {
+            at: format.dateTime(new Date(endOfDay(lastDay)), { dateStyle: 'long', timeStyle: 'long' }),
+          })}
+        </Text>
+      )}
+    </FormDialog>
   );
 }
 

@@ -1,10 +1,9 @@
-import { Text, TextInput } from '@mantine/core';
+import { TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { useState } from 'react';
 import { useMutation } from 'urql';
 import { ResumeDrvmMutation, StartDrvmMutation } from '@/graphql/drvm';
-import { Dialog } from '@/parts/dialog';
-import { Form, FormEnd } from '@/parts/form';
+import { FormDialog } from '@/parts/form-dialog';
+import type { FormValues } from '@/parts/form-values';
 
 /** Starts a suspended DRVM without some of its tasks, or without all its programs if they are saved in one image. */
 export function PartialResumeDialog({
@@ -19,35 +18,26 @@ export function PartialResumeDialog({
   onClose: () => void;
 }) {
   const t = useTranslations(isPerTask ? 'drvm.withoutTasks' : 'drvm.withoutPrograms');
-  const [pids, setPids] = useState('');
-  const [resuming, resume] = useMutation(ResumeDrvmMutation);
-  const [starting, start] = useMutation(StartDrvmMutation);
-  const { error, fetching } = isPerTask ? resuming : starting;
-  const submit = async () => {
-    const operation = isPerTask
-      ? (await resume({ id, without: pids.match(/\d+/g)?.map(Number) })).data?.resumeDrvm
-      : (await start({ id, discardPrograms: true })).data?.startDrvm;
-    if (!operation) return;
-    onStarted(operation.id);
-    onClose();
+  const [, resume] = useMutation(ResumeDrvmMutation);
+  const [, start] = useMutation(StartDrvmMutation);
+  const act = async ({ text }: FormValues) => {
+    const { data, error } = isPerTask
+      ? await resume({ id, without: text('without').match(/\d+/g)?.map(Number) })
+      : await start({ id, discardPrograms: true });
+    if (data) onStarted('resumeDrvm' in data ? data.resumeDrvm.id : data.startDrvm.id);
+    return { error };
   };
   return (
-    <Dialog title={t('title')} onClose={onClose}>
-      <Form onSubmit={submit}>
-        <Text size="sm">{t('effect')}</Text>
-        {isPerTask && (
-          <TextInput
-            name="without"
-            label={t('pids')}
-            required
-            pattern=" *[0-9]{1,9}([, ]+[0-9]{1,9})* *"
-            value={pids}
-            onChange={(event) => setPids(event.currentTarget.value)}
-            data-autofocus
-          />
-        )}
-        <FormEnd error={error} does={t('title')} isSending={fetching} onClose={onClose} />
-      </Form>
-    </Dialog>
+    <FormDialog title={t('title')} what={t('effect')} does={t('title')} isNarrow act={act} onClose={onClose}>
+      {isPerTask && (
+        <TextInput
+          name="without"
+          label={t('pids')}
+          required
+          pattern=" *[0-9]{1,9}([, ]+[0-9]{1,9})* *"
+          data-autofocus
+        />
+      )}
+    </FormDialog>
   );
 }
