@@ -6,7 +6,21 @@ import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 
 /** What was typed of each measure. */
 export type TypedAmounts = Record<Metric, Quantity>;
-export const NOTHING_TYPED: TypedAmounts = { cpu: '', memoryMiB: '', diskGiB: '' };
+
+const byMetric = <T,>(of: (metric: Metric) => T): Record<Metric, T> => ({
+  cpu: of('cpu'),
+  memoryMiB: of('memoryMiB'),
+  diskGiB: of('diskGiB'),
+});
+
+export const typedOf = (limits?: Partial<Record<Metric, number | null>> | null): TypedAmounts =>
+  byMetric<Quantity>((metric) => limits?.[metric] ?? '');
+/** An empty field is zero. */
+export const amountsOf = (typed: TypedAmounts): Record<Metric, number> =>
+  byMetric((metric) => Number(typed[metric]));
+/** An empty field is no limit. */
+export const limitsOf = (typed: TypedAmounts): Record<Metric, number | null> =>
+  byMetric((metric) => (typed[metric] === '' ? null : Number(typed[metric])));
 
 /** An amount of each measure. */
 export function AmountFields({

@@ -15,7 +15,18 @@ import { notifyDone } from '@/parts/notify';
 import { Refusal } from '@/parts/refusal';
 import { ScrollBox } from '@/parts/scroll-box';
 import { Table } from '@/parts/table';
-import { AmountFields, type TypedAmounts } from './amount-fields';
+import { AmountFields, amountsOf, type TypedAmounts } from './amount-fields';
+
+const row = (name: string, cell: (metric: Metric) => string) => (
+  <tr>
+    <th scope="row">{name}</th>
+    {METRICS.map((metric) => (
+      <td key={metric} className="numeric">
+        {cell(metric)}
+      </td>
+    ))}
+  </tr>
+);
 
 /** Shows the request beside the department's quota and the cluster's free resources. */
 export function AnswerQuotaDialog({
@@ -47,11 +58,7 @@ export function AnswerQuotaDialog({
     onClose();
   };
   const grantIt = async () => {
-    const granted = {
-      cpu: Number(typed.cpu),
-      memoryMiB: Number(typed.memoryMiB),
-      diskGiB: Number(typed.diskGiB),
-    };
+    const granted = amountsOf(typed);
     finish(await approve({ id: request.id, granted, answer }), t('approved', { name: request.tenant }));
   };
   const refuseIt = async () =>
@@ -65,45 +72,16 @@ export function AnswerQuotaDialog({
         <ScrollBox label={t('figures')}>
           <Table heads={['', ...METRICS.map((metric) => tMetrics(metric))]}>
             <tbody>
-              <tr>
-                <th scope="row">{t('asksFor')}</th>
-                {METRICS.map((metric) => (
-                  <td key={metric} className="numeric">
-                    {request.more[metric] > 0 ? `+ ${amount(metric, request.more[metric])}` : '–'}
-                  </td>
-                ))}
-              </tr>
-              {department && (
-                <>
-                  <tr>
-                    <th scope="row">{t('quotaNow')}</th>
-                    {METRICS.map((metric) => {
-                      const quota = department.quota[metric];
-                      return (
-                        <td key={metric} className="numeric">
-                          {typeof quota === 'number' ? amount(metric, quota) : t('noLimit')}
-                        </td>
-                      );
-                    })}
-                  </tr>
-                  <tr>
-                    <th scope="row">{t('holdsNow')}</th>
-                    {METRICS.map((metric) => (
-                      <td key={metric} className="numeric">
-                        {amount(metric, department.used[metric])}
-                      </td>
-                    ))}
-                  </tr>
-                </>
+              {row(t('asksFor'), (metric) =>
+                request.more[metric] > 0 ? `+ ${amount(metric, request.more[metric])}` : '–',
               )}
-              <tr>
-                <th scope="row">{t('clusterFree')}</th>
-                {METRICS.map((metric) => (
-                  <td key={metric} className="numeric">
-                    {up ? amount(metric, free(metric) ?? 0) : '…'}
-                  </td>
-                ))}
-              </tr>
+              {department &&
+                row(t('quotaNow'), (metric) => {
+                  const quota = department.quota[metric];
+                  return typeof quota === 'number' ? amount(metric, quota) : t('noLimit');
+                })}
+              {department && row(t('holdsNow'), (metric) => amount(metric, department.used[metric]))}
+              {row(t('clusterFree'), (metric) => (up ? amount(metric, free(metric) ?? 0) : '…'))}
             </tbody>
           </Table>
         </ScrollBox>

@@ -9,7 +9,7 @@ import { Dialog } from '@/parts/dialog';
 import { DialogButtons, Form } from '@/parts/form';
 import { notifyDone } from '@/parts/notify';
 import { Refusal } from '@/parts/refusal';
-import { AmountFields, NOTHING_TYPED } from './amount-fields';
+import { AmountFields, amountsOf, typedOf } from './amount-fields';
 
 /** A department asks for more than its quota allows, and gives a reason. */
 export function AskQuotaDialog({
@@ -24,17 +24,12 @@ export function AskQuotaDialog({
 }) {
   const t = useTranslations('quotaRequests');
   const [tenant, setTenant] = useState(departments[0] ?? '');
-  const [typed, setTyped] = useState(NOTHING_TYPED);
+  const [typed, setTyped] = useState(typedOf());
   const [reason, setReason] = useState('');
   const [{ fetching, error }, ask] = useMutation(RequestQuotaMutation);
   const isWhole = reason.trim() !== '' && METRICS.some((metric) => Number(typed[metric]) > 0);
   const submit = async () => {
-    const more = {
-      cpu: Number(typed.cpu),
-      memoryMiB: Number(typed.memoryMiB),
-      diskGiB: Number(typed.diskGiB),
-    };
-    const response = await ask({ more, reason, tenant });
+    const response = await ask({ more: amountsOf(typed), reason, tenant });
     if (response.error) return;
     notifyDone(t('asked'), t('askedHint'));
     onDone();

@@ -8,9 +8,7 @@ import { CreateDepartmentMutation, SetQuotaMutation } from '@/graphql/department
 import { type DialogEnds, FormDialog } from '@/parts/form-dialog';
 import { NameInput } from '@/parts/name-input';
 import { notifyDone } from '@/parts/notify';
-import { AmountFields, type TypedAmounts } from './amount-fields';
-
-const orNull = (value: number | string): number | null => (typeof value === 'number' ? value : null);
+import { AmountFields, limitsOf, typedOf } from './amount-fields';
 
 /** A department and its quota; an empty field is no limit. @param department whose quota is changed; null: a new one */
 export function DepartmentDialog({
@@ -19,19 +17,11 @@ export function DepartmentDialog({
 }: DialogEnds & { department: DepartmentFieldsFragment | null }) {
   const t = useTranslations('departments');
   const [name, setName] = useState(department?.name ?? '');
-  const [typed, setTyped] = useState<TypedAmounts>({
-    cpu: department?.quota.cpu ?? '',
-    memoryMiB: department?.quota.memoryMiB ?? '',
-    diskGiB: department?.quota.diskGiB ?? '',
-  });
+  const [typed, setTyped] = useState(typedOf(department?.quota));
   const [, create] = useMutation(CreateDepartmentMutation);
   const [, change] = useMutation(SetQuotaMutation);
   const act = async () => {
-    const quota = {
-      cpu: orNull(typed.cpu),
-      memoryMiB: orNull(typed.memoryMiB),
-      diskGiB: orNull(typed.diskGiB),
-    };
+    const quota = limitsOf(typed);
     const { error } = department
       ? await change({ tenant: department.name, quota })
       : await create({ name: name.trim(), quota });

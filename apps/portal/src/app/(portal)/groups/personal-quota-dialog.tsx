@@ -5,10 +5,9 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import type { SelfServiceQuery } from '@/gen/graphql';
 import { SetSelfServiceMutation } from '@/graphql/groups';
-import { METRICS } from '@/parts/amounts';
 import { FormDialog } from '@/parts/form-dialog';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
-import { AmountFields, type TypedAmounts } from '../departments/amount-fields';
+import { AmountFields, limitsOf, typedOf } from '../departments/amount-fields';
 
 type Quota = SelfServiceQuery['selfService']['personalQuota'];
 
@@ -24,18 +23,9 @@ export function PersonalQuotaDialog({
   const t = useTranslations('groups.selfService');
   const [isOn, setOn] = useState(true);
   const [drvms, setDrvms] = useState<Quantity>(quota?.drvms ?? 1);
-  const [amounts, setAmounts] = useState<TypedAmounts>({
-    cpu: quota?.cpu ?? '',
-    memoryMiB: quota?.memoryMiB ?? '',
-    diskGiB: quota?.diskGiB ?? '',
-  });
+  const [amounts, setAmounts] = useState(typedOf(quota));
   const [, set] = useMutation(SetSelfServiceMutation);
-  const act = () => {
-    const limits = Object.fromEntries(
-      METRICS.map((metric) => [metric, amounts[metric] === '' ? null : Number(amounts[metric])]),
-    );
-    return set({ tenant, quota: isOn ? { drvms: Number(drvms), ...limits } : null });
-  };
+  const act = () => set({ tenant, quota: isOn ? { drvms: Number(drvms), ...limitsOf(amounts) } : null });
   return (
     <FormDialog title={t('title')} does={t('save')} isNarrow act={act} onClose={onClose}>
       <Checkbox label={t('allow')} checked={isOn} onChange={(event) => setOn(event.currentTarget.checked)} />
