@@ -11,6 +11,17 @@ export function notifyFailure(title: string, error: CombinedError): void {
   show({ color: 'red', title, message: <Failure error={error} />, autoClose: 15_000 });
 }
 
+/** Awaits a request, then shows its error under the title `failed`, or else the notice `done`, if any. */
+export async function notifyOutcome(
+  request: Promise<{ error?: CombinedError }>,
+  failed: string,
+  done?: string,
+): Promise<void> {
+  const { error } = await request;
+  if (error) notifyFailure(failed, error);
+  else if (done) notifyDone(done);
+}
+
 function Failure({ error }: { error: CombinedError }) {
   const { title, more } = useErrorWords()(error);
   return [title, ...more].join(' ');

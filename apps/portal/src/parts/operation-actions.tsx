@@ -8,7 +8,7 @@ import {
   RetryOperationMutation,
 } from '@/graphql/operations';
 import { mayChangeOperations, useViewer } from '@/session/session';
-import { notifyFailure } from './notify';
+import { notifyOutcome } from './notify';
 
 /**
  * What may be done about an operation as it is: one that goes on is cancelled, one that failed taken up again, and one
@@ -27,11 +27,8 @@ export function OperationActions({
   const [retrying, retry] = useMutation(RetryOperationMutation);
   const [continuing, proceed] = useMutation(ContinueOperationMutation);
   if (!mayChangeOperations(viewer.role, kind)) return null;
-  const settle = async (asked: Promise<{ error?: CombinedError }>, failure: string) => {
-    const { error } = await asked;
-    if (error) notifyFailure(failure, error);
-    onDone?.();
-  };
+  const settle = (asked: Promise<{ error?: CombinedError }>, failure: string) =>
+    notifyOutcome(asked, failure).then(onDone);
   if (state === 'running' || state === 'queued') {
     return (
       <Group gap="xs">

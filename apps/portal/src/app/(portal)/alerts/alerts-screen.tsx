@@ -10,7 +10,7 @@ import { Empty } from '@/parts/empty';
 import Link from '@/parts/link';
 import { ListTable } from '@/parts/list-table';
 import { Menu, MenuItem } from '@/parts/menu';
-import { notifyDone, notifyFailure } from '@/parts/notify';
+import { notifyOutcome } from '@/parts/notify';
 import { ScreenHead } from '@/parts/screen-head';
 import { SubjectLink } from '@/parts/subject-link';
 import { Tag } from '@/parts/tag';
@@ -101,10 +101,12 @@ function AlertTable({ alerts, onChanged }: { alerts: Alert[]; onChanged: () => v
   const [, silence] = useMutation(SilenceAlertMutation);
   const maySilence = mayManageDrvms(viewer.role);
   const set = async ({ id, rule, subject }: Alert, seconds: number) => {
-    const response = await silence({ id, seconds });
     const what = `${rule} · ${subject}`;
-    if (response.error) notifyFailure(t('silenceFailed'), response.error);
-    else notifyDone(t(seconds === 0 ? 'heardAgain' : 'silenced', { what }));
+    await notifyOutcome(
+      silence({ id, seconds }),
+      t('silenceFailed'),
+      t(seconds === 0 ? 'heardAgain' : 'silenced', { what }),
+    );
     onChanged();
   };
   const number = (value: number) => format.number(value, { maximumFractionDigits: 2 });

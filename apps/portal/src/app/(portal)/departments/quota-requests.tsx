@@ -9,7 +9,7 @@ import type { DepartmentFieldsFragment, QuotaRequestFieldsFragment } from '@/gen
 import { QuotaRequestsQuery, WithdrawQuotaRequestMutation } from '@/graphql/quota-requests';
 import { METRICS, useAmounts } from '@/parts/amounts';
 import { ListTable } from '@/parts/list-table';
-import { notifyFailure } from '@/parts/notify';
+import { notifyOutcome } from '@/parts/notify';
 import { StateBadge } from '@/parts/state-badge';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -51,11 +51,8 @@ export function QuotaRequests({
     METRICS.filter((metric) => amounts[metric] > 0)
       .map((metric) => amount(metric, amounts[metric]))
       .join(' · ');
-  const withdrawIt = async ({ id }: QuotaRequestFieldsFragment) => {
-    const { error } = await withdraw({ id });
-    if (error) notifyFailure(t('withdrawFailed'), error);
-    refresh();
-  };
+  const withdrawIt = ({ id }: QuotaRequestFieldsFragment) =>
+    notifyOutcome(withdraw({ id }), t('withdrawFailed')).then(refresh);
   return (
     <>
       <Group justify="space-between">

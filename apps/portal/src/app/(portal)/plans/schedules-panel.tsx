@@ -16,7 +16,7 @@ import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListHead } from '@/parts/list-head';
 import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
-import { notifyDone, notifyFailure } from '@/parts/notify';
+import { notifyOutcome } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -44,12 +44,8 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
   const [, remove] = useMutation(DeleteScheduleMutation);
   const mayChange = viewer.role === 'supra-admin';
   const schedules = data?.schedules.nodes;
-  const report = async (asked: Promise<{ error?: CombinedError }>, notice: string) => {
-    const response = await asked;
-    if (response.error) notifyFailure(t('failed'), response.error);
-    else notifyDone(notice);
-    refresh();
-  };
+  const report = (asked: Promise<{ error?: CombinedError }>, notice: string) =>
+    notifyOutcome(asked, t('failed'), notice).then(refresh);
   return (
     <>
       <ListHead title={t('title')} create={t('create')} onCreate={mayChange && (() => setMaking(true))} />

@@ -13,7 +13,7 @@ import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListHead } from '@/parts/list-head';
 import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
-import { notifyFailure } from '@/parts/notify';
+import { notifyOutcome } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useMetricWords } from '../use-metric-words';
@@ -36,11 +36,10 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
   const [removed, setRemoved] = useState<Rule | null>(null);
   const [, change] = useMutation(ChangeAlertRuleMutation);
   const [, remove] = useMutation(DeleteAlertRuleMutation);
-  const turn = async ({ id, name, enabled }: Rule) => {
-    const response = await change({ rule: id, input: { enabled: !enabled } });
-    if (response.error) notifyFailure(t('notChanged', { name }), response.error);
-    refresh();
-  };
+  const turn = ({ id, name, enabled }: Rule) =>
+    notifyOutcome(change({ rule: id, input: { enabled: !enabled } }), t('notChanged', { name })).then(
+      refresh,
+    );
   const recipientsOf = ({ mailTo, webhooks: ids }: Rule) =>
     [...mailTo, ...webhooks.filter(({ id }) => ids.includes(id)).map(({ url }) => new URL(url).host)].join(
       ', ',

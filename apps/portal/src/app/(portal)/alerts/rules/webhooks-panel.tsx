@@ -15,7 +15,7 @@ import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListHead } from '@/parts/list-head';
 import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
-import { notifyDone, notifyFailure } from '@/parts/notify';
+import { notifyDone, notifyFailure, notifyOutcome } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
 import { useMoment } from '@/parts/use-moment';
 import type { Webhook } from './rules-panel';
@@ -51,11 +51,8 @@ export function WebhooksPanel({
     else if (response?.delivered) notifyDone(t('delivered', { time: duration(response.milliseconds) }));
     else notifyDone(t('notDelivered'), response?.error ?? String(response?.status ?? ''));
   };
-  const done = async (asked: Promise<{ error?: CombinedError }>) => {
-    const { error } = await asked;
-    if (error) notifyFailure(t('failed'), error);
-    onChanged();
-  };
+  const done = (asked: Promise<{ error?: CombinedError }>) =>
+    notifyOutcome(asked, t('failed')).then(onChanged);
   const stateOf = ({ enabled, dead, pending }: Webhook) => {
     if (!enabled) return t('isOff');
     return dead + pending === 0 ? t('isWell') : t('behind', { dead, pending });

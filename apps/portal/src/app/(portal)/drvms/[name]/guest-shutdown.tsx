@@ -6,7 +6,7 @@ import { useMutation } from 'urql';
 import { StopDrvmMutation } from '@/graphql/drvm';
 import { ConfigureGuestsMutation } from '@/graphql/guests';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
-import { notifyDone, notifyFailure } from '@/parts/notify';
+import { notifyOutcome } from '@/parts/notify';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 
 /** The shutdown timeout of a DRVM's guests, and the stop that does not wait for it. */
@@ -24,11 +24,12 @@ export function GuestShutdown({
   const [isAsked, setAsked] = useState(false);
   const [{ fetching }, configure] = useMutation(ConfigureGuestsMutation);
   const [, stop] = useMutation(StopDrvmMutation);
-  const save = async (): Promise<void> => {
-    const { error } = await configure({ drvm, shutdownSeconds: Number(typed) });
-    if (error) notifyFailure(t('timeout.failed'), error);
-    else notifyDone(t('timeout.saved'));
-  };
+  const save = (): Promise<void> =>
+    notifyOutcome(
+      configure({ drvm, shutdownSeconds: Number(typed) }),
+      t('timeout.failed'),
+      t('timeout.saved'),
+    );
   const forceStop = async (): ReturnType<typeof stop> => {
     const response = await stop({ id: drvm, force: true });
     if (response.data) onStop(response.data.stopDrvm.id);

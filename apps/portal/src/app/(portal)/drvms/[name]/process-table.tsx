@@ -7,7 +7,7 @@ import { useMutation } from 'urql';
 import type { ProcessFieldsFragment as Process } from '@/gen/graphql';
 import { KillProcessMutation } from '@/graphql/drvm';
 import { useAmounts } from '@/parts/amounts';
-import { notifyDone, notifyFailure } from '@/parts/notify';
+import { notifyOutcome } from '@/parts/notify';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import { useWords } from '@/parts/use-words';
@@ -48,11 +48,12 @@ export function ProcessTable({
   const t = useTranslations('processes');
   const [, kill] = useMutation(KillProcessMutation);
 
-  const end = async (process: Process) => {
-    const { error } = await kill({ drvm, pid: process.pid, signal: 'SIGTERM' });
-    if (error) notifyFailure(t('killFailed', { pid: process.pid }), error);
-    else notifyDone(t('killed', { pid: process.pid }));
-  };
+  const end = (process: Process) =>
+    notifyOutcome(
+      kill({ drvm, pid: process.pid, signal: 'SIGTERM' }),
+      t('killFailed', { pid: process.pid }),
+      t('killed', { pid: process.pid }),
+    );
 
   return (
     <div className="scrolled">

@@ -4,7 +4,7 @@ import { useState } from 'react';
 import { useMutation } from 'urql';
 import { ConfirmOffMutation, NodeFailureQuery, ReleaseNodeMutation } from '@/graphql/node';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
-import { notifyFailure } from '@/parts/notify';
+import { notifyOutcome } from '@/parts/notify';
 import { Section } from '@/parts/section';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
@@ -26,11 +26,7 @@ export function FailurePanel({ node, mayAct }: { node: string; mayAct: boolean }
   const failure = data?.nodeFailure;
   if (!failure || failure.phase === 'well') return null;
   const { phase, reason, since, heldUntil, evidence } = failure;
-  const letIn = async () => {
-    const { error } = await release({ node });
-    if (error) notifyFailure(t('notReleased'), error);
-    refresh();
-  };
+  const letIn = () => notifyOutcome(release({ node }), t('notReleased')).then(refresh);
   return (
     <Section title={t('title')}>
       <Stack gap="xs" align="flex-start">

@@ -18,7 +18,7 @@ import { useTranslations } from 'next-intl';
 import { useMutation } from 'urql';
 import { AcceptNodeMutation, CheckNodeMutation, ReleaseNodeMutation } from '@/graphql/node';
 import { Menu, MenuItem } from '@/parts/menu';
-import { notifyDone, notifyFailure } from '@/parts/notify';
+import { notifyOutcome } from '@/parts/notify';
 import type { NodeSetting } from './node-settings';
 
 const SETTING_ICONS = {
@@ -57,11 +57,8 @@ export function NodeMenu({
   const [, check] = useMutation(CheckNodeMutation);
   const [, accept] = useMutation(AcceptNodeMutation);
   const [, release] = useMutation(ReleaseNodeMutation);
-  const report = async (asked: ReturnType<typeof check | typeof accept | typeof release>, notice: string) => {
-    const { error } = await asked;
-    if (error) notifyFailure(t('failed'), error);
-    else notifyDone(notice);
-  };
+  const report = (asked: ReturnType<typeof check | typeof accept | typeof release>, notice: string) =>
+    notifyOutcome(asked, t('failed'), notice);
   return (
     <Menu
       label={t('more')}

@@ -9,7 +9,7 @@ import { useMutation } from 'urql';
 import { CloseConsoleMutation, ConsolesQuery, OpenConsoleMutation } from '@/graphql/console';
 import { Awaited } from '@/parts/awaited';
 import Link from '@/parts/link';
-import { notifyFailure } from '@/parts/notify';
+import { notifyFailure, notifyOutcome } from '@/parts/notify';
 import { useKept } from '@/parts/use-kept';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
@@ -100,11 +100,7 @@ function Consoles({
     else choose(response?.openConsole.console ?? null);
     refresh();
   };
-  const closeOne = async () => {
-    const { error: refusal } = await close({ drvm, console: chosen! });
-    if (refusal) notifyFailure(t('closeFailed'), refusal);
-    refresh();
-  };
+  const closeOne = () => notifyOutcome(close({ drvm, console: chosen! }), t('closeFailed')).then(refresh);
   const moveByKey = (event: KeyboardEvent<HTMLElement>) => {
     const step = { ArrowRight: 1, ArrowLeft: -1 }[event.key];
     if (step === undefined) return;
