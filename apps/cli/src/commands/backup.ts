@@ -174,7 +174,7 @@ function registerRestore(backup: Command, shell: Shell): void {
       const body = { ...rest, name, memoryMiB, diskGiB, ifLost: lost, ifNewest: id !== which.toLowerCase() };
       const ended = await shell.ended(await startRestore(shell, id, body), wait);
       if (!ended) return;
-      warnOf(shell, ended);
+      noteWarnings(shell, ended.result);
       shell.result({ ...(ended.result as Restored), createdAt }, describeRestored);
     });
 }
@@ -330,10 +330,6 @@ function showBackups(shell: Shell, backups: readonly BackupView[]): void {
 
 /** The backup that an operation has made, after its warnings. */
 function created(shell: Shell, operation: { id: string; result?: unknown }): Promise<BackupView> {
-  warnOf(shell, operation);
+  noteWarnings(shell, operation.result);
   return findBackup(shell, operation.id);
-}
-
-function warnOf(shell: Shell, { result }: { result?: unknown }): void {
-  noteWarnings(shell, result);
 }

@@ -113,8 +113,8 @@ export function registerCreate(drvm: Command, shell: Shell): void {
       if ('waiting' in created && (options.queue || options.wait === false))
         return shell.result(created.waiting, ({ id, reason }) => `${id} is queued: ${reason}\n`);
       const operation = 'waiting' in created ? await letIn(shell, created.waiting) : created.operation;
-      if (options.wait === false) return shell.result(operation, ({ id }) => `${id}\n`);
-      const ended = await shell.follow(operation);
+      const ended = await shell.ended(operation, options.wait !== false);
+      if (ended === null) return;
       const { drvmId } = ended.result as { drvmId: string };
       shell.result(await api.get('/drvms/{drvm}', { drvm: drvmId }), renderDrvm);
     });

@@ -1,4 +1,4 @@
-import { DRVM_STATES, type DrvmState } from '@drvs/contracts';
+import { DRVM_STATES, type DrvmState, type OperationView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { Failure } from '../failure.js';
 import { renderDrvm, renderGuests } from '../output/drvm-text.js';
@@ -18,6 +18,7 @@ import { registerSnapshots } from './snapshots.js';
 import { noteWarnings } from './warnings.js';
 
 type Names = [string, ...string[]];
+type Begin = (drvm: string) => Promise<OperationView>;
 
 export function registerDrvm(program: Command, shell: Shell): void {
   const drvm = program
@@ -73,6 +74,15 @@ export function registerDrvm(program: Command, shell: Shell): void {
   registerLimits(drvm, shell);
   registerSnapshots(drvm, shell);
 
+  const changeState = async (names: Names, begin: Begin, done: string, wait: boolean): Promise<void> => {
+    if (names.length > 1) return operateEach(shell, names, begin, done, wait);
+    const [name] = names;
+    const ended = await shell.ended(await begin(name), wait);
+    if (ended === null) return;
+    noteWarnings(shell, ended.result);
+    shell.result(await shell.api.get('/drvms/{drvm}', { drvm: name }), () => `${name} ${done}\n`);
+  };
+
   for (const [action, done, description] of [
     ['start', 'is running', 'start stopped DRVMs; those that are suspended resume'],
     ['stop', 'is stopped', 'stop DRVMs and terminate their processes; their files are kept'],
@@ -101,12 +111,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
               ? { fresh, acceptStale, discardPrograms, force }
               : undefined;
           const begin = (drvm: string) => api.post(`/drvms/{drvm}/${action}`, { drvm, body });
-          if (names.length > 1) return operateEach(shell, names, begin, done, options.wait);
-          const [name] = names;
-          const ended = await shell.ended(await begin(name), options.wait);
-          if (ended === null) return;
-          noteWarnings(shell, ended.result);
-          shell.result(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} ${done}\n`);
+          await changeState(names, begin, done, options.wait);
         },
       );
     if (action === 'stop')
@@ -137,12 +142,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
         throw new Failure('InvalidInput', '--without takes the pids of one DRVM');
       const begin = (drvm: string) =>
         api.post('/drvms/{drvm}/resume', { drvm, body: without && { without } });
-      if (names.length > 1) return operateEach(shell, names, begin, 'is running', wait);
-      const [name] = names;
-      const ended = await shell.ended(await begin(name), wait);
-      if (ended === null) return;
-      noteWarnings(shell, ended.result);
-      shell.result(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} is running\n`);
+      await changeState(names, begin, 'is running', wait);
     });
 
   drvm
