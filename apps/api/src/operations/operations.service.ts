@@ -119,6 +119,18 @@ export class OperationsService {
     return operation;
   }
 
+  /** Starts an operation that concerns no DRVM, and audits it under its kind. @returns its id */
+  async startAudited(
+    tx: Transaction,
+    request: Omit<OperationRequest, 'drvmId'>,
+    details: Prisma.InputJsonObject = {},
+  ): Promise<string> {
+    const { actor, kind, subject, tenantId } = request;
+    const { id } = await this.start(tx, { ...request, drvmId: null });
+    await this.audit.append(tx, actor, kind, subject, tenantId, { operation: id, ...details });
+    return id;
+  }
+
   /**
    * As `start`, as rows for a statement that writes them with the DRVM that they are about; `admitSoon` comes after it.
    */

@@ -154,19 +154,8 @@ export class EnvironmentsService {
           hint: 'Ask an administrator for a new environment.',
         });
       }
-      const { id } = await this.operations.start(tx, {
-        kind,
-        subject,
-        tenantId,
-        drvmId: null,
-        params,
-        actor,
-      });
-      await this.audit.append(tx, actor, kind, subject, tenantId, {
-        operation: id,
-        packages: build.requested.map(({ spec }) => spec),
-      });
-      return id;
+      const packages = build.requested.map(({ spec }) => spec);
+      return this.operations.startAudited(tx, { kind, subject, tenantId, params, actor }, { packages });
     });
     return this.operations.show(actor, operationId);
   }
@@ -195,16 +184,7 @@ export class EnvironmentsService {
       });
       await environmentRepository.remove(tx, id);
       const params = { name, versions: versions.map((version) => version.id) };
-      const operation = await this.operations.start(tx, {
-        kind,
-        subject,
-        tenantId,
-        drvmId: null,
-        params,
-        actor,
-      });
-      await this.audit.append(tx, actor, kind, subject, tenantId, { operation: operation.id });
-      return operation.id;
+      return this.operations.startAudited(tx, { kind, subject, tenantId, params, actor });
     });
     return this.operations.show(actor, operationId);
   }

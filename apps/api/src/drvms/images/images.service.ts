@@ -17,7 +17,6 @@ import { findTenant, readTenant } from '../../identity/tenants/tenants.service.j
 import { OperationsService } from '../../operations/operations.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
-import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { lockTenant } from '../../platform/database/lock-tenant.js';
 import { newId } from '../../platform/database/new-id.js';
@@ -50,7 +49,6 @@ export class ImagesService {
     private readonly executor: ImageExecutor,
     private readonly links: AgentLinks,
     private readonly settings: SettingsService,
-    private readonly audit: AuditService,
   ) {}
 
   async list(actor: Actor, query: ImageQuery): Promise<Page<ImageView>> {
@@ -181,18 +179,9 @@ export class ImagesService {
       await imageRepository.remove(tx, id);
       const [kind, subject, by] = ['image.delete', `image/${name}`, actorLabel(actor)] as const;
       const params = { id, name, digest };
-      const operation = await this.operations.start(tx, {
-        kind,
-        subject,
-        tenantId,
-        drvmId: null,
-        params,
-        actor,
-      });
       const text = `${by} deleted the image ${name}`;
       await recordEvent(tx, { kind: 'image.deleted', tenantId, tenant, text, data: { by, image: name } });
-      await this.audit.append(tx, actor, kind, subject, tenantId, { operation: operation.id, digest });
-      return operation.id;
+      return this.operations.startAudited(tx, { kind, subject, tenantId, params, actor }, { digest });
     });
     return this.operations.show(actor, operationId);
   }
@@ -225,17 +214,12 @@ export class ImagesService {
     const operationId = await this.database.system(async (tx) => {
       await lockTenant(tx, tenantId);
       await requireFree(tx, tenant, name);
-      const { id } = await this.operations.start(tx, {
-        kind,
-        subject,
-        tenantId,
-        drvmId: null,
-        params,
-        actor,
-      });
       const outbound = source.kind === 'build' ? source.outbound : undefined;
-      await this.audit.append(tx, actor, kind, subject, tenantId, { operation: id, origin, outbound });
-      return id;
+      return this.operations.startAudited(
+        tx,
+        { kind, subject, tenantId, params, actor },
+        { origin, outbound },
+      );
     });
     return this.operations.show(actor, operationId);
   }
