@@ -140,6 +140,20 @@ describeAsRoot('Writing as a person', () => {
       expect(lab.asRoot('stat -c %i shared/marks')).not.toBe(inode);
     });
 
+    test('writes every piece that arrives at the same time, but not a colleague’s for the same draft', async () => {
+      using lab = new PersonalDrvm().layOut();
+      const draftOf = { path: '/home/shared/notes', mode: 0o644, modes: 'default' };
+      const path = '/home/shared/.draft';
+      const write = (ids, offset, text) => lab.call(ids, 'file.write', { path, draftOf, offset }, text);
+      await write(ANA, 0, 'a');
+      await Promise.all([
+        ...[...'bcdefgh'].map((letter, at) => write(ANA, at + 1, letter)),
+        expect(write(BETO, 1, 'X')).rejects.toMatchObject(DENIED),
+      ]);
+      await lab.call(ANA, 'file.rename', { from: path, to: draftOf.path, draftOf });
+      expect(lab.asRoot('cat shared/notes')).toBe('abcdefgh');
+    });
+
     test('refuses a read-only file at the first piece, and one that has become so at the end', async () => {
       using lab = new PersonalDrvm().layOut();
       lab.sh(BETO, 'echo his >shared/his');

@@ -21,6 +21,8 @@ const DRAFT_MODE = 0o1600;
 
 /** The writes in place, by device and inode. Two at once would mix their bytes. */
 const overwrites = new KeyedQueue();
+/** By uid and draft: the pieces, by offset, that wait for the draft to be opened. They share one open and one turn. */
+const batches = new Map<string, { pieces: Map<number, Uint8Array>; written: Promise<{ size: number }> }>();
 
 export class PersonalUploads {
   constructor(
@@ -37,7 +39,13 @@ export class PersonalUploads {
     { offset, parents }: { offset: number; parents?: boolean },
     bytes: Uint8Array,
   ): Promise<{ size: number }> {
-    return this.turn(async () => {
+    const key = `${this.ids.uid} ${draft}`;
+    const waiting = batches.get(key);
+    waiting?.pieces.set(offset, bytes);
+    if (waiting) return waiting.written;
+    const pieces = new Map([[offset, bytes]]);
+    const closeBatch = (): unknown => batches.get(key)?.pieces === pieces && batches.delete(key);
+    const written = this.turn(async () => {
       await using held = new AsyncDisposableStack();
       // Later pieces need the target only where it decides the draft's folder.
       const found =
@@ -48,9 +56,12 @@ export class PersonalUploads {
       await using file = await (isNew
         ? folder.createAsCaller(draft, DRAFT_MODE)
         : held.use(await folder.hold(draft)).open('write'));
-      await writeAt(file, offset, bytes);
+      closeBatch();
+      for (const piece of pieces) await writeAt(file, ...piece);
       return { size: (await file.stat()).size };
-    });
+    }).finally(closeBatch);
+    batches.set(key, { pieces, written });
+    return written;
   }
 
   discard(draft: string, path: string): Promise<void> {
