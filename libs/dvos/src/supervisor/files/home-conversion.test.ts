@@ -27,6 +27,7 @@ const admitAna = ({ folder }) =>
     node: { programPath: () => SERVER_MAIN, pool: { ensureUsable() {} } },
     spec: { linux: { number: NUMBER, accounts: 'personal' } },
     sources: { poolFolder: folder },
+    folder: {},
   }).prepare([{ name: 'ana', uid: 2_000, personId: 'a' }], 'ana');
 const read = async (lab, path) =>
   Buffer.from((await lab.call(ANA, 'file.read', { path: `/home/${path}` })).body).toString();
