@@ -18,3 +18,9 @@ describe('ports', () => {
     expect(holderOf(port)).toBeNull();
   });
 });
+
+test('the parts of a stack get different ports, outside the ephemeral range', async () => {
+  const ports = [await portNear(null), await portNear(null), await portNear(null)];
+  expect(new Set(ports).size).toBe(3);
+  expect(Math.min(...ports)).toBeGreaterThan(60_999);
+});

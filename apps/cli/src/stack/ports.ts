@@ -11,16 +11,20 @@ export function whyNotFree(port: number, host = '127.0.0.1'): Promise<string | n
   });
 }
 
-/** A port that is free now. It may be taken by another before it is used: who uses it tries again. */
-export function freePort(host = '127.0.0.1'): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.once('error', reject);
-    server.listen({ port: 0, host }, () => {
-      const address = server.address();
-      server.close(() => resolve(typeof address === 'object' && address ? address.port : 0));
-    });
-  });
+/** Above Linux's default ephemeral range. The kernel could give a port from there to another socket before a part binds it. */
+const FIRST_PORT = 61_000;
+const PORTS = 65_536 - FIRST_PORT;
+let offset = Math.floor(Math.random() * PORTS);
+
+/** A port that is free now. Successive calls return different ports. */
+export async function freePort(host = '127.0.0.1'): Promise<number> {
+  for (let tried = 0; tried < PORTS; tried++) {
+    const port = FIRST_PORT + (offset++ % PORTS);
+    if ((await whyNotFree(port, host)) === null) return port;
+  }
+  throw new Error(
+    `no port from ${FIRST_PORT} up is free on ${host}; check that the loopback interface is up`,
+  );
 }
 
 /** The preferred port when it is free, else another. */
