@@ -146,6 +146,37 @@ export type JobCounts = z.infer<typeof JobCounts>;
 export const UnfitJob = z.object({ job: z.int(), name: z.string(), user: z.string() });
 export type UnfitJob = z.infer<typeof UnfitJob>;
 
+/** Room that the queue keeps free for tasks that are about to move. */
+export const QueueLease = z.object({
+  /** No job starts or continues on these nodes. */
+  closed: z.array(z.string()),
+  /** The tasks that are still on `from` (all, or `pids`) also count on `to`, or without it wherever they fit. */
+  arrivals: z.array(
+    z.object({ from: z.string(), to: z.string().optional(), pids: z.array(z.int()).optional() }),
+  ),
+});
+export type QueueLease = z.infer<typeof QueueLease>;
+
+/** How a slice is emptied. Each of its tasks is in exactly one list. */
+export const JobDrainPlan = z.object({
+  /** Some may need the room that the saves free. */
+  moves: z.array(z.object({ pid: z.int(), to: z.string() })),
+  /** In the order to perform. A job on another node is saved to make room for a move. */
+  saves: z.array(
+    z.object({ job: z.int(), name: z.string(), user: z.string(), pids: z.array(z.int()), bytes: z.number() }),
+  ),
+  waits: z.array(z.object({ pid: z.int(), reason: z.string() })),
+});
+export type JobDrainPlan = z.infer<typeof JobDrainPlan>;
+
+export const SavedJob = z.object({
+  job: z.int(),
+  /** `held`: it failed to resume and keeps its checkpoint. */
+  state: z.enum(['waiting', 'resuming', 'held']),
+  detail: z.string().optional(),
+});
+export type SavedJob = z.infer<typeof SavedJob>;
+
 const OfJob = z.object({ job: z.string().max(4_096) });
 
 export const JobMethods = {
@@ -200,7 +231,36 @@ export const JobMethods = {
     params: z.object({ node: z.string() }),
     result: z.array(z.int()),
   },
-  /** No job starts for this long from now, so that the room made for moving jobs stays free. */
+  /** Sets or renews the lease with this key. A duration of 0 ends it. A new primary has no leases. */
+  'job.reserve': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    params: QueueLease.extend({ key: z.string().max(200), durationMs: z.int().min(0).max(60_000) }),
+    result: z.object({}),
+  },
+  /** Changes nothing. `targets` are the nodes with a compatible CPU; the default is all nodes. */
+  'job.planDrain': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['routine'],
+    params: z.object({ node: z.string(), saves: z.boolean(), targets: z.array(z.string()).optional() }),
+    result: JobDrainPlan,
+  },
+  /**
+   * Saves all of a job's tasks to the pool, or fails and leaves them running. A repeated call joins the save in
+   * progress. `bytes` is 0 if the job has ended. `reason` is shown after "saved for", as in "the maintenance of n1".
+   */
+  'job.save': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    params: z.object({ job: z.int(), reason: z.string().max(500) }),
+    result: z.object({ bytes: z.number() }),
+  },
+  /** The jobs that `job.save` saved and that do not run again yet. */
+  'job.saved': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['routine'],
+    params: z.object({}),
+    result: z.array(SavedJob),
+  },
+  /** No job starts for this long from now. APIs before 0.5 call it in place of `job.reserve`. */
   'job.pause': {
     policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
     params: z.object({ durationMs: z.int().min(0).max(60_000) }),

@@ -31,11 +31,14 @@ const FORCED_STOP_MS = 60_000;
 const unknownJob = (): never => {
   throw new DrvsError('NotFound', 'Invalid job id specified');
 };
-/** A `vm` DRVM has no job queue. `job.submit` is refused by its capabilities. */
-const NO_JOBS: Omit<OptionalMethods['slurmJobs'], 'job.submit'> = {
+/** A `vm` DRVM has no job queue. `job.submit` and `job.planDrain` are refused by its capabilities. */
+const NO_JOBS: Omit<OptionalMethods['slurmJobs'], 'job.submit' | 'job.planDrain'> = {
   'job.list': () => [],
   'job.usage': () => [],
   'job.pause': () => ({}),
+  'job.reserve': () => ({}),
+  'job.saved': () => [],
+  'job.save': unknownJob,
   'job.listUnfit': () => [],
   'job.requeueOn': () => [],
   'job.show': unknownJob,
