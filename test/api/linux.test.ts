@@ -18,6 +18,8 @@ let member: string;
 /** The tasks of the one DRVM that a test has. */
 let tasks = [];
 let homeBytes = 0;
+/** What the job queue was asked to save or requeue. */
+let disturbed = [];
 let duringMove: (() => Promise<void>) | undefined;
 
 beforeAll(async () => {
@@ -33,12 +35,41 @@ afterEach(async () => {
   cluster.stop();
   tasks = [];
   duringMove = undefined;
+  disturbed = [];
   await cluster.empty('plan', 'operation', 'drvm', 'template', 'enrolmentToken', 'node', 'event');
 });
 
 const rest = (method, path, body, token = started.admin) => cluster.rest(token, method, path, body);
 
+/** A job queue whose other slices have no room. */
+const FULL_QUEUE = {
+  'job.saved': () => tasks.flatMap(({ job, detail }) => (detail ? { job, state: 'held', detail } : [])),
+  'job.planDrain'({ node, saves }) {
+    const here = tasks.filter((each) => each.node === node);
+    const saved = here.filter(({ job }) => job && saves);
+    return {
+      moves: [],
+      saves: saved.map(({ job, pid }) => ({ job, name: 'train', user: 'ana', pids: [pid], bytes: MIB })),
+      waits: here.filter((each) => !saved.includes(each)).map(({ pid }) => ({ pid, reason: 'no room' })),
+    };
+  },
+  'job.save'({ job }) {
+    const saved = tasks.find((each) => each.job === job);
+    if (saved.refusal) throw new DrvsError('StateConflict', saved.refusal);
+    disturbed.push(job);
+    saved.node = '';
+    return { bytes: MIB };
+  },
+  'job.requeueOn'({ node }) {
+    const ended = tasks.filter((each) => each.job && each.node === node);
+    tasks = tasks.filter((each) => !ended.includes(each));
+    disturbed.push(...ended.map(({ job }) => job));
+    return disturbed;
+  },
+};
+
 async function containerCall(agent, drvmId, method, params) {
+  if (method in FULL_QUEUE) return FULL_QUEUE[method](params);
   if (method === 'process.list') return tasks;
   if (method === 'pool.usage') return { usedBytes: homeBytes };
   if (method === 'home.move') {
@@ -413,6 +444,114 @@ test(
   },
   TEST_MS,
 );
+
+describe('on a full cluster', () => {
+  const lab = () => rest('GET', 'drvms/lab');
+  const maintain = async (more) => ended(await rest('POST', 'maintenances', { nodes: ['n1'], ...more }));
+  const drain = (more) => maintain({ staysDrained: true, ...more });
+  const fill = async () => {
+    const agents = await nodes('n1', 'n2');
+    return [await create({ nodes: ['n1', 'n2'], memoryMiB: 7000 }), ...agents];
+  };
+
+  test(
+    'a slice is parked, its DRVM works without the node, and an uncordon brings it back',
+    async () => {
+      const [id, first, second] = await fill();
+      await succeeds(rest('POST', 'nodes/n1/drain'));
+      expect((await rest('GET', 'nodes/n1')).state).toBe('drained');
+      expect(second.specs.get(id)).toMatchObject({
+        peers: [{ nodeName: 'n2' }],
+        linux: { homeGiB: 4, drained: [{ node: 'n1', memoryMiB: 3500 }] },
+      });
+      await succeeds(rest('PATCH', 'drvms/lab', { memoryMiB: 6800 }));
+      for (const command of ['stop', 'start']) await succeeds(rest('POST', `drvms/lab/${command}`));
+      expect(await lab()).toMatchObject({
+        state: 'running',
+        nodes: [{ state: 'parked' }, { state: 'running' }],
+      });
+      expect((await drain({ nodes: ['n2'] })).error.message).toContain('n2 is not empty');
+
+      await rest('POST', 'nodes/n1/uncordon');
+      await until('the slice is back', () => db.event.count({ where: { kind: 'slice.unparked' } }), TEST_MS);
+      expect(first.specs.get(id)).toMatchObject({ index: 0, peers: [{}, {}], limits: { memoryMiB: 3400 } });
+      expect(second.specs.get(id).linux.drained).toBeUndefined();
+      expect(await cluster.ledgerAddsUp()).toBe(true);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'a node with a parked slice can be lost for good',
+    async () => {
+      const [id, first, second] = await fill();
+      await succeeds(rest('POST', 'nodes/n1/drain'));
+      await cluster.lose(first);
+      expect((await lab()).state).toBe('running');
+      await node('n3');
+      await fence('n1');
+      await succeeds(apply({ kind: 'evacuate', node: 'n1' }));
+      expect([await placesOf(), peersOf(second.specs.get(id))]).toEqual([
+        ['n2*', 'n3'],
+        ['n2', 'n3'],
+      ]);
+      await until('the queue no longer expects n1', () => !second.specs.get(id).linux.drained);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'no job is requeued or saved for a drain that cannot succeed',
+    async () => {
+      await fill();
+      tasks = [task(1, 'n1', { job: 7 }), task(2, 'n1')];
+      const requeue = { drainWithinSeconds: 1, atLimit: 'requeue' };
+      for (const limit of [requeue, { atLimit: 'save' }])
+        expect((await drain(limit)).error.message).toContain('pid 2 (python3 train.py: no room)');
+      expect(disturbed).toEqual([]);
+      tasks.pop();
+      expect([(await drain(requeue)).error, disturbed]).toEqual([null, [7]]);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'a maintenance saves jobs, and stops when a save or a resume fails',
+    async () => {
+      await fill();
+      tasks = [task(1, 'n1', { job: 7, refusal: 'the pool is full' }), task(2, 'n2', { job: 8 })];
+      expect(await rest('POST', 'nodes/n1/drain-preview', { saveJobs: true })).toMatchObject({
+        isComplete: true,
+        drvms: [{ parking: 'save', savedJobs: [{ job: 7 }], tasks: [{ isSaved: true }] }],
+      });
+      const failed = await maintain({ nodes: ['n1', 'n2'], work: { kind: 'none' } });
+      expect(failed.error.message).toContain('the pool is full');
+      Object.assign(tasks[0], { refusal: undefined, detail: 'libm.so has changed' });
+      const { error } = await ended(await rest('POST', `operations/${failed.id}/retry`));
+      expect([error.message, disturbed]).toEqual(['job 7 of lab did not resume: libm.so has changed', [7]]);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'a DRVM with one slice is suspended only on request, keeps its room, and resumes with its node',
+    async () => {
+      await nodes('n1');
+      await create();
+      await create({ name: 'idle', memoryMiB: 512 });
+      await succeeds(rest('POST', 'drvms/idle/stop'));
+      expect((await drain({ atLimit: 'save' })).error.message).toMatch(/^n1 is not empty: lab@n1 [^@]*$/);
+      expect((await drain({ suspend: true })).error).toBeNull();
+      expect((await rest('GET', 'nodes/n1')).state).toBe('drained');
+      expect(await db.slice.count({ where: { isReleased: true } })).toBe(0);
+      for (const name of ['lab', 'idle'])
+        await expect(rest('POST', `drvms/${name}/start`)).rejects.toThrow('n1 is under maintenance');
+      await succeeds(rest('POST', 'nodes/n1/restore', { mode: 'stay' }));
+      expect([(await lab()).state, (await rest('GET', 'drvms/idle')).state]).toEqual(['running', 'stopped']);
+    },
+    TEST_MS,
+  );
+});
 
 describe('when the node of the primary is lost', () => {
   test(

@@ -231,6 +231,12 @@ export const JobMethods = {
     params: z.object({ node: z.string() }),
     result: z.array(z.int()),
   },
+  /** The pids of the tasks that `job.requeueOn` would end. */
+  'job.previewRequeue': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    params: z.object({ node: z.string() }),
+    result: z.array(z.int()),
+  },
   /** Sets or renews the lease with this key. A duration of 0 ends it. A new primary has no leases. */
   'job.reserve': {
     policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },

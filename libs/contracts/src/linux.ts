@@ -48,7 +48,7 @@ export const LinuxSpec = z.object({
   /** The department's images, for `apptainer`. */
   images: z.array(z.object({ name: z.string(), digest: z.string() })).optional(),
   queue: z.object(QueuePolicy.shape).optional(),
-  /** The slices that drains have taken from their nodes, and that a restore brings back. */
+  /** The slices that drains have taken from their nodes, and that a restore brings back. `nowOn` is empty for a parked one. */
   drained: z
     .array(
       z.object({ node: z.string(), nowOn: z.string(), cpuMilli: z.int(), memoryMiB: z.int(), gpus: z.int() }),

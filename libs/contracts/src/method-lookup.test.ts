@@ -30,7 +30,7 @@ test('each method has the expected rights', () => {
       guest.connectScreen guest.control guest.copyDisk guest.growDisks guest.list guest.listSnapshots
       guest.skipShutdown guest.snapshot
       job.list job.listUnfit job.pause job.planDrain job.requeueOn job.reserve job.save job.saved
-      job.show job.usage
+      job.previewRequeue job.show job.usage
       port.write stream.close stream.read stream.write
       process.list process.listEnded process.migrate process.wait`),
   });

@@ -1,5 +1,6 @@
 import { DrvsError, type ErrorBody, msg, type OperationKind, type OperationState } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
+import { isPresent } from '../cluster/slices/parking.js';
 import { type DrvmWantedState, Prisma } from '../gen/client.js';
 import { withRequestId } from '../platform/access/request-id.js';
 import { Database, type Transaction } from '../platform/database/database.js';
@@ -496,7 +497,7 @@ class OperationRun {
 }
 
 function slicesOf(row: OperationRow): OperationContext['slices'] {
-  return (row.drvm?.slices ?? []).map(({ id, node, index }) => ({
+  return (row.drvm?.slices ?? []).filter(isPresent).map(({ id, node, index }) => ({
     sliceId: id,
     nodeId: node.id,
     nodeName: node.name,

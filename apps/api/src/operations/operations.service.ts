@@ -10,6 +10,7 @@ import {
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
+import { PRESENT } from '../cluster/slices/parking.js';
 import type { DrvmWantedState, Operation, Prisma } from '../gen/client.js';
 import { type Actor, actorId, actorLabel } from '../platform/access/actor.js';
 import { requirePermission } from '../platform/access/permissions.js';
@@ -91,7 +92,10 @@ export class OperationsService {
             where: { id: drvmId },
             select: {
               wantedState: true,
-              slices: { select: { id: true, index: true, node: { select: { id: true, name: true } } } },
+              slices: {
+                where: PRESENT,
+                select: { id: true, index: true, node: { select: { id: true, name: true } } },
+              },
             },
           });
     const slices = (drvm?.slices ?? []).map(({ id, index, node }) => ({

@@ -6,7 +6,13 @@ import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrained, renderRestored } from '../output/plan-text.js';
 import type { Shell } from '../shell.js';
-import { type AtLimit, drainLimit, drainWithinOption, thenOption } from './drain-limit.js';
+import {
+  type AtLimit,
+  drainLimit,
+  drainWithinOption,
+  maintenanceThenOption,
+  suspendOption,
+} from './drain-limit.js';
 import { type RestoreMode, restoreMode, unprotectedOption } from './plan.js';
 
 /** Nodes that the API takes out of use at the same time. */
@@ -20,6 +26,7 @@ interface MaintainOptions {
   within?: number;
   drainWithin?: number;
   then?: AtLimit;
+  suspend?: boolean;
   yes?: boolean;
   wait?: boolean;
   mode: RestoreMode;
@@ -51,7 +58,8 @@ export function registerMaintain(node: Command, shell: Shell): void {
     .addOption(restoreMode())
     .addOption(unprotectedOption())
     .addOption(drainWithinOption('--drain-within'))
-    .addOption(thenOption())
+    .addOption(maintenanceThenOption())
+    .addOption(suspendOption())
     .action(async (nodes: string[], options: MaintainOptions) => {
       requireSense(nodes, options, shell.stdin.isTTY === true);
       const atOnce = options.rolling ? 1 : (options.parallel ?? nodes.length);
@@ -67,7 +75,7 @@ export function registerMaintain(node: Command, shell: Shell): void {
           work: workOf(options),
           mode: options.mode,
           allowUnprotected: options.allowUnprotected,
-          ...drainLimit(options.drainWithin, options.then),
+          ...drainLimit(options.drainWithin, options.then, options.suspend),
         },
       });
       if (options.wait === false) return shell.result(operation, ({ id }) => `${id}\n`);

@@ -9,7 +9,7 @@ import { renderFacts, renderTable } from '../output/table.js';
 import { versionsOf } from '../output/upgrade-text.js';
 import { formatAgo, formatBytes, formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
-import { type AtLimit, drainLimit, drainWithinOption, thenOption } from './drain-limit.js';
+import { type AtLimit, drainLimit, drainWithinOption, suspendOption, thenOption } from './drain-limit.js';
 import { registerFailure } from './failure.js';
 import { registerMaintain } from './maintain.js';
 import { noWait } from './no-wait.js';
@@ -112,6 +112,7 @@ export function registerNode(program: Command, shell: Shell): void {
     .addOption(unprotectedOption())
     .addOption(drainWithinOption('--within').conflicts('dryRun'))
     .addOption(thenOption())
+    .addOption(suspendOption())
     .addOption(
       new Option(
         '--dry-run',
@@ -121,16 +122,24 @@ export function registerNode(program: Command, shell: Shell): void {
     .action(
       async (
         name: string,
-        options: { wait: boolean; allowUnprotected?: true; dryRun?: true; within?: number; then?: AtLimit },
+        options: {
+          wait: boolean;
+          allowUnprotected?: true;
+          dryRun?: true;
+          within?: number;
+          then?: AtLimit;
+          suspend?: true;
+        },
       ) => {
-        const { wait, allowUnprotected, dryRun } = options;
+        const { wait, allowUnprotected, dryRun, suspend } = options;
+        const saveJobs = options.then === 'save';
         if (dryRun)
           return shell.result(
-            await shell.api.post('/nodes/{node}/drain-preview', { node: name }),
+            await shell.api.post('/nodes/{node}/drain-preview', { node: name, body: { saveJobs, suspend } }),
             renderDrainPreview,
           );
-        const limit = drainLimit(options.within, options.then);
-        if (options.within !== undefined) {
+        const limit = drainLimit(options.within, options.then, suspend);
+        if (options.within !== undefined || saveJobs || suspend) {
           const body = { nodes: [name], staysDrained: true, allowUnprotected, ...limit };
           const ended = await shell.ended(await shell.api.post('/maintenances', { body }), wait);
           if (ended) shell.result((ended.result as MaintenanceOutcome).nodes[0]!.drained!, renderDrained);

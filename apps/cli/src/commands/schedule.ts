@@ -5,7 +5,7 @@ import { usage } from '../failure.js';
 import { renderFacts } from '../output/table.js';
 import { formatAgo } from '../quantities.js';
 import type { Shell } from '../shell.js';
-import { type AtLimit, drainWithinOption, thenOption } from './drain-limit.js';
+import { type AtLimit, drainWithinOption, suspendOption, thenOption } from './drain-limit.js';
 
 /** Kinds of plans that may be scheduled, and whether each names a node. */
 const KINDS: Readonly<Record<string, boolean>> = {
@@ -24,6 +24,7 @@ interface CreateOptions {
   mode?: string;
   within?: number;
   then?: AtLimit;
+  suspend?: boolean;
   missed: ScheduleView['missed'];
   disabled?: boolean;
 }
@@ -80,6 +81,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
     )
     .addOption(drainWithinOption('--within'))
     .addOption(thenOption())
+    .addOption(suspendOption())
     .option('--disabled', 'create the schedule paused')
     .action(async (name: string, kind: string, node: string | undefined, options: CreateOptions) => {
       const namesNode = KINDS[kind];
@@ -95,10 +97,14 @@ export function registerSchedule(program: Command, shell: Shell): void {
           timeZone,
           missed,
           enabled: disabled !== true,
-          plan: { kind, node, mode, withinSeconds: options.within, atLimit: options.then } as RouteBody<
-            'post',
-            '/plans'
-          >,
+          plan: {
+            kind,
+            node,
+            mode,
+            withinSeconds: options.within,
+            atLimit: options.then,
+            suspend: options.suspend,
+          } as RouteBody<'post', '/plans'>,
         },
       });
       shell.result(made, render);
@@ -143,8 +149,15 @@ export function registerSchedule(program: Command, shell: Shell): void {
     });
 }
 
-const planText = ({ plan: { kind, node, mode, withinSeconds, atLimit } }: ScheduleView): string =>
-  [kind, node, mode, withinSeconds && `within ${withinSeconds} s`, atLimit && `then ${atLimit}`]
+const planText = ({ plan: { kind, node, mode, withinSeconds, atLimit, suspend } }: ScheduleView): string =>
+  [
+    kind,
+    node,
+    mode,
+    withinSeconds && `within ${withinSeconds} s`,
+    atLimit && `then ${atLimit}`,
+    suspend && 'suspend',
+  ]
     .filter((word) => word !== undefined)
     .join(' ');
 

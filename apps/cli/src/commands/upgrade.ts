@@ -11,7 +11,13 @@ import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { hasWork, renderRestarts, renderUpgraded, renderUpgradePlan } from '../output/upgrade-text.js';
 import type { Shell } from '../shell.js';
-import { type AtLimit, drainLimit, drainWithinOption, thenOption } from './drain-limit.js';
+import {
+  type AtLimit,
+  drainLimit,
+  drainWithinOption,
+  maintenanceThenOption,
+  suspendOption,
+} from './drain-limit.js';
 import { runForNode } from './maintain.js';
 import { unprotectedOption } from './plan.js';
 
@@ -26,6 +32,7 @@ interface UpgradeOptions {
   within?: number;
   drainWithin?: number;
   then?: AtLimit;
+  suspend?: boolean;
   wait: boolean;
   allowUnprotected?: boolean;
 }
@@ -49,7 +56,8 @@ export function registerUpgrade(program: Command, shell: Shell): void {
     .option('--no-wait', "do not wait; print the operation's id")
     .addOption(unprotectedOption())
     .addOption(drainWithinOption('--drain-within'))
-    .addOption(thenOption())
+    .addOption(maintenanceThenOption())
+    .addOption(suspendOption())
     .action(async (options: UpgradeOptions) => {
       if (options.run !== undefined && !options.wait)
         throw usage(
@@ -62,8 +70,8 @@ export function registerUpgrade(program: Command, shell: Shell): void {
     });
 }
 
-const planOf = ({ api }: Shell, { allowUnprotected }: UpgradeOptions): Promise<UpgradePlanView> =>
-  api.post('/upgrade/plan', { body: { allowUnprotected } });
+const planOf = ({ api }: Shell, { allowUnprotected, suspend }: UpgradeOptions): Promise<UpgradePlanView> =>
+  api.post('/upgrade/plan', { body: { allowUnprotected, suspend } });
 
 async function apply(shell: Shell, plan: UpgradePlanView, options: UpgradeOptions): Promise<void> {
   const restart = plan.operation === null ? await confirmedRestarts(shell, plan, options) : undefined;
@@ -76,7 +84,7 @@ async function apply(shell: Shell, plan: UpgradePlanView, options: UpgradeOption
       confirmEach: options.run !== undefined,
       withinSeconds: options.within,
       allowUnprotected: options.allowUnprotected,
-      ...drainLimit(options.drainWithin, options.then),
+      ...drainLimit(options.drainWithin, options.then, options.suspend),
     },
   });
   if (!options.wait) return shell.result(operation, ({ id }) => `${id}\n`);

@@ -1,24 +1,35 @@
 import { type DrainPreviewView, describeOutage } from '@drvs/contracts';
-import { formatMs } from '../quantities.js';
+import { formatBytes, formatMs } from '../quantities.js';
 import { onOneLine, renderTable } from './table.js';
 
 const MAX_COMMAND_LENGTH = 40;
 
 export function renderDrainPreview({ node, isComplete, seconds, drvms }: DrainPreviewView): string {
-  const rows = drvms.flatMap(({ name, tenant, owner, to, stays, tasks }) => [
-    [`${tenant}~${name}`, owner ?? '-', '', stays ? 'stays' : to.join(', '), '', ''],
+  const rows = drvms.flatMap(({ name, tenant, owner, to, stays, parking, tasks }) => [
+    [
+      `${tenant}~${name}`,
+      owner ?? '-',
+      '',
+      stays ? 'stays' : parking === 'suspend' ? 'suspended' : parking ? 'parked' : to.join(', '),
+      '',
+      '',
+    ],
     ...tasks.map((task) => [
       '',
       task.user ?? '',
       `${task.pid} ${task.command.slice(0, MAX_COMMAND_LENGTH)}`,
-      task.to ?? 'stays',
+      task.to ?? (task.isSaved ? 'saved' : 'stays'),
       task.pauseMs === null ? '' : formatMs(task.pauseMs),
       task.obstacle ?? '',
     ]),
   ]);
-  const notes = drvms.flatMap(({ name: drvm, reasons, outages, unfitJobs = [] }) => [
+  const notes = drvms.flatMap(({ name: drvm, reasons, outages, unfitJobs = [], savedJobs = [] }) => [
     ...reasons.map(({ what, reason, advice }) => `${what}: ${reason}${advice ? `; ${advice}` : ''}`),
     ...outages.map(describeOutage),
+    ...savedJobs.map(
+      ({ job, name, user, bytes }) =>
+        `${drvm}: job ${job} (${name}, ${user}, ${formatBytes(bytes)}) would be saved, and continue when there is room`,
+    ),
     ...unfitJobs.map(
       ({ job, name, user }) =>
         `${drvm}: job ${job} (${name}, ${user}) would fit no slice, and wait until ${node} is back`,

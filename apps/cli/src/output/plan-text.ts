@@ -66,7 +66,7 @@ function describe(step: ClusterPlanStep): string[] {
     case 'resize-slice': {
       const { drvm, node, before, after } = step;
       return [
-        'limit',
+        step.parking ?? 'limit',
         drvm,
         node,
         `${formatCpu(before.cpu)} -> ${formatCpu(after.cpu)}`,
@@ -91,7 +91,7 @@ function renderRejected(title: string, rejected: readonly PlanRejectionView[]): 
 }
 
 export function renderMoves(outcome: PlanOutcome): string {
-  const { moved, slices, resized, nodes, skipped, notDone } = outcome;
+  const { moved, slices, resized, nodes, skipped, notDone, parked = [] } = outcome;
   const lines = [
     ...slices.map(({ drvm, from, to, processes, bytes, pauseMs, home }) => {
       const inside = `${processes} process${processes === 1 ? '' : 'es'}`;
@@ -105,6 +105,7 @@ export function renderMoves(outcome: PlanOutcome): string {
       ({ drvm, node, before, after }) =>
         `${drvm} now has ${formatCpu(after.cpu)} vCPU and ${formatMiB(after.memoryMiB)} on ${node} (${formatCpu(before.cpu)} and ${formatMiB(before.memoryMiB)} before)`,
     ),
+    ...parked.flatMap(describeParked),
     ...nodes.flatMap(({ node, change }) =>
       change === 'closed' || change === 'opened' ? [] : [`${node} is ${change}`],
     ),
@@ -114,6 +115,31 @@ export function renderMoves(outcome: PlanOutcome): string {
   return lines.length === 0
     ? 'nothing moved\n'
     : lines.map((line) => `${line}\n`).join('') + renderOutages([outcome]);
+}
+
+function describeParked({
+  drvm,
+  node,
+  action,
+  isDone,
+  movedTasks,
+  savedJobs,
+}: NonNullable<PlanOutcome['parked']>[number]): string[] {
+  const parked = `the slice of ${drvm} on ${node} is parked until the node is restored`;
+  const outcome = {
+    park: parked,
+    save: parked,
+    suspend: `${drvm} is suspended until ${node} is restored`,
+    'keep-stopped': `${drvm} stays stopped until ${node} is restored`,
+    unpark: `${drvm} has its slice on ${node} again`,
+  }[action];
+  return [
+    movedTasks > 0 &&
+      `${drvm}: ${movedTasks} ${movedTasks === 1 ? 'task' : 'tasks'} moved to its other slices`,
+    savedJobs.length > 0 &&
+      `${drvm}: saved ${savedJobs.length === 1 ? 'job' : 'jobs'} ${savedJobs.join(', ')}`,
+    isDone && outcome,
+  ].filter((line) => line !== false);
 }
 
 /** Of a drain: what has moved, and what stays. */
@@ -127,8 +153,8 @@ export function renderDrained(outcome: PlanOutcome): string {
 
 /** Of a restore: what came back, and what stays where it went. */
 export function renderRestored(outcome: PlanOutcome): string {
-  const { node, slices, moved, skipped, notDone, stays } = outcome;
-  const isQuiet = slices.length + moved.length + skipped.length + notDone.length === 0;
+  const { node, slices, moved, skipped, notDone, stays, parked = [] } = outcome;
+  const isQuiet = slices.length + moved.length + skipped.length + notDone.length + parked.length === 0;
   return (
     `${node} is up and accepts new programs and DRVMs\n${isQuiet ? '' : renderMoves(outcome)}` +
     (stays.length === 0 ? '' : `\n${renderRejected('NOT RETURNED', stays)}`)

@@ -132,8 +132,8 @@ export const SetFailureModeMutation = graphql(`
 `);
 
 export const UpgradePlanQuery = graphql(`
-  query UpgradePlan($allowUnprotected: Boolean) {
-    upgradePlan(allowUnprotected: $allowUnprotected) {
+  query UpgradePlan($allowUnprotected: Boolean, $suspend: Boolean) {
+    upgradePlan(allowUnprotected: $allowUnprotected, suspend: $suspend) {
       version
       operation
       nodes {

@@ -154,8 +154,8 @@ export const NodePortsQuery = graphql(`
 `);
 
 export const PreviewDrainMutation = graphql(`
-  mutation PreviewDrain($name: String!) {
-    previewDrain(name: $name) {
+  mutation PreviewDrain($name: String!, $saveJobs: Boolean, $suspend: Boolean) {
+    previewDrain(name: $name, saveJobs: $saveJobs, suspend: $suspend) {
       isComplete
       seconds
       drvms {
@@ -170,6 +170,12 @@ export const PreviewDrainMutation = graphql(`
           reason
           rule
           advice
+        }
+        parking
+        savedJobs {
+          job
+          name
+          user
         }
         unfitJobs {
           job
@@ -190,6 +196,7 @@ export const PreviewDrainMutation = graphql(`
           pauseMs
           obstacle
           obstacleText
+          isSaved
         }
       }
     }

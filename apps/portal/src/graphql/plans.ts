@@ -12,6 +12,7 @@ graphql(`
     operationState
     steps {
       action
+      parking
       drvm
       pid
       command
@@ -90,8 +91,8 @@ export const UndoPlanMutation = graphql(`
 `);
 
 export const MaintainNodesMutation = graphql(`
-  mutation MaintainNodes($nodes: [String!]!, $atOnce: Int, $work: String, $drainWithinSeconds: Int, $atLimit: String, $staysDrained: Boolean) {
-    maintainNodes(nodes: $nodes, atOnce: $atOnce, work: $work, drainWithinSeconds: $drainWithinSeconds, atLimit: $atLimit, staysDrained: $staysDrained) {
+  mutation MaintainNodes($nodes: [String!]!, $atOnce: Int, $work: String, $drainWithinSeconds: Int, $atLimit: String, $suspend: Boolean, $staysDrained: Boolean) {
+    maintainNodes(nodes: $nodes, atOnce: $atOnce, work: $work, drainWithinSeconds: $drainWithinSeconds, atLimit: $atLimit, suspend: $suspend, staysDrained: $staysDrained) {
       id
       state
     }

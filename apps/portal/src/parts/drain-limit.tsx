@@ -1,24 +1,30 @@
 'use client';
 
-import { Checkbox, NumberInput, Stack } from '@mantine/core';
+import { Checkbox, NumberInput, Radio, Stack } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
 
 const MAX_HOURS = 168;
 
+type AtLimit = 'save' | 'requeue' | 'fail';
+
 interface DrainLimit {
   drainWithinSeconds?: number;
-  atLimit?: 'requeue';
+  atLimit: AtLimit;
+  suspend: boolean;
 }
 
-/** How long a drain waits for what cannot move yet, and the fields that ask for it. */
+/** How long a drain waits for what cannot move yet, what it does then, and the fields that ask for both. */
 export function useDrainLimit(): { limit: DrainLimit; fields: ReactNode } {
   const t = useTranslations('drainLimit');
   const [hours, setHours] = useState<string | number>('');
-  const [requeues, setRequeues] = useState(false);
+  const [chosen, setChosen] = useState<string>('save');
+  const [suspend, setSuspend] = useState(false);
   const seconds = Math.round(Number(hours) * 3_600);
+  const choices: AtLimit[] = seconds > 0 ? ['save', 'requeue', 'fail'] : ['save', 'fail'];
+  const atLimit = choices.find((choice) => choice === chosen) ?? 'save';
   return {
-    limit: seconds > 0 ? { drainWithinSeconds: seconds, ...(requeues && { atLimit: 'requeue' }) } : {},
+    limit: { ...(seconds > 0 && { drainWithinSeconds: seconds }), atLimit, suspend },
     fields: (
       <Stack gap="xs">
         <NumberInput
@@ -30,13 +36,19 @@ export function useDrainLimit(): { limit: DrainLimit; fields: ReactNode } {
           value={hours}
           onChange={setHours}
         />
-        {seconds > 0 && (
-          <Checkbox
-            label={t('requeue')}
-            checked={requeues}
-            onChange={(event) => setRequeues(event.currentTarget.checked)}
-          />
-        )}
+        <Radio.Group label={t('jobs')} value={atLimit} onChange={setChosen}>
+          <Stack gap="xs" mt="xs">
+            {choices.map((choice) => (
+              <Radio key={choice} value={choice} label={t(choice)} />
+            ))}
+          </Stack>
+        </Radio.Group>
+        <Checkbox
+          label={t('suspend')}
+          description={t('suspendHint')}
+          checked={suspend}
+          onChange={(event) => setSuspend(event.currentTarget.checked)}
+        />
       </Stack>
     ),
   };

@@ -1,13 +1,14 @@
 import { z } from 'zod';
 import { UnfitJob } from '../job-queue.js';
 import { LocalizableView } from './common.js';
-import { Outage, PlanRejectionView } from './plans.js';
+import { Outage, ParkingAction, PlanRejectionView } from './plans.js';
 
 const DrainTask = z.object({
   pid: z.int(),
   command: z.string(),
   user: z.string().nullable().describe('The person who has started it, where that is known'),
-  to: z.string().nullable().describe('The node that it moves to; null if it stays'),
+  to: z.string().nullable().describe('The node that it moves to; null if it stays or is saved'),
+  isSaved: z.boolean().describe('It is saved to the pool, with its job or its DRVM, and continues later'),
   pauseMs: z.number().nullable().describe('Its estimated pause; null if it stays'),
   isChecked: z.boolean().describe('Its node has just checked it for obstacles to a move'),
   obstacle: z.string().nullable().describe('Why it cannot leave now'),
@@ -28,6 +29,10 @@ export const DrainPreviewView = z.object({
         state: z.string(),
         to: z.array(z.string()).describe('The nodes to which its slice or its tasks move'),
         stays: z.boolean().describe('Some or all of it stays on the node'),
+        parking: ParkingAction.optional(),
+        savedJobs: z
+          .array(UnfitJob.extend({ bytes: z.number() }))
+          .describe('The jobs that would be saved, also those on other nodes that make room for a login'),
         reasons: z.array(PlanRejectionView).describe("The planner's reasons for what stays"),
         outages: z.array(Outage),
         tasks: z.array(DrainTask),

@@ -67,6 +67,13 @@ export const SliceMove = z.object({
 });
 export type SliceMove = z.infer<typeof SliceMove>;
 
+export const ParkingAction = z
+  .enum(['park', 'save', 'suspend', 'keep-stopped', 'unpark'])
+  .describe(
+    'The slice keeps its allocation and runs nothing until `unpark`. park: its tasks go to the other slices; save: jobs that fit nowhere are saved too; suspend, keep-stopped: the whole DRVM waits',
+  );
+export type ParkingAction = z.infer<typeof ParkingAction>;
+
 /** Steps carry ids as well as names, because names can be reused. Stored plans are parsed with this. */
 export const ClusterPlanStep = z.discriminatedUnion('action', [
   z.object({ action: z.enum(['cordon', 'uncordon', 'remove-node']), ...NodeStep.shape }),
@@ -96,6 +103,7 @@ export const ClusterPlanStep = z.discriminatedUnion('action', [
     drvmId: z.string(),
     before: Amounts.describe('The limits before the resize'),
     after: Amounts.describe('The limits after the resize'),
+    parking: ParkingAction.optional(),
     ...NodeStep.shape,
   }),
 ]);
@@ -166,6 +174,15 @@ export interface PlanOutcome {
     home: boolean;
   }[];
   resized: { drvm: string; node: string; before: Amounts; after: Amounts }[];
+  /** Slices that were parked or brought back. `isDone` is false if tasks stayed, and with them the slice. */
+  parked?: {
+    drvm: string;
+    node: string;
+    action: ParkingAction;
+    isDone: boolean;
+    movedTasks: number;
+    savedJobs: number[];
+  }[];
   /** Nodes that were cordoned (closed), uncordoned (opened), powered on or off, or removed. */
   nodes: { node: string; change: 'closed' | 'opened' | 'off' | 'on' | 'removed' }[];
   skipped: { step: string; reason: string }[];

@@ -5,6 +5,7 @@ import { resolve } from 'node:path/posix';
 import { DrvsError, homeOf, MAX_JOB_SCRIPT_BYTES } from '@drvs/contracts';
 import type { OptionalMethods, Params } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
+import { containersOf } from './apptainer/container-tasks.js';
 import { unfitAfterDrain } from './jobs/capacity.js';
 import { changeJobs, controlJobs } from './jobs/job-control.js';
 import { JobError, unknownJob } from './jobs/job-error.js';
@@ -13,6 +14,7 @@ import { hasEnded, holdForOwner, type Job } from './jobs/job-record.js';
 import { requireOwnJobs } from './jobs/job-rights.js';
 import { jobRow } from './jobs/job-row.js';
 import type { Selection } from './jobs/job-table.js';
+import { tasksOf } from './jobs/job-tasks.js';
 import type { Invocation, SlurmDeps } from './slurm/invocation.js';
 import { batchJobOf, requireOnlyOptions } from './slurm/sbatch.js';
 
@@ -73,10 +75,13 @@ export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
         .slice(0, MAX_UNFIT_JOBS)
         .map((job) => ({ job: job.id, name: job.name, user: table.submissionOf(job).user }));
     },
+    'job.previewRequeue': ({ node }) =>
+      requeueableOn(deps, node)
+        .flatMap((job) => tasksOf(deps.table, job))
+        .flatMap((task) => (task ? [task, ...containersOf(deps, task)] : []))
+        .map(({ pid }) => pid),
     async 'job.requeueOn'({ node }) {
-      const isHere = (job: Job): boolean =>
-        job.state === 'RUNNING' && !job.run!.stop && job.run!.parts.some((part) => part.node === node);
-      const there = table.active().filter((job) => isHere(job) && table.submissionOf(job).mayRequeue);
+      const there = requeueableOn(deps, node);
       await changeJobs(
         deps,
         there.map((job) => ({ job })),
@@ -92,6 +97,12 @@ export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
       return {};
     },
   };
+}
+
+function requeueableOn({ jobs: { table } }: JobMethodDeps, node: string): Job[] {
+  const isHere = (job: Job): boolean =>
+    job.state === 'RUNNING' && !job.run!.stop && job.run!.parts.some((part) => part.node === node);
+  return table.active().filter((job) => isHere(job) && table.submissionOf(job).mayRequeue);
 }
 
 /** They were submitted for the files that a restore replaces, and could overwrite those that it brings back. */

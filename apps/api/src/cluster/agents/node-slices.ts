@@ -10,6 +10,7 @@ export interface ExpectedSlice {
   /** A container with an older spec is updated even while it is stopped. */
   termsGeneration: bigint;
   host: string | null;
+  parking: string | null;
   certificate: string | null;
   drvm: {
     id: string;
@@ -27,6 +28,7 @@ interface Row {
   spec_generation: string;
   terms_generation: string;
   host: string | null;
+  parking: string | null;
   certificate: string | null;
   id: string;
   name: string;
@@ -42,7 +44,7 @@ export const IS_BUSY = `EXISTS (SELECT FROM operation o WHERE o.drvm_id = d.id A
 /** The subquery hides the number of nodes from PostgreSQL, which would otherwise plan this again for each heartbeat. */
 const SLICES = {
   name: 'expected-slices',
-  text: `SELECT s.node_id::text, s.slice_index, s.spec_generation::text, s.terms_generation::text, s.host, s.certificate,
+  text: `SELECT s.node_id::text, s.slice_index, s.spec_generation::text, s.terms_generation::text, s.host, s.parking, s.certificate,
       d.id::text, d.name, d.state::text, d.wanted_state::text,
       ${IS_BUSY}
         OR EXISTS (SELECT FROM quarantined_copy q WHERE q.drvm_id = d.id AND q.reason = 'newer') AS is_busy
@@ -70,6 +72,7 @@ const expectedOf = (row: Row): ExpectedSlice => ({
   specGeneration: BigInt(row.spec_generation),
   termsGeneration: BigInt(row.terms_generation),
   host: row.host,
+  parking: row.parking,
   certificate: row.certificate,
   drvm: {
     id: row.id,

@@ -222,7 +222,12 @@ export class InventoryService {
           wantedState: true,
           lastSeenAt: true,
           slices: {
-            select: { isHome: true, processes: true, drvm: { select: { name: true, replicas: true } } },
+            select: {
+              isHome: true,
+              parking: true,
+              processes: true,
+              drvm: { select: { name: true, replicas: true } },
+            },
           },
         },
       }),

@@ -17,7 +17,7 @@ const NODES = {
         'allocationRatio', allocation_ratio, 'step', step)), '[]') AS rows
       FROM inventory WHERE node_id = n.id) i
     CROSS JOIN LATERAL (
-      SELECT count(*) FILTER (WHERE is_home OR processes > 0 OR d.replicas > 1)::int AS occupied,
+      SELECT count(*) FILTER (WHERE (is_home AND parking IS NULL) OR processes > 0 OR d.replicas > 1)::int AS occupied,
         min(d.name) FILTER (WHERE exclusive) AS "exclusiveTo",
         coalesce(array_agg(DISTINCT container_version) FILTER (WHERE container_version IS NOT NULL), '{}') AS versions,
         json_build_object('cpuMilli', coalesce(sum(charged_cpu_milli), 0), 'memoryMiB', coalesce(sum(charged_memory_mib), 0),

@@ -64,13 +64,15 @@ export type NodeRow = Node & {
  * there), or one of a replicated DRVM (a replica or a vote). As a Prisma condition and as a predicate.
  */
 export const OCCUPYING = {
-  OR: [{ isHome: true }, { processes: { gt: 0 } }, { drvm: { replicas: { gt: 1 } } }],
+  OR: [{ isHome: true, parking: null }, { processes: { gt: 0 } }, { drvm: { replicas: { gt: 1 } } }],
 };
 export const occupies = ({
   isHome,
+  parking,
   processes,
   drvm,
-}: Pick<SliceRow, 'isHome' | 'processes' | 'drvm'>): boolean => isHome || processes > 0 || drvm.replicas > 1;
+}: Pick<SliceRow, 'isHome' | 'parking' | 'processes' | 'drvm'>): boolean =>
+  (isHome && !parking) || processes > 0 || drvm.replicas > 1;
 
 /**
  * What a node is, from what is wanted of it and from when its agent was heard last. It is drained when nothing of any

@@ -2,6 +2,7 @@ import type pg from 'pg';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { recordReopenedPorts, recordSliceOutages } from './outages.js';
+import type { Parking } from './parking.js';
 
 /** A transaction, or the client itself for a write that stands alone. */
 type Writer = Pick<Transaction, 'slice' | '$executeRaw'>;
@@ -36,7 +37,9 @@ const CONTAINERS = {
           processes int, applied_generation bigint, detail text, is_storage_lost boolean, version text,
           failing_checkpoints int, active_jobs int, waiting_jobs int)
     ), seen AS (
-      SELECT s.id, s.drvm_id, s.container_state AS was, coalesce(r.state, 'absent') AS state,
+      SELECT s.id, s.drvm_id, s.container_state AS was,
+        CASE WHEN s.parking IS NOT NULL AND coalesce(r.state, 'stopped') = 'stopped' THEN 'parked'
+          ELSE coalesce(r.state, 'absent') END AS state,
         coalesce(r.isolation, s.isolation) AS isolation, coalesce(r.used_cpu_milli, 0) AS used_cpu_milli,
         coalesce(r.used_memory_mib, 0) AS used_memory_mib, coalesce(r.processes, 0) AS processes,
         coalesce(r.applied_generation, 0) AS applied_generation, b.received_at,
@@ -59,7 +62,7 @@ const CONTAINERS = {
     SELECT DISTINCT seen.drvm_id::text FROM seen JOIN drvm d ON d.id = seen.drvm_id
     WHERE seen.was <> seen.state
       OR d.wanted_state::text <> d.state::text
-      OR (d.state = 'running' AND seen.state <> 'running' AND NOT EXISTS (
+      OR (d.state = 'running' AND seen.state NOT IN ('running', 'parked') AND NOT EXISTS (
         SELECT FROM operation o
         WHERE o.drvm_id = d.id AND o.kind LIKE 'drvm.%' AND o.ended_at > now() - interval '10 seconds'))`,
 };
@@ -127,6 +130,10 @@ export const sliceRepository = {
 
   async setDeparture(tx: Writer, where: Where, data: Pick<Data, 'leaving' | 'retiring'>): Promise<void> {
     await tx.slice.updateMany({ where, data });
+  },
+
+  async setParking(tx: Writer, where: Where, parking: Parking | null): Promise<void> {
+    await tx.slice.updateMany({ where, data: { parking } });
   },
 
   /** A slice that was leaving stays, under a new index. */

@@ -3,6 +3,7 @@ import { within } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import type { AgentLink } from '../../cluster/agents/agent-link.js';
 import { NodeSlices } from '../../cluster/agents/node-slices.js';
+import { isPresent, PRESENT } from '../../cluster/slices/parking.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import { SYSTEM } from '../../platform/access/actor.js';
@@ -69,7 +70,7 @@ export class Reconciliation {
     const held = new Map(containers.map((container) => [container.drvmId, container]));
     const quarantined = await this.copies.review(link, containers, slices);
     this.#firstReview(link).resolve();
-    for (const { drvm, index, specGeneration, termsGeneration, certificate, host } of slices) {
+    for (const { drvm, index, specGeneration, termsGeneration, certificate, host, parking } of slices) {
       if (drvm.isBusy || drvm.state === 'creating' || quarantined.includes(drvm.id)) continue;
       const container = held.get(drvm.id);
       if (container?.host && host !== null && container.host !== host)
@@ -77,15 +78,13 @@ export class Reconciliation {
       const state = container?.state ?? 'absent';
       const key = `${link.nodeId}/${drvm.id}`;
       if (drvm.state === 'running' && state === 'running') this.#notBefore.delete(drvm.id);
-      const isMissing =
-        drvm.wantedState === 'running' &&
-        (state === 'absent' || state === 'stopped') &&
-        !link.ranLately(drvm.id);
+      const shouldRun = drvm.wantedState === 'running' && isPresent({ parking });
+      const isMissing = shouldRun && (state === 'absent' || state === 'stopped') && !link.ranLately(drvm.id);
       const missed = isMissing ? (this.#missed.get(key) ?? 0) + 1 : 0;
       if (missed === 0) this.#missed.delete(key);
       else this.#missed.set(key, missed);
       if (missed >= MISSED_REPORTS) await this.#startAgain(link, drvm.id, drvm.name);
-      else if (drvm.wantedState === 'stopped' && ['starting', 'running', 'degraded'].includes(state)) {
+      else if (!shouldRun && ['starting', 'running', 'degraded'].includes(state)) {
         // A guest may take minutes to shut down, and the node's other DRVMs must not wait for it.
         await within(
           STOP_WAIT_MS,
@@ -133,7 +132,7 @@ export class Reconciliation {
     if (last && last.atMs > Date.now()) return;
     const downSince = new Date(Date.now() - NODE_DOWN_AFTER_MS);
     const away = await this.database.unrestricted.slice.count({
-      where: { drvmId, node: { OR: [{ lastSeenAt: null }, { lastSeenAt: { lt: downSince } }] } },
+      where: { drvmId, ...PRESENT, node: { OR: [{ lastSeenAt: null }, { lastSeenAt: { lt: downSince } }] } },
     });
     if (away > 0) return;
     // On a busy API, reports wait their turn, and may be older than the container's start.

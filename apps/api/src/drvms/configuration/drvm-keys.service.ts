@@ -4,6 +4,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { IS_BUSY } from '../../cluster/agents/node-slices.js';
+import { isPresent } from '../../cluster/slices/parking.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Prisma } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -62,7 +63,7 @@ export class DrvmKeys {
     const { certificate: both, privateKey } = openAuthority(this.secrets, drvm);
     const certificate = (pemBlocks(both)[0] as string).trim();
     const signed = new Map<string, string>();
-    for (const slice of drvm.slices) {
+    for (const slice of drvm.slices.filter(isPresent)) {
       const agent = await this.links.reach(slice.nodeId, slice.node.name);
       const { result } = await agent.call('drvm.rekey', { drvmId: id }, CALL);
       signed.set(
@@ -103,7 +104,7 @@ export class DrvmKeys {
       await change(tx);
       return read();
     });
-    for (const { nodeId, node, index } of drvm.slices) {
+    for (const { nodeId, node, index } of drvm.slices.filter(isPresent)) {
       const agent = await this.links.reach(nodeId, node.name);
       await sendSpec(this.database.unrestricted, drvm, index, (current) =>
         agent.call('drvm.update', specOf(current, index), CALL),

@@ -46,6 +46,8 @@ const ChangeDetails = z.object({
   before: Terms.optional(),
   after: Terms.optional(),
   keepsLedger: z.boolean().optional(),
+  /** The slice is parked after its removal, or after the rollback of its addition. */
+  parks: z.boolean().optional(),
   moved: SliceMove.optional(),
   /** Of a stopped DRVM: the slices whose containers run for the length of the change. */
   starts: z.array(z.string()).optional(),
@@ -148,6 +150,10 @@ export class ChangeRecords {
       { id: sliceId },
       { leaving, retiring: false },
     );
+  }
+
+  async park(sliceId: string): Promise<void> {
+    await sliceRepository.setParking(this.database.unrestricted, { id: sliceId }, 'empty');
   }
 
   /** A retiring slice is still a peer, but gets no new program, replica or vote. */

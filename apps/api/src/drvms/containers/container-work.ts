@@ -163,20 +163,6 @@ export class ContainerWork {
     if (hasNewPorts) await this.announce(drvmId, options);
   }
 
-  /** Also pauses a queue that seems empty: the heartbeats report new jobs, and those of a new primary, only later. */
-  async pauseJobs(drvmId: string, durationMs: number): Promise<void> {
-    const drvm = await this.drvm(drvmId);
-    if (!capabilitiesOf(drvm.dvos).slurmJobs || drvm.wantedState !== 'running') return;
-    const { nodeId: id, node } = primarySliceOf(drvm);
-    await this.links.callContainer(
-      { id, name: node.name },
-      drvmId,
-      'job.pause',
-      { durationMs },
-      { timeoutMs: 3_000 },
-    );
-  }
-
   /** What a node has of the DRVM. Null: nothing; undefined: it cannot say. */
   storedCopy(drvmId: string, nodeId: string): Promise<StoredCopy | null | undefined> {
     return this.links
@@ -343,7 +329,7 @@ export class ContainerWork {
     drvmId: string,
     method: M,
     params: ContainerParams<M>,
-    options: SliceChangeOptions,
+    options: Pick<SliceChangeOptions, 'signal' | 'withinMs'>,
   ): Promise<ContainerResult<M>> {
     const node = { id: nodeId, name: 'the node' };
     const { result } = await retry(RECONNECT_RETRY, options, (timeoutMs) =>

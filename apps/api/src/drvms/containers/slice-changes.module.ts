@@ -5,6 +5,7 @@ import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { ChangeRecords } from './change-records.js';
 import { ContainerWork } from './container-work.js';
 import { Mover } from './mover.js';
+import { QueueLeases } from './queue-leases.js';
 import { SliceChanges } from './slice-changes.js';
 
 /** Changes of single slices, for the operations that are made of them. */
@@ -13,6 +14,7 @@ import { SliceChanges } from './slice-changes.js';
   providers: [
     ChangeRecords,
     ContainerWork,
+    QueueLeases,
     SliceChanges,
     {
       provide: Mover,
@@ -20,6 +22,6 @@ import { SliceChanges } from './slice-changes.js';
       useFactory: (work: ContainerWork, links: AgentLinks) => new Mover(work, links),
     },
   ],
-  exports: [ContainerWork, Mover, SliceChanges],
+  exports: [ContainerWork, Mover, QueueLeases, SliceChanges],
 })
 export class SliceChangesModule {}

@@ -1,8 +1,10 @@
 import { capabilitiesOf, DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { isFenced } from '../../cluster/nodes/fenced.js';
+import { isPresent } from '../../cluster/slices/parking.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { cancellable, compensating, retry } from '../../operations/retry.js';
+import type { Transaction } from '../../platform/database/database.js';
 import {
   isEvicted,
   type SliceTerms,
@@ -23,7 +25,6 @@ import {
 } from './change-records.js';
 import { ContainerWork, type SliceChangeOptions } from './container-work.js';
 import { ExtentHandover } from './extent-handover.js';
-import { whileJobsPause } from './job-pause.js';
 import { Mover } from './mover.js';
 import { ReplicaHandover } from './replica-handover.js';
 import { SliceDrain, successorIdOf } from './slice-drain.js';
@@ -75,7 +76,11 @@ export interface SliceRemoval {
   successorNodeId?: string;
   /** The ledger keeps the slice, for whoever asked for the change to give it back or to release it. */
   keepsLedger?: boolean;
+  /** The slice stays in the DRVM without a container, until `add` starts it again. */
+  parks?: boolean;
 }
+
+const NO_CONTAINER = { host: null, port: null, certificate: null, containerState: 'absent', processes: 0 };
 
 /** The part of a change's time that is reserved for its rollback. */
 const ROLLBACK_MS = 30_000;
@@ -149,7 +154,8 @@ export class SliceChanges {
     await this.#perform(record, options, async (own) => {
       const { sliceId, before, after } = record.details;
       // A slice that is rebuilt in parts shrinks although its node is off.
-      const isOff = isFenced(sliceOn(await this.work.drvm(drvmId), nodeId).node);
+      const slice = sliceOn(await this.work.drvm(drvmId), nodeId);
+      const isOff = isFenced(slice.node) || !isPresent(slice);
       if (!isOff && (await this.#stopped.runs(drvmId))) {
         await this.work.update(drvmId, sliceId, own, after!.held);
         if (after!.held.diskGiB < before!.held.diskGiB)
@@ -178,8 +184,10 @@ export class SliceChanges {
             throw new DrvsError('StateConflict', msg`${drvm.name} is on ${taken.node.name} already`);
           }
           const sliceId = taken?.id ?? (await insertSlice(tx, drvm, nodeId, change));
+          const parks = taken?.parking === 'empty';
+          if (parks) await sliceRepository.setParking(tx, { id: sliceId }, null);
           await replaceFencedPrimary(tx, drvmId);
-          return { sliceId, nodeId, ...needsOf(drvm, 'add') };
+          return { sliceId, nodeId, parks, ...needsOf(drvm, 'add') };
         }),
     });
     if (record.outcome === 'done') return;
@@ -195,7 +203,7 @@ export class SliceChanges {
 
   /** Takes a DRVM off a node: its processes go to the DRVM's other nodes first. */
   async remove(change: SliceRemoval, options: SliceChangeOptions): Promise<SliceMove> {
-    const { drvmId, nodeId, successorNodeId, keepsLedger } = change;
+    const { drvmId, nodeId, successorNodeId, keepsLedger, parks } = change;
     const isSpread = await this.#extents.isSpread(drvmId, nodeId);
     const record = await this.records.begin({
       kind: 'remove',
@@ -205,7 +213,7 @@ export class SliceChanges {
       take: async (tx): Promise<ChangeDetails> => {
         const drvm = await specifiedDrvm(tx, drvmId);
         const slice = sliceOn(drvm, nodeId);
-        if (drvm.slices.filter(({ leaving }) => !leaving).length < 2) {
+        if (!drvm.slices.some((other) => other !== slice && !other.leaving && isPresent(other))) {
           throw new DrvsError('StateConflict', msg`${drvm.name} is on ${slice.node.name} only`, {
             hint: 'Add another node to it first, or delete it.',
           });
@@ -218,6 +226,7 @@ export class SliceChanges {
           nodeId,
           heirId,
           keepsLedger,
+          parks,
           ...needsOf(drvm, 'remove', slice.index, isSpread),
         };
       },
@@ -357,6 +366,9 @@ export class SliceChanges {
           }
           const size = { ...termsOf(source), borrowedMiB };
           const sliceId = await insertSlice(tx, drvm, to, size, source.exclusive);
+          // The DRVM resumes on its new node.
+          if (source.parking === 'suspended')
+            await sliceRepository.setParking(tx, { id: sliceId }, 'suspended');
           if (claims) await sliceRepository.claim(tx, sliceId);
           await replaceFencedPrimary(tx, drvmId);
           return {
@@ -401,6 +413,7 @@ export class SliceChanges {
         await this.#handOverStopped(drvmId, goes.id, successorIdOf(details));
       if (record.stage !== 'leaving') requireFilesMoved(await this.work.drvm(drvmId), goes.id);
       await this.records.note(record, 'leaving');
+      if (details.parks) await this.records.park(goes.id);
       await this.records.setLeaving(goes.id, true);
       if (runs) await this.#drain.announceLeaving(record, goes.id, options);
       if (runs) await this.#handover.settle(drvmId, options);
@@ -410,13 +423,8 @@ export class SliceChanges {
     await this.work.delete(drvmId, goes.nodeId, options);
     const result = record.details.moved ?? NOTHING_MOVED;
     await this.records.end(record, 'done', result, async (tx) => {
-      if (details.keepsLedger) {
-        await sliceRepository.setContainers(
-          tx,
-          { id: goes.id },
-          { host: null, port: null, certificate: null, containerState: 'absent', processes: 0 },
-        );
-      } else await sliceRepository.remove(tx, { id: goes.id });
+      if (details.keepsLedger) await sliceRepository.setContainers(tx, { id: goes.id }, NO_CONTAINER);
+      else await parkOrRemove(tx, goes.id, details);
     });
     return result;
   }
@@ -457,11 +465,7 @@ export class SliceChanges {
     return compensating(
       options,
       ROLLBACK_MS,
-      () =>
-        whileJobsPause(
-          (durationMs) => this.work.pauseJobs(record.drvmId, durationMs),
-          () => retry(CHANGE_RETRY, forward, (withinMs) => work({ ...forward, withinMs })),
-        ),
+      () => retry(CHANGE_RETRY, forward, (withinMs) => work({ ...forward, withinMs })),
       (own) =>
         this.#compensate(record, own).catch((error: Error) => {
           own.signal.throwIfAborted();
@@ -510,15 +514,25 @@ export class SliceChanges {
       await this.#drain.bringBack(record, options);
     }
     if ((runs || starts) && record.stage !== 'taken') await this.#drain.vacate(record, sliceId, options);
+    if (record.details.parks) await this.records.park(sliceId);
     await this.records.setLeaving(sliceId, true);
     if ((runs || starts) && record.stage !== 'taken') await this.work.announce(drvmId, options);
     if (isEmptying) await this.#handover.settle(drvmId, options);
     await this.#stopped.stopAgain(record, options);
     await this.work.delete(drvmId, nodeId, options);
-    await this.records.end(record, 'given-back', null, async (tx) => {
-      await sliceRepository.remove(tx, { id: sliceId });
-    });
+    await this.records.end(record, 'given-back', null, (tx) => parkOrRemove(tx, sliceId, record.details));
   }
+}
+
+/** A parked slice keeps its index, of which a DRVM has only 1,024. */
+async function parkOrRemove(tx: Transaction, id: string, { parks }: ChangeDetails): Promise<void> {
+  if (!parks) return sliceRepository.remove(tx, { id });
+  await sliceRepository.setContainers(
+    tx,
+    { id },
+    { ...NO_CONTAINER, containerState: 'parked', containerVersion: null },
+  );
+  await sliceRepository.setDeparture(tx, { id }, { leaving: false, retiring: false });
 }
 
 function sliceOn(drvm: SpecifiedDrvm, nodeId: string): SpecifiedDrvm['slices'][number] {
@@ -562,7 +576,7 @@ function needsOf(
 
 /** With pooled files, the other slices restart the programs of one that is gone: it must not be merely cut off. */
 function requireReachableOrFenced(drvm: SpecifiedDrvm, slice: SpecifiedDrvm['slices'][number]): void {
-  const mayRun = capabilitiesOf(drvm.dvos).pooledFiles && slice.certificate !== null;
+  const mayRun = capabilitiesOf(drvm.dvos).pooledFiles && slice.certificate !== null && !slice.parking;
   if (mayRun && !isHeard(slice) && !isFenced(slice.node)) throw notFenced(drvm, slice);
 }
 

@@ -21,13 +21,14 @@ import { warningParams } from './event-warnings.js';
 import { listOffGuests } from './guest-start.js';
 import { guestStopParams, type StopDrvm, skipShutdown } from './guest-stop.js';
 import { type ResumeDrvm, withoutParams } from './resume-without.js';
-import { movesToStart, noteRefusedStart } from './room-to-start.js';
+import { movesToStart, noteRefusedStart, requireNoneParked } from './room-to-start.js';
 import { refuseUnfinishedRestore, requireDiscardable, resetParams, type StartDrvm } from './start-request.js';
 import { memoryBytesOf, requireSuspendable, requireSuspended } from './suspension.js';
 
 type LifecycleCommand = 'drvm.start' | 'drvm.stop' | 'drvm.suspend' | 'drvm.delete';
 /** `resume`: it is refused unless the DRVM is suspended. `bootsGuests`: it runs, and has guests that are off. */
-type StartRequest = StartDrvm & ResumeDrvm & { resume?: boolean; bootsGuests?: boolean };
+type StartRequest = StartDrvm &
+  ResumeDrvm & { resume?: boolean; bootsGuests?: boolean; drainedNodeId?: string };
 
 /** Accepts the operations that start, stop, suspend, resume and delete a DRVM. `LifecycleExecutor` runs them. */
 @Injectable()
@@ -134,6 +135,11 @@ export class DrvmCommandsService {
     return this.#accept(actor, id, null, 'drvm.start', {});
   }
 
+  /** The DRVM keeps its resources, and its slice on that node is parked. @returns the operation's id */
+  suspendForDrain(actor: Actor, id: string, drainedNodeId: string): Promise<string> {
+    return this.#accept(actor, id, null, 'drvm.suspend', { drainedNodeId });
+  }
+
   #accept(
     actor: Actor,
     id: string,
@@ -166,6 +172,7 @@ export class DrvmCommandsService {
       // Without replicas, giving the programs up would not let it start.
       if (discardPrograms ? !isReplicated(drvm) : isResume && !request.fresh) requireImageNode(drvm);
       const wasReleased = kind === 'drvm.start' && drvm.isReleased;
+      if (kind === 'drvm.start' && !wasReleased) await requireNoneParked(tx, id);
       const needsRoom = wasReleased && (await movesToStart(tx, id)).length > 0;
       await drvmRepository.revise(tx, id, {
         ...(kind !== 'drvm.suspend' && {
@@ -185,6 +192,7 @@ export class DrvmCommandsService {
           ...(request.bootsGuests && drvm.state === 'running' && { bootsGuests: true }),
           ...((isResume || kind === 'drvm.suspend') && { memoryBytes: memoryBytesOf(drvm) }),
           ...(kind === 'drvm.stop' && (await guestStopParams(tx, drvm))),
+          ...(request.drainedNodeId && { drainedNodeId: request.drainedNodeId }),
           ...resetParams(request, drvm),
           ...withoutParams(request, drvm),
         },

@@ -21,6 +21,7 @@ import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { unlessDown, whileUp } from '../../cluster/nodes/while-up.js';
+import { isPresent } from '../../cluster/slices/parking.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import { type PlannedSlice, phasesOf } from '../../operations/operation-plan.js';
@@ -202,7 +203,9 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
 
   async #slicesNow({ drvmId }: OperationContext): Promise<OperationContext['slices']> {
     const { slices } = await this.#drvm(drvmId);
-    return slices.map(({ id, index, nodeId, node }) => ({ sliceId: id, index, nodeId, nodeName: node.name }));
+    return slices
+      .filter(isPresent)
+      .map(({ id, index, nodeId, node }) => ({ sliceId: id, index, nodeId, nodeName: node.name }));
   }
 
   /**
@@ -472,6 +475,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
           { id: { in: started.map(({ sliceId }) => sliceId) } },
           { containerState: 'running' },
         );
+        await sliceRepository.setParking(tx, { drvmId: context.drvmId, parking: { not: 'empty' } }, null);
         await drvmRepository.setState(tx, context.drvmId, {
           state,
           wantedState: 'running',
@@ -531,8 +535,10 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       settle: async (tx) => {
         await sliceRepository.markStopped(tx, { drvmId });
         await drvmRepository.setState(tx, drvmId, { state: 'stopped', wantedState: 'stopped', detail: '' });
-        // A restore stops it only for a moment, and must find its room again.
-        if (kind === 'drvm.stop' || isSuspend) await drvmRepository.release(tx, drvmId, isSuspend);
+        // A restore or a drain stops it only for a while, and must find its room again.
+        const nodeId = context.params.drainedNodeId as string | undefined;
+        if (nodeId) await sliceRepository.setParking(tx, { drvmId, nodeId }, 'suspended');
+        else if (kind === 'drvm.stop' || isSuspend) await drvmRepository.release(tx, drvmId, isSuspend);
       },
       result: {
         drvm: name,
@@ -549,7 +555,12 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
               data: { nodes: nodes.join(', ') },
             }
           : isSuspend
-            ? { kind: 'drvm.suspended', text: `${name} is suspended, and its CPU and memory are free` }
+            ? {
+                kind: 'drvm.suspended',
+                text: context.params.drainedNodeId
+                  ? `${name} is suspended until its node returns from maintenance`
+                  : `${name} is suspended, and its CPU and memory are free`,
+              }
             : { kind: 'drvm.stopped', text: `${name} is stopped` },
     };
   }

@@ -31,19 +31,17 @@ export function withoutParams({ without = [] }: ResumeDrvm, { dvos }: { dvos: st
 /** Once the containers have been started. */
 export async function endUnwantedTasks(
   containers: ContainerWork,
-  { drvmId, operationId, params }: OperationContext,
+  { drvmId, params }: OperationContext,
   options: NodeJobOptions,
 ): Promise<void> {
   for (const pid of (params as ResumeDrvm).without ?? []) {
     await retry({ pauseMs: RETRY_MS }, options, async () => {
       const { nodeId } = primarySliceOf(await containers.drvm(drvmId));
       const kill = { pid, signal: 'SIGKILL' };
-      await containers
-        .call(nodeId, drvmId, 'process.kill', kill, { ...options, operationId })
-        .catch((error: unknown) => {
-          // It has ended already, perhaps in an earlier attempt of this step.
-          if (DrvsError.from(error).code !== 'NotFound') throw error;
-        });
+      await containers.call(nodeId, drvmId, 'process.kill', kill, options).catch((error: unknown) => {
+        // It has ended already, perhaps in an earlier attempt of this step.
+        if (DrvsError.from(error).code !== 'NotFound') throw error;
+      });
     });
   }
 }

@@ -4,6 +4,7 @@ import { DrvsError, msg, NO_RESOURCES } from '@drvs/contracts';
 import { isEligible, type NodeSnapshot } from '@drvs/policy';
 import { z } from 'zod';
 import { cpuMismatches } from '../../cluster/nodes/node-cpu.js';
+import { blocksStart } from '../../cluster/slices/parking.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
 import type { Database, Transaction } from '../../platform/database/database.js';
@@ -48,7 +49,9 @@ export async function movesToStart(tx: Transaction, drvmId: string): Promise<Mov
     .filter((node) => !isOwn(node) && isEligible(node, rules))
     .sort((a, b) => b.free.memoryMiB - a.free.memoryMiB);
   const homeless = released
-    .filter((slice) => !nodes.some((node) => node.id === slice.nodeId && canRun(node, slice)))
+    .filter(
+      (slice) => blocksStart(slice) || !nodes.some((node) => node.id === slice.nodeId && canRun(node, slice)),
+    )
     .sort((a, b) => b.memoryMiB - a.memoryMiB);
   const moves: Move[] = [];
   for (const slice of homeless) {
@@ -56,12 +59,29 @@ export async function movesToStart(tx: Transaction, drvmId: string): Promise<Mov
     const unsuited = drvm.suspendedAt && (await cpuMismatches(tx, drvm.dvos, slice.nodeId, ids));
     const suits = (node: NodeSnapshot): boolean => canTake(node, slice) && !unsuited?.has(node.id);
     const target = isPinned(drvm, slice) ? undefined : others.find(suits);
-    if (!target) throw noRoom(drvm, slice, nodes);
+    if (!target) throw blocksStart(slice) ? parked(drvm, slice) : noRoom(drvm, slice, nodes);
     others = others.filter((node) => node !== target);
     moves.push({ from: slice.nodeId, to: target.id });
   }
   return moves;
 }
+
+/** @throws DrvsError InsufficientResources if the DRVM needs a slice on a node that is out of service */
+export async function requireNoneParked(tx: Transaction, drvmId: string): Promise<void> {
+  if ((await tx.slice.count({ where: { drvmId, parking: { not: null } } })) === 0) return;
+  const drvm = await specifiedDrvm(tx, drvmId);
+  const slice = drvm.slices.find(blocksStart);
+  if (slice) throw parked(drvm, slice);
+}
+
+const parked = ({ name }: SpecifiedDrvm, { node }: Slice): DrvsError =>
+  new DrvsError(
+    'InsufficientResources',
+    msg`${name} cannot start now: ${node.name} is under maintenance, and no other node could take it`,
+    {
+      hint: 'Its files and saved programs are safe. It can start when an administrator has restored the node.',
+    },
+  );
 
 /** Moves the stopped DRVM's slices until it fits, and claims its resources. It may be called again after a crash. */
 export async function makeRoom(

@@ -10,6 +10,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { ContainerWork, type SliceChangeOptions } from '../containers/container-work.js';
+import { QueueLeases } from '../containers/queue-leases.js';
 import { SliceChanges } from '../containers/slice-changes.js';
 import { takeIndex, writeTerms } from '../containers/slice-terms.js';
 import { findSpecifiedDrvm, guaranteedOf, specifiedDrvm } from '../state/container-spec.js';
@@ -21,6 +22,7 @@ import { changesOf, type ResizeChange } from './resize-work.js';
 
 /** Time for giving one change back. */
 const UNDO_MS = 120_000;
+const BETWEEN_STEPS_MS = 5_000;
 
 /** Carries out the steps of `drvm.resize` and `drvm.reconfigure`: a change each, and one that makes them final. */
 @Injectable()
@@ -31,6 +33,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
   constructor(
     private readonly database: Database,
     private readonly slices: SliceChanges,
+    private readonly leases: QueueLeases,
     private readonly work: ContainerWork,
     private readonly links: AgentLinks,
     handlers: OperationHandlers,
@@ -57,7 +60,17 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
   ): Promise<StepOutcome> {
     if (change === undefined) return this.#settle(context, options.signal);
     const { drvmId, operationId, log } = context;
-    const own: SliceChangeOptions = { ...options, operationId, log };
+    const changes = changesOf(context.params);
+    const lease = {
+      key: operationId,
+      closed: changes.filter(takesRoomAway).map(({ node }) => node),
+      arrivals: changes.flatMap(({ kind, node }) => (kind === 'remove' ? { from: node } : [])),
+    };
+    const apply = (): Promise<StepOutcome> => this.#apply(drvmId, change, { ...options, operationId, log });
+    return this.leases.during(drvmId, lease, apply, BETWEEN_STEPS_MS);
+  }
+
+  async #apply(drvmId: string, change: ResizeChange, own: SliceChangeOptions): Promise<StepOutcome> {
     const { nodeId } = change;
     switch (change.kind) {
       case 'add': {
@@ -189,4 +202,10 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     });
     return new Set(rows.map(({ fingerprint }) => fingerprint.split(' ').slice(0, 2).join(' ')));
   }
+}
+
+function takesRoomAway(change: ResizeChange): boolean {
+  if (change.kind !== 'resize') return change.kind === 'remove';
+  const [before, after] = [change.before.held, change.after.held];
+  return after.memoryMiB < before.memoryMiB || after.cpuMilli < before.cpuMilli;
 }

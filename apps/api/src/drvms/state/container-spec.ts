@@ -189,14 +189,23 @@ function networkOf(drvm: SpecifiedDrvm, nodeId: string): NetworkGrants {
   };
 }
 
-function drainedSlicesOf({ dvos, departures }: SpecifiedDrvm): Pick<LinuxSpec, 'drained'> {
-  if (!capabilitiesOf(dvos).slurmJobs || departures.length === 0) return {};
+function drainedSlicesOf({ dvos, departures, slices, devices }: SpecifiedDrvm): Pick<LinuxSpec, 'drained'> {
+  if (!capabilitiesOf(dvos).slurmJobs) return {};
   const drained = departures.map(({ node, toNode, ceiling, deviceKeys }) => {
     const { cpuMilli, memoryMiB } = fromAmounts(Amounts.parse(ceiling));
     const gpus = deviceKeys.filter((key) => key.startsWith(CDI_PREFIX)).length;
     return { node: node.name, nowOn: toNode.name, cpuMilli, memoryMiB, gpus };
   });
-  return { drained };
+  for (const slice of slices.filter(
+    ({ leaving, host, parking }) => parking === 'empty' && (leaving || host === null),
+  )) {
+    const { cpuMilli, memoryMiB } = ceilingOf(slice);
+    const gpus = devices.filter(
+      ({ nodeId, device }) => nodeId === slice.nodeId && device.key.startsWith(CDI_PREFIX),
+    );
+    drained.push({ node: slice.node.name, nowOn: '', cpuMilli, memoryMiB, gpus: gpus.length });
+  }
+  return drained.length === 0 ? {} : { drained };
 }
 
 /** The department's site accounts and images, for a DRVM that can use them. */

@@ -1,5 +1,6 @@
 import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import { PRESENT } from '../../cluster/slices/parking.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
@@ -24,6 +25,7 @@ export class DrvmConditions {
       include: {
         tenant: { select: { name: true } },
         slices: {
+          where: { ...PRESENT, containerState: { not: 'parked' } },
           include: { node: { select: { name: true, lastSeenAt: true } } },
           orderBy: { index: 'asc' },
         },

@@ -1,5 +1,6 @@
 import { capabilitiesOf, DrvsError, msg } from '@drvs/contracts';
 import type { NodeRow } from '../../cluster/nodes/node-view.js';
+import { isPresent } from '../../cluster/slices/parking.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
@@ -40,7 +41,7 @@ async function requireSurvives(tx: Transaction, drvmId: string, { id, name }: No
   await replaceFencedPrimary(tx, drvmId);
   const drvm = await specifiedDrvm(tx, drvmId);
   const slice = drvm.slices.find(({ nodeId }) => nodeId === id);
-  if (!slice || !capabilitiesOf(drvm.dvos).pooledFiles) return;
+  if (!slice || !isPresent(slice) || !capabilitiesOf(drvm.dvos).pooledFiles) return;
   if (!isEvicted(drvm, slice)) throw notFenced(drvm, slice);
   if (slice.index !== drvm.homeIndex) return;
   throw new DrvsError('StateConflict', msg`no other node can take over ${drvm.name} from ${name}`, {

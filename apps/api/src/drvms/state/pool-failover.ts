@@ -1,5 +1,7 @@
 /** Any slice of a DRVM with pooled files can become its primary, once the former one is known to have stopped. */
+
 import { capabilitiesOf, DrvsError, DvosKind, msg, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { isPresent } from '../../cluster/slices/parking.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
@@ -50,6 +52,7 @@ export async function replaceFencedPrimary(tx: Transaction, drvmId: string): Pro
 export function successorOf(drvm: SpecifiedDrvm): SpecifiedSlice | undefined {
   const hasContainer = ({ certificate }: SpecifiedSlice): number => Number(certificate !== null);
   return drvm.slices
+    .filter(isPresent)
     .filter(
       (slice) =>
         slice.index !== drvm.homeIndex && !slice.leaving && isHeard(slice) && !isEvicted(drvm, slice),

@@ -33,7 +33,7 @@ async function recordDrvmEvents(
   kind: 'node.lost' | 'node.fenced',
 ): Promise<void> {
   const slices = await tx.slice.findMany({
-    where: { nodeId: node.id },
+    where: { nodeId: node.id, parking: null },
     select: {
       index: true,
       drvm: {

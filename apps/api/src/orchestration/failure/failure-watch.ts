@@ -57,7 +57,7 @@ const watched = {
   wantedState: true,
   power: true,
   failure: true,
-  _count: { select: { slices: true } },
+  _count: { select: { slices: { where: { parking: null } } } },
 } satisfies Prisma.NodeSelect;
 type WatchedNode = Prisma.NodeGetPayload<{ select: typeof watched }>;
 

@@ -8,14 +8,22 @@ import { SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { queueMail } from '../../platform/mail/mail-dispatcher.js';
+import type { PreviewOptions } from '../plans/drain-preview.js';
 import { DrainPreviewService } from '../plans/drain-preview.service.js';
-import type { MaintainedNode } from './maintenance-work.js';
+import type { DrainMeasures } from '../plans/parking-steps.js';
+import type { MaintainedNode, MaintenanceWork } from './maintenance-work.js';
 
 /** A check reads every task on the node, so the pause between two grows with the wait. */
 const POLL = { leastMs: 2_000, mostMs: 30_000, ofWait: 0.1 };
 /** Only a move shows whether some obstacles have gone, and it pauses the task. */
 const RETRY_ANYWAY_MS = 600_000;
 const MAX_TASKS_NAMED = 10;
+const AT_LIMIT = {
+  fail: '',
+  requeue: 'Batch jobs that are still there then are requeued, and run again from their beginning.',
+  save: 'Jobs that are still there then are saved, and continue when there is room.',
+};
+const SUSPENSION = 'If the DRVM has nowhere else to run then, it is suspended until the node returns.';
 
 type Staying = DrainPreviewView['drvms'][number];
 
@@ -39,8 +47,8 @@ export class DrainWaits {
   ) {}
 
   /** Null if the node cannot be asked now. */
-  async observe({ id }: MaintainedNode): Promise<DrainPreviewView | null> {
-    return this.previews.preview(SYSTEM, id, true).catch((error: unknown) => {
+  async observe({ id }: MaintainedNode, options?: PreviewOptions): Promise<DrainPreviewView | null> {
+    return this.previews.preview(SYSTEM, id, { ...options, leavesGpus: true }).catch((error: unknown) => {
       if (error instanceof DrvsError && error.code === 'StateConflict') return null;
       throw error;
     });
@@ -72,7 +80,12 @@ export class DrainWaits {
   }
 
   /** Records an event for each DRVM that stays, and mails its owner and the people whose tasks stay. Once for each operation. */
-  async tellOwners(node: MaintainedNode, operation: string, until: Date, requeues: boolean): Promise<void> {
+  async tellOwners(
+    node: MaintainedNode,
+    operation: string,
+    until: Date,
+    { atLimit = 'fail', suspend }: MaintenanceWork,
+  ): Promise<void> {
     for (const drvm of (await this.observe(node))?.drvms ?? []) {
       const where = {
         kind: 'maintenance.blocked',
@@ -81,9 +94,7 @@ export class DrainWaits {
         data: { path: ['operation'], equals: operation },
       };
       if (!drvm.stays || (await this.database.unrestricted.event.count({ where })) > 0) continue;
-      const then = requeues
-        ? 'Batch jobs that are still there then are requeued, and run again from their beginning.'
-        : '';
+      const then = [AT_LIMIT[atLimit], suspend ? SUSPENSION : ''].join(' ').trim();
       const text = `${node.name} is being drained until ${until.toISOString()}, and waits for ${drvm.name}`;
       const names = drvm.tasks.flatMap(({ user, to }) => (user && to === null ? user : []));
       const holders = await accountHolders(this.database.unrestricted, this.agents, drvm.id, names);
@@ -130,12 +141,43 @@ export class DrainWaits {
     }
   }
 
-  /** @returns a line about each DRVM that has requeued jobs */
-  async requeue({ id, name: node }: MaintainedNode): Promise<string[]> {
-    const drvms = await this.database.unrestricted.drvm.findMany({
-      where: { slices: { some: { nodeId: id } }, wantedState: 'running' },
+  /** Saves and suspensions would keep people waiting for nothing if the node cannot be emptied anyway. */
+  async usefulMeasures(node: MaintainedNode, measures: DrainMeasures): Promise<DrainMeasures> {
+    if (!measures.saveJobs && !measures.suspend) return {};
+    if (!(await this.#runningOn(node)).some(({ dvos }) => capabilitiesOf(dvos).pooledFiles)) return {};
+    return (await this.observe(node, measures))?.isComplete ? measures : {};
+  }
+
+  /** Whether the node could be emptied once its jobs are requeued. */
+  async wouldRequeueHelp(node: MaintainedNode, measures: DrainMeasures): Promise<boolean> {
+    const without = new Map<string, number[]>();
+    for (const { id, dvos } of await this.#runningOn(node))
+      if (capabilitiesOf(dvos).slurmJobs) without.set(id, await this.#requeueablePids(id, node.name));
+    return (await this.observe(node, { ...measures, without }))?.isComplete ?? false;
+  }
+
+  /** A primary before 0.5 cannot say, so all its jobs count. One that does not respond has none. */
+  #requeueablePids(drvmId: string, node: string): Promise<number[]> {
+    const ofAllJobs = async (): Promise<number[]> =>
+      (await this.agents.containerCall(drvmId, 'primary', 'process.list', {})).result.flatMap((row) =>
+        row.node === node && row.job !== undefined ? row.pid : [],
+      );
+    return this.agents
+      .containerCall(drvmId, 'primary', 'job.previewRequeue', { node })
+      .then(({ result }) => result, ofAllJobs)
+      .catch(() => []);
+  }
+
+  #runningOn({ id }: MaintainedNode): Promise<{ id: string; name: string; dvos: string }[]> {
+    return this.database.unrestricted.drvm.findMany({
+      where: { slices: { some: { nodeId: id, parking: null } }, wantedState: 'running' },
       select: { id: true, name: true, dvos: true },
     });
+  }
+
+  /** @returns a line about each DRVM that has requeued jobs */
+  async requeue(maintained: MaintainedNode): Promise<string[]> {
+    const [node, drvms] = [maintained.name, await this.#runningOn(maintained)];
     const lines: string[] = [];
     for (const drvm of drvms.filter(({ dvos }) => capabilitiesOf(dvos).slurmJobs)) {
       try {

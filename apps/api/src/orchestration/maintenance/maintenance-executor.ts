@@ -45,8 +45,10 @@ import {
   type MaintainedNode,
   type MaintenanceWork,
   maintenanceOf,
+  measuresOf,
   WorkConfirmations,
 } from './maintenance-work.js';
+import { SavedJobsCheck } from './saved-jobs-check.js';
 import { UpgradeSteps } from './upgrade-steps.js';
 
 /** A plan or a node is polled this often, in case a notification is lost. */
@@ -58,6 +60,7 @@ const BUSY_PAUSE_MS = 5_000;
 const TRANSIENT_RETRY_MS = 60_000;
 /** For requeued jobs to end, after SIGTERM and then SIGKILL. */
 const REQUEUE_MS = 90_000;
+const HEALTHY_WITHIN_MS = 900_000;
 const RESTORE_ATTEMPTS = 5;
 /** An upgrade goes on without a DRVM that stays busy: its container outlives the agent. */
 const UPGRADE_DRAIN_ATTEMPTS = 12;
@@ -89,6 +92,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     private readonly plans: PlansService,
     private readonly upgrades: UpgradeSteps,
     private readonly waits: DrainWaits,
+    private readonly savedJobs: SavedJobsCheck,
     handlers: OperationHandlers,
   ) {
     handlers.register(this);
@@ -205,8 +209,8 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   ): Promise<StepOutcome> {
     const cause = causeOf(context, position);
     const deadline = new Deadline(options.withinMs);
-    const { allowUnprotected, upgrade } = workOf(context);
-    const begin = () => this.plans.drain(actorOf(context), node.id, false, cause, allowUnprotected);
+    const { upgrade } = workOf(context);
+    const begin = () => this.#beginDrain(node, cause, context, true);
     let id = await this.#childOf(cause, context.operationId);
     if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
       return { skipped: 'it has no container that a drain can replace' };
@@ -218,7 +222,10 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         throw notDone(`${node.name} could not be drained`, child);
       const { stays } = outcomeIn(child);
       if (stays.length === 0) return { output: childOutput(child) };
-      const isTransient = stays.every(({ rule }) => rule === 'busy');
+      // While one DRVM is busy, no other is saved or suspended.
+      const hasMeasures = Object.values(measuresOf(workOf(context))).includes(true);
+      const isBusy = ({ rule }: PlanOutcome['stays'][number]): boolean => rule === 'busy';
+      const isTransient = hasMeasures ? stays.some(isBusy) : stays.every(isBusy);
       if (upgrade && (!isTransient || attempt === UPGRADE_DRAIN_ATTEMPTS))
         return { output: childOutput(child) };
       if (!isTransient || deadline.hasPassed) {
@@ -235,6 +242,23 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     }
   }
 
+  async #beginDrain(
+    node: MaintainedNode,
+    cause: string,
+    context: OperationContext,
+    isAtLimit: boolean,
+  ): Promise<{ id: string }> {
+    const work = workOf(context);
+    const allowed = isAtLimit ? measuresOf(work) : {};
+    // An upgrade gains from each DRVM that leaves, even if another stays.
+    const measures = work.upgrade ? allowed : await this.waits.usefulMeasures(node, allowed);
+    const leavesGpus = work.drainWithinSeconds !== undefined || allowed.saveJobs || allowed.suspend;
+    return this.plans.drain(actorOf(context), node.id, false, cause, work.allowUnprotected, {
+      ...measures,
+      leavesGpus,
+    });
+  }
+
   /** Moves what it can, and tries again as the rest becomes movable. An upgrade goes on at the limit, and all else fails. */
   async #drainWithin(
     node: MaintainedNode,
@@ -244,10 +268,16 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   ): Promise<StepOutcome> {
     const { operationId, log } = context;
     const cause = causeOf(context, position);
-    const { allowUnprotected, upgrade, atLimit } = workOf(context);
-    const begin = (): Promise<{ id: string }> =>
-      this.plans.drain(actorOf(context), node.id, false, cause, allowUnprotected, true);
-    let untilMs = (await this.#begunAt(operationId, position)) + waitsMs;
+    const work = workOf(context);
+    const { upgrade, atLimit } = work;
+    const measures = measuresOf(work);
+    const limitMs = (await this.#begunAt(operationId, position)) + waitsMs;
+    let untilMs = limitMs;
+    let isAtLimit = false;
+    const begin = (): Promise<{ id: string }> => {
+      isAtLimit = Date.now() >= limitMs;
+      return this.#beginDrain(node, cause, context, isAtLimit);
+    };
     let mayRequeue = atLimit === 'requeue';
     let id = await this.#childOf(cause, operationId);
     if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
@@ -269,7 +299,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       if (Date.now() < untilMs) {
         if (summary !== logged) log(`waits for ${summary}`);
         logged = summary;
-        await this.waits.tellOwners(node, operationId, new Date(untilMs), mayRequeue);
+        await this.waits.tellOwners(node, operationId, new Date(untilMs), work);
         // A slice that was busy, or a move that failed, shows in no check.
         const isTransient = failed.length > 0 || stays.some(({ rule }) => rule === 'busy');
         await this.waits.untilChanged(
@@ -279,6 +309,12 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
           signal,
         );
         continue;
+      }
+      // The limit has passed during this attempt.
+      if (!isAtLimit && (measures.saveJobs || measures.suspend)) continue;
+      if (mayRequeue && !(await this.waits.wouldRequeueHelp(node, measures))) {
+        log(`no job is requeued, since ${node.name} could not be emptied even then`);
+        mayRequeue = false;
       }
       const requeued = mayRequeue ? await this.waits.requeue(node) : [];
       for (const line of requeued) log(line);
@@ -439,14 +475,19 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
 
   /** It is well when it is heard, and every container that is to run on it does. */
   async #check(node: MaintainedNode, { withinMs, signal }: NodeJobOptions): Promise<StepOutcome> {
-    const deadline = new Deadline(withinMs);
+    const deadline = new Deadline(Math.min(withinMs, HEALTHY_WITHIN_MS));
     await this.#untilUp(node, deadline, signal);
     for (;;) {
       const waiting = await this.database.unrestricted.slice.findMany({
-        where: { nodeId: node.id, drvm: { wantedState: 'running' }, containerState: { not: 'running' } },
+        where: {
+          nodeId: node.id,
+          drvm: { wantedState: 'running' },
+          containerState: { not: 'running' },
+          OR: [{ parking: null }, { node: { wantedState: 'active' } }],
+        },
         select: { containerState: true, drvm: { select: { name: true } } },
       });
-      if (waiting.length === 0) return {};
+      if (waiting.length === 0) return this.savedJobs.requireResumed(node.id, signal).then(() => ({}));
       if (deadline.hasPassed) {
         const summary = waiting.map(({ drvm, containerState }) => msg`${drvm.name} is ${containerState}`);
         throw new DrvsError(

@@ -16,7 +16,7 @@ const hasLimit = ({
 }: {
   atLimit?: string;
   drainWithinSeconds?: number;
-}): boolean => atLimit === undefined || drainWithinSeconds !== undefined;
+}): boolean => atLimit !== 'requeue' || drainWithinSeconds !== undefined;
 const NEEDS_LIMIT = { path: ['atLimit'], message: 'atLimit needs drainWithinSeconds' };
 
 export const MaintenanceRequest = z
@@ -39,7 +39,10 @@ export const MaintenanceRequest = z
   });
 export type MaintenanceRequest = z.infer<typeof MaintenanceRequest>;
 
-export const UpgradePlanRequest = z.strictObject({ allowUnprotected: AllowUnprotected });
+export const UpgradePlanRequest = z.strictObject({
+  allowUnprotected: AllowUnprotected,
+  suspend: DrainLimit.suspend,
+});
 export type UpgradePlanRequest = z.infer<typeof UpgradePlanRequest>;
 
 export const UpgradeRequest = UpgradePlanRequest.extend({

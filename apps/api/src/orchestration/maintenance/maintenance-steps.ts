@@ -7,7 +7,8 @@ export const DEADLINE_MS = {
   // Longer than anybody can ask to be waited for.
   'maintain-work': 8 * 86_400_000,
   'maintain-restore': 21_600_000,
-  'maintain-check': 900_000,
+  // Saved jobs are read from the pool.
+  'maintain-check': 21_600_000,
   'maintain-restart': 3_600_000,
   'maintain-conclude': 30_000,
 };

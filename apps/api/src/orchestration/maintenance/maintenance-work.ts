@@ -1,5 +1,7 @@
 import { RESTORE_MODES } from '@drvs/contracts';
 import { z } from 'zod';
+import type { DrainMeasures } from '../plans/parking-steps.js';
+import { Suspend } from '../plans/plan-request.js';
 
 export const WithinSeconds = z
   .int()
@@ -18,9 +20,12 @@ export const DrainLimit = {
       'Wait this long for what cannot move yet, tell its owners, and try again. By default one attempt is made',
     ),
   atLimit: z
-    .enum(['fail', 'requeue'])
+    .enum(['fail', 'requeue', 'save'])
     .optional()
-    .describe('At that limit, fail (the default), or requeue the jobs that are left'),
+    .describe(
+      'At that limit, fail (the default), requeue the jobs that are left, or save them to the pool. Without a limit, jobs are saved at once, which is the default unless `staysDrained` is set',
+    ),
+  suspend: Suspend,
 };
 
 const Named = z.object({ id: z.string(), name: z.string() });
@@ -60,6 +65,17 @@ export const MaintenanceWork = z.object({
 });
 export type MaintenanceWork = z.infer<typeof MaintenanceWork>;
 export type MaintainedNode = MaintenanceWork['nodes'][number];
+
+/** What the drain of each node may do at its limit. */
+export function measuresOf({
+  atLimit,
+  drainWithinSeconds,
+  staysDrained,
+  suspend,
+}: MaintenanceWork): DrainMeasures {
+  const byDefault = drainWithinSeconds === undefined && !staysDrained ? 'save' : 'fail';
+  return { saveJobs: (atLimit ?? byDefault) === 'save', suspend };
+}
 
 /** A person's report on the work on a node. */
 export const WorkConfirmation = z.object({ by: z.string(), at: z.string(), failure: z.string().optional() });

@@ -7,6 +7,7 @@ import { DrainWaits } from './drain-waits.js';
 import { MaintenanceController } from './maintenance.controller.js';
 import { MaintenanceExecutor } from './maintenance-executor.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
+import { SavedJobsCheck } from './saved-jobs-check.js';
 import { UpgradeController } from './upgrade.controller.js';
 import { Upgrades } from './upgrade.service.js';
 import { UpgradeSteps } from './upgrade-steps.js';
@@ -15,7 +16,7 @@ import { UpgradeSteps } from './upgrade-steps.js';
 @Module({
   imports: [AgentsModule, OperationsModule, PlansModule, PowerCoreModule],
   controllers: [MaintenanceController, UpgradeController],
-  providers: [DrainWaits, MaintenanceExecutor, NodeMaintenance, Upgrades, UpgradeSteps],
+  providers: [DrainWaits, MaintenanceExecutor, NodeMaintenance, SavedJobsCheck, Upgrades, UpgradeSteps],
   exports: [NodeMaintenance, Upgrades],
 })
 export class MaintenanceModule {}

@@ -33,6 +33,8 @@ export class MaintenanceResolver {
     @Args('atLimit', { type: () => String, nullable: true, description: DrainLimit.atLimit.description })
     atLimit?: string,
     @Args('staysDrained', { type: () => Boolean, nullable: true }) staysDrained?: boolean,
+    @Args('suspend', { type: () => Boolean, nullable: true, description: DrainLimit.suspend.description })
+    suspend?: boolean,
   ): Promise<Operation> {
     const kind = work ?? (withinSeconds == null ? undefined : 'wait');
     const given = {
@@ -43,6 +45,7 @@ export class MaintenanceResolver {
       drainWithinSeconds,
       atLimit,
       staysDrained,
+      suspend,
       work: kind && withoutNulls({ kind, withinSeconds }),
     };
     const request = MaintenanceRequest.parse(withoutNulls(given));

@@ -12,7 +12,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { awaitedOf } from './maintenance-awaits.js';
 import type { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
-import { type MaintenanceWork, maintenanceOf } from './maintenance-work.js';
+import { type MaintenanceWork, maintenanceOf, measuresOf } from './maintenance-work.js';
 
 /** Each waits in a place of the queue for as long as people take. */
 const MAX_IN_PROGRESS = 16;
@@ -86,6 +86,7 @@ export class NodeMaintenance {
           drainWithinSeconds: request.drainWithinSeconds,
           atLimit: request.atLimit ?? 'fail',
         }),
+        ...measuresOf(maintenance),
         ...(upgrade && { version: upgrade.version, restarts: upgrade.restarts.map((drvm) => drvm.name) }),
       });
       return operation.id;

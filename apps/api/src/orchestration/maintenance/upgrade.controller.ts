@@ -18,9 +18,9 @@ export class UpgradeController {
   })
   plan(
     @CurrentActor() actor: Actor,
-    @ParsedBody(UpgradePlanRequest) { allowUnprotected }: UpgradePlanRequest,
+    @ParsedBody(UpgradePlanRequest) { allowUnprotected, suspend }: UpgradePlanRequest,
   ): Promise<UpgradePlanView> {
-    return this.upgrades.plan(actor, allowUnprotected);
+    return this.upgrades.plan(actor, allowUnprotected, suspend);
   }
 
   @Post()

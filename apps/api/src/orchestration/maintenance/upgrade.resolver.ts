@@ -23,8 +23,9 @@ export class UpgradeResolver {
   upgradePlan(
     @Reader() actor: Actor,
     @Args('allowUnprotected', { type: () => Boolean, nullable: true }) allowUnprotected?: boolean,
+    @Args('suspend', { type: () => Boolean, nullable: true }) suspend?: boolean,
   ): Promise<UpgradePlanView> {
-    return this.upgrades.plan(actor, allowUnprotected ?? false);
+    return this.upgrades.plan(actor, allowUnprotected ?? false, suspend);
   }
 
   @Mutation(() => Operation, {

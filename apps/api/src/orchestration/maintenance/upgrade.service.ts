@@ -21,9 +21,10 @@ import { Database } from '../../platform/database/database.js';
 import { clusterPlan } from '../plans/cluster-plan.js';
 import type { LiveNode } from '../plans/live-snapshot.js';
 import { LiveStates, type Observation } from '../plans/live-state.service.js';
+import { isParkingStep } from '../plans/parking-steps.js';
 import { policyOf } from '../plans/planner-settings.js';
 import { PlannerSettings } from '../plans/planner-settings.service.js';
-import type { UpgradeRequest } from './maintenance-request.js';
+import type { UpgradePlanRequest, UpgradeRequest } from './maintenance-request.js';
 import { maintenanceOf } from './maintenance-work.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
 import { isOutdated, isReplaceable } from './outdated-containers.js';
@@ -40,7 +41,7 @@ export class Upgrades {
     @Inject(CONFIG) private readonly config: Config,
   ) {}
 
-  async plan(actor: Actor, allowUnprotected = false): Promise<UpgradePlanView> {
+  async plan(actor: Actor, allowUnprotected = false, suspend = false): Promise<UpgradePlanView> {
     requirePermission(actor, 'node:write');
     const { version } = this.config;
     const seen = await this.states.observe(actor);
@@ -59,7 +60,7 @@ export class Upgrades {
           );
       }
       if (view.action !== 'drain') continue;
-      for (const [drvmId, reason] of staying(node, seen, policy, version, allowUnprotected))
+      for (const [drvmId, reason] of staying(node, seen, policy, version, { allowUnprotected, suspend }))
         if (!reasons.has(drvmId)) reasons.set(drvmId, reason);
       // Planning the drains of a large cluster must not hold up other requests.
       await nextTurn();
@@ -77,8 +78,9 @@ export class Upgrades {
     const unfinished = await this.#unfinished();
     if (unfinished?.state === 'failed') return this.operations.retry(actor, unfinished.id);
     if (unfinished) return this.operations.show(actor, unfinished.id);
-    const { restart, confirmEach, withinSeconds, allowUnprotected, drainWithinSeconds, atLimit } = request;
-    const plan = await this.plan(actor, allowUnprotected);
+    const { restart, confirmEach, withinSeconds, allowUnprotected, drainWithinSeconds, atLimit, suspend } =
+      request;
+    const plan = await this.plan(actor, allowUnprotected, suspend);
     if (plan.restarts.length > 0 && restart === undefined) {
       const names = plan.restarts.map(({ drvm }) => drvm).join(', ');
       throw new DrvsError(
@@ -105,6 +107,7 @@ export class Upgrades {
       allowUnprotected,
       drainWithinSeconds,
       atLimit,
+      suspend,
       upgrade: {
         version: plan.version,
         confirmEach,
@@ -168,11 +171,13 @@ function staying(
   seen: Observation,
   policy: PlannerPolicy,
   version: string,
-  allowUnprotected: boolean,
+  options: UpgradePlanRequest,
 ): [drvmId: string, reason: string][] {
-  const wish = { kind: 'drain', nodeId: node.id, remove: false, allowUnprotected } as const;
+  const wish = { kind: 'drain', nodeId: node.id, remove: false, ...options } as const;
   const { steps, rejected } = clusterPlan(seen, policy, wish, true);
-  const moved = new Set(steps.flatMap((step) => (step.action === 'move-slice' ? [step.drvmId] : [])));
+  const moved = new Set(
+    steps.flatMap((step) => (step.action === 'move-slice' || isParkingStep(step) ? [step.drvmId] : [])),
+  );
   return node.slices
     .filter((slice) => isOutdated(slice, version) && !moved.has(slice.drvmId) && !seen.busy.has(slice.drvmId))
     .map(({ drvmId }) => {

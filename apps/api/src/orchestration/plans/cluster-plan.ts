@@ -29,6 +29,7 @@ import { outagesOfLeaving, portOutages } from '../../cluster/slices/outages.js';
 import { chargedOf, fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { liveSnapshot } from './live-snapshot.js';
 import type { Observation } from './live-state.service.js';
+import { type DrainMeasures, withParking, withUnparking } from './parking-steps.js';
 
 /** Between equals the planners decide by this. */
 const SEED = 1;
@@ -44,7 +45,7 @@ export type PlanWish =
   | { kind: 'reallocate'; lendsCpu: boolean }
   | { kind: 'consolidate'; forecastCpuMilli: number | null }
   | { kind: 'power'; forecastCpuMilli: number | null; waiting: ResourceAmounts[][] }
-  | { kind: 'drain'; nodeId: string; remove: boolean; allowUnprotected?: boolean }
+  | ({ kind: 'drain'; nodeId: string; remove: boolean; allowUnprotected?: boolean } & DrainMeasures)
   | { kind: 'restore'; nodeId: string; mode: RestoreMode; departures: Departure[] }
   | { kind: 'evacuate'; nodeId: string }
   | { kind: 'undo'; done: ClusterPlanStep[] };
@@ -65,13 +66,17 @@ export function clusterPlan(
   const input: PlanInput = { snapshot, policy, seed: SEED };
   const plan = planFor(input, wish, seen, seesAll);
   const phases = phasesOfSteps(snapshot, plan.steps, LIMITS);
-  const steps = plan.steps.map(
+  const planned = plan.steps.map(
     (step, place): ClusterPlanStep => ({
       ...stepOf(seen, step, plan.steps.slice(0, place)),
       why: step.why,
       phase: phases[place]!,
     }),
   );
+  const { steps, settled = [] }: { steps: ClusterPlanStep[]; settled?: string[] } =
+    wish.kind === 'drain' && !wish.remove
+      ? withParking(seen, snapshot, planned, wish)
+      : { steps: wish.kind === 'restore' ? withUnparking(seen, planned, wish.nodeId) : planned };
   const node =
     wish.kind === 'drain' && wish.remove ? seen.nodes.find(({ id }) => id === wish.nodeId) : undefined;
   if (node) {
@@ -103,7 +108,7 @@ export function clusterPlan(
     },
     cost,
     rejected: [
-      ...plan.rejected.map(rejectionOf),
+      ...plan.rejected.filter(({ what }) => !settled.includes(what.split('@', 1)[0]!)).map(rejectionOf),
       ...[...seen.silent].map(([id, why]) => ({
         what: nameOf(seen.drvms, id),
         reason: `its processes are not known: ${why}`,
@@ -271,6 +276,8 @@ function policyStepOf(seen: Observation, step: ClusterPlanStep): PlanStep[] {
       ];
     }
     case 'resize-slice': {
+      // Parked slices come back when their node is uncordoned.
+      if (step.parking) return [];
       const { action, drvmId: drvm, nodeId: node, before, after } = step;
       return [{ action, drvm, node, before: fromAmounts(before), after: fromAmounts(after), ...cause }];
     }

@@ -1,4 +1,10 @@
-import { capabilitiesOf, type DrainPreviewView, DrvsError, type UnfitJob } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  type DrainPreviewView,
+  DrvsError,
+  type JobDrainPlan,
+  type UnfitJob,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
@@ -6,10 +12,12 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
-import { type Gains, previewDrain, type TaskChecks } from './drain-preview.js';
+import { type Gains, type PreviewOptions, previewDrain, type TaskChecks } from './drain-preview.js';
 import { LiveStates } from './live-state.service.js';
+import type { ParkingStep } from './parking-steps.js';
 import { policyOf } from './planner-settings.js';
 import { PlannerSettings } from './planner-settings.service.js';
+import { QueueDrain } from './queue-drain.js';
 
 const CHECKS_AT_ONCE = 8;
 /** Above the primary's own limit for its checks. */
@@ -23,9 +31,14 @@ export class DrainPreviewService {
     private readonly states: LiveStates,
     private readonly settings: PlannerSettings,
     private readonly agents: AgentsService,
+    private readonly queue: QueueDrain,
   ) {}
 
-  async preview(actor: Actor, reference: string, leavesGpus = false): Promise<DrainPreviewView> {
+  async preview(
+    actor: Actor,
+    reference: string,
+    options: PreviewOptions & { leavesGpus?: boolean } = {},
+  ): Promise<DrainPreviewView> {
     requirePermission(actor, 'node:write');
     const node = await this.database.as(actor, (tx) => findNode(tx, reference));
     const drvms = await this.database.unrestricted.drvm.findMany({
@@ -49,14 +62,25 @@ export class DrainPreviewService {
     const owners = drvms.map(
       ({ id, tenant, owner }) => [id, { tenant: tenant.name, owner: owner?.name ?? null }] as const,
     );
-    return previewDrain(
-      { ...seen, leavesGpus },
-      policyOf(kept),
-      node.id,
+    const { leavesGpus = options.saveJobs || options.suspend } = options;
+    return previewDrain({ ...seen, leavesGpus }, policyOf(kept), node.id, {
+      ...options,
       checks,
-      new Map(owners),
-      (id, gains) => this.#unfitJobs(id, node.name, gains),
-    );
+      owners: new Map(owners),
+      unfitJobsOf: (id, gains) => this.#unfitJobs(id, node.name, gains),
+      queuePlanOf: (step) => this.#queuePlan(step),
+    });
+  }
+
+  /** Null if the primary does not respond. */
+  async #queuePlan(step: ParkingStep): Promise<JobDrainPlan | null> {
+    try {
+      const limits = { withinMs: CHECK_TIMEOUT_MS, signal: new AbortController().signal };
+      return await this.queue.plan(step, step.parking === 'save', limits);
+    } catch (error) {
+      if (!(error instanceof DrvsError)) throw error;
+      return null;
+    }
   }
 
   /** None for a DRVM of an earlier release. */

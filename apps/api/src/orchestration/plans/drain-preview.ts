@@ -1,6 +1,8 @@
 /** What a drain would do to each DRVM and task of a node.  */
+
 import {
   type DrainPreviewView,
+  type JobDrainPlan,
   type Localizable,
   localize,
   type MoveCheck,
@@ -8,23 +10,29 @@ import {
 } from '@drvs/contracts';
 import { migrationCost, modelFor, type PlannerPolicy } from '@drvs/policy';
 import { clusterPlan } from './cluster-plan.js';
-import type { Observation } from './live-state.service.js';
+import { type Observation, withoutPins } from './live-state.service.js';
+import { type DrainMeasures, isParkingStep, type ParkingStep, plansOwnDrain } from './parking-steps.js';
+
+/** Written to the pool and read back, at 1 Gbit/s. */
+const SAVED_BYTES_PER_SECOND = 60_000_000;
 
 /** By DRVM id, the checks that its primary has made. */
 export type TaskChecks = ReadonlyMap<string, readonly (MoveCheck & { pid: number; user?: string })[]>;
 export type Owners = ReadonlyMap<string, { tenant: string; owner: string | null }>;
 
 /** A check that was just made replaces what an earlier move has found. */
-function withChecks(seen: Observation, checks: TaskChecks): Observation {
+function withChecks(seen: Observation, checks: TaskChecks, without: PreviewOptions['without']): Observation {
   const processes = [...seen.processes].map(([drvmId, all]) => {
-    const checked = all.map((process) => {
-      const check = checks.get(drvmId)?.find(({ pid }) => pid === process.pid);
-      if (check === undefined) return process;
-      return {
-        ...process,
-        pinned: check.obstacle === null ? undefined : localize(check.obstacle as Localizable),
-      };
-    });
+    const checked = all
+      .filter(({ pid }) => !without?.get(drvmId)?.includes(pid))
+      .map((process) => {
+        const check = checks.get(drvmId)?.find(({ pid }) => pid === process.pid);
+        if (check === undefined) return process;
+        return {
+          ...process,
+          pinned: check.obstacle === null ? undefined : localize(check.obstacle as Localizable),
+        };
+      });
     return [drvmId, checked] as const;
   });
   return { ...seen, processes: new Map(processes) };
@@ -33,24 +41,42 @@ function withChecks(seen: Observation, checks: TaskChecks): Observation {
 /** What the nodes that take over a DRVM's slice gain. */
 export type Gains = { node: string; cpuMilli: number; memoryMiB: number }[];
 
-/** @param unfitJobsOf asks the primary of a DRVM that would leave the node */
+export interface PreviewOptions extends DrainMeasures {
+  /** By DRVM id, the pids of tasks that are taken to have ended. */
+  without?: ReadonlyMap<string, readonly number[]>;
+}
+
+interface PreviewInput extends PreviewOptions {
+  checks: TaskChecks;
+  owners: Owners;
+  /** These ask the primary of a DRVM that would leave the node. */
+  unfitJobsOf(drvmId: string, gains: Gains): Promise<UnfitJob[]>;
+  queuePlanOf(step: ParkingStep): Promise<JobDrainPlan | null>;
+}
+
 export async function previewDrain(
   observed: Observation,
   policy: PlannerPolicy,
   nodeId: string,
-  checks: TaskChecks,
-  owners: Owners,
-  unfitJobsOf: (drvmId: string, gains: Gains) => Promise<UnfitJob[]>,
+  { checks, owners, unfitJobsOf, queuePlanOf, without, saveJobs, suspend }: PreviewInput,
 ): Promise<DrainPreviewView> {
-  const seen = withChecks(observed, checks);
+  const seen = withChecks(observed, checks, without);
   const { name: node, slices } = seen.nodes.find(({ id }) => id === nodeId)!;
-  const { steps, rejected, cost } = clusterPlan(seen, policy, { kind: 'drain', nodeId, remove: false }, true);
-  const here = new Set(slices.map(({ drvmId }) => drvmId));
+  const wish = { kind: 'drain', nodeId, remove: false, saveJobs, suspend } as const;
+  const { steps, rejected, cost } = clusterPlan(seen, policy, wish, true);
+  // As in the drain itself, a pinned task does not change what becomes of a slice without room.
+  const parkings = clusterPlan(withoutPins(seen), policy, wish, true).steps.filter(isParkingStep);
+  const here = new Set(slices.flatMap(({ drvmId, parking }) => (parking ? [] : drvmId)));
   const describing = seen.drvms
     .filter(({ id }) => here.has(id))
-    .map(async ({ id, name, state, dvos }) => {
+    .map(async (drvm) => {
+      const { id, name, state, dvos } = drvm;
+      const parked = parkings.find(({ drvmId }) => drvmId === id);
+      const isSuspended = parked?.parking === 'suspend';
+      const asksQueue = parked !== undefined && !isSuspended && plansOwnDrain(seen, drvm);
+      const queue = asksQueue ? await queuePlanOf(parked) : null;
       const moves = steps.flatMap((step) =>
-        'to' in step && step.drvmId === id && step.from === node ? step : [],
+        'to' in step && step.drvmId === id && step.from === node && !asksQueue ? step : [],
       );
       const whole = moves.find((move) => 'isPart' in move && !move.isPart);
       const model = modelFor({ pauseCost: seen.pauseCosts?.get(dvos) }, policy.migration);
@@ -58,19 +84,27 @@ export async function previewDrain(
         .filter((process) => process.node === node)
         .map(({ pid, command, memoryBytes, pinned }) => {
           const move =
-            moves.find((each) => ('pid' in each ? each.pid === pid : each.pids.includes(pid))) ?? whole;
+            queue?.moves.find((each) => each.pid === pid && !pinned) ??
+            moves.find((each) => ('pid' in each ? each.pid === pid : each.pids.includes(pid))) ??
+            whole;
           const check = checks.get(id)?.find((each) => each.pid === pid);
+          const obstacle = pinned ?? queue?.waits.find((each) => each.pid === pid)?.reason ?? null;
           return {
             pid,
             command,
             user: check?.user ?? null,
             to: move?.to ?? null,
+            isSaved:
+              obstacle === null &&
+              (isSuspended || (queue?.saves.some(({ pids }) => pids.includes(pid)) ?? false)),
             pauseMs: move ? migrationCost([memoryBytes], 0, 0, model).pauseMs : null,
             isChecked: check !== undefined,
-            obstacle: pinned ?? null,
-            obstacleText: check?.obstacle ?? pinned ?? null,
+            obstacle,
+            obstacleText: check?.obstacle ?? obstacle,
           };
         });
+      const isEmptied = parked && (queue || !asksQueue) && tasks.every(({ obstacle }) => obstacle === null);
+      const stays = !whole && !isEmptied;
       const gains = moves.flatMap((move) =>
         'isPart' in move
           ? {
@@ -87,10 +121,12 @@ export async function previewDrain(
         owner: null,
         ...owners.get(id),
         state,
-        to: [...new Set(moves.map(({ to }) => to))],
-        stays: whole === undefined,
-        reasons: whole ? [] : rejected.filter(({ what }) => what.split(/[@/]/, 1)[0] === name),
-        outages: moves.flatMap(({ outages = [] }) => outages),
+        to: [...new Set([...moves, ...(queue?.moves ?? [])].map(({ to }) => to))],
+        stays,
+        parking: parked?.parking,
+        savedJobs: (queue?.saves ?? []).map(({ pids: _, ...job }) => job),
+        reasons: !stays ? [] : rejected.filter(({ what }) => what.split(/[@/]/, 1)[0] === name),
+        outages: [...moves, ...(parked ? [parked] : [])].flatMap(({ outages = [] }) => outages),
         tasks,
         unfitJobs: checks.has(id) ? await unfitJobsOf(id, gains) : [],
       };
@@ -98,5 +134,7 @@ export async function previewDrain(
   const drvms = (await Promise.all(describing)).sort(
     (a, b) => Number(b.stays) - Number(a.stays) || a.name.localeCompare(b.name),
   );
-  return { node, isComplete: drvms.every(({ stays }) => !stays), seconds: cost.seconds, drvms };
+  const savedBytes = drvms.flatMap(({ savedJobs }) => savedJobs).reduce((sum, { bytes }) => sum + bytes, 0);
+  const seconds = cost.seconds + savedBytes / SAVED_BYTES_PER_SECOND;
+  return { node, isComplete: drvms.every(({ stays }) => !stays), seconds, drvms };
 }

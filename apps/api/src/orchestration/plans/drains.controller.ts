@@ -7,7 +7,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ParsedBody } from '../../platform/http/zod.pipe.js';
 import { Endpoint, RestController, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { DrainPreviewService } from './drain-preview.service.js';
-import { AllowUnprotected } from './plan-request.js';
+import { AllowUnprotected, DrainPreviewRequest } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 
 /** Without a mode the node is opened at once, and what left it stays where it is. */
@@ -33,8 +33,12 @@ export class DrainsController {
     response: DrainPreviewView,
     problems: ['StateConflict'],
   })
-  preview(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<DrainPreviewView> {
-    return this.previews.preview(actor, reference);
+  preview(
+    @CurrentActor() actor: Actor,
+    @Param('node') reference: string,
+    @ParsedBody(DrainPreviewRequest) request: z.infer<typeof DrainPreviewRequest>,
+  ): Promise<DrainPreviewView> {
+    return this.previews.preview(actor, reference, request);
   }
 
   @Post(':node/drain')

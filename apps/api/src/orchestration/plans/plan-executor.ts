@@ -19,7 +19,9 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { recordEvent } from '../../platform/events/record-event.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { forgetDepartures, leftBusy } from './departures.js';
+import { isParkingStep } from './parking-steps.js';
 import { outcomeOf, summaryOf } from './plan-outcome.js';
+import { PlanParking } from './plan-parking.js';
 import { PlanSlices } from './plan-slices.js';
 import { type ApplyStep, DEADLINE_MS, planSteps } from './plan-steps.js';
 import { PlanWork, workOf } from './plan-work.js';
@@ -30,6 +32,8 @@ type Switch = Extract<ClusterPlanStep, { action: 'power-on' | 'power-off' }>;
 
 /** What takes a moment and is under way when the plan is cancelled comes to its end, if it can: a process moves in milliseconds. */
 export const CANCEL_GRACE_MS = 3_000;
+/** A saved task's memory is written to the pool, read back, and restored in a trial. */
+const SAVE_PASSES = 3;
 
 /**
  * Carries out the steps of plans. The cluster goes on while a plan is carried out, so each step checks again whether it
@@ -45,6 +49,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     private readonly mover: Mover,
     private readonly slices: PlanSlices,
     private readonly tasks: TaskMoves,
+    private readonly parking: PlanParking,
     private readonly power: PowerService,
     handlers: OperationHandlers,
   ) {
@@ -56,13 +61,17 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
   }
 
   deadlineMs({ action, work }: ApplyStep): number {
+    if (work && isParkingStep(work)) {
+      const bytes = Math.max(work.before.memoryMiB, work.after.memoryMiB) * 2 ** 20;
+      return DEADLINE_MS.park + transferTimeMs(SAVE_PASSES * bytes);
+    }
     const isMove = work?.action === 'migrate-process' || work?.action === 'move-slice';
     const diskGiB = work?.action === 'move-slice' ? work.guaranteed.diskGiB : 0;
     return DEADLINE_MS[action] + (isMove ? transferTimeMs(work.bytes) : 0) + vacateTimeMs(diskGiB);
   }
 
   mayFailAlone({ action }: ApplyStep): boolean {
-    return ['move', 'move-slice', 'change-slice', 'switch', 'remove-node'].includes(action);
+    return ['move', 'move-slice', 'change-slice', 'park', 'switch', 'remove-node'].includes(action);
   }
 
   nodeNames(params: unknown): string[] {
@@ -74,6 +83,10 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
 
   async perform(step: ApplyStep, context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
     const { work } = step;
+    if (work && isParkingStep(work)) {
+      const { operationId, log } = context;
+      return this.parking.perform(work, { ...options, cancel: withGrace(options), operationId, log });
+    }
     switch (work?.action) {
       case undefined:
         return this.#conclude(context, options);
@@ -289,7 +302,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
   async #left({ node, nodeId }: PlanWork, { stays }: PlanOutcome): Promise<PlanOutcome['stays']> {
     if (nodeId === null) return [];
     const slices = await this.database.unrestricted.slice.findMany({
-      where: { nodeId },
+      where: { nodeId, parking: null },
       select: { drvm: { select: { name: true } } },
       orderBy: { drvm: { name: 'asc' } },
     });

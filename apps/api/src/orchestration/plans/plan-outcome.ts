@@ -2,6 +2,8 @@ import { type Amounts, type ClusterPlanStep, MigrationResult, type PlanOutcome }
 import { adviceFor, wordsFor } from '@drvs/policy';
 import { z } from 'zod';
 import type { OperationStep } from '../../gen/client.js';
+import { isParkingStep, type ParkingStep } from './parking-steps.js';
+import { ParkingOutput } from './plan-parking.js';
 import { MovedSlice } from './plan-slices.js';
 import type { PlanWork } from './plan-work.js';
 
@@ -47,7 +49,8 @@ export function outcomeOf(
     if (state === 'skipped') outcome.skipped.push({ step: name, reason: error ?? '' });
     else if (state !== 'succeeded') {
       outcome.notDone.push({ step: name, reason: error ?? 'it was not started' });
-    } else note(outcome, step, output);
+    } else if (isParkingStep(step)) noteParking(outcome, step, output);
+    else note(outcome, step, output);
   }
   return outcome;
 }
@@ -76,12 +79,41 @@ function note(outcome: PlanOutcome, step: ClusterPlanStep, output: unknown): voi
   if (resized.success) outcome.resized.push(resized.data.resized);
 }
 
+function noteParking(
+  outcome: PlanOutcome,
+  { drvm, node, parking, outages }: ParkingStep,
+  output: unknown,
+): void {
+  const { stayed, ...done } = ParkingOutput.parse(output ?? {});
+  const isDone = stayed === undefined;
+  outcome.parked = [...(outcome.parked ?? []), { drvm, node, action: parking, isDone, ...done }];
+  if (isDone && outages) outcome.outages = [...(outcome.outages ?? []), ...outages];
+  if (isDone) return;
+  const what = `${drvm}@${node}`;
+  const advice = `wait for these tasks with --within${parking === 'park' ? ', or save the jobs with --then save' : ', or end them'}`;
+  outcome.stays = [
+    ...outcome.stays.filter((each) => each.what !== what),
+    { what, rule: 'no-room', reason: `not every task can leave: ${stayed}`, when: 'not-now', advice },
+  ];
+}
+
 /** In a line, for the event. */
-export function summaryOf({ kind, node, moved, slices, resized, nodes, notDone }: PlanOutcome): string {
+export function summaryOf({
+  kind,
+  node,
+  moved,
+  slices,
+  resized,
+  nodes,
+  notDone,
+  parked = [],
+}: PlanOutcome): string {
   const parts = [
     counted(slices.length, 'slice', 'moved'),
     counted(moved.length, 'process', 'moved'),
     counted(resized.length, 'slice', 'changed'),
+    counted(parked.length, 'slice', kind === 'drain' ? 'parked' : 'unparked'),
+    counted(parked.flatMap(({ savedJobs }) => savedJobs).length, 'job', 'saved'),
     ...(['off', 'on'] as const).map((change) =>
       counted(nodes.filter((one) => one.change === change).length, 'node', `switched ${change}`),
     ),

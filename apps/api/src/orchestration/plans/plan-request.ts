@@ -9,6 +9,16 @@ export const AllowUnprotected = z.boolean().optional().meta({
     'A replicated DRVM with no other node to go to is merged onto those that it has, and cannot fail over until the node is restored.',
 });
 
+export const Suspend = z.boolean().optional().meta({
+  description:
+    'A linux or vm DRVM that has nowhere else to run is suspended, and resumes when the node is restored.',
+});
+
+export const DrainPreviewRequest = z.strictObject({
+  saveJobs: z.boolean().optional().describe('The jobs that fit on no other node are saved to the pool.'),
+  suspend: Suspend,
+});
+
 export const PlanRequest = z.discriminatedUnion('kind', [
   /** Load goes from where it waits to where it does not: processes within their DRVM, slices between nodes. */
   z.strictObject({ kind: z.literal('balance') }),

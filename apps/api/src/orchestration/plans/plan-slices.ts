@@ -10,6 +10,7 @@ import { z } from 'zod';
 import { addMoves, type SliceMove as Moved, NOTHING_MOVED } from '../../drvms/containers/change-records.js';
 import type { SliceChangeOptions } from '../../drvms/containers/container-work.js';
 import { between, Mover } from '../../drvms/containers/mover.js';
+import { QueueLeases } from '../../drvms/containers/queue-leases.js';
 import { SliceChanges } from '../../drvms/containers/slice-changes.js';
 import { addSizes, type SliceSize, sizeFrom } from '../../drvms/containers/slice-terms.js';
 import { guaranteedOf, heldOf, termsOf } from '../../drvms/state/container-spec.js';
@@ -70,6 +71,7 @@ export class PlanSlices {
     private readonly changes: SliceChanges,
     private readonly settings: SettingsService,
     private readonly tasks: TaskMoves,
+    private readonly leases: QueueLeases,
   ) {}
 
   /** What is held of CPU is not a plan's to change while lending is on, which gives it again after the change. */
@@ -92,8 +94,10 @@ export class PlanSlices {
     if (same(before, after)) return { skipped: `lending controls the CPU limit of ${drvm} on ${node}` };
     if (same(now, after)) return { skipped: `${drvm} already has these limits on ${node}` };
     if (!same(now, before)) return { skipped: `the limits of ${drvm} on ${node} have changed meanwhile` };
-    await whenFree({ ...options, operationId: context.operationId }, (own) =>
-      this.changes.resize({ drvmId, nodeId, held: after }, own),
+    await this.leases.during(drvmId, { key: options.key, closed: [node], arrivals: [] }, () =>
+      whenFree({ ...options, operationId: context.operationId }, (own) =>
+        this.changes.resize({ drvmId, nodeId, held: after }, own),
+      ),
     );
     return { output: { resized: { drvm, node, before: { ...step.before }, after: { ...step.after } } } };
   }
@@ -125,16 +129,19 @@ export class PlanSlices {
       source && hasTasks
         ? (own: SliceChangeOptions) => this.#moveTasks(step, sizeOf(source), own)
         : undefined;
-    const { part, ...moved } =
+    const arrivals = [{ from, to, pids: step.isPart ? step.pids : undefined }];
+    const lease = { key: options.key, closed: [from], arrivals };
+    const { part, ...moved } = await this.leases.during(drvmId, lease, () =>
       step.merges || step.isPart
-        ? await this.#exchange(step, position, { ...options, operationId, log }, aims, moveTasks)
-        : await whenFree({ ...options, operationId, log }, async (own) => {
+        ? this.#exchange(step, position, { ...options, operationId, log }, aims, moveTasks)
+        : whenFree({ ...options, operationId, log }, async (own) => {
             const { borrowedMiB } = plannedSize(step);
             const change = { drvmId, from: fromId, to: toId, borrowedMiB, moveTasks };
             if (step.action === 'move-slice') return this.changes.move(change, own);
             await this.changes.rebuild(change, own);
             return NOTHING_MOVED;
-          });
+          }),
+    );
     const output: MovedSlice = { drvm, drvmId, from, to, toId, pids: step.pids, ...moved };
     // It may run again by the time that it is brought back.
     const actual = part ?? (source?.isReleased ? sizeOf(source) : undefined);
@@ -306,7 +313,7 @@ export class PlanSlices {
 }
 
 /** Waits while another operation has the DRVM. */
-const whenFree = <T>(
+export const whenFree = <T>(
   options: SliceChangeOptions,
   work: (options: SliceChangeOptions) => Promise<T>,
 ): Promise<T> => retry(BUSY_RETRY, cancellable(options), (withinMs) => work({ ...options, withinMs }));

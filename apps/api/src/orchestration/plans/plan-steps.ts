@@ -7,6 +7,7 @@ export const DEADLINE_MS = {
   open: 30_000,
   'change-slice': 180_000,
   'move-slice': 1_200_000,
+  park: 1_200_000,
   switch: 3_600_000,
   'remove-node': 30_000,
   conclude: 90_000,
@@ -55,6 +56,10 @@ function namedStep(work: ClusterPlanStep): { action: PlanAction; name: string } 
       return { action: 'move-slice', name: `rebuild the slice of ${drvm} from ${from} on ${to}` };
     }
     case 'resize-slice':
+      if (work.parking) {
+        const verb = work.parking === 'unpark' ? 'unpark' : 'park';
+        return { action: 'park', name: `${verb} the slice of ${work.drvm} on ${work.node}` };
+      }
       return { action: 'change-slice', name: `change the limits of ${work.drvm} on ${work.node}` };
   }
 }

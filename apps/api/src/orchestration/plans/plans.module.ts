@@ -3,6 +3,7 @@ import { LinksModule } from '../../cluster/agents/links.module.js';
 import { PowerCoreModule } from '../../cluster/power/power-core.module.js';
 import { AgentsModule } from '../../drvms/agent-channel/agents.module.js';
 import { SliceChangesModule } from '../../drvms/containers/slice-changes.module.js';
+import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
 import { DrainPreviewService } from './drain-preview.service.js';
 import { DrainsController } from './drains.controller.js';
@@ -10,19 +11,22 @@ import { LiveStates } from './live-state.service.js';
 import { LoadMarks } from './load-marks.js';
 import { MendingController } from './mending.controller.js';
 import { PlanExecutor } from './plan-executor.js';
+import { PlanParking } from './plan-parking.js';
 import { PlanSlices } from './plan-slices.js';
 import { PlannerLoop } from './planner-loop.js';
 import { PlannerSettingsController } from './planner-settings.controller.js';
 import { PlannerSettings } from './planner-settings.service.js';
 import { PlansController } from './plans.controller.js';
 import { PlansService } from './plans.service.js';
+import { QueueDrain } from './queue-drain.js';
 import { TaskMoves } from './task-moves.js';
+import { UnparkLoop } from './unpark-loop.js';
 import { WhatIfController } from './what-if.controller.js';
 import { WhatIfService } from './what-if.service.js';
 
 /** Plans of the running cluster: made by the planners of libs/policy, carried out as operations. */
 @Module({
-  imports: [AgentsModule, LinksModule, OperationsModule, PowerCoreModule, SliceChangesModule],
+  imports: [AgentsModule, DrvmsModule, LinksModule, OperationsModule, PowerCoreModule, SliceChangesModule],
   controllers: [
     PlansController,
     DrainsController,
@@ -38,8 +42,11 @@ import { WhatIfService } from './what-if.service.js';
     PlannerLoop,
     PlansService,
     PlanExecutor,
+    PlanParking,
     PlanSlices,
+    QueueDrain,
     TaskMoves,
+    UnparkLoop,
     WhatIfService,
   ],
   exports: [DrainPreviewService, LiveStates, PlansService, PlannerSettings, WhatIfService],

@@ -31,8 +31,13 @@ export class PlansResolver {
   @Mutation(() => DrainPreview, {
     description: "Checks a node's tasks, and shows what a drain would do; nothing is changed",
   })
-  previewDrain(@Changer() actor: Actor, @Args('name') name: string): Promise<DrainPreviewView> {
-    return this.previews.preview(actor, name);
+  previewDrain(
+    @Changer() actor: Actor,
+    @Args('name') name: string,
+    @Args('saveJobs', { type: () => Boolean, nullable: true }) saveJobs?: boolean,
+    @Args('suspend', { type: () => Boolean, nullable: true }) suspend?: boolean,
+  ): Promise<DrainPreviewView> {
+    return this.previews.preview(actor, name, { saveJobs, suspend });
   }
 
   @Query(() => ClusterPlanConnection, { name: 'plans', description: 'Newest first' })

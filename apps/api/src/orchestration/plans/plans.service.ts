@@ -34,6 +34,7 @@ import { clusterPlan, type PlannedCluster, type PlanWish } from './cluster-plan.
 import { forgetDepartures } from './departures.js';
 import { generationsOf } from './live-snapshot.js';
 import { LiveStates, type Observation, withoutPins } from './live-state.service.js';
+import { type DrainMeasures, isParkingStep } from './parking-steps.js';
 import { claimsOf, clashOf } from './plan-claims.js';
 import type { PlanRequest } from './plan-request.js';
 import { PlanWork } from './plan-work.js';
@@ -53,6 +54,11 @@ const Basis = z.object({
   slices: z.record(z.string(), z.string().nullable()).default({}),
 });
 type Basis = z.infer<typeof Basis>;
+
+interface DrainOptions extends DrainMeasures {
+  /** A slice leaves without its GPUs, once no task uses them. */
+  leavesGpus?: boolean;
+}
 
 const WITH_STATE = { operation: { select: { state: true } } } as const;
 type PlanRow = Plan & { operation?: { state: string } | null };
@@ -97,7 +103,7 @@ export class PlansService {
     request: PlanRequest,
     origin: ClusterPlanView['origin'] = 'request',
     retriesPinned = false,
-    leavesGpus = false,
+    { leavesGpus, ...measures }: DrainOptions = {},
   ): Promise<ClusterPlanView> {
     requirePermission(actor, 'plan:write');
     if (request.kind !== 'balance') requirePermission(actor, 'node:write');
@@ -117,7 +123,7 @@ export class PlansService {
     const wish = await this.#wish(request, node);
     const observed = await this.states.observe(actor);
     const seen = { ...(retriesPinned ? withoutPins(observed) : observed), leavesGpus };
-    const planned = clusterPlan(seen, policyOf(kept), wish, seesWholeCluster(actor));
+    const planned = clusterPlan(seen, policyOf(kept), { ...wish, ...measures }, seesWholeCluster(actor));
     const { kind, ...asked } = request;
     const question = { kind, node, tenantId: actor.tenantId, request: asked, origin };
     return this.#keep(actor, question, seen, planned);
@@ -278,7 +284,6 @@ export class PlansService {
    * stopped half way goes on with what is left.
    * @param remove the node is removed for good once it is empty
    * @param cause the step of another operation that wants it
-   * @param leavesGpus a slice leaves without its GPUs, once no task uses them
    */
   async drain(
     actor: Actor,
@@ -286,7 +291,7 @@ export class PlansService {
     remove = false,
     cause?: string,
     allowUnprotected?: boolean,
-    leavesGpus = false,
+    options: DrainOptions = {},
   ): Promise<OperationView> {
     requirePermission(actor, 'node:write');
     const node = await this.database.as(actor, async (tx) =>
@@ -317,7 +322,7 @@ export class PlansService {
         actor,
         { kind: 'drain', node: node.id, remove, allowUnprotected },
         cause,
-        leavesGpus,
+        options,
       );
     } catch (error) {
       // Nothing was begun: it takes work again, as before.
@@ -343,6 +348,23 @@ export class PlansService {
     return operation;
   }
 
+  /** Brings back the parked slices of a node that is open, and moves nothing else. */
+  async unpark(actor: Actor, nodeId: string): Promise<void> {
+    const seen = await this.states.observe(actor);
+    const wish: PlanWish = { kind: 'restore', nodeId, mode: 'stay', departures: [] };
+    const planned = clusterPlan(seen, policyOf(await this.settings.kept()), wish, true);
+    if (planned.steps.length === 0 || !planned.steps.every(isParkingStep)) return;
+    const question: Question = {
+      kind: 'restore',
+      node: null,
+      tenantId: null,
+      request: {},
+      origin: 'automatic',
+    };
+    const { id } = await this.#keep(actor, question, seen, planned);
+    await this.apply(actor, id).finally(() => this.discardUnapplied(id));
+  }
+
   /** Opens a node again, at once; what left it stays where it is. */
   async open(actor: Actor, reference: string): Promise<NodeDetailView> {
     requirePermission(actor, 'node:write');
@@ -357,9 +379,14 @@ export class PlansService {
   }
 
   /** A plan made and carried out at once; made anew where the cluster changed in that moment. */
-  #planned(actor: Actor, request: PlanRequest, cause?: string, leavesGpus = false): Promise<OperationView> {
+  #planned(
+    actor: Actor,
+    request: PlanRequest,
+    cause?: string,
+    options?: DrainOptions,
+  ): Promise<OperationView> {
     const make = (): Promise<ClusterPlanView> =>
-      this.make(actor, request, 'request', request.kind === 'drain', leavesGpus);
+      this.make(actor, request, 'request', request.kind === 'drain', options);
     return this.#fresh(async () => this.apply(actor, (await make()).id, cause));
   }
 

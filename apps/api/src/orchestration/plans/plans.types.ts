@@ -34,6 +34,7 @@ export const DrainPreview = objectType('DrainPreview', DrainPreviewView, {
   drvms: 'DrainedDrvm',
   tasks: 'DrainedTask',
   unfitJobs: 'UnfitJob',
+  savedJobs: 'JobToSave',
 });
 
 export const PlannerSettings = objectType(

@@ -12,8 +12,7 @@ import { partForTasks } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { requireNothingUnderWay, type SliceMove } from '../../drvms/containers/change-records.js';
 import { ContainerWork, type SliceChangeOptions } from '../../drvms/containers/container-work.js';
-import { whileJobsPause } from '../../drvms/containers/job-pause.js';
-import { between, Mover, type StuckProcess } from '../../drvms/containers/mover.js';
+import { between, Mover } from '../../drvms/containers/mover.js';
 import { roomsOf, spreadProcesses } from '../../drvms/containers/process-moves.js';
 import { type SliceSize, sizeFrom, termsFrom } from '../../drvms/containers/slice-terms.js';
 import type { SpecifiedDrvm } from '../../drvms/state/container-spec.js';
@@ -40,11 +39,14 @@ export class TaskMoves {
 
   /** @returns in `stayed`, the tasks that could not leave and why */
   async move({ drvmId, from, to, pids, isPart }: Step, options: SliceChangeOptions): Promise<SliceMove> {
-    const { moved, stuck } = await whileJobsPause(
-      (durationMs) => this.work.pauseJobs(drvmId, durationMs),
-      () => this.mover.moveAll(drvmId, between(from, to, isPart ? pids : undefined), options),
+    const { moved, stuck } = await this.mover.moveAll(
+      drvmId,
+      between(from, to, isPart ? pids : undefined),
+      options,
     );
-    return stuck.length === 0 ? moved : { ...moved, stayed: named(stuck) };
+    return stuck.length === 0
+      ? moved
+      : { ...moved, stayed: nameTasks(stuck, ({ pinned, error }) => pinned ?? error.message) };
   }
 
   /**
@@ -96,19 +98,19 @@ export class TaskMoves {
   }
 }
 
-const openSlices = ({ slices }: SpecifiedDrvm): SpecifiedDrvm['slices'] =>
+export const openSlices = ({ slices }: SpecifiedDrvm): SpecifiedDrvm['slices'] =>
   slices.filter(
     (slice) =>
       !slice.leaving && slice.certificate !== null && slice.node.wantedState === 'active' && isHeard(slice),
   );
 
-function named(rows: readonly StuckProcess[]): string {
+export function nameTasks<Row extends ProcessRow>(
+  rows: readonly Row[],
+  reasonOf: (row: Row) => string,
+): string {
   const names = rows
     .slice(0, MAX_TASKS_NAMED)
-    .map(
-      ({ pid, command, pinned, error }) =>
-        `pid ${pid} (${command.slice(0, MAX_COMMAND_LENGTH)}: ${pinned ?? error.message})`,
-    );
+    .map((row) => `pid ${row.pid} (${row.command.slice(0, MAX_COMMAND_LENGTH)}: ${reasonOf(row)})`);
   return names.join(', ') + (rows.length > names.length ? ` and ${rows.length - names.length} more` : '');
 }
 

@@ -11,11 +11,18 @@ export const ScheduledPlan = z.discriminatedUnion('kind', [
   reallocate,
   power,
   drain
-    .extend({ withinSeconds: DrainLimit.drainWithinSeconds, atLimit: DrainLimit.atLimit })
+    .extend({
+      withinSeconds: DrainLimit.drainWithinSeconds,
+      atLimit: DrainLimit.atLimit,
+      suspend: DrainLimit.suspend,
+    })
     .refine(
-      ({ remove, withinSeconds }) => !(remove && withinSeconds),
+      ({ remove, withinSeconds, atLimit, suspend }) => !(remove && (withinSeconds || atLimit || suspend)),
       'a drain that waits does not remove its node',
     )
-    .refine(({ atLimit, withinSeconds }) => !atLimit || withinSeconds, 'atLimit needs withinSeconds'),
+    .refine(
+      ({ atLimit, withinSeconds }) => atLimit !== 'requeue' || withinSeconds,
+      'atLimit needs withinSeconds',
+    ),
   ...others,
 ]);

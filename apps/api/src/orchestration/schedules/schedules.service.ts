@@ -219,12 +219,18 @@ export class SchedulesService {
     try {
       const request = ScheduledPlan.parse(row.request);
       if (request.kind === 'drain') {
-        const { node, remove, withinSeconds: drainWithinSeconds, atLimit } = request;
-        const operation = await (drainWithinSeconds === undefined
+        const { node, remove, withinSeconds: drainWithinSeconds, atLimit, suspend } = request;
+        const operation = await (drainWithinSeconds === undefined && atLimit !== 'save' && !suspend
           ? this.plans.drain(actor, node, remove)
           : this.maintenance.begin(
               actor,
-              MaintenanceRequest.parse({ nodes: [node], drainWithinSeconds, atLimit, staysDrained: true }),
+              MaintenanceRequest.parse({
+                nodes: [node],
+                drainWithinSeconds,
+                atLimit,
+                suspend,
+                staysDrained: true,
+              }),
             ));
         return { outcome: 'started', detail: `drain of ${request.node}`, operationId: operation.id };
       }

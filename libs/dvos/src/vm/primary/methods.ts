@@ -41,6 +41,7 @@ const NO_JOBS: Omit<OptionalMethods['slurmJobs'], 'job.submit' | 'job.planDrain'
   'job.save': unknownJob,
   'job.listUnfit': () => [],
   'job.requeueOn': () => [],
+  'job.previewRequeue': () => [],
   'job.show': unknownJob,
   'job.output': unknownJob,
   'job.control': unknownJob,

@@ -15,14 +15,14 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 export function UpgradeDialog({ onClose }: { onClose: () => void }): ReactNode {
   const t = useTranslations('nodes.upgrade');
   const [allowUnprotected, setAllowUnprotected] = useState(false);
+  const { limit, fields } = useDrainLimit();
   const { data, error } = usePolledQuery({
     query: UpgradePlanQuery,
-    variables: { allowUnprotected },
+    variables: { allowUnprotected, suspend: limit.suspend },
     requestPolicy: 'network-only',
   });
   const [, upgrade] = useMutation(UpgradeNodesMutation);
   const plan = data?.upgradePlan;
-  const { limit, fields } = useDrainLimit();
   const due = plan?.nodes.filter(({ action }) => action !== 'none') ?? [];
   const submit = async ({ isChecked }: FormValues) => {
     const restart = plan?.restarts.map(({ drvmId }) => drvmId).filter(isChecked);

@@ -42,8 +42,8 @@ export function PlanView({ plan, children }: { plan: PlanFieldsFragment; childre
               // biome-ignore lint/suspicious/noArrayIndexKey: the steps of a plan never change their order
               <List.Item key={position}>
                 <Text size="sm" fw={600}>
-                  {t.has(`actions.${step.action}`)
-                    ? t(`actions.${step.action}`, {
+                  {t.has(`actions.${step.parking ?? step.action}`)
+                    ? t(`actions.${step.parking ?? step.action}`, {
                         drvm: step.drvm ?? '',
                         pid: step.pid ?? 0,
                         node: step.node ?? '',

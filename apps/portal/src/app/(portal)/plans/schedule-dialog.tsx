@@ -34,7 +34,11 @@ export function ScheduleDialog({ nodes, ...ends }: DialogEnds & { nodes: readonl
     const plan = {
       kind,
       node: OF_A_NODE.includes(kind) ? node : null,
-      ...(kind === 'drain' && { withinSeconds: limit.drainWithinSeconds, atLimit: limit.atLimit }),
+      ...(kind === 'drain' && {
+        withinSeconds: limit.drainWithinSeconds,
+        atLimit: limit.atLimit,
+        suspend: limit.suspend,
+      }),
     };
     return create({ input: { name: text('name'), cron, timeZone: raw('timeZone'), missed, plan } });
   };

@@ -44,6 +44,7 @@ export function ActionDialog({
   const [draining, drain] = useMutation(DrainNodeMutation);
   const [maintaining, maintain] = useMutation(MaintainNodesMutation);
   const { limit, fields } = useDrainLimit();
+  const saveJobs = limit.atLimit === 'save';
   const [restoring, restore] = useMutation(RestoreNodeMutation);
   const [retiring, retire] = useMutation(RetireNodeMutation);
   const [switching, switchPower] = useMutation(SwitchNodeMutation);
@@ -62,7 +63,7 @@ export function ActionDialog({
 
   const submit = async () => {
     setError(null);
-    if (action === 'drain' && limit.drainWithinSeconds) {
+    if (action === 'drain' && (limit.drainWithinSeconds || saveJobs || limit.suspend)) {
       const response = await maintain({ nodes: [name], staysDrained: true, ...limit });
       if (response.error) setError(response.error);
       else setOperation(response.data?.maintainNodes.id ?? null);
@@ -105,7 +106,7 @@ export function ActionDialog({
       <Stack>
         <Text size="sm">{t(`${action}.what`, { name })}</Text>
         <Outages of={outages} />
-        {action === 'drain' && <DrainPreview node={name} />}
+        {action === 'drain' && <DrainPreview node={name} saveJobs={saveJobs} suspend={limit.suspend} />}
         {action === 'drain' && fields}
         {action === 'restore' && (
           <Radio.Group value={mode} onChange={setMode} label={t('restore.mode')}>

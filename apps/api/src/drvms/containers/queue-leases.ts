@@ -1,0 +1,62 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { capabilitiesOf, isOlderVersion, type QueueLease } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { primarySliceOf } from '../state/primary-slice.js';
+import { ContainerWork } from './container-work.js';
+
+/** A lease expires, so that a failure of the API cannot keep jobs waiting. */
+const LEASE_MS = 20_000;
+const RENEW_EVERY_MS = 3_000;
+const CALL = { timeoutMs: 3_000 };
+
+/** Whether the job queue on this primary slice can reserve room, plan a drain and save jobs. */
+export const hasDrainSupport = (primary: { containerVersion: string | null }): boolean =>
+  primary.containerVersion === null || !isOlderVersion(primary.containerVersion, '0.5.0');
+
+/** Keeps waiting jobs out of the room that a change of slices makes for running tasks. */
+@Injectable()
+export class QueueLeases {
+  constructor(
+    private readonly work: ContainerWork,
+    private readonly links: AgentLinks,
+  ) {}
+
+  /**
+   * Holds the lease during `work`. A failed renewal is ignored: a DRVM that does not respond starts no job, and a
+   * migration checks its room itself.
+   * @param afterMs how long the lease lasts afterwards, for an operation whose next step takes it over
+   */
+  async during<T>(
+    drvmId: string,
+    lease: QueueLease & { key: string },
+    work: () => Promise<T>,
+    afterMs = 0,
+  ): Promise<T> {
+    const done = new AbortController();
+    const renew = (durationMs: number): Promise<void> =>
+      this.#set(drvmId, { ...lease, durationMs }).catch(() => undefined);
+    await renew(LEASE_MS);
+    const renewing = (async () => {
+      while (await delay(RENEW_EVERY_MS, true, { signal: done.signal }).catch(() => false))
+        await renew(LEASE_MS);
+    })();
+    try {
+      return await work();
+    } finally {
+      done.abort();
+      await renewing;
+      await renew(afterMs);
+    }
+  }
+
+  /** Also covers a queue that seems empty, since heartbeats report new jobs only later. */
+  async #set(drvmId: string, lease: QueueLease & { key: string; durationMs: number }): Promise<void> {
+    const drvm = await this.work.drvm(drvmId);
+    if (!capabilitiesOf(drvm.dvos).slurmJobs || drvm.wantedState !== 'running') return;
+    const primary = primarySliceOf(drvm);
+    const node = { id: primary.nodeId, name: primary.node.name };
+    if (hasDrainSupport(primary)) await this.links.callContainer(node, drvmId, 'job.reserve', lease, CALL);
+    else await this.links.callContainer(node, drvmId, 'job.pause', { durationMs: lease.durationMs }, CALL);
+  }
+}
