@@ -91,9 +91,9 @@ export async function addPerson(name, type = 'ed25519') {
 const ANAS_LAB =
   'drvm create lab --tenant fisica --owner ana --dvos linux --cpu 1.5 --memory 1Gi --nodes 1 --on-demand';
 
-export function setUpSite(create = ANAS_LAB) {
+export function setUpSite(create = ANAS_LAB, start = () => startLinuxStack(2, { DRVS_SSH_PORT: '0' })) {
   beforeAll(async () => {
-    stack = await startLinuxStack(2, { DRVS_SSH_PORT: '0' });
+    stack = await start();
     folder = join(stack.data, '../laptop');
     mkdirSync(folder);
     const { port, hostKey } = await rest('GET', 'ssh');

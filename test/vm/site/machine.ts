@@ -1,6 +1,8 @@
 // A QEMU guest that runs commands through QEMU's guest agent.
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -15,6 +17,7 @@ export class Machine {
   readonly #queue = new SerialQueue();
   #qemu;
   #socket;
+  #console;
 
   /** @param networks QEMU's backends. The guest bridges them. */
   constructor(
@@ -25,10 +28,13 @@ export class Machine {
     system = SYSTEM,
   ) {
     this.#socket = join(folder, `${name}.agent`);
+    this.#console = join(folder, `${name}.log`);
     const args = [
-      ...bootArguments(system, `systemd.hostname=${name} net.ifnames=0`),
+      ...bootArguments(system, `systemd.hostname=${name} net.ifnames=0`).filter(
+        (arg) => arg !== '-no-reboot',
+      ),
       ...['-drive', `file=${folder}/disk.img,format=raw,if=virtio,snapshot=on`],
-      ...['-serial', `file:${folder}/${name}.log`],
+      ...['-serial', `file:${this.#console}`],
       ...networks.flatMap((network, nth) => [
         '-netdev',
         `${network},id=net${nth}`,
@@ -54,6 +60,14 @@ export class Machine {
     await this.sh(`systemctl is-system-running --wait || true; echo 127.0.0.1 localhost ${this.name} >/etc/hosts
       ip link add lan address 52:54:00:01:00:${this.number} up type bridge; ip address add ${this.address}/24 dev lan
       cd /sys/class/net; for port in eth*; do ip link set $port master lan up; done`);
+  }
+
+  async reboot() {
+    const restarts = () => readFileSync(this.#console, 'latin1').split('reboot: Restarting system').length;
+    const before = restarts();
+    await this.sh('systemd-run --on-active=3 --timer-property=AccuracySec=1s systemctl reboot');
+    await eventually(`${this.name} shuts down`, async () => restarts() > before, 300_000);
+    await this.untilUp();
   }
 
   /** As root. @returns its output, unless it fails */

@@ -20,12 +20,12 @@ export const exportPool = (
   /export/software 10.0.2.0/24(ro,no_subtree_check,fsid=2)' >/etc/exports; exportfs -r`;
 
 /** @param resources gets all that is started */
-export async function startSite(resources: AsyncDisposableStack, system?: string) {
+export async function startSite(resources: AsyncDisposableStack, system?: string, variables = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'drvs-site-'));
   resources.defer(() => rmSync(folder, { recursive: true }));
   await buildDisk(join(folder, 'disk.img'), system);
   const postgres = resources.adopt(await startPostgres(), (server) => server.stop());
-  const api = await ApiProcess.on(await postgres.createDatabase(), folder, { DRVS_TLS: 'on' });
+  const api = await ApiProcess.on(await postgres.createDatabase(), folder, { DRVS_TLS: 'on', ...variables });
   resources.defer(() => api.kill());
   await api.start();
   const { token } = await api.bootstrap();
@@ -33,8 +33,11 @@ export async function startSite(resources: AsyncDisposableStack, system?: string
     promisify(execFile)(process.execPath, [join(ROOT, 'apps/cli/dist/main.js'), ...args.map(String)], {
       env: { DRVS_URL: api.url, DRVS_TOKEN: token },
     });
-  async function rest(method, path, body?) {
-    const headers = { authorization: `Bearer ${token}`, ...(body && { 'content-type': 'application/json' }) };
+  async function rest(method, path, body?, bearer = token) {
+    const headers = {
+      authorization: `Bearer ${bearer}`,
+      ...(body && { 'content-type': 'application/json' }),
+    };
     const response = await fetch(`${api.url}/api/v1/${path}`, {
       method,
       headers,
@@ -52,13 +55,10 @@ export async function startSite(resources: AsyncDisposableStack, system?: string
     ${exportPool('no_root_squash')}; systemctl start nfs-server`);
   // A mount gets the lowest free device number, so machines that boot alike would agree by chance.
   await nodes[1].sh('for n in $(seq 16); do mount --mkdir -t tmpfs spare /mnt/spare/$n; done');
-  await Promise.all(
-    nodes.map((node) =>
-      node.sh(`mount --mkdir ${server.address}:/export/pool /mnt/pool
-        mount --mkdir ${server.address}:/export/scratch /scratch
-        mount --mkdir ${server.address}:/export/software /srv/software; dpkg -i /packages/drvs-agent_*.deb`),
-    ),
-  );
+  const mounts = `mount --mkdir ${server.address}:/export/pool /mnt/pool
+    mount --mkdir ${server.address}:/export/scratch /scratch
+    mount --mkdir ${server.address}:/export/software /srv/software`;
+  await Promise.all(nodes.map((node) => node.sh(`${mounts}; dpkg -i /packages/drvs-agent_*.deb`)));
   await nodes[0].sh('drvs-agent init-pool /mnt/pool');
   for (const node of nodes) {
     const [line] = /drvs-agent join .*/.exec((await drvs('node', 'enroll-token')).stderr);
@@ -75,7 +75,14 @@ export async function startSite(resources: AsyncDisposableStack, system?: string
     running.catch(() => {});
     return running.child;
   };
-  return { spawn, url: api.url, token, drvs, rest, server, nodes };
+  /** The network and the mounts are set up after the boot, and so the agent starts after them. */
+  async function reboot(name) {
+    const node = nodes.find((each) => each.name === name);
+    await node.sh('systemctl disable drvs-agent');
+    await node.reboot();
+    await node.sh(`${mounts}; systemctl enable --now drvs-agent`);
+  }
+  return { folder, reboot, spawn, url: api.url, token, drvs, rest, server, nodes };
 }
 
 /** The guests' disks are discarded, and with them the cause of a failure. */

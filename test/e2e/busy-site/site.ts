@@ -1,0 +1,136 @@
+// A full site. The DRVM `lab` has 90 % of the memory of two nodes, its queue is full, and five people work in it:
+// ana runs MPI, beto a container, carla an array that mostly waits, dario a notebook, and ana and eva have SSH shells.
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, expect } from '@jest/globals';
+import { busyboxSif } from '../../support/sif.js';
+import { eventually, ROOT } from '../../support/stack.js';
+import { enter } from '../interactive/applications.js';
+import { addPerson, begin, folder, rest, run, SLOW_MS, setUpSite, stack } from '../interactive/site.js';
+import { outputOf, submit } from '../people/lab.js';
+
+export const NODES = ['node1', 'node2'];
+const SLICE_MIB = 1_152;
+const NODE_MIB = SLICE_MIB / 0.9;
+const ARRAY = [1, 2, 3, 4];
+/** The jobs run while this file exists. */
+const HOLD = '/home/shared/hold';
+const LOCAL_MPI = 'mpicc -o mpi-squares mpi-squares.c; PATH=$PWD:$PATH';
+
+const jobs = {};
+let shells = [];
+let notebook: Awaited<ReturnType<Awaited<ReturnType<typeof enter>>['socket']>>;
+let turn = 0;
+
+const until = (what, condition) => eventually(what, condition, SLOW_MS);
+const show = (id) => rest('GET', `drvms/lab/jobs/${id}`);
+const owned = () => [
+  ['ana', jobs.mpi],
+  ['beto', jobs.container],
+  ...ARRAY.map((index) => ['carla', `${jobs.array}_${index}`]),
+];
+
+async function untilRunning(user, id) {
+  await until(
+    `job ${id} runs`,
+    async () => (await show(id)).endedAt || /running/.test(await outputOf(user, id)),
+  );
+  expect([await outputOf(user, id), (await show(id)).state]).toEqual([
+    expect.stringContaining('running'),
+    'RUNNING',
+  ]);
+}
+
+/** @param start starts other nodes than local ones @param mpi shell commands that put `mpi-squares` on the path */
+export function setUpBusySite({ start, mpi = LOCAL_MPI } = {}) {
+  setUpSite(
+    `drvm create lab --tenant fisica --dvos linux --accounts personal --cpu 8 --memory ${2 * SLICE_MIB}Mi --disk 2Gi --nodes ${NODES}`,
+    start,
+  );
+  beforeAll(async () => {
+    for (const name of ['carla', 'dario', 'eva']) await addPerson(name);
+    for (const node of NODES) {
+      const { host } = await rest('GET', `nodes/${node}`);
+      await stack.json('node', 'inventory', node, 'set', `memory.reserved=${host.memoryMiB - NODE_MIB}Mi`);
+    }
+    await openSessions();
+    await fillQueue(mpi);
+  }, SLOW_MS);
+}
+
+async function openSessions() {
+  writeFileSync(join(folder, 'tool.sif'), busyboxSif('one'));
+  await run(`ssh lab@drvs 'touch ${HOLD}; cat >mpi-squares.c' <${ROOT}/test/support/mpi-squares.c`);
+  await run('scp tool.sif lab@drvs:', 'beto');
+  await run(`scp ${import.meta.dirname}/chain.py lab@drvs:`, 'carla');
+  await run(
+    `ssh lab@drvs 'mkdir -p .local/bin; cd .local/bin; cat >jupyter-lab; chmod +x *' <${ROOT}/test/e2e/interactive/server.py`,
+    'dario',
+  );
+  notebook = await (await enter('jupyterlab', 'dario')).socket();
+  shells = ['ana', 'eva'].map((user) => begin('ssh -tt lab@drvs', user));
+  for (const shell of shells) shell.type('kept=here\n');
+  await expectSessions();
+}
+
+async function fillQueue(mpi) {
+  const queue = (user, options, commands) =>
+    submit(user, `--open-mode=append ${options}`, `echo started\n${commands}`);
+  jobs.mpi = await queue('ana', '-N 2 --mem=250', `${mpi}; srun --mpi=pmix mpi-squares 1 1000 ${HOLD}`);
+  await untilRunning('ana', jobs.mpi);
+  const inside = `seq 1000 >/tmp/inner; echo running; while ls /home/shared | grep -q hold; do sleep 1; done; wc -l </tmp/inner`;
+  jobs.container = await queue(
+    'beto',
+    '--mem=600 --tmp=100',
+    `seq 500 >/tmp/outer; cat >inside <<'END'\n${inside}\nEND\napptainer exec tool.sif sh inside; wc -l </tmp/outer`,
+  );
+  await untilRunning('beto', jobs.container);
+  jobs.array = await queue('carla', `-a ${ARRAY} --mem=300`, `python3 chain.py $SLURM_ARRAY_TASK_ID ${HOLD}`);
+  for (const index of [1, 2]) await untilRunning('carla', `${jobs.array}_${index}`);
+  expect(await show(`${jobs.array}_3`)).toMatchObject({ state: 'PENDING' });
+}
+
+/** The shells have their variables, and the notebook's connection is the same. */
+export async function expectSessions() {
+  turn++;
+  for (const shell of shells) {
+    shell.type(`echo $kept-${turn}\n`);
+    await shell.shows(`here-${turn}`);
+  }
+  const frame = Buffer.of(0x81, 1, turn);
+  expect(notebook.readyState).toBe('open');
+  notebook.write(frame);
+  expect(await once(notebook, 'data')).toEqual([frame]);
+}
+
+/** Lets all jobs finish. Each must have started once, and have the right result. */
+export async function expectResults() {
+  await run(`ssh lab@drvs rm ${HOLD}`);
+  const outputs = [];
+  for (const [user, id] of owned()) {
+    await until(`job ${id} ends`, async () => (await show(id)).endedAt);
+    const job = { ...(await show(id)), output: await outputOf(user, id) };
+    expect(job).toEqual({ ...job, state: 'COMPLETED', restarts: 0 });
+    outputs.push(job.output);
+  }
+  const [mpi, container, ...chains] = outputs;
+  const n = BigInt(/numbers (\d+)/.exec(mpi)[1]);
+  const squares = BigInt.asUintN(64, ((n - 1n) * n * (2n * n - 1n)) / 6n);
+  expect(mpi.replace(/ seconds.*/, '')).toBe(`started\nrunning on 2 ranks\nnumbers ${n} sum ${squares}\n`);
+  expect(container).toBe('started\nrunning\n1000\n500\n');
+  for (const [at, output] of chains.entries()) {
+    const rounds = Number(/^\d+/m.exec(output));
+    expect(output).toBe(`started\nrunning\n${rounds} ${chainOf(String(ARRAY[at]), rounds)}\n`);
+  }
+}
+
+function chainOf(seed, rounds) {
+  let digest = seed;
+  for (let round = 0; round < rounds; round++) digest = createHash('sha256').update(digest).digest();
+  const table = createHash('shake128', { outputLength: 16 << 20 })
+    .update(seed)
+    .digest();
+  return createHash('sha256').update(digest).update(table).digest('hex');
+}
