@@ -4,9 +4,16 @@ export { partForTasks } from './drain/divide-slice.js';
 export { planDrain } from './drain/drain.js';
 export { planProcessDrain } from './drain/drain-processes.js';
 export { planEvacuation } from './evacuate/evacuate.js';
+export {
+  inPlacingOrder,
+  placeGroup,
+  planEmptying,
+  type TargetRoom,
+  type TaskGroup,
+} from './jobs/empty-slice.js';
 export { expectedWaits } from './jobs/expected-waits.js';
 export { type QueueState, type RunningJob, shareOf, type WaitingJob } from './jobs/job-state.js';
-export { type JobPart, type NodeAmounts, type PlaceRequest, placeJob } from './jobs/place-job.js';
+export { type JobPart, type NodeAmounts, occupy, type PlaceRequest, placeJob } from './jobs/place-job.js';
 export { type Schedule, scheduleJobs } from './jobs/schedule-jobs.js';
 export type { CandidateScores, CandidateSet } from './placement/candidate-search.js';
 export { listCandidates, MAX_CANDIDATES } from './placement/candidates.js';

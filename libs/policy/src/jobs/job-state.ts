@@ -8,6 +8,8 @@ export interface WaitingJob {
   readonly request: PlaceRequest;
   /** The nodes on which its start may fail. It takes what is free there, and no room is kept for it. */
   readonly doubtfulNodes?: readonly string[];
+  /** A drain has saved it, so it goes before all others. */
+  readonly isDisplaced?: boolean;
   /** Infinite without a time limit. */
   readonly limitMs: number;
 }

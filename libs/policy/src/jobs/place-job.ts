@@ -13,6 +13,8 @@ export interface NodeAmounts {
 export interface PlaceRequest extends JobRequest {
   /** By node, the scratch space that the job's person may still take. */
   scratchLeftMiB?: Readonly<Record<string, number>>;
+  /** A saved job continues with exactly these parts, on their former nodes if they fit there. */
+  savedParts?: readonly JobPart[];
 }
 
 export interface Room extends NodeAmounts {
@@ -42,6 +44,12 @@ export function occupy(rooms: readonly Room[], parts: readonly NodeAmounts[], si
 
 export const scratchIn = ({ scratchMiB = Number.POSITIVE_INFINITY }: Room): number => scratchMiB;
 
+export const hasRoomFor = (room: Room, { cpus, memoryMiB, gpus, scratchMiB }: NodeAmounts): boolean =>
+  room.cpus >= cpus &&
+  room.memoryMiB >= memoryMiB &&
+  room.gpus >= gpus &&
+  (!scratchMiB || scratchIn(room) >= scratchMiB);
+
 export const copyOf = (rooms: readonly Room[]): Room[] => rooms.map((room) => ({ ...room }));
 
 /**
@@ -56,6 +64,8 @@ export function placeJob(request: PlaceRequest, rooms: readonly Room[]): JobPart
         scratchMiB: Math.min(scratchIn(room), left[room.node] ?? Number.POSITIVE_INFINITY),
       }))
     : rooms;
+  if (request.savedParts)
+    return placeSaved(request, copyOf(allowed), true) ?? placeSaved(request, copyOf(allowed), false);
   const usable = allowed.filter((room) => ranksIn(room, request) > 0);
   if (usable.reduce((sum, { cpus }) => sum + cpus, 0) < request.ranks * request.cpusPerRank) return null;
   return place(request, copyOf(usable), true) ?? place(request, copyOf(usable), false);
@@ -84,6 +94,27 @@ function place(request: JobRequest, rooms: Room[], isEven: boolean): JobPart[] |
     used.add(room);
     occupy([room], [part]);
     left -= part.ranks;
+  }
+  return parts;
+}
+
+/** The largest part first, each in the tightest room. The result is in the order of `savedParts`. */
+function placeSaved(request: PlaceRequest, rooms: Room[], prefersFormer: boolean): JobPart[] | null {
+  const { savedParts = [], isExclusive, cpusPerRank, excludedNodes, nodes = [] } = request;
+  const parts: JobPart[] = [];
+  const bySize = [...savedParts.entries()].sort(
+    ([, a], [, b]) => b.memoryMiB - a.memoryMiB || b.cpus - a.cpus,
+  );
+  for (const [position, saved] of bySize) {
+    const need = isExclusive ? { ...saved, cpus: saved.ranks * cpusPerRank } : saved;
+    const isPreferred = ({ node }: Room): number => Number(prefersFormer && node === saved.node);
+    const [room] = rooms
+      .filter(({ node }) => node === (nodes[position] ?? node) && !excludedNodes?.includes(node))
+      .filter((each) => hasRoomFor(each, need) && !(isExclusive && each.parts > 0))
+      .sort((a, b) => isPreferred(b) - isPreferred(a) || a.memoryMiB - b.memoryMiB);
+    if (room === undefined) return null;
+    parts[position] = { ...saved, node: room.node, cpus: isExclusive ? room.cpus : saved.cpus };
+    occupy([room], [parts[position]]);
   }
   return parts;
 }

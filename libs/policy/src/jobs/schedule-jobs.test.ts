@@ -40,6 +40,31 @@ const running = (id, node, hours, pauseMs?) => ({
 const stateOf = (fields) => ({ nodes: nodesOf(4), running: [], usage: new Map(), ...fields });
 const started = (fields) => scheduleJobs(stateOf(fields)).starts.map(({ id }) => id);
 
+const saved = (id, ...places) => {
+  const savedParts = places.map(([node, cpus]) => ({ node, cpus, ranks: cpus, memoryMiB: 100, gpus: 0 }));
+  return job(id, 1, 9, { user: 'heavy', isDisplaced: true, request: request(1, { savedParts }) });
+};
+
+test('a job that a drain has saved goes first, and backfill cannot delay it', () => {
+  const usage = new Map([['heavy', 1e12]]);
+  const waiting = [job(1, 1, 5), job(2, 1, 1), saved(3, ['gone', 4])];
+  expect(started({ usage, waiting })).toEqual([3]);
+  expect(started({ usage, waiting, running: [running(9, 'n0', 2)] })).toEqual([2]);
+});
+
+test('a saved job that needs an absent node holds up nobody', () => {
+  expect(started({ waiting: [saved(1, ['n0', 3], ['gone', 3]), job(2, 4, 5)] })).toEqual([2]);
+});
+
+test.each([
+  [[4, 4], 'n1:1 n0:3'],
+  [[1, 3], 'n0:1 n1:3'],
+  [[2, 2], undefined],
+])('the parts of a saved job keep their sizes and order on %j', (sizes, places) => {
+  const parts = placeJob(saved(1, ['n1', 1], ['n0', 3]).request, nodesOf(...sizes));
+  expect(parts?.map(({ node, ranks }) => `${node}:${ranks}`).join(' ')).toBe(places);
+});
+
 test.each([
   [[4, 4], 'n0:2 n1:2'],
   [[3, 1], 'n0:3 n1:1'],

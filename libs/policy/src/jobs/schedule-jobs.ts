@@ -2,6 +2,7 @@
  * Decides which jobs start now.
  *
  * 1. The person with the least usage starts their next job, until one does not fit: the first in line.
+ *    Jobs that a drain has saved go before all others, here and in step 3.
  * 2. If moving running jobs makes room for that one, nothing else starts.
  * 3. Otherwise it gets a reservation, and others start if they cannot delay it (EASY backfill; Lifka 1995), the shortest
  *    first (Tsafrir et al. 2007).
@@ -22,6 +23,8 @@ export interface Schedule {
   /** An array's id is listed once for each of its jobs. */
   starts: { id: number; parts: JobPart[] }[];
   moves: JobMove[];
+  /** With moves: the nodes on which the first in line starts after them. */
+  movesFor?: string[];
   /** The first in line, and its longest wait. */
   first: { id: number; waitMs: number } | null;
   /** They would not fit even if no job ran, so they hold up nobody. */
@@ -43,6 +46,11 @@ export function scheduleJobs(state: QueueState): Schedule {
 /** Infinite times compare as equal. */
 const ascending = (a: number, b: number): number => (a === b ? 0 : a - b);
 
+/** Each person has a line, and the jobs that a drain has saved share one. */
+const lineOf = ({ user, isDisplaced }: WaitingJob): string | null => (isDisplaced ? null : user);
+const displacedFirst = (a: WaitingJob, b: WaitingJob): number =>
+  Number(!a.isDisplaced) - Number(!b.isDisplaced);
+
 class Pass {
   readonly schedule: Schedule = { starts: [], moves: [], first: null, tooLarge: [] };
   readonly #empty: readonly Room[];
@@ -62,7 +70,7 @@ class Pass {
 
   /** @returns the first in line */
   startInOrder(): WaitingJob | undefined {
-    const lines = Map.groupBy(this.state.waiting.toReversed(), ({ user }) => user);
+    const lines = Map.groupBy(this.state.waiting.toReversed(), lineOf);
     while (lines.size > 0) {
       const job = lines
         .values()
@@ -73,9 +81,9 @@ class Pass {
       else if (placeJob(this.#reservableOf(job), this.#empty)) return job;
       else this.schedule.tooLarge.push(job.id);
       if (parts && this.#hasMore(job)) continue;
-      const line = lines.get(job.user)!;
+      const line = lines.get(lineOf(job))!;
       line.pop();
-      if (line.length === 0) lines.delete(job.user);
+      if (line.length === 0) lines.delete(lineOf(job));
     }
     return undefined;
   }
@@ -85,9 +93,10 @@ class Pass {
     const { waitMs, spare } = this.#reserve(request);
     this.schedule.first = { id: first.id, waitMs };
     this.schedule.moves = movesToFit(request, this.#free, this.#running, waitMs);
+    if (this.schedule.moves.length > 0) this.schedule.movesFor = this.#nodesAfterMoves(request);
     if (this.schedule.moves.length > 0 || this.#free.every(({ cpus }) => cpus < 1)) return;
     const candidates = this.state.waiting.toSorted(
-      (a, b) => ascending(a.limitMs, b.limitMs) || this.#byPriority(a, b),
+      (a, b) => displacedFirst(a, b) || ascending(a.limitMs, b.limitMs) || this.#byPriority(a, b),
     );
     for (const job of firstOfEach(candidates, MAX_BACKFILL_CANDIDATES)) {
       const endsInTime = Number.isFinite(job.limitMs) && job.limitMs <= waitMs;
@@ -98,6 +107,16 @@ class Pass {
         if (!endsInTime) occupy(spare, parts);
       }
     }
+  }
+
+  #nodesAfterMoves(request: PlaceRequest): string[] {
+    const rooms = copyOf(this.#free);
+    for (const { id, part, to } of this.schedule.moves) {
+      const held = this.#running.find((job) => job.id === id)!.parts[part];
+      occupy(rooms, [held], -1);
+      occupy(rooms, [{ ...held, node: to }]);
+    }
+    return (placeJob(request, rooms) ?? rooms).map(({ node }) => node);
   }
 
   /** When the job fits at the latest, and what is left beside it then. */
@@ -128,7 +147,9 @@ class Pass {
   }
 
   #byPriority(a: WaitingJob, b: WaitingJob): number {
-    return (this.#usage.get(a.user) ?? 0) - (this.#usage.get(b.user) ?? 0) || a.id - b.id;
+    return (
+      displacedFirst(a, b) || (this.#usage.get(a.user) ?? 0) - (this.#usage.get(b.user) ?? 0) || a.id - b.id
+    );
   }
 
   #hasMore(job: WaitingJob): boolean {
