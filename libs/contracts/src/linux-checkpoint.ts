@@ -79,7 +79,10 @@ export type MoveCheck = z.infer<typeof MoveCheck>;
 /** Each is idempotent, and continues where it was if the agent restarts. `folder` is a path on the host. */
 export const CheckpointServices = {
   /** Source: makes those checks of a move that need no pause, and changes nothing. */
-  'checkpoint.check': { params: z.object({ task: TaskIdentity }), result: MoveCheck },
+  'checkpoint.check': {
+    params: z.object({ task: TaskIdentity }),
+    result: MoveCheck.extend({ holdsLocks: z.boolean().optional() }),
+  },
   /** Source: checks that the task can be saved here. The files will appear in `folder`. */
   'checkpoint.prepare': {
     params: OfTask.extend({

@@ -7,6 +7,7 @@ import type { OptionalMethods, Params } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
 import { containersOf } from './apptainer/container-tasks.js';
 import { unfitAfterDrain } from './jobs/capacity.js';
+import { type DrainDeps, planDrain } from './jobs/drain-plan.js';
 import { changeJobs, controlJobs } from './jobs/job-control.js';
 import { JobError, unknownJob } from './jobs/job-error.js';
 import { outputOf } from './jobs/job-output.js';
@@ -20,7 +21,7 @@ import { batchJobOf, requireOnlyOptions } from './slurm/sbatch.js';
 
 const MAX_UNFIT_JOBS = 100;
 
-type JobMethodDeps = Parts<'files'> & SlurmDeps;
+type JobMethodDeps = Parts<'files'> & SlurmDeps & DrainDeps;
 
 export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
   const { jobs } = deps;
@@ -92,6 +93,16 @@ export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
       );
       return there.map(({ id }) => id);
     },
+    'job.reserve'({ key, durationMs, closed, arrivals }) {
+      deps.scheduling.leases.set(key, { closed, arrivals }, durationMs);
+      return {};
+    },
+    'job.planDrain': (params) => planDrain(deps, params),
+    async 'job.save'({ job: id, reason }) {
+      const job = table.find(id);
+      return { bytes: job ? await deps.saves.save(job, reason) : 0 };
+    },
+    'job.saved': () => deps.saves.list(),
     'job.pause'({ durationMs }) {
       deps.scheduling.pause(durationMs);
       return {};

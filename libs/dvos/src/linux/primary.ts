@@ -1,6 +1,6 @@
 /** The primary of a `linux` DRVM: the shared task system, with CRIU's moves and checkpoints, and the job queue. */
 
-import { taskAddress } from '@drvs/contracts';
+import { DrvsError, msg, taskAddress } from '@drvs/contracts';
 import { logFailure } from '../driver/log-failure.js';
 import type { DrvmMethod } from '../driver/methods.js';
 import { GUEST_ENVIRONMENT } from '../supervisor/init/settings.js';
@@ -11,7 +11,6 @@ import { People } from '../supervisor/people/people.js';
 import { archivesWithAccounts } from '../supervisor/people/personal-archives.js';
 import { personalMethods } from '../supervisor/people/personal-methods.js';
 import { slicePlaces } from '../supervisor/primary/places.js';
-import type { Task } from '../supervisor/primary/task.js';
 import { type PrimaryMethods, TaskSystem } from '../supervisor/primary/task-system.js';
 import type { Handover } from '../supervisor/primary/task-table.js';
 import type { TermOptions } from '../supervisor/primary/term.js';
@@ -20,6 +19,8 @@ import { chargeCaller, enforceSharedMemory, startContainer } from './apptainer/c
 import { DiskGuard } from './disk-guard.js';
 import { holdJobsForRestore, jobMethods } from './job-methods.js';
 import { Callers } from './jobs/callers.js';
+import { isDisplaced } from './jobs/job-record.js';
+import { JobSaves } from './jobs/job-save.js';
 import type { JobTable } from './jobs/job-table.js';
 import { Jobs } from './jobs/jobs.js';
 import { outsideCharges } from './jobs/outside-charges.js';
@@ -30,7 +31,6 @@ import { Checkpoints } from './migration/checkpoints.js';
 import { Freeze } from './migration/freeze.js';
 import { Migrations } from './migration/migrations.js';
 import { checkMoves } from './migration/move-checks.js';
-import { resumeSaved, saveTask } from './migration/saved-tasks.js';
 import { Suspension } from './migration/suspension.js';
 import { Turns } from './migration/turns.js';
 import { SlurmRequests } from './slurm/requests.js';
@@ -107,12 +107,13 @@ export class LinuxPrimary implements Primary {
       this.scheduling.run();
       jobTable.prune();
     });
+    const saves = new JobSaves({ ...withCheckpoints, jobs: this.jobs });
+    saves.reconcile();
     const jobDeps = {
-      ...parts,
+      ...withCheckpoints,
       jobs: this.jobs,
+      saves,
       migrate: migrations.migrate.bind(migrations),
-      saveTask: (task: Task) => saveTask(withCheckpoints, task),
-      resumeSaved: (task: Task) => resumeSaved(withCheckpoints, task),
     };
     this.runs = new Runs(jobDeps, jobTable);
     this.scheduling = new Scheduling({ ...jobDeps, runs: this.runs }, jobTable);
@@ -155,7 +156,15 @@ export class LinuxPrimary implements Primary {
   }
 
   async prepareMove(index: number): Promise<void> {
-    if (this.jobs.table.active().length > 0) this.system.parts.nodes.requireJobs(index);
+    const { nodes, peers } = this.system.parts;
+    const active = this.jobs.table.active();
+    if (active.length > 0) nodes.requireJobs(index);
+    if (active.some(isDisplaced) && !nodes.reportOf(index)?.jobs?.canSave)
+      throw new DrvsError(
+        'StateConflict',
+        msg`${peers.nameOf(index)} runs a release that cannot resume saved jobs`,
+        { hint: 'Finish the upgrade: drvs upgrade' },
+      );
   }
 
   open(): Promise<void> {

@@ -24,6 +24,8 @@ export interface JobSlice {
   readonly ceiling: NodeAmounts;
   /** Its size less what tasks outside jobs use. */
   readonly offered: NodeAmounts;
+  /** What tasks outside jobs may still use before they count. */
+  readonly keptMiB: number;
   /** The keys of the GPUs that no job has. */
   readonly freeGpus: string[];
 }
@@ -65,6 +67,7 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
         cpus: size.cpus - Math.min(maxTakenCpus, Math.floor(usedCpus + 1 - BUSY_CPU)),
         memoryMiB: size.memoryMiB - Math.max(0, usedMiB - KEPT_MIB / 2),
       },
+      keptMiB: Math.max(0, KEPT_MIB / 2 - usedMiB),
       freeGpus: terms.gpus.filter((key) => !takenGpus.includes(key)),
     };
   });

@@ -1,5 +1,5 @@
 import { JobError } from './job-error.js';
-import { type Dependency, hasEnded, isRunning, type Job } from './job-record.js';
+import { type Dependency, hasEnded, isDisplaced, isRunning, type Job } from './job-record.js';
 import type { JobTable } from './job-table.js';
 
 type Term = Dependency['terms'][number];
@@ -79,7 +79,10 @@ export class Dependencies {
     this.#singletons ??= new Map(
       this.table
         .active()
-        .sort((a, b) => Number(isRunning(a)) - Number(isRunning(b)) || b.id - a.id)
+        .sort(
+          (a, b) =>
+            Number(isRunning(a) || isDisplaced(a)) - Number(isRunning(b) || isDisplaced(b)) || b.id - a.id,
+        )
         .map((each) => [keyOf(each), each]),
     );
     return this.#singletons.get(keyOf(job)) === job;

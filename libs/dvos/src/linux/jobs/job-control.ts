@@ -3,7 +3,7 @@ import type { JobDeps } from './job-deps.js';
 import { requeue } from './job-end.js';
 import { JobError } from './job-error.js';
 import type { MailDeps } from './job-mail.js';
-import { hasEnded, holdForOwner, isRunning, type Job } from './job-record.js';
+import { hasEnded, holdForOwner, isRunning, isSaved, type Job } from './job-record.js';
 import {
   denied,
   isBound,
@@ -41,7 +41,7 @@ export function controlJobs(
   const { runs } = deps;
   const { table } = deps.jobs;
   const selections = all.filter(({ job }) =>
-    action === 'requeue' ? job.state !== 'PENDING' : !hasEnded(job),
+    action === 'requeue' ? job.state !== 'PENDING' || isSaved(job) : !hasEnded(job),
   );
   if (action === 'cancel')
     return changeJobs(deps, selections, (job) => {
@@ -58,7 +58,7 @@ export function controlJobs(
     if (action !== 'requeue') return hold(deps, user, job, action);
     job.detail = `requeued by ${user}`;
     job.decided = job.decided?.filter((name) => name !== 'cancel');
-    if (isRunning(job)) runs.stop(job, 'PENDING');
+    if (isRunning(job) || isSaved(job)) runs.stop(job, 'PENDING');
     else requeue(deps, job);
   });
 }

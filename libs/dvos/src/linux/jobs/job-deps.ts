@@ -1,12 +1,9 @@
 import type { TaskParts } from '../../supervisor/primary/parts.js';
-import type { Task } from '../../supervisor/primary/task.js';
 import type { Jobs } from './jobs.js';
 
 interface JobParts extends TaskParts {
   readonly jobs: Jobs;
   migrate(pid: number, to: string, requestKey: string): Promise<unknown>;
-  saveTask(task: Task): Promise<void>;
-  resumeSaved(task: Task): Promise<void>;
 }
 
 /** The queue, and what else a stage of a job's life uses of the primary. */

@@ -64,6 +64,7 @@ export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
   for (const step of run.steps.filter(({ exit }) => !exit))
     Object.assign(step, { endedAt, exit: { code: 0, signal: SIGTERM } });
   job.endedAt = endedAt;
+  run.save = undefined;
   charge(deps, job, { isLast: true });
   if (run.stop!.state === 'PENDING') requeue(deps, job);
   else endJob(deps, job, run.stop!.state!);

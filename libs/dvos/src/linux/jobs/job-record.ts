@@ -110,8 +110,22 @@ const Run = z.object({
   pausedAt: z.number().optional(),
   /** The disk brake has stopped one of its tasks. */
   isBraked: z.boolean().optional(),
-  /** The time that had elapsed when it was last saved. Its limit counts from there. */
+  /** The time that had elapsed when it was last saved at its time limit. Its limit counts from there. */
   savedAtMs: z.number().optional(),
+  /** Its latest save, from before that begins. */
+  save: z
+    .object({
+      /** Absent at its time limit. */
+      reason: z.string().optional(),
+      /** Where it ran. */
+      nodes: z.array(z.string()),
+      /** By pid, while it is saved. A new primary corrects the tasks' records from this. */
+      checkpoints: z.record(z.string(), z.uuid()).optional(),
+      bytes: z.number().optional(),
+      /** It was held because it could not be resumed. */
+      hasFailed: z.boolean().optional(),
+    })
+    .optional(),
   isWarned: z.boolean().optional(),
   /** Once it is ending. `state` is what follows; without it, the exit decides. */
   stop: z.object({ at: z.number(), state: JobState.optional() }).optional(),
@@ -157,6 +171,11 @@ export type Job = z.infer<typeof Job>;
 
 export const hasEnded = ({ endedAt }: Job): boolean => endedAt !== undefined;
 export const isRunning = ({ state }: Job): boolean => state === 'RUNNING' || state === 'COMPLETING';
+/** It waits in the queue, to continue from its checkpoints. */
+export const isSaved = ({ state, run }: Job): boolean => state === 'PENDING' && run !== undefined;
+/** A drain has saved it, and it does not run again yet. */
+export const isDisplaced = ({ run }: Job): boolean =>
+  run?.save?.reason !== undefined && run.save.checkpoints !== undefined && !run.stop;
 export const isStopped = ({ state, run }: Job): boolean => state === 'RUNNING' && run!.isBraked === true;
 /** Accounting keeps RUNNING for a stopped job, as workflow tools take other states there for its end. */
 export const shownStateOf = (job: Job): JobState | 'STOPPED' => (isStopped(job) ? 'STOPPED' : job.state);

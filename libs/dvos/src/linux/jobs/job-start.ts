@@ -20,12 +20,12 @@ import type { StartFailures } from './start-failures.js';
 const SCRIPT = '/dev/shm/slurm_script';
 const HOST_FILE = '/dev/shm/slurm_hosts';
 const NOT_STARTED = 'it could not be started: ';
-/** The job's script or checkpoint is unusable, which waiting does not change. */
+/** The job's script is unusable, which waiting does not change. */
 const LASTING_CODES = ['Internal', 'StorageDamaged', 'MigrationFailed', 'PayloadTooLarge', 'InvalidInput'];
 
 export type StartDeps = MailDeps &
   CapacityDeps &
-  JobDeps<'tasks' | 'launcher' | 'files' | 'signal' | 'resumeSaved' | 'people' | 'slice'>;
+  JobDeps<'tasks' | 'launcher' | 'files' | 'signal' | 'people' | 'slice'>;
 
 /** Blames one node for the error that is its cause. */
 class NodeRefusal extends Error {
@@ -68,7 +68,6 @@ export function startJob(
     servesSteps: true,
     cpuMs: 0,
     peakBytes: 0,
-    ...job.run,
     parts: placed,
   };
   job.state = 'RUNNING';
@@ -127,7 +126,6 @@ async function launch(deps: StartDeps, job: Job, tasks: readonly Task[]): Promis
     (error: unknown): never => {
       throw new NodeRefusal(record.node, error);
     };
-  if (head.record.queued?.checkpoint) return deps.resumeSaved(head).catch(blame(head));
   const payload = kind === 'interactive' ? undefined : await jobs.table.payloads.read(id);
   const server = {
     argv: [ACTIONS_PROGRAM, 'serve'],
@@ -209,15 +207,14 @@ async function putBack(
   if (job.pid !== undefined && tasks[0]!.state === 'ended') return;
   const { table, scratch } = deps.jobs;
   const { kind, request } = table.submissionOf(job);
-  Object.assign(job, { state: 'PENDING', detail });
-  if (!tasks[0]!.record.queued?.checkpoint) job.run = undefined;
+  Object.assign(job, { state: 'PENDING', detail, run: undefined });
   const excludedNodes = [...(request.excludedNodes ?? []), ...failures.of(job).map(({ node }) => node)];
   const hasNoNodeLeft = isRefused && misfitOf(deps, scratch, { ...request, excludedNodes });
   const givesUp = isLasting || (hasNoNodeLeft && failures.keepsFailing(job));
   // Somebody waits at a terminal, and would not see a hold.
   if (kind === 'interactive' && (givesUp || (hasNoNodeLeft && code === 'NotAllowed')))
     return endJob(deps, job, 'FAILED');
-  const alike = job.run ? [job] : table.membersOf(job.submission).filter(({ state }) => state === 'PENDING');
+  const alike = table.membersOf(job.submission).filter(({ state, run }) => state === 'PENDING' && !run);
   const held = givesUp ? alike : [];
   for (const each of held) holdForOwner(each, detail);
   await table.save(job, ...held);

@@ -1,3 +1,4 @@
+import type { JobPart } from '@drvs/policy';
 import type { Task } from '../../supervisor/primary/task.js';
 import type { TaskTable } from '../../supervisor/primary/task-table.js';
 import { containersOf } from '../apptainer/container-tasks.js';
@@ -10,6 +11,29 @@ export const tasksOf = (table: TaskTable, { id, run }: Job): (Task | undefined)[
     const task = table.find(pid);
     return task?.record.job === id ? task : undefined;
   });
+
+/** A task, its containers, and theirs. */
+export const withContainers = (deps: { table: TaskTable }, task: Task): Task[] => [
+  task,
+  ...containersOf(deps, task).flatMap((container) => withContainers(deps, container)),
+];
+
+/** With their containers. The script's task is first. */
+export const allTasksOf = (deps: { table: TaskTable }, job: Job): Task[] =>
+  tasksOf(deps.table, job).flatMap((task) => (task ? withContainers(deps, task) : []));
+
+/** What a job that has started needs on each node. Each container has a scratch disk of its own. */
+export function heldPartsOf({ jobs, table }: JobDeps<'table'>, job: Job): (JobPart & { pid: number })[] {
+  const { scratchMiB } = jobs.table.submissionOf(job).request;
+  return job.run!.parts.map((part) => {
+    const task = table.find(part.pid);
+    return {
+      ...part,
+      node: task?.record.node ?? part.node,
+      scratchMiB: scratchMiB && scratchMiB * (task ? withContainers({ table }, task).length : 1),
+    };
+  });
+}
 
 /** Notes where a job is and what it uses, and stops its clock while it cannot run. */
 export function measure({ jobs, table, files }: JobDeps<'table' | 'files'>, job: Job): void {

@@ -2,7 +2,8 @@
 import { type NodeAmounts, type PlaceRequest, placeJob, type WaitingJob } from '@drvs/policy';
 import { type CapacityDeps, type JobSlice, jobSlices, misfitOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
-import { type Job, leftMsOf, type Submission } from './job-record.js';
+import { isDisplaced, type Job, leftMsOf, type Submission } from './job-record.js';
+import { heldPartsOf } from './job-tasks.js';
 import { nodesDueBefore } from './maintenance.js';
 import type { StartFailures } from './start-failures.js';
 
@@ -77,12 +78,14 @@ export class Prospects {
       : { obstacle: { reason: 'Resources', lacksResources: true } };
   }
 
-  #requestOf({ run }: Job, { request }: Submission): PlaceRequest {
+  #requestOf(job: Job, { request }: Submission): PlaceRequest {
     return {
       ...request,
-      // A drain takes a node out of the DRVM.
-      nodes: request.nodes?.filter((name) => this.deps.peers.all().some(({ nodeName }) => nodeName === name)),
-      memoryMiB: run ? run.parts[0]!.memoryMiB : request.memoryMiB,
+      // A drain takes a node out of the DRVM, and moves a job off the nodes that it has asked for.
+      nodes: isDisplaced(job)
+        ? undefined
+        : request.nodes?.filter((name) => this.deps.peers.all().some(({ nodeName }) => nodeName === name)),
+      savedParts: job.run && heldPartsOf(this.deps, job),
     };
   }
 

@@ -12,17 +12,19 @@ import { logFailure } from '../../driver/log-failure.js';
 import { SIGCONT, SIGTERM } from '../../processes/signals.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import type { JobDeps } from './job-deps.js';
-import { charge, type EndDeps, endJob, finishRun } from './job-end.js';
+import { type EndDeps, endJob, finishRun } from './job-end.js';
 import {
   type Exit,
   elapsedMsOf,
   hasEnded,
   holdForOwner,
   isRunning,
+  isSaved,
   type Job,
   leftMsOf,
   type Step,
 } from './job-record.js';
+import { type JobSaves, queueSaved } from './job-save.js';
 import type { JobTable } from './job-table.js';
 import { measure, tasksOf } from './job-tasks.js';
 import { enforceStepLimits, runningSteps, signalStep } from './steps.js';
@@ -31,6 +33,7 @@ import { enforceStepLimits, runningSteps, signalStep } from './steps.js';
 export const KILL_WAIT_MS = 30_000;
 /** A job that cannot be saved at its limit is tried again for this long. */
 const SAVE_WITHIN_MS = 60_000;
+const SAVE_RETRY_MS = 2_000;
 /** A job that is lost more often is held, as it may be the cause. */
 const MAX_RESTARTS = 10;
 const MAX_ENDED_STEPS = 100;
@@ -38,16 +41,17 @@ const MAX_ENDED_STEPS = 100;
 export class Runs {
   /** By run whose script has ended: whether its other nodes have responded since, or are being asked. */
   readonly #nodeChecks = new WeakMap<object, 'asking' | 'passed'>();
+  readonly #saveAgainAt = new WeakMap<Job, number>();
 
   constructor(
-    private readonly deps: EndDeps & JobDeps<'tasks' | 'places' | 'saveTask'>,
+    private readonly deps: EndDeps & JobDeps<'tasks' | 'places'> & { saves: JobSaves },
     private readonly table: JobTable,
   ) {}
 
   /** Ends a job. @param state what follows; PENDING requeues it, and undefined leaves it to the exit code */
   stop(job: Job, state: JobState | undefined, detail = job.detail): void {
     if (hasEnded(job)) return;
-    if (job.state === 'PENDING') {
+    if (job.state === 'PENDING' && !isSaved(job)) {
       job.detail = detail;
       endJob(this.deps, job, state ?? 'CANCELLED');
       return;
@@ -102,7 +106,10 @@ export class Runs {
     const { table, jobs } = this.deps;
     for (const job of this.table.active().filter((each) => !jobs.isBusy(each))) {
       if (isRunning(job)) this.#supervise(job);
-      else if (job.pid !== undefined && !table.find(job.pid)?.record.queued)
+      else if (
+        job.pid !== undefined &&
+        [table.find(job.pid), ...tasksOf(table, job)].some((task) => !task?.record.queued)
+      )
         this.stop(job, 'CANCELLED', 'its task was ended while it waited');
     }
     // The tasks of jobs that were cancelled while they waited, and those that a failure left between the two journals.
@@ -124,7 +131,7 @@ export class Runs {
     this.#noticeEnd(job, tasks);
     if (run.stop) this.#windDown(job, tasks);
     else if (head!.record.queued) this.#waitAgain(job, head!);
-    else if (head!.state !== 'ended') this.#enforceLimit(job, head!);
+    else if (head!.state !== 'ended') this.#enforceLimit(job);
   }
 
   #windDown(job: Job, tasks: readonly (Task | undefined)[]): void {
@@ -186,7 +193,7 @@ export class Runs {
     return false;
   }
 
-  #enforceLimit(job: Job, head: Task): void {
+  #enforceLimit(job: Job): void {
     const { warning, isSavedAtLimit } = this.table.submissionOf(job);
     const [run, leftMs] = [job.run!, leftMsOf(job)];
     enforceStepLimits(this.deps, job);
@@ -200,23 +207,20 @@ export class Runs {
     }
     if (leftMs > 0) return;
     if (!isSavedAtLimit || -leftMs > SAVE_WITHIN_MS) this.stop(job, 'TIMEOUT');
-    else
-      this.deps.jobs
-        .whileBusy([job], () => this.deps.saveTask(head))
-        .catch((error: unknown) => {
-          job.detail = `it could not be saved at its time limit: ${DrvsError.from(error).message}`;
-        });
+    else if (Date.now() >= (this.#saveAgainAt.get(job) ?? 0))
+      this.deps.saves.save(job).catch((error: unknown) => {
+        this.#saveAgainAt.set(job, Date.now() + SAVE_RETRY_MS);
+        job.detail = `at its time limit, ${DrvsError.from(error).message}`;
+      });
   }
 
-  /** Its task was saved, or has not left the queue before a failover. */
+  /** After a failover: its tasks were saved, or its task has not left the queue. */
   #waitAgain(job: Job, head: Task): void {
-    Object.assign(job, { state: 'PENDING', pid: head.pid });
-    if (head.record.queued!.checkpoint) {
-      charge(this.deps, job, { isLast: false });
-      Object.assign(job.run!, { savedAtMs: elapsedMsOf(job), isWarned: undefined });
-      job.detail = 'it was saved at its time limit, to continue from there';
-    } else job.run = undefined;
-    this.table.saveLater(job);
+    if (head.record.queued!.checkpoint) queueSaved(this.deps, job);
+    else {
+      Object.assign(job, { state: 'PENDING', pid: head.pid, run: undefined });
+      this.table.saveLater(job);
+    }
   }
 
   #kill(task: Task): void {

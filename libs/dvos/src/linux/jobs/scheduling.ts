@@ -16,10 +16,13 @@ import { containersOf } from '../apptainer/container-tasks.js';
 import { largestSliceCpus } from './capacity.js';
 import { Dependencies } from './dependencies.js';
 import type { JobDeps } from './job-deps.js';
-import { countOf, isRunning, isStopped, type Job, leftMsOf } from './job-record.js';
+import { countOf, isDisplaced, isRunning, isSaved, isStopped, type Job, leftMsOf } from './job-record.js';
+import { type ResumeDeps, resumeJob } from './job-resume.js';
 import { checkStart, type StartDeps, startJob } from './job-start.js';
 import type { JobTable } from './job-table.js';
+import { heldPartsOf } from './job-tasks.js';
 import { chargeOf } from './job-usage.js';
+import { Leases } from './leases.js';
 import { type Obstacle, Prospects } from './prospects.js';
 import { Allowances, Demand, demandOf } from './queue-limits.js';
 import type { Runs } from './runs.js';
@@ -39,6 +42,8 @@ const STUCK = [
   'InvalidAccount',
   'DiskLimit',
 ];
+/** A saved job shows `JobSaved` in place of these reasons. */
+const WAITS_FOR_ROOM = ['None', 'Priority', 'Resources', 'ReqNodeNotAvail'];
 /** How often the first in line is checked for what would make its start fail. */
 const CHECK_START_EVERY_MS = 5_000;
 const STOPPED_DETAIL =
@@ -46,6 +51,7 @@ const STOPPED_DETAIL =
 
 export class Scheduling {
   counts: JobCounts = { active: 0, waiting: 0 };
+  readonly leases: Leases;
   /** As of the last pass. The jobs that only wait for their turn are not listed. */
   readonly #obstacles = new Map<number, Obstacle>();
   readonly #movedAtMs = new WeakMap<Task, number>();
@@ -56,13 +62,15 @@ export class Scheduling {
   #forecast: { at: number; waits: Map<number, number> } | undefined;
   #commonReason = 'None';
   #pausedUntilMs = 0;
-  #isMoving = false;
 
   constructor(
-    private readonly deps: StartDeps & JobDeps<'track' | 'migrate'> & { runs: Pick<Runs, 'stop'> },
+    private readonly deps: StartDeps &
+      ResumeDeps &
+      JobDeps<'track' | 'migrate'> & { runs: Pick<Runs, 'stop'> },
     private readonly table: JobTable,
   ) {
     this.#failures = new StartFailures(table);
+    this.leases = new Leases(deps);
   }
 
   pause(durationMs: number): void {
@@ -72,7 +80,8 @@ export class Scheduling {
   /** Null unless the job waits or is stopped. */
   reasonOf(job: Job): string | null {
     if (job.state !== 'PENDING') return isStopped(job) ? 'DiskFull' : null;
-    return ownReasonOf(job) ?? this.#obstacles.get(job.id)?.reason ?? this.#commonReason;
+    const reason = ownReasonOf(job) ?? this.#obstacles.get(job.id)?.reason ?? this.#commonReason;
+    return isSaved(job) && WAITS_FOR_ROOM.includes(reason) ? 'JobSaved' : reason;
   }
 
   /** What keeps the job from running now, or else what last happened to it. */
@@ -97,8 +106,10 @@ export class Scheduling {
     const prospects = new Prospects(deps, this.#failures);
     const state = this.#stateOf(active, prospects);
     this.#forecast = undefined;
-    const isPaused = this.#isMoving || performance.now() < this.#pausedUntilMs;
-    const { starts, moves, first, tooLarge } = scheduleJobs(isPaused ? { ...state, waiting: [] } : state);
+    const isPaused = performance.now() < this.#pausedUntilMs;
+    const { starts, moves, movesFor, first, tooLarge } = scheduleJobs(
+      isPaused ? { ...state, waiting: [] } : state,
+    );
     this.#commonReason = isPaused ? 'Resources' : first ? 'Priority' : 'None';
     for (const job of tooLarge.map((id) => table.find(id)!))
       this.#obstacles.set(
@@ -120,10 +131,18 @@ export class Scheduling {
     };
     for (const { id, parts } of starts) {
       const job = table.find(id)!;
-      if (deps.table.freeSlots >= parts.length || job.pid !== undefined)
+      if (isSaved(job)) resumeJob(deps, job, parts, this.#failures);
+      else if (deps.table.freeSlots >= parts.length || job.pid !== undefined)
         startJob(deps, table.split({ job, indexes: job.indexes?.slice(-1) }), parts, this.#failures);
     }
-    if (moves.length > 0) void deps.track(this.#move(moves));
+    if (moves.length > 0) void deps.track(this.#move(moves, movesFor!));
+  }
+
+  running(): RunningJob[] {
+    return this.table
+      .active()
+      .filter(isRunning)
+      .map((job) => this.#runningOf(job));
   }
 
   #noteFirst(job: Job): void {
@@ -137,17 +156,17 @@ export class Scheduling {
   }
 
   #stateOf(active: readonly Job[], prospects = new Prospects(this.deps, this.#failures)): QueueState {
-    const running = active.filter(isRunning);
-    const byArray = Map.groupBy(running, ({ submission }) => submission);
+    // A job that a drain has saved keeps its licenses and its place within limits, or it might not get them back.
+    const admitted = active.filter((job) => isRunning(job) || isDisplaced(job));
+    const byArray = Map.groupBy(admitted, ({ submission }) => submission);
     const started = new Map(byArray.entries().map(([id, jobs]) => [id, jobs.length]));
     const dependencies = new Dependencies(this.table);
     const policy = this.deps.spec().linux?.queue;
     const allowances = new Allowances(policy ?? {});
     const sliceCpus = largestSliceCpus(this.deps);
     const demand = (job: Job): Demand => demandOf(job, this.table.submissionOf(job), sliceCpus);
-    for (const job of running) allowances.hold(demand(job));
-    const savedRank =
-      active.filter(({ state, run }) => state === 'PENDING' && run).length < MAX_SAVED_JOBS ? 1 : -1;
+    for (const job of admitted) allowances.hold(demand(job));
+    const savedRank = active.filter(isSaved).length < MAX_SAVED_JOBS ? 1 : -1;
     const usage = new Map(
       this.table.accounts.values().map((account) => [account.user, chargeOf(account, Date.now())]),
     );
@@ -172,16 +191,17 @@ export class Scheduling {
           policy ? allowances.take(demand(job), count) : { count },
         ),
       );
+    const running = this.running();
     return {
-      nodes: prospects.nodes,
-      running: running.map((job) => this.#runningOf(job)),
+      nodes: prospects.nodes.filter(({ node }) => !this.leases.isClosed(node)),
+      running: [...running, ...this.leases.arrivals(running)],
       waiting,
       usage,
     };
   }
 
   #isEligible(job: Job, dependencies: Dependencies): boolean {
-    const isMet = dependencies.isMet(job);
+    const isMet = isDisplaced(job) || dependencies.isMet(job);
     if (isMet === false && this.table.submissionOf(job).endsOnFailedDependency)
       this.deps.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
     if (!isMet)
@@ -207,6 +227,8 @@ export class Scheduling {
       this.#obstacles.set(job.id, obstacle!);
       return [];
     }
+    const waiting = { id: job.id, user, limitMs: leftMsOf(job), request, doubtfulNodes };
+    if (isDisplaced(job)) return { ...waiting, count: 1, isDisplaced: true };
     const others = started.get(job.submission) ?? 0;
     const isSingleton = job.dependency?.terms.some(({ kind }) => kind === 'singleton');
     const wanted = Math.min(
@@ -219,20 +241,20 @@ export class Scheduling {
       return [];
     }
     if (array) started.set(job.submission, others + count);
-    return { id: job.id, user, count, limitMs: leftMsOf(job), request, doubtfulNodes };
+    return { ...waiting, count };
   }
 
   /** A task that is moving holds room on both nodes. */
   #runningOf(job: Job): RunningJob {
     const { table, peers } = this.deps;
     const { user, request } = this.table.submissionOf(job);
-    const disksOf = (task: Task | undefined): number => 1 + (task ? containersOf(this.deps, task).length : 0);
-    const parts = job.run!.parts.map((part) => ({
-      ...part,
-      scratchMiB: request.scratchMiB && request.scratchMiB * disksOf(table.find(part.pid)),
-    }));
+    const parts = heldPartsOf(this.deps, job);
     const mayMove =
-      job.state === 'RUNNING' && !request.isExclusive && !request.nodes && !request.excludedNodes;
+      job.state === 'RUNNING' &&
+      !this.leases.isAnyHeld &&
+      !request.isExclusive &&
+      !request.nodes &&
+      !request.excludedNodes;
     const own = parts.map((part) => ({
       ...part,
       pauseMs: mayMove && part.gpus === 0 ? this.#pauseMsOf(table.find(part.pid)) : undefined,
@@ -264,17 +286,18 @@ export class Scheduling {
     return pauseMsFixed + (pauseMsPerMiB * task.memoryBytes) / 1_048_576;
   }
 
-  async #move(moves: Schedule['moves']): Promise<void> {
-    const { table, migrate, jobs } = this.deps;
-    this.#isMoving = true;
+  /** @param closed the nodes on which the moves make room */
+  async #move(moves: Schedule['moves'], closed: string[]): Promise<void> {
+    const { table, migrate } = this.deps;
+    const [key, lease] = [randomUUID(), { closed, arrivals: [] }];
+    this.leases.set(key, lease, Number.POSITIVE_INFINITY);
     const moving = moves.map(async ({ id, part, to }) => {
       const { pid } = this.table.find(id)!.run!.parts[part]!;
       this.#movedAtMs.set(table.known(pid), performance.now());
       await migrate(pid, to, randomUUID());
     });
     await Promise.all(moving.map((move) => move.catch(logFailure('making room for a job'))));
-    this.#isMoving = false;
-    jobs.wake();
+    this.leases.set(key, lease, 0);
   }
 }
 

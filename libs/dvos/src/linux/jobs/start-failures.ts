@@ -66,7 +66,7 @@ export class StartFailures {
   /** A saved job depends on its own checkpoint too. */
   #kindOf(job: Job): string {
     const { user, request } = this.table.submissionOf(job);
-    const saved = job.run?.savedAtMs === undefined ? '' : job.id;
+    const saved = job.run?.save === undefined ? '' : job.id;
     return `${request.scratchMiB} ${!!(request.gpus || request.gpusPerRank)} ${saved} ${user}`;
   }
 }

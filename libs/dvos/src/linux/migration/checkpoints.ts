@@ -53,15 +53,15 @@ export class Checkpoints {
     this.#hasGarbage = true;
   }
 
-  /** Keeps a checkpoint that `work` stores, and that no record names yet. */
-  async whileKept(id: string, work: () => Promise<void>): Promise<void> {
+  /** Keeps a checkpoint that is being stored, and that no record names yet. */
+  keep(id: string): Disposable {
     this.#inUse.add(id);
-    try {
-      await work();
-    } finally {
-      this.#inUse.delete(id);
-      this.#hasGarbage = true;
-    }
+    return {
+      [Symbol.dispose]: () => {
+        this.#inUse.delete(id);
+        this.#hasGarbage = true;
+      },
+    };
   }
 
   /** How many tasks have failed to take their first checkpoint, or a later one more than once. */

@@ -1,102 +1,239 @@
 /**
- * `sbatch --requeue-checkpoint`: saves one task to the pool and ends it, and later continues it. As in a suspension, its
- * record names the checkpoint only while no copy of it can run.
+ * Saves the tasks of one job to the pool, and later continues them, all or none (docs/internals/jobs.md).
+ *
+ *     save     record the intent ─▶ freeze and try a restore ─▶ store ─▶ commit the checkpoints ─▶ end the frozen tasks
+ *     resume   record the nodes ─▶ reserve ─▶ restore and hold ─▶ withdraw the checkpoints ─▶ release
+ *
+ * While the checkpoints are committed, no copy of a task runs, and a slice that joins removes its copies. Before and after that,
+ * each task is on record as moving to its own node, so a slice that joins lets its frozen or held copy run.
  */
-import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { DrvsError, msg } from '@drvs/contracts';
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
-import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
+import { Attempt, type AttemptDeps } from './attempt.js';
 import type { Checkpoints } from './checkpoints.js';
 import type { Freeze } from './freeze.js';
-import type { Turns } from './turns.js';
+import { failed, freezeAll, restoreIfRetired, revert, step, type Work } from './save-steps.js';
+import { about, forEach } from './several-tasks.js';
 
-/** A failure is reported this late, so that the next attempt does not follow at once. */
-const RETRY_MS = 2_000;
+const MIB = 1_048_576;
+/** Between requests to an agent that is restarting. */
+const RETIRE_RETRY_MS = 500;
+/** Begins the reason of a task that a failed save or resume has lost. */
+export const CHECKPOINT_FAILED = 'checkpoint failed';
 
-type SaveDeps = Parts<'table' | 'nodes'> &
-  AttemptDeps & { freeze: Freeze; checkpoints: Checkpoints; turns: Turns };
+export type SaveDeps = Parts<'table' | 'nodes' | 'files' | 'launcher'> &
+  AttemptDeps & { freeze: Freeze; checkpoints: Checkpoints };
 
-/** @throws DrvsError, and then the task runs on unless it is lost */
-export async function saveTask(deps: SaveDeps, task: Task): Promise<void> {
-  try {
-    await deps.turns.take(task, async () => {
-      using attempt = new Attempt(deps, task);
-      await deps.checkpoints.whileKept(attempt.id, () => save(deps, task, attempt));
-    });
-  } catch (error) {
-    await delay(RETRY_MS);
-    throw error;
+/** The ids of stored checkpoints, by pid. */
+export type CheckpointIds = Record<string, string>;
+
+/** The job's part in a save or a resume. */
+export interface SaveRecord {
+  /** Records or withdraws the checkpoints in one write. It rejects only when the primary has closed. */
+  commit(checkpoints: CheckpointIds | undefined, bytes?: number): Promise<void>;
+  /** @throws DrvsError to roll back */
+  requireWanted(): void;
+}
+
+/** A node has refused a task before trying to restore it, so another node may take it. */
+export class ResumeRefusal extends Error {
+  constructor(
+    readonly node: string,
+    cause: DrvsError,
+  ) {
+    super(cause.message, { cause });
   }
 }
 
-async function save({ table, tasks }: SaveDeps, task: Task, attempt: Attempt): Promise<void> {
-  const { index, record } = task;
-  const refuse = (reason: string): DrvsError => new DrvsError('MigrationFailed', reason);
-  const requireNoLocks = ({ holdsLocks }: { holdsLocks?: boolean }): void => {
-    if (holdsLocks) throw refuse('it holds a file lock, which another task could take meanwhile');
-  };
-  if (table.alive().some((other) => other.record.ppid === task.pid))
-    throw refuse('it has started other tasks with `on`');
-  try {
-    requireNoLocks(await attempt.call(index, 'migration.prepare', { task: attempt.identity }));
-    attempt.requireCurrent();
+export const HOLDS_LOCK = 'it holds a file lock, which another task could take meanwhile';
+
+/** @param tasks all are running. @throws DrvsError, and then they run on unless their node is lost */
+export async function saveTasks(deps: SaveDeps, tasks: readonly Task[], record: SaveRecord): Promise<void> {
+  using resources = new DisposableStack();
+  const newAttempt = (task: Task): Attempt => {
+    const attempt = resources.use(new Attempt(deps, task));
+    resources.use(deps.checkpoints.keep(attempt.id));
     task.state = 'migrating';
-    await attempt.disconnect();
-    requireNoLocks(await attempt.watch([index], attempt.call(index, 'checkpoint.freeze', {})));
-    await attempt.call(index, 'checkpoint.store', {});
-    await attempt.call(index, 'migration.retire', {});
-    attempt.requireCurrent();
+    markAsMoving(task);
+    deps.table.saveLater(task);
+    return attempt;
+  };
+  const all = tasks
+    .toSorted((a, b) => a.memoryBytes - b.memoryBytes)
+    .map((task): Work => ({ task, attempt: newAttempt(task) }));
+  const requireSavable = (): void => {
+    record.requireWanted();
+    for (const { task, attempt, failure, holdsLocks } of all) {
+      if (failure) throw about(task, failure);
+      attempt.requireCurrent();
+      if (holdsLocks) throw about(task, new DrvsError('StateConflict', HOLDS_LOCK));
+    }
+  };
+  const beforeDump = async (): Promise<void> => {
+    await deps.table.flush();
+    await requirePoolSpace(
+      deps,
+      all.reduce((sum, { expectedBytes = 0, bytes }) => sum + (bytes ? 0 : expectedBytes), 0),
+    );
+    requireSavable();
+  };
+  try {
+    await freezeAll(
+      all,
+      { newAttempt, beforeDump, revert: (each) => revert(deps, each, CHECKPOINT_FAILED) },
+      deps.signal,
+    );
+    requireSavable();
+    await step(all, ({ task, attempt }) => attempt.call(task.index, 'checkpoint.store', {}), deps.signal);
+    // The output that the inits have handed over must be stored too.
+    await deps.table.flush();
+    await requirePoolSpace(deps, 0);
+    requireSavable();
+    await commitAndRetire(deps, all, record);
   } catch (error) {
-    if (!attempt.isObsolete) record.pinned = pinnedBy(error) ?? record.pinned;
-    if (task.state === 'migrating') await revert(tasks, task, attempt);
-    await attempt.discard(index, false);
+    await forEach(all, restoreIfRetired);
+    await forEach(all, (each) => revert(deps, each, CHECKPOINT_FAILED));
     throw error;
   }
-  record.pinned = undefined;
-  record.queued = { checkpoint: attempt.id };
-  task.settleUsage();
-  tasks.lose(task, 'saved');
-  table.saveLater(task);
-  await attempt.discard(index, true);
+  for (const task of tasks) {
+    task.record.pinned = undefined;
+    task.settleUsage();
+    deps.tasks.lose(task, 'saved');
+    deps.table.saveLater(task);
+  }
+  await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
+  deps.nodes.routeLater();
 }
 
-async function revert(tasks: SaveDeps['tasks'], task: Task, attempt: Attempt): Promise<void> {
+async function requirePoolSpace({ files }: SaveDeps, bytes: number): Promise<void> {
+  const { spareBytes } = await files.poolSpace();
+  if (bytes <= spareBytes) return;
+  throw new DrvsError(
+    'InsufficientResources',
+    msg`the storage pool lacks ${Math.ceil((bytes - spareBytes) / MIB)} MiB for its checkpoint`,
+    { hint: 'Free space in the storage pool, or wait until the job has ended.' },
+  );
+}
+
+/** A frozen task that does not end as asked may have run on, which makes its checkpoint stale. */
+async function commitAndRetire(deps: SaveDeps, all: readonly Work[], record: SaveRecord): Promise<void> {
+  for (const { task, attempt } of all) markAsSaved(task, attempt.id);
+  await record.commit(
+    Object.fromEntries(all.map(({ task, attempt }) => [task.pid, attempt.id])),
+    all.reduce((sum, { bytes }) => sum + bytes!, 0),
+  );
+  await step(all, retire, deps.signal);
+  const [stale] = failed(all);
+  if (stale === undefined) return;
+  await record.commit(undefined);
+  for (const { task } of all.filter((each) => each.task.state !== 'ended')) {
+    markAsMoving(task);
+    if (task.state === 'lost') deps.tasks.abort(task, `${CHECKPOINT_FAILED}: ${stale.failure!.message}`);
+  }
+  throw about(stale.task, stale.failure);
+}
+
+async function retire(each: Work): Promise<void> {
+  const { task, attempt } = each;
+  while (!attempt.isObsolete) {
+    try {
+      each.retiring = attempt.call(task.index, 'migration.retire', {});
+      await each.retiring;
+      return;
+    } catch (error) {
+      if (DrvsError.from(error).code !== 'NodeUnreachable') throw error;
+      await sleep(RETIRE_RETRY_MS);
+    }
+  }
+}
+
+/**
+ * @param tasks all are `starting`, on the nodes that their records name
+ * @throws DrvsError or ResumeRefusal, and then none has run and all keep their checkpoints
+ */
+export async function resumeTasks(deps: SaveDeps, tasks: readonly Task[], record: SaveRecord): Promise<void> {
+  using attempts = new DisposableStack();
+  const all = tasks.map((task): Work => ({ task, attempt: attempts.use(new Attempt(deps, task)) }));
+  await deps.freeze.outside(async () => {
+    try {
+      await restoreAll(deps, all, record);
+    } catch (error) {
+      await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
+      throw error;
+    }
+    await forEach(all, (each) => release(deps, each));
+  });
+  deps.checkpoints.collectGarbage();
+}
+
+async function restoreAll(
+  { table, nodes }: SaveDeps,
+  all: readonly Work[],
+  record: SaveRecord,
+): Promise<void> {
+  const requireCurrent = (): void => {
+    record.requireWanted();
+    for (const { attempt } of all) attempt.requireCurrent();
+  };
+  requireCurrent();
+  const stored = Object.fromEntries(all.map(({ task }) => [task.pid, task.record.queued!.checkpoint!]));
+  await Promise.all(all.map(({ task }) => table.save(task)));
+  await forEach(all, ({ task, attempt }) =>
+    attempt
+      .call(task.index, 'checkpoint.reserve', { task: attempt.identity, stored: stored[task.pid]! })
+      .catch((error: unknown) => {
+        throw new ResumeRefusal(task.record.node, about(task, error));
+      }),
+  );
+  await forEach(all, ({ task, attempt }) =>
+    attempt
+      .watch([task.index], attempt.load(task.index, { stored: stored[task.pid]! }))
+      .catch((error: unknown) => {
+        throw about(task, error);
+      }),
+  );
+  await nodes.route();
+  requireCurrent();
+  await record.commit(undefined);
   try {
-    await attempt.call(task.index, 'migration.revert', {});
+    requireCurrent();
+  } catch (error) {
+    await record.commit(stored);
+    throw error;
+  }
+  for (const { task } of all) {
+    task.state = 'migrating';
+    markAsMoving(task);
+  }
+}
+
+/** A node that is cut off releases its copy when it joins again. */
+async function release({ tasks, launcher }: SaveDeps, { task, attempt }: Work): Promise<void> {
+  if (task.streams.inputOffset !== null) launcher.feed(task, task.streams.inputOffset);
+  try {
+    await attempt.call(task.index, 'migration.release', {});
     await attempt.connect();
     tasks.finishMove(task);
   } catch (error) {
-    if (!attempt.isObsolete) tasks.lose(task, `checkpoint failed: ${DrvsError.from(error).message}`);
+    if (!attempt.isObsolete) tasks.lose(task, `${CHECKPOINT_FAILED}: ${DrvsError.from(error).message}`);
   }
+  await attempt.discard(task.index, false);
 }
 
-/** On the node that its record names. After a failure, the record has the checkpoint if the task has not run. */
-export async function resumeSaved(deps: SaveDeps, task: Task): Promise<void> {
-  const { index, record } = task;
-  const stored = record.queued!.checkpoint!;
-  task.renewSession();
-  using attempt = new Attempt(deps, task);
-  try {
-    await deps.freeze.outside(async () => {
-      await attempt.call(index, 'checkpoint.reserve', { task: attempt.identity, stored });
-      await attempt.watch([index], attempt.load(index, { stored }));
-      attempt.requireCurrent();
-      record.queued = undefined;
-      await deps.table.save(task);
-      attempt.requireCurrent();
-      // From here on, a node that is cut off may be running it.
-      task.state = 'running';
-      await attempt.call(index, 'migration.release', {});
-    });
-    await attempt.connect();
-  } catch (error) {
-    if (attempt.isCutOff) return;
-    await attempt.discard(index, true);
-    throw error;
-  }
-  task.changes.notify();
-  void deps.nodes.route();
-  deps.checkpoints.collectGarbage();
-  await attempt.discard(index, false);
+/** Before a new primary opens: makes a task's record agree with its job's, which may be ahead of it or behind it. */
+export function reconcileSaved(task: Task, checkpoint: string | undefined): void {
+  if (checkpoint !== undefined) {
+    markAsSaved(task, checkpoint);
+    task.streams.isOrphaned = true;
+  } else if (task.record.queued?.checkpoint) markAsMoving(task);
+}
+
+function markAsSaved({ record }: Task, checkpoint: string): void {
+  Object.assign(record, { queued: { checkpoint }, target: undefined });
+}
+
+function markAsMoving({ record }: Task): void {
+  Object.assign(record, { queued: undefined, target: record.index, isMoveResumable: true });
 }

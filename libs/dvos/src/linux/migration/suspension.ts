@@ -21,7 +21,6 @@ import {
   type UnsavedTask,
 } from '@drvs/contracts';
 import { Deadline, poll, unlessAborted, within } from '@drvs/drvmm-core/async';
-import { logFailure } from '../../driver/log-failure.js';
 import type { DrvmMethod } from '../../driver/methods.js';
 import {
   AWAIT_NODES_MS,
@@ -36,13 +35,12 @@ import {
 import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { DRVM_STOPPED } from '../../supervisor/primary/tasks.js';
-import { Attempt, pinnedBy } from './attempt.js';
+import { Attempt } from './attempt.js';
 import { Resumption, type ResumptionDeps } from './resumption.js';
+import { failed, freezeAll, isBeingSaved, restoreIfRetired, revert, step, type Work } from './save-steps.js';
 import { about, forEach } from './several-tasks.js';
 
 const POLL_MS = 50;
-/** CRIU also refuses states that last only a moment. */
-const MAX_DUMPS = 3;
 const MAX_NAMED_FAILURES = 10;
 /** At a shutdown, tasks are frozen within this part of the time limit. The rest is for storing them. */
 const FREEZE_SHARE = 0.75;
@@ -50,21 +48,6 @@ const FREEZE_SHARE = 0.75;
 const SHUTDOWN_OVERTIME_MS = 20_000;
 /** A task that is about to be ended gets this long to run again, so that it can handle SIGTERM. */
 const THAW_WAIT_MS = 3_000;
-/** After a failure, for a frozen task that was being ended. */
-const RETIRE_WAIT_MS = 10_000;
-
-interface Work {
-  readonly task: Task;
-  attempt: Attempt;
-  /** Its init may have closed its link. */
-  isTouched?: boolean;
-  /** Of its checkpoint, once it is frozen. */
-  bytes?: number;
-  /** The request that ends its frozen copy, and so frees its file locks. */
-  retiring?: Promise<object>;
-  /** Why it cannot be saved. */
-  failure?: DrvsError;
-}
 
 /** A suspension that may end the tasks that it cannot save. */
 interface Shutdown {
@@ -209,30 +192,15 @@ export class Suspension {
   }
 
   async #freeze(all: readonly Work[], attempts: DisposableStack, signal: AbortSignal): Promise<void> {
-    const prepare = ({ task, attempt }: Work) =>
-      attempt.call(task.index, 'migration.prepare', { task: attempt.identity });
-    const dump = async (each: Work, limit: AbortSignal): Promise<void> => {
-      const { task, attempt } = each;
-      each.isTouched = true;
-      await attempt.disconnect();
-      limit.throwIfAborted();
-      const saved = await attempt.watch([task.index], attempt.call(task.index, 'checkpoint.freeze', {}));
-      each.bytes = saved.bytes;
+    const steps = {
+      newAttempt: (task: Task): Attempt => {
+        task.state = 'migrating';
+        return attempts.use(new Attempt(this.deps, task));
+      },
+      beforeDump: () => this.#requireSavable(all),
+      revert: (each: Work) => this.#revert(each),
     };
-    for (let rest = all, dumps = 1; rest.length > 0; dumps++) {
-      await step(rest, prepare, signal, this.#shutdown?.freezeLimit);
-      this.#requireSavable(all);
-      await step(rest, dump, signal, this.#shutdown?.freezeLimit);
-      if (dumps === MAX_DUMPS) break;
-      rest = failed(rest).filter(({ isTouched, failure }) => isTouched && pinnedBy(failure));
-      await forEach(rest, async (each) => {
-        await this.#revert(each);
-        if (each.attempt.isObsolete) return;
-        each.task.state = 'migrating';
-        const attempt = attempts.use(new Attempt(this.deps, each.task));
-        Object.assign(each, { attempt, isTouched: false, failure: undefined });
-      });
-    }
+    await freezeAll(all, steps, signal, this.#shutdown?.freezeLimit);
     this.#requireSavable(all);
   }
 
@@ -292,23 +260,8 @@ export class Suspension {
     await table.flush();
   }
 
-  async #revert({ task, attempt, isTouched, failure }: Work): Promise<void> {
-    const { tasks, table } = this.deps;
-    if (failure && !attempt.isObsolete) task.record.pinned = pinnedBy(failure) ?? task.record.pinned;
-    try {
-      if (task.record.suspended) {
-        task.record.suspended = undefined;
-        await table.save(task);
-      }
-      if (isTouched) {
-        await attempt.call(task.index, 'migration.revert', {});
-        await attempt.connect();
-      }
-      tasks.finishMove(task);
-    } catch (error) {
-      if (!attempt.isObsolete) tasks.lose(task, `suspension failed: ${DrvsError.from(error).message}`);
-    }
-    await attempt.discard(task.index, false);
+  #revert(each: Work): Promise<void> {
+    return revert(this.deps, each, 'suspension failed');
   }
 
   // ── resuming
@@ -357,39 +310,4 @@ function shutdownWithin(timeoutMs: number): Shutdown {
     freezeLimit: after(timeoutMs * FREEZE_SHARE),
     storeLimit: after(timeoutMs),
   };
-}
-
-/** Restores a task and holds it. Before any task runs again, each must have its file locks back. `#revert` handles a failure. */
-async function restoreIfRetired({ task, attempt, retiring }: Work): Promise<void> {
-  try {
-    if (retiring && !attempt.isObsolete && (await within(RETIRE_WAIT_MS, retiring)))
-      await attempt.watch([task.index], attempt.call(task.index, 'migration.restore', {}));
-  } catch (error) {
-    logFailure(`restoring task ${task.pid} after a failed suspension`)(error);
-  }
-}
-
-/** A task that ends or is lost meanwhile is neither. */
-const isBeingSaved = ({ attempt, failure }: Work): boolean => !attempt.isObsolete && !failure;
-const failed = (all: readonly Work[]): Work[] =>
-  all.filter(({ attempt, failure }) => !attempt.isObsolete && failure);
-
-/** Notes each task's failure in its Work. `signal` fails the whole step, and `timeLimit` the tasks that are not done. */
-function step(
-  all: readonly Work[],
-  work: (each: Work, limit: AbortSignal) => Promise<unknown>,
-  signal: AbortSignal,
-  timeLimit = signal,
-): Promise<void> {
-  const limit = AbortSignal.any([signal, timeLimit]);
-  return forEach(all, async (each) => {
-    try {
-      if (!isBeingSaved(each)) return;
-      limit.throwIfAborted();
-      await unlessAborted(work(each, limit), limit);
-    } catch (error) {
-      signal.throwIfAborted();
-      each.failure = DrvsError.from(error);
-    }
-  });
 }

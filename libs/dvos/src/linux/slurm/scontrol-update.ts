@@ -3,7 +3,7 @@ import { JobRequest } from '@drvs/contracts';
 import { Dependencies } from '../jobs/dependencies.js';
 import { changeJobs } from '../jobs/job-control.js';
 import { JobError } from '../jobs/job-error.js';
-import { countOf, hasEnded, isRunning, Job, Submission } from '../jobs/job-record.js';
+import { countOf, hasEnded, isDisplaced, isRunning, Job, Submission } from '../jobs/job-record.js';
 import { denied, isBound, isOfOtherSiteAccount, noteDecision } from '../jobs/job-rights.js';
 import { limitSecondsOf } from '../jobs/queue-limits.js';
 import { requireRoomToChange } from '../jobs/queue-room.js';
@@ -110,7 +110,12 @@ function limitChange(deps: SlurmDeps, user: string, selected: readonly Listed[],
   const asked = parsed(settings, 'timelimit', parseLimit) || undefined;
   if (!isBound(deps, user)) return { limitSeconds: asked };
   const seconds = asked ?? Number.POSITIVE_INFINITY;
-  if (selected.some(({ job }) => isRunning(job) && seconds > (job.limitSeconds ?? Number.POSITIVE_INFINITY)))
+  if (
+    selected.some(
+      ({ job }) =>
+        (isRunning(job) || isDisplaced(job)) && seconds > (job.limitSeconds ?? Number.POSITIVE_INFINITY),
+    )
+  )
     throw new JobError(
       'Access/permission denied\nOnly a manager of the DRVM can raise the time limit of a running job.',
       { code: 'NotAllowed' },

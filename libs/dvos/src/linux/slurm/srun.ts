@@ -216,7 +216,7 @@ async function stepOf(
   const isOverlapping =
     options.has('overlap') || options.has('overcommit') || 'SLURM_OVERLAP' in env || 'SLURM_STEP_ID' in env;
   const limitSeconds = parsed(options, 'time', parseLimit);
-  const isOver = (): boolean => job.run !== run || job.state !== 'RUNNING';
+  const isOver = (): boolean => job.run !== run || run.stop !== undefined;
   const place = (): number[] | null =>
     runningSteps(job).length < MAX_RUNNING_STEPS
       ? placeStep(request, isOverlapping ? all : freeCpusOf(job))

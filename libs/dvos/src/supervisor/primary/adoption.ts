@@ -17,7 +17,7 @@ export function adopt(
   if (queued && attached) streams.attach(task, attached);
   if (queued && attached?.inputEnd === 0) task.session.endInput();
   // Its client got no response, and may try again.
-  if (queued && job === undefined) {
+  if (queued && !queued.checkpoint && job === undefined) {
     task.record.requestKey = undefined;
     tasks.abort(task, PRIMARY_LOST);
   } else if (

@@ -114,10 +114,10 @@ export class TaskSystem {
   /** Call `term.beginStop` first. @param isAlone the tasks of other nodes are left to the next primary */
   async stop(graceMs: number, isAlone: boolean): Promise<void> {
     const { table, tasks, peers, nodes, signal, isHolding } = this.parts;
-    // A task that waits in the job queue stays there, unless a client is attached to it.
+    // A task that waits in the job queue stays there, unless it has not started and a client is attached to it.
     const isStopping = ({ index, record }: Task): boolean =>
       record.queued
-        ? !isAlone && record.attached !== undefined
+        ? !isAlone && record.attached !== undefined && !record.queued.checkpoint
         : !isAlone || index === peers.self || nodes.isStopping(index);
     // In a suspended DRVM, a task that waits to start again waits on.
     const toEnd = () =>

@@ -68,7 +68,7 @@ export class Tasks {
 
   /** Asks a task to end for good. */
   terminate(task: Task, reason = DRVM_STOPPED): void {
-    if (task.isTerminating || task.record.suspended) return;
+    if (task.isTerminating || task.record.suspended || task.record.queued?.checkpoint) return;
     task.isTerminating = true;
     task.record.isInterrupted = true;
     if (task.state === 'starting' || task.state === 'lost') {

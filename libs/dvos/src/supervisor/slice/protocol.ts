@@ -26,6 +26,8 @@ export const SliceReport = z.object({
   /** Absent in releases without jobs. `gpus` are keys of devices. */
   jobs: z
     .object({
+      /** As a primary, it understands the jobs that `job.save` has saved. */
+      canSave: z.boolean().optional(),
       guaranteedCpuMilli: z.number(),
       ceilingCpuMilli: z.number(),
       ceilingMemoryBytes: z.number(),

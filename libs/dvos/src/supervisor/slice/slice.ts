@@ -239,6 +239,7 @@ export class Slice {
     const isStopping = this.#stopping.signal.aborted;
     const { guaranteed = spec.limits, ceiling = spec.limits } = spec.definition ?? {};
     const jobs = {
+      canSave: true,
       guaranteedCpuMilli: guaranteed.cpuMilli,
       ceilingCpuMilli: ceiling.cpuMilli,
       ceilingMemoryBytes: guestMemoryBytes({ ...spec, limits: ceiling }),

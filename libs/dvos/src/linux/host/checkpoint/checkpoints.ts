@@ -90,15 +90,20 @@ export class Checkpoints {
   constructor(private readonly host: CheckpointHost) {}
 
   /** CRIU can still refuse a task that passes, and the target is not asked. */
-  async check({ pid }: TaskIdentity): Promise<MoveCheck> {
+  async check({ pid }: TaskIdentity): Promise<MoveCheck & { holdsLocks?: boolean }> {
     const pids = this.host.processesOf(pid);
     if (pids.length === 0) throw new DrvsError('StateConflict', 'it has ended');
     try {
       await this.host.requireMovable(pid);
       await this.host.runtime();
       await requireSavableRegisters(await this.#nodeProfile(), pids);
-      await requireSavableFiles(pids, 'move', this.host.siteFoldersOf(pid), this.host.homeOf(pid));
-      return { obstacle: null };
+      const files = await requireSavableFiles(
+        pids,
+        'move',
+        this.host.siteFoldersOf(pid),
+        this.host.homeOf(pid),
+      );
+      return { obstacle: null, holdsLocks: holdsSharedLock(files) };
     } catch (error) {
       if (!(error instanceof DrvsError)) throw error;
       return { obstacle: error.texts.message };
