@@ -37,7 +37,7 @@ export async function startContainer(
   const { index } = caller;
   const image = await imageOf(deps, caller, source).catch((error: unknown) => {
     // The command asks again, wherever its task is then.
-    if (caller.index !== index || caller.state === 'migrating')
+    if (caller.index !== index || caller.state !== 'running')
       throw new DrvsError('OperationUnderWay', 'the task is moving');
     throw error;
   });
@@ -49,6 +49,8 @@ export async function startContainer(
     await jobs.scratch.refresh();
     jobs.scratch.requireAnother(caller, jobs.table.submissionOf(job).request);
   }
+  // A saved task is on no node.
+  if (caller.record.queued) throw new DrvsError('OperationUnderWay', 'the task is moving');
   const container = { ...image, binds, caller: caller.pid };
   return deps.whileUnderWay(() =>
     launcher.start({ ...start, node: caller.record.node, title, user, container, reservation }),

@@ -1,5 +1,5 @@
 /** `job.planDrain`: asks the nodes what keeps tasks from moving or being saved, and gives the planner its input. */
-import { type JobDrainPlan, localize } from '@drvs/contracts';
+import { type JobDrainPlan, type Localizable, localize } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { planEmptying, type TaskGroup } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
@@ -10,7 +10,7 @@ import { forEach } from '../migration/several-tasks.js';
 import type { CapacityDeps } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import type { Job } from './job-record.js';
-import { isSteady, type JobSaves } from './job-save.js';
+import { type JobSaves } from './job-save.js';
 import { allTasksOf } from './job-tasks.js';
 import type { Scheduling } from './scheduling.js';
 import { freeRooms, groupsOn } from './task-groups.js';
@@ -61,8 +61,11 @@ function planWith(
   const rooms = freeRooms(deps, [...running, ...scheduling.leases.arrivals(running, node)]).filter(
     (room) => room.node !== node && (targets?.includes(room.node) ?? true),
   );
+  // A job that is being saved moves nowhere, so the caller joins that save.
+  const saving = running.flatMap(({ id }) => (deps.saves.isSaving(jobs.table.find(id)!) ? id : []));
   const groups = groupsOn(deps, node).map((group) => ({
     ...group,
+    excludedNodes: saving.includes(group.job ?? 0) ? rooms.map((room) => room.node) : group.excludedNodes,
     obstacle: moveObstacleOf(deps, group, checks),
   }));
   const unsavable = new Map(
@@ -92,15 +95,10 @@ function planWith(
   };
 }
 
-function moveObstacleOf(
-  { table, jobs, saves }: DrainDeps,
-  group: TaskGroup,
-  checks: Checks,
-): string | undefined {
+function moveObstacleOf({ table, jobs }: DrainDeps, group: TaskGroup, checks: Checks): string | undefined {
   const job = jobs.table.find(group.job ?? 0);
-  if (job && saves.isSaving(job)) return 'its job is being saved';
   if (job && job.state !== 'RUNNING') return 'its job is ending';
-  if (!group.pids.every((pid) => isSteady(table.known(pid)))) return 'it is starting or moving';
+  if (group.pids.some((pid) => table.known(pid).destination !== undefined)) return 'it is moving';
   return reportedObstacle(group.pids, checks);
 }
 
@@ -113,5 +111,5 @@ function saveObstacleOf(deps: DrainDeps, job: Job, checks: Checks): string | und
 
 function reportedObstacle(pids: readonly number[], checks: Checks): string | undefined {
   const [obstacle] = pids.flatMap((pid) => checks.get(pid)?.obstacle ?? []);
-  return obstacle && localize(obstacle);
+  return obstacle && localize(obstacle as Localizable);
 }

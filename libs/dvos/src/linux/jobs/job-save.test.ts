@@ -283,6 +283,28 @@ test.each([
   120_000,
 );
 
+test('a job that is saved at its time limit is charged, and continues with its time anew', async () => {
+  primary.jobs.table.submissionOf(primary.jobs.table.find(1)).isSavedAtLimit = true;
+  jest.spyOn(Date, 'now').mockReturnValue(Date.now() + 600_000);
+  close(NODES);
+  await reaches('PENDING');
+  expect(call('job.saved')).toEqual([]);
+  expect(call('job.usage')[0].cpuHours).toBeGreaterThanOrEqual(4 / 6);
+  close([]);
+  await expectRunsOn();
+  expect(stored.size).toBe(3);
+});
+
+test('a drain plan lists a job that is being saved, although it could move', async () => {
+  close(['n1', 'n2']);
+  let planning: Promise<unknown>;
+  before = (step) => {
+    if (step === 'checkpoint.freeze') planning ??= call('job.planDrain', { node: 'n1', saves: true });
+  };
+  await save();
+  expect(await planning).toMatchObject({ moves: [], saves: [{ job: 1 }], waits: [] });
+});
+
 describe('a job runs on, and the error says why,', () => {
   test.each(['migration.prepare', 'checkpoint.freeze', 'checkpoint.store', 'migration.retire'])(
     'if %s fails on one node',

@@ -171,8 +171,7 @@ export class JobSaves {
   }
 }
 
-export const isSteady = ({ state, destination }: Task): boolean =>
-  state === 'running' && destination === undefined;
+const isSteady = ({ state, destination }: Task): boolean => state === 'running' && destination === undefined;
 
 const unsettled = (): DrvsError =>
   new DrvsError('OperationUnderWay', 'a task of the job is starting, moving or ending', {
