@@ -15,12 +15,12 @@ export const NODES = ['node1', 'node2', 'node3', 'node4'];
 export let stack: Stack;
 const children: ChildProcess[] = [];
 
-export function setUpStack() {
+export function setUpStack(nodes = NODES.length) {
   let cdi: string;
   beforeAll(async () => {
     cdi = mkdtempSync('/tmp/drvs-cdi-');
     writeMockGpus(cdi);
-    stack = await startLinuxStack(NODES.length, { DRVS_CDI: cdi });
+    stack = await startLinuxStack(nodes, { DRVS_CDI: cdi });
   }, SLOW_MS);
   afterAll(async () => {
     for (const child of children) child.kill('SIGKILL');
