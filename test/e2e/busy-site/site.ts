@@ -52,8 +52,8 @@ export function setUpBusySite({ start, mpi = LOCAL_MPI } = {}) {
   beforeAll(async () => {
     for (const name of ['carla', 'dario', 'eva']) await addPerson(name);
     for (const node of NODES) {
-      const { host } = await rest('GET', `nodes/${node}`);
-      await stack.json('node', 'inventory', node, 'set', `memory.reserved=${host.memoryMiB - NODE_MIB}Mi`);
+      const { capacity } = await rest('GET', `nodes/${node}`);
+      await stack.json('node', 'inventory', node, 'set', `memory.reserved=${capacity.memoryMiB - NODE_MIB}Mi`);
     }
     await openSessions();
     await fillQueue(mpi);
