@@ -1,7 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import {
   DrvsError,
-  type ErrorBody,
   joinMessages,
   type MaintenanceOutcome,
   msg,
@@ -11,29 +10,26 @@ import {
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { cordon } from '../../cluster/nodes/cordon.js';
-import { nodeState, OCCUPYING } from '../../cluster/nodes/node-view.js';
+import { OCCUPYING } from '../../cluster/nodes/node-view.js';
 import { PowerService } from '../../cluster/power/power.service.js';
-import type { Operation, OperationStep, Prisma } from '../../gen/client.js';
+import type { OperationStep, Prisma } from '../../gen/client.js';
 import { operationRepository } from '../../operations/operation.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationWithSteps } from '../../operations/operation-view.js';
-import { type RetryPolicy, retry } from '../../operations/retry.js';
-import { hasEnded } from '../../operations/state-machine.js';
 import type {
   OperationClosing,
   OperationContext,
   StepExecutor,
   StepOutcome,
 } from '../../operations/step-executor.js';
-import type { Actor } from '../../platform/access/actor.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { leftBusy } from '../plans/departures.js';
 import { PlansService } from '../plans/plans.service.js';
-import { DrainWaits } from './drain-waits.js';
+import { DrainStep } from './drain-step.js';
 import { awaitedOf } from './maintenance-awaits.js';
 import {
   DEADLINE_MS,
@@ -41,38 +37,28 @@ import {
   type MaintenanceStep,
   maintenanceSteps,
 } from './maintenance-steps.js';
-import {
-  type MaintainedNode,
-  type MaintenanceWork,
-  maintenanceOf,
-  measuresOf,
-  WorkConfirmations,
-} from './maintenance-work.js';
+import { type MaintainedNode, maintenanceOf, WorkConfirmations } from './maintenance-work.js';
 import { SavedJobsCheck } from './saved-jobs-check.js';
+import {
+  actorOf,
+  BUSY_PAUSE_MS,
+  type Child,
+  causeOf,
+  childOutput,
+  notDone,
+  outcomeIn,
+  POLL_INTERVAL_MS,
+  StepSupport,
+  workOf,
+} from './step-support.js';
 import { UpgradeSteps } from './upgrade-steps.js';
 
-/** A plan or a node is polled this often, in case a notification is lost. */
-const POLL_INTERVAL_MS = 1_000;
-/** Another plan has what this one needs, or the cluster has just changed: asked for again after this. */
-const ASK_AGAIN_MS = 2_000;
-/** A DRVM that is being changed now keeps a node from being empty: drained again after this. */
-const BUSY_PAUSE_MS = 5_000;
-const TRANSIENT_RETRY_MS = 60_000;
-/** For requeued jobs to end, after SIGTERM and then SIGKILL. */
-const REQUEUE_MS = 90_000;
 const HEALTHY_WITHIN_MS = 900_000;
 const RESTORE_ATTEMPTS = 5;
-/** An upgrade goes on without a DRVM that stays busy: its container outlives the agent. */
-const UPGRADE_DRAIN_ATTEMPTS = 12;
-/** An upgrade waits this long for a node that is down when its turn comes. */
-const UPGRADE_AWAY_MS = 300_000;
 /** For each restore on the way back of a maintenance that was cancelled. */
 const WAY_BACK_MS = 1_200_000;
 /** Longer than all tries of the power's own state machine together: it says what failed, not this. */
 const SWITCH_MS = 3_600_000;
-
-type Begin = () => Promise<{ id: string }>;
-type Child = Pick<Operation, 'id' | 'state' | 'result' | 'error' | 'lostProcesses'>;
 
 /**
  * Carries out `node.maintain`. Each drain and restore is an operation of its own, with its plan; it bears the step that
@@ -91,7 +77,8 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     private readonly power: PowerService,
     private readonly plans: PlansService,
     private readonly upgrades: UpgradeSteps,
-    private readonly waits: DrainWaits,
+    private readonly drain: DrainStep,
+    private readonly support: StepSupport,
     private readonly savedJobs: SavedJobsCheck,
     handlers: OperationHandlers,
   ) {
@@ -129,9 +116,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     if (failed !== null) return { skipped: `the step "${failed.name}" failed` };
     switch (step.action) {
       case 'maintain-drain':
-        return step.waitsMs
-          ? this.#drainWithin(node, step, context, options)
-          : this.#drain(node, step, context, options);
+        return this.drain.perform(node, step, context, options);
       case 'maintain-work':
         return workOf(context).work.kind === 'wait'
           ? this.#await(node, step, context, options)
@@ -155,7 +140,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         const own = steps.filter(({ nodes }) => nodes.some(({ id }) => id === node.id));
         const restore = own.find(({ action }) => action === 'maintain-restore');
         if (restore && rows[restore.position]?.state === 'succeeded') continue;
-        for (const step of own) await this.#endChild(causeOf(context, step.position), context, signal);
+        for (const step of own) await this.support.endChild(causeOf(context, step.position), context, signal);
         try {
           await this.#bringBack(node, context, signal);
           undone.push(...own.map(({ position }) => position));
@@ -201,134 +186,6 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     };
   }
 
-  async #drain(
-    node: MaintainedNode,
-    { position }: MaintenanceStep,
-    context: OperationContext,
-    options: NodeJobOptions,
-  ): Promise<StepOutcome> {
-    const cause = causeOf(context, position);
-    const deadline = new Deadline(options.withinMs);
-    const { upgrade } = workOf(context);
-    const begin = () => this.#beginDrain(node, cause, context, true);
-    let id = await this.#childOf(cause, context.operationId);
-    if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
-      return { skipped: 'it has no container that a drain can replace' };
-    for (let attempt = 1; ; attempt++, id = null) {
-      if (upgrade && id === null) await this.#untilUp(node, new Deadline(UPGRADE_AWAY_MS), options.signal);
-      id ??= await this.#begin(begin, deadline, context, options.signal);
-      const child = await this.#ended(id, options.signal);
-      if (child.state !== 'succeeded' && !hasOnlyLeftSlices(child))
-        throw notDone(`${node.name} could not be drained`, child);
-      const { stays } = outcomeIn(child);
-      if (stays.length === 0) return { output: childOutput(child) };
-      // While one DRVM is busy, no other is saved or suspended.
-      const hasMeasures = Object.values(measuresOf(workOf(context))).includes(true);
-      const isBusy = ({ rule }: PlanOutcome['stays'][number]): boolean => rule === 'busy';
-      const isTransient = hasMeasures ? stays.some(isBusy) : stays.every(isBusy);
-      if (upgrade && (!isTransient || attempt === UPGRADE_DRAIN_ATTEMPTS))
-        return { output: childOutput(child) };
-      if (!isTransient || deadline.hasPassed) {
-        const summary = stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
-        throw new DrvsError('StateConflict', msg`${node.name} is not empty: ${summary}`, {
-          hint: msg`See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
-          details: { stays },
-        });
-      }
-      context.log(
-        `${stays.map(({ what }) => what).join(', ')}: another change is in progress; retrying the drain`,
-      );
-      await delay(BUSY_PAUSE_MS, undefined, { signal: options.signal });
-    }
-  }
-
-  async #beginDrain(
-    node: MaintainedNode,
-    cause: string,
-    context: OperationContext,
-    isAtLimit: boolean,
-  ): Promise<{ id: string }> {
-    const work = workOf(context);
-    const allowed = isAtLimit ? measuresOf(work) : {};
-    // An upgrade gains from each DRVM that leaves, even if another stays.
-    const measures = work.upgrade ? allowed : await this.waits.usefulMeasures(node, allowed);
-    const leavesGpus = work.drainWithinSeconds !== undefined || allowed.saveJobs || allowed.suspend;
-    return this.plans.drain(actorOf(context), node.id, false, cause, work.allowUnprotected, {
-      ...measures,
-      leavesGpus,
-    });
-  }
-
-  /** Moves what it can, and tries again as the rest becomes movable. An upgrade goes on at the limit, and all else fails. */
-  async #drainWithin(
-    node: MaintainedNode,
-    { position, waitsMs = 0 }: MaintenanceStep,
-    context: OperationContext,
-    { signal }: NodeJobOptions,
-  ): Promise<StepOutcome> {
-    const { operationId, log } = context;
-    const cause = causeOf(context, position);
-    const work = workOf(context);
-    const { upgrade, atLimit } = work;
-    const measures = measuresOf(work);
-    const limitMs = (await this.#begunAt(operationId, position)) + waitsMs;
-    let untilMs = limitMs;
-    let isAtLimit = false;
-    const begin = (): Promise<{ id: string }> => {
-      isAtLimit = Date.now() >= limitMs;
-      return this.#beginDrain(node, cause, context, isAtLimit);
-    };
-    let mayRequeue = atLimit === 'requeue';
-    let id = await this.#childOf(cause, operationId);
-    if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
-      return { skipped: 'it has no container that a drain can replace' };
-    for (let logged = ''; ; id = null) {
-      const deadline = new Deadline(Math.max(untilMs - Date.now(), UPGRADE_AWAY_MS));
-      if (id === null) await this.#untilUp(node, deadline, signal);
-      const before = await this.waits.observe(node);
-      const child = await this.#ended(id ?? (await this.#begin(begin, deadline, context, signal)), signal);
-      if (child.state === 'succeeded') return { output: childOutput(child) };
-      if (child.state !== 'failed' || child.result === null || (child.lostProcesses as unknown[]).length > 0)
-        throw notDone(`${node.name} could not be drained`, child);
-      await this.waits.requireCordoned(node);
-      const { stays, notDone: failed } = outcomeIn(child);
-      const summary = [
-        ...stays.map(({ what, reason }) => `${what} (${reason})`),
-        ...failed.map(({ reason }) => reason),
-      ].join(', ');
-      if (Date.now() < untilMs) {
-        if (summary !== logged) log(`waits for ${summary}`);
-        logged = summary;
-        await this.waits.tellOwners(node, operationId, new Date(untilMs), work);
-        // A slice that was busy, or a move that failed, shows in no check.
-        const isTransient = failed.length > 0 || stays.some(({ rule }) => rule === 'busy');
-        await this.waits.untilChanged(
-          node,
-          before,
-          isTransient ? Math.min(untilMs, Date.now() + TRANSIENT_RETRY_MS) : untilMs,
-          signal,
-        );
-        continue;
-      }
-      // The limit has passed during this attempt.
-      if (!isAtLimit && (measures.saveJobs || measures.suspend)) continue;
-      if (mayRequeue && !(await this.waits.wouldRequeueHelp(node, measures))) {
-        log(`no job is requeued, since ${node.name} could not be emptied even then`);
-        mayRequeue = false;
-      }
-      const requeued = mayRequeue ? await this.waits.requeue(node) : [];
-      for (const line of requeued) log(line);
-      mayRequeue = false;
-      if (requeued.length > 0) untilMs = Date.now() + REQUEUE_MS;
-      else if (upgrade) return { output: childOutput(child) };
-      else
-        throw new DrvsError('StateConflict', msg`${node.name} is not empty: ${summary}`, {
-          hint: msg`See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
-          details: { stays },
-        });
-    }
-  }
-
   async #await(
     node: MaintainedNode,
     { position, name }: MaintenanceStep,
@@ -337,7 +194,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   ): Promise<StepOutcome> {
     const { work, upgrade } = workOf({ params });
     const withinMs = work.kind === 'wait' ? work.withinSeconds * 1_000 : 0;
-    const until = (await this.#begunAt(operationId, position)) + withinMs;
+    const until = (await this.support.begunAt(operationId, position)) + withinMs;
     await this.database.system(async (tx) => {
       const text = upgrade
         ? `${node.name} is ready: install ${upgrade.version} on it and restart its agent`
@@ -440,14 +297,14 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     { withinMs, signal }: NodeJobOptions,
   ): Promise<StepOutcome> {
     const cause = causeOf(context, position);
-    let id = await this.#childOf(cause, context.operationId);
+    let id = await this.support.childOf(cause, context.operationId);
     if (id === null) {
       const skipped = await this.upgrades.whyNoRestart(drvmId, workOf(context).upgrade!.version);
       if (skipped !== null) return { skipped };
       const begin = () => this.upgrades.restart(actorOf(context), drvmId, cause);
-      id = await this.#begin(begin, new Deadline(withinMs), context, signal);
+      id = await this.support.begin(begin, new Deadline(withinMs), context, signal);
     }
-    const child = await this.#ended(id, signal);
+    const child = await this.support.ended(id, signal);
     if (child.state !== 'succeeded') throw notDone(`the step "${name}" failed`, child);
     return { output: { operation: id } };
   }
@@ -461,10 +318,13 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     signal: AbortSignal,
   ): Promise<Child> {
     const begin = () => this.plans.restore(actorOf(context), node.id, workOf(context).mode, cause);
-    let id = await this.#childOf(cause, context.operationId);
+    let id = await this.support.childOf(cause, context.operationId);
     for (let attempt = 1; ; attempt++, id = null) {
-      if (id === null) await this.#untilUp(node, deadline, signal);
-      const child = await this.#ended(id ?? (await this.#begin(begin, deadline, context, signal)), signal);
+      if (id === null) await this.support.untilUp(node, deadline, signal);
+      const child = await this.support.ended(
+        id ?? (await this.support.begin(begin, deadline, context, signal)),
+        signal,
+      );
       if (child.state !== 'succeeded') throw notDone(`${node.name} could not be restored`, child);
       const busy = leftBusy(outcomeIn(child));
       if (busy.length === 0 || attempt === RESTORE_ATTEMPTS) return child;
@@ -476,7 +336,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   /** It is well when it is heard, and every container that is to run on it does. */
   async #check(node: MaintainedNode, { withinMs, signal }: NodeJobOptions): Promise<StepOutcome> {
     const deadline = new Deadline(Math.min(withinMs, HEALTHY_WITHIN_MS));
-    await this.#untilUp(node, deadline, signal);
+    await this.support.untilUp(node, deadline, signal);
     for (;;) {
       const waiting = await this.database.unrestricted.slice.findMany({
         where: {
@@ -497,22 +357,6 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
             hint: 'Look at the log of its agent.',
           },
         );
-      }
-      await delay(POLL_INTERVAL_MS, undefined, { signal });
-    }
-  }
-
-  /** @throws DrvsError NodeUnreachable when its agent has not come back by then */
-  async #untilUp({ id, name }: MaintainedNode, deadline: Deadline, signal: AbortSignal): Promise<void> {
-    for (;;) {
-      const node = await this.database.unrestricted.node.findUnique({ where: { id } });
-      if (!node) throw new DrvsError('NotFound', msg`${name} was removed meanwhile`);
-      const state = nodeState(node, 0, Date.now());
-      if (state !== 'down' && state !== 'off') return;
-      if (deadline.hasPassed) {
-        throw new DrvsError('NodeUnreachable', msg`${name} is ${state}`, {
-          hint: msg`Start its agent, or switch it on: drvs node power on ${name}`,
-        });
       }
       await delay(POLL_INTERVAL_MS, undefined, { signal });
     }
@@ -608,72 +452,6 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     };
   }
 
-  /** The child that a step has begun in this run of the operation, or before a crash in it; null when there is none. */
-  async #childOf(cause: string, operationId: string): Promise<string | null> {
-    const { startedAt } = await this.database.unrestricted.operation.findUniqueOrThrow({
-      where: { id: operationId },
-      select: { startedAt: true },
-    });
-    const child = await this.database.unrestricted.operation.findFirst({
-      where: {
-        // Ids rise with time: older operations need not be searched.
-        id: { gt: operationId },
-        kind: { in: ['plan.apply', 'drvm.start'] },
-        params: { path: ['cause'], equals: cause },
-        OR: [{ endedAt: null }, { endedAt: { gte: startedAt ?? new Date(0) } }],
-      },
-      orderBy: { id: 'desc' },
-      select: { id: true },
-    });
-    return child?.id ?? null;
-  }
-
-  /** Waits while another plan has what this one needs. */
-  async #begin(
-    begin: Begin,
-    deadline: Deadline,
-    { log }: Pick<OperationContext, 'log'>,
-    signal: AbortSignal,
-  ): Promise<string> {
-    let logged = '';
-    const policy: RetryPolicy = {
-      pauseMs: ASK_AGAIN_MS,
-      isRetryable: ({ code }) => code === 'OperationUnderWay' || code === 'StaleGeneration',
-      onRetry({ message }) {
-        if (message !== logged) log(`waits: ${message}`);
-        logged = message;
-      },
-    };
-    signal.throwIfAborted();
-    return (await retry(policy, { withinMs: deadline.remainingMs, signal }, () => begin())).id;
-  }
-
-  async #ended(id: string, signal: AbortSignal): Promise<Child> {
-    for (;;) {
-      const changed = this.session.next('drvs_operation', id, POLL_INTERVAL_MS, signal);
-      changed.catch(() => undefined);
-      const child = await this.database.unrestricted.operation.findUnique({
-        where: { id },
-        select: { id: true, state: true, result: true, error: true, lostProcesses: true },
-      });
-      if (!child) throw new DrvsError('NotFound', msg`The operation ${id} no longer exists`);
-      if (hasEnded(child.state)) return child;
-      await changed;
-    }
-  }
-
-  /** A plan under way ends between two of its moves. */
-  async #endChild(cause: string, { operationId }: OperationContext, signal: AbortSignal): Promise<void> {
-    const id = await this.#childOf(cause, operationId);
-    if (id === null) return;
-    await operationRepository.requestCancel(
-      this.database.unrestricted,
-      { id, cancelRequestedAt: null },
-      new Date(),
-    );
-    await this.#ended(id, signal);
-  }
-
   async #bringBack(node: MaintainedNode, context: OperationContext, signal: AbortSignal): Promise<void> {
     const deadline = new Deadline(WAY_BACK_MS);
     const cause = `${context.operationId}.undo.${node.id}`;
@@ -697,55 +475,12 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   async #forgetResponse(operationId: string, nodeId: string): Promise<void> {
     await operationRepository.removeConfirmation(this.database.unrestricted, operationId, nodeId);
   }
-
-  /** When this run of the step began, in milliseconds: a retry gives the whole time again, a crash does not. */
-  async #begunAt(operationId: string, position: number): Promise<number> {
-    const step = await this.database.unrestricted.operationStep.findUniqueOrThrow({
-      where: { operationId_position: { operationId, position } },
-      select: { startedAt: true, operation: { select: { startedAt: true } } },
-    });
-    return Math.max(step.startedAt?.getTime() ?? 0, step.operation.startedAt?.getTime() ?? 0);
-  }
 }
-
-function workOf({ params }: Pick<OperationContext, 'params'>): MaintenanceWork {
-  const work = maintenanceOf(params);
-  if (work) return work;
-  throw new DrvsError('Internal', 'the operation has no maintenance parameters');
-}
-
-const causeOf = ({ operationId }: OperationContext, position: number): string => `${operationId}.${position}`;
-
-const actorOf = (context: OperationContext): Actor => ({
-  ...workOf(context).by,
-  role: 'supra-admin',
-  tenantId: null,
-});
 
 const closedBy = (row: OperationStep | undefined, { nodes }: MaintenanceStep): MaintainedNode[] => {
   const { closed = [] } = (row?.output ?? {}) as { closed?: string[] };
   return nodes.filter(({ id }) => closed.includes(id));
 };
 
-const outcomeIn = ({ result }: Pick<Child, 'result'>): PlanOutcome => result as unknown as PlanOutcome;
-
-const hasOnlyLeftSlices = ({ error, lostProcesses }: Child): boolean =>
-  (error as { code?: string } | null)?.code === 'NodeNotEmpty' && (lostProcesses as unknown[]).length === 0;
-
-const childOutput = (child: Child): Prisma.InputJsonObject => ({
-  operation: child.id,
-  outcome: child.result as Prisma.InputJsonValue,
-});
-
 const outcomeOfStep = (row: OperationStep | undefined): PlanOutcome | null =>
   ((row?.output ?? null) as { outcome?: PlanOutcome } | null)?.outcome ?? null;
-
-function notDone(what: string, { id, state, error }: Child): DrvsError {
-  const message = error
-    ? DrvsError.fromBody(error as unknown as ErrorBody).texts.message
-    : `its plan is ${state}`;
-  return new DrvsError('StateConflict', msg`${what}: ${message}`, {
-    hint: msg`See \`drvs op show ${id}\`.`,
-    details: { operation: id },
-  });
-}

@@ -3,11 +3,13 @@ import { PowerCoreModule } from '../../cluster/power/power-core.module.js';
 import { AgentsModule } from '../../drvms/agent-channel/agents.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
 import { PlansModule } from '../plans/plans.module.js';
+import { DrainStep } from './drain-step.js';
 import { DrainWaits } from './drain-waits.js';
 import { MaintenanceController } from './maintenance.controller.js';
 import { MaintenanceExecutor } from './maintenance-executor.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
 import { SavedJobsCheck } from './saved-jobs-check.js';
+import { StepSupport } from './step-support.js';
 import { UpgradeController } from './upgrade.controller.js';
 import { Upgrades } from './upgrade.service.js';
 import { UpgradeSteps } from './upgrade-steps.js';
@@ -16,7 +18,16 @@ import { UpgradeSteps } from './upgrade-steps.js';
 @Module({
   imports: [AgentsModule, OperationsModule, PlansModule, PowerCoreModule],
   controllers: [MaintenanceController, UpgradeController],
-  providers: [DrainWaits, MaintenanceExecutor, NodeMaintenance, SavedJobsCheck, Upgrades, UpgradeSteps],
+  providers: [
+    DrainStep,
+    DrainWaits,
+    MaintenanceExecutor,
+    NodeMaintenance,
+    SavedJobsCheck,
+    StepSupport,
+    Upgrades,
+    UpgradeSteps,
+  ],
   exports: [NodeMaintenance, Upgrades],
 })
 export class MaintenanceModule {}

@@ -1,0 +1,187 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { DrvsError, msg, type PlanOutcome } from '@drvs/contracts';
+import { Deadline } from '@drvs/drvmm-core/async';
+import { Injectable } from '@nestjs/common';
+import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
+import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import { PlansService } from '../plans/plans.service.js';
+import { DrainWaits } from './drain-waits.js';
+import { type MaintenanceStep } from './maintenance-steps.js';
+import { type MaintainedNode, measuresOf } from './maintenance-work.js';
+import {
+  actorOf,
+  BUSY_PAUSE_MS,
+  type Child,
+  causeOf,
+  childOutput,
+  notDone,
+  outcomeIn,
+  StepSupport,
+  workOf,
+} from './step-support.js';
+import { UpgradeSteps } from './upgrade-steps.js';
+
+const TRANSIENT_RETRY_MS = 60_000;
+/** For requeued jobs to end, after SIGTERM and then SIGKILL. */
+const REQUEUE_MS = 90_000;
+/** An upgrade goes on without a DRVM that stays busy: its container outlives the agent. */
+const UPGRADE_DRAIN_ATTEMPTS = 12;
+/** An upgrade waits this long for a node that is down when its turn comes. */
+const UPGRADE_AWAY_MS = 300_000;
+
+/** The step of a maintenance that empties one node, by as many drain plans as that takes. */
+@Injectable()
+export class DrainStep {
+  constructor(
+    private readonly plans: PlansService,
+    private readonly upgrades: UpgradeSteps,
+    private readonly waits: DrainWaits,
+    private readonly support: StepSupport,
+  ) {}
+
+  perform(
+    node: MaintainedNode,
+    step: MaintenanceStep,
+    context: OperationContext,
+    options: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    return step.waitsMs
+      ? this.#drainWithin(node, step, context, options)
+      : this.#drain(node, step, context, options);
+  }
+
+  async #drain(
+    node: MaintainedNode,
+    { position }: MaintenanceStep,
+    context: OperationContext,
+    options: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    const cause = causeOf(context, position);
+    const deadline = new Deadline(options.withinMs);
+    const { upgrade } = workOf(context);
+    const begin = () => this.#beginDrain(node, cause, context, true);
+    let id = await this.support.childOf(cause, context.operationId);
+    if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
+      return { skipped: 'it has no container that a drain can replace' };
+    for (let attempt = 1; ; attempt++, id = null) {
+      if (upgrade && id === null)
+        await this.support.untilUp(node, new Deadline(UPGRADE_AWAY_MS), options.signal);
+      id ??= await this.support.begin(begin, deadline, context, options.signal);
+      const child = await this.support.ended(id, options.signal);
+      if (child.state !== 'succeeded' && !hasOnlyLeftSlices(child))
+        throw notDone(`${node.name} could not be drained`, child);
+      const { stays } = outcomeIn(child);
+      if (stays.length === 0) return { output: childOutput(child) };
+      // While one DRVM is busy, no other is saved or suspended.
+      const hasMeasures = Object.values(measuresOf(workOf(context))).includes(true);
+      const isBusy = ({ rule }: PlanOutcome['stays'][number]): boolean => rule === 'busy';
+      const isTransient = hasMeasures ? stays.some(isBusy) : stays.every(isBusy);
+      if (upgrade && (!isTransient || attempt === UPGRADE_DRAIN_ATTEMPTS))
+        return { output: childOutput(child) };
+      if (!isTransient || deadline.hasPassed) {
+        const summary = stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
+        throw new DrvsError('StateConflict', msg`${node.name} is not empty: ${summary}`, {
+          hint: msg`See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
+          details: { stays },
+        });
+      }
+      context.log(
+        `${stays.map(({ what }) => what).join(', ')}: another change is in progress; retrying the drain`,
+      );
+      await delay(BUSY_PAUSE_MS, undefined, { signal: options.signal });
+    }
+  }
+
+  async #beginDrain(
+    node: MaintainedNode,
+    cause: string,
+    context: OperationContext,
+    isAtLimit: boolean,
+  ): Promise<{ id: string }> {
+    const work = workOf(context);
+    const allowed = isAtLimit ? measuresOf(work) : {};
+    // An upgrade gains from each DRVM that leaves, even if another stays.
+    const measures = work.upgrade ? allowed : await this.waits.usefulMeasures(node, allowed);
+    const leavesGpus = work.drainWithinSeconds !== undefined || allowed.saveJobs || allowed.suspend;
+    return this.plans.drain(actorOf(context), node.id, false, cause, work.allowUnprotected, {
+      ...measures,
+      leavesGpus,
+    });
+  }
+
+  /** Moves what it can, and tries again as the rest becomes movable. An upgrade goes on at the limit, and all else fails. */
+  async #drainWithin(
+    node: MaintainedNode,
+    { position, waitsMs = 0 }: MaintenanceStep,
+    context: OperationContext,
+    { signal }: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    const { operationId, log } = context;
+    const cause = causeOf(context, position);
+    const work = workOf(context);
+    const { upgrade, atLimit } = work;
+    const measures = measuresOf(work);
+    const limitMs = (await this.support.begunAt(operationId, position)) + waitsMs;
+    let untilMs = limitMs;
+    let isAtLimit = false;
+    const begin = (): Promise<{ id: string }> => {
+      isAtLimit = Date.now() >= limitMs;
+      return this.#beginDrain(node, cause, context, isAtLimit);
+    };
+    let mayRequeue = atLimit === 'requeue';
+    let id = await this.support.childOf(cause, operationId);
+    if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
+      return { skipped: 'it has no container that a drain can replace' };
+    for (let logged = ''; ; id = null) {
+      const deadline = new Deadline(Math.max(untilMs - Date.now(), UPGRADE_AWAY_MS));
+      if (id === null) await this.support.untilUp(node, deadline, signal);
+      const before = await this.waits.observe(node);
+      const child = await this.support.ended(
+        id ?? (await this.support.begin(begin, deadline, context, signal)),
+        signal,
+      );
+      if (child.state === 'succeeded') return { output: childOutput(child) };
+      if (child.state !== 'failed' || child.result === null || (child.lostProcesses as unknown[]).length > 0)
+        throw notDone(`${node.name} could not be drained`, child);
+      await this.waits.requireCordoned(node);
+      const { stays, notDone: failed } = outcomeIn(child);
+      const summary = [
+        ...stays.map(({ what, reason }) => `${what} (${reason})`),
+        ...failed.map(({ reason }) => reason),
+      ].join(', ');
+      if (Date.now() < untilMs) {
+        if (summary !== logged) log(`waits for ${summary}`);
+        logged = summary;
+        await this.waits.tellOwners(node, operationId, new Date(untilMs), work);
+        // A slice that was busy, or a move that failed, shows in no check.
+        const isTransient = failed.length > 0 || stays.some(({ rule }) => rule === 'busy');
+        await this.waits.untilChanged(
+          node,
+          before,
+          isTransient ? Math.min(untilMs, Date.now() + TRANSIENT_RETRY_MS) : untilMs,
+          signal,
+        );
+        continue;
+      }
+      // The limit has passed during this attempt.
+      if (!isAtLimit && (measures.saveJobs || measures.suspend)) continue;
+      if (mayRequeue && !(await this.waits.wouldRequeueHelp(node, measures))) {
+        log(`no job is requeued, since ${node.name} could not be emptied even then`);
+        mayRequeue = false;
+      }
+      const requeued = mayRequeue ? await this.waits.requeue(node) : [];
+      for (const line of requeued) log(line);
+      mayRequeue = false;
+      if (requeued.length > 0) untilMs = Date.now() + REQUEUE_MS;
+      else if (upgrade) return { output: childOutput(child) };
+      else
+        throw new DrvsError('StateConflict', msg`${node.name} is not empty: ${summary}`, {
+          hint: msg`See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
+          details: { stays },
+        });
+    }
+  }
+}
+
+const hasOnlyLeftSlices = ({ error, lostProcesses }: Child): boolean =>
+  (error as { code?: string } | null)?.code === 'NodeNotEmpty' && (lostProcesses as unknown[]).length === 0;
