@@ -5,6 +5,7 @@ import { NodeReports } from '../../apps/api/src/drvms/agent-channel/node-reports
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
 import { checkPoolCapacity } from '../../apps/api/src/monitoring/diagnosis/pool-check.js';
 import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
+import { UnparkLoop } from '../../apps/api/src/orchestration/plans/unpark-loop.js';
 import { type Database } from '../../apps/api/src/platform/database/database.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
 
@@ -473,7 +474,8 @@ describe('on a full cluster', () => {
       expect((await drain({ nodes: ['n2'] })).error.message).toContain('n2 is not empty');
 
       await rest('POST', 'nodes/n1/uncordon');
-      await until('the slice is back', () => db.event.count({ where: { kind: 'slice.unparked' } }), TEST_MS);
+      for (let round = 0; round < 2; round++) await started.api.app.get(UnparkLoop, { strict: false }).now();
+      await until('the slice is back', () => db.event.count({ where: { kind: 'slice.unparked' } }));
       expect(first.specs.get(id)).toMatchObject({ index: 0, peers: [{}, {}], limits: { memoryMiB: 3400 } });
       expect(second.specs.get(id).linux.drained).toBeUndefined();
       expect(await cluster.ledgerAddsUp()).toBe(true);

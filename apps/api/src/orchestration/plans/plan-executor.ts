@@ -290,8 +290,8 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       },
       settle: async (tx) => {
         await this.#reopen(tx, work, outcome, requestedBy);
-        // What was busy may still come back, with the next restore.
-        const isFinal = leftBusy(outcome).length === 0;
+        // What was busy may still come back, with the next restore. An automatic one only unparks.
+        const isFinal = leftBusy(outcome).length === 0 && work.origin !== 'automatic';
         if (work.kind === 'restore' && work.nodeId !== null && isFinal)
           await forgetDepartures(tx, work.nodeId);
       },

@@ -349,18 +349,12 @@ export class PlansService {
   }
 
   /** Brings back the parked slices of a node that is open, and moves nothing else. */
-  async unpark(actor: Actor, nodeId: string): Promise<void> {
+  async unpark(actor: Actor, node: { id: string; name: string }): Promise<void> {
     const seen = await this.states.observe(actor);
-    const wish: PlanWish = { kind: 'restore', nodeId, mode: 'stay', departures: [] };
+    const wish: PlanWish = { kind: 'restore', nodeId: node.id, mode: 'stay', departures: [] };
     const planned = clusterPlan(seen, policyOf(await this.settings.kept()), wish, true);
     if (planned.steps.length === 0 || !planned.steps.every(isParkingStep)) return;
-    const question: Question = {
-      kind: 'restore',
-      node: null,
-      tenantId: null,
-      request: {},
-      origin: 'automatic',
-    };
+    const question: Question = { kind: 'restore', node, tenantId: null, request: {}, origin: 'automatic' };
     const { id } = await this.#keep(actor, question, seen, planned);
     await this.apply(actor, id).finally(() => this.discardUnapplied(id));
   }

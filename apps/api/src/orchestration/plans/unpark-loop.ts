@@ -47,7 +47,7 @@ export class UnparkLoop extends RecurringService {
       // A restore that is under way gets one round for it.
       if (!known) continue;
       try {
-        await this.session.alone('unpark', () => this.plans.unpark(PLANNER, id), signal);
+        await this.session.alone('unpark', () => this.plans.unpark(PLANNER, { id, name }), signal);
       } catch (error) {
         const { code, message } = DrvsError.from(error);
         if (code !== 'OperationUnderWay') this.#logger.warn(`unparking the slices of ${name}: ${message}`);
