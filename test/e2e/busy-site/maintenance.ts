@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from '@jest/globals';
 import { rest, run, stack } from '../interactive/site.js';
-import { expectResults, expectSessions, NODES } from './site.js';
+import { expectResults, expectSameJobsRun, expectSessions, NODES } from './site.js';
 
 /** Maintains each node in turn, with the defaults, while one backup follows another. */
 export async function expectUnnoticedMaintenance(reboot) {
@@ -20,6 +20,7 @@ export async function expectUnnoticedMaintenance(reboot) {
   expect(error).toBeNull();
   for (const { drained } of result.nodes) expect(drained.parked[0].savedJobs).not.toEqual([]);
   await expectSessions();
+  await expectSameJobsRun();
   await expectResults();
   await stack.json('backup', 'verify', 'lab');
 }
@@ -38,6 +39,7 @@ async function maintain(reboot) {
     await expectSessions();
     // The queue accepts a job that needs the node.
     await run(`ssh lab@drvs 'scancel $(sbatch --parsable -N 2 --wrap true)'`, 'eva');
+    expect(await run(`ssh lab@drvs sinfo -h -n ${node} -o %T`, 'eva')).toBe('drained\n');
     await stack.json('op', 'continue', id);
   }
 }

@@ -53,7 +53,13 @@ export function setUpBusySite({ start, mpi = LOCAL_MPI } = {}) {
     for (const name of ['carla', 'dario', 'eva']) await addPerson(name);
     for (const node of NODES) {
       const { capacity } = await rest('GET', `nodes/${node}`);
-      await stack.json('node', 'inventory', node, 'set', `memory.reserved=${capacity.memoryMiB - NODE_MIB}Mi`);
+      await stack.json(
+        'node',
+        'inventory',
+        node,
+        'set',
+        `memory.reserved=${capacity.memoryMiB - NODE_MIB}Mi`,
+      );
     }
     await openSessions();
     await fillQueue(mpi);
@@ -103,6 +109,12 @@ export async function expectSessions() {
   expect(notebook.readyState).toBe('open');
   notebook.write(frame);
   expect(await once(notebook, 'data')).toEqual([frame]);
+}
+
+/** No waiting job has taken the place of one that was running. */
+export async function expectSameJobsRun() {
+  const states = await Promise.all(owned().map(async ([, id]) => (await show(id)).state));
+  expect(states).toEqual([...Array(4).fill('RUNNING'), 'PENDING', 'PENDING']);
 }
 
 /** Lets all jobs finish. Each must have started once, and have the right result. */

@@ -104,6 +104,12 @@ function afterRestore({ spec }: Parts<'spec'>, now: readonly Ceiling[]): Ceiling
   return slices.filter(({ memoryMiB }) => memoryMiB > 0);
 }
 
+/** The nodes of the DRVM's slices, parked ones included. */
+export function nodeNamesOf({ peers, spec }: Parts<'peers' | 'spec'>): string[] {
+  const parked = (spec().linux?.drained ?? []).flatMap(({ node, nowOn }) => (nowOn === '' ? node : []));
+  return [...new Set([...peers.all().map(({ nodeName }) => nodeName), ...parked])];
+}
+
 /** A slice that does not respond may be large enough. @returns why a request can never start, and the remedy */
 export function misfitOf(
   deps: CapacityDeps & Parts<'spec'>,

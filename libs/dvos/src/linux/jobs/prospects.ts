@@ -1,6 +1,6 @@
 /** Decides in one pass where each waiting job could run. One that could run nowhere gets neither room nor licenses. */
 import { type NodeAmounts, type PlaceRequest, placeJob, type WaitingJob } from '@drvs/policy';
-import { type CapacityDeps, type JobSlice, jobSlices, misfitOf } from './capacity.js';
+import { type CapacityDeps, type JobSlice, jobSlices, misfitOf, nodeNamesOf } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import { isDisplaced, type Job, leftMsOf, type Submission } from './job-record.js';
 import { heldPartsOf } from './job-tasks.js';
@@ -84,7 +84,7 @@ export class Prospects {
       // A drain takes a node out of the DRVM, and moves a job off the nodes that it has asked for.
       nodes: isDisplaced(job)
         ? undefined
-        : request.nodes?.filter((name) => this.deps.peers.all().some(({ nodeName }) => nodeName === name)),
+        : request.nodes?.filter((name) => nodeNamesOf(this.deps).includes(name)),
       savedParts: job.run && heldPartsOf(this.deps, job),
     };
   }

@@ -42,6 +42,8 @@ const STUCK = [
   'InvalidAccount',
   'DiskLimit',
 ];
+/** Enough for a reboot. After a longer maintenance, idle nodes cost more than the saved job's wait. */
+const KEEP_ROOM_MS = 3_600_000;
 /** A saved job shows `JobSaved` in place of these reasons. */
 const WAITS_FOR_ROOM = ['None', 'Priority', 'Resources', 'ReqNodeNotAvail'];
 /** How often the first in line is checked for what would make its start fail. */
@@ -194,10 +196,22 @@ export class Scheduling {
     const running = this.running();
     return {
       nodes: prospects.nodes.filter(({ node }) => !this.leases.isClosed(node)),
-      running: [...running, ...this.leases.arrivals(running)],
+      running: [
+        ...running,
+        ...this.leases.arrivals(running),
+        ...active.filter(isDisplaced).flatMap((job) => this.#keptRoomOf(job, prospects)),
+      ],
       waiting,
       usage,
     };
+  }
+
+  /** A saved job that needs a drained node keeps its room on its other nodes, or it would wait for the jobs that took it. */
+  #keptRoomOf(job: Job, prospects: Prospects): RunningJob | [] {
+    const leftMs = (job.run!.pausedAt ?? 0) + KEEP_ROOM_MS - Date.now();
+    if (!isSaved(job) || job.isHeld || leftMs <= 0) return [];
+    if (prospects.of(job, this.table.submissionOf(job)).obstacle?.reason !== 'ReqNodeNotAvail') return [];
+    return { id: 0, user: '', parts: heldPartsOf(this.deps, job), leftMs };
   }
 
   #isEligible(job: Job, dependencies: Dependencies): boolean {

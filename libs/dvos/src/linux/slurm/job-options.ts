@@ -1,7 +1,8 @@
 /** The options that `sbatch`, `srun` and `salloc` share. */
+
 import { signalNamed } from '../../processes/signals.js';
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
-import { defaultMemoryPerCpuMiB } from '../jobs/capacity.js';
+import { defaultMemoryPerCpuMiB, nodeNamesOf } from '../jobs/capacity.js';
 import { definedOf, PARTITION } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
 import type { Dependency, Submission } from '../jobs/job-record.js';
@@ -45,7 +46,7 @@ export function newJobOf(
   if (options.has('mail-user'))
     notices.push('mail goes to the address of your DRVS account, not to --mail-user');
   const site = {
-    nodes: deps.peers.all().map(({ nodeName }) => nodeName),
+    nodes: nodeNamesOf(deps),
     defaultMemoryPerCpuMiB: defaultMemoryPerCpuMiB(deps),
     licenses: licenses.map(({ name }) => name),
   };

@@ -1,7 +1,7 @@
 /** The nodes are the DRVM's slices, in one partition. */
 
 import { QueuePolicy } from '@drvs/contracts';
-import { jobSlices } from '../jobs/capacity.js';
+import { jobSlices, nodeNamesOf } from '../jobs/capacity.js';
 import { PARTITION } from '../jobs/job-environment.js';
 import { formatHosts, parseHosts } from '../jobs/ranges.js';
 import { formatShortDuration } from '../jobs/times.js';
@@ -46,9 +46,9 @@ export interface NodeInfo {
 
 export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
   const slices = jobSlices(deps);
-  return deps.peers
-    .all()
-    .map(({ index, nodeName: name }): NodeInfo => {
+  return nodeNamesOf(deps)
+    .map((name): NodeInfo => {
+      const index = deps.peers.all().find(({ nodeName }) => nodeName === name)?.index;
       const slice = slices.find((each) => each.index === index);
       const { cpus = 0, memoryMiB = 0, gpus = 0 } = slice?.size ?? {};
       const held = deps.table
@@ -65,7 +65,8 @@ export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
         held.reduce((sum, each) => sum + each[key], 0),
       );
       const open = takenCpus === 0 ? 'idle' : takenCpus < cpus ? 'mixed' : 'allocated';
-      const state = !slice ? 'down' : slice.isOpen ? open : takenCpus > 0 ? 'draining' : 'drained';
+      const isDown = !slice && index !== undefined;
+      const state = isDown ? 'down' : slice?.isOpen ? open : takenCpus > 0 ? 'draining' : 'drained';
       return {
         name,
         state,
