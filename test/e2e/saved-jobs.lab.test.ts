@@ -20,6 +20,7 @@ import { SLOW_MS, setUpStack, stack, tasks, until } from './linux-cluster/lab.js
 jest.setTimeout(SLOW_MS);
 
 const SLICE_MIB = 768;
+const NODE_MIB = 1_024;
 
 const stored = (pattern) => globSync(`${home}/../state/checkpoints/${pattern}`);
 
@@ -28,8 +29,7 @@ async function whileSaved(id, work) {
   await stack.json('node', 'drain', 'node2', '--then', 'save');
   await untilJob(id, { state: 'PENDING', reason: 'JobSaved' });
   expect(await tasks()).toEqual([]);
-  await work();
-  await stack.json('node', 'restore', 'node2');
+  await work().finally(() => stack.json('node', 'restore', 'node2'));
 }
 
 describeAsRoot('On a full cluster of two nodes', () => {
@@ -37,14 +37,14 @@ describeAsRoot('On a full cluster of two nodes', () => {
   setUpStack(nodes.length);
   beforeAll(async () => {
     for (const node of nodes) {
-      const { total } = (await stack.rest('GET', `nodes/${node}`)).body;
+      const { capacity } = (await stack.rest('GET', `nodes/${node}`)).body;
       await stack.json(
         'node',
         'inventory',
         node,
         'set',
         'cpu.ratio=12',
-        `memory.reserved=${total.memoryMiB - SLICE_MIB}Mi`,
+        `memory.reserved=${capacity.memoryMiB - NODE_MIB}Mi`,
       );
     }
   }, SLOW_MS);
@@ -55,7 +55,7 @@ describeAsRoot('On a full cluster of two nodes', () => {
     async () => {
       cpSync(`${ROOT}/test/support/mpi-squares.c`, `${home}/ring.c`);
       const id = await submit(
-        '-N 2 -n 4 --mem=300',
+        '-N 2 -n 4 --mem=500',
         'mpicc -o ring ring.c; touch ring.on; srun --mpi=pmix ./ring 1 1000 ring.on',
       );
       await untilPrinted(id, 'running on 4 ranks');
@@ -78,7 +78,7 @@ describeAsRoot('On a full cluster of two nodes', () => {
     writeFileSync(`${home}/one.sif`, busyboxSif('one'));
     const keepsNote = `sh -c 'echo kept >$TMPDIR/note; echo ready; ${gate('saved')}; cat $TMPDIR/note'`;
     const id = await submit(
-      '-N 2 -c 2 --mem=100 --tmp=20M',
+      '-N 2 -c 2 --mem=500 --tmp=20M',
       `srun -c 2 ${keepsNote} & apptainer exec one.sif ${keepsNote} &
       until [ $(grep -c ready slurm-$SLURM_JOB_ID.out) = 3 ]; do sleep 0.2; done; srun -c 2 true && wait && echo done`,
     );
