@@ -5,6 +5,7 @@ import { startDirectory } from '../support/directory-server.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { busyboxSif } from '../support/sif.js';
 import { words } from '../support/stack.js';
+import { expectApplicationMoves } from './site/applications.js';
 import { expectDatabaseJobUnharmed } from './site/open-database.js';
 import { soon, startSite } from './site/site.js';
 
@@ -52,6 +53,7 @@ async function resultOf(user, id) {
 describeWith(
   'qemu',
   'conda',
+  'chromium',
   'slapd',
   'squashfs',
   'busybox',
@@ -120,6 +122,16 @@ describeWith(
         outputOf: (id) => outputOf('ana', id),
         touch: (path) => site.server.sh(`touch /export/homes/ana/${path}`),
       }));
+
+    test.each(['jupyterlab', 'vscode'])('%s moves while its person works in an NFS home', async (name) => {
+      await site.server.sh(`mv /export/applications/${name} /export/pool/applications/`);
+      await expectApplicationMoves(name, {
+        rest: async (method, path, body) =>
+          JSON.parse((await (await as('beto', method, `drvms/lab/${path}`, body)).text()) || 'null'),
+        migrate: (pid, to) => drvs(`migrate lab ${pid} --to ${to}`),
+        timeoutMs: 600_000,
+      });
+    });
 
     test('a person removes a private folder, and another cannot read their home', async () => {
       await site.server.sh('cd /export/homes/ana; install -d -m 700 -o 1000 old old/deep');

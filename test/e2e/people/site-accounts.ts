@@ -1,6 +1,6 @@
 // The accounts are real ones of this machine, which the tests add and remove. test/vm/campus.lab.test.ts has their homes on NFS.
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync } from 'node:fs';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { rest, run, SLOW_MS, stack, tokens } from '../interactive/site.js';
 import { remappingTests } from './identity-changes.js';
@@ -143,6 +143,23 @@ export function siteAccountTests() {
     await ended(locker.pid);
     await untilJob(id, { state: 'COMPLETED' });
     expect(await outputOf('ana', id)).toBe('ready\ntable\n3\n');
+  });
+
+  test('a socket, a watch and a FIFO in the home move, unless a process of the host has the FIFO', async () => {
+    const program = `import ctypes, os, socket, sys
+os.mkdir('run'); os.mkdir('watched'); os.mkfifo('run/fifo'); fifo = os.open('run/fifo', os.O_RDWR); os.write(fifo, b'unread')
+server = socket.socket(socket.AF_UNIX); server.bind('run/socket'); server.listen()
+libc = ctypes.CDLL(None); watch = libc.inotify_init(); libc.inotify_add_watch(watch, b'watched', 0x100)
+print('ready', flush=True); os.read(watch, 99)
+socket.socket(socket.AF_UNIX).connect('run/socket'); print(os.read(fifo, 99).decode())`;
+    const task = await start('ana', `/usr/bin/python3 -c "${program}"`);
+    await until('it is ready', () => printed('ana', task.pid));
+    const fifo = openSync(`${homes}/${ANA}/run/fifo`, 'r+');
+    await expect(move(task).finally(() => closeSync(fifo))).rejects.toThrow('shares the FIFO');
+    await move(task);
+    onHost(`touch ${ANA}/watched/new`);
+    await ended(task.pid);
+    expect(await printed('ana', task.pid)).toBe('ready\nunread\n');
   });
 
   remappingTests(ANA, BETO);

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { commandOf } from '@drvs/drvmm-core/host';
+import { installApplication } from '../../../libs/dvos/src/supervisor/host/application-store.js';
 import { ROOT, words } from '../../support/stack.js';
 import { addPackages, installSystem } from '../guest.mjs';
 
@@ -34,6 +35,9 @@ async function installWithSoftware() {
     ];
     run('unshare', '--mount', 'sh', '-ec', INSTALL_MPI, 'sh', ...args);
   }
+  const applications = join(SYSTEM, 'export/applications');
+  mkdirSync(applications, { recursive: true });
+  for (const name of ['jupyterlab', 'vscode']) await installApplication(applications, name);
   writeFileSync(join(SYSTEM, 'etc/lmod/modulespath'), '/srv/software/modules\n');
 }
 

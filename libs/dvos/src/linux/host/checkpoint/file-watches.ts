@@ -4,12 +4,13 @@
  */
 import { readFileSync } from 'node:fs';
 import { type Home, printedPaths, runInHome } from './home-commands.js';
+import { isInAny } from './open-files.js';
 import { HOME } from './shared-files.js';
 
 const [IN_MODIFY, IN_CLOSE_WRITE] = [0x2, 0x8];
 /** Prints each path that is missing or has changed since $0. */
-const CHANGED = String.raw`for path; do
-  find "$path" -maxdepth 0 ! -newerct "@$0" 2>/dev/null | grep -q '' || printf '%s\0' "$path"; done`;
+const CHANGED = String.raw`for path; do [ -e "$path" ] || [ -h "$path" ] || printf '%s\0' "$path"; done
+  find "$@" -maxdepth 0 -newerct "@$0" -print0 2>/dev/null; exit 0`;
 /** Prints each folder with a file that was written since $0. */
 const WRITTEN_IN = String.raw`find "$@" -mindepth 1 -maxdepth 1 -type f -newerct "@$0" -printf '%H\0' 2>/dev/null; exit 0`;
 /** Setting only the time of the last write raises IN_MODIFY. Prints what is no regular file. */
@@ -91,6 +92,7 @@ export async function quietListings(
  * Call it once the watches are restored.
  * @param sinceMs when the task stopped; zero if it had unread events then, which may be of any watch
  * @param listings from `quietListings`
+ * @param remote folders that other machines write to. inotify never reports their changes, so one in the pause is no loss
  * @returns the path of a watch that may have lost an event
  */
 export async function replayEvents(
@@ -98,9 +100,13 @@ export async function replayEvents(
   watches: readonly Watch[],
   sinceMs: number,
   listings: Record<string, string> = {},
+  remote: readonly string[] = [],
 ): Promise<string | undefined> {
   const since = secondsOf(sinceMs);
-  const shared = watches.filter(isInHome);
+  const isExcused = (path: string): boolean => sinceMs > 0 && isInAny(remote, `${path}/`);
+  const shared = watches.filter(
+    (watch) => isInHome(watch) && (needsOnlyWrites(watch) || !isExcused(watch.path)),
+  );
   const changed = new Set(printedPaths(await runInHome(home, CHANGED, pathsOf(shared), since)));
   for (const [path, sum] of Object.entries(await listingsOf(home, Object.keys(listings))))
     if (sum === listings[path]) changed.delete(path);
@@ -111,5 +117,5 @@ export async function replayEvents(
     ...pathsOf(affected.filter((watch) => !needsOnlyWrites(watch))),
     ...printedPaths(await runInHome(home, WRITTEN_IN, pathsOf(seeingWrites), since)),
     ...(sinceMs === 0 ? pathsOf(watches.filter((watch) => !isInHome(watch))) : []),
-  ][0];
+  ].find((path) => !isExcused(path));
 }

@@ -121,6 +121,10 @@ export const sharedUseObstacle = (path: string | undefined): Localizable | undef
   path &&
   msg`it uses ${path} as a lock, shared memory, FIFO, socket or watch; it can move once it has closed that, or with that file in /home`;
 
+export const siteHomeObstacle = (path: string | undefined): Localizable | undefined =>
+  path &&
+  msg`it uses ${path} as a lock or shared memory, and other machines use that home too; it can move once it has closed that, or with that file in /tmp or /home/shared`;
+
 /**
  * For a pool on FUSE, whose locks CRIU neither sees nor restores. The holder of a lock is unknown, so any lock counts.
  * @param files none is a FIFO

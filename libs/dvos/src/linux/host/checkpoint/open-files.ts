@@ -75,9 +75,12 @@ export const isInHome = ({ path }: { path: string }): boolean => path.startsWith
 export const isInAny = (folders: readonly string[], path: string): boolean =>
   folders.some((folder) => path.startsWith(`${folder}/`));
 
+export const processesOfHost = async (except: readonly number[]): Promise<number[]> =>
+  (await readdir('/proc')).map(Number).filter((pid) => pid > 0 && !except.includes(pid));
+
 /** The processes on this host of all accounts of a DRVM, but for `except`. @param uid any of its host uids */
 export async function processesOfUser(uid: number, except: readonly number[]): Promise<number[]> {
-  const pids = (await readdir('/proc')).map(Number).filter((pid) => pid > 0 && !except.includes(pid));
+  const pids = await processesOfHost(except);
   const owners = await Promise.all(pids.map((pid) => stat(`/proc/${pid}`).catch(() => null)));
   const rangeOf = (id = 0): number => Math.floor(id / LINUX_UIDS_PER_DRVM);
   // A process of one of the site's accounts has that uid, and only its namespace's root is the DRVM's.

@@ -1,7 +1,7 @@
 /** At the target: does for a task's files what CRIU does not, so that the task finds them as it left them or does not run. */
 
 import { join } from 'node:path';
-import { type Localizable, msg, siteFolderPath } from '@drvs/contracts';
+import { homeOf, type Localizable, msg, siteFolderPath } from '@drvs/contracts';
 import { hostMounts, mountOf } from '../../../host/mount-table.js';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
@@ -10,14 +10,14 @@ import { hostProgramFolder } from '../../../supervisor/host/init-program.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
 import { differenceOf, isSameFile, SavedFile, statusesOf } from './file-identity.js';
 import { replayEvents } from './file-watches.js';
-import { type Home } from './home-commands.js';
+import { type Home, viewOf } from './home-commands.js';
 import { HostFileCopies } from './host-files.js';
 import { identityRisk } from './identity-risks.js';
 import { pinnedError, watchObstacle } from './obstacles.js';
-import { isInHome, openFilesOf } from './open-files.js';
+import { isInAny, isInHome, openFilesOf } from './open-files.js';
 import { isRepairing } from './repairs.js';
 import { SavedFiles } from './saved-files.js';
-import { HOME, withoutFifoData, withoutSharedSizes, withoutSocketFiles } from './shared-files.js';
+import { withoutFifoData, withoutSharedSizes, withoutSocketFiles } from './shared-files.js';
 import { hostPidsOf } from './task-snapshot.js';
 import { withTerminalNames } from './terminals.js';
 import { withCorrectTimers } from './timerfds.js';
@@ -103,7 +103,7 @@ export class RestoredFiles {
   /** If the source is on this host and holds its copy, the kernel still has their data. @returns their inodes */
   async #fifosStillOpen(fifos: readonly SavedFile[]): Promise<string[]> {
     if (fifos.length === 0) return [];
-    const here = ({ path }: SavedFile): string => join(this.saved.homeFolder, path.slice(HOME.length));
+    const here = ({ path }: SavedFile): string => join(viewOf(this.saved.home), path);
     const statuses = await statusesOf(
       this.home.poolFolder,
       fifos.flatMap((fifo) => [fifo.link, here(fifo)]),
@@ -138,11 +138,18 @@ export class RestoredFiles {
       if (difference !== undefined) throw pinnedError(difference);
     }
     if (findings.site?.files.length) await this.#verifySiteFiles(pids, findings.site.files);
-    const watched = await replayEvents(this.saved.home, this.saved.watches, unwatchedSinceMs, listings);
+    const { home, watches } = this.saved;
+    const watched = await replayEvents(home, watches, unwatchedSinceMs, listings, this.#remoteFolders);
     // Otherwise no other copy is left, and all other tasks were stopped too, or the task has been lost.
-    if (!hasSource) return;
-    const obstacle = watchObstacle(watched);
-    if (obstacle !== undefined) throw pinnedError(obstacle, { missesEvents: true });
+    if (!hasSource || watched === undefined) return;
+    const isOwnWatch = isInAny([homeOf(home.account)], `${watched}/`) || !isInAny(['/home'], `${watched}/`);
+    throw pinnedError(watchObstacle(watched)!, { missesEvents: true, isOwnWatch });
+  }
+
+  /** The task's home, if it is on one of the site's NFS servers. */
+  get #remoteFolders(): string[] {
+    const { site } = this.saved.home;
+    return site && mountOf(hostMounts(), site.realHome)?.type.startsWith('nfs') ? [homeOf(site)] : [];
   }
 
   /** After `verify`: how the new device numbers, start times and CPU clocks could harm the restored task. */

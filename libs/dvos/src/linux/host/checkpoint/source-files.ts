@@ -5,10 +5,8 @@ import { homeOf, siteFolderPath, writablePathsOf } from '@drvs/contracts';
 import { hostMounts, mountOf } from '../../../host/mount-table.js';
 import { hostsOfWritableFolders } from '../../../host/site-folders.js';
 import { hasIdentityLibrary } from '../identity-library.js';
-import { type SiteAccount } from '../site-accounts.js';
 import { TEX_FOLDER } from '../task-root.js';
 import type { CheckpointFolder } from './checkpoint-folder.js';
-import { type SavedFile } from './file-identity.js';
 import { lostEventsOf, quietListings, unreadQueues } from './file-watches.js';
 import { type Home } from './home-commands.js';
 import { identityObstacle, identityRisk } from './identity-risks.js';
@@ -23,6 +21,7 @@ import {
   sharedUseObstacle,
   sharingObstacles,
   siteFileObstacle,
+  siteHomeObstacle,
   unnamedFileObstacle,
   walkedFiles,
   walkObstacle,
@@ -36,6 +35,7 @@ import {
   isPrivate,
   type OpenFile,
   openFilesOf,
+  processesOfHost,
   processesOfUser,
 } from './open-files.js';
 import { type Findings, type Purpose, SavedFiles } from './saved-files.js';
@@ -43,12 +43,6 @@ import { reopenedNames, socketPaths } from './shared-files.js';
 
 /** The kernel stamps files with a clock that lags by up to a tick. */
 const CLOCK_TICK_MS = 10;
-
-/** The folders that machines outside the DRVM can write too. Freezing the DRVM protects no lock there. */
-const openToOthers = (siteFolders: readonly string[], site: SiteAccount | undefined): string[] => [
-  ...writablePathsOf(siteFolders),
-  ...(site ? [homeOf(site)] : []),
-];
 
 /** Spares the task a pause that would be in vain. @throws DrvsError with `details.pinned` */
 export async function requireSavableFiles(
@@ -60,6 +54,9 @@ export async function requireSavableFiles(
   const paths = siteFolders.map(siteFolderPath);
   const files = await openFilesOf(pids, paths);
   const shared = files.filter((file) => file.isLocked || (file.isSharedMapping && file.isWritable));
+  // Machines outside the DRVM write to the site's folders and homes too, so no freeze protects a lock there.
+  const sharedIn = (folders: string[]): string | undefined =>
+    shared.find(({ path }) => isInAny(folders, `${path}/`))?.path;
   // The target has its own copy of /tmp and of the image, whose inode numbers or change times may differ.
   const copied = files.filter(({ path }) => !isKernelFile(path) && !isInAny(['/home', ...paths], `${path}/`));
   const obstacle =
@@ -68,9 +65,8 @@ export async function requireSavableFiles(
     leaseObstacle(files) ??
     unnamedFileObstacle(files) ??
     siteFileObstacle(files, [...paths, TEX_FOLDER]) ??
-    sharedUseObstacle(
-      shared.find(({ path }) => isInAny(openToOthers(siteFolders, site), `${path}/`))?.path,
-    ) ??
+    sharedUseObstacle(sharedIn(writablePathsOf(siteFolders))) ??
+    siteHomeObstacle(site && sharedIn([homeOf(site)])) ??
     // The target of a move compares its own numbers of the shared folders. A stored task may resume anywhere.
     identityObstacle(
       await identityRisk(pids, {
@@ -107,7 +103,7 @@ export class SourceFiles {
     const hidden = await mappedLockObstacle(pids, files, this.home.uid, writablePathsOf(siteFolders));
     if (hidden !== undefined) throw pinnedError(hidden);
     const findings = await this.#examine(pids, files, purpose);
-    findings.site = await this.#examineSite(files, findings.files, siteFolders);
+    findings.site = await this.#examineSite(files, siteFolders);
     this.saved.record(findings);
     if (purpose === 'move') await this.saved.onSocketFiles('setAside');
     return findings;
@@ -159,18 +155,14 @@ export class SourceFiles {
     };
   }
 
-  async #examineSite(
-    open: readonly OpenFile[],
-    inHome: readonly SavedFile[],
-    folders: string[],
-  ): Promise<Findings['site']> {
+  async #examineSite(open: readonly OpenFile[], folders: string[]): Promise<Findings['site']> {
     const files = await this.saved.identifySiteFiles(open, folders.map(siteFolderPath));
-    const writable = openToOthers(folders, this.home.site);
-    const used = [...[...files, ...inHome].filter(({ isFifo }) => isFifo), ...this.saved.watches].find(
-      ({ path }) => isInAny(writable, `${path}/`),
+    const writable = writablePathsOf(folders);
+    const used = [...files.filter(({ isFifo }) => isFifo), ...this.saved.watches].find(({ path }) =>
+      isInAny(writable, `${path}/`),
     );
     const { site } = this.home;
-    const onFuse = writable.filter((path) =>
+    const onFuse = [...writable, ...(site ? [homeOf(site)] : [])].filter((path) =>
       mountOf(hostMounts(), site && path === homeOf(site) ? site.realHome : path)?.type.startsWith('fuse'),
     );
     const obstacle =
@@ -190,7 +182,19 @@ export class SourceFiles {
   ): Promise<ReturnType<typeof sharingObstacles>> {
     const own = open.filter((file) => mayBeShared(file, fifos));
     if (own.length === 0) return {};
-    return sharingObstacles(own, await openFilesOf(await processesOfUser(this.home.uid, pids)), fifos);
+    const ofTasks = await openFilesOf(await processesOfUser(this.home.uid, pids));
+    return sharingObstacles(own, [...ofTasks, ...(await this.#siteFifosOfOthers(pids, fifos))], fifos);
+  }
+
+  /** Any process of the host can open a FIFO in a home of the site. Those outside a task know it by the host's path. */
+  async #siteFifosOfOthers(pids: readonly number[], fifos: ReadonlySet<string>): Promise<OpenFile[]> {
+    const { site } = this.home;
+    if (site === undefined || ![...fifos].some((path) => isInAny([homeOf(site)], path))) return [];
+    const inTask = (path: string): string =>
+      isInAny([site.realHome], path) ? homeOf(site) + path.slice(site.realHome.length) : path;
+    return (await openFilesOf(await processesOfHost(pids)))
+      .map((file) => ({ ...file, path: inTask(file.path) }))
+      .filter(({ path }) => fifos.has(path));
   }
 
   /** At the source of a move, when its copy has ended or is about to run on. */
