@@ -8,6 +8,7 @@ import { convertedFileTests, fileTests, refusedConversionTests } from './people/
 import { guardTests } from './people/guards.js';
 import { retirementTests } from './people/identity-changes.js';
 import { limitTests } from './people/limits.js';
+import { lockTests } from './people/locks.js';
 import { policyTests } from './people/policy.js';
 import { privacyTests } from './people/privacy.js';
 import { queueTests } from './people/queue.js';
@@ -34,6 +35,7 @@ describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
     describe('the converted /home', convertedFileTests);
     describe('its guards', guardTests);
     describe('privacy', privacyTests);
+    describe('a move with a file lock', lockTests);
     describe('its jobs', queueTests);
     describe('its queue', policyTests);
     describe('its disks', diskTests);

@@ -241,6 +241,10 @@ export const ProcessRow = z.object({
   account: z.string().optional().describe('The personal account that it runs as'),
   job: z.int().optional().describe('The number of the job that it belongs to'),
   reservedBytes: z.number().optional().describe('The memory that its job holds for it'),
+  movesWith: z
+    .int()
+    .optional()
+    .describe('Of a container in a job: the pid of the task with which it migrates'),
   checkpoints: z
     .object({
       everySeconds: z.int(),

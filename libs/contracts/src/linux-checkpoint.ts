@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { TaskContainer, TaskIdentity } from './linux.js';
 import { CpuProfile } from './linux-cpu.js';
+import { TaskAccount } from './people.js';
 import { MAX_SITE_FOLDERS, SiteFolder } from './site-folder.js';
 import { LocalizableView } from './views/common.js';
 
@@ -68,6 +69,7 @@ export type CheckpointProgress = z.infer<typeof CheckpointProgress>;
 const Checkpoint = z.object({ id: z.uuid() });
 const OfTask = Checkpoint.extend({ task: TaskIdentity });
 const Parent = Checkpoint.extend({ stateBytes: Bytes });
+const Inodes = z.array(z.string().max(20)).max(MAX_COMPARED_FILES);
 const Done = z.object({});
 /** Of `TaskProfile.files`, the paths of those that the target needs from the source. */
 export const WantedFiles = z.array(z.string().max(4096)).max(MAX_COMPARED_FILES);
@@ -82,6 +84,16 @@ export const CheckpointServices = {
   'checkpoint.check': {
     params: z.object({ task: TaskIdentity }),
     result: MoveCheck.extend({ holdsLocks: z.boolean().optional() }),
+  },
+  /** Source: the files in `/home` that the task has locked; null if another account could open a file that it has locked. */
+  'locks.listPrivate': {
+    params: z.object({ task: TaskIdentity }),
+    result: z.object({ inodes: Inodes.nullable() }),
+  },
+  /** Any node: whether a task of another account has one of those files open, or anything in the home of `account`. */
+  'locks.findSharer': {
+    params: z.object({ account: TaskAccount, inodes: Inodes }),
+    result: z.object({ isFound: z.boolean() }),
   },
   /** Source: checks that the task can be saved here. The files will appear in `folder`. */
   'checkpoint.prepare': {
@@ -113,7 +125,7 @@ export const CheckpointServices = {
       defersLocks: z.boolean().optional(),
       /** For a move: the result of the target's `checkpoint.reserve`. */
       keepsIdentity: z.boolean().optional(),
-      /** Without this, a move frees no lock: it fails with `details.holdsLocks`. */
+      /** They are frozen by the time that its locks are freed. Otherwise a move with locks fails with `details.holdsLocks`. */
       areOthersFrozen: z.boolean().optional(),
       /** The task's latest pre-dump. Only the pages that were written since are saved. */
       parent: z.uuid().optional(),

@@ -187,10 +187,10 @@ export const LinuxServices = {
     }),
     result: Done,
   },
-  /** Freezes all tasks of the slice but one, so that none takes a file lock of that one while it moves. */
-  'slice.freeze': { params: z.object({ except: Pid }), result: Done },
+  /** Freezes the slice's tasks, or those of `uid`, so that none takes a file lock of `except` while that moves. */
+  'slice.freeze': { params: z.object({ except: Pid, uid: TaskAccount.shape.uid.optional() }), result: Done },
   /** Also after a `slice.freeze` that has failed. */
-  'slice.thaw': { params: z.object({ except: Pid }), result: Done },
+  'slice.thaw': { params: z.object({ except: Pid, uid: TaskAccount.shape.uid.optional() }), result: Done },
   /** Returns the variables that the task's devices need, as `NAME=value`. */
   'task.start': { params: TaskIdentity, result: z.object({ environment: z.array(z.string()).optional() }) },
   /** Kills what is left of a task, and removes its container, cgroup, link and folders. Returns its last usage. */

@@ -6,19 +6,29 @@ import { busyboxSif, sifOf, withBusybox } from '../../support/sif.js';
 import { folder, run, SLOW_MS, stack } from '../interactive/site.js';
 import {
   drvs,
+  ended,
   eventuallyPrints,
   gate,
   move,
   open,
   outputOf,
   sh,
+  start,
   submit,
+  taskOf,
   until,
   untilJob,
   untilOutput,
 } from './lab.js';
 
 jest.setTimeout(SLOW_MS);
+
+/** Of the job's task, and of its containers. */
+async function nodesOf(id) {
+  const { pid } = await taskOf(id);
+  const tasks = await stack.list('drvms/lab/processes');
+  return tasks.filter((task) => [task.pid, task.movesWith].includes(pid)).map(({ node }) => node);
+}
 
 export function containerTests() {
   beforeAll(async () => {
@@ -72,7 +82,7 @@ export function containerTests() {
     );
   });
 
-  test('a job and its container move, also after the file has changed', async () => {
+  test('a job and its container move together, also after the file has changed', async () => {
     const inside = `exec 3<"/opt/tool/version" 4>result; echo own >$TMPDIR/note; echo ready; ${gate('container')}; cat - $TMPDIR/note <&3 >&4`;
     const id = await submit(
       'ana',
@@ -85,10 +95,25 @@ export function containerTests() {
       ({ job, command }) => job === id || command.startsWith('apptainer'),
     );
     expect(tasks).toHaveLength(2);
-    for (const task of tasks) await move(task);
+    await Promise.all(tasks.map(move));
+    expect(await nodesOf(id)).toEqual(tasks.map(({ node }) => (node === 'node1' ? 'node2' : 'node1')));
     await open('container');
     await untilJob(id, { state: 'COMPLETED' });
     expect(await outputOf('ana', id)).toBe('ready\none\nown\ntwo\n');
+  });
+
+  test('a job returns to its container if that cannot follow', async () => {
+    const script = `mkfifo pipe; exec 3<>pipe; touch piped; ${gate('return')}`;
+    const neighbour = await start('ana', script);
+    const inside = `until [ -e piped ]; do sleep 0.1; done; exec 3<>pipe; echo ready; ${gate('return')}`;
+    const id = await submit('ana', '--mem=100', `apptainer exec one.sif sh -c '${inside}'`);
+    await untilOutput('ana', id, /ready/);
+    const task = await taskOf(id);
+    await expect(move(task)).rejects.toThrow(/stays with its container.*shares the FIFO/);
+    expect(await nodesOf(id)).toEqual([task.node, task.node]);
+    await open('return');
+    await ended(neighbour.pid);
+    await untilJob(id, { state: 'COMPLETED' });
   });
 
   testWith('identity-programs')(

@@ -68,7 +68,8 @@ export class LinuxPrimary implements Primary {
       brakeReasonOf: (task) => this.#diskGuard.reasonFor(task),
       isHolding: () => this.suspension.isHolding,
       isFrozen: () => freeze.isInForce,
-      outsideFreeze: (work) => freeze.outside(work),
+      frozenFor: () => freeze.inForceFor,
+      outsideFreeze: (work, uid) => freeze.outside(work, { uid }),
       onOpen: () => {
         watchSiteAccounts(parts);
         void this.suspension.resume();

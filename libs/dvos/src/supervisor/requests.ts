@@ -73,8 +73,10 @@ export class Requests {
     const { spec, outsideFreeze, track, people } = primary.system.parts;
     const work = async (): Promise<Reply<M>> => invoke(spec().dvos, methods, method, params, context);
     const changesFiles = policyOf(method).rights === 'file' && !hasTag(method, 'keepsFiles');
-    const begin = (): Promise<Reply<M>> => (changesFiles ? outsideFreeze(work) : work());
     const asker = people.table && askerOf(params);
+    // A manager writes in the homes of others too.
+    const uid = changesFiles && asker && asker.access !== 'manage' ? people.find(asker)?.uid : undefined;
+    const begin = (): Promise<Reply<M>> => (changesFiles ? outsideFreeze(work, uid) : work());
     const reply = asker ? this.#open.run(asker.id, begin) : begin();
     return hasTag(method, 'waits') ? reply : track(reply);
   }

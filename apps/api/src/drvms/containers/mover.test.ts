@@ -225,3 +225,34 @@ it('no other file of the API requests a migration', () => {
   );
   expect(callers).toEqual(['drvms/containers/mover.ts']);
 });
+
+describe('a batch with a job and its container', () => {
+  const withContainer = () => {
+    const world = site(2);
+    world.rows[1].movesWith = 1;
+    return world;
+  };
+
+  it('requests one move, to the job’s target', async () => {
+    const world = withContainer();
+    const { moved } = await world.moveAll(
+      () =>
+        new Map([
+          [2, 'c'],
+          [1, 'b'],
+        ]),
+    );
+    expect(world.requests).toMatchObject([{ pid: 1, to: 'b' }]);
+    expect(moved.processes).toBe(2);
+  });
+
+  it('reports the job as pinned by its container, and does not try again', async () => {
+    const world = withContainer();
+    world.onRequest = () => {
+      world.rows[1].pinned = 'a FIFO';
+      refuse('MigrationFailed');
+    };
+    expect((await world.moveAll()).stuck).toMatchObject([{ pid: 1, pinned: 'a FIFO' }]);
+    expect(world.requests).toHaveLength(1);
+  });
+});

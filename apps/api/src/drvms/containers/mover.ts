@@ -15,6 +15,7 @@ import type { SpecifiedDrvm } from '../state/container-spec.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { addMoves, NOTHING_MOVED, type SliceMove } from './change-records.js';
 import type { ContainerWork, SliceChangeOptions } from './container-work.js';
+import { moveGroupsOf } from './move-groups.js';
 
 /** Per batch. The primary shares its own turns between all batches and people. */
 const MIGRATIONS_AT_ONCE = 4;
@@ -77,6 +78,7 @@ export class Mover {
 
   /**
    * Moves a batch. A process whose migration fails holds up no other, and is tried again unless it is pinned.
+   * A job's containers go where their job goes, whatever `place` says of them.
    * @param place gets the DRVM's processes before each attempt, and returns the target node of those to move, by pid
    */
   async moveAll(
@@ -88,8 +90,10 @@ export class Mover {
     const errors = new Map<number, DrvsError>();
     for (let attempt = 1; attempt === 1 || errors.size > 0; attempt++) {
       const processes = await this.work.processes(drvmId, options);
-      const byPid = new Map(processes.map((row) => [row.pid, row]));
-      const wanted = [...place(processes)].map(([pid, to]) => ({ ...byPid.get(pid)!, to }));
+      const groups = new Map(moveGroupsOf(processes).map((group) => [group.pid, group]));
+      const wanted = [...place(processes)].flatMap(([pid, to]) =>
+        groups.has(pid) ? { ...groups.get(pid)!, to } : [],
+      );
       const stuck = wanted
         .filter(({ pid }) => errors.has(pid))
         .map((row) => ({ ...row, error: errors.get(row.pid)! }));
@@ -98,7 +102,7 @@ export class Mover {
       const next = attempt === 1 ? wanted : stuck.filter(({ pinned }) => !pinned);
       if (next.length === 0 || attempt > MAX_ATTEMPTS) return { moved, stuck };
       const drvm = await this.work.drvm(drvmId);
-      await forEachConcurrently(MIGRATIONS_AT_ONCE, next, async ({ pid, node: from, to, state }) => {
+      await forEachConcurrently(MIGRATIONS_AT_ONCE, next, async ({ pid, pids, node: from, to, state }) => {
         // The primary remembers a failure by its key, so each attempt needs a new one.
         const own = { ...options, key: `${options.key}.${attempt}.${pid}.${to}` };
         errors.delete(pid);
@@ -106,7 +110,8 @@ export class Mover {
           const outcome = await this.#migrate(drvm, { pid, from, to }, own, {
             checkFirst: state === 'migrating',
           });
-          if (!('skipped' in outcome)) moved = addMoves(moved, { ...outcome, processes: 1, home: false });
+          if (!('skipped' in outcome))
+            moved = addMoves(moved, { ...outcome, processes: pids.length, home: false });
         } catch (thrown) {
           const error = refusalOf(thrown, options);
           // The wait for another migration has used up the time.

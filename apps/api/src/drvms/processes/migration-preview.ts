@@ -5,6 +5,7 @@ import {
   type ProcessRow,
 } from '@drvs/contracts';
 import { DEFAULT_POLICY, migrationCost, modelFor } from '@drvs/policy';
+import { moveGroupsOf } from '../containers/move-groups.js';
 
 const MIB = 1 << 20;
 /** From this part of its CPU on, a node has little left for what comes. */
@@ -43,7 +44,8 @@ export function previewMigration(
   if (!target.isRunning) object('not-running', null, `the DRVM does not run on ${node} now`);
   if (target.isClosed) object('closed', null, `${node} is being drained and accepts no new work`);
   const moved: ProcessRow[] = [];
-  for (const pid of new Set(pids)) {
+  const groups = moveGroupsOf(processes).filter((group) => group.pids.some((pid) => pids.includes(pid)));
+  for (const pid of new Set([...pids, ...groups.flatMap((group) => group.pids)])) {
     const process = processes.find((each) => each.pid === pid && each.state !== 'zombie');
     if (!process) object('gone', pid, `process ${pid} has ended`);
     else if (process.node === node) object('already-there', pid, `process ${pid} is on ${node} already`);

@@ -20,6 +20,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
+import { moveGroupsOf } from '../containers/move-groups.js';
 import { requireReplicas } from '../placement/drvm-request.js';
 import { RunRecorder } from '../runs/run-recorder.js';
 import { peopleSettingsOf } from '../state/drvm-people.js';
@@ -205,7 +206,11 @@ export class ProcessesService {
     sliceOn(found, to);
     requireOpen(closedNodes(found), to, 'to');
     if (mode !== 'pre-copy' || (await this.#preCopyNodes(found)).length === 0) requireMode(found.dvos, mode);
-    const { memoryBytes, node: from, account } = await this.#alive(found, pid);
+    const row = await this.#alive(found, pid);
+    const { node: from, account } = row;
+    // The deadline grows with all the memory that moves, which includes a job's containers.
+    const groups = (row.job ?? row.movesWith) === undefined ? [] : moveGroupsOf(await this.#list(found));
+    const { memoryBytes } = groups.find(({ pids }) => pids.includes(pid)) ?? row;
     if (account) await this.primary.call(found, 'process.authorize', { pid, action: 'process.migrate' });
     const operation = await this.database.as(actor, async (tx) => {
       const started = await this.operations.start(tx, {

@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { LocalNodes } from '../../cluster/power/local-nodes.js';
 import { NODE_BINDINGS } from '../../cluster/slices/outages.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
+import { moveGroupsOf } from '../../drvms/containers/move-groups.js';
 import { learnedPauseCosts } from '../../drvms/state/pause-costs.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
@@ -102,7 +103,7 @@ export class LiveStates {
     await forEachConcurrently(ASKED_AT_ONCE, drvms, async ({ id, homeIndex }) => {
       const sample = await this.agents
         .containerCall(id, homeIndex, 'process.list', {}, { timeoutMs: LIST_TIMEOUT_MS })
-        .then(({ result }) => ({ rows: result, atMs: Date.now() }))
+        .then(({ result }) => ({ rows: moveGroupsOf(result), atMs: Date.now() }))
         .catch((error: unknown) => DrvsError.from(error));
       seen.set(id, sample);
     });

@@ -13,6 +13,7 @@ import { applicationsFolderOf, installApplication } from '../../supervisor/host/
 import { installSftpServer } from '../../supervisor/host/sftp-server.js';
 import { hostUid, poolClaimOf } from '../../supervisor/host/spec.js';
 import type { Checkpoints } from './checkpoint/checkpoints.js';
+import { hasSharer } from './checkpoint/private-locks.js';
 import { deletedFilesOf, foreignFilesOf } from './home-owners.js';
 import { PersonalHomes } from './personal-homes.js';
 import { findServers } from './port-servers.js';
@@ -50,8 +51,14 @@ const HANDLERS: Handlers = {
   },
   'address.listFlows': ({ resources }) => resources.network.listFlows(),
   'address.findServers': ({ tasks }, { ports }) => findServers(tasks.all, ports),
-  'slice.freeze': ({ tasks }, { except }) => tasks.freeze(except),
-  'slice.thaw': ({ tasks }, { except }) => tasks.thaw(except),
+  'slice.freeze': ({ tasks }, { except, uid }) => tasks.freeze(except, uid),
+  'slice.thaw': ({ tasks }, { except, uid }) => tasks.thaw(except, uid),
+  'locks.listPrivate': ({ checkpoints }, { task }) => checkpoints.privateLocks(task),
+  'locks.findSharer': async ({ tasks }, { account, inodes }) => {
+    const others = tasks.all.filter(({ identity }) => identity.account?.uid !== account.uid);
+    const pids = others.flatMap(({ group }) => group.pids());
+    return { isFound: await hasSharer(pids, account, inodes) };
+  },
   'task.start': async ({ tasks }, identity) => {
     await tasks.start(identity);
     return { environment: tasks.get(identity.pid).environment };

@@ -237,13 +237,13 @@ export class SliceTasks {
     this.#people.forgetAll();
   }
 
-  /** Freezes every task but one, until `thaw`. A task that starts later runs. */
-  freeze(except: number): Promise<void> {
-    return this.#forEachOther(except, freeze);
+  /** Freezes every task but one, or only those of `uid`, until `thaw`. A task that starts later runs. */
+  freeze(except: number, uid?: number): Promise<void> {
+    return this.#forEachOther(except, uid, freeze);
   }
 
-  thaw(except: number): Promise<void> {
-    return this.#forEachOther(except, (_pid, folders) => thaw(folders));
+  thaw(except: number, uid?: number): Promise<void> {
+    return this.#forEachOther(except, uid, (_pid, folders) => thaw(folders));
   }
 
   /** Also shares the memory out anew, shows the tasks what is left, and ranks them for the OOM killer. */
@@ -274,12 +274,15 @@ export class SliceTasks {
   /** Rejects only when all of the work has ended. */
   async #forEachOther(
     except: number,
+    uid: number | undefined,
     work: (pid: number, folders: string[]) => Promise<void>,
   ): Promise<void> {
     const { node, signal } = this.slice;
     const semaphore = new Semaphore(MAX_CONCURRENT_FREEZES);
     const all = this.all
-      .filter(({ identity }) => identity.pid !== except)
+      .filter(
+        ({ identity }) => identity.pid !== except && (uid === undefined || identity.account?.uid === uid),
+      )
       .map((task) =>
         semaphore.run(
           () => work(task.identity.pid, node.hierarchies.foldersOf(this.#groupPath(task))),

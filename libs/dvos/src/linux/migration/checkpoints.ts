@@ -208,7 +208,7 @@ export class Checkpoints {
         wasTried = true;
         await attempt.load(index, { stored: last.id });
         await attempt.call(index, 'migration.release', {});
-      });
+      }, task);
       await attempt.connect();
       attempt.requireCurrent();
     } catch (error) {

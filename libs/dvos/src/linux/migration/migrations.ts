@@ -13,6 +13,8 @@ import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { Attempt, type AttemptDeps, pinnedBy } from './attempt.js';
 import type { Freeze } from './freeze.js';
+import { GroupMove, groupOf } from './move-group.js';
+import { MoveGuard } from './move-guard.js';
 import { type MoveOutcome, type MoveSteps, runMove } from './move-protocol.js';
 import { PreCopyFailed, preCopy } from './pre-copy.js';
 import type { Turns } from './turns.js';
@@ -32,8 +34,7 @@ interface Move {
   /** The pre-copies and the final copy. */
   rounds: number;
   pauseMs: number;
-  /** Why the other tasks are frozen while it moves: they could take its locks, or change what it watches unnoticed. */
-  freezesFor?: 'its file locks' | 'the files that it watches';
+  readonly guard: MoveGuard;
   /** Unless the user has chosen, the first check decides. */
   mode: MigrationMode | undefined;
 }
@@ -42,6 +43,8 @@ type MigrationDeps = Parts<'table' | 'nodes' | 'announce' | 'isStopping'> & Atte
 
 export class Migrations {
   readonly #byKey = new Map<string, { pid: number; to: string; result: Promise<MigrationResult> }>();
+  /** By the first task of their group. */
+  readonly #underWay = new Map<Task, { named: Task; target: number; moves: Promise<MigrationResult[]> }>();
 
   constructor(
     private readonly deps: MigrationDeps,
@@ -62,22 +65,44 @@ export class Migrations {
       );
     }
     const [task, target] = [this.deps.table.known(pid), this.deps.peers.indexOf(to)];
-    if (task.destination !== undefined) {
-      throw new DrvsError('MigrationUnderWay', msg`process ${pid} is already migrating`, {
-        hint: 'Wait for that migration to finish, then try again.',
-      });
-    }
-    this.#requireMovable(task, target);
-    this.#requireUnreserved(task, target);
-    task.destination = target;
-    const result = this.turns
-      .take(task, () => this.#move(task, target, mode))
-      .finally(() => {
-        task.destination = undefined;
-      });
+    const [from, startedMs] = [task.record.node, performance.now()];
+    const result = this.#moveGroup(task, target, mode).then((moves) => ({
+      pid,
+      from,
+      to,
+      bytes: moves.reduce((sum, { bytes }) => sum + bytes, 0),
+      pauseMs: moves.reduce((sum, { pauseMs }) => sum + pauseMs, 0),
+      totalMs: performance.now() - startedMs,
+      rounds: Math.max(1, ...moves.map(({ rounds = 1 }) => rounds)),
+    }));
     this.#byKey.set(requestKey, { pid, to, result });
     if (this.#byKey.size > MAX_REMEMBERED) this.#byKey.delete(this.#byKey.keys().next().value!);
     return result;
+  }
+
+  /** A caller may name each task of a group. The first request moves them all, and the others wait for it and move nothing. */
+  #moveGroup(task: Task, target: number, mode: MigrationMode | undefined): Promise<MigrationResult[]> {
+    if (task.record.ending) throw alreadyExited(task);
+    const group = groupOf(this.deps, task);
+    const leader = group[0]!;
+    const underWay = this.#underWay.get(leader);
+    if (underWay?.target === target && underWay.named !== task) return underWay.moves.then(() => []);
+    if (underWay !== undefined || group.some(({ destination }) => destination !== undefined)) {
+      throw new DrvsError('MigrationUnderWay', msg`process ${task.pid} is already migrating`, {
+        hint: 'Wait for that migration to finish, then try again.',
+      });
+    }
+    if (group.length === 1 || leader.index !== target) {
+      this.#requireMovable(leader, target);
+      this.#requireUnreserved(leader, target);
+    }
+    const moveOne = (each: Task, index: number): Promise<MigrationResult> =>
+      this.turns.take(each, () => this.#move(each, index, mode));
+    const moves = new GroupMove(this.deps, leader, moveOne)
+      .run(target)
+      .finally(() => this.#underWay.delete(leader));
+    this.#underWay.set(leader, { named: task, target, moves });
+    return moves;
   }
 
   #requireMovable(task: Task, target: number): void {
@@ -118,18 +143,18 @@ export class Migrations {
 
   async #move(task: Task, target: number, mode: MigrationMode | undefined): Promise<MigrationResult> {
     const startedMs = performance.now();
-    const move: Move = { task, source: task.index, target, bytes: 0, rounds: 1, pauseMs: 0, mode };
+    const guard = new MoveGuard(this.deps, this.turns, task);
+    const move: Move = { task, guard, source: task.index, target, bytes: 0, rounds: 1, pauseMs: 0, mode };
     const [from, to] = [task.record.node, this.deps.peers.nameOf(target)];
     let formerFailure: string | undefined;
     for (let rounds = 1; ; rounds++) {
       this.#requireMovable(task, target);
       using attempt = new Attempt(this.deps, task);
-      const outcome = await runMove(this.#steps(move, attempt)).finally(() => this.deps.freeze.end(task));
+      const outcome = await runMove(this.#steps(move, attempt)).finally(() => guard.end());
       if (outcome.kind !== 'moved') {
         const failure = this.#settleFailure(task, attempt, outcome);
         const { details, message } = DrvsError.from(outcome.error);
-        if (details?.holdsLocks === true) move.freezesFor = 'its file locks';
-        if (details?.missesEvents === true) move.freezesFor ??= 'the files that it watches';
+        guard.learn(DrvsError.from(outcome.error));
         // One round bounds the time. If it fails, for lack of room or on an older node, the task moves without it.
         if (move.mode === 'pre-copy' && mayBeDueToPreCopy(outcome) && !attempt.isObsolete) {
           logFailure(`pre-copying task ${task.pid}`)(outcome.error);
@@ -146,7 +171,7 @@ export class Migrations {
       const { bytes, pauseMs } = move;
       task.record.pinned = undefined;
       if (!attempt.isObsolete) this.deps.tasks.finishMove(task);
-      const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause${move.mode === 'pre-copy' ? ' after a pre-copy' : ''}${move.freezesFor ? `, with the other tasks frozen for ${move.freezesFor}` : ''}`;
+      const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause${move.mode === 'pre-copy' ? ' after a pre-copy' : ''}${guard.summary}`;
       this.deps.announce('process.migrated', task, text, { from, to, pauseMs, bytes });
       return {
         pid: task.pid,
@@ -161,19 +186,23 @@ export class Migrations {
   }
 
   #steps(move: Move, attempt: Attempt): MoveSteps {
-    const { tasks, freeze, table } = this.deps;
-    const { turns } = this;
-    const { task, source, target } = move;
+    const { tasks, table } = this.deps;
+    const { task, source, target, guard } = move;
     let [pausedAtMs, isCommitted, awaitsLocks, isStreamed] = [0, false, false, false];
+    const exchangeNodes = (): void => {
+      tasks.commitMove(task);
+      // Its containers still use its reservation on the source.
+      if (groupOf({ table }, task).length > 1) task.destination = task.record.target;
+    };
     return {
       async check() {
         const profile = await attempt.call(source, 'migration.prepare', {
           task: attempt.identity,
           mayStream: true,
+          freezesLate: true,
         });
         isStreamed = profile.isStreamed === true;
-        if (profile.holdsLocks) move.freezesFor = 'its file locks';
-        if (move.freezesFor) await turns.alone(task);
+        await guard.prepare(profile);
         move.mode = modeOf(profile, move.mode);
         const isPreCopy = move.mode === 'pre-copy';
         const room = isPreCopy ? { ...profile, largeProcessBytes: [] } : profile;
@@ -181,7 +210,7 @@ export class Migrations {
         const copied = isPreCopy ? await preCopy(move, attempt, profile) : [];
         move.bytes = copied.reduce((sum, bytes) => sum + bytes, 0);
         move.rounds = copied.length + 1;
-        if (move.freezesFor) await freeze.begin(task);
+        await guard.beforePause();
       },
       async begin() {
         attempt.requireCurrent();
@@ -195,6 +224,9 @@ export class Migrations {
         move.bytes += received.bytes;
         awaitsLocks = received.awaitsLocks === true;
       },
+      async freeze() {
+        if (awaitsLocks) await guard.beforeHandover();
+      },
       async retire() {
         await attempt.watch([source], attempt.call(source, 'migration.retire', {}));
       },
@@ -203,12 +235,12 @@ export class Migrations {
       },
       async commit() {
         attempt.requireCurrent();
-        tasks.commitMove(task);
+        exchangeNodes();
         try {
           await table.save(task);
         } catch (error) {
           // Committing again exchanges the two nodes back.
-          if (!attempt.isObsolete) tasks.commitMove(task);
+          if (!attempt.isObsolete) exchangeNodes();
           throw error;
         } finally {
           isCommitted = task.index === target;
@@ -221,9 +253,14 @@ export class Migrations {
         return !attempt.isObsolete;
       },
       async release() {
-        await attempt.call(target, 'migration.release', {});
-        move.pauseMs = performance.now() - pausedAtMs;
-        await Promise.all([attempt.connect(), freeze.end(task)]);
+        const thawing = guard.end();
+        try {
+          await attempt.call(target, 'migration.release', {});
+          move.pauseMs = performance.now() - pausedAtMs;
+          await attempt.connect();
+        } finally {
+          await thawing;
+        }
       },
       async revert() {
         if ((await attempt.call(source, 'migration.revert', {})).isRestored) task.settleUsage();

@@ -12,6 +12,7 @@ const ACTIONS = [
   'dump',
   'send',
   'restore',
+  'freeze',
   'retire',
   'lock',
   'commit',
@@ -27,6 +28,7 @@ async function simulate(faults: Record<string, Fault | undefined>, { isStreamed 
   const copies = { source: 'running', target: 'none' };
   const images = { source: false, target: false };
   const crashed = new Set<Node>();
+  let areOthersFrozen = false;
   let owner: Node = 'source';
   const violations: string[] = [];
 
@@ -66,8 +68,13 @@ async function simulate(faults: Record<string, Fault | undefined>, { isStreamed 
         copies.target = 'held';
       });
     },
+    freeze: () =>
+      act('freeze', 'source', () => {
+        areOthersFrozen = true;
+      }),
     retire: () =>
       act('retire', 'source', () => {
+        if (!areOthersFrozen) violations.push('another task could take the locks');
         copies.source = 'none';
       }),
     lock: () =>

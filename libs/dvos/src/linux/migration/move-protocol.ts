@@ -1,8 +1,8 @@
 /**
  * The order of a task's move, as the primary runs it. It does no I/O of its own.
  *
- *     check ─▶ begin ─▶ transfer ─▶ retire ─▶ lock ─▶ commit ─▶ release ─▶ moved
- *       │        └─────────┴──────────┼────────┴────────┘          └─▶ lost, if it cannot run on the target
+ *     check ─▶ begin ─▶ transfer ─▶ freeze ─▶ retire ─▶ lock ─▶ commit ─▶ release ─▶ moved
+ *       │        └─────────┴──────────┼─────────┴────────┴────────┘          └─▶ lost, if it cannot run on the target
  *       ▼                             ▼
  *     refused            revert at the source ─▶ stayed, or lost if that fails too
  *
@@ -20,6 +20,8 @@ export interface MoveSteps {
   begin(): Promise<void>;
   /** The source saves the task, which stays frozen; the target restores it, holds it, and compares it with the saved one. */
   transfer(): Promise<void>;
+  /** Freezes the tasks that could take its file locks. A rollback frees those again, so the freeze lasts until `release`. */
+  freeze(): Promise<void>;
   /** The source confirms that its copy has ended, and has not run since it was saved. */
   retire(): Promise<void>;
   /** The target's copy takes the file locks that the source's has freed. */
@@ -52,6 +54,7 @@ export async function runMove(steps: MoveSteps): Promise<MoveOutcome> {
   try {
     await steps.begin();
     await steps.transfer();
+    await steps.freeze();
     for (const step of ['retire', 'lock', 'commit'] as const) await repeated(steps, step);
   } catch (cause) {
     return rollBack(steps, cause);

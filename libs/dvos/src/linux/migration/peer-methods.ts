@@ -12,7 +12,13 @@ const Done = z.object({});
 const MigrationMethods = {
   ...PeerMethods,
   'migration.check': CheckpointServices['checkpoint.check'],
-  'migration.prepare': { params: OfTask.extend({ mayStream: z.boolean().optional() }), result: TaskProfile },
+  'locks.listPrivate': CheckpointServices['locks.listPrivate'],
+  'locks.findSharer': CheckpointServices['locks.findSharer'],
+  /** With `freezesLate`, a task with file locks is saved while others run. Releases up to 0.4.0 ignore it. */
+  'migration.prepare': {
+    params: OfTask.extend({ mayStream: z.boolean().optional(), freezesLate: z.boolean().optional() }),
+    result: TaskProfile.extend({ canFreezeLate: z.boolean().optional() }),
+  },
   'migration.reserve': { params: OfTask.extend({ profile: TaskProfile }), result: Done },
   /**
    * After `migration.reserve`: the target fetches the memory of the running task from `source`, as the checkpoint `parent`.

@@ -9,7 +9,6 @@ import {
   type TaskIdentity,
   type TaskProfile,
 } from '@drvs/contracts';
-import { SerialQueue } from '@drvs/drvmm-core/async';
 import { logFailure } from '../../driver/log-failure.js';
 import type { Agent } from '../../supervisor/slice/agent.js';
 import type { Peers } from '../../supervisor/slice/peers.js';
@@ -17,6 +16,7 @@ import { NO_TIMEOUT } from '../../supervisor/slice/protocol.js';
 import type { Slice } from '../../supervisor/slice/slice.js';
 import { ImageReceiver, type SendChunk, sendImages } from './image-stream.js';
 import { callPeer, servePeers } from './peer-methods.js';
+import { SliceFreezes } from './slice-freezes.js';
 import { StoredCheckpoints } from './stored-checkpoints.js';
 
 interface Checkpoint {
@@ -41,6 +41,8 @@ interface Attempt extends Checkpoint {
   holdsLocks?: boolean;
   /** The source keeps the task's file locks until it retires its copy. */
   defersLocks?: boolean;
+  /** The primary freezes other tasks only before `migration.retire`. */
+  freezesLate?: boolean;
   isRetiring?: boolean;
   /** The host's files of which the target has other versions. */
   wantedFiles?: string[];
@@ -51,16 +53,15 @@ interface Attempt extends Checkpoint {
 
 export class SliceMigration {
   readonly #attempts = new Map<string, Attempt>();
-  /** The task for whose move the others are frozen. */
-  #frozenFor: number | undefined;
-  /** In order, also across a restart of the agent. */
-  readonly #freezes = new SerialQueue();
+  readonly #freezes: SliceFreezes;
 
   constructor(
     private readonly peers: Peers,
     private readonly agent: Agent,
     private readonly slice: Slice,
-  ) {}
+  ) {
+    this.#freezes = new SliceFreezes(agent, untilAgentResponds);
+  }
 
   serve(): void {
     this.slice.tasks.afterRemoval = async (pid) => {
@@ -70,7 +71,7 @@ export class SliceMigration {
     this.slice.onJoin = async (staysFrozen, resume) => {
       for (const attempt of this.#attempts.values())
         if (!attempt.isDiscarded) await this.#abandon(attempt, resume.includes(attempt.task.pid));
-      if (this.#frozenFor !== undefined && !staysFrozen) await this.#thaw(this.#frozenFor);
+      await this.#freezes.thawAllBut(staysFrozen);
     };
     this.#serveMoves();
     this.#servePreCopy();
@@ -84,9 +85,7 @@ export class SliceMigration {
     const { pid } = attempt.task;
     // Other slices thaw their tasks without waiting for this one to take its locks back.
     const hasFreedLocks =
-      attempt.profile !== undefined &&
-      this.#frozenFor === pid &&
-      (attempt.isRetiring || !attempt.defersLocks);
+      attempt.profile !== undefined && this.#freezes.has(pid) && (attempt.isRetiring || !attempt.defersLocks);
     if (attempt.isHeld && (!mayResume || hasFreedLocks)) return void (await tasks.remove(pid));
     try {
       if (attempt.profile) await this.#revert(attempt);
@@ -101,28 +100,22 @@ export class SliceMigration {
 
   #serveFreezes(): void {
     const { peers, agent } = this;
-    servePeers(peers, 'slice.freeze', ({ except }) => {
-      this.#frozenFor = except;
-      return this.#freezes.run(() => agent('slice.freeze', { except }));
-    });
-    servePeers(peers, 'slice.thaw', ({ except }) => this.#thaw(except));
-  }
-
-  #thaw(except: number): Promise<Record<string, never>> {
-    this.#frozenFor = undefined;
-    return this.#freezes.run(() => untilAgentResponds(() => this.agent('slice.thaw', { except })));
+    servePeers(peers, 'slice.freeze', ({ except, uid }) => this.#freezes.freeze(except, { uid }));
+    servePeers(peers, 'slice.thaw', ({ except }) => this.#freezes.thaw(except));
+    servePeers(peers, 'locks.listPrivate', (params) => agent('locks.listPrivate', params));
+    servePeers(peers, 'locks.findSharer', (params) => agent('locks.findSharer', params));
   }
 
   #serveMoves(): void {
     const { peers, agent } = this;
     servePeers(peers, 'migration.check', (params) => agent('checkpoint.check', params));
-    servePeers(peers, 'migration.prepare', async ({ id, task, mayStream }) => {
+    servePeers(peers, 'migration.prepare', async ({ id, task, mayStream, freezesLate }) => {
       const attempt = this.#begin(id, task);
       const { folder, profile } = await this.#track(attempt, () =>
         agent('checkpoint.prepare', { id, task, mayStream }),
       );
-      Object.assign(attempt, { folder, profile });
-      return profile;
+      Object.assign(attempt, { folder, profile, freezesLate });
+      return { ...profile, canFreezeLate: true };
     });
     servePeers(peers, 'migration.reserve', ({ id, task, profile }, _from, { signal }) =>
       this.#reserve(id, task, profile, signal),
@@ -135,6 +128,11 @@ export class SliceMigration {
     );
     servePeers(peers, 'migration.retire', ({ id }) => {
       const attempt = this.#known(id);
+      if (attempt.freezesLate && attempt.holdsLocks && !this.#freezes.has(attempt.task.pid))
+        throw new DrvsError(
+          'MigrationFailed',
+          'it holds a file lock that another task could take during the move',
+        );
       attempt.isRetiring = true;
       return this.#track(attempt, () => agent('checkpoint.retire', { id }));
     });
@@ -295,7 +293,7 @@ export class SliceMigration {
       wantedFiles: attempt.wantedFiles,
       keepsIdentity: attempt.keepsIdentity,
       parent: attempt.parents.at(-1)?.id,
-      areOthersFrozen: this.#frozenFor === task.pid,
+      areOthersFrozen: this.#freezes.has(task.pid) || (attempt.freezesLate && attempt.defersLocks),
     };
     const { files, holdsLocks, hasHostFiles } = await this.#track(attempt, () =>
       this.agent('checkpoint.dump', params),

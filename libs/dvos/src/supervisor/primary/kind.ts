@@ -39,8 +39,10 @@ export interface TaskKind {
   isHolding(): boolean;
   /** Whether tasks are frozen for the move of a file lock. */
   isFrozen(): boolean;
-  /** Runs `work` while no tasks are frozen. */
-  outsideFreeze<T>(work: () => Promise<T>): Promise<T>;
+  /** The pids of the tasks whose moves have frozen them. */
+  frozenFor?(): number[];
+  /** Runs `work` while no tasks are frozen, or none of `uid`. */
+  outsideFreeze<T>(work: () => Promise<T>, uid?: number): Promise<T>;
   /** Called when the slices have joined, before lost tasks start again. */
   onOpen?(): void;
   /** Called just before a task ends. */

@@ -213,7 +213,7 @@ export class Launcher {
     const starting = outsideFreeze(async () => {
       if (task.session !== session) return undefined;
       return places.startTask(index, identity);
-    });
+    }, task.uid);
     const [started] = await Promise.all([starting, table.save(task)]);
     if (task.session !== session || task.state !== 'starting') return;
     const reserved = record.reservation && {

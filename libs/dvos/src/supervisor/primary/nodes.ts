@@ -28,7 +28,16 @@ interface Member {
 
 interface NodesDeps
   extends Basics<
-    'claim' | 'peers' | 'places' | 'files' | 'signal' | 'superseded' | 'isFrozen' | 'people' | 'brake'
+    | 'claim'
+    | 'peers'
+    | 'places'
+    | 'files'
+    | 'signal'
+    | 'superseded'
+    | 'isFrozen'
+    | 'frozenFor'
+    | 'people'
+    | 'brake'
   > {
   readonly table: TaskTable;
   lose(task: Task, reason: string): void;
@@ -113,6 +122,7 @@ export class Nodes {
       keep: kept.map(({ pid }) => pid),
       resume: moving.map(({ pid }) => pid),
       staysFrozen: isFrozen(),
+      frozenFor: this.deps.frozenFor?.(),
     };
     const { pids, proof, report } = await places.join(index, params, signal);
     if (!isCurrent()) return;

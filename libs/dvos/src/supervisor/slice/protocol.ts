@@ -51,6 +51,8 @@ export const PeerMethods = {
       /** Those of `keep` whose move was interrupted. They continue on this slice. */
       resume: z.array(z.int()).optional(),
       staysFrozen: z.boolean().optional(),
+      /** The moves whose freezes stay, by pid. Releases up to 0.4.0 have one freeze at a time, and do not send it. */
+      frozenFor: z.array(z.int()).optional(),
     }),
     result: z.object({ pids: z.array(z.int()), proof: z.string().nullable(), report: SliceReport }),
   },

@@ -52,7 +52,8 @@ export class Slice {
   /** Why the primary gives it no tasks; null when it does, and undefined until the primary has decided. */
   refusal: string | null | undefined;
   /** Ends the work that an earlier session with a primary has left unfinished. */
-  onJoin: (staysFrozen: boolean, resume: readonly number[]) => Promise<void> = async () => {};
+  onJoin: (staysFrozen: (pid: number) => boolean, resume: readonly number[]) => Promise<void> =
+    async () => {};
   /** Applies the spec to an open slice: when it opens, and after each change. */
   onSpec: (layout: SliceLayout) => void = () => {};
   #usage: readonly TaskUsage[] = [];
@@ -164,13 +165,13 @@ export class Slice {
     servePeers(
       peers,
       'slice.join',
-      async ({ claim, keep, resume = [], staysFrozen = false }, from, { signal }) => {
+      async ({ claim, keep, resume = [], staysFrozen = false, frozenFor }, from, { signal }) => {
         this.o.follow(claim);
         this.relay.reset();
         await this.#changes.until(() => this.isOpen, signal);
         this.#requirePrimary(from);
         await this.tasks.removeAll(keep);
-        await this.onJoin(staysFrozen, resume);
+        await this.onJoin((pid) => frozenFor?.includes(pid) ?? staysFrozen, resume);
         const proof = from === peers.self ? null : await this.files.offerProof();
         return { pids: this.tasks.pids(), proof, report: this.#reportOf(null) };
       },

@@ -36,6 +36,7 @@ import { bytesOf, HostFileCopies, MAX_COPIED_BYTES } from './host-files.js';
 import { identityObstacle, olderTargetObstacle } from './identity-risks.js';
 import { explainRefusal, pinnedError } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
+import { privateLocksOf } from './private-locks.js';
 import { RestoredFiles } from './restored-files.js';
 import type { Purpose } from './saved-files.js';
 import { SavedFiles } from './saved-files.js';
@@ -143,6 +144,10 @@ export class Checkpoints {
       if (profile.isStreamed) folder.markStreamed(this.host.uid);
       return { folder: folder.images, profile };
     });
+  }
+
+  async privateLocks({ pid }: TaskIdentity): Promise<{ inodes: string[] | null }> {
+    return { inodes: await privateLocksOf(this.host.homeOf(pid), this.host.processesOf(pid)) };
   }
 
   async measureDirty({ pid }: TaskIdentity): Promise<{ bytes: number }> {
