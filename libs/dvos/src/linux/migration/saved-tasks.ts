@@ -164,7 +164,7 @@ export async function resumeTasks(deps: SaveDeps, tasks: readonly Task[], record
       throw error;
     }
     await forEach(all, (each) => release(deps, each));
-  });
+  }, tasks[0]);
   deps.checkpoints.collectGarbage();
 }
 
