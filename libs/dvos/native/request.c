@@ -1,7 +1,7 @@
 /* Requests are idempotent. One that is closed unanswered, as when the primary moves, is sent again. */
 #include "request.h"
 
-enum { MAX_REQUEST_BYTES = 2 * 1024 * 1024, MAX_DELAY_MS = 1000 };
+enum { MAX_REQUEST_BYTES = 2 * 1024 * 1024, MAX_DELAY_MS = 1000, TICK_MS = 1000, REPORT_AFTER_TICKS = 10 };
 
 void request_add(Request *request, const char *field) {
   request->fd = -1;
@@ -58,7 +58,19 @@ static void exchange(void *context) {
   close_fd(&request->fd);
 }
 
+/* It counts ticks, so that the time for which the task was frozen is not blamed on the primary. */
+static void report_long_wait(Request *request) {
+  if (now_ms() >= request->tick_ms) {
+    request->tick_ms = now_ms() + TICK_MS;
+    request->ticks++;
+  }
+  if (request->ticks <= REPORT_AFTER_TICKS) return loop_wake_at(request->tick_ms);
+  dprintf(STDERR, "%s: waiting for the DRVM's primary node to respond, or for another node to take over\n", request->reported_as);
+  request->reported_as = NULL;
+}
+
 void request_watch(Request *request) {
+  if (request->reported_as) report_long_wait(request);
   if (request->fd < 0 && now_ms() >= request->retry_ms) start(request);
   if (request->fd < 0) return loop_wake_at(request->retry_ms);
   loop_watch(request->fd, request->outgoing.length > 0 ? POLLIN | POLLOUT : POLLIN, exchange, request);
@@ -71,7 +83,7 @@ void request_finish(const Request *request) {
 
 /* A command that the primary carries out as a whole. */
 int query_main(const char *name, char **arguments) {
-  Request request = {0};
+  Request request = {.reported_as = name};
   request_add(&request, name);
   for (; *arguments; arguments++) request_add(&request, *arguments);
   signal(SIGPIPE, SIG_IGN);

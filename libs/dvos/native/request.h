@@ -11,6 +11,10 @@ typedef struct {
   const char *server;
   int fd;
   int64_t retry_ms, delay_ms;
+  /* If set, the response is due at once, and a long wait is reported on standard error under this command name. */
+  const char *reported_as;
+  int64_t tick_ms;
+  int ticks;
   /* Set when the response is there: the exit code, and the text for standard output or, after a failure, standard error. */
   const char *text;
   int status;

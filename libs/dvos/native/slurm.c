@@ -97,6 +97,13 @@ static void carry_out_response(void) {
   buffer_free(&response);
 }
 
+/* Whether a slow first response is reported. Some commands wait by design, and tools take all of sbatch's output for the id. */
+static bool reports_wait(const char *name) {
+  if (strcmp(name, "sbatch") == 0) return !is_one_pipe();
+  if (strcmp(name, "srun") == 0 || strcmp(name, "salloc") == 0) return isatty(STDERR) && !getenv("SLURM_JOB_ID");
+  return strcmp(name, "ssh") != 0 && strcmp(name, "apptainer") != 0 && strcmp(name, "singularity") != 0;
+}
+
 int slurm_main(const char *name, char **arguments) {
   uint8_t random[TOKEN_BYTES / 2];
   char *directory = getcwd(NULL, 0);
@@ -115,7 +122,9 @@ int slurm_main(const char *name, char **arguments) {
   add_list(arguments);
   add_list(environ);
   signal(SIGPIPE, SIG_IGN);
-  for (slurm_ask(NULL, 0);; loop_wait()) {
+  slurm_ask(NULL, 0);
+  if (reports_wait(name)) request.reported_as = name;
+  for (;; loop_wait()) {
     if (request.text) carry_out_response();
     const char *statuses = ranks_watch();
     if (statuses) {

@@ -57,9 +57,12 @@ export function writeDurably(
 export async function writeDurablyAsync(
   path: string,
   contents: string | Uint8Array,
-  { mode = 0o600, owner }: WriteOptions = {},
+  {
+    mode = 0o600,
+    owner,
+    draft = `${path}.${randomBytes(4).toString('hex')}.new`,
+  }: WriteOptions & { readonly draft?: string } = {},
 ): Promise<void> {
-  const draft = `${path}.${randomBytes(4).toString('hex')}.new`;
   try {
     {
       await using file = await open(draft, 'wx', mode);

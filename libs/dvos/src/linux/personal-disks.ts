@@ -13,9 +13,9 @@ import {
   StoredAccount,
 } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
-import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { logFailure } from '../driver/log-failure.js';
+import { replaceFile } from '../processes/state-files.js';
 import { ifMissing } from '../processes/state-folder.js';
 import { PersonalLimits } from '../supervisor/files/home-usage.js';
 import { Parts } from '../supervisor/primary/parts.js';
@@ -152,7 +152,7 @@ export class PersonalDisks implements PersonalLimits {
     await stateFolder.guard(async () => {
       const text = JSON.stringify(this.shares.shares);
       if (text === this.#stored || signal.aborted) return;
-      await writeDurablyAsync(join(stateFolder.path, FILE), text);
+      await replaceFile(stateFolder, join(stateFolder.path, FILE), text);
       this.#stored = text;
     });
   }

@@ -3,11 +3,12 @@
  * has doubled, and whenever it may end in a partial line.
  */
 import { appendFileSync, closeSync, copyFileSync, fsyncSync, openSync, readFileSync } from 'node:fs';
-import { copyFile, open, readFile } from 'node:fs/promises';
+import { copyFile, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
-import { writeDurably, writeDurablyAsync } from '@drvs/drvmm-core/storage';
+import { writeDurably } from '@drvs/drvmm-core/storage';
+import { appendToFile, replaceFile } from './state-files.js';
 import { ifMissing, type StateFolder } from './state-folder.js';
 
 /** Less growth is not worth a rewrite. */
@@ -133,14 +134,8 @@ export class PoolJournal<Entry> extends Journal<Entry> {
     this.#next = null;
     const { text, isRewrite, done } = this.nextWrite([...this.#changed]);
     this.#changed.clear();
-    if (isRewrite) await this.state.guard(() => writeDurablyAsync(this.path, text));
-    else if (text !== '') await this.state.guard(() => appendDurably(this.path, text));
+    if (isRewrite) await this.state.guard(() => replaceFile(this.state, this.path, text));
+    else if (text !== '') await this.state.guard(() => appendToFile(this.state, this.path, text));
     done();
   }
-}
-
-async function appendDurably(path: string, text: string): Promise<void> {
-  await using file = await open(path, 'a', 0o600);
-  await file.writeFile(text);
-  await file.datasync();
 }

@@ -1,5 +1,5 @@
 /** One process's output on the pool, in plain records (segments.ts). No call blocks the event loop. */
-import { appendFile, mkdir, readdir, readFile, rm } from 'node:fs/promises';
+import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { logFailure } from '../driver/log-failure.js';
 import {
@@ -12,6 +12,7 @@ import {
   segmentName,
   segmentsAmong,
 } from './segments.js';
+import { appendToFile, removeFile, replaceFile } from './state-files.js';
 import { ifMissing, type StateFolder } from './state-folder.js';
 
 /** A segment is read whole. */
@@ -141,8 +142,9 @@ export class OutputLog {
       this.#fileBytes = 0;
     }
     const path = this.#pathOf(this.starts.at(-1)!);
+    const write = this.#fileBytes === 0 ? replaceFile : appendToFile;
     try {
-      await this.state.guard(() => appendFile(path, records, { mode: 0o600 }));
+      await this.state.guard(() => write(this.state, path, records, { syncs: false }));
       this.#fileBytes += records.length;
     } catch (error) {
       if (this.#fileBytes > 0 || pieces[0]!.offset === 0)
@@ -165,12 +167,14 @@ export class OutputLog {
     const file = await this.state.guard(() =>
       readFile(this.#pathOf(start)).catch(ifMissing(Buffer.alloc(0))),
     );
-    return decodeRecords('plain', file, start);
+    // An earlier primary may have appended a record after its successor began the next segment.
+    const next = this.starts.find((each) => each > start) ?? Number.POSITIVE_INFINITY;
+    return decodeRecords('plain', file, start).filter(({ offset }) => offset < next);
   }
 
   #removeSegment(start: number): Promise<void> {
     return this.state
-      .guard(() => rm(this.#pathOf(start), { force: true }))
+      .guard(() => removeFile(this.state, this.#pathOf(start)))
       .catch(logFailure(`removing old output of process ${this.pid}`));
   }
 }

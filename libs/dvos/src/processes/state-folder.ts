@@ -8,6 +8,8 @@ export interface StateFolder {
   readonly path: string;
   /** Runs one short piece of work at a time. @throws DrvsError when the pool hangs or is full */
   guard<T>(work: () => Promise<T>): Promise<T>;
+  /** Present in a primary, which changes files only through state-files.ts. Both methods throw once it has a successor. */
+  readonly term?: { requireLatest(): Promise<void>; draftFolder(): Promise<string> };
 }
 
 /** For `catch`: a missing file gives `value`. */

@@ -2,18 +2,22 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, hasTag, policyOf, type RpcContext } from '@drvs/contracts';
 import type { Transport } from '@drvs/drvmm-core';
+import { Deadline } from '@drvs/drvmm-core/async';
 import { ForwardedCall, PrimaryUnreachable, redirectTargetOf } from '../driver/forwarded-call.js';
 import { askerOf, type DrvmMethod, forward, invoke, type Params, type Reply } from '../driver/methods.js';
 import { OpenRequests } from './people/open-requests.js';
-import type { Role } from './role.js';
+import type { Primary, Role } from './role.js';
 import type { Peers } from './slice/peers.js';
 import type { Slice } from './slice/slice.js';
 
 const MAX_ATTEMPTS = 100;
 const RETRY_MS = 100;
+/** How long a check of the term is reused. Far less than the silence after which a primary is replaced. */
+const CONFIRMED_FOR_MS = 1_000;
 
 export class Requests {
   readonly #open = new OpenRequests();
+  #confirmation: { primary: Primary; deadline: Deadline; done: Promise<void> } | undefined;
 
   constructor(
     private readonly role: Role,
@@ -56,6 +60,10 @@ export class Requests {
   /** A request is forwarded only once: if the primary is elsewhere, the error says where. */
   async serve<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
     const { role } = this;
+    const changesFiles = policyOf(method).rights === 'file' && !hasTag(method, 'keepsFiles');
+    const runsCommand =
+      method === 'stream.open' && (params as Params<'stream.open'>).target.kind === 'session';
+    if (role.primary && (changesFiles || runsCommand)) await this.#confirmTerm(role.primary);
     // A move may be waiting for the end of this connection, which only the present primary has.
     const mustWait = (): boolean => role.isChanging && !(method === 'port.write' && role.primary !== null);
     if (mustWait()) await role.settled(context.signal);
@@ -72,12 +80,23 @@ export class Requests {
     const methods = { ...primary.methods, 'home.move': ({ to }: Params<'home.move'>) => role.move(to) };
     const { spec, outsideFreeze, track, people } = primary.system.parts;
     const work = async (): Promise<Reply<M>> => invoke(spec().dvos, methods, method, params, context);
-    const changesFiles = policyOf(method).rights === 'file' && !hasTag(method, 'keepsFiles');
     const asker = people.table && askerOf(params);
     // A manager writes in the homes of others too.
     const uid = changesFiles && asker && asker.access !== 'manage' ? people.find(asker)?.uid : undefined;
     const begin = (): Promise<Reply<M>> => (changesFiles ? outsideFreeze(work, uid) : work());
     const reply = asker ? this.#open.run(asker.id, begin) : begin();
     return hasTag(method, 'waits') ? reply : track(reply);
+  }
+
+  /**
+   * For requests whose effect no journal records. One may have waited in a socket while this node hung, until its sender
+   * cancelled it and repeated it at a successor.
+   */
+  #confirmTerm(primary: Primary): Promise<void> {
+    if (this.#confirmation?.primary !== primary || this.#confirmation.deadline.hasPassed) {
+      const deadline = new Deadline(CONFIRMED_FOR_MS);
+      this.#confirmation = { primary, deadline, done: primary.system.parts.table.confirmTerm() };
+    }
+    return this.#confirmation.done;
   }
 }

@@ -1,6 +1,7 @@
 /**
  * Which supervisor is the primary, and this one's changes to and from that role. The claims on the pool decide
- * (state/claims.ts). The spec overrides them unless its epoch is older: the control plane has then fenced the former primary.
+ * (state/claims.ts). The spec overrides them unless its epoch is older: the control plane has then replaced the former primary,
+ * which may still run (state/term-folder.ts).
  */
 
 import { join } from 'node:path';
@@ -16,7 +17,8 @@ import { Handover, readTable } from './primary/task-table.js';
 import type { TermOptions } from './primary/term.js';
 import { type Claim, callPeer, servePeers } from './slice/protocol.js';
 import type { Slice } from './slice/slice.js';
-import { latestClaim, stakeClaim, successorOf } from './state/claims.js';
+import { latestClaim, stakeClaim } from './state/claims.js';
+import { TermFolder } from './state/term-folder.js';
 
 const RETRY_MS = 2_000;
 const ON_PRIMARY_WAIT_MS = 15_000;
@@ -174,16 +176,22 @@ export class Role<P extends Primary = Primary> {
 
   async #open(claim: Claim): Promise<void> {
     const { slice, peers, emit } = this.o;
-    const stateFolder = this.#fencedState(claim);
+    const stateFolder = new TermFolder(this.#state(), claim, (successor) => this.#yieldTo(successor, claim));
     const handed = this.#handover?.term === claim.term ? this.#handover.table : null;
+    await stateFolder.takeOver(handed !== null);
     const table = handed ?? (await readTable(stateFolder));
     const createPrimary = await this.o.preparePrimary(stateFolder);
-    await slice.files.serve(
-      () =>
-        this.primary?.system.parts.table.filesInUse() ??
-        table.tasks.flatMap(({ record }) => record.temporaryFiles ?? []),
+    // Through the guard, because a primary that was replaced does not know which uploads are in use.
+    await slice.files.serve(() =>
+      stateFolder.guard(
+        async () =>
+          this.primary?.system.parts.table.filesInUse() ??
+          table.tasks.flatMap(({ record }) => record.temporaryFiles ?? []),
+      ),
     );
     if (this.#isClosed) return;
+    // A later primary may have joined this slice meanwhile.
+    if (this.place.term > claim.term) return slice.files.stopServing();
     const former = this.place;
     this.#setPlace(claim);
     this.#handover = null;
@@ -304,19 +312,13 @@ export class Role<P extends Primary = Primary> {
     return { path: join(layout.poolFolder, 'state'), guard: (work) => files.guard(work) };
   }
 
-  /** Refuses all access once a later term has been claimed. */
-  #fencedState(claim: Claim): StateFolder {
-    const state = this.#state();
-    return {
-      path: state.path,
-      guard: (work) =>
-        state.guard(async () => {
-          const successor = await successorOf(state, claim);
-          if (successor === null) return work();
-          if (this.primary?.system.parts.claim === claim) void this.reconcile();
-          throw redirectTo(successor, this.o.peers.nameOf(successor.index));
-        }),
-    };
+  /** Steps down before the refused access returns, so that the primary of `claim` neither acts on that failure nor acknowledges output. */
+  #yieldTo(successor: Claim, claim: Claim): DrvsError {
+    if (this.primary?.system.parts.claim === claim) {
+      this.#setPlace(successor);
+      void this.reconcile();
+    }
+    return redirectTo(successor, this.o.peers.nameOf(successor.index));
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {

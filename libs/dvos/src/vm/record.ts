@@ -11,8 +11,8 @@ import {
   lenderChargeMiB,
   msg,
 } from '@drvs/contracts';
-import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
+import { replaceFile } from '../processes/state-files.js';
 import { ifMissing, type StateFolder } from '../processes/state-folder.js';
 import { JailName } from './protocol.js';
 
@@ -85,7 +85,7 @@ export async function readGuestRecords(state: StateFolder): Promise<GuestRecord[
 }
 
 export async function writeGuestRecords(state: StateFolder, guests: readonly GuestRecord[]): Promise<void> {
-  await state.guard(() => writeDurablyAsync(join(state.path, FILE), JSON.stringify({ version: 1, guests })));
+  await state.guard(() => replaceFile(state, join(state.path, FILE), JSON.stringify({ version: 1, guests })));
 }
 
 export const newJail = (index: number): Jail => ({ index, name: `j${randomBytes(5).toString('hex')}` });

@@ -1,8 +1,8 @@
 /** The script and the environment of each submission, in `state/jobs/ID.json`. They are read when a job starts. */
-import { mkdir, readFile, rm } from 'node:fs/promises';
+import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
+import { removeFile, replaceFile } from '../../processes/state-files.js';
 import type { StateFolder } from '../../processes/state-folder.js';
 import { StoredCommand } from '../../supervisor/state/task-record.js';
 
@@ -20,7 +20,7 @@ export class JobPayloads {
   write(id: number, payload: Payload): Promise<void> {
     return this.state.guard(async () => {
       await mkdir(this.#folder, { recursive: true, mode: 0o700 });
-      await writeDurablyAsync(this.#pathOf(id), JSON.stringify(payload));
+      await replaceFile(this.state, this.#pathOf(id), JSON.stringify(payload));
     });
   }
 
@@ -29,7 +29,7 @@ export class JobPayloads {
   }
 
   remove(id: number): Promise<void> {
-    return this.state.guard(() => rm(this.#pathOf(id), { force: true }));
+    return this.state.guard(() => removeFile(this.state, this.#pathOf(id)));
   }
 
   #pathOf(id: number): string {

@@ -5,6 +5,7 @@ import { poll } from '@drvs/drvmm-core/async';
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { AccountTable } from '../../supervisor/people/account-table.js';
 import { readTable } from '../../supervisor/primary/task-table.js';
+import { Attempt } from '../migration/attempt.js';
 import { LinuxPrimary } from '../primary.js';
 import { sacct } from '../slurm/sacct.js';
 import { scancel } from '../slurm/scancel.js';
@@ -133,6 +134,41 @@ test.each([
   exit(job, code);
   await reaches(job, state);
   expect(job.run!.exit).toEqual({ code, signal: 0 });
+});
+
+describe('a primary that cannot reach the pool, and may have a successor,', () => {
+  test.each([
+    [
+      'removes a task that has exited',
+      'task.remove',
+      (job) => {
+        jest.spyOn(headOf(job).session, 'hasExited', 'get').mockReturnValue(true);
+        exit(job, 0);
+      },
+    ],
+    [
+      'continues a frozen task',
+      'migration.revert',
+      (job) => {
+        primary.system.parts.table.saveLater(headOf(job));
+        // The node's empty response does not matter here.
+        new Attempt(primary.system.parts, headOf(job)).call(0, 'migration.revert', {}).catch(() => {});
+      },
+    ],
+  ])('%s only once its record is stored', async (_, method, act) => {
+    const job = await submit(1);
+    await reaches(job, 'RUNNING');
+    const { peers, stateFolder, table } = primary.system.parts;
+    jest.spyOn(console, 'error').mockImplementation(() => {});
+    const [call, check] = [jest.spyOn(peers, 'call'), jest.spyOn(table, 'confirmTerm')];
+    const isCalled = () => call.mock.calls.some(([, name]) => name === method);
+    const outage = jest.spyOn(stateFolder, 'guard').mockRejectedValue(new Error('the pool hangs'));
+    act(job);
+    await until(() => check.mock.calls.length > 1);
+    expect(isCalled()).toBe(false);
+    outage.mockRestore();
+    await until(isCalled);
+  });
 });
 
 test('a job waits until an earlier one frees the CPUs', async () => {

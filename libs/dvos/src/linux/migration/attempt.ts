@@ -48,6 +48,7 @@ export class Attempt implements Disposable {
 
   /** It has no time limit, but fails as soon as the attempt is obsolete or the node is lost. */
   async call<M extends Method>(index: number, method: M, params: Omit<Params<M>, 'id'>): Promise<Result<M>> {
+    if (method === 'migration.revert') await this.deps.tasks.settleRecords();
     this.requireCurrent();
     const options = { ...NO_TIMEOUT, signal: this.#over.signal };
     const { peers } = this.deps;

@@ -103,7 +103,10 @@ export class Checkpoints {
           record.suspended?.id,
         ])
         .filter((id) => id !== undefined);
-    const removing = this.#stored.removeAllBut(() => new Set([...this.#inUse, ...named()]));
+    const removing = this.#stored.removeAllBut(
+      () => new Set([...this.#inUse, ...named()]),
+      () => deps.table.settle(deps.signal),
+    );
     deps.track(removing).catch(logFailure('removing old checkpoints'));
   }
 

@@ -67,12 +67,19 @@ export class StoredCheckpoints {
     if (code !== 0) throw new DrvsError('StateConflict', msg`it cannot be read from the pool: ${error}`);
   }
 
-  /** @param wanted asked after the listing, so that a checkpoint that was begun meanwhile is safe */
-  async removeAllBut(wanted: () => ReadonlySet<string>): Promise<void> {
+  /**
+   * The guard refuses a listing that could include the checkpoints of a later primary.
+   * @param wanted asked after the listing, so that a checkpoint that was begun meanwhile is safe
+   * @param settle stores the records that no longer name the others
+   */
+  async removeAllBut(wanted: () => ReadonlySet<string>, settle?: () => Promise<void>): Promise<void> {
     const ids = await this.state.guard(() => readdir(this.#path).catch(ifMissing<string[]>([])));
     const kept = wanted();
     const unwanted = ids.filter((id) => !kept.has(id));
     if (unwanted.length === 0) return;
+    await settle?.();
+    // A successor may have read the records before they were stored.
+    await this.state.guard(async () => {});
     const { code, line: error } = await this.shell.run(
       'cd "$1" && shift && rm -rf -- "$@"',
       this.#path,

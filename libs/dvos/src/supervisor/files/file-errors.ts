@@ -56,6 +56,11 @@ export function fileError(error: unknown, pool: string, path: string, done: stri
   });
 }
 
+export const isOutOfSpace = (error: unknown): boolean =>
+  error instanceof SuppressedError
+    ? isOutOfSpace(error.suppressed)
+    : codeOf(error) === 'ENOSPC' || isOverQuota(error);
+
 /** libuv has no name for EDQUOT. */
 const isOverQuota = (error: unknown): boolean =>
   codeOf(error) === 'EDQUOT' || (error as NodeJS.ErrnoException).errno === -122;

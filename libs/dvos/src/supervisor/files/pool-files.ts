@@ -87,11 +87,14 @@ export class PoolFiles {
   }
 
   /** For a new primary, before it starts a task. @param pathsInUse the uploads that tasks still need */
-  async serve(pathsInUse: () => Iterable<string>): Promise<void> {
+  async serve(pathsInUse: () => Promise<Iterable<string>>): Promise<void> {
     if (!this.#personal || (await this.#hasImports())) await this.#archives.recover();
     void this.#usage.watch();
     clearInterval(this.#sweep);
-    this.#sweep = setInterval(() => void this.#removeAbandoned(pathsInUse), SWEEP_EVERY_MS).unref();
+    this.#sweep = setInterval(
+      () => void this.#removeAbandoned(pathsInUse).catch(logUnlessMissing),
+      SWEEP_EVERY_MS,
+    ).unref();
     // With personal accounts, that would start the agent's file server.
     if (!this.#personal) await this.#removeAbandoned(pathsInUse);
   }
@@ -316,11 +319,11 @@ export class PoolFiles {
   }
 
   /** Removes marked uploads that a killed client or a crash left behind. */
-  async #removeAbandoned(pathsInUse: () => Iterable<string>): Promise<void> {
+  async #removeAbandoned(pathsInUse: () => Promise<Iterable<string>>): Promise<void> {
     const { uploadFolder } = capabilitiesOf('linux');
     const listing = this.#filesOf(undefined)['file.list']({ path: uploadFolder }, contextWith());
     const uploads = (await Promise.resolve(listing).catch(logUnlessMissing)) as FileStat[] | undefined;
-    const inUse = new Set(pathsInUse());
+    const inUse = new Set(await pathsInUse());
     const abandoned = (uploads ?? [])
       .filter(({ kind, mode, path }) => kind === 'file' && (mode & TEMPORARY) !== 0 && !inUse.has(path))
       .filter(({ modifiedAt }) => Date.now() - Date.parse(modifiedAt) > ABANDONED_AFTER_MS);

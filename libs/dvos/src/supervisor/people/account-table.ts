@@ -13,8 +13,8 @@ import {
   TaskAccount,
 } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
-import { writeDurablyAsync } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
+import { replaceFile } from '../../processes/state-files.js';
 import { ifMissing, StateFolder } from '../../processes/state-folder.js';
 import { requireReadable } from '../state/task-journal.js';
 
@@ -134,7 +134,7 @@ export class AccountTable {
 
   async #store(accounts: readonly StoredAccount[]): Promise<void> {
     const text = JSON.stringify({ version: VERSION, accounts });
-    await this.state.guard(() => writeDurablyAsync(join(this.state.path, FILE), text));
+    await this.state.guard(() => replaceFile(this.state, join(this.state.path, FILE), text));
     this.all = accounts;
   }
 }

@@ -1,4 +1,5 @@
 /** The tasks that are alive and the latest that have ended, with their journal. Pids are never reused. */
+import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, MAX_TASKS, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { type Claim, surplusOf } from '../../driver/fair-share.js';
@@ -14,6 +15,7 @@ const SLOTS_OUTSIDE_JOBS = 64;
 const MAX_ENDED_TASKS = 1_000;
 /** Of the tasks that have ended, together. */
 const MAX_ENDED_OUTPUT_BYTES = 128 * 1_048_576;
+const SETTLE_RETRY_MS = 1_000;
 
 /** The table as the primary passes it to its successor, or as it is read from the pool. */
 export const Handover = z.object({
@@ -34,6 +36,12 @@ export async function readTable(state: StateFolder): Promise<Handover> {
   }
   return { lastPid: [...segments.keys()].reduce((last, pid) => Math.max(last, pid), lastPid), tasks };
 }
+
+const succeeds = (work: Promise<void>): Promise<boolean> =>
+  work.then(
+    () => true,
+    () => false,
+  );
 
 export class TaskTable {
   readonly #alive = new Map<number, Task>();
@@ -130,13 +138,33 @@ export class TaskTable {
     this.save(task).catch(logFailure('storing the task table'));
   }
 
-  /** Moves a task that has ended to the history. It holds its slot until `releaseSlot`. Resolves when that is stored, or has failed. */
-  async retire(task: Task): Promise<void> {
+  /** Moves a task that has ended to the history. It holds its slot until `releaseSlot`. Resolves as `settle` does. */
+  async retire(task: Task, closed: AbortSignal): Promise<void> {
     this.#alive.delete(task.pid);
     this.#ended.set(task.pid, task);
     await task.log.flush();
     this.#prune();
-    await this.save(task).catch(logFailure('storing the task table'));
+    this.saveLater(task);
+    await this.settle(closed);
+  }
+
+  /**
+   * Waits until the saved records are durable, a pool that responds has refused them, or the term is `closed`. While the pool
+   * does not respond, this node may be cut off, and a successor may be acting on other records than these.
+   */
+  async settle(closed: AbortSignal): Promise<void> {
+    let wasLatest = false;
+    while (!closed.aborted && !(await succeeds(this.#journal.flush()))) {
+      const isLatest = await succeeds(this.confirmTerm());
+      if (isLatest && wasLatest) return;
+      wasLatest = isLatest;
+      if (!isLatest) await delay(SETTLE_RETRY_MS, undefined, { ref: false });
+    }
+  }
+
+  /** @throws DrvsError if this primary has a successor, or the pool does not respond */
+  confirmTerm(): Promise<void> {
+    return this.state.guard(async () => {});
   }
 
   releaseSlot({ slot }: Task): void {

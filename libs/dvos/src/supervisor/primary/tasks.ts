@@ -25,8 +25,6 @@ const PROCESS_OUT_OF_MEMORY = 'out of memory: one of its processes was killed at
 const OVER_RESERVATION = 'out of memory: it reached the limit that it had asked for';
 /** How long a client that reads the exit status waits for the same. */
 const LATE_DIAGNOSIS_TIMEOUT_MS = 10_000;
-/** A pool that takes longer does not hold up the removal of a task that has exited. */
-const STORE_WAIT_MS = 5_000;
 /** After SIGTERM, for a task that is given up. */
 const GIVE_UP_GRACE_MS = 5_000;
 /** Begins the reason of every task that a failure of the DRVM has ended. */
@@ -128,9 +126,10 @@ export class Tasks {
     }
     task.isTerminating = true;
     const diagnose = async (): Promise<void> => {
+      // A successor would take the removed task for lost, and start it again.
       const last = await within(
         DIAGNOSIS_TIMEOUT_MS,
-        this.deps.places.removeTask(task.index, task.pid),
+        this.deps.table.confirmTerm().then(() => this.deps.places.removeTask(task.index, task.pid)),
       ).catch(logFailure('removing a task'));
       task.usage = last ?? task.usage;
       if (!task.usage?.memoryKills) return this.end(task, ending);
@@ -212,10 +211,10 @@ export class Tasks {
       target: undefined,
       pinned: undefined,
     });
-    const stored = table.retire(task);
+    const stored = table.retire(task, signal);
     task.changes.notify();
     // Until then, its init can give the last output and the status to a later primary.
-    const isSafe = hasExited ? within(STORE_WAIT_MS, stored) : Promise.resolve();
+    const isSafe = hasExited ? stored : Promise.resolve();
     task.removed = isSafe.then(() => this.#cleanUp(task, indexes, countedMs));
     const inUse = new Set(table.filesInUse());
     const unused = temporaryFiles.filter((path) => !inUse.has(path));
@@ -239,6 +238,8 @@ export class Tasks {
   /** A node that cannot be reached removes the task when it joins again. */
   async #cleanUp(task: Task, indexes: number[], countedMs: number): Promise<void> {
     const { table, nodes, places, signal } = this.deps;
+    // The next primary's table decides which tasks the slices keep.
+    if (signal.aborted) return;
     const removals = indexes
       .filter((index) => places.isUp(index))
       .map((index) => places.removeTask(index, task.pid));
@@ -271,6 +272,11 @@ export class Tasks {
     Object.assign(record, { index: record.target, node: places.nameOf(record.target), target: source });
     task.settleUsage();
     void nodes.route();
+  }
+
+  /** Call it before a frozen task continues: a write that failed may have told a successor to continue it elsewhere. */
+  settleRecords(): Promise<void> {
+    return this.deps.table.settle(this.deps.signal);
   }
 
   /** Its node does not respond. It may run on there, and that node finishes its move when it joins again. */

@@ -18,6 +18,8 @@ export class Peers {
   readonly self: number;
   /** Receives the frames that `send` sends. */
   onFrame: (from: number, frame: Uint8Array) => void = () => {};
+  /** Runs before each call of a peer is served, and throws to refuse it. */
+  admit: (method: string, from: number) => void = () => {};
   readonly #handlers = new Map<string, PeerHandler>();
   readonly #loopback = loopback();
 
@@ -63,7 +65,10 @@ export class Peers {
   /** Serves a new session's control lane. */
   serve(from: number, rpc: RpcPeer): void {
     for (const [method, handler] of this.#handlers)
-      rpc.handle(method, (params, context) => handler(params, context, from));
+      rpc.handle(method, (params, context) => {
+        this.admit(method, from);
+        return handler(params, context, from);
+      });
   }
 
   async call<R = unknown>(

@@ -30,6 +30,19 @@ const MEASURE_TIMEOUT_MS = 1_500;
 /** The agent removes what is left when the supervisor has ended. */
 const REMOVE_AT_STOP_MS = 10_000;
 const STOP_POLL_MS = 20;
+/** Calls that a replaced primary must not make. The other steps of a move name an attempt, which ends when its successor joins. */
+const PRIMARY_ONLY: ReadonlySet<string> = new Set([
+  'slice.admit',
+  'slice.hosts',
+  'slice.route',
+  'slice.freeze',
+  'slice.thaw',
+  'task.remove',
+  'task.listen',
+  'migration.prepare',
+  'migration.reserve',
+  'checkpoint.reserve',
+]);
 
 export interface SliceOptions {
   readonly incarnation: string;
@@ -67,6 +80,9 @@ export class Slice {
   constructor(private readonly o: SliceOptions) {
     this.relay = new Relay(o.peers, o.primaryIndex);
     this.tasks = new LocalTasks(o.agent, this.relay, () => this.layout);
+    o.peers.admit = (method, from) => {
+      if (PRIMARY_ONLY.has(method)) this.#requirePrimary(from);
+    };
     this.#serve();
   }
 
