@@ -5,6 +5,7 @@ import { NodeReports } from '../../apps/api/src/drvms/agent-channel/node-reports
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
 import { checkPoolCapacity } from '../../apps/api/src/monitoring/diagnosis/pool-check.js';
 import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
+import { SilentPrimaries } from '../../apps/api/src/orchestration/failure/silent-primaries.js';
 import { UnparkLoop } from '../../apps/api/src/orchestration/plans/unpark-loop.js';
 import { type Database } from '../../apps/api/src/platform/database/database.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
@@ -557,7 +558,7 @@ describe('on a full cluster', () => {
 
 describe('when the node of the primary is lost', () => {
   test(
-    'another slice takes over after the fence and not before, and the slice is rebuilt',
+    'another slice takes over at the fence, and the slice is rebuilt',
     async () => {
       const [first, second, third] = await nodes('n1', 'n2', 'n3');
       // Too large for n2 alone.
@@ -599,6 +600,48 @@ describe('when the node of the primary is lost', () => {
       expect(await placesOf()).toEqual(['n2*', 'n3']);
       expect(peersOf(third.specs.get(id))).toEqual(['n2', 'n3']);
       expect(await cluster.ledgerAddsUp()).toBe(true);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'another slice takes over without a fence, unless the primary is reachable, old or restoring',
+    async () => {
+      const [first, second] = await nodes('n1', 'n2');
+      const id = await create({ nodes: ['n1', 'n2'] });
+      const placesAfterCheck = async () => {
+        await started.api.app.get(SilentPrimaries, { strict: false }).replaceOn(first.nodeId);
+        return placesOf();
+      };
+      const setVersion = (containerVersion) =>
+        db.slice.updateMany({ where: { nodeId: first.nodeId }, data: { containerVersion } });
+      await cluster.lose(first);
+      expect(await placesAfterCheck()).toEqual(['n1*', 'n2']);
+
+      await setVersion('0.4.0');
+      second.unreachable.add(first.nodeId);
+      expect(await placesAfterCheck()).toEqual(['n1*', 'n2']);
+
+      const restore = await db.operation.create({
+        data: {
+          kind: 'drvm.restore',
+          state: 'failed',
+          subject: 'drvm/lab',
+          drvmId: id,
+          requestedBy: 'ana',
+          createdAt: new Date(0),
+          endedAt: new Date(),
+        },
+      });
+      await setVersion(first.version);
+      expect(await placesAfterCheck()).toEqual(['n1*', 'n2']);
+
+      await db.operation.delete({ where: { id: restore.id } });
+      expect(await placesAfterCheck()).toEqual(['n1', 'n2*']);
+      await until('n2 is the primary', () => second.specs.get(id).home === 1);
+      // A slice that is still a peer keeps its tasks.
+      expect(peersOf(second.specs.get(id))).toEqual(['n1', 'n2']);
+      expect((await rest('GET', 'drvms/lab')).nodes).toMatchObject([{ state: 'down' }, { state: 'running' }]);
     },
     TEST_MS,
   );

@@ -465,7 +465,10 @@ export const ContainerMethods = {
       guestMemoryBytes: z.number(),
       residentBytes: z.number(),
       cpuMs: z.number(),
-      links: z.array(z.object({ index: z.int(), state: z.enum(['up', 'down']) })),
+      /** `isStalled`: the peer is silent, but its port accepts connections. */
+      links: z.array(
+        z.object({ index: z.int(), state: z.enum(['up', 'down']), isStalled: z.boolean().optional() }),
+      ),
       /** To and from its peers since it started, without TLS; how often and how long its limit has made frames wait. */
       network: z
         .object({

@@ -17,6 +17,8 @@ const RETRY_MS = 200;
 const GIVE_UP_MS = 120_000;
 const CLOSE_WITHIN_MS = 5_000;
 const SUSPENDED_POLL_MS = 2_000;
+/** While a call is open for longer, the gateway asks this often whether the primary's node is down. */
+const SLOW_CALL_MS = 3_000;
 const WAIT_IN_LINE_MS = 1_000;
 /** Longer than a task's start, and than any call waits by design. */
 const CALL_TIMEOUT_MS = 160_000;
@@ -129,6 +131,26 @@ export class DrvmLink {
         else await delay(RETRY_MS, undefined, { signal });
       }
     }
+  }
+
+  /** Calls `onWait` once if `work` is slow and the primary's node is down. */
+  explainWait<T>(work: Promise<T>, onWait: (text: string) => void): Promise<T> {
+    let isDone = false;
+    const check = (): void => {
+      const { name, primary, isPrimaryDown } = this.drvm;
+      if (isDone || !isPrimaryDown) return;
+      stop();
+      onWait(
+        `${primary}, the primary node of ${name}, is not responding; waiting for it, or for another node to take over`,
+      );
+    };
+    // A refusal by the API also ends the session, which reports it.
+    const timer = setInterval(() => this.refresh(RETRY_MS).then(check, stop), SLOW_CALL_MS).unref();
+    const stop = (): void => {
+      isDone = true;
+      clearInterval(timer);
+    };
+    return work.finally(stop);
   }
 
   /** For a use that is ending. The primary also closes abandoned streams by itself. */

@@ -14,6 +14,8 @@ export class DrvmStream extends Duplex {
   pid: number | undefined;
   /** The task has closed the connection, and discards what is written. */
   isClosedByTask = false;
+  /** Receives the reason when a write waits for a primary whose node is down. */
+  onWait: ((text: string) => void) | undefined;
   readonly #stream = randomUUID();
   readonly #closed = new AbortController();
   readonly #abort = (): void => void this.destroy(this.link.signal.reason);
@@ -67,7 +69,8 @@ export class DrvmStream extends Duplex {
   }
 
   override _writev(chunks: { chunk: Buffer }[], done: (error?: Error) => void): void {
-    this.#send(Buffer.concat(chunks.map(({ chunk }) => chunk)), false).then(() => done(), done);
+    const sending = this.#send(Buffer.concat(chunks.map(({ chunk }) => chunk)), false);
+    (this.onWait ? this.link.explainWait(sending, this.onWait) : sending).then(() => done(), done);
   }
 
   override _final(done: (error?: Error) => void): void {

@@ -34,6 +34,8 @@ export const DrvmFacts = z.object({
   isSuspended: z.boolean(),
   /** The name of its primary's node. */
   primary: z.string(),
+  /** That node sends no heartbeats. */
+  isPrimaryDown: z.boolean().optional(),
   asker: Asker.optional(),
 });
 export type DrvmFacts = z.infer<typeof DrvmFacts>;

@@ -173,6 +173,11 @@ export class LinkSession {
     return this.#isUp && this.#nowMs - this.#lastHeardMs > this.#options.lostAfterMs / 4;
   }
 
+  /** The peer would be lost by now, had its process not been seen alive. */
+  get isStalled(): boolean {
+    return this.#isUp && this.#nowMs - this.#lastHeardMs > this.#options.lostAfterMs;
+  }
+
   /** A connection whose other end has proved to be the peer. An earlier one must be gone. */
   connected(nowMs: number): void {
     if (this.#connection !== Connection.None) throw new Error('the session has a connection already');

@@ -255,6 +255,14 @@ class TlsTransport implements Transport {
     return address !== null && this.#slowLostAfterMs > this.#lostAfterMs && acceptsConnections(address);
   }
 
+  isStalled(peer: number): boolean {
+    return this.#peers.get(peer)?.session.isStalled ?? false;
+  }
+
+  dropIfStalled(peer: number, reason: string): void {
+    if (this.isStalled(peer)) this.#peers.get(peer)!.session.lose(reason);
+  }
+
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;

@@ -72,6 +72,10 @@ export interface Transport {
   isUp(peer: number): boolean;
   /** Whether a peer that does not respond is only slow, and is waited for (`slowLostAfterMs`). */
   isAlive?(peer: number): Promise<boolean>;
+  /** Whether a peer has been silent for `lostAfterMs`, and is up only because it may be slow. */
+  isStalled?(peer: number): boolean;
+  /** Ends the session with such a peer now. */
+  dropIfStalled?(peer: number, reason: string): void;
   /**
    * Another key and certificate for this container, another authority, or both; at once for new connections. Those that are
    * open are replaced one by one, in the sessions that there are: nothing is lost and nobody is notified. What still goes on

@@ -50,7 +50,11 @@ export function commonStatus(
     osPid: process.pid,
     residentBytes: process.memoryUsage.rss(),
     cpuMs: Math.round((user + system) / 1000),
-    links: peers.map(({ index }) => ({ index, state: transport.isUp(index) ? 'up' : 'down' })),
+    links: peers.map(({ index }) => ({
+      index,
+      state: transport.isUp(index) ? 'up' : 'down',
+      ...(transport.isStalled?.(index) && { isStalled: true }),
+    })),
     network: { ...transport.sent, receivedBytes: transport.receivedBytes },
   };
 }

@@ -45,6 +45,8 @@ interface RoleOptions<P> extends Pick<TermOptions, 'peers' | 'spec' | 'emit' | '
   readonly slice: Slice;
   /** Runs beside the opening of a new primary, and never throws. */
   onPrimary(): Promise<void>;
+  /** That slice is no longer the primary. */
+  onReplaced(index: number): void;
   /** Reads what else a primary needs of the state folder. */
   preparePrimary(state: StateFolder): Promise<(options: TermOptions, table: Handover) => P>;
 }
@@ -289,7 +291,9 @@ export class Role<P extends Primary = Primary> {
 
   #setPlace(claim: Claim): void {
     const { peers } = this.o;
+    const former = this.place.index;
     this.place = claim;
+    if (former !== claim.index) this.o.onReplaced(former);
     if (claim.index === peers.self) return;
     this.#stepDown();
     if (claim.term >= (this.#handover?.term ?? 0)) this.#handover = null;

@@ -97,6 +97,8 @@ export class Supervisor<P extends Primary> implements DvosContainer {
       emit: (event) => this.#emit(event),
       preparePrimary: (state) => this.#kind.preparePrimary(state),
       onPrimary: () => this.#address.takeOver(),
+      // The link to a hung node would stay up for a minute, and logins would be sent there.
+      onReplaced: (index) => transport.dropIfStalled?.(index, 'it was replaced as the primary'),
     });
     this.#requests = new Requests(this.role, slice, peers, transport);
     this.#address = new AddressHolder(peers, slice, this.role, spec);

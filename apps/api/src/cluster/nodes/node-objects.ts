@@ -6,6 +6,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { orNull } from '../../platform/graphql/or-null.js';
 import type { PageQuery } from '../../platform/http/paging.js';
+import { sliceStateOf } from '../slices/slice-state.js';
 import { type NodeRow, nodeDetailViewOf } from './node-view.js';
 import { findNode, NodesService } from './nodes.service.js';
 import type { Node, Slice } from './nodes.types.js';
@@ -23,14 +24,19 @@ export function nodeObject(row: NodeRow, actor: Actor): Node {
       user,
       ...notes,
     ].join(', '),
-    slices: row.slices.map((slice) => sliceObject(slice, row.name, slice.drvm.name, slice.tenant.name)),
+    slices: row.slices.map((slice) => sliceObject(slice, row, slice.drvm.name, slice.tenant.name)),
   };
 }
 
-export function sliceObject(slice: SliceRow, node: string, drvm: string, tenant: string): Slice {
+export function sliceObject(
+  slice: SliceRow,
+  node: Pick<NodeRow, 'name' | 'lastSeenAt'>,
+  drvm: string,
+  tenant: string,
+): Slice {
   return {
     id: slice.id,
-    node,
+    node: node.name,
     nodeId: slice.nodeId,
     drvm,
     drvmId: slice.drvmId,
@@ -40,7 +46,7 @@ export function sliceObject(slice: SliceRow, node: string, drvm: string, tenant:
     memoryMiB: slice.memoryMiB,
     diskGiB: slice.diskGiB,
     exclusive: slice.exclusive,
-    state: slice.containerState,
+    state: sliceStateOf(slice, node),
     isolation: slice.isolation,
     isHome: slice.isHome,
     isInStep: slice.isInStep,

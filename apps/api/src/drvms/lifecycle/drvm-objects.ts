@@ -17,7 +17,7 @@ export function drvmObject(row: DrvmRow): Drvm {
   return {
     ...view,
     tenantId: row.tenantId,
-    slices: row.slices.map((slice) => sliceObject(slice, slice.node.name, row.name, row.tenant.name)),
+    slices: row.slices.map((slice) => sliceObject(slice, slice.node, row.name, row.tenant.name)),
   };
 }
 

@@ -1,5 +1,6 @@
 import { type DrvmView, usableDiskGiB } from '@drvs/contracts';
 import type pg from 'pg';
+import { sliceStateOf } from '../../cluster/slices/slice-state.js';
 import type { Drvm, DrvmState, DrvmWantedState, Node, Prisma, Slice, Tenant } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { environmentOf } from './drvm-environment.js';
@@ -85,7 +86,7 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
       cpu: slice.cpuMilli / 1000,
       memoryMiB: slice.memoryMiB,
       diskGiB: slice.diskGiB,
-      state: slice.containerState,
+      state: sliceStateOf(slice, slice.node),
       isolation: slice.isolation,
       isHome: slice.isHome,
       isInStep: slice.isInStep,

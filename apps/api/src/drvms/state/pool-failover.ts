@@ -1,4 +1,4 @@
-/** Any slice of a DRVM with pooled files can become its primary, once the former one is known to have stopped. */
+/** Any slice of a DRVM with pooled files can become its primary. For a failover without a fence, see silent-primaries.ts. */
 
 import { capabilitiesOf, DrvsError, DvosKind, msg, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { isPresent } from '../../cluster/slices/parking.js';
@@ -38,18 +38,30 @@ export async function replaceFencedPrimary(tx: Transaction, drvmId: string): Pro
   const primary = drvm.slices.find(({ index }) => index === drvm.homeIndex);
   const successor = primary && isEvicted(drvm, primary) ? successorOf(drvm) : undefined;
   if (!primary || !successor) return;
+  await failOver(tx, drvm, successor, `${primary.node.name} is fenced; its files are in the storage pool`);
+}
+
+/** Appoints the successor, and records why. The caller has locked the DRVM. */
+export async function failOver(
+  tx: Transaction,
+  drvm: SpecifiedDrvm,
+  successor: SpecifiedSlice,
+  reason: string,
+): Promise<void> {
   await appointPrimary(tx, drvm, successor);
   await recordEvent(tx, {
     kind: 'home.moved',
     ...aboutDrvm(drvm),
     nodeId: successor.nodeId,
     node: successor.node.name,
-    text: `the primary of ${drvm.name} fails over to ${successor.node.name}, because ${primary.node.name} is fenced; its files are in the storage pool`,
+    text: `the primary of ${drvm.name} fails over to ${successor.node.name}, because ${reason}`,
   });
 }
 
-/** Of the other slices that are up: one that has a container, if any; of those, the one with the most memory. */
-export function successorOf(drvm: SpecifiedDrvm): SpecifiedSlice | undefined {
+export const successorOf = (drvm: SpecifiedDrvm): SpecifiedSlice | undefined => successorsOf(drvm)[0];
+
+/** The other slices that are up, best first: those with a container, and among them those with the most memory. */
+export function successorsOf(drvm: SpecifiedDrvm): SpecifiedSlice[] {
   const hasContainer = ({ certificate }: SpecifiedSlice): number => Number(certificate !== null);
   return drvm.slices
     .filter(isPresent)
@@ -57,10 +69,10 @@ export function successorOf(drvm: SpecifiedDrvm): SpecifiedSlice | undefined {
       (slice) =>
         slice.index !== drvm.homeIndex && !slice.leaving && isHeard(slice) && !isEvicted(drvm, slice),
     )
-    .sort((a, b) => hasContainer(b) - hasContainer(a) || b.heldMemoryMiB - a.heldMemoryMiB)[0];
+    .sort((a, b) => hasContainer(b) - hasContainer(a) || b.heldMemoryMiB - a.heldMemoryMiB);
 }
 
-/** Only when the present primary does not run. */
+/** Only when the present primary does not run, or its successor can lock it out. */
 export async function appointPrimary(
   tx: Transaction,
   drvm: SpecifiedDrvm,

@@ -132,14 +132,18 @@ export class ShellChannel {
     await this.#wake(link, channel);
     signal.throwIfAborted();
     const terminal = this.#terminal;
-    const stream = await DrvmStream.open(link, {
+    const say = (text: string): void => this.#say(channel, text);
+    const opening = DrvmStream.open(link, {
       kind: 'session',
       user: link.user,
       ...program,
       env,
       terminal,
     });
+    const stream = await link.explainWait(opening, say);
     this.#stream = stream;
+    // Without a terminal, a write also waits whenever the command does not read.
+    if (terminal) stream.onWait = say;
     signal.throwIfAborted();
     if (this.#terminal && this.#terminal !== terminal)
       this.#control(LoginFrame.resize, [this.#terminal.rows, this.#terminal.columns]);

@@ -6,6 +6,7 @@ import {
   type StartProgressView,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import { sliceStateOf } from '../../cluster/slices/slice-state.js';
 import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
 import { FirstUse, isUp } from '../../drvms/lifecycle/first-use.js';
 import { PrimaryService } from '../../drvms/processes/primary.service.js';
@@ -30,13 +31,14 @@ export class DrvmUse implements DrvmAccess {
 
   get drvm(): DrvmFacts {
     const { id, name, suspendedAt, slices, homeIndex } = this.row;
-    const primary = slices.find(({ index }) => index === homeIndex)?.node.name ?? '';
+    const primary = slices.find(({ index }) => index === homeIndex);
     return {
       id,
       name,
       isUp: isUp(this.row),
       isSuspended: suspendedAt !== null,
-      primary,
+      primary: primary?.node.name ?? '',
+      isPrimaryDown: primary && sliceStateOf(primary, primary.node) === 'down',
       asker: this.uses.primary.askerOf(this.row),
     };
   }

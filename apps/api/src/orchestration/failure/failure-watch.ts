@@ -29,6 +29,7 @@ import {
   type Verdict,
   WELL,
 } from './failure-state.js';
+import { REPLACE_PRIMARY_AFTER_MS, SilentPrimaries } from './silent-primaries.js';
 import { Witnesses } from './witnesses.js';
 
 const POLL_INTERVAL_MS = 2_000;
@@ -45,6 +46,7 @@ const OFF_ON_PURPOSE: ReadonlySet<string> = new Set([
   'joining',
   'quarantined',
 ]);
+const UNFENCED: ReadonlySet<string> = new Set(['suspect', 'confirmed', 'fencing']);
 const SUSPECTS = {
   name: 'suspect-nodes',
   text: `SELECT 1 FROM node WHERE last_seen_at < $1 UNION ALL SELECT 1 FROM node_failure WHERE phase <> 'well'`,
@@ -93,6 +95,7 @@ export class FailureWatch extends RecurringService {
     private readonly witnesses: Witnesses,
     private readonly power: PowerService,
     private readonly plans: PlansService,
+    private readonly primaries: SilentPrimaries,
   ) {
     super();
     plans.beforeEvacuation = fenceIfReadOff;
@@ -164,12 +167,13 @@ export class FailureWatch extends RecurringService {
     const record = failure ? recordOf(failure) : { ...WELL, sinceMs: now, lookedAtMs: now };
     const findings = this.#findings.get(node.id);
     this.#findings.delete(node.id);
+    const silentMs = now - (node.lastSeenAt?.getTime() ?? now);
     const step = advance(
       record,
       node.name,
       {
         isHeard: isAlive,
-        silentMs: now - (node.lastSeenAt?.getTime() ?? now),
+        silentMs,
         isExpectedAway: isExpectedAway(node),
         isApiAlone,
         verdict: findings?.verdict ?? null,
@@ -188,7 +192,11 @@ export class FailureWatch extends RecurringService {
       await writeStep(tx, node, step);
       return true;
     });
-    if (isWritten) for (const action of step.actions) this.#begin(action, node.id);
+    if (!isWritten) return;
+    for (const action of step.actions) this.#begin(action, node.id);
+    const isOverdue = UNFENCED.has(step.record.phase) && silentMs >= REPLACE_PRIMARY_AFTER_MS;
+    if (isOverdue && mode !== 'off' && !isApiAlone)
+      this.#once(`${node.id} primaries`, () => this.primaries.replaceOn(node.id));
   }
 
   /**
@@ -206,11 +214,15 @@ export class FailureWatch extends RecurringService {
 
   /** Begins what takes time, once at a time for a node. */
   #begin(action: FailureAction, nodeId: string): void {
-    if (action === 'close' || action === 'open' || this.#underWay.has(nodeId)) return;
-    const work = this.#do(action, nodeId)
+    if (action !== 'close' && action !== 'open') this.#once(nodeId, () => this.#do(action, nodeId));
+  }
+
+  #once(key: string, begin: () => Promise<void>): void {
+    if (this.#underWay.has(key)) return;
+    const work = begin()
       .catch((error: unknown) => this.#warn(error))
-      .finally(() => this.#underWay.delete(nodeId));
-    this.#underWay.set(nodeId, work);
+      .finally(() => this.#underWay.delete(key));
+    this.#underWay.set(key, work);
   }
 
   async #do(action: Exclude<FailureAction, 'close' | 'open'>, nodeId: string): Promise<void> {
