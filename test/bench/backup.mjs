@@ -1,10 +1,12 @@
 // `drvs backup` of a `linux` DRVM against restic alone on the same files, and the memory of both at a tenth of the size.
+// Then later backups of both, each after 1 % of the data has changed.
 // BENCH_BACKUP_MIB sets the size (1000), BENCH_ROUNDS the rounds (3). Needs root.
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Report } from './support/report.mjs';
 import { startStack } from './support/stack.mjs';
@@ -12,6 +14,7 @@ import { startStack } from './support/stack.mjs';
 const MIB = Number(process.env.BENCH_BACKUP_MIB ?? 1_000);
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3);
 const SAMPLE_MS = 100;
+const LARGE_BYTES = Math.round(((MIB / 10) * 2 ** 20 - 200 * 8_192) / 20);
 const password = 'benchmark';
 
 const stack = await startStack(1);
@@ -20,13 +23,38 @@ const repository = join(stack.folder, 'repository');
 const env = { PATH: process.env.PATH, RESTIC_REPOSITORY: repository, RESTIC_PASSWORD: password };
 const restic = (...args) => promisify(execFile)('restic', ['--no-cache', '--quiet', ...args], { env });
 
-/** A tenth of the data: one large random file, and 200 of 8 KiB. */
+/** A tenth of the data: 20 large random files, and 200 of 8 KiB. */
 async function addTenth(index) {
   const folder = join(files, `part${index}`);
   await mkdir(folder, { recursive: true });
-  await writeFile(join(folder, 'large'), randomBytes(Math.round((MIB / 10) * 2 ** 20) - 200 * 8_192));
+  for (let i = 0; i < 20; i++) await writeFile(join(folder, `large${i}`), randomBytes(LARGE_BYTES));
   for (let i = 0; i < 200; i++) await writeFile(join(folder, `small${i}`), randomBytes(8_192));
   await stack.drvs('cp', '--recursive', folder, `bench:/home/part${index}`);
+}
+
+/** Rewrites one file in a hundred, in both copies. */
+async function changeHundredth(round) {
+  const changes = join(stack.folder, `changes${round}`);
+  for (let index = 0; index < 10; index++) {
+    const sizes = { [`small${round}`]: 8_192, [`small${100 + round}`]: 8_192 };
+    if (index % 5 === 0) sizes[`large${round % 20}`] = LARGE_BYTES;
+    await mkdir(join(changes, `part${index}`), { recursive: true });
+    for (const [name, size] of Object.entries(sizes)) {
+      // The contents differ, so that neither backup finds the other's data in the repository.
+      for (const root of [files, changes])
+        await writeFile(join(root, `part${index}`, name), randomBytes(size));
+    }
+  }
+  await stack.drvs('cp', '--recursive', changes, 'bench:/home/changes');
+  await stack.drvs('run', 'bench', 'sh', '-ec', 'cp -r changes/. .; rm -r changes');
+  // A file is read once more if it has changed within a clock tick of its backup.
+  await delay(200);
+}
+
+async function secondsOf(run) {
+  const begun = performance.now();
+  await run();
+  return (performance.now() - begun) / 1_000;
 }
 
 async function backUp() {
@@ -58,9 +86,8 @@ async function measure(pids, run) {
       pids.reduce((sum, pid) => sum + residentMiB(pid), 0),
     );
   }, SAMPLE_MS);
-  const begun = performance.now();
-  await run().finally(() => clearInterval(sampler));
-  return { seconds: (performance.now() - begun) / 1_000, peakMiB };
+  const seconds = await secondsOf(run).finally(() => clearInterval(sampler));
+  return { seconds, peakMiB };
 }
 
 try {
@@ -80,11 +107,20 @@ try {
     ours.push(await measure(pids, backUp));
     alone.push(await measure(pids, () => restic('backup', files)));
   }
+  const later = { ours: [], alone: [], percentRead: [] };
+  await backUp();
+  for (let round = 0; round < Math.max(ROUNDS, 3); round++) {
+    await changeHundredth(round);
+    later.ours.push(await secondsOf(backUp));
+    later.alone.push(await secondsOf(() => restic('backup', files)));
+    const [{ readBytes, bytes }] = await stack.json('backup', 'list');
+    later.percentRead.push((100 * readBytes) / bytes);
+  }
   const rates = (runs) => runs.map(({ seconds }) => MIB / seconds);
   const peaks = (runs) => runs.map(({ peakMiB }) => peakMiB);
   const report = new Report();
   report.add({
-    name: `backup of ${MIB} MiB in 2,010 files`,
+    name: `backup of ${MIB} MiB in 2,200 files`,
     unit: 'MiB/s',
     ours: rates(ours),
     peer: 'restic alone',
@@ -98,6 +134,20 @@ try {
     peer: 'a tenth of the data',
     peers: peaks(small),
     wanted: { most: 1.25 },
+  });
+  report.add({
+    name: 'next backup with 1 % changed: bytes read',
+    unit: '%',
+    ours: later.percentRead,
+    wanted: { most: 3 },
+  });
+  report.add({
+    name: 'next backup with 1 % changed: time',
+    unit: 's',
+    ours: later.ours,
+    peer: 'restic alone',
+    peers: later.alone,
+    wanted: { most: 3 },
   });
   report.end();
 } finally {

@@ -7,8 +7,14 @@ export const ARCHIVE_BATCH_BYTES = 512 * 1024;
 export const ARCHIVE_BATCH_PIECES = 256;
 /** Four times PATH_MAX: a program can nest deeper than any one path that it could name. */
 export const MAX_ARCHIVE_PATH_LENGTH = 16_384;
+/** Files whose other names are still to come. Beyond that, an export stores hard links as copies. */
+export const MAX_OPEN_LINKS = 100_000;
+/** An incremental export learns of the previous backup's files in pages of this size. */
+export const MAX_KNOWN_FILES = 4_096;
 
 const Count = z.int().min(0);
+/** Identifies one version of the file at one path. */
+const Stamp = z.string().max(64);
 
 /** A POSIX ACL as `getfacl -n` prints it, with commas between its entries. Linux allows 8,191 of them. */
 const Acl = z
@@ -41,7 +47,17 @@ export const textLengthOf = ({ path, target, acl = '', defaultAcl = '' }: Archiv
   path.length + target.length + acl.length + defaultAcl.length;
 
 /** A range of an entry's data. The bytes of a batch's pieces follow one another in its body. */
-const ArchivePiece = z.object({ entry: ArchiveEntry, offset: Count, length: Count });
+const ArchivePiece = z.object({
+  entry: ArchiveEntry,
+  offset: Count,
+  length: Count,
+  /** This field and the next two are only in an incremental export. */
+  stamp: Stamp.optional(),
+  /** The stamp is known, so this is the file's only piece. It has neither data nor ACLs. */
+  isUnchanged: z.boolean().optional(),
+  /** Set for a file with several names. */
+  inode: z.object({ key: z.string().max(100), names: Count }).optional(),
+});
 export type ArchivePiece = z.infer<typeof ArchivePiece>;
 
 export interface ArchiveBatch {
@@ -54,6 +70,29 @@ export type ArchiveTotals = z.infer<typeof ArchiveTotals>;
 
 const Session = z.object({ session: z.uuid() });
 const Pieces = z.array(ArchivePiece).max(ARCHIVE_BATCH_PIECES);
+
+/** How far an interrupted export has come: its last complete entry, and the part of the next file. Empty at the start. */
+const ExportPosition = z.object({
+  after: z.object({ path: ArchiveEntry.shape.path, isDirectory: z.boolean() }).optional(),
+  partial: z.object({ stamp: Stamp, offset: Count }).optional(),
+});
+export type ExportPosition = z.infer<typeof ExportPosition>;
+
+/** The files of the previous backup up to the path `until`, which the last page lacks. */
+const KnownFiles = z.object({
+  stamps: z.array(Stamp).max(MAX_KNOWN_FILES),
+  until: ArchiveEntry.shape.path.optional(),
+});
+export type KnownFiles = z.infer<typeof KnownFiles>;
+
+const ExportedBatch = z.object({
+  pieces: Pieces,
+  warnings: z.array(z.string()).optional(),
+  /** The export is not at its end, and continues when a read brings the next page of known files. */
+  needsKnown: z.boolean().optional(),
+});
+export type ExportedBatch = z.infer<typeof ExportedBatch>;
+
 const Refusal = z.object({
   code: z.enum(Object.keys(ERROR_CODES) as ErrorCode[]),
   message: z.string(),
@@ -66,8 +105,10 @@ export const ArchiveMethods = {
   'archive.beginExport': {
     policy: { rights: 'api', retry: 'unsafe', route: 'link' },
     tags: ['keepsFiles'],
-    params: Session,
+    params: Session.extend({ changesFrom: ExportPosition.optional() }),
     result: ArchiveTotals.extend({
+      /** The export honours `changesFrom` and `known`. */
+      isIncremental: z.boolean().optional(),
       isEstimate: z.boolean().optional(),
       /** Repeat the call: the frozen copy is not complete yet. */
       isPreparing: z.boolean().optional(),
@@ -77,8 +118,8 @@ export const ArchiveMethods = {
   'archive.read': {
     policy: { rights: 'api', retry: 'unsafe', route: 'link' },
     tags: ['keepsFiles', 'returnsBody', 'routine'],
-    params: Session.extend({ sequence: Count }),
-    result: z.object({ pieces: Pieces, warnings: z.array(z.string()).optional() }),
+    params: Session.extend({ sequence: Count, known: KnownFiles.optional() }),
+    result: ExportedBatch,
   },
   'archive.endExport': {
     policy: { rights: 'api', retry: 'unsafe', route: 'link' },
@@ -93,11 +134,11 @@ export const ArchiveMethods = {
     params: ArchiveTotals.extend({ dataBytes: Count, localBytes: Count, node: z.string() }),
     result: z.object({ refusal: Refusal.optional() }),
   },
-  /** `isOwn`: the backup was made of this DRVM. */
+  /** `isOwn`: the backup was made of this DRVM. `takesQueue`: the primary has `job.import`. */
   'archive.beginImport': {
     policy: { rights: 'api', retry: 'unsafe', route: 'link' },
     params: Session.extend({ ...ArchiveTotals.shape, isOwn: z.boolean().optional() }),
-    result: z.object({}),
+    result: z.object({ takesQueue: z.boolean().optional() }),
   },
   'archive.write': {
     policy: { rights: 'api', retry: 'unsafe', route: 'link' },
@@ -122,6 +163,12 @@ export const BackupView = z.object({
   createdAt: z.iso.datetime(),
   files: Count,
   bytes: Count.meta({ description: 'Before deduplication and compression' }),
+  readBytes: Count.optional().meta({
+    description: 'Bytes of files that an incremental backup read from the DRVM',
+  }),
+  jobs: Count.optional().meta({
+    description: 'Number of unfinished batch jobs, if the backup contains the queue',
+  }),
   isScheduled: z.boolean().meta({ description: 'Retention removes only scheduled backups' }),
   isForeign: z.boolean().meta({ description: 'Made by another cluster' }),
   state: z.enum(['unverified', 'verified', 'damaged']),

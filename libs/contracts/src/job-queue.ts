@@ -192,6 +192,24 @@ export const JobMethods = {
     params: JobFilter.extend({ before: z.int().nullable(), limit: z.int().min(1) }),
     result: z.array(JobRow),
   },
+  /** For a backup: the body is a page of the submissions after the id `after`. `next` continues it. */
+  'job.export': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['keepsFiles', 'returnsBody', 'routine'],
+    params: z.object({ after: z.int().min(0) }),
+    result: z.object({
+      jobs: z.int().min(0),
+      next: z.int().optional(),
+      /** The submissions that were left out, because their scripts are missing or damaged. */
+      lost: z.array(z.int()),
+    }),
+  },
+  /** Restores the page of `job.export` in the body, between `archive.write` and `archive.commitImport`. */
+  'job.import': {
+    policy: { rights: 'api', retry: 'unsafe', route: 'primary', feature: 'slurmJobs' },
+    params: z.object({}),
+    result: z.object({ held: z.int().min(0) }),
+  },
   'job.show': {
     policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
     params: OfJob,

@@ -1,6 +1,5 @@
 import { globSync } from 'node:fs';
 import { expect, jest, test } from '@jest/globals';
-import { labTest } from '../../support/lab.js';
 import { attempt, rest, run, SLOW_MS, stack, tokens } from '../interactive/site.js';
 import {
   cli,
@@ -151,19 +150,6 @@ export function diskTests() {
     await run('ssh lab@drvs touch /home/shared/common.open');
     await rest('PUT', 'drvms/lab/accounts/beto/disk-limit', { limitMiB: null });
     await untilJob(job, { state: 'COMPLETED' });
-  });
-
-  labTest('no job starts while a backup reads the files', async () => {
-    await sh('ana', 'head -c 600M /dev/urandom >ballast; touch /home/shared/log');
-    const { id } = await rest('POST', 'backups', { drvm: 'lab' });
-    const operation = () => rest('GET', `operations/${id}`);
-    await until('it reads', async () => (await operation()).progress > 0.02);
-    const job = await submit('ana', '--mem=60', 'rm ballast; echo ran >/home/shared/log');
-    await drvs(`op wait ${id}`);
-    await untilJob(job, { state: 'COMPLETED' });
-    const { backup } = (await operation()).result;
-    await drvs(`backup restore ${backup} --yes`);
-    expect(await sh('ana', 'cat /home/shared/log; rm -v ballast')).toBe("removed 'ballast'\n");
   });
 
   test('a deleted file that grows by fallocate counts too', async () => {

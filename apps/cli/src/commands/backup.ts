@@ -232,6 +232,7 @@ async function restoreLost(shell: Shell): Promise<void> {
       const { result } = await followWhenFree(shell, () =>
         startRestore(shell, newest.id, { ifLost: true, ifNewest: true }),
       );
+      noteWarnings(shell, result);
       return { ...(result as Restored), createdAt: newest.createdAt };
     },
   );
@@ -323,6 +324,7 @@ function showBackups(shell: Shell, backups: readonly BackupView[]): void {
       STATE: ({ state }) => state,
       ORIGIN: ({ isForeign, isScheduled }) =>
         isForeign ? 'other cluster' : isScheduled ? 'schedule' : 'manual',
+      READ: ({ bytes, readBytes = bytes }) => formatBytes(readBytes),
     },
     'no backups; create one with `drvs backup create DRVM`',
   );

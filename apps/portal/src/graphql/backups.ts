@@ -10,6 +10,8 @@ export const BackupsQuery = graphql(`
         createdAt
         files
         bytes
+        readBytes
+        jobs
         isScheduled
         isForeign
         state

@@ -16,6 +16,7 @@ import { requireOwnJobs } from './jobs/job-rights.js';
 import { jobRow } from './jobs/job-row.js';
 import type { Selection } from './jobs/job-table.js';
 import { tasksOf } from './jobs/job-tasks.js';
+import { isRestored, type QueueBackupMethods } from './queue-backup.js';
 import type { Invocation, SlurmDeps } from './slurm/invocation.js';
 import { batchJobOf, requireOnlyOptions } from './slurm/sbatch.js';
 
@@ -23,7 +24,9 @@ const MAX_UNFIT_JOBS = 100;
 
 type JobMethodDeps = Parts<'files'> & SlurmDeps & DrainDeps;
 
-export function jobMethods(deps: JobMethodDeps): OptionalMethods['slurmJobs'] {
+export function jobMethods(
+  deps: JobMethodDeps,
+): Omit<OptionalMethods['slurmJobs'], keyof QueueBackupMethods> {
   const { jobs } = deps;
   const { table } = jobs;
   /** Of an array: one that waits or runs, or else one that has failed. */
@@ -118,7 +121,10 @@ function requeueableOn({ jobs: { table } }: JobMethodDeps, node: string): Job[] 
 
 /** They were submitted for the files that a restore replaces, and could overwrite those that it brings back. */
 export function holdJobsForRestore(deps: JobMethodDeps): Promise<void> {
-  const all = deps.jobs.table.active().map((job) => ({ job }));
+  const all = deps.jobs.table
+    .active()
+    .filter((job) => !isRestored(job))
+    .map((job) => ({ job }));
   return changeJobs(deps, all, (job) => holdForOwner(job, 'held because /home was restored from a backup'));
 }
 

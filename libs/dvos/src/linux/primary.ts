@@ -33,6 +33,7 @@ import { Migrations } from './migration/migrations.js';
 import { checkMoves } from './migration/move-checks.js';
 import { Suspension } from './migration/suspension.js';
 import { Turns } from './migration/turns.js';
+import { queueBackupMethods } from './queue-backup.js';
 import { SlurmRequests } from './slurm/requests.js';
 
 export class LinuxPrimary implements Primary {
@@ -122,14 +123,19 @@ export class LinuxPrimary implements Primary {
     const callers = new Callers(jobDeps, this.runs);
     const withJobs = { ...jobDeps, runs: this.runs, scheduling: this.scheduling, callers };
     const slurm = new SlurmRequests(withJobs);
-    const archives = archivesWithAccounts(people, files.methods);
+    const { archives, restoredAccountOf } = archivesWithAccounts(people, files.methods);
     const hasJobs = (uid: number): boolean =>
       jobTable.active().some((job) => jobTable.submissionOf(job).owner?.uid === uid);
     this.methods = personalMethods(parts, {
       ...this.system.methods,
       ...archives,
+      ...queueBackupMethods(jobTable, people, restoredAccountOf),
       ...accountMethods(parts, hasJobs, (from, to) => jobTable.renamePerson(from, to)),
       ...jobMethods(withJobs),
+      async 'archive.beginImport'(params, context) {
+        await archives['archive.beginImport'](params, context);
+        return { takesQueue: true };
+      },
       async 'archive.commitImport'(params, context) {
         await holdJobsForRestore(withJobs);
         return archives['archive.commitImport'](params, context);

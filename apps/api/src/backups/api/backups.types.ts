@@ -10,7 +10,7 @@ import { RestoreRequest } from './backup-requests.js';
 export const Backup = objectType(
   'Backup',
   BackupView.describe('A backup of a DRVM or of the control plane'),
-  { bytes: Float },
+  { bytes: Float, readBytes: Float },
 );
 export type Backup = InstanceType<typeof Backup>;
 

@@ -1,13 +1,17 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ArchiveBatch, type BackupView, DrvsError, msg } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
+import { BACKUP_KINDS } from '../../drvms/state/backup-work.js';
 import type { Backup, BackupState, Prisma } from '../../gen/client.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
+import { readFiles, readPart } from '../incremental/read-files.js';
+import { removableVolumes, unusedVolumes, volumesToVerify } from '../incremental/volume-policy.js';
 import { type Listing, Restic, type ResticSnapshot, unreadableSnapshots } from './restic.js';
+import { UnreadableSnapshot } from './snapshot-streams.js';
 import {
   backupIdOf,
   isDataOf,
@@ -16,7 +20,6 @@ import {
   manifestsIn,
   mayHideNewer,
   type OnProgress,
-  readBackup,
   type StoredImage,
 } from './stored-backup.js';
 import { readImage, unusedImages } from './stored-image.js';
@@ -35,7 +38,7 @@ export function backupViewOf({
   verifiedAt,
   damage,
 }: Backup): BackupView {
-  const { createdAt, files, bytes, isScheduled, snapshot } = Manifest.parse(manifest);
+  const { createdAt, files, bytes, isScheduled, snapshot, incremental } = Manifest.parse(manifest);
   return {
     id,
     kind: drvmId === null ? 'control-plane' : 'drvm',
@@ -45,6 +48,8 @@ export function backupViewOf({
     createdAt,
     files,
     bytes,
+    readBytes: incremental?.readBytes,
+    jobs: incremental?.jobs,
     isScheduled,
     isForeign,
     state: damage !== null ? 'damaged' : verifiedAt === null ? 'unverified' : 'verified',
@@ -182,6 +187,16 @@ export class BackupCatalog {
     });
   }
 
+  /** The backup that a DRVM's next one builds on: its newest, if that is incremental and not known to be damaged. */
+  async parentFor(drvmId: string): Promise<Manifest | undefined> {
+    const row = await this.database.unrestricted.backup.findFirst({
+      where: { drvmId, isForeign: false },
+      orderBy: { id: 'desc' },
+    });
+    const manifest = row?.damage === null ? Manifest.parse(row.manifest) : undefined;
+    return manifest?.incremental && manifest;
+  }
+
   /**
    * Reads all of a backup and records the result. @returns its bytes without holes
    * @param image `recent`: one that was verified within the last hour is not read again. `skip`: a restore may not need it
@@ -198,7 +213,7 @@ export class BackupCatalog {
     let dataBytes = 0;
     const readAll = async (): Promise<void> => {
       dataBytes = 0;
-      await readBackup(
+      await readFiles(
         restic,
         manifest,
         (batch) => {
@@ -208,23 +223,51 @@ export class BackupCatalog {
       );
       if (copy && image !== 'skip') await this.verifyImage(restic, copy, image === 'recent');
     };
-    const read = (): Promise<string | null> =>
-      readAll().then(
+    await this.#requireIntact(restic, manifest, readAll);
+    if (!copy || image !== 'skip') await this.#record([id], null);
+    return dataBytes;
+  }
+
+  /** Verifies a scheduled backup. Of an incremental one, it reads the new volumes and a rotating part of the others. */
+  async verifyScheduled(restic: Restic, id: string, onProgress: OnProgress): Promise<void> {
+    const manifest = await this.manifest(id);
+    if (!manifest.incremental) return void (await this.verify(restic, id, onProgress, 'recent'));
+    const { id: drvmId, image } = manifest.drvm!;
+    const verified = await this.manifests({ drvmId, verifiedAt: { not: null }, damage: null });
+    await this.#requireIntact(restic, manifest, async () => {
+      await readPart(restic, manifest, volumesToVerify(manifest, verified), onProgress);
+      if (image) await this.verifyImage(restic, image, true);
+    });
+    await this.#record([id], null);
+  }
+
+  async #record(ids: string[], damage: string | null): Promise<void> {
+    await this.database.unrestricted.backup.updateMany({
+      where: { id: { in: ids } },
+      data: { verifiedAt: new Date(), damage },
+    });
+  }
+
+  /** Records a failure of `read` as damage, also of the other backups that share the unreadable volume. */
+  async #requireIntact(restic: Restic, { id, drvm }: Manifest, read: () => Promise<void>): Promise<void> {
+    const attempt = (): Promise<Error | null> =>
+      read().then(
         () => null,
         async (error: Error) => {
           // A repository that is away says nothing about the backup.
           await restic.probe();
-          return error.message;
+          return error;
         },
       );
     // Readers take no lock, so a prune may have repacked the data under the first attempt.
-    const damage = (await read()) && (await read());
-    if (damage === null && copy && image === 'skip') return dataBytes;
-    await this.database.unrestricted.backup.updateMany({
-      where: { id },
-      data: { verifiedAt: new Date(), damage },
-    });
-    if (damage === null) return dataBytes;
+    const error = (await attempt()) && (await attempt());
+    if (error === null) return;
+    const damage = error.message;
+    const sharing =
+      error instanceof UnreadableSnapshot
+        ? (await this.manifests({ drvmId: drvm?.id })).filter((each) => isDataOf(each, error.snapshot))
+        : [];
+    await this.#record([id, ...sharing.map((each) => each.id)], damage);
     throw new DrvsError('BackupDamaged', msg`the backup ${id} is damaged: ${damage}`, {
       hint: 'Use another backup (`drvs backup list`), and repair the repository as docs/operating/backups.md describes.',
     });
@@ -248,7 +291,7 @@ export class BackupCatalog {
     return [...Map.groupBy(copies, ({ snapshot }) => snapshot).values()].map(([newest]) => newest!);
   }
 
-  /** Removes the backups that `choose` picks from a fresh scan, the images that only they need, and what interrupted backups have left. */
+  /** Removes the backups that `choose` picks from a fresh scan, the images and volumes that only they need, and what interrupted backups have left. */
   async remove(restic: Restic, choose: (backups: BackupView[]) => string[]): Promise<string[]> {
     const { backup, image } = this.database.unrestricted;
     const digests = async () =>
@@ -257,15 +300,25 @@ export class BackupCatalog {
     const snapshots = await this.scanAll(restic);
     const ids = choose((await backup.findMany()).map(backupViewOf));
     const chosen = snapshots.filter((snapshot) => ids.includes(backupIdOf(snapshot) ?? ''));
-    const images = unusedImages(snapshots, ids, (await this.state()).clusterId, [
-      ...before,
-      ...(await digests()),
-    ]);
+    const { clusterId } = await this.state();
+    const images = unusedImages(snapshots, ids, clusterId, [...before, ...(await digests())]);
     const doomed = new Set([...chosen, ...images, ...(await this.#abandoned(snapshots))]);
     await restic.forget([...doomed].map(({ id }) => id));
     await backup.deleteMany({ where: { id: { in: ids } } });
+    await this.#forgetVolumes(restic, unusedVolumes(snapshots, ids, clusterId));
     if (snapshots.length > 0) await restic.prune();
     return ids;
+  }
+
+  /** A backup that builds on a removed one is either still in progress, or has its manifest in the second listing. */
+  async #forgetVolumes(restic: Restic, unused: readonly ResticSnapshot[]): Promise<void> {
+    if (unused.length === 0) return;
+    const running = await this.database.unrestricted.operation.findMany({
+      where: { kind: { in: BACKUP_KINDS }, state: { in: ['queued', 'running'] } },
+      select: { drvmId: true },
+    });
+    const busyDrvms = running.map(({ drvmId }) => drvmId);
+    await restic.forget(removableVolumes(unused, busyDrvms, await restic.snapshots()).map(({ id }) => id));
   }
 
   /** Archives without a manifest whose operation is on record as failed, or as completed with another archive. */

@@ -122,10 +122,18 @@ export class Restic {
     const first = await this.#load();
     if (!first.hasWarned) return { snapshots: own(first.all), unreadable: [] };
     // Loaded again afterwards, so that a snapshot that was added or removed meanwhile does not count as unreadable.
-    const ids = (await this.#run(['list', 'snapshots', '--no-lock'], text)).match(/^[0-9a-f]{64}$/gm) ?? [];
+    const ids = await this.snapshotIds();
     const { all, hasWarned } = await this.#load();
     const loaded = new Set(all.map(({ id }) => id));
     return { snapshots: own(all), unreadable: hasWarned ? ids.filter((id) => !loaded.has(id)).sort() : [] };
+  }
+
+  /** Includes the snapshots that cannot be read. */
+  async snapshotIds(): Promise<string[]> {
+    const names = this.#isFolder
+      ? await readdir(join(this.location, 'snapshots'))
+      : (await this.#run(['list', 'snapshots', '--no-lock'], text)).split('\n');
+    return names.filter((name) => /^[0-9a-f]{64}$/.test(name));
   }
 
   /** @throws DrvsError BackupFailed when one cannot be read */

@@ -2,7 +2,7 @@
  * A backup in a repository is two restic snapshots, tagged `backup:ID`: the tar archive, then the manifest. restic stores
  * whatever it has read when its input closes, also when the API was killed; so only the manifest says that a backup is complete.
  * The manifest is a tag as well, so that one `restic snapshots` lists all backups. It may name a third snapshot, of the DRVM's
- * image, which backups share (stored-image.ts).
+ * image, which backups share (stored-image.ts). An incremental backup has an index in place of the archive (../incremental).
  */
 import {
   type ArchiveBatch,
@@ -17,7 +17,7 @@ import { z } from 'zod';
 import type { Listing, Restic, ResticSnapshot } from './restic.js';
 import { fromTar, toTar } from './tar.js';
 
-const ARCHIVE = 'files.tar';
+export const ARCHIVE = 'files.tar';
 const ID_TAG = 'backup:';
 const MANIFEST_TAG = 'manifest:';
 
@@ -39,16 +39,36 @@ export const StoredEnvironment = z.object({
 });
 export type StoredEnvironment = z.infer<typeof StoredEnvironment>;
 
+const Volume = z.object({
+  name: z.string(),
+  snapshot: SnapshotId,
+  bytes: z.int().min(0),
+  /** The part of `bytes` that this backup's index names. */
+  usedBytes: z.int().min(0),
+});
+export type Volume = z.infer<typeof Volume>;
+
 export const Manifest = z.object({
-  format: z.literal(1),
+  /** 2 with `incremental`, which releases up to 0.4 cannot read. */
+  format: z.literal([1, 2]),
   id: z.uuid(),
   clusterId: z.uuid(),
   createdAt: z.iso.datetime(),
   isScheduled: z.boolean(),
-  /** The restic snapshot of the archive. */
+  /** The restic snapshot of the archive, or of the index. */
   snapshot: SnapshotId,
   files: z.int().min(0),
   bytes: z.int().min(0),
+  incremental: z
+    .object({
+      /** The oldest first. */
+      volumes: z.array(Volume),
+      /** Counts the scheduled backups that led to this one, to rotate their verification. */
+      round: z.int().min(0),
+      jobs: z.int().min(0),
+      readBytes: z.int().min(0),
+    })
+    .optional(),
   /** Null for the control plane. */
   drvm: z
     .object({
@@ -79,6 +99,11 @@ export const Manifest = z.object({
 });
 export type Manifest = z.infer<typeof Manifest>;
 
+/** What is known of a backup before it is written. */
+export type About = Pick<Manifest, 'id' | 'clusterId' | 'isScheduled' | 'drvm'>;
+
+export const volumesOf = ({ incremental }: Manifest): Volume[] => incremental?.volumes ?? [];
+
 /** Called with the part that is done, from 0 to 1. */
 export type OnProgress = (fraction: number) => Promise<void>;
 
@@ -89,17 +114,24 @@ export interface ArchiveSource {
 
 export async function writeBackup(
   restic: Restic,
-  about: Pick<Manifest, 'id' | 'clusterId' | 'isScheduled' | 'drvm'>,
+  about: About,
   { totals, batches }: ArchiveSource,
   onProgress: OnProgress,
 ): Promise<Manifest> {
   const createdAt = new Date().toISOString();
-  const tags = [ID_TAG + about.id, subjectTag(about)];
+  const tags = backupTags(about);
   const count = { files: 0, bytes: 0 };
   const snapshot = await restic.store(ARCHIVE, tags, toTar(counted(batches, totals, onProgress, count)));
-  const manifest: Manifest = { format: 1, ...about, ...count, createdAt, snapshot };
+  return writeManifest(restic, { format: 1, ...about, ...count, createdAt, snapshot });
+}
+
+export async function writeManifest(restic: Restic, manifest: Manifest): Promise<Manifest> {
   const json = Buffer.from(JSON.stringify(manifest));
-  await restic.store('manifest.json', [ID_TAG + about.id, MANIFEST_TAG + json.toString('base64url')], [json]);
+  await restic.store(
+    'manifest.json',
+    [ID_TAG + manifest.id, MANIFEST_TAG + json.toString('base64url')],
+    [json],
+  );
   return manifest;
 }
 
@@ -143,8 +175,12 @@ export function mayHideNewer(
 }
 
 /** Whether a restore of the backup reads this snapshot. */
-export const isDataOf = ({ snapshot, drvm }: Manifest, id: string): boolean =>
-  id.startsWith(snapshot) || (drvm?.image !== undefined && id.startsWith(drvm.image.snapshot));
+export const isDataOf = (manifest: Manifest, id: string): boolean =>
+  [manifest, manifest.drvm?.image, ...volumesOf(manifest)].some(
+    (part) => part && id.startsWith(part.snapshot),
+  );
+
+export const backupTags = (about: About): string[] => [ID_TAG + about.id, subjectTag(about)];
 
 const subjectTag = ({ drvm }: Pick<Manifest, 'drvm'>): string =>
   drvm ? `drvm:${drvm.tenant}/${drvm.name}` : 'control-plane';
@@ -161,7 +197,8 @@ function parseManifest(tag = ''): Manifest | undefined {
   return valueOr(() => Manifest.parse(JSON.parse(Buffer.from(tag, 'base64url').toString())), undefined);
 }
 
-async function* counted(
+/** @throws DrvsError BackupFailed unless the batches add up to `totals` */
+export async function* counted(
   batches: AsyncIterable<ArchiveBatch>,
   totals: ArchiveSource['totals'],
   onProgress: OnProgress,

@@ -18,6 +18,15 @@ const MIN_CHUNK_BYTES = 64 * 1024;
 /** The keywords that `tar --acls` reads. */
 const [ACL, DEFAULT_ACL] = ['SCHILY.acl.access', 'SCHILY.acl.default'];
 
+/** A range of an entry's data. An entry without data has one empty piece. */
+export interface Piece {
+  entry: ArchiveEntry;
+  offset: number;
+  bytes: Uint8Array;
+}
+
+export const isLastPiece = ({ entry, offset, bytes }: Piece): boolean => offset + bytes.length >= entry.size;
+
 export async function* toTar(batches: AsyncIterable<ArchiveBatch>): AsyncGenerator<Uint8Array> {
   const tar = pack();
   const fill = async (): Promise<void> => {
@@ -60,37 +69,39 @@ export async function* toTar(batches: AsyncIterable<ArchiveBatch>): AsyncGenerat
 }
 
 /** @throws Error when the stream is not a tar archive of files, directories and links */
-export async function* fromTar(data: Readable): AsyncGenerator<ArchiveBatch> {
+export const fromTar = (data: Readable): AsyncGenerator<ArchiveBatch> => batchesOf(piecesOfTar(data));
+
+export async function* piecesOfTar(data: Readable): AsyncGenerator<Piece> {
   const tar = extract();
   data.on('error', (error) => tar.destroy(error)).pipe(tar as unknown as Writable);
-  let pieces: ArchivePiece[] = [];
-  let chunks: Uint8Array[] = [];
-  let bytes = 0;
-  const add = (entry: ArchiveEntry, offset: number, chunk: Uint8Array): boolean => {
-    pieces.push({ entry, offset, length: chunk.length });
-    chunks.push(chunk);
-    bytes += chunk.length + textLengthOf(entry);
-    return bytes >= ARCHIVE_BATCH_BYTES || pieces.length === ARCHIVE_BATCH_PIECES;
-  };
-  const take = (): ArchiveBatch => {
-    const batch = { pieces, body: Buffer.concat(chunks) };
-    [pieces, chunks, bytes] = [[], [], 0];
-    return batch;
-  };
   for await (const source of tar) {
     const entry = entryOf(source.header);
     if (entry.size === 0) {
       source.resume();
-      if (add(entry, 0, new Uint8Array(0))) yield take();
+      yield { entry, offset: 0, bytes: new Uint8Array(0) };
       continue;
     }
     let offset = 0;
-    for await (const chunk of source as AsyncIterable<Uint8Array>) {
-      if (add(entry, offset, chunk)) yield take();
-      offset += chunk.length;
+    for await (const bytes of source as AsyncIterable<Uint8Array>) {
+      yield { entry, offset, bytes };
+      offset += bytes.length;
     }
   }
-  if (pieces.length > 0) yield take();
+}
+
+export async function* batchesOf(source: AsyncIterable<Piece>): AsyncGenerator<ArchiveBatch> {
+  let pieces: ArchivePiece[] = [];
+  let chunks: Uint8Array[] = [];
+  let size = 0;
+  for await (const { entry, offset, bytes } of source) {
+    pieces.push({ entry, offset, length: bytes.length });
+    chunks.push(bytes);
+    size += bytes.length + textLengthOf(entry);
+    if (size < ARCHIVE_BATCH_BYTES && pieces.length < ARCHIVE_BATCH_PIECES) continue;
+    yield { pieces, body: Buffer.concat(chunks) };
+    [pieces, chunks, size] = [[], [], 0];
+  }
+  if (pieces.length > 0) yield { pieces, body: Buffer.concat(chunks) };
 }
 
 function headerOf({

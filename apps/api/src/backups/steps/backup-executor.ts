@@ -1,7 +1,6 @@
 import { capabilitiesOf, DrvsError, msg, type OperationKind } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
-import { whileJobsPause } from '../../drvms/containers/job-pause.js';
 import { LifecycleExecutor } from '../../drvms/lifecycle/lifecycle-executor.js';
 import { refuseUnfinishedRestore } from '../../drvms/lifecycle/start-request.js';
 import { CONTROL_PLANE } from '../../drvms/state/backup-work.js';
@@ -30,8 +29,7 @@ import { definitionOf, relatedSettingsOf } from './drvm-definition.js';
 import { finishRestore, loadBackup } from './drvm-restore.js';
 import { EnvironmentBackups } from './environment-backups.js';
 import { ImageBackups } from './image-backups.js';
-
-const PAUSE_TIMEOUT_MS = 3_000;
+import { backUpChanges, stoppedDuringBackup } from './incremental-backup.js';
 
 /** Executes the steps of backups, verifications, restores and prunes. */
 @Injectable()
@@ -114,11 +112,9 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     const { backupId: id, work, signal } = step;
     const restic = await this.catalog.openForWriting(signal);
     const { clusterId } = await this.catalog.state();
+    const about = { id, clusterId, isScheduled: work.isScheduled === true };
     const write = (drvm: Manifest['drvm']) => async (source: ArchiveSource) => {
-      const about = { id, clusterId, isScheduled: work.isScheduled === true, drvm };
-      await this.catalog.add([
-        await writeBackup(restic, about, source, step.progress(0, work.verify ? 0.5 : 1)),
-      ]);
+      await this.catalog.add([await writeBackup(restic, { ...about, drvm }, source, step.storeProgress())]);
     };
     const isStored = (await this.database.unrestricted.backup.count({ where: { id } })) > 0;
     if (work.isControlPlane) {
@@ -136,22 +132,18 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       refuseUnfinishedRestore(drvm);
       const image = await this.images.store(step, restic, warn);
       if (isStopped) await step.start({ storageOnly: true });
-      else if (drvm.wantedState === 'stopped')
-        throw new DrvsError('StateConflict', msg`${drvm.name} was stopped during its backup`, {
-          hint: msg`Run \`drvs backup create ${drvm.name}\` again.`,
-        });
+      else if (drvm.wantedState === 'stopped') throw stoppedDuringBackup(drvm.name);
       const definition = {
         ...definitionOf(drvm),
         ...(await relatedSettingsOf(this.database.unrestricted, drvm)),
         image,
         environment: await this.environments.describe(drvm.tenantId, drvm.environment),
       };
-      const primary = await step.primary();
-      const copy = (): Promise<unknown> => exportFiles(primary, write(definition), warn);
-      // A job that starts meanwhile would leave half of its files in the backup.
-      const pause = (durationMs: number): Promise<unknown> =>
-        primary.agent.callContainer(drvm.id, 'job.pause', { durationMs }, { timeoutMs: PAUSE_TIMEOUT_MS });
-      await (capabilitiesOf(drvm.dvos).slurmJobs && !isStopped ? whileJobsPause(pause, copy, 0) : copy());
+      const manifest =
+        capabilitiesOf(drvm.dvos).slurmJobs &&
+        (await backUpChanges(step, this.catalog, restic, { ...about, drvm: definition }, warn));
+      if (manifest) await this.catalog.add([manifest]);
+      else await exportFiles(await step.primary(), write(definition), warn);
     }
     if (isStopped) await step.stop();
     return warnings.length > 0 ? { output: { warnings } } : {};
@@ -166,7 +158,9 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     if (isWanted) {
       const onProgress = step.progress(isNew ? 0.5 : 0, context.kind === 'drvm.restore' ? 1 / 3 : 1);
       const image = context.kind === 'drvm.restore' ? 'skip' : isNew ? 'recent' : 'read';
-      dataBytes = await this.catalog.verify(await this.catalog.open(step.signal), backup, onProgress, image);
+      const restic = await this.catalog.open(step.signal);
+      if (work.isScheduled) await this.catalog.verifyScheduled(restic, backup, onProgress);
+      else dataBytes = await this.catalog.verify(restic, backup, onProgress, image);
     }
     const { files, bytes, drvm } = await this.catalog.manifest(backup);
     const subject = drvm?.name ?? CONTROL_PLANE;

@@ -48,6 +48,15 @@ export class BackupStep {
     await drvmRepository.setRestore(this.database.unrestricted, this.context.drvmId, data);
   }
 
+  async wasRestoredSince(since: Date): Promise<boolean> {
+    const where = {
+      drvmId: this.context.drvmId,
+      kind: 'drvm.restore',
+      OR: [{ endedAt: null }, { endedAt: { gte: since } }],
+    };
+    return (await this.database.unrestricted.operation.count({ where })) > 0;
+  }
+
   agentOf({ id, name }: { id: string; name: string }): Promise<AgentCalls> {
     return this.links.reach(id, name);
   }
@@ -81,6 +90,11 @@ export class BackupStep {
       const progress = from + (to - from) * Math.min(fraction, 0.99);
       await operationRepository.raiseProgress(this.database.unrestricted, this.context.operationId, progress);
     };
+  }
+
+  /** The progress of writing a backup, which its verification may follow. */
+  storeProgress(): OnProgress {
+    return this.progress(0, this.work.verify ? 0.5 : 1);
   }
 
   /** Gives up on a node after half a minute. Only a locked repository is left to the runner, which waits much longer. */

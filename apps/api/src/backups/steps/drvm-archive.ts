@@ -1,19 +1,58 @@
 /** Moves a DRVM's files between its primary container and the API. */
 import { randomUUID } from 'node:crypto';
-import type { ArchiveBatch } from '@drvs/contracts';
+import type { ArchiveBatch, ExportedBatch, KnownFiles } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import type { ArchiveSource, Manifest } from '../repository/stored-backup.js';
 
 /** Batches requested ahead, so that the node reads while restic works. */
 const READ_AHEAD = 8;
 /** A container with a small share of a busy node is slow, not dead. */
-const CALL_TIMEOUT_MS = 300_000;
+export const CALL_TIMEOUT_MS = 300_000;
 const END_TIMEOUT_MS = 5_000;
 
 export interface Primary {
   agent: AgentCalls;
   drvmId: string;
   signal: AbortSignal;
+}
+
+type Reply = { result: ExportedBatch; body: Uint8Array };
+
+/** The batches of one export session. */
+export class ExportReader {
+  readonly #ahead: Promise<Reply>[] = [];
+  #sequence = 0;
+
+  constructor(
+    readonly primary: Primary,
+    readonly session: string,
+  ) {}
+
+  /** @param known for an incremental export: its first page of known files, or the next after `needsKnown` */
+  async next(known?: () => KnownFiles): Promise<Reply> {
+    if (this.#ahead.length === 0) this.#request(known?.());
+    while (this.#ahead.length < READ_AHEAD) this.#request();
+    const reply = await this.#ahead.shift()!;
+    // The export stands still until it gets that page, so these replies are empty. A failure recurs in the next read.
+    if (reply.result.needsKnown) await Promise.allSettled(this.#ahead.splice(0));
+    return reply;
+  }
+
+  #request(known?: KnownFiles): void {
+    const { agent, drvmId, signal } = this.primary;
+    const params = { session: this.session, sequence: this.#sequence++, known };
+    const reply = agent.callContainer(drvmId, 'archive.read', params, { signal, timeoutMs: CALL_TIMEOUT_MS });
+    // Awaited in its turn, or not at all after an earlier one has failed.
+    reply.catch(() => undefined);
+    this.#ahead.push(reply);
+  }
+}
+
+/** A container that is out of reach ends an idle export itself. */
+export async function endExport({ primary: { agent, drvmId }, session }: ExportReader): Promise<void> {
+  await agent
+    .callContainer(drvmId, 'archive.endExport', { session }, { timeoutMs: END_TIMEOUT_MS })
+    .catch(() => undefined);
 }
 
 /** Gives `use` all files: as they are at this instant, if the kind can freeze them. */
@@ -24,16 +63,10 @@ export async function exportFiles<T>(
 ): Promise<T> {
   const session = randomUUID();
   const options = { signal, timeoutMs: CALL_TIMEOUT_MS };
-  let sequence = 0;
-  const request = () => {
-    const reply = agent.callContainer(drvmId, 'archive.read', { session, sequence: sequence++ }, options);
-    // Awaited in its turn, or not at all after an earlier one has failed.
-    reply.catch(() => undefined);
-    return reply;
-  };
+  const reader = new ExportReader({ agent, drvmId, signal }, session);
   async function* batches(): AsyncGenerator<ArchiveBatch> {
-    for (const ahead = Array.from({ length: READ_AHEAD }, request); ; ahead.push(request())) {
-      const { result, body } = await ahead.shift()!;
+    for (;;) {
+      const { result, body } = await reader.next();
       for (const warning of result.warnings ?? []) onWarning(warning);
       if (result.pieces.length === 0) return;
       yield { pieces: result.pieces, body };
@@ -47,10 +80,7 @@ export async function exportFiles<T>(
       if (!isPreparing) return await use({ totals, batches: batches() });
     }
   } finally {
-    // A container that is out of reach ends an idle export itself.
-    await agent
-      .callContainer(drvmId, 'archive.endExport', { session }, { timeoutMs: END_TIMEOUT_MS })
-      .catch(() => undefined);
+    await endExport(reader);
   }
 }
 
@@ -58,18 +88,20 @@ export async function exportFiles<T>(
 export async function importFiles(
   { agent, drvmId, signal }: Primary,
   { files, bytes, drvm }: Pick<Manifest, 'files' | 'bytes' | 'drvm'>,
-  produce: (write: (batch: ArchiveBatch) => Promise<unknown>) => Promise<void>,
+  produce: (write: (batch: ArchiveBatch) => Promise<unknown>, takesQueue: boolean) => Promise<void>,
 ): Promise<void> {
   const session = randomUUID();
   const options = { signal, timeoutMs: CALL_TIMEOUT_MS };
-  await agent.callContainer(
+  const { result } = await agent.callContainer(
     drvmId,
     'archive.beginImport',
     { session, files, bytes, isOwn: drvm?.id === drvmId },
     options,
   );
-  await produce(({ pieces, body }) =>
-    agent.callContainer(drvmId, 'archive.write', { session, pieces }, { ...options, body }),
+  await produce(
+    ({ pieces, body }) =>
+      agent.callContainer(drvmId, 'archive.write', { session, pieces }, { ...options, body }),
+    result.takesQueue === true,
   );
   signal.throwIfAborted();
   // Not cancellable: the caller must learn whether the files were replaced.

@@ -2,11 +2,13 @@
 import { DrvsError } from '@drvs/contracts';
 import { resetParams } from '../../drvms/lifecycle/start-request.js';
 import type { StepOutcome } from '../../operations/step-executor.js';
+import { readFiles } from '../incremental/read-files.js';
 import type { BackupCatalog } from '../repository/backup-catalog.js';
-import { type Manifest, readBackup } from '../repository/stored-backup.js';
+import type { Manifest } from '../repository/stored-backup.js';
 import type { BackupStep } from './backup-step.js';
 import { importFiles } from './drvm-archive.js';
 import type { ImageBackups } from './image-backups.js';
+import { restoreQueue } from './queue-restore.js';
 import { requireAllNodes, requireFit, requireRoom } from './restore-checks.js';
 import { probeStorage, type StorageProbe } from './storage-probe.js';
 
@@ -17,6 +19,8 @@ interface Loaded {
   trouble?: string;
   /** The name of its image, if that was missing from the pool and is back. */
   image?: string;
+  /** What became of the backup's jobs. */
+  warnings?: string[];
 }
 
 export async function loadBackup(
@@ -49,11 +53,15 @@ export async function loadBackup(
   // Also before the import discards the programs of a suspended DRVM.
   await requireRoom(step, manifest, dataBytes);
   const onProgress = isNew ? step.progress(0, 0.9) : step.progress(1 / 3, 0.9);
-  await importFiles(await step.primary(), manifest, (write) =>
-    readBackup(restic, manifest, write, onProgress),
-  );
+  const primary = await step.primary();
+  let warnings: string[] = [];
+  await importFiles(primary, manifest, async (write, takesQueue) => {
+    await readFiles(restic, manifest, write, onProgress);
+    // After the files, which bring the accounts of the jobs' owners.
+    warnings = await restoreQueue(primary, restic, manifest, { isNew, takesQueue });
+  });
   await step.updateDrvm({ awaitsRestore: false, suspendedAt: null });
-  return { output: { isRestored: true, image } };
+  return { output: { isRestored: true, image, warnings } };
 }
 
 /** The restart installs the system's current programs over those of the backup. */
@@ -66,8 +74,15 @@ export async function finishRestore(step: BackupStep): Promise<StepOutcome> {
     if (step.work.wantedBefore === 'running') await step.start();
   }
   const backup = step.backupId;
+  const warnings = [...(step.work.warnings ?? []), ...(loaded.warnings ?? [])];
   return {
-    result: { drvm: name, drvmId: id, backup, ...loaded, warnings: step.work.warnings },
+    result: {
+      drvm: name,
+      drvmId: id,
+      backup,
+      ...loaded,
+      warnings: warnings.length > 0 ? warnings : undefined,
+    },
     event: isRestored
       ? { kind: 'backup.restored', text: `${name} is restored from ${backup}`, data: { backup } }
       : undefined,

@@ -7,7 +7,7 @@ import type { StateFolder } from '../../processes/state-folder.js';
 import { StoredCommand } from '../../supervisor/state/task-record.js';
 
 /** With `script`, which is in base64, `argv` has only its arguments. */
-const Payload = StoredCommand.extend({ script: z.string().optional(), umask: z.int().optional() });
+export const Payload = StoredCommand.extend({ script: z.string().optional(), umask: z.int().optional() });
 export type Payload = z.infer<typeof Payload>;
 
 export class JobPayloads {

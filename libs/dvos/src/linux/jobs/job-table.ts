@@ -143,6 +143,22 @@ export class JobTable {
     return ++this.#lastId;
   }
 
+  get lastId(): number {
+    return this.#lastId;
+  }
+
+  /** New jobs get higher ids than this one. */
+  async reserveIds(lastId: number): Promise<void> {
+    this.#lastId = Math.max(this.#lastId, lastId);
+    if (lastId > 0) await this.#journal.append({ version: VERSION, lastId: this.#lastId });
+  }
+
+  /** Saves the jobs of a backup, and adds those that the table lacks. A submission that it has stays as it is. */
+  restore(submission: Submission, jobs: readonly Job[]): Promise<void> {
+    for (const job of jobs) if (this.find(job.id) === undefined) this.#insert(job, submission);
+    return this.save(...new Set(jobs.map((job) => this.submissionOf(job))), ...jobs);
+  }
+
   /** Resolves when they are durable. After a failure, the table is without them. */
   async add(submission: Submission, jobs: readonly Job[]): Promise<void> {
     for (const job of jobs) this.#insert(job, submission);

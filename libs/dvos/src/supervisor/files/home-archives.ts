@@ -1,10 +1,11 @@
 /** Serves backups and restores of /home, one of each at a time. */
 
 import { join } from 'node:path';
-import { DrvsError, msg, withBody } from '@drvs/contracts';
+import { DrvsError, type KnownFiles, msg, withBody } from '@drvs/contracts';
 import { SerialQueue } from '@drvs/drvmm-core/async';
 import { checkImport, requireFreeBytes } from '../../driver/import-check.js';
 import type { ArchiveMethods, Reply } from '../../driver/methods.js';
+import { ChangeFilter } from './change-filter.js';
 import { Directory, unless } from './directory.js';
 import { fileError } from './file-errors.js';
 import { HomeExport } from './home-export.js';
@@ -36,14 +37,20 @@ export class HomeArchives {
   ) {}
 
   readonly methods: ArchiveMethods = {
-    'archive.beginExport': async ({ session }) => {
+    'archive.beginExport': async ({ session, changesFrom }) => {
       this.#endExport();
       await this.#finishReplacement();
       const idle = setTimeout(() => this.#endExport(), IDLE_MS).unref();
-      this.#export = { session, tree: new HomeExport(this.home), sequence: 0, idle };
-      return { files: 0, bytes: this.usage.usedBytes, isEstimate: true };
+      const filter = changesFrom && new ChangeFilter(changesFrom);
+      this.#export = { session, tree: new HomeExport(this.home, filter), sequence: 0, idle };
+      return {
+        files: 0,
+        bytes: this.usage.usedBytes,
+        isEstimate: true,
+        ...(filter && { isIncremental: true }),
+      };
     },
-    'archive.read': ({ session, sequence }) => this.#read(session, sequence),
+    'archive.read': ({ session, sequence, known }) => this.#read(session, sequence, known),
     'archive.endExport': async ({ session }) => {
       if (this.#export?.session === session) this.#endExport();
       return {};
@@ -98,7 +105,7 @@ export class HomeArchives {
     this.#endImport();
   }
 
-  async #read(session: string, sequence: number): Promise<Reply<'archive.read'>> {
+  async #read(session: string, sequence: number, known?: KnownFiles): Promise<Reply<'archive.read'>> {
     const current = this.#export;
     if (current?.session !== session || current.sequence !== sequence) throw restarted('backup');
     current.idle.refresh();
@@ -107,7 +114,7 @@ export class HomeArchives {
       const { body, ...batch } = await this.access.run('files', () => {
         // After a failure the walk is over, which must not pass for the end of the tree.
         if (this.#export !== current) throw restarted('backup');
-        return current.tree.next().catch((error: unknown) => {
+        return current.tree.next(known).catch((error: unknown) => {
           if (this.#export === current) this.#endExport();
           throw error;
         });

@@ -9,61 +9,77 @@ import {
   type ArchivePiece,
   capabilitiesOf,
   DrvsError,
+  type ExportedBatch,
+  type KnownFiles,
   MAX_ARCHIVE_PATH_LENGTH,
+  MAX_OPEN_LINKS,
   msg,
   TASK_UID,
   textLengthOf,
 } from '@drvs/contracts';
 import { mapAcls, readAcls } from './archive-acls.js';
 import { archiveGidOf, archiveUidOf, type Owners } from './archive-owners.js';
+import { type ChangeFilter, stampOf } from './change-filter.js';
 import { Directory, type Inode, modeOf, readAt, unless } from './directory.js';
 import { kindOf, modifiedMsOf } from './file-operations.js';
 import { HOME, type HomeFolder } from './lookup.js';
 
 /** Two of them fit into a batch with their names. */
 const PIECE_BYTES = 240 * 1_024;
-/** Files whose other names are still to come. Beyond that, hard links are stored as copies. */
-const MAX_OPEN_LINKS = 100_000;
 const MAX_WARNINGS = 20;
 const NO_BYTES = new Uint8Array(0);
 
-interface Piece {
-  entry: ArchiveEntry;
-  offset: number;
-  bytes: Uint8Array;
-}
+const NEEDS_KNOWN = Symbol('the walk waits for the next page of known files');
+const gone = unless('ENOENT', 'ENOTDIR', 'EINVAL', 'ESTALE');
+
+type Piece = Omit<ArchivePiece, 'length'> & { bytes: Uint8Array };
+type Walk = AsyncGenerator<Piece | typeof NEEDS_KNOWN, void>;
 
 export class HomeExport {
   /** What is being read, for error messages. */
   path = `/${HOME}`;
-  readonly #pieces: AsyncGenerator<Piece>;
+  readonly #pieces: Walk;
   readonly #firstNames = new Map<string, { path: string; namesLeft: number }>();
   readonly #warnings: string[] = [];
   #warningCount = 0;
   #next: Piece | undefined;
+  #homeDevice = 0n;
 
   readonly #owners: Owners;
 
-  constructor(home: HomeFolder) {
+  /** @param filter makes the export incremental */
+  constructor(
+    home: HomeFolder,
+    private readonly filter?: ChangeFilter,
+  ) {
     this.#owners = home;
     this.#pieces = this.#all(home);
   }
 
-  /** Without pieces at the end, and then with the warnings. */
-  async next(): Promise<ArchiveBatch & { warnings?: string[] }> {
+  /** Without pieces at the end, and then with the warnings. An incremental export may not get there, and warns at once. */
+  async next(known?: KnownFiles): Promise<ArchiveBatch & ExportedBatch> {
+    if (known) this.filter?.setKnown(known);
     const pieces: ArchivePiece[] = [];
     const parts: Uint8Array[] = [];
+    const batch = (): ArchiveBatch & ExportedBatch => ({
+      pieces,
+      body: Buffer.concat(parts),
+      ...(this.filter && { warnings: this.#warnings.splice(0) }),
+    });
     for (let room = ARCHIVE_BATCH_BYTES; pieces.length < ARCHIVE_BATCH_PIECES; this.#next = undefined) {
-      this.#next ??= (await this.#pieces.next()).value as Piece | undefined;
-      if (this.#next === undefined) break;
-      const { entry, offset, bytes } = this.#next;
-      room -= bytes.length + textLengthOf(entry);
+      const next = this.#next ?? (await this.#pieces.next()).value;
+      if (next === NEEDS_KNOWN) return { ...batch(), needsKnown: true };
+      if (!next) break;
+      this.#next = next;
+      this.filter?.noteSent();
+      const { bytes, ...piece } = next;
+      room -= bytes.length + textLengthOf(piece.entry);
       if (room < 0 && pieces.length > 0) break;
-      pieces.push({ entry, offset, length: bytes.length });
+      pieces.push({ ...piece, length: bytes.length });
       parts.push(bytes);
     }
-    if (pieces.length > 0) return { pieces, body: Buffer.concat(parts) };
-    const more = this.#warningCount - this.#warnings.length;
+    if (pieces.length > 0) return batch();
+    const more = this.#warningCount - MAX_WARNINGS;
     return {
       pieces,
       body: NO_BYTES,
@@ -75,24 +91,46 @@ export class HomeExport {
     await this.#pieces.return(undefined);
   }
 
-  async *#all({ folder, owner }: HomeFolder): AsyncGenerator<Piece> {
+  async *#all({ folder, owner }: HomeFolder): Walk {
     await using top = await Directory.open(folder, owner, 'read');
-    yield whole({ ...this.#entryOf('', top.inode.stats), mode: 0o755 });
+    if (!this.filter?.wasSent('')) yield whole({ ...this.#entryOf('', top.inode.stats), mode: 0o755 });
     await using home = await top.enter(HOME, 'read');
+    this.#homeDevice = home.inode.stats.dev;
     yield* this.#directory(home, HOME);
   }
 
-  async *#directory(directory: Directory, path: string): AsyncGenerator<Piece> {
-    yield whole(await this.#entryWithAcls(path, directory.inode));
+  async *#directory(directory: Directory, path: string): Walk {
+    if (!this.filter?.wasSent(path)) yield whole(await this.#entryWithAcls(path, directory.inode));
     if (`/${path}` === capabilitiesOf('linux').uploadFolder) return;
-    for (const name of await directory.names()) yield* this.#entry(directory, name, `${path}/${name}`);
+    const unfinished = this.filter?.unfinishedIn(path);
+    if (unfinished !== undefined) yield* this.#continueIn(directory, unfinished, `${path}/${unfinished}`);
+    for (const name of await directory.names()) {
+      const child = `${path}/${name}`;
+      if (this.filter?.wasSent(child)) continue;
+      while (this.filter?.needsKnown(child)) yield NEEDS_KNOWN;
+      this.path = `/${child}`;
+      const unchanged = await this.filter?.unchanged(directory, name, child);
+      if (unchanged) yield this.#unchanged(child, unchanged.stats, unchanged.stamp);
+      else yield* this.#entry(directory, name, child);
+    }
     if (hasChanged(directory.inode.stats, await directory.inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
       this.#warn(path, 'had entries added, removed or renamed while it was read');
   }
 
-  async *#entry(parent: Directory, name: string, path: string): AsyncGenerator<Piece> {
-    this.path = `/${path}`;
-    const gone = unless('ENOENT', 'ENOTDIR', 'EINVAL', 'ESTALE');
+  async *#continueIn(parent: Directory, name: string, path: string): Walk {
+    await using directory = await parent.enter(name, 'read').catch(gone);
+    if (directory) yield* this.#directory(directory, path);
+    else this.#warn(path, 'was removed or renamed while it was read');
+  }
+
+  #unchanged(path: string, stats: BigIntStats, stamp: string): Piece {
+    const entry = this.#entryOf(path, stats);
+    return (
+      this.#asLink(entry, stats) ?? { ...whole(entry), stamp, isUnchanged: true, inode: this.#inodeOf(stats) }
+    );
+  }
+
+  async *#entry(parent: Directory, name: string, path: string): Walk {
     await using inode = await parent.hold(name).catch(gone);
     const kind = inode && kindOf(inode.stats);
     await using directory = kind === 'directory' ? await parent.enter(name, 'read').catch(gone) : null;
@@ -104,19 +142,20 @@ export class HomeExport {
     else this.#warn(path, 'was removed or renamed before it was read');
   }
 
-  async *#file(inode: Inode, path: string): AsyncGenerator<Piece> {
+  async *#file(inode: Inode, path: string): Walk {
     const entry = await this.#entryWithAcls(path, inode);
-    const first = this.#firstName(inode.stats, path);
-    if (first !== path) return yield whole({ ...entry, kind: 'link', target: first, size: 0 });
+    const link = this.#asLink(entry, inode.stats);
+    if (link) return yield link;
+    const version = this.filter && { stamp: stampOf(path, inode.stats), inode: this.#inodeOf(inode.stats) };
     await using file = await inode.open('read');
-    let offset = 0;
+    let offset = this.filter?.offsetOf(version?.stamp) ?? 0;
     do {
       const length = Math.min(PIECE_BYTES, entry.size - offset);
       let bytes = await readAt(file, offset, length);
       // It has shrunk. After the first piece, the archive has its size already.
       if (bytes.length < length && offset === 0) entry.size = bytes.length;
       else if (bytes.length < length) bytes = Buffer.concat([bytes], length);
-      yield { entry, offset, bytes };
+      yield { entry, offset, bytes, ...version };
       offset += length;
     } while (offset < entry.size);
     if (hasChanged(inode.stats, await inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
@@ -144,15 +183,25 @@ export class HomeExport {
     };
   }
 
-  #firstName({ dev, ino, nlink, size, mtimeNs }: BigIntStats, path: string): string {
-    if (nlink < 2n) return path;
-    // An inode number alone may have been reused.
-    const key = `${dev}:${ino}:${size}:${mtimeNs}`;
+  #inodeOf({ dev, ino, nlink, size, mtimeNs }: BigIntStats): ArchivePiece['inode'] {
+    if (nlink < 2n) return undefined;
+    // An inode number alone may have been reused. The pool's device number differs between nodes.
+    return { key: `${dev === this.#homeDevice ? '' : dev}:${ino}:${size}:${mtimeNs}`, names: Number(nlink) };
+  }
+
+  /** Undefined for the first name of a file. */
+  #asLink(entry: ArchiveEntry, stats: BigIntStats): Piece | undefined {
+    const inode = this.#inodeOf(stats);
+    const target = inode ? this.#firstName(inode.key, inode.names, entry.path) : entry.path;
+    if (target === entry.path) return undefined;
+    return { ...whole({ ...entry, kind: 'link', target, size: 0 }), ...(this.filter && { inode }) };
+  }
+
+  #firstName(key: string, names: number, path: string): string {
     const first = this.#firstNames.get(key);
     if (first !== undefined && --first.namesLeft === 0) this.#firstNames.delete(key);
     if (first !== undefined) return first.path;
-    if (this.#firstNames.size < MAX_OPEN_LINKS)
-      this.#firstNames.set(key, { path, namesLeft: Number(nlink) - 1 });
+    if (this.#firstNames.size < MAX_OPEN_LINKS) this.#firstNames.set(key, { path, namesLeft: names - 1 });
     else this.#warn(path, 'is a hard link, and was stored as a copy');
     return path;
   }

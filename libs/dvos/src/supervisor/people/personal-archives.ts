@@ -16,7 +16,13 @@ import { People } from './people.js';
 
 const COPY_PATH = `home/${ACCOUNTS_COPY}`;
 
-export function archivesWithAccounts(people: People, methods: ArchiveMethods): ArchiveMethods {
+interface PersonalArchives {
+  archives: ArchiveMethods;
+  /** The account here of a uid in the backup that is being restored. */
+  restoredAccountOf(uid: number): StoredAccount | undefined;
+}
+
+export function archivesWithAccounts(people: People, methods: ArchiveMethods): PersonalArchives {
   const { table } = people;
   let copy: Uint8Array[] = [];
   let isOwn = false;
@@ -57,7 +63,7 @@ export function archivesWithAccounts(people: People, methods: ArchiveMethods): A
     return changed;
   }
 
-  return {
+  const archives: ArchiveMethods = {
     ...methods,
     async 'archive.beginExport'(params, context) {
       if (table) await people.prepareHomes();
@@ -75,6 +81,7 @@ export function archivesWithAccounts(people: People, methods: ArchiveMethods): A
       return methods['archive.commitImport'](params, context);
     },
   };
+  return { archives, restoredAccountOf: (uid) => accounts.get(uid) };
 }
 
 const otherAccounts = (isPersonal: boolean): DrvsError =>

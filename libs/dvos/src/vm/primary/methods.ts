@@ -31,8 +31,11 @@ const FORCED_STOP_MS = 60_000;
 const unknownJob = (): never => {
   throw new DrvsError('NotFound', 'Invalid job id specified');
 };
-/** A `vm` DRVM has no job queue. `job.submit` and `job.planDrain` are refused by its capabilities. */
-const NO_JOBS: Omit<OptionalMethods['slurmJobs'], 'job.submit' | 'job.planDrain'> = {
+/** A `vm` DRVM has no job queue. Its capabilities refuse the methods that are omitted here. */
+const NO_JOBS: Omit<
+  OptionalMethods['slurmJobs'],
+  'job.submit' | 'job.planDrain' | 'job.export' | 'job.import'
+> = {
   'job.list': () => [],
   'job.usage': () => [],
   'job.pause': () => ({}),

@@ -139,7 +139,7 @@ function BackupRow({ backup, onAction }: { backup: Backup; onAction: ((action: A
   const t = useTranslations('backups');
   const moment = useMoment();
   const { bytes } = useAmounts();
-  const { drvm, tenant, createdAt, files, state, damage, isForeign, isScheduled } = backup;
+  const { drvm, tenant, createdAt, files, jobs, readBytes, state, damage, isForeign, isScheduled } = backup;
   const name = drvm ?? t('controlPlane');
   const actions: Action[] = drvm ? ['restore', 'restoreAsNew', 'verify', 'delete'] : ['verify', 'delete'];
   return (
@@ -160,7 +160,13 @@ function BackupRow({ backup, onAction }: { backup: Backup; onAction: ((action: A
         {bytes(backup.bytes)}
         <Text size="xs" c="dimmed">
           {t('files', { count: files })}
+          {jobs ? `, ${t('jobs', { count: jobs })}` : null}
         </Text>
+        {typeof readBytes === 'number' && (
+          <Text size="xs" c="dimmed">
+            {t('read', { size: bytes(readBytes) })}
+          </Text>
+        )}
       </td>
       <td>
         <Tag color={COLORS[state] ?? 'gray'}>{t(`states.${state}`)}</Tag>

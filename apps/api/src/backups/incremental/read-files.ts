@@ -1,0 +1,44 @@
+import type { ArchiveBatch } from '@drvs/contracts';
+import type { Restic } from '../repository/restic.js';
+import {
+  counted,
+  type Manifest,
+  type OnProgress,
+  readBackup,
+  type Volume,
+  volumesOf,
+} from '../repository/stored-backup.js';
+import { batchesOf, type Piece } from '../repository/tar.js';
+import { readIndex } from './backup-index.js';
+import { readVolume, VolumeReader } from './volumes.js';
+
+/** Reads all files of a backup of either format. What `take` got must not be relied on until this resolves. */
+export async function readFiles(
+  restic: Restic,
+  manifest: Manifest,
+  take: (batch: ArchiveBatch) => unknown,
+  onProgress: OnProgress,
+): Promise<void> {
+  if (manifest.incremental === undefined) return readBackup(restic, manifest, take, onProgress);
+  for await (const batch of counted(batchesOf(piecesOf(restic, manifest)), manifest, onProgress))
+    await take(batch);
+}
+
+/** Reads the index of an incremental backup and some of its volumes. @throws UnreadableSnapshot */
+export async function readPart(
+  restic: Restic,
+  manifest: Manifest,
+  volumes: readonly Volume[],
+  onProgress: OnProgress,
+): Promise<void> {
+  for await (const _ of readIndex(restic, manifest));
+  for (const [at, volume] of volumes.entries()) {
+    for await (const _ of readVolume(restic, volume));
+    await onProgress((at + 1) / volumes.length);
+  }
+}
+
+async function* piecesOf(restic: Restic, manifest: Manifest): AsyncGenerator<Piece> {
+  await using volumes = new VolumeReader(restic, volumesOf(manifest));
+  for await (const entry of readIndex(restic, manifest)) yield* volumes.read(entry);
+}

@@ -1,0 +1,89 @@
+/** The backup of a `linux` DRVM, which builds on its previous backup and outlasts the maintenance of its nodes. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { DrvsError, type ErrorCode, msg } from '@drvs/contracts';
+import { peopleSettingsOf } from '../../drvms/state/drvm-people.js';
+import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
+import { writeChanges } from '../incremental/write-changes.js';
+import type { BackupCatalog } from '../repository/backup-catalog.js';
+import type { Restic } from '../repository/restic.js';
+import { UnreadableSnapshot } from '../repository/snapshot-streams.js';
+import type { About, Manifest } from '../repository/stored-backup.js';
+import type { BackupStep } from './backup-step.js';
+import { ChangeExport, type Reconnect } from './change-export.js';
+
+const RECONNECT_EVERY_MS = 1_000;
+/** Long enough for a server to reboot. */
+const MAX_OUTAGE_MS = 20 * 60_000;
+/** A container that is starting, stopping or removed refuses with these codes. So does a broken pool, so they get few attempts. */
+const REFUSALS: readonly ErrorCode[] = ['StateConflict', 'NotFound', 'OperationUnderWay'];
+const MAX_REFUSALS = 30;
+
+export const stoppedDuringBackup = (name: string): DrvsError =>
+  new DrvsError('StateConflict', msg`${name} was stopped during its backup`, {
+    hint: msg`Run \`drvs backup create ${name}\` again.`,
+  });
+
+/** @returns undefined if the primary is of a release that only exports all files */
+export async function backUpChanges(
+  step: BackupStep,
+  catalog: BackupCatalog,
+  restic: Restic,
+  about: About,
+  warn: (text: string) => void,
+): Promise<Manifest | undefined> {
+  const startedAt = new Date();
+  const write = async (parent: Manifest | undefined): Promise<Manifest | undefined> => {
+    await using source = new ChangeExport(() => outage(step, about, startedAt), warn);
+    if (!(await source.begin(await step.primary()))) return undefined;
+    return await writeChanges(restic, about, parent, source, step.storeProgress());
+  };
+  try {
+    return await write(await catalog.parentFor(about.drvm!.id));
+  } catch (error) {
+    if (!(error instanceof UnreadableSnapshot)) throw error;
+    // A repository that is away says nothing about the previous backup.
+    await restic.probe();
+    warn(
+      `all files were read, as the previous backup is unreadable (${error.message}); run \`drvs backup verify\``,
+    );
+    return write(undefined);
+  }
+}
+
+function outage(step: BackupStep, about: About, startedAt: Date): Reconnect {
+  const deadlineMs = performance.now() + MAX_OUTAGE_MS;
+  let refusals = 0;
+
+  async function waitAfter(error: unknown): Promise<void> {
+    step.signal.throwIfAborted();
+    // Only a new attempt of the step starts the containers of a stopped DRVM again.
+    if (step.context.kind === 'drvm.backup') throw error;
+    const { name, wantedState, suspendedAt } = await step.drvm();
+    if (wantedState === 'stopped' && suspendedAt === null) throw stoppedDuringBackup(name);
+    const { code, texts } = DrvsError.from(error);
+    const isAway = TRANSIENT_ERRORS.has(code) || suspendedAt !== null;
+    if (!isAway && (!REFUSALS.includes(code) || ++refusals > MAX_REFUSALS)) throw error;
+    if (performance.now() > deadlineMs)
+      throw new DrvsError('BackupFailed', texts.message, { hint: texts.hint, cause: error });
+    await delay(RECONNECT_EVERY_MS, undefined, { signal: step.signal });
+  }
+
+  return async (interruption, begin) => {
+    step.context.log(`reading was interrupted: ${DrvsError.from(interruption).message}`);
+    for (let error = interruption; ; ) {
+      await waitAfter(error);
+      try {
+        const primary = await step.primary();
+        await begin(primary);
+        step.context.log(`continuing through ${primary.agent.nodeName}`);
+        break;
+      } catch (next) {
+        error = next;
+      }
+    }
+    // A restore or a conversion of the accounts replaces the tree whose first part has been stored.
+    const { name, request } = await step.drvm();
+    const isConverted = peopleSettingsOf(request).accounts !== about.drvm!.request.accounts;
+    if (isConverted || (await step.wasRestoredSince(startedAt))) throw stoppedDuringBackup(name);
+  };
+}
