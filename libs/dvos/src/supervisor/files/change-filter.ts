@@ -1,13 +1,15 @@
 /** Decides what an incremental export of /home leaves out (docs/internals/backups.md). */
 import { hash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
-import { statfs } from 'node:fs/promises';
+import { type FileHandle, statfs } from 'node:fs/promises';
 import type { ExportPosition, KnownFiles } from '@drvs/contracts';
 import { type Directory, unless } from './directory.js';
 
 const NFS_MAGIC = 0x6969;
 /** A second write within one tick of the file system's clock leaves the times as they are. */
 const TICK_MS = { fine: 100, wholeSeconds: 3_000 };
+/** Linux writes a dirty page back after about 30 seconds. */
+const MAYBE_DIRTY_MS = 120_000;
 /** 132 bits. */
 const STAMP_LENGTH = 22;
 
@@ -74,8 +76,25 @@ export class ChangeFilter {
   }
 }
 
+/**
+ * The stamp of a file that is about to be read. A write through a memory mapping updates the file's times only if its page
+ * is clean, so a recently changed file is written back first.
+ */
+export async function stampBeforeReading(
+  file: FileHandle,
+  path: string,
+  stats: BigIntStats,
+): Promise<string | undefined> {
+  const stamp = stampOf(path, stats);
+  if (stamp === undefined || Date.now() - Number(stats.ctimeMs) > MAYBE_DIRTY_MS) return stamp;
+  return file.datasync().then(
+    () => stamp,
+    () => undefined,
+  );
+}
+
 /** Identifies a version of a file on every node. Undefined if the file changed too recently for its times to show the next change. */
-export function stampOf(path: string, stats: BigIntStats): string | undefined {
+function stampOf(path: string, stats: BigIntStats): string | undefined {
   const { ino, size, mtimeNs, ctimeNs, ctimeMs, mode, uid, gid } = stats;
   const tickMs = ctimeNs % 1_000_000_000n === 0n ? TICK_MS.wholeSeconds : TICK_MS.fine;
   if (Math.abs(Date.now() - Number(ctimeMs)) < tickMs) return undefined;

@@ -19,7 +19,7 @@ import {
 } from '@drvs/contracts';
 import { mapAcls, readAcls } from './archive-acls.js';
 import { archiveGidOf, archiveUidOf, type Owners } from './archive-owners.js';
-import { type ChangeFilter, stampOf } from './change-filter.js';
+import { type ChangeFilter, stampBeforeReading } from './change-filter.js';
 import { Directory, type Inode, modeOf, readAt, unless } from './directory.js';
 import { kindOf, modifiedMsOf } from './file-operations.js';
 import { HOME, type HomeFolder } from './lookup.js';
@@ -146,8 +146,11 @@ export class HomeExport {
     const entry = await this.#entryWithAcls(path, inode);
     const link = this.#asLink(entry, inode.stats);
     if (link) return yield link;
-    const version = this.filter && { stamp: stampOf(path, inode.stats), inode: this.#inodeOf(inode.stats) };
     await using file = await inode.open('read');
+    const version = this.filter && {
+      stamp: await stampBeforeReading(file, path, inode.stats),
+      inode: this.#inodeOf(inode.stats),
+    };
     let offset = this.filter?.offsetOf(version?.stamp) ?? 0;
     do {
       const length = Math.min(PIECE_BYTES, entry.size - offset);
