@@ -1,4 +1,11 @@
-import { type BackupView, DrvsError, msg, type OperationView, type Page } from '@drvs/contracts';
+import {
+  type BackupView,
+  capabilitiesOf,
+  DrvsError,
+  msg,
+  type OperationView,
+  type Page,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
@@ -57,7 +64,7 @@ export class BackupsService {
     requirePermission(actor, reference === undefined ? 'setting:write' : 'drvm:write');
     const id = reference === undefined ? null : (await this.drvms.resolve(actor, reference)).id;
     return this.#start(actor, 'backup.create', async (tx) => {
-      const drvm = id === null ? null : await lockDrvm(tx, id);
+      const drvm = id === null ? null : await lockForBackup(tx, id);
       await refuseSecondBackup(tx, id);
       const params = { verify, isScheduled, isControlPlane: drvm === null };
       if (drvm === null)
@@ -181,6 +188,18 @@ async function lockDrvm(tx: Transaction, id: string): Promise<DrvmRow> {
   await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
   await requireNothingUnderWay(tx, id, null);
   return findDrvm(tx, id);
+}
+
+/** The backup of a running `linux` DRVM follows its primary, so it may be requested while a drain changes the slices. */
+async function lockForBackup(tx: Transaction, id: string): Promise<DrvmRow> {
+  await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
+  const drvm = await findDrvm(tx, id);
+  const followsPrimary = drvm.wantedState === 'running' && capabilitiesOf(drvm.dvos).slurmJobs;
+  const ownOperations = await tx.operation.count({
+    where: { drvmId: id, state: { in: ['queued', 'running'] }, kind: { startsWith: 'drvm.' } },
+  });
+  if (!followsPrimary || ownOperations > 0) await requireNothingUnderWay(tx, id, null);
+  return drvm;
 }
 
 async function refuseSecondBackup(tx: Transaction, drvmId: string | null): Promise<void> {

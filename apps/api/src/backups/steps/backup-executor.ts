@@ -128,7 +128,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       step.context.log(text);
     };
     if (!isStored) {
-      const drvm = await step.drvm();
+      const drvm = await step.settledDrvm();
       refuseUnfinishedRestore(drvm);
       const image = await this.images.store(step, restic, warn);
       if (isStopped) await step.start({ storageOnly: true });

@@ -15,6 +15,9 @@ import type { OnProgress } from '../repository/stored-backup.js';
 import type { Primary } from './drvm-archive.js';
 
 const PROGRESS_EVERY_MS = 500;
+const CHANGE_POLL_MS = 250;
+/** After this long, the files matter more than the exact size. */
+const CHANGE_WAIT_MS = 120_000;
 /** Long enough for a failover, or for agents to reconnect to a restarted API. */
 const RETRY_DELAYS_MS = [1_000, 3_000, 8_000, 18_000];
 
@@ -42,6 +45,17 @@ export class BackupStep {
       id && (await this.database.unrestricted.drvm.findUnique({ where: { id }, include: WITH_SLICES }));
     if (drvm) return drvm;
     throw new DrvsError('NotFound', 'the DRVM has been deleted');
+  }
+
+  /** The DRVM between changes of its slices, during which it holds both the old and the new resources. */
+  async settledDrvm(): Promise<DrvmRow> {
+    const where = { drvmId: this.context.drvmId, endedAt: null };
+    for (let waitedMs = 0; waitedMs < CHANGE_WAIT_MS; waitedMs += CHANGE_POLL_MS) {
+      if ((await this.database.unrestricted.sliceChange.count({ where })) === 0) return this.drvm();
+      await delay(CHANGE_POLL_MS, undefined, { signal: this.signal });
+    }
+    this.context.log('its slices are still changing, so the backup may record too large a size');
+    return this.drvm();
   }
 
   async updateDrvm(data: RestoreColumns): Promise<void> {

@@ -14,8 +14,9 @@ export type Reconnect = (error: unknown, begin: (primary: Primary) => Promise<vo
 export class ChangeExport implements ChangeSource, AsyncDisposable {
   estimatedBytes = 0;
   readBytes = 0;
+  /** False if the primary is of a release that only exports all files. */
+  isIncremental = false;
   #reader!: ExportReader;
-  #isIncremental = false;
   #position: ExportPosition = {};
   /** By inode, the files whose other names are still to come. A new primary does not know them. */
   readonly #firstNames = new Map<string, { path: string; namesLeft: number }>();
@@ -26,8 +27,7 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
     private readonly onWarning: (text: string) => void,
   ) {}
 
-  /** @returns false if the primary is of a release that only exports all files */
-  async begin(primary: Primary): Promise<boolean> {
+  async begin(primary: Primary): Promise<void> {
     const { agent, drvmId, signal } = primary;
     this.#reader = new ExportReader(primary, randomUUID());
     const { result } = await agent.callContainer(
@@ -37,8 +37,7 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
       { signal, timeoutMs: CALL_TIMEOUT_MS },
     );
     this.estimatedBytes = result.bytes;
-    this.#isIncremental = result.isIncremental === true;
-    return this.#isIncremental;
+    this.isIncremental = result.isIncremental === true;
   }
 
   async *queue(): AsyncGenerator<{ page: string; jobs: number }> {
@@ -76,12 +75,12 @@ export class ChangeExport implements ChangeSource, AsyncDisposable {
   }
 
   async #resuming<T>(call: (reader: ExportReader) => Promise<T>): Promise<T> {
-    for (let reconnect: Reconnect | undefined; this.#isIncremental; ) {
+    for (let reconnect: Reconnect | undefined; this.isIncremental; ) {
       try {
         return await call(this.#reader);
       } catch (error) {
         reconnect ??= this.newOutage();
-        await reconnect(error, async (primary) => void (await this.begin(primary)));
+        await reconnect(error, (primary) => this.begin(primary));
       }
     }
     throw new DrvsError('ContainerUnreachable', 'the DRVM’s primary moved to a node of an earlier release');

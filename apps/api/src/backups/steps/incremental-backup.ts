@@ -34,7 +34,12 @@ export async function backUpChanges(
   const startedAt = new Date();
   const write = async (parent: Manifest | undefined): Promise<Manifest | undefined> => {
     await using source = new ChangeExport(() => outage(step, about, startedAt), warn);
-    if (!(await source.begin(await step.primary()))) return undefined;
+    await source.begin(await step.primary()).catch((error: unknown) => {
+      // A node that is down from the start gets only the step's short retries, so that it does not hold up a scheduled run.
+      if (!REFUSALS.includes(DrvsError.from(error).code)) throw error;
+      return outage(step, about, startedAt)(error, (primary) => source.begin(primary));
+    });
+    if (!source.isIncremental) return undefined;
     return await writeChanges(restic, about, parent, source, step.storeProgress());
   };
   try {
