@@ -10,7 +10,9 @@ import type { Sessions } from '../sessions.js';
 import { parsedKey, sshFingerprint } from './keys.js';
 import { SshConnection } from './ssh-connection.js';
 
-const MAX_CONNECTIONS = 2_000;
+const MAX_CONNECTIONS = 8_000;
+/** Connections that have not logged in yet. */
+const MAX_PENDING = 2_000;
 /** Connections from one network that have not logged in yet: a lecture hall behind one address. */
 const MAX_PENDING_PER_NETWORK = 100;
 /** Connections from one network that end without a login. */
@@ -125,8 +127,9 @@ export class SshServer {
     if (this.#peers.size >= MAX_CONNECTIONS) return `the server has ${MAX_CONNECTIONS} connections`;
     if (this.#failures.peek(network, FAILURE_RATE).remaining < 1)
       return 'too many failed logins from this address';
-    const pending = [...this.#peers.values()].filter((peer) => peer.isPending && peer.network === network);
-    return pending.length < MAX_PENDING_PER_NETWORK
+    const pending = [...this.#peers.values()].filter((peer) => peer.isPending);
+    if (pending.length >= MAX_PENDING) return 'too many logins in progress';
+    return pending.filter((peer) => peer.network === network).length < MAX_PENDING_PER_NETWORK
       ? undefined
       : 'too many logins in progress from this address';
   }

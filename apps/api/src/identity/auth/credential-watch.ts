@@ -9,6 +9,8 @@ import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { AuthService, type Credentials } from './auth.service.js';
 
 const CHECK_EVERY_MS = 500;
+/** Checking a credential's access to DRVMs takes a transaction of its own, so beyond this many the credentials take turns. */
+const MAX_ACCESS_CHECKS_PER_ROUND = 50;
 /** A WebSocket closes with this code when its credential is no longer valid. */
 export const SESSION_ENDED_CODE = 4401;
 /** And with this one when its user has lost access to the DRVM. */
@@ -19,6 +21,7 @@ interface Watched {
   readonly admitted: Authenticated;
   readonly end: (reason: DrvsError) => void;
   readonly sinceMs: number;
+  accessCheckedAtMs: number;
 }
 
 /**
@@ -45,13 +48,15 @@ export class CredentialWatch extends RecurringService {
 
   /** Calls `end` at every check that finds the credential invalid. @returns a function that stops watching */
   watch(credentials: Credentials, admitted: Authenticated, end: (reason: DrvsError) => void): () => void {
-    const watched = { credentials, admitted, end, sinceMs: performance.now() };
+    const sinceMs = performance.now();
+    const watched = { credentials, admitted, end, sinceMs, accessCheckedAtMs: sinceMs };
     this.#watched.add(watched);
     return () => void this.#watched.delete(watched);
   }
 
   async #checkAll(): Promise<void> {
     const due = [...this.#watched].filter(({ sinceMs }) => performance.now() - sinceMs >= CHECK_EVERY_MS);
+    due.sort((a, b) => a.accessCheckedAtMs - b.accessCheckedAtMs);
     const groups = Map.groupBy(
       due,
       ({ admitted, credentials }) => credentials.other?.key ?? admitted.sessionHash ?? admitted.actor.tokenId,
@@ -60,15 +65,21 @@ export class CredentialWatch extends RecurringService {
       this.database,
       due.map(({ admitted }) => admitted.actor),
     );
-    await Promise.all([...groups.values()].map((group) => this.#check(group, remapped)));
+    await Promise.all(
+      [...groups.values()].map((group, turn) =>
+        this.#check(group, remapped, turn < MAX_ACCESS_CHECKS_PER_ROUND),
+      ),
+    );
   }
 
-  async #check(group: Watched[], remapped: ReadonlySet<Actor>): Promise<void> {
+  async #check(group: Watched[], remapped: ReadonlySet<Actor>, checksAccess: boolean): Promise<void> {
+    const checked = checksAccess ? group : [];
+    for (const watched of checked) watched.accessCheckedAtMs = performance.now();
     // Access is read first: an account that is deleted between the two reads has lost both, and the
     // credential is the cause to report.
     const lost = await withLostAccess(
       this.database,
-      group.map(({ admitted }) => admitted.actor),
+      checked.map(({ admitted }) => admitted.actor),
     );
     const now = await this.auth.authenticate(group[0]!.credentials).catch((error: unknown) => {
       // An unreachable database revokes nothing.

@@ -9,6 +9,7 @@ import { CredentialWatch } from '../../identity/auth/credential-watch.js';
 import { usersOfAccount } from '../../identity/departments/departments.service.js';
 import type { Actor, Authenticated } from '../../platform/access/actor.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
+import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { Database } from '../../platform/database/database.js';
 import { TokenBuckets } from '../../platform/rate-limits/token-buckets.js';
 import { type DrvmUse, DrvmUses } from '../streams/drvm-use.js';
@@ -25,6 +26,14 @@ type KeyOfUser = SshKey & { user: User };
 export class SshLogins {
   readonly #rates = new TokenBuckets();
   readonly #open = new Set<{ userId: string }>();
+  /** By fingerprint. CredentialWatch looks up the keys of all open connections twice a second. */
+  readonly #keys = new BatchLoader<null, KeyOfUser>(async (_, fingerprints) => {
+    const keys = await this.database.unrestricted.sshKey.findMany({
+      where: { fingerprint: { in: [...fingerprints] } },
+      include: { user: true },
+    });
+    return new Map(keys.map((key) => [key.fingerprint, key]));
+  });
 
   constructor(
     private readonly database: Database,
@@ -121,10 +130,9 @@ export class SshLogins {
 
   /** Null unless its account is active. */
   async findKey(where: { id: string } | { fingerprint: string }): Promise<KeyOfUser | null> {
-    const key = await this.database.unrestricted.sshKey.findUnique({
-      where,
-      include: { user: true },
-    });
+    const key = await ('id' in where
+      ? this.database.unrestricted.sshKey.findUnique({ where, include: { user: true } })
+      : this.#keys.load('', null, where.fingerprint));
     return key?.user && isActive(key.user) ? key : null;
   }
 
