@@ -3,7 +3,7 @@ import { taskAddress } from '@drvs/contracts';
 import { expect, test } from '@jest/globals';
 import { describeAsRoot } from '../../../../../test/support/requirements.js';
 import { program } from '../programs.js';
-import { outboundShareRules, peopleRules } from './firewall.js';
+import { outboundShareRules, peopleChanges, peopleRules } from './firewall.js';
 
 /** In namespaces of its own: a router whose uplink leads nowhere. Each address opens 500 flows, and the total that passed is printed. */
 const ROUTER = `nft() { "$NFT" "$@"; }; ip() { "$IP" "$@"; }
@@ -37,5 +37,23 @@ describeAsRoot('with personal accounts', () => {
       },
     );
     expect(totals).toBe('500\n819\n1319\n');
+  }, 60_000);
+
+  test('changes of owners give the same firewall as all 2,000 owners at once', async () => {
+    const before = Array.from({ length: 2_000 }, (_, slot) => ({ slot, uid: 2_000 + (slot % 500) }));
+    const after = [{ slot: 0, uid: 2_007 }, ...before.slice(2), { slot: 3_000, uid: 2_001 }];
+    const script = '"$0" --file -; [ -z "$1" ] || "$0" "$1"; "$0" list table ip people';
+    const nft = await program('nft');
+    const elementsOf = (input, changes) =>
+      execFileSync('unshare', ['--net', 'sh', '-ec', `cat | ${script}`, nft, changes], {
+        input,
+        encoding: 'utf8',
+      })
+        .match(/198\.18\.\d+\.\d+( [.:] \w+)?/g)
+        .sort();
+    expect(elementsOf(peopleRules(before), peopleChanges(before, after))).toEqual(
+      elementsOf(peopleRules(after), ''),
+    );
+    expect(peopleChanges(after, after.toReversed())).toBe('');
   }, 60_000);
 });

@@ -210,7 +210,7 @@ table ip slice {
 
 /**
  * Limits each person to their share of the slice's outbound connections. It reads the uid that `peopleRules` has put in the
- * packet's mark, and has a table of its own because that one is replaced, with all counts, whenever a task starts.
+ * packet's mark, and has a table of its own because replacing that one would reset the counts.
  */
 export const outboundShareRules = (hasAddress: boolean): string => `
 add table ip shares
@@ -230,12 +230,17 @@ table ip shares {
 }
 `;
 
+interface OwnedSlot {
+  slot: number;
+  uid?: number;
+}
+
 /**
  * Lets only the tasks of one person connect to each other. Only the first packet of a TCP connection is checked, so no
  * update disturbs an open one. A task that is not listed yet is not refused: its packets are dropped, and sent again.
  * Linux 6.1 cannot use a map as a set, so the addresses stand in both.
  */
-export function peopleRules(tasks: readonly { slot: number; uid?: number }[]): string {
+export function peopleRules(tasks: readonly OwnedSlot[]): string {
   const elements = (text: (address: string, uid: number) => string): string => {
     const all = tasks.flatMap(({ slot, uid }) => (uid === undefined ? [] : text(taskAddress(slot), uid)));
     return all.length > 0 ? `elements = { ${all.join(', ')} }` : '';
@@ -269,4 +274,25 @@ table ip people {
   }
 }
 `;
+}
+
+/** The commands that turn `peopleRules(before)` into `peopleRules(after)`. Empty if no address has changed its owner. */
+export function peopleChanges(before: readonly OwnedSlot[], after: readonly OwnedSlot[]): string {
+  const commands = (
+    verb: 'add' | 'delete',
+    tasks: readonly OwnedSlot[],
+    except: readonly OwnedSlot[],
+  ): string[] => {
+    const owners = new Map(except.map(({ slot, uid }) => [slot, uid]));
+    const changed = tasks.filter(({ slot, uid }) => uid !== undefined && owners.get(slot) !== uid);
+    if (changed.length === 0) return [];
+    const command = (set: string, separator?: string): string => {
+      const elements = changed.map(
+        ({ slot, uid }) => taskAddress(slot) + (separator ? ` ${separator} ${uid}` : ''),
+      );
+      return `${verb} element ip people ${set} { ${elements.join(', ')} }\n`;
+    };
+    return [command('owner', verb === 'add' ? ':' : undefined), command('listed'), command('tasks', '.')];
+  };
+  return [...commands('delete', before, after), ...commands('add', after, before)].join('');
 }

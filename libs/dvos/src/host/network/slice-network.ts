@@ -41,7 +41,13 @@ import {
 } from './addresses.js';
 import { CampusLink } from './campus-link.js';
 import { Daemon } from './daemon.js';
-import { campusFirewallRules, firewallRules, outboundShareRules, peopleRules } from './firewall.js';
+import {
+  campusFirewallRules,
+  firewallRules,
+  outboundShareRules,
+  peopleChanges,
+  peopleRules,
+} from './firewall.js';
 import { Namespace } from './namespace.js';
 import type { NodeKey } from './node-key.js';
 import { setRateLimit } from './rate-limit.js';
@@ -114,6 +120,8 @@ export class SliceNetwork {
     spec: NetworkSpec;
   } | null = null;
   #tasks: readonly RoutedTask[] = [];
+  /** The tasks whose owners the firewall has. Undefined while that is not known. */
+  #inFirewall: readonly RoutedTask[] | undefined;
   #servers: PortServers = [];
   /** Those that the grant `internet` excludes, as last resolved. */
   #ofCluster: readonly string[] = [];
@@ -347,6 +355,7 @@ export class SliceNetwork {
     const routes = new TaskRoutes(namespace);
     await routes.load();
     this.#applied.clear();
+    this.#inFirewall = undefined;
     this.#open = { namespace, routes, campus: await CampusLink.load(namespace), ip, spec };
   }
 
@@ -444,13 +453,18 @@ export class SliceNetwork {
     return [...new Set(all.filter((address) => !address.includes(':')))].sort();
   }
 
+  async #applyOwners(namespace: Namespace): Promise<void> {
+    const tasks = this.#tasks;
+    const rules = this.#inFirewall ? peopleChanges(this.#inFirewall, tasks) : peopleRules(tasks);
+    this.#inFirewall = undefined;
+    if (rules !== '') await namespace.run('nft', ['--file', '-'], rules);
+    this.#inFirewall = tasks;
+  }
+
   async #route(): Promise<void> {
     if (this.#open === null) return;
     const { namespace, routes, spec } = this.#open;
-    if (spec.separatesPeople) {
-      const rules = peopleRules(this.#tasks);
-      await this.#ifChanged('people', rules, () => namespace.run('nft', ['--file', '-'], rules));
-    }
+    if (spec.separatesPeople) await this.#applyOwners(namespace);
     if (!namespace.devices().has(TUNNEL)) return;
     const remote = this.#tasks.filter(({ index }) => index !== spec.index);
     await routes.setRemote(new Map(remote.map(({ slot, index }) => [slot, index])));
