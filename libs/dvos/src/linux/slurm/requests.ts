@@ -2,7 +2,6 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
-import { surplusOf } from '../../driver/fair-share.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { apptainer } from '../apptainer/command.js';
 import { type Actions, ask } from '../jobs/actions.js';
@@ -11,6 +10,7 @@ import { JobError } from '../jobs/job-error.js';
 import { sprio, sshare } from './fair-share.js';
 import { Question, readInvocation } from './guest-request.js';
 import { type SlurmCommand, type SlurmDeps, SUCCESS } from './invocation.js';
+import { Listings } from './listings.js';
 import { EarlyOutput, parsePositive } from './options.js';
 import { sstat } from './running-steps.js';
 import { sacct } from './sacct.js';
@@ -45,21 +45,9 @@ const COMMANDS = new Map<string, SlurmCommand>(
     sstat,
   }),
 );
-const PAGE_CHARACTERS = 256 * 1024;
-const MAX_LISTINGS = 8;
-
-/** Output that is longer than a page. The last page is kept, as its request may be repeated. */
-interface Listing {
-  readonly uid: number | undefined;
-  readonly lines: Iterator<string>;
-  /** What follows the last page. */
-  readonly end: Actions;
-  last?: { number: number; actions: Actions };
-}
 
 export class SlurmRequests {
-  /** By the token of their command. */
-  readonly #listings = new Map<string, Listing>();
+  readonly #listings = new Listings();
 
   constructor(private readonly deps: SlurmDeps) {}
 
@@ -90,11 +78,7 @@ export class SlurmRequests {
     if (Array.isArray(reply)) return reply;
     const { name, token } = invocation;
     const end = reply.repeatSeconds ? ['out', '\n', ...ask(name, 'repeat', reply.repeatSeconds)] : SUCCESS;
-    return this.#page(name, token, 0, {
-      uid: record.account?.uid,
-      lines: reply.lines[Symbol.iterator](),
-      end,
-    });
+    return this.#listings.firstPage(name, token, { user, lines: reply.lines[Symbol.iterator](), end });
   }
 
   async #followUp([name = '', kind, subject = '', ...rest]: string[], signal: AbortSignal): Promise<Actions> {
@@ -104,28 +88,7 @@ export class SlurmRequests {
         signal: AbortSignal.any([signal, this.deps.signal]),
       });
     if (kind === 'step') return followStep(this.deps, name, [subject, ...rest], signal);
-    const listing = this.#listings.get(subject);
-    if (listing === undefined)
-      throw new JobError('the listing was interrupted, and is incomplete; run the command again');
-    return this.#page(name, subject, Number(rest[0]), listing);
-  }
-
-  #page(name: string, token: string, number: number, listing: Listing): Actions {
-    if (listing.last?.number === number) return listing.last.actions;
-    let [text, isDone] = ['', false];
-    while (!isDone && text.length < PAGE_CHARACTERS) {
-      const line = listing.lines.next();
-      if (line.done) isDone = true;
-      else text += `${line.value}\n`;
-    }
-    listing.last = {
-      number,
-      actions: ['out', text, ...(isDone ? listing.end : ask(name, 'page', token, number + 1))],
-    };
-    if (!isDone) this.#listings.set(token, listing);
-    for (const [key] of surplusOf(MAX_LISTINGS, [...this.#listings], ([, each]) => each))
-      this.#listings.delete(key);
-    return listing.last.actions;
+    return this.#listings.page(name, subject, Number(rest[0]));
   }
 }
 
@@ -133,7 +96,7 @@ function actionsFor(thrown: unknown, name: string): Actions {
   if (thrown instanceof Question) return thrown.actions;
   if (thrown instanceof EarlyOutput) return ['out', thrown.message, ...SUCCESS];
   const { code, message, hint } = DrvsError.from(thrown);
-  // The primary is moving.
+  // The primary is moving, or has no room for another listing.
   if (code === 'OperationUnderWay') throw thrown;
   const { exitCode = 1, prefix = 'NAME: error: ' } = thrown instanceof JobError ? thrown : {};
   const lines = [...message.split('\n'), ...(hint ? [hint] : [])];
