@@ -170,6 +170,13 @@ export type Braking = z.infer<typeof Braking>;
 
 const Done = z.object({});
 
+const RoutedTasks = z
+  .array(TaskIdentity.extend({ index: z.int().min(0), uid: TaskAccount.shape.uid.optional() }))
+  .max(MAX_TASKS);
+const RoutesVersion = z.string().max(100);
+/** The version of the routes that the agent has now. Agents and supervisors before 0.5.0 return none. */
+const HeldRoutes = z.object({ version: RoutesVersion.optional() });
+
 /**
  * Supervisor to agent. Each is idempotent, and is repeated if the agent restarts. No path, mount, hook or command comes from
  * the supervisor: a task starts as its init alone, which gets the command over its link.
@@ -177,15 +184,21 @@ const Done = z.object({});
 export const LinuxServices = {
   /** The first request of a supervisor. It removes the tasks of any other incarnation. */
   'slice.open': { params: z.object({ incarnation: z.string().max(100) }), result: SliceLayout },
-  /** Where the DRVM's tasks run, by container index, for the private network's routes and names. */
   ...AddressServices,
+  /** Where the DRVM's tasks run, by container index, for the private network's routes and names. */
   'slice.route': {
+    params: z.object({ tasks: RoutedTasks, version: RoutesVersion.optional() }),
+    result: HeldRoutes,
+  },
+  /** The changes of the routes since the version `base`. An agent that has another version ignores them. */
+  'slice.changeRoutes': {
     params: z.object({
-      tasks: z
-        .array(TaskIdentity.extend({ index: z.int().min(0), uid: TaskAccount.shape.uid.optional() }))
-        .max(MAX_TASKS),
+      base: RoutesVersion,
+      version: RoutesVersion,
+      tasks: RoutedTasks,
+      freedSlots: z.array(Slot).max(MAX_TASKS),
     }),
-    result: Done,
+    result: HeldRoutes,
   },
   /** Freezes the slice's tasks, or those of `uid`, so that none takes a file lock of `except` while that moves. */
   'slice.freeze': { params: z.object({ except: Pid, uid: TaskAccount.shape.uid.optional() }), result: Done },

@@ -60,8 +60,8 @@ export const MAX_HEADER_BYTES = 4 * 1024 * 1024;
 export const WINDOW_BYTES = 1024 * 1024;
 /** From this size on, a body is not joined with its header where the pipe can do without. */
 const APART_BYTES = 16_384;
-/** Requests of one peer under way at most; more are refused with TooManyRequests. */
-export const MAX_REQUESTS_UNDER_WAY = 4096;
+/** Requests of one peer under way at most; more are refused with TooManyRequests. Each SSH channel keeps one open. */
+export const MAX_REQUESTS_UNDER_WAY = 16_384;
 
 const NO_BYTES = new Uint8Array(0);
 const encoder = new TextEncoder();

@@ -56,6 +56,8 @@ export class LinuxPrimary implements Primary {
       launcherEnvironment: GUEST_ENVIRONMENT,
       addressOf: ({ slot }) => taskAddress(slot),
       placesToRestart: () => parts.nodes.usable(),
+      unusedBytes: () =>
+        parts.nodes.lastCounted().find(({ index }) => index === options.claim.index)?.unusedBytes ?? 0,
       async installApplication(name) {
         const call = { timeoutMs: Number.POSITIVE_INFINITY, signal: parts.signal };
         await slice.agent('application.install', { name }, call);

@@ -78,13 +78,13 @@ export class Requests {
     const admission = primary.admit(method, params, context.signal);
     if (admission) await admission;
     const methods = { ...primary.methods, 'home.move': ({ to }: Params<'home.move'>) => role.move(to) };
-    const { spec, outsideFreeze, track, people } = primary.system.parts;
+    const { spec, outsideFreeze, track, people, connections } = primary.system.parts;
     const work = async (): Promise<Reply<M>> => invoke(spec().dvos, methods, method, params, context);
     const asker = people.table && askerOf(params);
     // A manager writes in the homes of others too.
     const uid = changesFiles && asker && asker.access !== 'manage' ? people.find(asker)?.uid : undefined;
     const begin = (): Promise<Reply<M>> => (changesFiles ? outsideFreeze(work, uid) : work());
-    const reply = asker ? this.#open.run(asker.id, begin) : begin();
+    const reply = asker ? this.#open.run(asker.id, begin, connections.count) : begin();
     return hasTag(method, 'waits') ? reply : track(reply);
   }
 

@@ -12,6 +12,7 @@ import { Changes } from '../driver/changes.js';
 import { redirectTo } from '../driver/forwarded-call.js';
 import type { DrvmMethod } from '../driver/methods.js';
 import type { StateFolder } from '../processes/state-folder.js';
+import { requireSendable } from './primary/handover-size.js';
 import type { PrimaryMethods, TaskSystem } from './primary/task-system.js';
 import { Handover, readTable } from './primary/task-table.js';
 import type { TermOptions } from './primary/term.js';
@@ -254,6 +255,7 @@ export class Role<P extends Primary = Primary> {
   /** If the target does not confirm, both may claim the next term, and the pool lets one win. */
   async #handOver(claim: Claim, body: Uint8Array): Promise<void> {
     try {
+      requireSendable(body);
       await callPeer(this.o.peers, claim.index, 'primary.takeOver', claim, { body });
       this.#setPlace(claim);
     } catch (error) {

@@ -80,8 +80,7 @@ async function imageOf(
   throw new DrvsError('NotFound', msg`there is no image ${image}`, { hint: 'See `drvs image list`.' });
 }
 
-export const containersOf = ({ table }: Parts<'table'>, { pid }: Task): Task[] =>
-  table.alive().filter(({ record }) => record.container?.caller === pid);
+export const containersOf = ({ table }: Parts<'table'>, { pid }: Task): Task[] => table.containersOf(pid);
 
 /** The kernel holds each of a job's tasks to the reservation. This holds their sum to it. */
 export function enforceSharedMemory({ table, tasks }: Parts<'table' | 'tasks'>): void {

@@ -17,15 +17,16 @@ import { hasSharer } from './checkpoint/private-locks.js';
 import { deletedFilesOf, foreignFilesOf } from './home-owners.js';
 import { PersonalHomes } from './personal-homes.js';
 import { findServers } from './port-servers.js';
+import type { RouteTable } from './route-table.js';
 import type { SliceResources } from './slice-resources.js';
 import type { SliceTasks } from './slice-tasks.js';
-import { nameTasks } from './task-names.js';
 
 interface SliceParts {
   resources: SliceResources;
   tasks: SliceTasks;
   checkpoints: Checkpoints;
   homes: PersonalHomes;
+  routes: RouteTable;
 }
 
 const SERVICES = { ...LinuxServices, ...CheckpointServices };
@@ -41,10 +42,8 @@ const HANDLERS: Handlers = {
       await Promise.all(tasks.all.map(({ identity }) => tasks.remove(identity.pid)));
     return resources.open(incarnation);
   },
-  'slice.route': ({ resources }, { tasks }) => {
-    nameTasks(resources.folder.hosts, tasks);
-    return resources.network.route(tasks);
-  },
+  'slice.route': ({ routes }, all) => routes.replace(all),
+  'slice.changeRoutes': ({ routes }, changes) => routes.change(changes),
   'address.route': async ({ resources }, route) => {
     await resources.ensureNetwork();
     return resources.network.routeAddress(route);

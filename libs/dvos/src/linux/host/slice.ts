@@ -15,6 +15,7 @@ import { CheckpointHost } from './checkpoint/checkpoint-host.js';
 import { Checkpoints } from './checkpoint/checkpoints.js';
 import { fetchSources, type LinuxNode } from './node.js';
 import { PersonalHomes } from './personal-homes.js';
+import { RouteTable } from './route-table.js';
 import { linuxServices } from './services.js';
 import { SliceResources } from './slice-resources.js';
 import { SliceTasks } from './slice-tasks.js';
@@ -45,6 +46,7 @@ export class LinuxSlice implements HostSlice {
       tasks: this.#tasks,
       checkpoints: this.#checkpoints,
       homes: this.#homes,
+      routes: new RouteTable(resources),
     });
   }
 

@@ -22,7 +22,7 @@ export interface JobSlice {
   readonly size: NodeAmounts;
   /** With all that it may borrow. */
   readonly ceiling: NodeAmounts;
-  /** Its size less what tasks outside jobs use. */
+  /** Its size less what tasks outside jobs and the primary use. */
   readonly offered: NodeAmounts;
   /** What tasks outside jobs may still use before they count. */
   readonly keptMiB: number;
@@ -52,7 +52,9 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
     const here = tasks.get(index) ?? [];
     const others = here.filter(({ record }) => !record.reservation);
     const usedCpus = others.reduce((sum, { cpus }) => sum + (cpus ?? 0), 0);
-    const usedMiB = Math.ceil(others.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0) / MIB);
+    const usedMiB = Math.ceil(
+      others.reduce((sum, { memoryBytes }) => sum + memoryBytes, nodes.primaryBytesOn(index)) / MIB,
+    );
     // With personal accounts, the agent takes CPU time from these tasks as soon as a job uses it.
     const yieldsCpus = others.some(({ record }) => record.account);
     const maxTakenCpus = yieldsCpus ? Math.floor(personalShare(size.cpus)) : Number.POSITIVE_INFINITY;

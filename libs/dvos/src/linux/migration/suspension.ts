@@ -66,6 +66,8 @@ export class Suspension {
   #suspending: Promise<SuspendResult> | null = null;
   #shutdown: Shutdown | null = null;
   #resuming: Promise<void> | null = null;
+  /** Every request asks `isHolding`, which must not search thousands of running tasks each time. */
+  #mayHaveSuspended = true;
 
   readonly #resumption: Resumption;
 
@@ -80,7 +82,10 @@ export class Suspension {
   }
 
   get #suspended(): Task[] {
-    return this.deps.table.alive().filter(({ record }) => record.suspended);
+    if (!this.#mayHaveSuspended) return [];
+    const tasks = this.deps.table.alive().filter(({ record }) => record.suspended);
+    this.#mayHaveSuspended = tasks.length > 0;
+    return tasks;
   }
 
   /** The suspended tasks that requests must wait for. */
@@ -250,6 +255,7 @@ export class Suspension {
     for (const { task, attempt } of all) {
       task.settleUsage();
       task.record.pinned = undefined;
+      this.#mayHaveSuspended = true;
       task.record.suspended = {
         id: attempt.id,
         stops: spec().stops ?? 0,

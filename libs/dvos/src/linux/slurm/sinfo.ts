@@ -46,21 +46,15 @@ export interface NodeInfo {
 
 export function nodeInfos(deps: SlurmDeps): NodeInfo[] {
   const slices = jobSlices(deps);
+  const tasks = Map.groupBy(deps.table.alive(), ({ index }): number | undefined => index);
   return nodeNamesOf(deps)
     .map((name): NodeInfo => {
       const index = deps.peers.all().find(({ nodeName }) => nodeName === name)?.index;
       const slice = slices.find((each) => each.index === index);
       const { cpus = 0, memoryMiB = 0, gpus = 0 } = slice?.size ?? {};
-      const held = deps.table
-        .alive()
-        .flatMap(
-          (task) =>
-            (task.index === index &&
-              task.state !== 'lost' &&
-              !task.record.container &&
-              task.record.reservation) ||
-            [],
-        );
+      const held = (tasks.get(index) ?? []).flatMap(
+        (task) => (task.state !== 'lost' && !task.record.container && task.record.reservation) || [],
+      );
       const [takenCpus = 0, takenMiB = 0] = (['cpus', 'memoryMiB'] as const).map((key) =>
         held.reduce((sum, each) => sum + each[key], 0),
       );

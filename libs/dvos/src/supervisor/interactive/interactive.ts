@@ -10,7 +10,7 @@ import {
   type StreamTarget,
   withBody,
 } from '@drvs/contracts';
-import { fitsShare, shareUsedUp, withReserve } from '../../driver/fair-share.js';
+import { fitsShare, withReserve } from '../../driver/fair-share.js';
 import type { OptionalMethods } from '../../driver/methods.js';
 import { type ResumableChannel, streamEnded } from '../init/resumable-channel.js';
 import type { TaskPorts } from '../network/task-ports.js';
@@ -20,8 +20,7 @@ import { type ApplicationDeps, Applications, servesAnotherPerson } from './appli
 import { isReachable } from './listening.js';
 import { LOGIN_PORT, type LoginDeps, Logins, sessionCommand, sessionGreeting } from './logins.js';
 
-const MAX_STREAMS = 384;
-/** A few streams get a large window. Together they hold at most 19 MiB in each direction, or 24 with personal accounts. */
+/** A few streams get a large window. primary/primary-memory.ts accounts for the small ones. */
 const WINDOWS = { largeBytes: 512 * 1024, maxLarge: 16, smallBytes: 30 * 1024 };
 const WAIT_MS = 20_000;
 const LOOPBACK = ['127.0.0.1'];
@@ -32,17 +31,15 @@ interface Route {
   port: number;
 }
 
-type InteractiveDeps = Parts<'slice' | 'uploads' | 'isHolding' | 'copySftpServer'> &
+type InteractiveDeps = Parts<
+  'slice' | 'uploads' | 'isHolding' | 'copySftpServer' | 'connections' | 'memory'
+> &
   LoginDeps &
   ApplicationDeps;
 
 export class Interactive {
   readonly logins: Logins;
   readonly #applications: Applications;
-  /** Keeps what a task has sent just before its end. */
-  readonly #known = new Map<string, ResumableChannel>();
-  /** The uid of each stream's task, which may have ended. */
-  readonly #owners = new WeakMap<ResumableChannel, number | undefined>();
   #sftpServerName: string | undefined;
 
   readonly methods: OptionalMethods['logins'] = {
@@ -58,12 +55,16 @@ export class Interactive {
     'stream.write': async ({ stream, offset, isEnd, reserveBytes }, context) => {
       const channel = this.#require(stream);
       if (reserveBytes)
-        await this.deps.uploads.reserveUpload(reserveBytes, this.#taskWith(channel)?.record.account?.uid);
+        await this.deps.uploads.reserveUpload(
+          reserveBytes,
+          this.deps.connections.taskOf(channel)?.record.account?.uid,
+        );
       await this.#until(channel, context, () => channel.write(offset, context.body, isEnd));
       return { nextOffset: channel.state.writeOffset, isClosed: channel.state.phase === 'closed' };
     },
     'stream.close': ({ stream }) => {
-      this.#close(this.#find(stream));
+      const channel = this.deps.connections.find(stream);
+      if (channel) this.deps.connections.close(channel);
       return {};
     },
     'application.start': ({ name, user }) => this.#applications.start(name, user),
@@ -78,10 +79,14 @@ export class Interactive {
     this.logins = new Logins(deps);
     this.#applications = new Applications(deps);
     const sweep = setInterval(() => {
-      for (const channel of this.#all())
-        if (performance.now() - channel.usedAtMs > STREAM_ABANDONED_MS) this.#close(channel);
+      for (const { channel } of deps.connections.all())
+        if (performance.now() - channel.usedAtMs > STREAM_ABANDONED_MS) deps.connections.close(channel);
     }, WAIT_MS).unref();
-    deps.signal.addEventListener('abort', () => clearInterval(sweep));
+    deps.signal.addEventListener('abort', () => {
+      clearInterval(sweep);
+      // Reads and writes do not listen to this signal themselves, because adding a listener walks the list of all others.
+      for (const { channel } of deps.connections.all()) channel.changes.notify();
+    });
   }
 
   /** @returns the folder in which tasks find OpenSSH's sftp-server */
@@ -93,25 +98,10 @@ export class Interactive {
     return folder;
   }
 
-  #all(): ResumableChannel[] {
-    const open = this.deps.table.alive().flatMap(({ session }) => session.connections.resumable);
-    return [...new Set([...open, ...this.#known.values()])];
-  }
-
-  #taskWith(channel: ResumableChannel): Task | undefined {
-    return this.deps.table.alive().find(({ session }) => session.connections.resumable.includes(channel));
-  }
-
-  #find(name: string): ResumableChannel | undefined {
-    const known = this.#known.get(name);
-    return known?.state.phase === 'open' ? known : this.#all().find(({ state }) => state.name === name);
-  }
-
   #require(name: string): ResumableChannel {
     this.#requireServing();
-    const channel = this.#find(name);
+    const channel = this.deps.connections.find(name);
     if (channel === undefined) throw streamEnded();
-    this.#known.set(name, channel);
     channel.usedAtMs = performance.now();
     return channel;
   }
@@ -130,19 +120,14 @@ export class Interactive {
       this.#requireServing();
       return isMet();
     };
-    if (!check()) await channel.changes.within(WAIT_MS, check, signal, this.deps.signal);
-  }
-
-  #close(channel: ResumableChannel | undefined): void {
-    channel?.close();
-    if (channel) this.#known.delete(channel.state.name);
+    if (!check()) await channel.changes.within(WAIT_MS, check, signal);
   }
 
   /** @returns the pid of the task that has accepted it, unless that has ended since */
   async #open(name: string, target: StreamTarget, signal: AbortSignal): Promise<number | undefined> {
     // A repeated call must not run a command twice.
-    const earlier = this.#find(name);
-    if (earlier && (await this.#connects(earlier, signal))) return this.#taskWith(earlier)?.pid;
+    const earlier = this.deps.connections.find(name);
+    if (earlier && (await this.#connects(earlier, signal))) return this.deps.connections.taskOf(earlier)?.pid;
     // The login task may be older than the current version of the software environment.
     const command =
       target.kind === 'session' &&
@@ -165,7 +150,7 @@ export class Interactive {
           address,
           port,
         );
-        this.#owners.set(channel, task.uid);
+        this.deps.connections.add(channel, task);
         if (greeting) channel.greet(greeting);
         if (!(await this.#connects(channel, signal))) continue;
         if (target.kind === 'forward') this.ports.noteServed(task, port);
@@ -181,27 +166,14 @@ export class Interactive {
     await channel.changes.until(() => state.phase !== 'connecting', signal, this.deps.signal);
     this.#requireServing();
     const isRefused = state.phase === 'refused';
-    if (isRefused) this.#close(channel);
-    else this.#known.set(state.name, channel);
+    if (isRefused) this.deps.connections.close(channel);
     return !isRefused;
   }
 
   #nextWindowBytes({ uid }: Task): number {
-    // A former primary may have opened some.
-    for (const task of this.deps.table.alive())
-      for (const channel of task.session.connections.resumable) this.#owners.set(channel, task.uid);
-    const all = this.#all().map((channel) => ({ uid: this.#owners.get(channel), state: channel.state }));
-    if (!fitsShare(withReserve(MAX_STREAMS), all, { uid })) {
-      if (uid !== undefined) throw shareUsedUp('TooManyRequests', msg`connections`);
-      throw new DrvsError(
-        'TooManyRequests',
-        msg`the DRVM has ${MAX_STREAMS} connections of SSH and applications already`,
-        {
-          hint: 'Close some of them.',
-        },
-      );
-    }
-    const large = all.filter(({ state }) => state.windowBytes === WINDOWS.largeBytes);
+    const all = this.deps.connections.all();
+    this.deps.memory.requireRoom('connections', all, uid);
+    const large = all.filter(({ channel }) => channel.state.windowBytes === WINDOWS.largeBytes);
     return fitsShare(withReserve(WINDOWS.maxLarge), large, { uid }) ? WINDOWS.largeBytes : WINDOWS.smallBytes;
   }
 

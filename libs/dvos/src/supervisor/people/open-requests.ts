@@ -1,7 +1,7 @@
 import { msg, personalShare } from '@drvs/contracts';
 import { shareUsedUp } from '../../driver/fair-share.js';
 
-/** Below the 4,096 calls that a connection to an agent or a supervisor carries at a time. */
+/** With a read for each connection, this stays below the MAX_REQUESTS_UNDER_WAY of a link to an agent or a supervisor. */
 const MAX_REQUESTS = 3_200;
 
 /** Counts each person's requests in progress: uploads, waits, and viewers of output. */
@@ -10,10 +10,13 @@ export class OpenRequests {
   readonly #counts = new Map<string, number>();
   #total = 0;
 
-  /** @throws DrvsError TooManyRequests */
-  async run<T>(person: string, work: () => Promise<T>): Promise<T> {
+  /**
+   * @param connections of SSH and applications. Each keeps a read open, and they have a limit of their own.
+   * @throws DrvsError TooManyRequests
+   */
+  async run<T>(person: string, work: () => Promise<T>, connections = 0): Promise<T> {
     const own = this.#counts.get(person) ?? 0;
-    if (own >= personalShare(MAX_REQUESTS, this.#total - own))
+    if (own >= personalShare(MAX_REQUESTS + connections, this.#total - own))
       throw shareUsedUp('TooManyRequests', msg`open requests`);
     this.#add(person, 1);
     try {

@@ -95,7 +95,7 @@ async function serveFor(deps: Deps, asker: Asker, call: Call): Promise<unknown> 
 }
 
 const consolesOf = (table: TaskTable, number: number | undefined): Task[] =>
-  table.all().filter(({ screen, record }) => screen && record.console?.number === number);
+  table.withScreens().filter(({ record }) => record.console?.number === number);
 
 /** Others see the name of an upload in the list of tasks. */
 const asPrivate = ({ mode, draftOf, ...params }: AnyParams): AnyParams => ({

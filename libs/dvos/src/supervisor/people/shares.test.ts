@@ -8,7 +8,13 @@ const UIDS = { ana: 2_000, beto: 2_001 };
 /** Queues a run beside the tasks that are alive, and resolves to its record. */
 function queueBeside(alive, user, more = {}) {
   const launcher = new Launcher({
-    table: { alive: () => alive, find() {}, add: (record) => record },
+    table: {
+      alive: () => alive,
+      aliveCount: alive.length,
+      ofAccount: (uid) => alive.filter((task) => task.uid === uid),
+      find() {},
+      add: (record) => record,
+    },
     people: { accountOf: (name) => ({ name, uid: UIDS[name] }), idOf() {} },
     slice: { layout: {} },
     claim: {},

@@ -10,7 +10,7 @@ const PRIMARY_LOST = 'node lost: the DRVM’s primary was restarted or replaced'
 
 /** For a task without a session. */
 export function adopt(
-  { isStorageOnly, tasks, streams }: Parts<'isStorageOnly' | 'tasks' | 'streams'>,
+  { isStorageOnly, table, tasks, streams }: Parts<'isStorageOnly' | 'table' | 'tasks' | 'streams'>,
   task: Task,
 ): void {
   const { suspended, lost, target, isMoveResumable, attached, queued, job } = task.record;
@@ -18,7 +18,7 @@ export function adopt(
   if (queued && attached?.inputEnd === 0) task.session.endInput();
   // Its client got no response, and may try again.
   if (queued && !queued.checkpoint && job === undefined) {
-    task.record.requestKey = undefined;
+    table.releaseRequestKey(task);
     tasks.abort(task, PRIMARY_LOST);
   } else if (
     isStorageOnly ||

@@ -1,38 +1,30 @@
 /** A console is a task on a terminal. */
 
-import { msg } from '@drvs/contracts';
-import { fitsShare, shareUsedUp, withReserve } from '../../driver/fair-share.js';
 import { type Console, ConsoleManager } from '../../processes/consoles.js';
 import { TERMINAL_PROGRAM } from '../interactive/logins.js';
 import { imageEnvironment } from './image-environment.js';
 import type { Parts } from './parts.js';
+import { PRIMARY_LOADS } from './primary-memory.js';
 import type { Task } from './task.js';
 import { TaskScreen } from './task-screen.js';
 
-/** Each keeps up to 1.25 MiB in the primary's memory. */
-const MAX_CONSOLES = 64;
 /** Ctrl-D, which clients also send to a console that reads from a pipe. */
 const END_OF_FILE = 0x04;
 /** A console that was closed is killed after this, if it ignores SIGHUP. */
 const HANG_UP_GRACE_MS = 5_000;
 
 export const taskConsoles = (
-  deps: Parts<'table' | 'tasks' | 'launcher' | 'slice' | 'signal' | 'people'>,
+  deps: Parts<'table' | 'tasks' | 'launcher' | 'slice' | 'signal' | 'people' | 'memory'>,
 ): ConsoleManager =>
   new ConsoleManager({
-    maxConsoles: deps.people.table ? withReserve(MAX_CONSOLES) : MAX_CONSOLES,
+    maxConsoles: PRIMARY_LOADS.consoles.max,
     requireShare({ user }, open) {
-      const account = deps.people.accountOf(user);
-      if (account === undefined) return;
-      const held = deps.table
-        .all()
-        .filter(({ screen, record }) => screen && open.has(record.console!.number));
-      if (!fitsShare(withReserve(MAX_CONSOLES), held, account))
-        throw shareUsedUp('InsufficientResources', msg`consoles`);
+      const held = deps.table.withScreens().filter(({ record }) => open.has(record.console!.number));
+      deps.memory.requireRoom('consoles', held, deps.people.accountOf(user)?.uid);
     },
     replaysToFirstViewer: true,
     closed: deps.signal,
-    all: () => deps.table.all().flatMap((task) => (task.screen ? consoleOf(deps, task) : [])),
+    all: () => deps.table.withScreens().map((task) => consoleOf(deps, task)),
     async start({ command, env, node, avoid, rows, columns, echo, user, login }, number, restart) {
       const { SHELL = 'bash' } = imageEnvironment(deps.slice.layout.environment);
       const task = await deps.launcher.start({
@@ -50,15 +42,24 @@ export const taskConsoles = (
     },
   });
 
-function consoleOf({ tasks }: Parts<'tasks'>, task: Task): Console {
+/** Every keystroke looks for its console among all, so they are created only once. */
+const consoles = new WeakMap<TaskScreen, Console>();
+
+function consoleOf(deps: Parts<'tasks'>, task: Task): Console {
+  // It may have been closed while it was starting.
+  const screen = task.screen ?? new TaskScreen();
+  if (!consoles.has(screen)) consoles.set(screen, createConsole(deps, task, screen));
+  return consoles.get(screen)!;
+}
+
+function createConsole({ tasks }: Parts<'tasks'>, task: Task, screen: TaskScreen): Console {
   const { pid, command, record, changes } = task;
   const terminal = record.console!;
   const isConnected = (): boolean => task.state === 'running' || task.state === 'migrating';
   return {
     number: terminal.number,
     openedAt: record.startedAt,
-    // It may have been closed while it was starting.
-    screen: task.screen ?? new TaskScreen(),
+    screen,
     changes,
     hasEnded: () => task.state === 'ended',
     exit: () => record.ending ?? null,

@@ -19,6 +19,8 @@ export interface TaskKind {
   addressOf(task: Task): string;
   /** Where a lost task may start again. */
   placesToRestart(task: Task): NodeLoad[];
+  /** The memory of the primary's slice that nothing uses. Absent if the primary may not take any of it. */
+  unusedBytes?(): number;
   /** What `ps` shows, given the rows of the tasks. */
   rows?(tasks: ProcessRow[]): ProcessRow[];
   installApplication(name: ApplicationName): Promise<void>;

@@ -72,9 +72,7 @@ export class Launcher {
       account && given.requestKey ? { ...given, requestKey: `${account.uid} ${given.requestKey}` } : given;
     const { requestKey } = request;
     if (requestKey === undefined) return this.#start(request);
-    const known =
-      this.#starting.get(requestKey) ??
-      this.deps.table.all().find(({ record }) => record.requestKey === requestKey);
+    const known = this.#starting.get(requestKey) ?? this.deps.table.findByRequestKey(requestKey);
     if (known !== undefined) return known;
     const starting = this.#start(request).finally(() => this.#starting.delete(requestKey));
     this.#starting.set(requestKey, starting);
@@ -103,7 +101,8 @@ export class Launcher {
       if (!request.caller) await this.#requireExecuted(task, command.argv[0]!);
     } catch (error) {
       // The caller may try again with the same key and files.
-      Object.assign(task.record, { requestKey: undefined, temporaryFiles: undefined });
+      this.deps.table.releaseRequestKey(task);
+      task.record.temporaryFiles = undefined;
       task.screen = null;
       tasks.abort(task, `it could not be started: ${DrvsError.from(error).message}`);
       throw error;
@@ -189,18 +188,18 @@ export class Launcher {
 
   /** The tasks of jobs count as nobody's, so that a person with many jobs can still log in. */
   #requireTaskShare(uid: number): void {
-    const held = this.deps.table
-      .alive()
-      .map((task) => (task.record.job === undefined ? task : { uid: undefined }));
+    const { table } = this.deps;
+    const own = table.ofAccount(uid).filter(({ record }) => record.job === undefined);
+    const held = [...own, { uid: undefined, amount: table.aliveCount - own.length }];
     if (!fitsShare(MAX_TASKS, held, { uid })) throw shareUsedUp('InsufficientResources', msg`tasks`);
   }
 
   #place(uid: number | undefined, avoid: readonly string[] = []): NodeLoad {
     const { nodes, claim, table } = this.deps;
-    const all = withOneOpen(nodes.usable(), claim.index);
+    const all = withOneOpen(nodes.lastCounted(), claim.index);
     if (uid === undefined) return leastLoaded(all, avoid);
     const open = all.filter(({ isOpen, name }) => isOpen && !avoid.includes(name));
-    return leastLoaded(withRoomFor(uid, open, table.alive()));
+    return leastLoaded(withRoomFor(table.ofAccount(uid), open));
   }
 
   /** Starts the container of a task in the state `starting`, and gives it the command. */
@@ -209,7 +208,7 @@ export class Launcher {
     const { session, identity, index, record } = task;
     record.outputBase = task.log.end;
     // No task can connect to it until the firewalls know whose it is.
-    if (record.account) nodes.routeSoon();
+    if (record.account) void nodes.routeFor(task);
     const starting = outsideFreeze(async () => {
       if (task.session !== session) return undefined;
       return places.startTask(index, identity);

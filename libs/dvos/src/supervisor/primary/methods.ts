@@ -1,7 +1,21 @@
-import type { ProcessRow } from '@drvs/contracts';
+import { MAX_HEADER_BYTES, type ProcessRow } from '@drvs/contracts';
 import type { OptionalMethods, ProcessMethods } from '../../driver/methods.js';
 import type { Parts } from './parts.js';
 import { measure, type UsageDeps } from './usage.js';
+
+/** A response beyond MAX_HEADER_BYTES would close the link that carries it. */
+const MAX_LIST_BYTES = MAX_HEADER_BYTES - 65_536;
+
+/** Shortens the texts of a list of thousands of tasks until it fits in a response. */
+function fitted(rows: ProcessRow[], maxCharacters = 512): ProcessRow[] {
+  if (maxCharacters < 1 || Buffer.byteLength(JSON.stringify(rows)) <= MAX_LIST_BYTES) return rows;
+  const shortened = rows.map((row) => ({
+    ...row,
+    command: row.command.slice(0, maxCharacters),
+    pinned: row.pinned?.slice(0, maxCharacters),
+  }));
+  return fitted(shortened, maxCharacters / 2);
+}
 
 const done = (_: unknown): Record<string, never> => ({});
 
@@ -18,7 +32,7 @@ export const processMethods = (
     });
     return { pid, node: record.node };
   },
-  'process.list': () => measure(deps).then(rows),
+  'process.list': () => measure(deps).then(() => fitted(rows())),
   'process.listEnded': ({ limit }) =>
     deps.table
       .ended()

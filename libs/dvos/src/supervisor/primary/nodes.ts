@@ -7,14 +7,15 @@ import { logFailure } from '../../driver/log-failure.js';
 import { callPeer, type SliceReport } from '../slice/protocol.js';
 import type { Basics } from './kind.js';
 import type { NodeLoad } from './placement.js';
+import type { PrimaryMemory } from './primary-memory.js';
+import { Routes } from './routes.js';
+import { SliceSettings } from './slice-settings.js';
 import type { Task } from './task.js';
 import type { TaskTable } from './task-table.js';
 
 const JOIN_RETRY_MS = 2_000;
 /** A slice that joins waits this long for the others to list it. */
 const HOSTS_WAIT_MS = 5_000;
-/** Starts and exits are gathered for this long: the network floods an unknown address meanwhile. */
-const ROUTE_AFTER_MS = 250;
 
 /** Lasts for one transport session. */
 interface Member {
@@ -22,8 +23,6 @@ interface Member {
   report?: SliceReport;
   isAdmitted?: boolean;
   failure?: DrvsError;
-  /** The host list that it was last sent, as JSON. */
-  hosts?: string;
 }
 
 interface NodesDeps
@@ -40,15 +39,20 @@ interface NodesDeps
     | 'brake'
   > {
   readonly table: TaskTable;
+  readonly memory: PrimaryMemory;
   lose(task: Task, reason: string): void;
   onAdmitted(): void;
 }
 
 export class Nodes {
   readonly #members = new Map<number, Member>();
-  #routeTimer: NodeJS.Timeout | undefined;
+  readonly #routes: Routes;
+  readonly #settings: SliceSettings;
 
-  constructor(private readonly deps: NodesDeps) {}
+  constructor(private readonly deps: NodesDeps) {
+    this.#routes = new Routes(deps);
+    this.#settings = new SliceSettings(deps, () => this.usable());
+  }
 
   /** Nothing runs there that the primary does not know of. */
   hasJoined(index: number): boolean {
@@ -65,16 +69,27 @@ export class Nodes {
 
   /** The nodes that can run a task now, those being drained included. */
   usable(): NodeLoad[] {
-    const tasks = Map.groupBy(this.deps.table.alive(), ({ index }) => index);
-    return this.deps.places.all().flatMap(({ index, nodeName, isClosed }) => {
+    const { table } = this.deps;
+    table.loads.countAll(table.alive());
+    return this.lastCounted();
+  }
+
+  /** As `usable`, without a pass over all tasks. It may miss a change of a task that has not been stored yet. */
+  lastCounted(): NodeLoad[] {
+    return this.deps.places.all().flatMap(({ index, nodeName: name, isClosed }) => {
       const { report, isAdmitted } = this.#members.get(index) ?? {};
       if (!report || !isAdmitted || report.isStopping) return [];
       const { cpuMilli, memoryLimitBytes } = report;
-      const there = (tasks.get(index) ?? []).filter(({ state }) => state !== 'lost');
-      const freeBytes = there.reduce((free, { committedBytes }) => free - committedBytes, memoryLimitBytes);
-      const taskCpus = there.map(({ cpus }) => cpus);
-      return [{ index, name: nodeName, cpuMilli, memoryLimitBytes, freeBytes, taskCpus, isOpen: !isClosed }];
+      const { committedBytes, usedBytes, taskCpus } = this.deps.table.loads.on(index);
+      const roomBytes = memoryLimitBytes - this.primaryBytesOn(index);
+      const [freeBytes, unusedBytes] = [roomBytes - committedBytes, roomBytes - usedBytes];
+      return { index, name, cpuMilli, memoryLimitBytes, freeBytes, unusedBytes, taskCpus, isOpen: !isClosed };
     });
+  }
+
+  /** What the primary takes of the memory for tasks on that node. */
+  primaryBytesOn(index: number): number {
+    return index === this.deps.claim.index ? this.deps.memory.extraBytes : 0;
   }
 
   /** @throws DrvsError saying why it cannot run a task now */
@@ -95,6 +110,7 @@ export class Nodes {
   /** Resolves after the first attempt. Further ones follow until it succeeds or the session ends. */
   async join(index: number): Promise<void> {
     const member: Member = {};
+    this.#forget(index);
     this.#members.set(index, member);
     const isCurrent = (): boolean => this.#members.get(index) === member && !this.deps.signal.aborted;
     const attempt = async (): Promise<void> => {
@@ -127,6 +143,7 @@ export class Nodes {
     const { pids, proof, report } = await places.join(index, params, signal);
     if (!isCurrent()) return;
     member.report = report;
+    this.#routes.add(index);
     for (const task of kept.filter((each) => each.index === index && !pids.includes(each.pid)))
       lose(task, `node lost: the slice on ${places.nameOf(index)} has failed or was restarted`);
     for (const task of moving.filter(({ state }) => state === 'running')) {
@@ -134,7 +151,9 @@ export class Nodes {
       table.saveLater(task);
     }
     if (proof !== null) await files.verifyProof(proof, places.nameOf(index));
+    if (!isCurrent()) return;
     member.isAdmitted = true;
+    this.#settings.add(index);
     await this.sendSettings();
     await this.#admit(index, null);
     this.routeLater();
@@ -148,71 +167,38 @@ export class Nodes {
   }
 
   left(index: number): void {
+    this.#forget(index);
+    void this.#settings.send();
+  }
+
+  #forget(index: number): void {
     this.#members.delete(index);
-    void this.#sendHosts();
+    this.#routes.remove(index);
+    this.#settings.remove(index);
   }
 
   reported(index: number, report: SliceReport): void {
     const member = this.#members.get(index);
     if (member?.report) member.report = { ...report, tasks: null };
-    void this.#sendHosts();
+    this.#settings.sendSoon();
   }
 
   /** Resolves when the slices have them, or after some time. */
   async sendSettings(): Promise<void> {
-    await within(HOSTS_WAIT_MS, this.#sendHosts());
-  }
-
-  /** Updates the accounts, the host lists of Open MPI and GNU parallel, and what df shows, where they are out of date. A failure is retried at the next report. */
-  async #sendHosts(): Promise<void> {
-    const { places, signal } = this.deps;
-    const nodes = this.usable().map(({ name, cpuMilli, isOpen }) => ({ name, cpuMilli, isOpen }));
-    const accounts = this.deps.people.table?.all.map(({ name, uid, gid }) => ({ name, uid, gid }));
-    const settings = { nodes, disk: this.deps.files.disk, accounts, ...this.deps.brake?.() };
-    const hosts = JSON.stringify(settings);
-    const sends = [...this.#members].map(async ([index, member]) => {
-      if (!member.isAdmitted || member.hosts === hosts || signal.aborted) return;
-      member.hosts = hosts;
-      await places.sendHosts?.(index, settings).catch((error: unknown) => {
-        member.hosts = undefined;
-        logFailure(`writing the host lists on ${places.nameOf(index)}`)(error);
-      });
-    });
-    await Promise.all(sends);
+    await within(HOSTS_WAIT_MS, this.#settings.send());
   }
 
   /** Sends the tasks' locations to every slice. Resolves when all have applied it or failed. */
-  async route(): Promise<void> {
-    clearTimeout(this.#routeTimer);
-    this.#routeTimer = undefined;
-    const { places, table, signal } = this.deps;
-    if (signal.aborted) return;
-    const placed = table.alive().filter(({ state }) => state !== 'lost');
-    const tasks = placed.map(({ pid, slot, index, record }) => ({
-      pid,
-      slot,
-      index,
-      uid: record.account?.uid,
-    }));
-    const joined = [...this.#members.keys()].filter((index) => this.hasJoined(index));
-    await Promise.all(
-      joined.map((index) =>
-        places.sendRoutes?.(index, { tasks }).catch((error: unknown) => {
-          logFailure(`routing on ${places.nameOf(index)}`)(error);
-          this.routeLater(JOIN_RETRY_MS);
-        }),
-      ),
-    );
+  route(): Promise<void> {
+    return this.#routes.send();
   }
 
-  /** Once for all starts of this turn. */
-  routeSoon(): void {
-    clearTimeout(this.#routeTimer);
-    this.#routeTimer = undefined;
-    this.routeLater(0);
+  /** As `route`, to the slices that must know a new task at once. */
+  routeFor(task: Task): Promise<void> {
+    return this.#routes.sendFor(task);
   }
 
-  routeLater(afterMs = ROUTE_AFTER_MS): void {
-    this.#routeTimer ??= setTimeout(() => void this.route(), afterMs).unref();
+  routeLater(): void {
+    this.#routes.sendLater();
   }
 }

@@ -1,7 +1,9 @@
+import type { StreamTable } from '../interactive/stream-table.js';
 import type { BasicParts } from './kind.js';
 import type { Launcher } from './launcher.js';
 import type { Links } from './links.js';
 import type { Nodes } from './nodes.js';
+import type { PrimaryMemory } from './primary-memory.js';
 import type { TaskStreams } from './task-streams.js';
 import type { TaskTable } from './task-table.js';
 import type { Tasks } from './tasks.js';
@@ -10,6 +12,8 @@ import type { Tasks } from './tasks.js';
 export interface TaskParts extends BasicParts {
   readonly table: TaskTable;
   readonly links: Links;
+  readonly connections: StreamTable;
+  readonly memory: PrimaryMemory;
   readonly nodes: Nodes;
   readonly tasks: Tasks;
   readonly streams: TaskStreams;

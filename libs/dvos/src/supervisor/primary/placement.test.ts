@@ -34,9 +34,9 @@ test('a node that is drained, avoided or out of memory gets no task', () => {
 
 test('a person’s task avoids the node where their share is used up, and may use what jobs have only reserved', () => {
   const GIB = 2 ** 30;
-  const sized = (index, freeGiB) =>
-    node(`node${index}`, { index, memoryLimitBytes: 10 * GIB, freeBytes: freeGiB * GIB });
-  const tasks = [{ index: 1, uid: 2_000, memoryBytes: 8 * GIB, record: {} }];
-  const placeFor = (uid) => leastLoaded(withRoomFor(uid, [sized(1, 2), sized(2, 0)], tasks)).name;
-  expect([2_000, 2_001].map(placeFor)).toEqual(['node2', 'node1']);
+  const sized = (index, freeGiB, unusedGiB) =>
+    node(`node${index}`, { index, unusedBytes: unusedGiB * GIB, freeBytes: freeGiB * GIB });
+  const tasks = [{ index: 1, memoryBytes: 8 * GIB, record: {} }];
+  const placeFor = (own) => leastLoaded(withRoomFor(own, [sized(1, 2, 2), sized(2, 0, 10)])).name;
+  expect([tasks, []].map(placeFor)).toEqual(['node2', 'node1']);
 });

@@ -16,6 +16,8 @@ export interface NodeLoad {
   /** For tasks. */
   readonly memoryLimitBytes: number;
   readonly freeBytes: number;
+  /** As `freeBytes`, with what jobs have reserved and do not use. */
+  readonly unusedBytes: number;
   /** The CPUs that each of its tasks uses; null for one that is too new to tell. */
   readonly taskCpus: readonly (number | null)[];
   /** It is not being drained. */
@@ -36,16 +38,17 @@ export const withOneOpen = (nodes: readonly NodeLoad[], primary: number): readon
  * The nodes on which a person has some of their share of the memory left. If there is none, memory that jobs have reserved
  * and do not use counts as free, so that a full queue locks nobody out.
  */
-export function withRoomFor(uid: number, nodes: readonly NodeLoad[], tasks: readonly Task[]): NodeLoad[] {
-  const byNode = Map.groupBy(tasks, ({ index }) => index);
-  const bytesOn = ({ index }: NodeLoad, counts: (task: Task) => boolean = () => true): number =>
-    (byNode.get(index) ?? []).filter(counts).reduce((sum, { memoryBytes }) => sum + memoryBytes, 0);
+export function withRoomFor(ownTasks: readonly Task[], nodes: readonly NodeLoad[]): NodeLoad[] {
+  const byNode = Map.groupBy(
+    ownTasks.filter(({ record }) => !record.reservation),
+    ({ index }) => index,
+  );
   const hasRoom = (node: NodeLoad): boolean => {
-    const ownBytes = bytesOn(node, (task) => task.uid === uid && !task.record.reservation);
+    const ownBytes = (byNode.get(node.index) ?? []).reduce((sum, { memoryBytes }) => sum + memoryBytes, 0);
     return personalShare(node.freeBytes + ownBytes) - ownBytes >= MIN_SHARE_BYTES;
   };
   if (nodes.some(hasRoom)) return nodes.filter(hasRoom);
-  const byUse = nodes.map((node) => ({ ...node, freeBytes: node.memoryLimitBytes - bytesOn(node) }));
+  const byUse = nodes.map((node) => ({ ...node, freeBytes: node.unusedBytes }));
   return byUse.some(hasRoom) ? byUse.filter(hasRoom) : byUse;
 }
 
@@ -61,8 +64,9 @@ export function leastLoaded(nodes: readonly NodeLoad[], avoid: readonly string[]
     taskCpus.reduce<number>((sum, cpus) => sum + loadOf(cpus), 1) / Math.max(1, cpuMilli);
   const [best] = open
     .filter(({ freeBytes }) => freeBytes >= MIN_FREE_BYTES)
-    .sort((a, b) => pressure(a) - pressure(b) || b.freeBytes - a.freeBytes);
-  if (best !== undefined) return best;
+    .map((node) => ({ node, pressure: pressure(node) }))
+    .sort((a, b) => a.pressure - b.pressure || b.node.freeBytes - a.node.freeBytes);
+  if (best !== undefined) return best.node;
   throw new DrvsError('InsufficientResources', 'no node of the DRVM has memory left for another task', {
     hint: 'End a task, or add memory with `drvs drvm resize`.',
   });

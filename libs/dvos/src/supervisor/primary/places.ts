@@ -30,8 +30,12 @@ export interface Places extends Pick<Peers, 'has' | 'nameOf' | 'indexOf' | 'isUp
   measure(index: number): Promise<TaskUsage[] | null>;
   sendToInit(index: number, message: Required<LinkMessage>): void;
   /** For places that keep a list of the others, and of the tasks' locations. */
-  sendHosts?(index: number, hosts: PeerParams<'slice.hosts'>): Promise<unknown>;
-  sendRoutes?(index: number, routes: PeerParams<'slice.route'>): Promise<unknown>;
+  sendHosts?(index: number, hosts: PeerParams<'slice.hosts'>): Promise<PeerResult<'slice.hosts'>>;
+  sendRoutes?(index: number, routes: PeerParams<'slice.route'>): Promise<PeerResult<'slice.route'>>;
+  sendRouteChanges?(
+    index: number,
+    changes: PeerParams<'slice.changeRoutes'>,
+  ): Promise<PeerResult<'slice.changeRoutes'>>;
 }
 
 export const slicePlaces = (peers: Peers): Places => ({
@@ -49,4 +53,5 @@ export const slicePlaces = (peers: Peers): Places => ({
   sendToInit: (index, message) => peers.send(index, encodeLinkFrame(message)),
   sendHosts: (index, hosts) => callPeer(peers, index, 'slice.hosts', hosts),
   sendRoutes: (index, routes) => callPeer(peers, index, 'slice.route', routes),
+  sendRouteChanges: (index, changes) => callPeer(peers, index, 'slice.changeRoutes', changes),
 });

@@ -22,9 +22,13 @@ export class TaskScreen extends Screen {
     return this.viewers.size > 0 && [...this.viewers].every(({ next }) => this.end - next > MAX_LAG_BYTES);
   }
 
-  save(): ScreenState {
+  /** Keeps what a viewer has yet to get, and up to `maxBytes` for later viewers. */
+  save(maxBytes = SCREEN_BYTES): ScreenState {
     const { end } = this;
-    const from = Math.min(end - SCREEN_BYTES, ...[...this.viewers].map(({ next }) => next));
+    const from = Math.min(
+      end - Math.min(maxBytes, SCREEN_BYTES),
+      ...[...this.viewers].map(({ next }) => next),
+    );
     return { end, base64: this.read(from, KEPT_BYTES).bytes.toString('base64'), isSeen: this.isSeen };
   }
 }

@@ -9,6 +9,8 @@ import type { StateFolder } from '../../processes/state-folder.js';
 import { readTaskJournal, TaskJournal } from '../state/task-journal.js';
 import { TaskRecord } from '../state/task-record.js';
 import { LiveState, Task, type TaskHandlers } from './task.js';
+import { TaskIndex } from './task-index.js';
+import { TaskLoads } from './task-loads.js';
 
 /** Jobs leave these to logins and consoles. */
 const SLOTS_OUTSIDE_JOBS = 64;
@@ -16,6 +18,8 @@ const MAX_ENDED_TASKS = 1_000;
 /** Of the tasks that have ended, together. */
 const MAX_ENDED_OUTPUT_BYTES = 128 * 1_048_576;
 const SETTLE_RETRY_MS = 1_000;
+/** The consoles share this much earlier output in a handover, which must fit in one message. */
+const HANDED_SCREEN_BYTES = 10 * 1_048_576;
 
 /** The table as the primary passes it to its successor, or as it is read from the pool. */
 export const Handover = z.object({
@@ -44,9 +48,14 @@ const succeeds = (work: Promise<void>): Promise<boolean> =>
   );
 
 export class TaskTable {
+  readonly loads = new TaskLoads();
   readonly #alive = new Map<number, Task>();
   /** In the order in which they ended. */
   readonly #ended = new Map<number, Task>();
+  readonly #byAccount = new TaskIndex(({ uid }) => uid);
+  readonly #byCaller = new TaskIndex(({ record }) => record.container?.caller);
+  readonly #byRequestKey = new Map<string, Task>();
+  readonly #withScreens = new Set<Task>();
   readonly #slots = new Set<number>();
   readonly #journal: TaskJournal;
   #lastPid: number;
@@ -72,6 +81,36 @@ export class TaskTable {
 
   alive(): Task[] {
     return [...this.#alive.values()];
+  }
+
+  get aliveCount(): number {
+    return this.#alive.size;
+  }
+
+  /** The living tasks of an account. @param uid undefined for the shared account */
+  ofAccount(uid: number | undefined): Task[] {
+    return this.#byAccount.get(uid);
+  }
+
+  /** The living tasks that the `apptainer` commands of a task have started. */
+  containersOf(pid: number): Task[] {
+    return this.#byCaller.get(pid);
+  }
+
+  /** The tasks of consoles to which a viewer can attach, including those that have ended. */
+  withScreens(): Task[] {
+    for (const task of this.#withScreens) if (task.screen === null) this.#withScreens.delete(task);
+    return [...this.#withScreens];
+  }
+
+  findByRequestKey(key: string): Task | undefined {
+    return this.#byRequestKey.get(key);
+  }
+
+  /** Lets the key of the task's request start another task. */
+  releaseRequestKey({ record }: Task): void {
+    if (record.requestKey !== undefined) this.#byRequestKey.delete(record.requestKey);
+    record.requestKey = undefined;
   }
 
   /** The uploads that tasks still need. */
@@ -123,12 +162,19 @@ export class TaskTable {
   #insert(record: TaskRecord, log: OutputLog, live?: LiveState): Task {
     const task = new Task(record, log, this.handlersOf, live);
     (record.ending ? this.#ended : this.#alive).set(record.pid, task);
-    if (!record.ending) this.#slots.add(record.slot);
+    if (record.requestKey !== undefined) this.#byRequestKey.set(record.requestKey, task);
+    if (task.screen) this.#withScreens.add(task);
+    if (record.ending) return task;
+    this.#slots.add(record.slot);
+    this.#byAccount.add(task);
+    this.#byCaller.add(task);
     return task;
   }
 
   /** Resolves when its record is durable. */
-  save({ record, log }: Task): Promise<void> {
+  save(task: Task): Promise<void> {
+    const { record, log } = task;
+    this.loads.update(task);
     record.outputEnd = log.end;
     return this.#journal.append(record);
   }
@@ -141,6 +187,9 @@ export class TaskTable {
   /** Moves a task that has ended to the history. It holds its slot until `releaseSlot`. Resolves as `settle` does. */
   async retire(task: Task, closed: AbortSignal): Promise<void> {
     this.#alive.delete(task.pid);
+    this.#byAccount.delete(task);
+    this.#byCaller.delete(task);
+    this.loads.update(task);
     this.#ended.set(task.pid, task);
     await task.log.flush();
     this.#prune();
@@ -181,19 +230,22 @@ export class TaskTable {
   async handover(): Promise<Handover> {
     const isLive = (task: Task) =>
       task.state === 'running' || (task.state === 'ended' && task.screen !== null);
+    const screenBytes = Math.floor(HANDED_SCREEN_BYTES / this.withScreens().length);
     const tasks = this.all().map((task) => ({
       record: Object.assign(task.record, { outputEnd: task.log.end }),
       segments: task.log.starts,
-      live: isLive(task) ? task.save() : undefined,
+      live: isLive(task) ? task.save(screenBytes) : undefined,
     }));
     await this.flush().catch(logFailure('storing the task table'));
     return { lastPid: this.#lastPid, tasks };
   }
 
   #prune(): void {
-    for (const { pid, log } of surplusOf(MAX_ENDED_TASKS, this.ended(), ({ uid }) => ({ uid }))) {
-      this.#ended.delete(pid);
-      void log.clear();
+    for (const task of surplusOf(MAX_ENDED_TASKS, this.ended(), ({ uid }) => ({ uid }))) {
+      this.#ended.delete(task.pid);
+      this.#withScreens.delete(task);
+      this.releaseRequestKey(task);
+      void task.log.clear();
     }
     const outputOf = ({ uid, log }: Task): Claim => ({ uid, amount: log.keptBytes });
     for (const { log } of surplusOf(MAX_ENDED_OUTPUT_BYTES, this.ended(), outputOf)) void log.clear();

@@ -230,9 +230,15 @@ export class Task {
     this.pace();
   }
 
-  save(): LiveState {
+  /** @param screenBytes limits the earlier output of a console that is kept */
+  save(screenBytes?: number): LiveState {
     const { session, streams, screen } = this;
-    return { session: session.save(), streams, screen: screen?.save(), isStopped: this.#isStopped };
+    return {
+      session: session.save(),
+      streams,
+      screen: screen?.save(screenBytes),
+      isStopped: this.#isStopped,
+    };
   }
 
   /** For a lost task that runs again, from its beginning or from a checkpoint. */

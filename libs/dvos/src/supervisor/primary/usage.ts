@@ -48,6 +48,7 @@ function applyUsage(deps: UsageDeps, index: number, usages: readonly TaskUsage[]
     reportLimits(deps, task, usage);
     task.measured(usage, performance.now());
   }
+  deps.table.loads.countNode(index);
 }
 
 function reportLimits(deps: UsageDeps, task: Task, { memoryKills, refusedForks, isBraked }: TaskUsage): void {

@@ -67,9 +67,11 @@ export const PeerMethods = {
       brake: z.int().optional(),
       brakes: DiskBrakes.optional(),
     }),
-    result: Done,
+    /** `keepsAccounts`: later calls may omit the accounts until they change. Absent before 0.5.0. */
+    result: z.object({ keepsAccounts: z.boolean().optional() }),
   },
   'slice.route': LinuxServices['slice.route'],
+  'slice.changeRoutes': LinuxServices['slice.changeRoutes'],
   /** The slice withdraws the DRVM's address for the primary that asks. `term` is the latest in which it has held it, or 0. */
   'address.release': { params: Claim, result: z.object({ term: z.int(), flows: Flows }) },
   'address.findServers': LinuxServices['address.findServers'],

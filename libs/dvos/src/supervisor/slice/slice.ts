@@ -200,13 +200,14 @@ export class Slice {
     servePeers(peers, 'slice.hosts', async ({ nodes, disk, accounts, brake, brakes }) => {
       writeGuestSettings(this.layout.settingsFolder, nodes, disk);
       if (accounts) writePasswd(this.layout, accounts);
-      const restraints = { brake, brakes, hasColleagues: (accounts?.length ?? 0) > 1 };
+      const hasColleagues = accounts ? accounts.length > 1 : this.#restraints.hasColleagues;
+      const restraints = { brake, brakes, hasColleagues };
       if (JSON.stringify(restraints) !== JSON.stringify(this.#restraints)) {
         this.#restraints = restraints;
         await this.#measuring;
         this.#report(await this.#measure());
       }
-      return {};
+      return { keepsAccounts: true };
     });
     servePeers(peers, 'home.deletedFiles', () => agent('home.deletedFiles', {}));
     servePeers(peers, 'home.foreignFiles', () => agent('home.foreignFiles', {}));
@@ -214,6 +215,7 @@ export class Slice {
     servePeers(peers, 'container.unpack', (params) => agent('container.unpack', params, NO_TIMEOUT));
     servePeers(peers, 'scratch.measure', () => agent('scratch.measure', {}));
     servePeers(peers, 'slice.route', (routes) => agent('slice.route', routes));
+    servePeers(peers, 'slice.changeRoutes', (changes) => agent('slice.changeRoutes', changes));
     servePeers(peers, 'task.start', (identity, from, { signal }) =>
       this.tasks.start(identity, () => {
         signal.throwIfAborted();
