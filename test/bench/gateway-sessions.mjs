@@ -1,4 +1,4 @@
-// The gateway's memory with 500 SSH sessions, each on a connection of its own. Needs root.
+// The gateway's memory with 500 SSH sessions in one DRVM, each on a connection of its own. Needs root.
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -8,8 +8,6 @@ import { freePort } from './support/ports.mjs';
 import { startStack } from './support/stack.mjs';
 
 const [PEOPLE, SESSIONS_EACH, MOST_MIB] = [20, 25, 200];
-/** One DRVM takes 384 sessions. */
-const DRVMS = ['lab1', 'lab2'];
 const port = await freePort();
 process.env.DRVS_SSH_PORT = String(port);
 const stack = await startStack(1);
@@ -58,8 +56,8 @@ async function openSession(username, privateKey) {
 
 try {
   await stack.rest('POST', '/tenants', { name: 'bench' });
-  const size = ['--accounts', 'personal', '--cpu', '0.5', '--memory', '1536Mi'];
-  for (const name of DRVMS) await stack.drvs('drvm', 'create', name, '--tenant', 'bench', ...size);
+  const size = ['--accounts', 'personal', '--cpu', '1', '--memory', '3Gi'];
+  await stack.drvs('drvm', 'create', 'lab', '--tenant', 'bench', ...size);
   const { parts } = await stack.json('status', '--data', join(stack.folder, 'data'));
   const status = `/proc/${parts.find(({ name }) => name === 'gateway').pid}/status`;
   const peakMiB = () => Math.round(/VmHWM:\s+(\d+)/.exec(readFileSync(status, 'utf8'))[1] / 1_024);
@@ -67,8 +65,7 @@ try {
   for (let person = 0; person < PEOPLE; person++) {
     if (person % 4 === 0) console.log(`${channels.length} sessions: ${peakMiB()} MiB`);
     const key = await addPerson(`person${person}`);
-    for (let nth = 0; nth < SESSIONS_EACH; nth++)
-      channels.push(await openSession(DRVMS[person % DRVMS.length], key));
+    for (let nth = 0; nth < SESSIONS_EACH; nth++) channels.push(await openSession('lab', key));
   }
   for (let round = 0; round < 20; round++)
     await Promise.all(channels.map((channel, nth) => echo(channel, `${round} ${nth}\n`)));
