@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { DrvsError, type ErrorBody, type RpcPeer } from '@drvs/contracts';
+import { Semaphore } from '@drvs/drvmm-core/async';
 import type { DirectLinks } from '../cluster/agents/direct-links.js';
 import type { ControlPlane } from './control-plane.js';
 import type { Credential } from './protocol.js';
@@ -7,6 +8,8 @@ import { Session } from './session.js';
 
 /** No revocation reaches a gateway while the API is away, so its sessions last only this long without one. */
 export const API_AWAY_MS = 600_000;
+/** Hundreds of sessions at once would take all database connections of an API that has just started. */
+const RESUMES_AT_ONCE = 4;
 
 /** The open sessions of a gateway. */
 export class Sessions {
@@ -50,8 +53,11 @@ export class Sessions {
       });
       this.#away = setTimeout(() => this.endAll(reason), API_AWAY_MS).unref();
     });
+    const turns = new Semaphore(RESUMES_AT_ONCE);
     for (const session of this.#open.values())
-      session.authorize().catch((error: unknown) => session.end.abort(error));
+      turns
+        .run(() => session.authorize(), session.end.signal)
+        .catch((error: unknown) => session.end.abort(error));
   }
 
   endAll(reason?: DrvsError): void {
