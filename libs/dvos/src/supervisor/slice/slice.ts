@@ -35,6 +35,7 @@ const PRIMARY_ONLY: ReadonlySet<string> = new Set([
   'slice.admit',
   'slice.hosts',
   'slice.route',
+  'slice.changeRoutes',
   'slice.freeze',
   'slice.thaw',
   'task.remove',
