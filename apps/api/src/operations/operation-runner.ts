@@ -1,12 +1,12 @@
 import { DrvsError, type ErrorBody, msg, type OperationKind, type OperationState } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
-import { isPresent } from '../cluster/slices/parking.js';
 import { type DrvmWantedState, Prisma } from '../gen/client.js';
 import { withRequestId } from '../platform/access/request-id.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { type EventAbout, recordEvent } from '../platform/events/record-event.js';
 import { errorSummary } from '../platform/http/error-summary.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
+import { isPresent } from '../platform/resources/parking.js';
 import { deadlinePassed } from './deadline.js';
 import { lossOf } from './lost-processes.js';
 import { operationRepository } from './operation.repository.js';

@@ -10,7 +10,6 @@ import {
 import { Deadline } from '@drvs/drvmm-core/async';
 import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
-import { PRESENT } from '../cluster/slices/parking.js';
 import type { DrvmWantedState, Operation, Prisma } from '../gen/client.js';
 import { type Actor, actorId, actorLabel } from '../platform/access/actor.js';
 import { requirePermission } from '../platform/access/permissions.js';
@@ -23,6 +22,7 @@ import { keyset, type PageQuery } from '../platform/http/paging.js';
 import { isId } from '../platform/http/reference.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { TRANSIENT_ERRORS } from '../platform/jobs/transient-errors.js';
+import { PRESENT } from '../platform/resources/parking.js';
 import { requestedDeadline } from './deadline.js';
 import { operationRepository } from './operation.repository.js';
 import { OperationHandlers } from './operation-handlers.js';

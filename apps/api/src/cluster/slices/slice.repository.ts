@@ -1,8 +1,8 @@
 import type pg from 'pg';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+import type { Parking } from '../../platform/resources/parking.js';
 import { recordReopenedPorts, recordSliceOutages } from './outages.js';
-import type { Parking } from './parking.js';
 
 /** A transaction, or the client itself for a write that stands alone. */
 type Writer = Pick<Transaction, 'slice' | '$executeRaw'>;

@@ -1,10 +1,10 @@
 import { capabilitiesOf, DrvsError, msg, type ResourceAmounts } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { isFenced } from '../../cluster/nodes/fenced.js';
-import { isPresent } from '../../cluster/slices/parking.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { cancellable, compensating, retry } from '../../operations/retry.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { isPresent } from '../../platform/resources/parking.js';
 import {
   isEvicted,
   type SliceTerms,

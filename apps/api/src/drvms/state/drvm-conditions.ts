@@ -1,9 +1,9 @@
 import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { PRESENT } from '../../cluster/slices/parking.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
+import { PRESENT } from '../../platform/resources/parking.js';
 import { drvmRepository } from './drvm.repository.js';
 import { drvmCondition, type SliceCondition } from './drvm-condition.js';
 

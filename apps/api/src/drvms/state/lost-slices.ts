@@ -1,10 +1,10 @@
 import { capabilitiesOf, DrvsError, msg } from '@drvs/contracts';
 import type { NodeRow } from '../../cluster/nodes/node-view.js';
-import { isPresent } from '../../cluster/slices/parking.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
+import { isPresent } from '../../platform/resources/parking.js';
 import { isEvicted, specifiedDrvm } from './container-spec.js';
 import { drvmRepository } from './drvm.repository.js';
 import { notFenced, replaceFencedPrimary } from './pool-failover.js';

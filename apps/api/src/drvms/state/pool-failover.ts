@@ -1,11 +1,11 @@
 /** Any slice of a DRVM with pooled files can become its primary. For a failover without a fence, see silent-primaries.ts. */
 
 import { capabilitiesOf, DrvsError, DvosKind, msg, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
-import { isPresent } from '../../cluster/slices/parking.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
+import { isPresent } from '../../platform/resources/parking.js';
 import { isEvicted, type SpecifiedDrvm, specifiedDrvm } from './container-spec.js';
 import { drvmRepository } from './drvm.repository.js';
 

@@ -1,12 +1,12 @@
 import { compareReleases, NODE_DOWN_AFTER_MS, type OperationKind } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
-import { isPresent } from '../../cluster/slices/parking.js';
 import { isEvicted, type SpecifiedDrvm, specifiedDrvm, WITH_SPEC } from '../../drvms/state/container-spec.js';
 import { failOver, isHeard, successorsOf } from '../../drvms/state/pool-failover.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { SpecPush } from '../../drvms/state/spec-push.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { isPresent } from '../../platform/resources/parking.js';
 
 /** A failover ends the DRVM's SSH sessions, so a shorter silence is waited out. */
 export const REPLACE_PRIMARY_AFTER_MS = 20_000;

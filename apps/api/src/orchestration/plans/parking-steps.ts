@@ -5,11 +5,11 @@
 import { type ClusterPlanStep, capabilitiesOf, NO_RESOURCES, type ParkingAction } from '@drvs/contracts';
 import type { ClusterSnapshot } from '@drvs/policy';
 import { portOutages } from '../../cluster/slices/outages.js';
-import { blocksStart } from '../../cluster/slices/parking.js';
 import { hasDrainSupport } from '../../drvms/containers/queue-leases.js';
 import { heldOf } from '../../drvms/state/container-spec.js';
 import type { Slice } from '../../gen/client.js';
 import { toAmounts } from '../../platform/resources/amounts.js';
+import { blocksStart } from '../../platform/resources/parking.js';
 import type { LiveDrvm, LiveNode, LiveState } from './live-snapshot.js';
 
 export type ParkingStep = Extract<ClusterPlanStep, { action: 'resize-slice' }> & { parking: ParkingAction };
