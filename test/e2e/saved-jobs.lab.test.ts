@@ -1,5 +1,5 @@
 import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { beforeAll, expect, jest, test } from '@jest/globals';
+import { beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { describeAsRoot, testWith } from '../support/requirements.js';
 import { busyboxSif } from '../support/sif.js';
 import { ROOT } from '../support/stack.js';
@@ -48,57 +48,59 @@ describeAsRoot('On a full cluster of two nodes', () => {
       );
     }
   }, SLOW_MS);
-  setUpQueue({ nodes, cpu: 4, memoryMiB: 2 * SLICE_MIB });
+  describe('with one queue', () => {
+    setUpQueue({ nodes, cpu: 4, memoryMiB: 2 * SLICE_MIB });
 
-  testWith('openmpi')(
-    'an MPI job is saved, outlasts a stop of its DRVM, and gives the right sum',
-    async () => {
-      cpSync(`${ROOT}/test/support/mpi-squares.c`, `${home}/ring.c`);
-      const id = await submit(
-        '-N 2 -n 4 --mem=500',
-        'mpicc -o ring ring.c; touch ring.on; srun --mpi=pmix ./ring 1 1000 ring.on',
-      );
-      await untilPrinted(id, 'running on 4 ranks');
-      await whileSaved(id, async () => {
-        await stack.json('drvm', 'stop', 'lab');
-        await stack.json('drvm', 'start', 'lab');
-        rmSync(`${home}/ring.on`);
-      });
-      const [n, sum] = /numbers (\d+) sum (\d+)/
-        .exec(await completed(id))
-        .slice(1)
-        .map(BigInt);
-      expect(sum).toBe(BigInt.asUintN(64, ((n - 1n) * n * (2n * n - 1n)) / 6n));
-      await untilJob(id, { restarts: 0 });
-    },
-    SLOW_MS,
-  );
-
-  test('a job with steps, a container and scratch is held while its checkpoint is damaged, and then continues', async () => {
-    writeFileSync(`${home}/one.sif`, busyboxSif('one'));
-    const keepsNote = `sh -c 'echo kept >$TMPDIR/note; echo ready; ${gate('saved')}; cat $TMPDIR/note'`;
-    const id = await submit(
-      '-N 2 -c 2 --mem=500 --tmp=20M',
-      `srun -c 2 ${keepsNote} & apptainer exec one.sif ${keepsNote} &
-      until [ $(grep -c ready slurm-$SLURM_JOB_ID.out) = 3 ]; do sleep 0.2; done; srun -c 2 true && wait && echo done`,
+    testWith('openmpi')(
+      'an MPI job is saved, outlasts a stop of its DRVM, and gives the right sum',
+      async () => {
+        cpSync(`${ROOT}/test/support/mpi-squares.c`, `${home}/ring.c`);
+        const id = await submit(
+          '-N 2 -n 4 --mem=500',
+          'mpicc -o ring ring.c; touch ring.on; srun --mpi=pmix ./ring 1 1000 ring.on',
+        );
+        await untilPrinted(id, 'running on 4 ranks');
+        await whileSaved(id, async () => {
+          await stack.json('drvm', 'stop', 'lab');
+          await stack.json('drvm', 'start', 'lab');
+          rmSync(`${home}/ring.on`);
+        });
+        const [n, sum] = /numbers (\d+) sum (\d+)/
+          .exec(await completed(id))
+          .slice(1)
+          .map(BigInt);
+        expect(sum).toBe(BigInt.asUintN(64, ((n - 1n) * n * (2n * n - 1n)) / 6n));
+        await untilJob(id, { restarts: 0 });
+      },
+      SLOW_MS,
     );
-    await untilPrinted(id, 'ready\n'.repeat(3));
-    await stack.json('drvm', 'suspend', 'lab');
-    await stack.json('drvm', 'resume', 'lab');
-    let repair: () => void;
-    await whileSaved(id, async () => {
-      const { stdout } = await bash(`squeue -h -o %t,%r; sacct -XnP -j ${id} -o state,reason`);
-      expect(stdout).toBe('PD,JobSaved\nPENDING|JobSaved\n');
-      const path = stored('*/pages-*.img').at(-1);
-      const pages = readFileSync(path);
-      writeFileSync(path, pages.with(0, pages[0] ^ 1));
-      repair = () => writeFileSync(path, pages);
+
+    test('a job with steps, a container and scratch is held while its checkpoint is damaged, and then continues', async () => {
+      writeFileSync(`${home}/one.sif`, busyboxSif('one'));
+      const keepsNote = `sh -c 'echo kept >$TMPDIR/note; echo ready; ${gate('saved')}; cat $TMPDIR/note'`;
+      const id = await submit(
+        '-N 2 -c 2 --mem=500 --tmp=20M',
+        `srun -c 2 ${keepsNote} & apptainer exec one.sif ${keepsNote} &
+      until [ $(grep -c ready slurm-$SLURM_JOB_ID.out) = 3 ]; do sleep 0.2; done; srun -c 2 true && wait && echo done`,
+      );
+      await untilPrinted(id, 'ready\n'.repeat(3));
+      await stack.json('drvm', 'suspend', 'lab');
+      await stack.json('drvm', 'resume', 'lab');
+      let repair: () => void;
+      await whileSaved(id, async () => {
+        const { stdout } = await bash(`squeue -h -o %t,%r; sacct -XnP -j ${id} -o state,reason`);
+        expect(stdout).toBe('PD,JobSaved\nPENDING|JobSaved\n');
+        const path = stored('*/pages-*.img').at(-1);
+        const pages = readFileSync(path);
+        writeFileSync(path, pages.with(0, pages[0] ^ 1));
+        repair = () => writeFileSync(path, pages);
+      });
+      expect((await untilJob(id, { reason: 'JobHeldUser' })).detail).toContain('damaged');
+      repair();
+      open('saved');
+      await control(id, 'release');
+      expect(await completed(id)).toBe(`${'ready\n'.repeat(3)}${'kept\n'.repeat(3)}done\n`);
+      await until('its checkpoints are removed', async () => stored('*').length === 0);
     });
-    expect((await untilJob(id, { reason: 'JobHeldUser' })).detail).toContain('damaged');
-    repair();
-    open('saved');
-    await control(id, 'release');
-    expect(await completed(id)).toBe(`${'ready\n'.repeat(3)}${'kept\n'.repeat(3)}done\n`);
-    await until('its checkpoints are removed', async () => stored('*').length === 0);
   });
 });
