@@ -8,8 +8,8 @@ import { Database } from '../../platform/database/database.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
-import { readFiles, readPart } from '../incremental/read-files.js';
-import { removableVolumes, unusedVolumes, volumesToVerify } from '../incremental/volume-policy.js';
+import { readFiles, readPart } from './incremental/read-files.js';
+import { removableVolumes, unusedVolumes, volumesToVerify } from './incremental/volume-policy.js';
 import { type Listing, Restic, type ResticSnapshot, unreadableSnapshots } from './restic.js';
 import { UnreadableSnapshot } from './snapshot-streams.js';
 import {

@@ -2,7 +2,7 @@
  * A backup in a repository is two restic snapshots, tagged `backup:ID`: the tar archive, then the manifest. restic stores
  * whatever it has read when its input closes, also when the API was killed; so only the manifest says that a backup is complete.
  * The manifest is a tag as well, so that one `restic snapshots` lists all backups. It may name a third snapshot, of the DRVM's
- * image, which backups share (stored-image.ts). An incremental backup has an index in place of the archive (../incremental).
+ * image, which backups share (stored-image.ts). An incremental backup has an index in place of the archive (./incremental).
  */
 import {
   type ArchiveBatch,

@@ -1,8 +1,8 @@
 /** Reads the queue and the changed files of a `linux` DRVM. After an interruption, it continues on the primary of that time. */
 import { randomUUID } from 'node:crypto';
 import { DrvsError, type ExportPosition, MAX_OPEN_LINKS } from '@drvs/contracts';
-import type { PreviousFiles } from '../incremental/previous-files.js';
-import type { Change, ChangeSource } from '../incremental/write-changes.js';
+import type { PreviousFiles } from '../repository/incremental/previous-files.js';
+import type { Change, ChangeSource } from '../repository/incremental/write-changes.js';
 import { isLastPiece } from '../repository/tar.js';
 import { CALL_TIMEOUT_MS, ExportReader, endExport, type Primary } from './drvm-archive.js';
 

@@ -2,8 +2,8 @@
 import { DrvsError } from '@drvs/contracts';
 import { resetParams } from '../../drvms/lifecycle/start-request.js';
 import type { StepOutcome } from '../../operations/step-executor.js';
-import { readFiles } from '../incremental/read-files.js';
 import type { BackupCatalog } from '../repository/backup-catalog.js';
+import { readFiles } from '../repository/incremental/read-files.js';
 import type { Manifest } from '../repository/stored-backup.js';
 import type { BackupStep } from './backup-step.js';
 import { importFiles } from './drvm-archive.js';

@@ -1,4 +1,4 @@
-import { readQueue } from '../incremental/backup-index.js';
+import { readQueue } from '../repository/incremental/backup-index.js';
 import type { Restic } from '../repository/restic.js';
 import type { Manifest } from '../repository/stored-backup.js';
 import { CALL_TIMEOUT_MS, type Primary } from './drvm-archive.js';

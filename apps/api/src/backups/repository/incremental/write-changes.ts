@@ -1,8 +1,8 @@
 /** Writes an incremental backup (docs/internals/backups.md): the changed files, an index of all files, and then the manifest. */
 import { hash } from 'node:crypto';
 import type { ArchivePiece } from '@drvs/contracts';
-import type { Restic } from '../repository/restic.js';
-import { UnreadableSnapshot } from '../repository/snapshot-streams.js';
+import type { Restic } from '../restic.js';
+import { UnreadableSnapshot } from '../snapshot-streams.js';
 import {
   type About,
   backupTags,
@@ -11,8 +11,8 @@ import {
   type Volume,
   volumesOf,
   writeManifest,
-} from '../repository/stored-backup.js';
-import { isLastPiece, type Piece } from '../repository/tar.js';
+} from '../stored-backup.js';
+import { isLastPiece, type Piece } from '../tar.js';
 import { type IndexEntry, IndexWriter, readIndex } from './backup-index.js';
 import { PreviousFiles } from './previous-files.js';
 import { originTags, volumesToCompact } from './volume-policy.js';

@@ -4,10 +4,10 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { ArchiveBatch, ArchiveEntry } from '@drvs/contracts';
-import type { Restic } from '../repository/restic.js';
-import { readSnapshot, SnapshotWriter, UnreadableSnapshot } from '../repository/snapshot-streams.js';
-import { ARCHIVE, type Volume } from '../repository/stored-backup.js';
-import { isLastPiece, type Piece, piecesOfTar, toTar } from '../repository/tar.js';
+import type { Restic } from '../restic.js';
+import { readSnapshot, SnapshotWriter, UnreadableSnapshot } from '../snapshot-streams.js';
+import { ARCHIVE, type Volume } from '../stored-backup.js';
+import { isLastPiece, type Piece, piecesOfTar, toTar } from '../tar.js';
 import type { IndexEntry } from './backup-index.js';
 
 export const VOLUME_TAG = 'volume:';

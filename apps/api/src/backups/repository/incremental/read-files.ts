@@ -1,5 +1,5 @@
 import type { ArchiveBatch } from '@drvs/contracts';
-import type { Restic } from '../repository/restic.js';
+import type { Restic } from '../restic.js';
 import {
   counted,
   type Manifest,
@@ -7,8 +7,8 @@ import {
   readBackup,
   type Volume,
   volumesOf,
-} from '../repository/stored-backup.js';
-import { batchesOf, type Piece } from '../repository/tar.js';
+} from '../stored-backup.js';
+import { batchesOf, type Piece } from '../tar.js';
 import { readIndex } from './backup-index.js';
 import { readVolume, VolumeReader } from './volumes.js';
 

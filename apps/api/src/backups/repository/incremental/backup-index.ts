@@ -1,9 +1,9 @@
 /** The index of an incremental backup, in JSON lines: the pages of the job queue, then each path with the place of its data. */
 import type { Readable } from 'node:stream';
 import { z } from 'zod';
-import type { Restic } from '../repository/restic.js';
-import { readSnapshot, SnapshotWriter } from '../repository/snapshot-streams.js';
-import type { Manifest } from '../repository/stored-backup.js';
+import type { Restic } from '../restic.js';
+import { readSnapshot, SnapshotWriter } from '../snapshot-streams.js';
+import type { Manifest } from '../stored-backup.js';
 
 const INDEX = 'index.jsonl';
 /** Lines are joined, as each write to restic is a system call. */

@@ -1,5 +1,5 @@
 /** Which volumes a backup compacts, a scheduled verification reads, and a prune removes. */
-import type { ResticSnapshot } from '../repository/restic.js';
+import type { ResticSnapshot } from '../restic.js';
 import {
   backupIdOf,
   isManifest,
@@ -8,7 +8,7 @@ import {
   tagOf,
   type Volume,
   volumesOf,
-} from '../repository/stored-backup.js';
+} from '../stored-backup.js';
 import { layerOf, VOLUME_TAG } from './volumes.js';
 
 /** A restore runs one restic for each layer. */
