@@ -4,6 +4,9 @@ import { PassThrough, type Readable } from 'node:stream';
 import { DrvsError } from '@drvs/contracts';
 import type { Restic } from './restic.js';
 
+/** On each side of the stream, so that the source keeps working while restic starts. An item has up to 256 KiB. */
+const BUFFERED_ITEMS = 32;
+
 /** A failure to read one snapshot. Other backups may need the same snapshot. */
 export class UnreadableSnapshot extends DrvsError {
   constructor(
@@ -46,7 +49,7 @@ export async function* readSnapshot<T>(
 
 /** A snapshot that is being written. Disposing of it before `end` stores nothing. */
 export class SnapshotWriter<T> implements AsyncDisposable {
-  readonly #input = new PassThrough({ objectMode: true, highWaterMark: 4 });
+  readonly #input = new PassThrough({ objectMode: true, highWaterMark: BUFFERED_ITEMS });
   readonly #failed = new AbortController();
   readonly #stored: Promise<string>;
 

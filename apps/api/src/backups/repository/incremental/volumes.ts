@@ -73,7 +73,9 @@ export class LayerWriter implements AsyncDisposable {
     const limit = Math.max(MIN_VOLUME_BYTES, Math.max(this.treeBytes, this.#bytes) / VOLUMES_PER_TREE);
     let volume = this.#volumes.at(-1);
     if (volume === undefined || volume.bytes >= limit) {
-      await volume?.writer.end();
+      // One restic finishes while the next starts. Its result is awaited a volume later, or in `end`.
+      await this.#volumes.at(-2)?.writer.end();
+      void volume?.writer.end();
       const name = `${this.#layer}.${this.#volumes.length}`;
       const writer = new SnapshotWriter<ArchiveBatch>((batches) =>
         this.restic.store(ARCHIVE, [VOLUME_TAG + name, ...this.tags], toTar(batches)),
