@@ -30,6 +30,7 @@ describeAsRoot('a linux task', () => {
   const rowOf = async (pid) => (await drvm.call('process.list', {})).find((row) => row.pid === pid);
   const move = (pid, to = 'node2') => drvm.call('process.migrate', { pid, to, requestKey: randomUUID() });
   const suspend = () => drvm.call('system.suspend', { timeoutMs: SLOW_MS });
+  const supervisorPid = () => String(drvm.containerPid(0));
 
   async function startCases(folder, ...cases) {
     const pid = await start('/usr/bin/python3', '-B', 'repaired.py', folder, ...cases);
@@ -118,6 +119,35 @@ print(data.count(b'x') == len(data))`;
     await drvm.restart();
     renameSync(inHome('full'), inHome('emptied'));
     expect((await drvm.outputOf(pid)).stdout).toBe('True\n');
+  });
+
+  test('that is streamed to the pool runs on when the pool fills, and later resumes with its shared memory', async () => {
+    const script = `import ctypes, mmap, os, platform, sys, zlib
+private, shared = os.urandom(1 << 20) * 8, mmap.mmap(-1, 72 << 20)
+for _ in range(9): shared.write(private)
+before = zlib.crc32(private), zlib.crc32(shared)
+if os.fork() == 0: os.execv(sys.executable, [sys.executable, '-B', 'repaired.py', 'streamed'])
+IO_SETUP = 206 if platform.machine() == 'x86_64' else 0
+ctypes.CDLL(None).syscall(IO_SETUP, 8, ctypes.byref(ctypes.c_ulong()))
+os.wait()
+print('memory:', 'ok' if before == (zlib.crc32(private), zlib.crc32(shared)) else 'changed')`;
+    const pid = await start('/usr/bin/python3', '-c', script);
+    await appears('streamed', 'ready');
+    const stored = inHome('../state/checkpoints');
+    const inSupervisor = (...command) =>
+      execFileSync('nsenter', ['--mount', '--target', supervisorPid(), ...command]);
+    inSupervisor('mount', '-t', 'tmpfs', '-o', 'size=80m', 'small', stored);
+    try {
+      await expect(suspend()).rejects.toThrow(/cannot be written to the pool: .*No space left/);
+      expect(String(inSupervisor('ls', stored))).toBe('');
+    } finally {
+      inSupervisor('umount', '--lazy', stored);
+    }
+    expect(await rowOf(pid)).toMatchObject({ state: 'running' });
+    await suspend();
+    await drvm.restart();
+    writeFileSync(inHome('streamed', 'go'), '');
+    expect((await drvm.outputOf(pid)).stdout).toMatch(/^ready\n(\w+: ok\n)+memory: ok\n$/);
   });
 
   test('that cannot resume keeps nobody out, waits through another suspension, and resumes once it can', async () => {

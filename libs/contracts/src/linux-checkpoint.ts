@@ -13,6 +13,8 @@ export const MAX_COMPARED_FILES = 8_192;
 export const LARGE_PROCESS_BYTES = 16 * 1_048_576;
 /** A task with this much memory, or too much for its host's free room, is streamed: the source frees what it has sent, and the target what it has restored. */
 export const STREAMED_FROM_BYTES = 1_024 * 1_048_576;
+/** From this size, a checkpoint that replaces its task is streamed to the pool, and CRIU reads a stored one's pages from there. */
+export const STREAMED_TO_POOL_FROM_BYTES = 64 * 1_048_576;
 
 /** In the source's folder of a streamed checkpoint: the number of a file of pages, and how much of it has been sent. */
 export const SENT_FILE = 'sent';
@@ -71,6 +73,8 @@ const OfTask = Checkpoint.extend({ task: TaskIdentity });
 const Parent = Checkpoint.extend({ stateBytes: Bytes });
 const Inodes = z.array(z.string().max(20)).max(MAX_COMPARED_FILES);
 const Done = z.object({});
+/** Path of the program that streams and verifies stored checkpoints. Agents up to 0.4.0 have none. */
+const Copier = z.string().optional();
 /** Of `TaskProfile.files`, the paths of those that the target needs from the source. */
 export const WantedFiles = z.array(z.string().max(4096)).max(MAX_COMPARED_FILES);
 
@@ -99,10 +103,22 @@ export const CheckpointServices = {
   'checkpoint.prepare': {
     params: OfTask.extend({
       mayStream: z.boolean().optional(),
+      /** Room for the pages is left to `checkpoint.planStore`. */
+      plansStore: z.boolean().optional(),
       /** Of a repeated pre-dump, which saves only part of the memory. */
       expectedBytes: Bytes.optional(),
     }),
-    result: z.object({ folder: z.string(), profile: TaskProfile }),
+    result: z.object({ folder: z.string(), profile: TaskProfile, copier: Copier }),
+  },
+  /** Source, before a dump for the pool: makes room for the pages, or decides that the supervisor must stream them. */
+  'checkpoint.planStore': {
+    params: Checkpoint.extend({ bytes: Bytes, keepsRunning: z.boolean() }),
+    result: z.object({ isStreamed: z.boolean() }),
+  },
+  /** Frees the pages in memory. A restore then reads these files from the pool's checkpoint `stored`. */
+  'checkpoint.useStoredPages': {
+    params: Checkpoint.extend({ stored: z.uuid(), files: z.array(CheckpointFile) }),
+    result: Done,
   },
   /** Source: saves only the memory, as checkpoint `id`, while the task runs on. Files of pages can be read while they grow. */
   'checkpoint.preDump': {
@@ -146,9 +162,14 @@ export const CheckpointServices = {
   'checkpoint.revert': { params: OfTask, result: z.object({ isRestored: z.boolean() }) },
   /** Target: checks that such a task can be restored here, and makes room for its files in `folder`. */
   'checkpoint.reserve': {
-    params: Checkpoint.extend({ profile: TaskProfile }),
+    params: Checkpoint.extend({
+      profile: TaskProfile,
+      /** Of a stored checkpoint whose pages can stay in the pool, the size of the rest. */
+      stateBytes: Bytes.optional(),
+    }),
     result: z.object({
       folder: z.string(),
+      copier: Copier,
       wantedFiles: WantedFiles.optional(),
       /** It keeps device numbers, start times and CPU time, as no release up to 0.4.0 does. */
       keepsIdentity: z.boolean().optional(),

@@ -92,6 +92,9 @@ const HANDLERS: Handlers = {
   },
   'checkpoint.check': ({ checkpoints }, { task }) => checkpoints.check(task),
   'checkpoint.prepare': ({ checkpoints }, { id, task, ...options }) => checkpoints.prepare(id, task, options),
+  'checkpoint.planStore': ({ checkpoints }, { id, ...options }) => checkpoints.planStore(id, options),
+  'checkpoint.useStoredPages': ({ checkpoints }, { id, ...options }) =>
+    checkpoints.useStoredPages(id, options),
   'checkpoint.preDump': ({ checkpoints }, { id, task, parent }) => checkpoints.preDump(id, task, parent),
   'checkpoint.measureDirty': ({ checkpoints }, { task }) => checkpoints.measureDirty(task),
   'checkpoint.dump': ({ checkpoints }, { id, task, ...options }) => checkpoints.dump(id, task, options),
@@ -99,7 +102,8 @@ const HANDLERS: Handlers = {
   'checkpoint.progress': ({ checkpoints }, { id }) => checkpoints.progress(id),
   'checkpoint.abortDump': ({ checkpoints }, { id }) => checkpoints.abortDump(id),
   'checkpoint.revert': ({ checkpoints }, { id, task }) => checkpoints.revert(id, task),
-  'checkpoint.reserve': ({ checkpoints }, { id, profile }) => checkpoints.reserve(id, profile),
+  'checkpoint.reserve': ({ checkpoints }, { id, profile, stateBytes }) =>
+    checkpoints.reserve(id, profile, stateBytes),
   'checkpoint.allocate': ({ checkpoints }, { id, ...file }) => checkpoints.allocate(id, file),
   'checkpoint.restore': ({ checkpoints }, { id, task, ...options }) => checkpoints.restore(id, task, options),
   'checkpoint.lock': ({ checkpoints }, { id, task }) => checkpoints.lock(id, task),

@@ -37,6 +37,9 @@ export class Checkpoints {
   readonly #schedules = new Map<Task, Schedule>();
   /** Being written, or not yet replaced in the durable record. */
   readonly #inUse = new Set<string>();
+  /** Periodic checkpoints taken since the last complete collection. No slice restores from one unasked. */
+  readonly #periodic = new Set<string>();
+  #isCollectionPartial = false;
   #hasGarbage = true;
 
   constructor(
@@ -92,8 +95,9 @@ export class Checkpoints {
     for (const task of this.#schedules.keys()) {
       if (task.state === 'ended') this.#hasGarbage = this.#schedules.delete(task);
     }
-    if (!this.#hasGarbage) return;
+    if (!this.#hasGarbage && (!this.#isCollectionPartial || this.#awaitsSlice)) return;
     this.#hasGarbage = false;
+    this.#isCollectionPartial = false;
     const named = () =>
       deps.table
         .alive()
@@ -104,10 +108,24 @@ export class Checkpoints {
         ])
         .filter((id) => id !== undefined);
     const removing = this.#stored.removeAllBut(
-      () => new Set([...this.#inUse, ...named()]),
+      () => this.#kept(named()),
       () => deps.table.settle(deps.signal),
     );
     deps.track(removing).catch(logFailure('removing old checkpoints'));
+  }
+
+  /** A slice that has ended a saved task, and lost its primary before the record, restores it from the pool when it joins. */
+  get #awaitsSlice(): boolean {
+    const { table, nodes } = this.deps;
+    return table.alive().some(({ state, index }) => state !== 'lost' && !nodes.hasJoined(index));
+  }
+
+  #kept(named: readonly string[]): Pick<ReadonlySet<string>, 'has'> {
+    const kept = new Set([...this.#inUse, ...named]);
+    this.#isCollectionPartial = this.#awaitsSlice;
+    if (this.#isCollectionPartial) return { has: (id) => kept.has(id) || !this.#periodic.has(id) };
+    this.#periodic.clear();
+    return kept;
   }
 
   /** The interval runs from its end, so that a slow pool cannot keep the task frozen. */
@@ -120,6 +138,7 @@ export class Checkpoints {
     }
     using attempt = new Attempt(this.deps, task);
     this.#inUse.add(attempt.id);
+    this.#periodic.add(attempt.id);
     try {
       const at = await this.#save(task, attempt);
       await attempt.call(index, 'checkpoint.store', {});

@@ -55,14 +55,14 @@ const MigrationMethods = {
   'migration.revert': { params: Attempt, result: CheckpointServices['checkpoint.revert'].result },
   /** Does nothing if the task was removed from the node since, so a late one cannot hit a later copy. */
   'migration.discard': { params: Attempt.extend({ withTask: z.boolean() }), result: Done },
-  /** After `migration.prepare`: saves the task, which runs on. */
+  /** After `migration.prepare`: saves the task, which runs on. Its pages may be written to the pool already. */
   'checkpoint.save': { params: Attempt, result: Done },
   /** The same, but it stays frozen until `migration.retire` or `migration.revert`. */
   'checkpoint.freeze': {
     params: Attempt,
     result: z.object({ bytes: z.number(), holdsLocks: z.boolean().optional() }),
   },
-  /** Copies the saved task to the pool. */
+  /** Completes the checkpoint in the pool, and reads it back. */
   'checkpoint.store': { params: Attempt, result: Done },
   /** Like `migration.reserve`, for the stored checkpoint `stored`. */
   'checkpoint.reserve': { params: OfTask.extend({ stored: z.uuid() }), result: Done },

@@ -6,10 +6,12 @@ import {
   DrvsError,
   type RpcContext,
   STATE_FILE,
+  STREAMED_TO_POOL_FROM_BYTES,
   type TaskIdentity,
   type TaskProfile,
 } from '@drvs/contracts';
 import { logFailure } from '../../driver/log-failure.js';
+import type { StateFolder } from '../../processes/state-folder.js';
 import type { Agent } from '../../supervisor/slice/agent.js';
 import type { Peers } from '../../supervisor/slice/peers.js';
 import { NO_TIMEOUT } from '../../supervisor/slice/protocol.js';
@@ -18,6 +20,7 @@ import { ImageReceiver, type SendChunk, sendImages } from './image-stream.js';
 import { callPeer, servePeers } from './peer-methods.js';
 import { SliceFreezes } from './slice-freezes.js';
 import { StoredCheckpoints } from './stored-checkpoints.js';
+import { StreamedCheckpoint } from './streamed-checkpoints.js';
 
 interface Checkpoint {
   readonly id: string;
@@ -49,6 +52,10 @@ interface Attempt extends Checkpoint {
   hasHostFiles?: boolean;
   /** Whether the target's agent keeps device numbers, start times and CPU time. */
   keepsIdentity?: boolean;
+  /** The agent's program for streamed-checkpoints.ts, if it has one. */
+  copier?: string;
+  /** The pages are in the pool, and not in this node's memory. */
+  usesStoredPages?: boolean;
 }
 
 export class SliceMigration {
@@ -111,10 +118,10 @@ export class SliceMigration {
     servePeers(peers, 'migration.check', (params) => agent('checkpoint.check', params));
     servePeers(peers, 'migration.prepare', async ({ id, task, mayStream, freezesLate }) => {
       const attempt = this.#begin(id, task);
-      const { folder, profile } = await this.#track(attempt, () =>
-        agent('checkpoint.prepare', { id, task, mayStream }),
+      const { folder, profile, copier } = await this.#track(attempt, () =>
+        agent('checkpoint.prepare', { id, task, mayStream, plansStore: !mayStream }),
       );
-      Object.assign(attempt, { folder, profile, freezesLate });
+      Object.assign(attempt, { folder, profile, copier, freezesLate });
       return { ...profile, canFreezeLate: true };
     });
     servePeers(peers, 'migration.reserve', ({ id, task, profile }, _from, { signal }) =>
@@ -188,51 +195,84 @@ export class SliceMigration {
   #serveCheckpoints(): void {
     const { peers } = this;
     servePeers(peers, 'checkpoint.save', async ({ id }) => {
-      const attempt = this.#known(id);
-      attempt.files = await this.#dump(attempt, true);
+      await this.#dumpForPool(this.#known(id), true);
       return {};
     });
     servePeers(peers, 'checkpoint.freeze', async ({ id }) => {
       const attempt = this.#known(id);
-      attempt.files = await this.#dump(attempt, false, true);
+      await this.#dumpForPool(attempt, false);
       return {
         bytes: attempt.files.reduce((sum, file) => sum + file.bytes, 0),
         holdsLocks: attempt.holdsLocks,
       };
     });
     servePeers(peers, 'checkpoint.store', async ({ id }) => {
-      const { folder, profile, files, hasHostFiles } = this.#known(id);
+      const attempt = this.#known(id);
+      const { folder, profile, files, hasHostFiles } = attempt;
       const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
       // Nothing waits for a resumed task, so no room is allocated ahead.
-      await this.#stored.store(id, folder, {
+      const index = {
         files,
         profile: { ...profile!, bytes, largeProcessBytes: [], canCopyFiles: hasHostFiles },
-      });
+      };
+      if (attempt.usesStoredPages) await this.#streamed(attempt).commit(index);
+      else await this.#stored.store(id, folder, index);
+      if (attempt.copier) await this.#streamed(attempt).verify(files);
       return {};
     });
     servePeers(peers, 'checkpoint.reserve', async ({ id, task, stored }, _from, { signal }) => {
       const { profile, files } = await this.#stored.index(stored);
-      await this.#reserve(id, task, profile, signal);
-      this.#known(id).files = files;
+      const isLarge = profile.bytes >= STREAMED_TO_POOL_FROM_BYTES;
+      await this.#reserve(id, task, profile, signal, isLarge ? stateBytesIn(files) : undefined);
+      const attempt = Object.assign(this.#known(id), { files });
+      if (isLarge && attempt.copier) await this.#useStoredPages(attempt, stored);
       return {};
     });
     servePeers(peers, 'checkpoint.load', async ({ id, stored, isLate }) => {
       const attempt = this.#known(id);
-      for (const file of attempt.files) await this.#allocate(attempt, file);
-      await this.#stored.load(stored, attempt.folder);
+      await this.#load(attempt, stored);
       return { warning: (await this.#restore(attempt, isLate)).warning };
     });
   }
 
-  get #stored(): StoredCheckpoints {
+  async #dumpForPool(attempt: Attempt, keepsRunning: boolean): Promise<void> {
+    const { id, copier } = attempt;
+    const { bytes, memoryBytes } = attempt.profile!;
+    const plan = () => this.agent('checkpoint.planStore', { id, bytes, keepsRunning });
+    const dump = () => this.#dump(attempt, keepsRunning, !keepsRunning);
+    const isStreamed = copier !== undefined && (await this.#track(attempt, plan)).isStreamed;
+    attempt.files = await (isStreamed ? this.#streamed(attempt).write(memoryBytes, dump) : dump());
+    if (isStreamed) await this.#useStoredPages(attempt, id);
+  }
+
+  async #useStoredPages(attempt: Attempt, stored: string): Promise<void> {
+    const { id, files } = attempt;
+    await this.#track(attempt, () => this.agent('checkpoint.useStoredPages', { id, stored, files }));
+    attempt.usesStoredPages = true;
+  }
+
+  async #load(attempt: Attempt, stored: string): Promise<void> {
+    const { files, folder, usesStoredPages } = attempt;
+    for (const file of files)
+      if (!usesStoredPages || file.name === STATE_FILE) await this.#allocate(attempt, file);
+    if (usesStoredPages) await this.#streamed(attempt, stored).loadState(files);
+    else await this.#stored.load(stored, folder);
+  }
+
+  get #stateFolder(): StateFolder {
     const { layout, files } = this.slice;
-    return new StoredCheckpoints(
-      {
-        path: join(layout.poolFolder, 'state'),
-        guard: (work) => files.guard(work),
-      },
-      files.shell,
-    );
+    return { path: join(layout.poolFolder, 'state'), guard: (work) => files.guard(work) };
+  }
+
+  get #stored(): StoredCheckpoints {
+    return new StoredCheckpoints(this.#stateFolder, this.slice.files.shell);
+  }
+
+  #streamed({ id, copier, folder }: Attempt, stored = id): StreamedCheckpoint {
+    return new StreamedCheckpoint(this.#stateFolder, this.slice.files.shell, stored, {
+      copier: copier!,
+      folder,
+    });
   }
 
   #begin(id: string, task: TaskIdentity): Attempt {
@@ -268,21 +308,23 @@ export class SliceMigration {
     task: TaskIdentity,
     profile: TaskProfile,
     signal: AbortSignal,
+    stateBytes?: number,
   ): Promise<Record<string, never>> {
     // From here on the task is listed, so the next join removes it.
     await this.slice.tasks.add(task);
     if (signal.aborted) await this.slice.tasks.remove(task.pid);
     const attempt = this.#begin(id, task);
     attempt.isHeld = true;
-    const { folder, wantedFiles, keepsIdentity } = await this.#track(attempt, () =>
-      this.agent('checkpoint.reserve', { id, profile }),
+    const { folder, copier, wantedFiles, keepsIdentity } = await this.#track(attempt, () =>
+      this.agent('checkpoint.reserve', { id, profile, stateBytes }),
     );
-    Object.assign(attempt, { folder, wantedFiles, keepsIdentity });
+    Object.assign(attempt, { folder, copier, wantedFiles, keepsIdentity });
     return {};
   }
 
   async #dump(attempt: Attempt, keepsRunning: boolean, keepsLocks = false): Promise<CheckpointFile[]> {
     const { id, task } = attempt;
+    attempt.ended.signal.throwIfAborted();
     attempt.isHeld = !keepsRunning;
     const params = {
       id,
@@ -399,9 +441,12 @@ export class SliceMigration {
   }
 }
 
+const stateBytesIn = (files: readonly CheckpointFile[]): number =>
+  files.find(({ name }) => name === STATE_FILE)?.bytes ?? 0;
+
 const stateOf = ({ id, files }: Checkpoint): { id: string; stateBytes: number } => ({
   id,
-  stateBytes: files.find(({ name }) => name === STATE_FILE)?.bytes ?? 0,
+  stateBytes: stateBytesIn(files),
 });
 
 const chunksOf =

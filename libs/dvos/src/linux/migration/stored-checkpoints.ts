@@ -72,7 +72,10 @@ export class StoredCheckpoints {
    * @param wanted asked after the listing, so that a checkpoint that was begun meanwhile is safe
    * @param settle stores the records that no longer name the others
    */
-  async removeAllBut(wanted: () => ReadonlySet<string>, settle?: () => Promise<void>): Promise<void> {
+  async removeAllBut(
+    wanted: () => Pick<ReadonlySet<string>, 'has'>,
+    settle?: () => Promise<void>,
+  ): Promise<void> {
     const ids = await this.state.guard(() => readdir(this.#path).catch(ifMissing<string[]>([])));
     const kept = wanted();
     const unwanted = ids.filter((id) => !kept.has(id));

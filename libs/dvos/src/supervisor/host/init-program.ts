@@ -65,6 +65,8 @@ export function hostProgramFolder(): Promise<string> {
     await compile(join(folder, 'drvs-locked'), ['-static', source('locked.c')]);
     await compile(join(folder, 'drvs-revalidate'), ['-static', source('revalidate.c')]);
     await compile(join(folder, 'drvs-inodes'), ['-static', source('inodes.c')]);
+    await compile(join(folder, 'drvs-copy-pages'), ['-static', '-O3', source('copy-pages.c')]);
+    await compile(join(folder, 'drvs-mount-pages'), [source('mount-pages.c')]);
     await compile(join(folder, 'drvs-read-as'), ['-static', '-Werror', source('read-as.c')]);
     await compile(join(folder, 'drvs-file-calls'), ['-static', source('file-calls.c')]);
     // CRIU loads every `.so` in this folder as a plugin.

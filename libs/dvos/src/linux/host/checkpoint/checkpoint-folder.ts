@@ -14,6 +14,7 @@
  *     restore.repairs              the plugin's work after CRIU's (native/host/restore-hold.c)
  *     restore.{locking,locked}     the held task may take its file locks; it has them
  *     streamed                     the pages are freed once they are sent (native/host/criu-stream.c) or restored
+ *     stored                       where in the pool a restore finds the pages (native/host/mount-pages.c)
  *     trial/                       a folder like this one, for a trial restore
  */
 
@@ -74,6 +75,12 @@ export interface Bundle {
   readonly pidFile: string;
 }
 
+/** A checkpoint's folder in the pool, and the supervisor that owns it. */
+interface StoredPages {
+  readonly path: string;
+  readonly uid: number;
+}
+
 const PRE_DUMP = '--pre-dump';
 const POLL_MS = 3;
 /** A dump is held while its files are sent, and a restore waits for any file lock that another task took meanwhile. */
@@ -93,6 +100,8 @@ if [ -e $step.begun ] || [ -e $step.killed ]; then status=137; else
   wait $!; status=$?
 fi
 echo $status > $step.part && mv $step.part $step.status`;
+/** When CRIU cannot read the pages of shared memory, it only logs that, and leaves zeros in their place (criu/shmem.c). */
+const UNREAD_PAGES = / Error \([^)]*pagemap\.c:\d+\): (.*)/;
 const HARMLESS_ERROR = /RLIMIT_NOFILE/;
 
 export class StepFailed extends Error {
@@ -129,6 +138,15 @@ export class CheckpointFolder {
     writeFileSync(join(this.path, 'streamed'), '');
     writeFileSync(join(this.images, SENT_FILE), '', { flag: 'a' });
     chownSync(join(this.images, SENT_FILE), supervisorUid, 0);
+  }
+
+  get storedPages(): StoredPages | undefined {
+    const text = this.#read('stored');
+    return text === '' ? undefined : JSON.parse(text);
+  }
+
+  markStored(pages: StoredPages): void {
+    writeFileSync(join(this.path, 'stored'), JSON.stringify(pages));
   }
 
   get trial(): CheckpointFolder {
@@ -236,7 +254,7 @@ export class CheckpointFolder {
   }
 
   /** Resolves when the task is restored and held. Its release lets it run. @throws StepFailed */
-  restore(
+  async restore(
     runtime: Runtime,
     container: string,
     { bundle, pidFile }: Bundle,
@@ -244,12 +262,16 @@ export class CheckpointFolder {
   ): Promise<void> {
     if (!this.hasBegun('restore'))
       writeFileSync(join(this.path, 'restore.repairs'), repairs.map((line) => `${line}\n`).join(''));
-    return this.#runUntilHeld(
+    const stored = this.storedPages;
+    const mounting = stored
+      ? [join(runtime.environment.CRIU_LIBS_DIR, 'drvs-mount-pages'), String(stored.uid), stored.path]
+      : [];
+    await this.#runUntilHeld(
       'restore',
-      { ...runtime, variables },
+      { ...runtime, runc: [...mounting, ...runtime.runc], variables },
       [
         'restore',
-        ...(this.isStreamed ? ['--auto-dedup'] : []),
+        ...(this.isStreamed && !stored ? ['--auto-dedup'] : []),
         '--detach',
         '--bundle',
         bundle,
@@ -258,6 +280,8 @@ export class CheckpointFolder {
       ],
       container,
     );
+    const unread = stored && UNREAD_PAGES.exec(this.#read('work/restore.log'));
+    if (unread) throw new StepFailed(`cannot read its pages from the pool: ${unread[1]}`, false);
   }
 
   /** Has the held task take its file locks, and waits while others hold them. @throws StepFailed */

@@ -63,6 +63,10 @@ export class CheckpointHost {
     return this.slice.spec.linux!.image;
   }
 
+  get hasTasks(): boolean {
+    return this.tasks.all.length > 0;
+  }
+
   /** What a task that arrives may use. */
   get freeMemoryBytes(): number {
     return this.tasks.limits.memoryMiB * MIB - this.tasks.limits.usedBytes;

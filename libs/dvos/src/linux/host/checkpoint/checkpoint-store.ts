@@ -130,10 +130,7 @@ export class CheckpointStore {
     const { path, images } = this.existing(id);
     const file = join(images, name);
     if (!existsSync(file)) {
-      const count = (this.#fileCounts.get(id) ?? 0) + 1;
-      if (count > MAX_FILES)
-        throw new DrvsError('PayloadTooLarge', `its checkpoint has more than ${MAX_FILES} files`);
-      this.#fileCounts.set(id, count);
+      this.#countFiles(id, 1);
       const isLarge = bytes >= LARGE_PROCESS_BYTES && name !== STATE_FILE;
       const spare = isLarge
         ? readdirSync(path)
@@ -149,6 +146,18 @@ export class CheckpointStore {
     return size;
   }
 
+  /** Replaces the files of pages with sparse placeholders, which a restore covers with the files in `stored`. */
+  async useStoredPages(id: string, stored: string, files: readonly CheckpointFile[]): Promise<void> {
+    const folder = this.existing(id);
+    if (folder.storedPages) return;
+    this.#countFiles(id, files.length);
+    for (const { name, bytes } of files.filter((file) => file.name !== STATE_FILE)) {
+      await using placeholder = await open(join(folder.images, name), 'w');
+      await placeholder.truncate(bytes);
+    }
+    folder.markStored({ path: stored, uid: this.slice().supervisorUid });
+  }
+
   async remove(id: string): Promise<void> {
     if (this.#isOurs()) await this.folder(id).remove();
     this.#promised.delete(id);
@@ -159,6 +168,13 @@ export class CheckpointStore {
     this.#promised.clear();
     this.#fileCounts.clear();
     if (this.#isOurs()) await rm(this.path, { recursive: true, force: true, maxRetries: 5 });
+  }
+
+  #countFiles(id: string, added: number): void {
+    const count = (this.#fileCounts.get(id) ?? 0) + added;
+    if (count > MAX_FILES)
+      throw new DrvsError('PayloadTooLarge', `its checkpoint has more than ${MAX_FILES} files`);
+    this.#fileCounts.set(id, count);
   }
 
   #spare(id: string, index: number): string {

@@ -10,6 +10,7 @@ import {
   type MoveCheck,
   msg,
   STREAMED_FROM_BYTES,
+  STREAMED_TO_POOL_FROM_BYTES,
   type TaskIdentity,
   type TaskProfile,
   writablePathsOf,
@@ -17,6 +18,7 @@ import {
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import type { z } from 'zod';
 import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
+import { hostProgramFolder } from '../../../supervisor/host/init-program.js';
 import { hasIdentityLibrary } from '../identity-library.js';
 import type { Task } from '../task.js';
 import {
@@ -49,6 +51,7 @@ import {
   type NodeProfile,
   nodeProfile,
   requireCompatible,
+  stateBytesOf,
   taskProfile,
 } from './task-profile.js';
 
@@ -114,8 +117,8 @@ export class Checkpoints {
   prepare(
     id: string,
     { pid }: TaskIdentity,
-    { mayStream = false, expectedBytes }: Options<'checkpoint.prepare'> = {},
-  ): Promise<{ folder: string; profile: TaskProfile }> {
+    { mayStream = false, plansStore, expectedBytes }: Options<'checkpoint.prepare'> = {},
+  ): Promise<{ folder: string; profile: TaskProfile; copier: string }> {
     return this.#queue.run(id, async () => {
       await this.host.requireMovable(pid);
       await this.host.runtime();
@@ -134,7 +137,7 @@ export class Checkpoints {
         profile.cpuFeatures = [...profile.cpuFeatures, NEEDS_IDENTITY];
       profile.holdsLocks = holdsSharedLock(await openFilesOf(pids));
       const { store } = this.host;
-      const bytes = expectedBytes ?? profile.bytes;
+      const bytes = plansStore ? await stateBytesOf(pids) : (expectedBytes ?? profile.bytes);
       profile.isStreamed =
         mayStream && (profile.memoryBytes >= STREAMED_FROM_BYTES || bytes > store.roomFor(id));
       const streamedBytes = profile.isStreamed
@@ -142,12 +145,28 @@ export class Checkpoints {
         : 0;
       const folder = store.create(id, Math.max(0, bytes - streamedBytes));
       if (profile.isStreamed) folder.markStreamed(this.host.uid);
-      return { folder: folder.images, profile };
+      return { folder: folder.images, profile, copier: await copierPath() };
     });
   }
 
   async privateLocks({ pid }: TaskIdentity): Promise<{ inodes: string[] | null }> {
     return { inodes: await privateLocksOf(this.host.homeOf(pid), this.host.processesOf(pid)) };
+  }
+
+  /** A task that keeps running is streamed only for lack of room, since it then pauses for as long as the pool takes. */
+  planStore(id: string, { bytes, keepsRunning }: Options<'checkpoint.planStore'>): { isStreamed: boolean } {
+    const { store, uid } = this.host;
+    const folder = store.existing(id);
+    const isLarge = !keepsRunning && bytes >= STREAMED_TO_POOL_FROM_BYTES;
+    // The spare room is for the trial, and for the state of the tasks that are saved with this one.
+    if (isLarge || !store.claim(id, bytes, SUSPENSION_SPARE_BYTES)) folder.markStreamed(uid);
+    return { isStreamed: folder.isStreamed };
+  }
+
+  useStoredPages(id: string, { stored, files }: Options<'checkpoint.useStoredPages'>): Promise<void> {
+    return this.#queue.run(id, () =>
+      this.host.store.useStoredPages(id, join(this.host.poolFolder, 'state/checkpoints', stored), files),
+    );
   }
 
   async measureDirty({ pid }: TaskIdentity): Promise<{ bytes: number }> {
@@ -256,7 +275,7 @@ export class Checkpoints {
         return { isRestored: false };
       }
       if (!folder.isComplete) throw new DrvsError('MigrationFailed', 'it ended while it was being saved');
-      if (folder.isStreamed)
+      if (folder.isStreamed && !folder.storedPages)
         throw new DrvsError('MigrationFailed', 'its memory had left the node when the move failed');
       folder.takeParent();
       await this.#restore(id, folder, task, { isReverting: true });
@@ -268,19 +287,29 @@ export class Checkpoints {
   reserve(
     id: string,
     profile: TaskProfile,
-  ): Promise<{ folder: string; wantedFiles: string[]; keepsIdentity: true }> {
+    stateBytes?: number,
+  ): Promise<{ folder: string; copier: string; wantedFiles: string[]; keepsIdentity: true }> {
     return this.#queue.run(id, async () => {
       await this.host.runtime();
       const wanted = await requireCompatible(profile, await this.#nodeProfile());
       const memoryBytes = profile.memoryBytes + bytesOf(wanted);
       await this.host.requireSiteFolders(profile.folders ?? []);
       await this.host.unpack(profile.container);
-      this.#requireMemory(id, memoryBytes);
-      const folder = this.host.store.create(id, profile.bytes + COPIES_AT_TARGET * bytesOf(wanted));
+      // A stored task may have filled a slice of this size, and in an empty slice a restore that runs out of memory harms no other.
+      const isAlone = stateBytes !== undefined && !this.host.hasTasks && this.#arriving.size === 0;
+      this.#requireMemory(id, memoryBytes + (isAlone ? 0 : RESTORE_OVERHEAD_BYTES));
+      // The state is there both packed and unpacked.
+      const bytes = stateBytes === undefined ? profile.bytes : 2 * stateBytes;
+      const folder = this.host.store.create(id, bytes + COPIES_AT_TARGET * bytesOf(wanted));
       if (profile.isStreamed) folder.markStreamed(this.host.uid);
       this.#arriving.set(id, memoryBytes);
       await this.host.store.allocateSpares(id, profile.largeProcessBytes);
-      return { folder: folder.images, wantedFiles: wanted.map(({ path }) => path), keepsIdentity: true };
+      return {
+        folder: folder.images,
+        copier: await copierPath(),
+        wantedFiles: wanted.map(({ path }) => path),
+        keepsIdentity: true,
+      };
     });
   }
 
@@ -387,10 +416,10 @@ export class Checkpoints {
       (left, other) => left - other,
       this.host.freeMemoryBytes,
     );
-    if (bytes + RESTORE_OVERHEAD_BYTES <= free) return;
+    if (bytes <= free) return;
     throw new DrvsError(
       'InsufficientResources',
-      `it needs ${mib(bytes + RESTORE_OVERHEAD_BYTES)} of memory, and the target slice has ${mib(Math.max(0, free))} free`,
+      `it needs ${mib(bytes)} of memory, and the target slice has ${mib(Math.max(0, free))} free`,
       { hint: 'Choose another node, or enlarge the slice with `drvs drvm resize`.' },
     );
   }
@@ -544,6 +573,8 @@ export class Checkpoints {
     return output;
   }
 }
+
+const copierPath = async (): Promise<string> => join(await hostProgramFolder(), 'drvs-copy-pages');
 
 const failed =
   (action: 'save' | 'restore') =>

@@ -80,6 +80,10 @@ export async function taskProfile(
   };
 }
 
+/** The expected size of a checkpoint without its pages. */
+export const stateBytesOf = async (pids: readonly number[]): Promise<number> =>
+  pids.length * PROCESS_OVERHEAD_BYTES + 2 * (await temporaryBytes(pids[0]));
+
 /**
  * @returns the files that the task must bring along
  * @throws DrvsError MigrationFailed, naming the difference

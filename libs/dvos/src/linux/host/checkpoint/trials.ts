@@ -1,6 +1,7 @@
 /**
  * Before a suspended task ends, its checkpoint is restored once beside it. That copy never runs and takes no lock. It has a network
  * that leads nowhere, and a control group outside the slice, so that a full slice can be suspended too.
+ * The trial of a streamed checkpoint leaves the task's memory out, so that a full node can.
  */
 import { linkSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,6 +18,8 @@ import type { Home } from './home-commands.js';
 import { pinnedError } from './obstacles.js';
 import { RestoredFiles } from './restored-files.js';
 import { SavedProcesses } from './saved-processes.js';
+import { hostPidsOf } from './task-snapshot.js';
+import { omitPages } from './trial-pages.js';
 
 /** Larger tasks of a slice are tried one at a time, to spare the host's memory. */
 const MAX_CONCURRENT_BYTES = 64 * 1_048_576;
@@ -44,7 +47,7 @@ export class Trials {
 
   /** While the saved task is held. @throws DrvsError with `details.pinned` if it would not resume unchanged */
   run(checkpoint: CheckpointFolder, task: Task, runtime: Runtime): Promise<void> {
-    const bytes = task.group.memoryBytes();
+    const bytes = checkpoint.isStreamed ? checkpoint.bytes : task.group.memoryBytes();
     const work = async (): Promise<void> => {
       await this.remove(checkpoint);
       requireMemory(bytes);
@@ -83,6 +86,7 @@ export class Trials {
     trial.create();
     for (const name of readdirSync(checkpoint.images))
       linkSync(join(checkpoint.images, name), join(trial.images, name));
+    if (checkpoint.isStreamed) await omitPages(trial.images, hostPidsOf(checkpoint.factsOf('dump')!));
     await this.#writeBundle(trial, task);
     await new RestoredFiles(this.home, trial).beforeTrial();
     const processes = new SavedProcesses(trial);
