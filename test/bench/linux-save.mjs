@@ -1,5 +1,5 @@
 // The host memory that a task takes beyond its own while it is saved to the pool and verified, and while it is restored.
-// The task fills its slice. `--mib N` sets its size. Needs root, Debian's python3, and that much free memory and disk.
+// The task fills its slice. `--mib=N` sets its size. Needs root, Debian's python3, and that much free memory and disk.
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';

@@ -1,4 +1,5 @@
 import { randomInt, randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { chmod, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -126,6 +127,11 @@ export class AgentDrvm {
 
   async read(path: string, at = 0): Promise<Buffer> {
     return Buffer.from((await this.#nodes[at].api.container(this.id, 'file.read', { path })).body);
+  }
+
+  containerPid(at: number): number {
+    return JSON.parse(readFileSync(join(this.#nodes[at].folder(this.id), 'runtime.json'), 'utf8')).process
+      .pid;
   }
 
   /** Its containers run on meanwhile. */

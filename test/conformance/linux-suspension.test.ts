@@ -17,8 +17,9 @@ describeAsRoot('a suspension of a linux DRVM that fails after its tasks have end
 
   test('gives a task its file lock back before another can take it', async () => {
     drvm = await AgentDrvm.linux(1);
-    const script = 'x=$(seq 1000000); echo held > state; sleep 3000; true';
-    const holder = await start('sh', '-c', script);
+    // The holder is large enough to be streamed, so its node takes it back from the pool.
+    const script = "import time; x = b'x' * (64 << 20); open('state', 'w').write('held'); time.sleep(3000)";
+    const holder = await start('/usr/bin/python3', '-c', script);
     await drvm.until(async () => (await drvm.read('/home/state').catch(() => '')).length > 0);
     // Tasks are restored four at a time, and the largest last.
     const waiters = await Promise.all([1, 2, 3, 4].map(() => start('cat', 'state')));

@@ -30,7 +30,6 @@ describeAsRoot('a linux task', () => {
   const rowOf = async (pid) => (await drvm.call('process.list', {})).find((row) => row.pid === pid);
   const move = (pid, to = 'node2') => drvm.call('process.migrate', { pid, to, requestKey: randomUUID() });
   const suspend = () => drvm.call('system.suspend', { timeoutMs: SLOW_MS });
-  const supervisorPid = () => String(drvm.containerPid(0));
 
   async function startCases(folder, ...cases) {
     const pid = await start('/usr/bin/python3', '-B', 'repaired.py', folder, ...cases);
@@ -135,8 +134,10 @@ print('memory:', 'ok' if before == (zlib.crc32(private), zlib.crc32(shared)) els
     await appears('streamed', 'ready');
     const stored = inHome('../state/checkpoints');
     const inSupervisor = (...command) =>
-      execFileSync('nsenter', ['--mount', '--target', supervisorPid(), ...command]);
-    inSupervisor('mount', '-t', 'tmpfs', '-o', 'size=80m', 'small', stored);
+      execFileSync('nsenter', ['--mount', '--pid', '--target', String(drvm.containerPid(0)), ...command]);
+    // The pool passes the check of its free space, and is full after two files.
+    execFileSync('install', ['-d', '-m', '700', '-o', String(statSync(inHome()).uid), stored]);
+    inSupervisor('mount', '-t', 'tmpfs', '-o', 'nr_inodes=4', 'small', stored);
     try {
       await expect(suspend()).rejects.toThrow(/cannot be written to the pool: .*No space left/);
       expect(String(inSupervisor('ls', stored))).toBe('');
