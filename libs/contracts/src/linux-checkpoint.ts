@@ -175,6 +175,8 @@ export const CheckpointServices = {
       keepsIdentity: z.boolean().optional(),
     }),
   },
+  /** Target, optional: prepares the task's container before its files have arrived. */
+  'checkpoint.prepareBundle': { params: OfTask, result: Done },
   /** Target: gives a file at least this size, at the agent's expense. The supervisor then overwrites it. */
   'checkpoint.allocate': {
     params: Checkpoint.extend(CheckpointFile.shape),

@@ -6,7 +6,7 @@ import { timeUntil } from './stack.mjs';
 /** Appends each gap of the wall clock, in ms, to the file `gaps`. */
 const GUEST = `
 import os, sys, time
-memory = os.urandom(1 << 20) * int(sys.argv[1])
+memory = os.urandom(int(sys.argv[1]) << 20)
 last = 0
 while True:
     now = time.time()

@@ -44,7 +44,7 @@ export class Confinement {
     const cpuWeight = spec.tuning?.cpuWeight ?? Math.min(10_000, Math.ceil(cpuMilli / 10) || 1);
     try {
       this.slice()?.limit(spec);
-      this.group()?.set({ cpuMilli, memoryMiB, cpuWeight });
+      this.group()?.set({ cpuMilli: cpuMilli + (this.slice()?.extraCpuMilli ?? 0), memoryMiB, cpuWeight });
       this.processGroup()?.set({ pids: launchOf(spec).maxPids });
     } catch (error) {
       if (error instanceof DrvsError) throw error;

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 /* The window is above LARGE_PROCESS_BYTES in libs/contracts, from which on a file is sent while it grows. */
-enum { WINDOW_BYTES = 32 << 20, STEP_BYTES = 1 << 20, PAGE_BYTES = 4096, WAIT_MICROSECONDS = 1000 };
+enum { WINDOW_BYTES = 32 << 20, STEP_BYTES = 1 << 20, PAGE_BYTES = 4096, WAIT_MICROSECONDS = 10000 };
 
 static int images = -1;
 static unsigned oldest = 1;

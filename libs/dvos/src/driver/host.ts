@@ -61,6 +61,8 @@ export interface HostSlice {
   uidOf(spec: ContainerSpec): number;
   /** Sets the guests' limits; the agent sets the slice's. @throws DrvsError StateConflict when they use more already */
   limit(spec: ContainerSpec): void;
+  /** CPU that the slice has beyond its limit at present, to save and restore guests. */
+  readonly extraCpuMilli?: number;
   /** Applies the rest of a spec. @param devices those that the agent has granted */
   update(spec: ContainerSpec, devices: readonly GivenDevice[]): Promise<void>;
   /** How the guests are confined, for ContainerState.isolation. It is stored when the container starts. */

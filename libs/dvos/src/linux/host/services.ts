@@ -104,6 +104,7 @@ const HANDLERS: Handlers = {
   'checkpoint.revert': ({ checkpoints }, { id, task }) => checkpoints.revert(id, task),
   'checkpoint.reserve': ({ checkpoints }, { id, profile, stateBytes }) =>
     checkpoints.reserve(id, profile, stateBytes),
+  'checkpoint.prepareBundle': ({ checkpoints }, { id, task }) => checkpoints.prepareBundle(id, task),
   'checkpoint.allocate': ({ checkpoints }, { id, ...file }) => checkpoints.allocate(id, file),
   'checkpoint.restore': ({ checkpoints }, { id, task, ...options }) => checkpoints.restore(id, task, options),
   'checkpoint.lock': ({ checkpoints }, { id, task }) => checkpoints.lock(id, task),

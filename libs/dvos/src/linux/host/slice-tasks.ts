@@ -16,6 +16,7 @@ import {
 import { hostUid } from '../../supervisor/host/spec.js';
 import { ContainerImages } from './containers/container-images.js';
 import { mountContainer } from './containers/container-root.js';
+import { CpuBoost } from './cpu-boost.js';
 import { identityHook } from './identity-library.js';
 import { coresOf } from './job-cores.js';
 import { maxOpenFiles } from './node.js';
@@ -52,6 +53,7 @@ export interface SiteAccess {
 
 export class SliceTasks {
   readonly limits: TaskLimits;
+  readonly boost: CpuBoost;
   readonly scratch: ScratchDisks;
   readonly images: ContainerImages;
   readonly #brake = new SliceBrakes(() => this.all);
@@ -76,6 +78,10 @@ export class SliceTasks {
       slice.group(TASKS_GROUP),
       () => this.all.sort((a, b) => a.identity.pid - b.identity.pid),
       this.#people,
+    );
+    this.boost = new CpuBoost(
+      { slice: slice.group(), tasks: slice.group(TASKS_GROUP) },
+      slice.warn('CPU quota not changed'),
     );
     this.#view = new ShareView(slice.folder.path);
     this.scratch = new ScratchDisks(slice);
@@ -118,19 +124,21 @@ export class SliceTasks {
     return this.enqueue(identity.pid, async () => {
       if (this.#tasks.get(identity.pid)?.wasStarted) return;
       await this.slice.requireEnvironment();
-      const { spec, accounts } = this.slice;
-      const site =
-        identity.account && spec.linux!.accounts === 'site'
-          ? await accounts.require(identity.account)
-          : undefined;
+      const access = await this.accessOfNew(identity);
       try {
-        const task = await this.#run(identity, { folders: spec.site?.folders ?? [], site });
+        const task = await this.#run(identity, access);
         if (this.slice.isPinned || identity.reservation) await this.pin(task);
       } catch (error) {
         await this.#remove(identity.pid);
         throw error;
       }
     });
+  }
+
+  async accessOfNew({ account }: TaskIdentity): Promise<SiteAccess> {
+    const { spec, accounts } = this.slice;
+    const site = account && spec.linux!.accounts === 'site' ? await accounts.require(account) : undefined;
+    return { folders: spec.site?.folders ?? [], site };
   }
 
   #run(identity: TaskIdentity, access: SiteAccess): Promise<Task> {

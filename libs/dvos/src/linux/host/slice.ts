@@ -62,6 +62,7 @@ export class LinuxSlice implements HostSlice {
   async adopt(spec: ContainerSpec): Promise<void> {
     this.#tasks.limits.configure(spec);
     this.#tasks.limits.assume(taskMemoryMiB(spec));
+    this.#tasks.boost.adopt(spec.limits.cpuMilli);
     await this.resources.adopt(spec, () => this.#tasks.adopt());
   }
 
@@ -72,6 +73,11 @@ export class LinuxSlice implements HostSlice {
   limit(spec: ContainerSpec): void {
     this.#tasks.limits.configure(spec);
     this.#tasks.limits.set(taskMemoryMiB(spec));
+    this.#tasks.boost.setQuota(spec.limits.cpuMilli);
+  }
+
+  get extraCpuMilli(): number {
+    return this.#tasks.boost.extraCpuMilli;
   }
 
   async update(spec: ContainerSpec, devices: readonly GivenDevice[]): Promise<void> {

@@ -74,6 +74,25 @@ test('a chunk that has changed on its way is refused', async () => {
   ).rejects.toThrow('wrong checksum');
 });
 
+test.each([
+  { acceptsGmac: true, type: 'string' },
+  { acceptsGmac: undefined, type: 'number' },
+])(
+  'a target gets the checksum that it knows, and notices a flipped bit: %j',
+  async ({ acceptsGmac, type }) => {
+    const source = newFolder();
+    writeFileSync(join(source, 'state'), randomBytes(100));
+    const chunks = [];
+    const keep = async (header, body) => void chunks.push({ header, body: Buffer.from(body) });
+    await sendImages(source, Promise.resolve([{ name: 'state', bytes: 100 }]), keep, acceptsGmac);
+    const [{ header, body }] = chunks;
+    expect(typeof header.checksum).toBe(type);
+    using receiver = receiverIn(newFolder());
+    await expect(receiver.write(header, body.with(50, body[50] ^ 1))).rejects.toThrow('wrong checksum');
+    await receiver.write(header, body);
+  },
+);
+
 test('a stream that differs from its final list is refused', async () => {
   using receiver = receiverIn(newFolder());
   await receiver.write({ name: 'state', bytes: 2, offset: 0, checksum }, Buffer.of(1));

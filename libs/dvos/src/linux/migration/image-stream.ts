@@ -3,6 +3,7 @@
  * sides, so synchronous I/O does not block.
  */
 
+import { createCipheriv } from 'node:crypto';
 import { closeSync, existsSync, openSync, readSync, statSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
@@ -10,12 +11,27 @@ import { CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, msg, SENT_FILE } from '
 import { pollIntervalMs, within } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 
-const CHUNK_BYTES = 256 * 1024;
+const CHUNK_BYTES = 512 * 1024;
+/** CRIU learns this often how much has been sent. */
+const NOTE_EVERY_BYTES = 4 * 1_048_576;
 const POLL_MS = 4;
 
 /** `bytes` is the size of the file so far. TLS does not cover the buffers on either side, and nothing else checks the pages. */
-const ChunkHeader = CheckpointFile.extend({ offset: z.int().min(0), checksum: z.uint32() });
+const ChunkHeader = CheckpointFile.extend({
+  offset: z.int().min(0),
+  checksum: z.union([z.uint32(), z.string()]),
+});
 export type SendChunk = (header: z.infer<typeof ChunkHeader>, body: Uint8Array) => Promise<void>;
+
+const GMAC_KEY = Buffer.alloc(16);
+const GMAC_NONCE = Buffer.alloc(12);
+
+/** A checksum, not a signature, so the key is public. CPUs compute it several times as fast as zlib's CRC-32. */
+function gmac(body: Uint8Array): string {
+  const cipher = createCipheriv('aes-128-gcm', GMAC_KEY, GMAC_NONCE).setAAD(body);
+  cipher.final();
+  return cipher.getAuthTag().toString('base64');
+}
 
 /**
  * Sends the pages while CRIU is still writing them, then the rest. CRIU writes pages-1.img, pages-2.img and so on in turn.
@@ -25,6 +41,7 @@ export async function sendImages(
   folder: string,
   dump: Promise<CheckpointFile[]>,
   send: SendChunk,
+  acceptsGmac = false,
 ): Promise<CheckpointFile[]> {
   const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES);
   const offsets = new Map<string, number>();
@@ -39,9 +56,10 @@ export async function sendImages(
         const length = readSync(fd, buffer, 0, Math.min(CHUNK_BYTES, bytes - offset), offset);
         if (length === 0) throw new Error(`${name} has shrunk`);
         const body = buffer.subarray(0, length);
-        await send({ name, bytes, offset, checksum: crc32(body) }, body);
+        await send({ name, bytes, offset, checksum: acceptsGmac ? gmac(body) : crc32(body) }, body);
         offset += length;
-        if (isDumping && isStreamed) noteSent(folder, name, offset);
+        const isDue = offset === bytes || offset % NOTE_EVERY_BYTES < length;
+        if (isDumping && isStreamed && isDue) noteSent(folder, name, offset);
       }
     } finally {
       closeSync(fd);
@@ -103,7 +121,8 @@ export class ImageReceiver implements Disposable {
     for (let done = 0; done < body.length; ) {
       done += writeSync(this.#open.fd, body, done, body.length - done, offset + done);
     }
-    if (crc32(body) !== checksum) throw malformed(`${name} has a wrong checksum`);
+    if ((typeof checksum === 'string' ? gmac(body) : crc32(body)) !== checksum)
+      throw malformed(`${name} has a wrong checksum`);
     file.written = end;
     this.#files.set(name, file);
   }

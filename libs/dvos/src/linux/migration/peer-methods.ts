@@ -7,6 +7,8 @@ const Attempt = z.object({ id: z.uuid() });
 const OfTask = Attempt.extend({ task: TaskIdentity });
 /** With `defersLocks`, a task keeps its file locks at the source until `migration.retire`. Releases up to 0.3.0 ignore it. */
 const Deferring = Attempt.extend({ defersLocks: z.boolean().optional() });
+/** The target accepts a chunk's GMAC in place of its CRC-32. Releases up to 0.4.0 ignore it. */
+const acceptsGmac = z.boolean().optional();
 const Done = z.object({});
 
 const MigrationMethods = {
@@ -30,7 +32,7 @@ const MigrationMethods = {
   },
   /** Like `migration.send`, for that. */
   'migration.sendMemory': {
-    params: Attempt.extend({ parent: z.uuid(), expectedBytes: z.int().min(0).optional() }),
+    params: Attempt.extend({ parent: z.uuid(), expectedBytes: z.int().min(0).optional(), acceptsGmac }),
     result: z.array(CheckpointFile),
   },
   'migration.measureDirty': { params: Attempt, result: CheckpointServices['checkpoint.measureDirty'].result },
@@ -41,7 +43,11 @@ const MigrationMethods = {
   },
   /** Target to source, which saves the task. Chunks: see image-stream.ts. */
   'migration.send': {
-    params: Deferring.extend({ wantedFiles: WantedFiles.optional(), keepsIdentity: z.boolean().optional() }),
+    params: Deferring.extend({
+      wantedFiles: WantedFiles.optional(),
+      keepsIdentity: z.boolean().optional(),
+      acceptsGmac,
+    }),
     result: z.array(CheckpointFile),
   },
   /** The source ends its frozen copy. */

@@ -130,8 +130,8 @@ export class SliceMigration {
     servePeers(peers, 'migration.receive', ({ id, source, defersLocks }) =>
       this.#receive(Object.assign(this.#known(id), { defersLocks }), source),
     );
-    servePeers(peers, 'migration.send', ({ id, ...options }, _from, context) =>
-      this.#send(Object.assign(this.#known(id), options), context),
+    servePeers(peers, 'migration.send', ({ id, acceptsGmac, ...options }, _from, context) =>
+      this.#send(Object.assign(this.#known(id), options), context, acceptsGmac),
     );
     servePeers(peers, 'migration.retire', ({ id }) => {
       const attempt = this.#known(id);
@@ -180,15 +180,19 @@ export class SliceMigration {
     servePeers(peers, 'migration.measureDirty', ({ id }) =>
       agent('checkpoint.measureDirty', { task: this.#known(id).task }),
     );
-    servePeers(peers, 'migration.sendMemory', async ({ id, parent, expectedBytes }, _from, context) => {
+    servePeers(peers, 'migration.sendMemory', async ({ id, parent, ...options }, _from, context) => {
       const attempt = this.#known(id);
       const params = { id: parent, task: attempt.task, parent: attempt.parents.at(-1)?.id };
       attempt.parents.push({ id: parent, folder: '', files: [] });
       const { folder } = await this.#track(attempt, () =>
-        agent('checkpoint.prepare', { ...params, mayStream: attempt.profile?.isStreamed, expectedBytes }),
+        agent('checkpoint.prepare', {
+          ...params,
+          mayStream: attempt.profile?.isStreamed,
+          expectedBytes: options.expectedBytes,
+        }),
       );
       const dump = this.#track(attempt, async () => (await agent('checkpoint.preDump', params)).files);
-      return sendImages(folder, dump, chunksOf(attempt, context));
+      return sendImages(folder, dump, chunksOf(attempt, context), options.acceptsGmac);
     });
   }
 
@@ -344,12 +348,18 @@ export class SliceMigration {
     return files;
   }
 
-  #send(attempt: Attempt, context: RpcContext): Promise<CheckpointFile[]> {
-    return sendImages(attempt.folder, this.#dump(attempt, false), chunksOf(attempt, context));
+  #send(attempt: Attempt, context: RpcContext, acceptsGmac?: boolean): Promise<CheckpointFile[]> {
+    return sendImages(attempt.folder, this.#dump(attempt, false), chunksOf(attempt, context), acceptsGmac);
   }
 
   async #receive(attempt: Attempt, source: number): Promise<{ bytes: number; awaitsLocks?: boolean }> {
+    const { id, task } = attempt;
+    // If this fails, the restore prepares the bundle.
+    const preparing = this.#track(attempt, () => this.agent('checkpoint.prepareBundle', { id, task })).catch(
+      logFailure(`preparing the container of task ${task.pid}`),
+    );
     const received = await this.#fetch(attempt, attempt, source);
+    await preparing;
     return { ...received, ...(await this.#restore(attempt)) };
   }
 
@@ -371,12 +381,18 @@ export class SliceMigration {
     };
     const options = { ...NO_TIMEOUT, signal: ended.signal, onChunk };
     checkpoint.files = await (checkpoint === attempt
-      ? callPeer(peers, source, 'migration.send', { id, defersLocks, wantedFiles, keepsIdentity }, options)
+      ? callPeer(
+          peers,
+          source,
+          'migration.send',
+          { id, defersLocks, wantedFiles, keepsIdentity, acceptsGmac: true },
+          options,
+        )
       : callPeer(
           peers,
           source,
           'migration.sendMemory',
-          { id, parent: checkpoint.id, expectedBytes },
+          { id, parent: checkpoint.id, expectedBytes, acceptsGmac: true },
           options,
         ));
     await receiver.finish(checkpoint.files);

@@ -3,18 +3,21 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { msg, type TaskIdentity, type TaskProfile } from '@drvs/contracts';
 import { unlessAborted } from '@drvs/drvmm-core/async';
 import { program } from '../../../host/programs.js';
 import { requireSiteFolder } from '../../../host/site-folders.js';
 import { makeFolder, replaceJson } from '../../../supervisor/host/slice-folder.js';
 import { hostUid } from '../../../supervisor/host/spec.js';
+import type { CpuBoost } from '../cpu-boost.js';
 import { type Bind, ociSpec } from '../oci-spec.js';
 import { removeRuncState, runc, runcDumpOptions } from '../runc.js';
 import { ScratchDisks } from '../scratch-disks.js';
 import { drvmGidIn, idsOf } from '../site-accounts.js';
 import type { SliceResources } from '../slice-resources.js';
 import type { SiteAccess, SliceTasks } from '../slice-tasks.js';
+import type { Task } from '../task.js';
 import { type CheckpointFolder, type Runtime, STEPS } from './checkpoint-folder.js';
 import { CheckpointStore } from './checkpoint-store.js';
 import type { CriuEnvironment } from './criu-programs.js';
@@ -30,6 +33,8 @@ const PROBE_TIMEOUT_MS = 120_000;
 export class CheckpointHost {
   readonly store: CheckpointStore;
   readonly trials: Trials;
+  /** The unused bundles of `prepareAhead`, and what each was written for. */
+  readonly #prepared = new WeakMap<Task, SiteAccess>();
 
   constructor(
     private readonly slice: SliceResources,
@@ -57,6 +62,10 @@ export class CheckpointHost {
 
   get scratch(): ScratchDisks {
     return this.tasks.scratch;
+  }
+
+  get boost(): CpuBoost {
+    return this.tasks.boost;
   }
 
   get image(): string | null {
@@ -162,7 +171,19 @@ export class CheckpointHost {
   }
 
   /**
-   * Writes the bundle of a disconnected task, in place of any former one.
+   * Writes the bundle while the source still saves the task. Its signed state has not arrived, so it gets the folders and the account
+   * that a new task would. A scratch disk cannot be prepared, as its contents arrive with that state.
+   */
+  prepareAhead(identity: TaskIdentity): Promise<void> {
+    return this.tasks.enqueue(identity.pid, async () => {
+      if (identity.reservation?.scratchMiB || this.#find(identity.pid)) return;
+      const access = { ...(await this.tasks.accessOfNew(identity)), replacedMiB: 0 };
+      this.#prepared.set(await this.tasks.prepare(identity, access, 'copy'), access);
+    });
+  }
+
+  /**
+   * Writes the bundle of a disconnected task, in place of any former one, unless `prepareAhead` has written the same.
    * @param isReverting the task must not come back if it was removed meanwhile
    */
   prepareRestore(
@@ -170,8 +191,13 @@ export class CheckpointHost {
     access: SiteAccess,
     isReverting: boolean,
   ): Promise<{ bundle: string; pidFile: string }> {
-    return this.tasks.enqueue(task.pid, () => {
+    return this.tasks.enqueue(task.pid, async () => {
       if (isReverting) this.tasks.get(task.pid);
+      const former = this.#find(task.pid);
+      if (former && isDeepStrictEqual([former.identity, this.#prepared.get(former)], [task, access])) {
+        this.#prepared.delete(former);
+        return former;
+      }
       return this.tasks.prepare(task, access, isReverting ? 'kept' : 'copy');
     });
   }
@@ -223,6 +249,10 @@ export class CheckpointHost {
 
   warn(message: string): (err: unknown) => void {
     return this.slice.warn(message);
+  }
+
+  #find(pid: number): Task | undefined {
+    return this.tasks.all.find(({ identity }) => identity.pid === pid);
   }
 
   #whileHere(pid: number, work: () => Promise<void>): Promise<void> {

@@ -144,6 +144,7 @@ export class Checkpoints {
         ? profile.largeProcessBytes.reduce((sum, each) => sum + each, 0)
         : 0;
       const folder = store.create(id, Math.max(0, bytes - streamedBytes));
+      this.host.boost.begin(id);
       if (profile.isStreamed) folder.markStreamed(this.host.uid);
       return { folder: folder.images, profile, copier: await copierPath() };
     });
@@ -303,6 +304,7 @@ export class Checkpoints {
       const folder = this.host.store.create(id, bytes + COPIES_AT_TARGET * bytesOf(wanted));
       if (profile.isStreamed) folder.markStreamed(this.host.uid);
       this.#arriving.set(id, memoryBytes);
+      this.host.boost.begin(id);
       await this.host.store.allocateSpares(id, profile.largeProcessBytes);
       return {
         folder: folder.images,
@@ -311,6 +313,13 @@ export class Checkpoints {
         keepsIdentity: true,
       };
     });
+  }
+
+  /** Out of turn, so that the pages can arrive meanwhile. */
+  async prepareBundle(id: string, task: TaskIdentity): Promise<void> {
+    if (this.host.store.existing(id).hasBegun('restore')) return;
+    this.#restoring.set(id, task.pid);
+    await this.host.prepareAhead(task);
   }
 
   allocate(id: string, file: CheckpointFile): Promise<{ bytes: number }> {
@@ -358,6 +367,7 @@ export class Checkpoints {
     };
     await abort();
     await this.#queue.run(id, async () => {
+      this.host.boost.end(id);
       await abort();
       await this.host.trials.remove(folder);
       await new SourceFiles(this.host, folder).settle().catch(this.host.warn('socket files not settled'));
@@ -388,6 +398,7 @@ export class Checkpoints {
     await this.host.store.removeAll();
     await this.#queue.settled();
     await this.host.store.removeAll();
+    this.host.boost.forgetAll();
     this.#restoring.clear();
     this.#arriving.clear();
   }
@@ -451,7 +462,9 @@ export class Checkpoints {
       );
     }
     this.#restoring.set(id, task.pid);
-    await folder.restore(runtime, this.host.containerOf(task.pid), bundle, plan).catch(failed('restore'));
+    await this.host.boost
+      .whileRestoring(() => folder.restore(runtime, this.host.containerOf(task.pid), bundle, plan))
+      .catch(failed('restore'));
     if (folder.isReleased('restore')) return undefined;
     const hasLockedSource = defersLocks && files.saved.holdsLocks;
     if (!hasLockedSource)
