@@ -164,11 +164,12 @@ export const CheckpointServices = {
   'checkpoint.reserve': {
     params: Checkpoint.extend({
       profile: TaskProfile,
-      /** Of a stored checkpoint whose pages can stay in the pool, the size of the rest. */
+      /** The size of a stored checkpoint without its pages. */
       stateBytes: Bytes.optional(),
     }),
     result: z.object({
       folder: z.string(),
+      /** Set if the pages must stay in the pool: see `checkpoint.useStoredPages`. */
       copier: Copier,
       wantedFiles: WantedFiles.optional(),
       /** It keeps device numbers, start times and CPU time, as no release up to 0.4.0 does. */

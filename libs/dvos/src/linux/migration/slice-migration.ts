@@ -6,7 +6,6 @@ import {
   DrvsError,
   type RpcContext,
   STATE_FILE,
-  STREAMED_TO_POOL_FROM_BYTES,
   type TaskIdentity,
   type TaskProfile,
 } from '@drvs/contracts';
@@ -226,10 +225,9 @@ export class SliceMigration {
     });
     servePeers(peers, 'checkpoint.reserve', async ({ id, task, stored }, _from, { signal }) => {
       const { profile, files } = await this.#stored.index(stored);
-      const isLarge = profile.bytes >= STREAMED_TO_POOL_FROM_BYTES;
-      await this.#reserve(id, task, profile, signal, isLarge ? stateBytesIn(files) : undefined);
+      await this.#reserve(id, task, profile, signal, stateBytesIn(files));
       const attempt = Object.assign(this.#known(id), { files });
-      if (isLarge && attempt.copier) await this.#useStoredPages(attempt, stored);
+      if (attempt.copier) await this.#useStoredPages(attempt, stored);
       return {};
     });
     servePeers(peers, 'checkpoint.load', async ({ id, stored, isLate }) => {

@@ -18,13 +18,13 @@ import {
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import type { z } from 'zod';
 import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
-import { hostProgramFolder } from '../../../supervisor/host/init-program.js';
 import { hasIdentityLibrary } from '../identity-library.js';
 import type { Task } from '../task.js';
 import {
   type Bundle,
   type CheckpointFolder,
   type RestorePlan,
+  type Runtime,
   STEPS,
   type Step,
   StepFailed,
@@ -63,6 +63,8 @@ const LATE_LOCK_WAIT_MS = 5_000;
 const COPIES_AT_TARGET = 3;
 /** The optional copies of a suspension leave this to tasks whose checkpoints turn out larger than expected. */
 const SUSPENSION_SPARE_BYTES = 256 * 1_048_576;
+/** Small tasks that resume together are copied into memory up to this total. The others are read from the pool. */
+const MAX_LOADED_BYTES = 256 * 1_048_576;
 const ROOM_CHECK_MS = 250;
 const SYNC_TIMEOUT_MS = 120_000;
 /** Prints the DRVM's key. Of two nodes that create it at once, one's link fails. */
@@ -121,7 +123,7 @@ export class Checkpoints {
   ): Promise<{ folder: string; profile: TaskProfile; copier: string }> {
     return this.#queue.run(id, async () => {
       await this.host.requireMovable(pid);
-      await this.host.runtime();
+      const runtime = await this.host.runtime();
       const node = await this.#nodeProfile();
       const pids = this.host.processesOf(pid);
       if (pids.length === 0) throw new DrvsError('StateConflict', 'it has ended');
@@ -146,7 +148,7 @@ export class Checkpoints {
       const folder = store.create(id, Math.max(0, bytes - streamedBytes));
       this.host.boost.begin(id);
       if (profile.isStreamed) folder.markStreamed(this.host.uid);
-      return { folder: folder.images, profile, copier: await copierPath() };
+      return { folder: folder.images, profile, copier: copierOf(runtime) };
     });
   }
 
@@ -289,9 +291,9 @@ export class Checkpoints {
     id: string,
     profile: TaskProfile,
     stateBytes?: number,
-  ): Promise<{ folder: string; copier: string; wantedFiles: string[]; keepsIdentity: true }> {
+  ): Promise<{ folder: string; copier?: string; wantedFiles: string[]; keepsIdentity: true }> {
     return this.#queue.run(id, async () => {
-      await this.host.runtime();
+      const runtime = await this.host.runtime();
       const wanted = await requireCompatible(profile, await this.#nodeProfile());
       const memoryBytes = profile.memoryBytes + bytesOf(wanted);
       await this.host.requireSiteFolders(profile.folders ?? []);
@@ -299,8 +301,9 @@ export class Checkpoints {
       // A stored task may have filled a slice of this size, and in an empty slice a restore that runs out of memory harms no other.
       const isAlone = stateBytes !== undefined && !this.host.hasTasks && this.#arriving.size === 0;
       this.#requireMemory(id, memoryBytes + (isAlone ? 0 : RESTORE_OVERHEAD_BYTES));
+      const readsPool = stateBytes !== undefined && !this.#mayCopyFromPool(id, profile.bytes);
       // The state is there both packed and unpacked.
-      const bytes = stateBytes === undefined ? profile.bytes : 2 * stateBytes;
+      const bytes = readsPool ? 2 * stateBytes : profile.bytes;
       const folder = this.host.store.create(id, bytes + COPIES_AT_TARGET * bytesOf(wanted));
       if (profile.isStreamed) folder.markStreamed(this.host.uid);
       this.#arriving.set(id, memoryBytes);
@@ -308,7 +311,7 @@ export class Checkpoints {
       await this.host.store.allocateSpares(id, profile.largeProcessBytes);
       return {
         folder: folder.images,
-        copier: await copierPath(),
+        copier: readsPool ? copierOf(runtime) : undefined,
         wantedFiles: wanted.map(({ path }) => path),
         keepsIdentity: true,
       };
@@ -419,6 +422,14 @@ export class Checkpoints {
       await unpackState(images, await this.#readKey(), task, stateBytes);
       chain[nth + 1]!.takeParent(images);
     }
+  }
+
+  #mayCopyFromPool(id: string, bytes: number): boolean {
+    const together = this.#arriving.values().reduce((sum, other) => sum + other, bytes);
+    return (
+      bytes < STREAMED_TO_POOL_FROM_BYTES &&
+      together <= Math.min(MAX_LOADED_BYTES, this.host.store.roomFor(id))
+    );
   }
 
   #requireMemory(id: string, bytes: number): void {
@@ -587,7 +598,7 @@ export class Checkpoints {
   }
 }
 
-const copierPath = async (): Promise<string> => join(await hostProgramFolder(), 'drvs-copy-pages');
+const copierOf = ({ environment }: Runtime): string => join(environment.CRIU_LIBS_DIR, 'drvs-copy-pages');
 
 const failed =
   (action: 'save' | 'restore') =>
