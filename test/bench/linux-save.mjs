@@ -53,7 +53,7 @@ try {
   );
   const baselineMiB = usedMiB();
   await measure('saved and verified', 'drvs drvm suspend lab', baselineMiB);
-  await measure('restored', 'drvs drvm resume lab', baselineMiB);
+  await measure('restored', 'drvs drvm resume lab; ! drvs ps lab | grep waiting >&2', baselineMiB);
   await timeScript(stack, 'rm data/pool/drvms/*/home/ready; drvs logs lab $(cat pid) --follow | grep intact');
 } finally {
   await stack.stop();

@@ -76,7 +76,9 @@ export interface Bundle {
 }
 
 /** A checkpoint's folder in the pool, and the supervisor that owns it. */
-interface StoredPages {
+export interface StoredPages {
+  readonly poolFolder: string;
+  /** Relative to `poolFolder`. */
   readonly path: string;
   readonly uid: number;
 }
@@ -264,7 +266,12 @@ export class CheckpointFolder {
       writeFileSync(join(this.path, 'restore.repairs'), repairs.map((line) => `${line}\n`).join(''));
     const stored = this.storedPages;
     const mounting = stored
-      ? [join(runtime.environment.CRIU_LIBS_DIR, 'drvs-mount-pages'), String(stored.uid), stored.path]
+      ? [
+          join(runtime.environment.CRIU_LIBS_DIR, 'drvs-mount-pages'),
+          String(stored.uid),
+          stored.poolFolder,
+          stored.path,
+        ]
       : [];
     await this.#runUntilHeld(
       'restore',

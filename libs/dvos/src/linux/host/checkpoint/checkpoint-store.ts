@@ -17,7 +17,7 @@ import {
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type CheckpointFile, DrvsError, LARGE_PROCESS_BYTES, MAX_TASKS, STATE_FILE } from '@drvs/contracts';
-import { CheckpointFolder } from './checkpoint-folder.js';
+import { CheckpointFolder, type StoredPages } from './checkpoint-folder.js';
 import { kibibytes } from './proc-fields.js';
 
 const MIB = 1_048_576;
@@ -147,7 +147,7 @@ export class CheckpointStore {
   }
 
   /** Replaces the files of pages with sparse placeholders, which a restore covers with the files in `stored`. */
-  async useStoredPages(id: string, stored: string, files: readonly CheckpointFile[]): Promise<void> {
+  async useStoredPages(id: string, stored: StoredPages, files: readonly CheckpointFile[]): Promise<void> {
     const folder = this.existing(id);
     if (folder.storedPages) return;
     this.#countFiles(id, files.length);
@@ -155,7 +155,7 @@ export class CheckpointStore {
       await using placeholder = await open(join(folder.images, name), 'w');
       await placeholder.truncate(bytes);
     }
-    folder.markStored({ path: stored, uid: this.slice().supervisorUid });
+    folder.markStored(stored);
   }
 
   async remove(id: string): Promise<void> {

@@ -167,8 +167,9 @@ export class Checkpoints {
   }
 
   useStoredPages(id: string, { stored, files }: Options<'checkpoint.useStoredPages'>): Promise<void> {
+    const { store, poolFolder, uid } = this.host;
     return this.#queue.run(id, () =>
-      this.host.store.useStoredPages(id, join(this.host.poolFolder, 'state/checkpoints', stored), files),
+      store.useStoredPages(id, { poolFolder, path: join('state/checkpoints', stored), uid }, files),
     );
   }
 
