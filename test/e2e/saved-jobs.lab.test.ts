@@ -97,6 +97,12 @@ describeAsRoot('On a full cluster of two nodes', () => {
       });
       expect((await untilJob(id, { reason: 'JobHeldUser' })).detail).toContain('damaged');
       repair();
+      const [disk] = stored('../../scratch/*.img');
+      const scratch = readFileSync(disk);
+      writeFileSync(disk, scratch.with(scratch.indexOf('kept\n'), 0));
+      await control(id, 'release');
+      expect((await untilJob(id, { reason: 'JobHeldUser' })).detail).toMatch(/scratch disk.*damaged/);
+      writeFileSync(disk, scratch);
       open('saved');
       await control(id, 'release');
       expect(await completed(id)).toBe(`${'ready\n'.repeat(3)}${'kept\n'.repeat(3)}done\n`);

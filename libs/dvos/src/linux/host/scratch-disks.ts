@@ -31,10 +31,17 @@ losetup --detach "$device"; exit $code`;
 /** $3: the host uid of the tasks' root. */
 const CREATE = `mke2fs -q -t ext4 -b 4096 -i 8192 -m 0 -E "lazy_itable_init=1,lazy_journal_init=1,nodiscard,root_owner=$3:$3" "$1" &&
 (${MOUNT}) && rmdir "$2/lost+found" && chmod 1777 "$2"`;
-/** $3: the copy. */
+/** $3: the copy. The name has ext4's mount count, because agents before 0.5 replace a copy and leave its checksum. */
+const CHECKSUM_FILE = `"$3.$(od -An -j1076 -N2 -tu2 "$3" | tr -d ' ').sum"`;
 const SAVE = `umask 077; trap 'rm -f "$3.part"' EXIT
-mkdir -p "\${3%/*}" && sync -f "$2" && cp --sparse=always "$1" "$3.part" && sync "$3.part" && mv -T "$3.part" "$3"`;
-const LOAD = `umask 077; true <"\${3%/*}" && cp --sparse=always "$3" "$1" && sync "$1" && (${MOUNT})`;
+mkdir -p "\${3%/*}" && sync -f "$2" && cp --sparse=always "$1" "$3.part" && sync "$3.part" && rm -f "$3".*.sum && mv -T "$3.part" "$3"`;
+const compareWith = (image: string): string =>
+  `{ cksum <"${image}" | cmp -s - "$sum" || { echo 'the copy is damaged: its checksum differs' >&2; exit 1; }; }`;
+/** dd drops the cached pages, so the second read comes from the storage. */
+const SAVE_VERIFIED = `${SAVE} && sum=${CHECKSUM_FILE} && cksum <"$3" >"$sum" && sync "$sum" "\${3%/*}" &&
+dd if="$3" iflag=nocache count=0 status=none && ${compareWith('$3')}`;
+const LOAD = `umask 077; true <"\${3%/*}" && cp --sparse=always "$3" "$1" && sum=${CHECKSUM_FILE} &&
+{ [ ! -e "$sum" ] || ${compareWith('$1')}; } && sync "$1" && (${MOUNT})`;
 
 export class ScratchDisks {
   #copies = 0;
@@ -66,14 +73,15 @@ export class ScratchDisks {
     return [{ source: point, destination: '/tmp', isWritable: true }];
   }
 
-  /** While the task is held. */
-  async saveCopy({ pid, reservation }: TaskIdentity): Promise<void> {
-    if (reservation?.scratchMiB) await this.#run('copied to the storage pool', SAVE, pid, this.#copyOf(pid));
+  /** While the task is held. @param isStored the copy will wait in the pool, so it gets a checksum */
+  async saveCopy({ pid, reservation }: TaskIdentity, isStored: boolean): Promise<void> {
+    if (reservation?.scratchMiB)
+      await this.#run('copied to the storage pool', isStored ? SAVE_VERIFIED : SAVE, pid, this.#copyOf(pid));
   }
 
   async discardCopy(pid: number): Promise<void> {
     const { poolFolder } = this.slice.sources;
-    await unlessHung(poolFolder, runOnPool('rm -f "$1"', this.#copyOf(pid)));
+    await unlessHung(poolFolder, runOnPool('rm -f "$1" "$1".*.sum', this.#copyOf(pid)));
   }
 
   async remove(pid: number): Promise<void> {

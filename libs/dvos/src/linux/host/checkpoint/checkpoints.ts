@@ -535,7 +535,7 @@ export class Checkpoints {
       throw pinnedError(
         msg`it has the socket ${socket} on its scratch disk; it can move, but cannot be suspended`,
       );
-    await this.host.scratch.saveCopy(identity);
+    await this.host.scratch.saveCopy(identity, purpose === 'suspension');
   }
 
   async #discardScratch({ pid, reservation }: TaskIdentity): Promise<void> {
