@@ -1,4 +1,5 @@
 // A department that leaves Slurm: passwords in slapd, and homes on an NFS server that squashes root. The cases share one DRVM.
+
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { PROVE_LIMIT, SET_LIMIT } from '../../libs/dvos/src/host/pool/quotas.js';
 import { startDirectory } from '../support/directory-server.js';
@@ -6,6 +7,7 @@ import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { busyboxSif } from '../support/sif.js';
 import { words } from '../support/stack.js';
 import { expectApplicationMoves } from './site/applications.js';
+import { addApplications } from './site/disk.js';
 import { expectDatabaseJobUnharmed } from './site/open-database.js';
 import { soon, startSite } from './site/site.js';
 
@@ -63,6 +65,7 @@ describeWith(
       const directory = resources.adopt(await startDirectory({ physics: ['ana', 'beto'] }), (server) =>
         server.stop(),
       );
+      await addApplications();
       site = await startSite(resources);
       await site.server.sh(`mkdir /export/homes; cd /export/homes; install -d -m 700 -o 1000 -g 1000 ana; install -d -m 700 -o 70002 -g 70002 beto
         seq 1000 >ana/input; chown 70002:70100 ana/input; chmod 640 ana/input

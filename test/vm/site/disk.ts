@@ -35,10 +35,15 @@ async function installWithSoftware() {
     ];
     run('unshare', '--mount', 'sh', '-ec', INSTALL_MPI, 'sh', ...args);
   }
+  writeFileSync(join(SYSTEM, 'etc/lmod/modulespath'), '/srv/software/modules\n');
+}
+
+/** Before `buildDisk`. The file server then has them in /export/applications. */
+export async function addApplications() {
+  await installWithSoftware();
   const applications = join(SYSTEM, 'export/applications');
   mkdirSync(applications, { recursive: true });
   for (const name of ['jupyterlab', 'vscode']) await installApplication(applications, name);
-  writeFileSync(join(SYSTEM, 'etc/lmod/modulespath'), '/srv/software/modules\n');
 }
 
 export async function buildDisk(image: string, system = SYSTEM) {
