@@ -22,6 +22,14 @@ jest.setTimeout(SLOW_MS);
 const SLICE_MIB = 768;
 const NODE_MIB = 1_024;
 
+/** @returns a function that repairs it */
+function damagePages() {
+  const path = stored('*/pages-*.img').at(-1);
+  const pages = readFileSync(path);
+  writeFileSync(path, pages.with(0, pages[0] ^ 1));
+  return () => writeFileSync(path, pages);
+}
+
 const stored = (pattern) => globSync(`${home}/../state/checkpoints/${pattern}`);
 
 /** The job fills both slices, so it fits nowhere while one is away. */
@@ -48,6 +56,24 @@ describeAsRoot('On a full cluster of two nodes', () => {
       );
     }
   }, SLOW_MS);
+  describe('with a DRVM that has nowhere else to run', () => {
+    setUpQueue({ nodes: ['node1'], cpu: 2, memoryMiB: SLICE_MIB });
+
+    test('a drain suspends it, and its job waits while its checkpoint is damaged', async () => {
+      const id = await submit('--open-mode=append', `echo once; ${gate('back')}`);
+      await untilPrinted(id, 'once');
+      await stack.json('node', 'cordon', 'node2');
+      await stack.json('node', 'drain', 'node1', '--suspend');
+      await stack.json('node', 'uncordon', 'node2');
+      for (const power of ['off', 'on']) await stack.json('node', 'power', power, 'node1');
+      const repair = damagePages();
+      await stack.json('node', 'restore', 'node1');
+      expect((await stack.drvs('ps', 'lab')).stdout).toContain('damaged');
+      repair();
+      open('back');
+      expect(await completed(id)).toBe('once\n');
+    });
+  });
   describe('with one queue', () => {
     setUpQueue({ nodes, cpu: 4, memoryMiB: 2 * SLICE_MIB });
 
@@ -90,10 +116,7 @@ describeAsRoot('On a full cluster of two nodes', () => {
       await whileSaved(id, async () => {
         const { stdout } = await bash(`squeue -h -o %t,%r; sacct -XnP -j ${id} -o state,reason`);
         expect(stdout).toBe('PD,JobSaved\nPENDING|JobSaved\n');
-        const path = stored('*/pages-*.img').at(-1);
-        const pages = readFileSync(path);
-        writeFileSync(path, pages.with(0, pages[0] ^ 1));
-        repair = () => writeFileSync(path, pages);
+        repair = damagePages();
       });
       expect((await untilJob(id, { reason: 'JobHeldUser' })).detail).toContain('damaged');
       repair();

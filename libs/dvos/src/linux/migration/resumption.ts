@@ -101,9 +101,11 @@ export class Resumption {
     await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
   }
 
-  /** Postpones them, durably, before any other task runs. A task whose checkpoint is damaged is given up. */
+  /** Postpones them, durably, before any other task runs. A task whose checkpoint is damaged is given up, unless that would restart a job. */
   async #settle(failed: readonly Work[]): Promise<void> {
-    const damaged = failed.filter(({ failure }) => failure!.code === 'StorageDamaged');
+    const damaged = failed.filter(
+      ({ task, failure }) => failure!.code === 'StorageDamaged' && !task.record.reservation,
+    );
     for (const { task, failure } of failed.filter((each) => !damaged.includes(each))) {
       const { message, hint = '' } = about(task, failure);
       const text = `${this.#name} runs without ${message}. It is kept and tried again, until \`drvs kill\` ends it. ${hint}`;
