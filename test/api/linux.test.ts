@@ -48,6 +48,7 @@ const FULL_QUEUE = {
   'job.saved': () => tasks.flatMap(({ job, detail }) => (detail ? { job, state: 'held', detail } : [])),
   'job.planDrain'({ node, saves }) {
     const here = tasks.filter((each) => each.node === node);
+    tasks = tasks.filter(({ isEnding }) => !isEnding);
     const saved = here.filter(({ job }) => job && saves);
     return {
       moves: [],
@@ -527,6 +528,8 @@ describe('on a full cluster', () => {
         isComplete: true,
         drvms: [{ parking: 'save', savedJobs: [{ job: 7 }], tasks: [{ isSaved: true }] }],
       });
+      // It blocks only the first attempt.
+      tasks.push(task(3, 'n1', { isEnding: true }));
       const failed = await maintain({ nodes: ['n1', 'n2'], work: { kind: 'none' } });
       expect(failed.error.message).toContain('the pool is full');
       Object.assign(tasks[0], { refusal: undefined, detail: 'libm.so has changed' });

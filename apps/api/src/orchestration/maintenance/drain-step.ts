@@ -21,6 +21,7 @@ import {
 } from './step-support.js';
 import { UpgradeSteps } from './upgrade-steps.js';
 
+const MAX_RECHECKS = 2;
 const TRANSIENT_RETRY_MS = 60_000;
 /** For requeued jobs to end, after SIGTERM and then SIGKILL. */
 const REQUEUE_MS = 90_000;
@@ -63,7 +64,7 @@ export class DrainStep {
     let id = await this.support.childOf(cause, context.operationId);
     if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
       return { skipped: 'it has no container that a drain can replace' };
-    for (let attempt = 1; ; attempt++, id = null) {
+    for (let attempt = 1, rechecks = 0; ; attempt++, id = null) {
       if (upgrade && id === null)
         await this.support.untilUp(node, new Deadline(UPGRADE_AWAY_MS), options.signal);
       id ??= await this.support.begin(begin, deadline, context, options.signal);
@@ -79,11 +80,10 @@ export class DrainStep {
       if (upgrade && (!isTransient || attempt === UPGRADE_DRAIN_ATTEMPTS))
         return { output: childOutput(child) };
       if (!isTransient || deadline.hasPassed) {
-        const summary = stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
-        throw new DrvsError('StateConflict', msg`${node.name} is not empty: ${summary}`, {
-          hint: msg`See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
-          details: { stays },
-        });
+        const blockers = await this.#blockersAfter(child, node, context);
+        if (blockers?.length === 0 && ++rechecks <= MAX_RECHECKS) continue;
+        const left = blockers?.length ? blockers : stays.map(({ what, reason }) => `${what} (${reason})`);
+        throw notEmpty(node, context, left.join(', '), stays);
       }
       context.log(
         `${stays.map(({ what }) => what).join(', ')}: another change is in progress; retrying the drain`,
@@ -100,13 +100,26 @@ export class DrainStep {
   ): Promise<{ id: string }> {
     const work = workOf(context);
     const allowed = isAtLimit ? measuresOf(work) : {};
-    // An upgrade gains from each DRVM that leaves, even if another stays.
-    const measures = work.upgrade ? allowed : await this.waits.usefulMeasures(node, allowed);
+    // Nobody waits for a node that cannot be emptied anyway. An upgrade gains from each DRVM that leaves.
+    const measures =
+      work.upgrade || (await this.waits.blockersOf(node, allowed))?.length === 0 ? allowed : {};
     const leavesGpus = work.drainWithinSeconds !== undefined || allowed.saveJobs || allowed.suspend;
     return this.plans.drain(actorOf(context), node.id, false, cause, work.allowUnprotected, {
       ...measures,
       leavesGpus,
     });
+  }
+
+  /** After an attempt that saved and suspended nothing: what still stands in the way. A job that was just ending no longer does. */
+  async #blockersAfter(
+    attempt: Child,
+    node: MaintainedNode,
+    context: OperationContext,
+  ): Promise<string[] | null> {
+    const hasTried = outcomeIn(attempt).parked?.some(
+      ({ action }) => action === 'save' || action === 'suspend',
+    );
+    return hasTried ? null : this.waits.blockersOf(node, measuresOf(workOf(context)));
   }
 
   /** Moves what it can, and tries again as the rest becomes movable. An upgrade goes on at the limit, and all else fails. */
@@ -132,7 +145,7 @@ export class DrainStep {
     let id = await this.support.childOf(cause, operationId);
     if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
       return { skipped: 'it has no container that a drain can replace' };
-    for (let logged = ''; ; id = null) {
+    for (let logged = '', rechecks = 0; ; id = null) {
       const deadline = new Deadline(Math.max(untilMs - Date.now(), UPGRADE_AWAY_MS));
       if (id === null) await this.support.untilUp(node, deadline, signal);
       const before = await this.waits.observe(node);
@@ -165,6 +178,8 @@ export class DrainStep {
       }
       // The limit has passed during this attempt.
       if (!isAtLimit && (measures.saveJobs || measures.suspend)) continue;
+      const blockers = await this.#blockersAfter(child, node, context);
+      if (blockers?.length === 0 && ++rechecks <= MAX_RECHECKS) continue;
       if (mayRequeue && !(await this.waits.wouldRequeueHelp(node, measures))) {
         log(`no job is requeued, since ${node.name} could not be emptied even then`);
         mayRequeue = false;
@@ -174,14 +189,21 @@ export class DrainStep {
       mayRequeue = false;
       if (requeued.length > 0) untilMs = Date.now() + REQUEUE_MS;
       else if (upgrade) return { output: childOutput(child) };
-      else
-        throw new DrvsError('StateConflict', msg`${node.name} is not empty: ${summary}`, {
-          hint: msg`See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
-          details: { stays },
-        });
+      else throw notEmpty(node, context, blockers?.join(', ') || summary, stays);
     }
   }
 }
+
+const notEmpty = (
+  node: MaintainedNode,
+  context: OperationContext,
+  summary: string,
+  stays: PlanOutcome['stays'],
+): DrvsError =>
+  new DrvsError('StateConflict', msg`${node.name} is not empty: ${summary}`, {
+    hint: msg`See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
+    details: { stays },
+  });
 
 const hasOnlyLeftSlices = ({ error, lostProcesses }: Child): boolean =>
   (error as { code?: string } | null)?.code === 'NodeNotEmpty' && (lostProcesses as unknown[]).length === 0;

@@ -11,6 +11,7 @@ import { queueMail } from '../../platform/mail/mail-dispatcher.js';
 import type { PreviewOptions } from '../plans/drain-preview.js';
 import { DrainPreviewService } from '../plans/drain-preview.service.js';
 import type { DrainMeasures } from '../plans/parking-steps.js';
+import { nameTasks } from '../plans/task-moves.js';
 import type { MaintainedNode, MaintenanceWork } from './maintenance-work.js';
 
 /** A check reads every task on the node, so the pause between two grows with the wait. */
@@ -141,11 +142,12 @@ export class DrainWaits {
     }
   }
 
-  /** Saves and suspensions would keep people waiting for nothing if the node cannot be emptied anyway. */
-  async usefulMeasures(node: MaintainedNode, measures: DrainMeasures): Promise<DrainMeasures> {
-    if (!measures.saveJobs && !measures.suspend) return {};
-    if (!(await this.#runningOn(node)).some(({ dvos }) => capabilitiesOf(dvos).pooledFiles)) return {};
-    return (await this.observe(node, measures))?.isComplete ? measures : {};
+  /** What would stay on the node in spite of these measures. Null if they apply to nothing there. */
+  async blockersOf(node: MaintainedNode, measures: DrainMeasures): Promise<string[] | null> {
+    if (!measures.saveJobs && !measures.suspend) return null;
+    if (!(await this.#runningOn(node)).some(({ dvos }) => capabilitiesOf(dvos).pooledFiles)) return null;
+    const staying = (await this.observe(node, measures))?.drvms.filter(({ stays }) => stays);
+    return staying?.map((drvm) => `${drvm.name}@${node.name} (${obstaclesOf(drvm)})`) ?? null;
   }
 
   /** Whether the node could be emptied once its jobs are requeued. */
@@ -189,6 +191,11 @@ export class DrainWaits {
     }
     return lines;
   }
+}
+
+function obstaclesOf({ tasks, reasons }: Staying): string {
+  const stuck = tasks.filter(({ obstacle }) => obstacle !== null);
+  return nameTasks(stuck, ({ obstacle }) => obstacle!) || reasons.map(({ reason }) => reason).join(', ');
 }
 
 /** A reason may name files, so only a task's own person gets it. */

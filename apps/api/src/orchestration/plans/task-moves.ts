@@ -104,7 +104,7 @@ export const openSlices = ({ slices }: SpecifiedDrvm): SpecifiedDrvm['slices'] =
       !slice.leaving && slice.certificate !== null && slice.node.wantedState === 'active' && isHeard(slice),
   );
 
-export function nameTasks<Row extends ProcessRow>(
+export function nameTasks<Row extends Pick<ProcessRow, 'pid' | 'command'>>(
   rows: readonly Row[],
   reasonOf: (row: Row) => string,
 ): string {
