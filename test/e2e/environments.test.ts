@@ -154,7 +154,7 @@ describeAsRoot('A software environment', () => {
         return body.id;
       }
 
-      test('a build that is cancelled, during which a second one is refused', async () => {
+      labTest('a build that is cancelled, during which a second one is refused', async () => {
         const before = readdirSync(folder());
         const id = await startHangingBuild();
         expect(
