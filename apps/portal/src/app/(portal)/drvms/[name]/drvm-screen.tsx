@@ -236,7 +236,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           nodes={
             drvm.guests
               ? Array.from({ length: drvm.guests }, (_, nth) => `guest${nth + 1}`)
-              : drvm.slices.map((slice) => slice.node)
+              : drvm.slices.flatMap(({ node, state }) => (state === 'parked' ? [] : node))
           }
           replicatesByDefault={drvm.replicas > 1 ? drvm.replicate : null}
           onStarted={(started) => {

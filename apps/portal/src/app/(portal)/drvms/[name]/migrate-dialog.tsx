@@ -56,7 +56,7 @@ export function MigrateDialog({
 
   const isOne = processes.length === 1;
   const load = (slice: Slice) => slice.usedCpu / (slice.cpu || 1);
-  const targets = [...slices].sort((a, b) => load(a) - load(b));
+  const targets = slices.filter(({ state }) => state !== 'parked').sort((a, b) => load(a) - load(b));
   /** One after another: what has begun goes on when the next is refused. */
   const move = async (target: (process: Process) => string) => {
     setRefusal(undefined);
