@@ -69,8 +69,8 @@ export function setUpBusySite({ start, mpi = LOCAL_MPI } = {}) {
 async function openSessions() {
   writeFileSync(join(folder, 'tool.sif'), busyboxSif('one'));
   await run(`ssh lab@drvs 'touch ${HOLD}; cat >mpi-squares.c' <${ROOT}/test/support/mpi-squares.c`);
-  await run('scp tool.sif lab@drvs:', 'beto');
-  await run(`scp ${import.meta.dirname}/chain.py lab@drvs:`, 'carla');
+  await run(`ssh lab@drvs 'cat >tool.sif' <tool.sif`, 'beto');
+  await run(`ssh lab@drvs 'cat >chain.py' <${import.meta.dirname}/chain.py`, 'carla');
   await run(
     `ssh lab@drvs 'mkdir -p .local/bin; cd .local/bin; cat >jupyter-lab; chmod +x *' <${ROOT}/test/e2e/interactive/server.py`,
     'dario',
