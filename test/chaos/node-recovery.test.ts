@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { runCommand } from '../../apps/cli/src/testing/command-line.js';
 import { addBallast, BALLAST, BALLAST_SUM } from '../support/ballast.js';
-import { labTest } from '../support/lab.js';
 import { Site, soon } from '../support/site.js';
 
 const TIMEOUT_MS = 300_000;
@@ -20,7 +19,7 @@ async function createReplicated(name: string) {
   return drvm;
 }
 
-labTest(
+test(
   'nodes that restart with other addresses find each other again',
   async () => {
     const lab = await createReplicated('roaming');
@@ -114,7 +113,7 @@ test(
   TIMEOUT_MS,
 );
 
-labTest(
+test(
   'a resize ends although a node is wiped while it runs',
   async () => {
     const drvm = await site.create('growing', ['a', 'b']);
