@@ -73,10 +73,11 @@ export function unchangedTests(lab) {
     expect(readFileSync(inPool('home', folder, 'counter'), 'utf8')).toBe('2');
   }
 
+  /** The DVOS's event says whom a move froze. The operation's event does not, and may come first. */
   const lastMoveOf = async (pid: number) =>
     (
       await soon('the move has its event', async () =>
-        (await events(pid)).find(({ text }) => text.includes('moved from')),
+        (await events(pid)).find(({ text }) => text.includes('ms pause')),
       )
     ).text;
 
