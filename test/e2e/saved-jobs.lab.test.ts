@@ -101,6 +101,24 @@ describeAsRoot('On a full cluster of two nodes', () => {
       SLOW_MS,
     );
 
+    test('a job is not saved while a login is connected to it, and gets a signal after its save', async () => {
+      const serve = `python3 -uc "import socket; s = socket.create_server(('', 8786)); print('up'); c, _ = s.accept(); print('joined'); c.recv(1)"`;
+      const id = await submit(
+        '-N 2 -c 2 --mem=500',
+        `trap 'echo caught; exit 0' USR1; ${serve}; ${gate('never')}`,
+      );
+      await untilPrinted(id, 'up');
+      const { pids } = await untilJob(id, { state: 'RUNNING' });
+      const client = bash(`exec 3<>/dev/tcp/task-${pids[0]}/8786; ${gate('leave')}`);
+      await untilPrinted(id, 'joined');
+      const { stderr } = await stack.drvs('node', 'drain', 'node2', '--then', 'save');
+      open('leave');
+      await client;
+      expect(stderr).toContain('it has a TCP connection to task');
+      await whileSaved(id, () => bash(`scancel -b -s USR1 ${id}`));
+      expect(await completed(id)).toBe('up\njoined\ncaught\n');
+    });
+
     test('a job with steps, a container and scratch is held while its checkpoint is damaged, and then continues', async () => {
       writeFileSync(`${home}/one.sif`, busyboxSif('one'));
       const keepsNote = `sh -c 'echo kept >$TMPDIR/note; echo ready; ${gate('saved')}; cat $TMPDIR/note'`;

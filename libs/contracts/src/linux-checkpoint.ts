@@ -87,7 +87,10 @@ export const CheckpointServices = {
   /** Source: makes those checks of a move that need no pause, and changes nothing. */
   'checkpoint.check': {
     params: z.object({ task: TaskIdentity }),
-    result: MoveCheck.extend({ holdsLocks: z.boolean().optional() }),
+    result: MoveCheck.extend({
+      holdsLocks: z.boolean().optional(),
+      tcpPeers: z.array(z.string()).optional(),
+    }),
   },
   /** Source: the files in `/home` that the task has locked; null if another account could open a file that it has locked. */
   'locks.listPrivate': {

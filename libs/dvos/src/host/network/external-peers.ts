@@ -18,5 +18,10 @@ export function externalPeers(table: string, from?: string): string[] {
   );
 }
 
+/** The remote addresses of the established connections in such a table. */
+export const peerAddresses = (table: string): string[] => [
+  ...new Set(table.matchAll(ESTABLISHED).map(([, , remote]) => addressOf(remote!))),
+];
+
 export const connectedOutside = (peer: string): Localizable =>
   msg`it is connected to ${peer}, outside the DRVM; it can move once that connection is closed`;

@@ -1,5 +1,5 @@
 /** `job.planDrain`: asks the nodes what keeps tasks from moving or being saved, and gives the planner its input. */
-import { type JobDrainPlan, type Localizable, localize } from '@drvs/contracts';
+import { type JobDrainPlan, type Localizable, localize, taskAddress } from '@drvs/contracts';
 import { Deadline } from '@drvs/drvmm-core/async';
 import { planEmptying, type TaskGroup } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
@@ -106,7 +106,21 @@ function saveObstacleOf(deps: DrainDeps, job: Job, checks: Checks): string | und
   if (job.state !== 'RUNNING') return 'it is ending';
   const pids = allTasksOf(deps, job).map(({ pid }) => pid);
   if (pids.some((pid) => checks.get(pid)?.holdsLocks)) return HOLDS_LOCK;
-  return reportedObstacle(pids, checks) ?? deps.saves.obstacleOf(job);
+  return (
+    reportedObstacle(pids, checks) ?? deps.saves.obstacleOf(job) ?? connectionObstacle(deps, pids, checks)
+  );
+}
+
+/** A scheduler such as Dask's drops a worker that is silent for minutes, and the worker then exits. */
+function connectionObstacle(
+  { table }: DrainDeps,
+  pids: readonly number[],
+  checks: Checks,
+): string | undefined {
+  const addresses = new Set(pids.flatMap((pid) => checks.get(pid)?.tcpPeers ?? []));
+  if (addresses.size === 0) return undefined;
+  const peer = table.alive().find(({ pid, slot }) => addresses.has(taskAddress(slot)) && !pids.includes(pid));
+  return peer && `it has a TCP connection to task ${peer.pid}, outside the job`;
 }
 
 function reportedObstacle(pids: readonly number[], checks: Checks): string | undefined {

@@ -126,6 +126,10 @@ const Run = z.object({
       hasFailed: z.boolean().optional(),
     })
     .optional(),
+  /** Sent while it was saved, and not yet delivered. */
+  pendingSignals: z
+    .array(z.object({ signal: z.int(), target: z.enum(['script', 'steps', 'all']) }))
+    .optional(),
   isWarned: z.boolean().optional(),
   /** Once it is ending. `state` is what follows; without it, the exit decides. */
   stop: z.object({ at: z.number(), state: JobState.optional() }).optional(),

@@ -1,11 +1,13 @@
 // A real primary and its journals, with a model of slices that tracks each copy of a task.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, taskAddress } from '@drvs/contracts';
 import { poll } from '@drvs/drvmm-core/async';
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
+import { InitSession } from '../../supervisor/init/session.js';
 import { readTable } from '../../supervisor/primary/task-table.js';
 import { LinuxPrimary } from '../primary.js';
+import { scancel } from '../slurm/scancel.js';
 import { JobTable } from './job-table.js';
 
 const MIB = 2 ** 20;
@@ -33,6 +35,7 @@ let primary: LinuxPrimary;
 let spareBytes: number;
 let linux: { queue?: object };
 let holdsLocks: boolean;
+let connectedPids: number[];
 /** Called before each request to a slice and each access to the pool. It throws to make that fail. */
 let before: (step: string, node?: string) => void;
 /** `runs` is how often the task had been let run when this copy last ran. */
@@ -79,7 +82,11 @@ function serve(index, method, { id, pid, task, ...params }) {
       remove((each) => each.pid === pid);
       return null;
     case 'migration.check':
-      return { obstacle: null, holdsLocks };
+      return {
+        obstacle: null,
+        holdsLocks,
+        tcpPeers: connectedPids.map((each) => taskAddress(primary.system.parts.table.known(each).slot)),
+      };
     case 'migration.prepare':
       attempts.set(
         id,
@@ -219,6 +226,7 @@ beforeEach(async () => {
   path = mkdtempSync(`${tmpdir()}/drvs-saves-`);
   [copies, violations, writes, runs, attempts, stored] = [[], [], [], new Map(), new Map(), new Map()];
   [spareBytes, linux, holdsLocks, before] = [1_000 * MIB, {}, false, () => {}];
+  connectedPids = [2];
   await openPrimary();
   await submit({ ranks: 2, minParts: 2, maxParts: 2, nodes: ['n1', 'n2'] });
   await reaches('RUNNING');
@@ -335,6 +343,18 @@ describe('a job runs on, and the error says why,', () => {
 describe('a saved job', () => {
   beforeEach(saveAndWait);
 
+  test('gets its signals once when it continues, also after a failover', async () => {
+    const deps = { ...primary.system.parts, jobs: primary.jobs, runs: primary.runs };
+    for (const name of ['USR1', 'USR1', 'TERM'])
+      await scancel(deps, { args: ['-b', '-s', name, '1'], user: 'ana' });
+    const signal = jest.spyOn(InitSession.prototype, 'signal');
+    await failOver();
+    await until(() => signal.mock.calls.length > 0);
+    await openPrimary(await primary.handOver(5_000));
+    await expectRunsOn();
+    expect(signal.mock.calls).toEqual([10, 15].map((number) => [number, 'command']));
+  });
+
   test.each([
     ['its checkpoint is damaged', 'checkpoint.load', 'StorageDamaged'],
     ['its node returns with other packages', 'checkpoint.reserve', 'MigrationFailed'],
@@ -431,6 +451,8 @@ test('a drain plan moves a job with its container if there is room, and else sav
   close([]);
   await reaches('RUNNING', await submit());
   expect(await plan({ saves: false })).toMatchObject({ ...none, waits: [{ pid: 1 }, { pid: 3 }] });
+  connectedPids = [2, 4];
+  expect((await plan()).waits[0].reason).toContain('a TCP connection to task 4, outside the job');
   holdsLocks = true;
   expect((await plan()).waits[0].reason).toContain('holds a file lock');
 });

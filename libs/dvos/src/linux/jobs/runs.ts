@@ -89,11 +89,17 @@ export class Runs {
     this.signal(job, SIGCONT, 'all');
   }
 
+  /** A saved job gets the signal when it continues. Equal signals merge meanwhile, as in the kernel. */
   signal(job: Job, signal: number, target: 'script' | 'steps' | 'all'): void {
     const { kind } = this.table.submissionOf(job);
     const [head] = tasksOf(this.deps.table, job);
+    const run = job.run!;
     if (kind === 'interactive' || (kind === 'batch' && target === 'steps')) {
       for (const step of runningSteps(job)) signalStep(this.deps, job, step, signal);
+    } else if (isSaved(job) || (run.save && this.deps.jobs.isBusy(job))) {
+      const others = run.pendingSignals?.filter((each) => each.signal !== signal || each.target !== target);
+      run.pendingSignals = [...(others ?? []), { signal, target }];
+      this.table.saveLater(job);
     } else if (head?.state === 'running' || head?.state === 'migrating')
       head.session.signal(signal, target === 'script' ? 'command' : 'all');
   }
@@ -129,9 +135,17 @@ export class Runs {
     const tasks = tasksOf(this.deps.table, job);
     const [head] = tasks;
     this.#noticeEnd(job, tasks);
+    if (head?.state === 'running') this.#deliverPendingSignals(job);
     if (run.stop) this.#windDown(job, tasks);
     else if (head!.record.queued) this.#waitAgain(job, head!);
     else if (head!.state !== 'ended') this.#enforceLimit(job);
+  }
+
+  #deliverPendingSignals(job: Job): void {
+    for (const { signal, target } of job.run!.pendingSignals?.splice(0) ?? []) {
+      this.signal(job, signal, target);
+      this.table.saveLater(job);
+    }
   }
 
   #windDown(job: Job, tasks: readonly (Task | undefined)[]): void {

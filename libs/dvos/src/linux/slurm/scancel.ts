@@ -1,7 +1,7 @@
 import { SIGKILL, signalNamed } from '../../processes/signals.js';
 import { controlJobs } from '../jobs/job-control.js';
 import { JobError } from '../jobs/job-error.js';
-import { hasEnded, isRunning } from '../jobs/job-record.js';
+import { hasEnded, isRunning, isSaved, type Job } from '../jobs/job-record.js';
 import { requireOwnJobs } from '../jobs/job-rights.js';
 import { splitList } from '../jobs/ranges.js';
 import { runningSteps, signalStep } from '../jobs/steps.js';
@@ -17,6 +17,8 @@ const READER = new OptionReader(
     refused: 'interactive|i qos|q= reservation|R= wckey= hurry|H',
   },
 );
+
+const hasStarted = ({ job }: { job: Job }): boolean => isRunning(job) || isSaved(job);
 
 export const scancel: SlurmCommand = (primary, { args, user }) => {
   const { runs } = primary;
@@ -45,17 +47,15 @@ export const scancel: SlurmCommand = (primary, { args, user }) => {
       [...selected, ...ofSteps].filter(({ job }) => !hasEnded(job)),
     );
     for (const [name, number] of steps.map((each) => each.split('.'))) {
-      for (const { job } of selectJobs(primary, [name!], options, user).filter((each) =>
-        isRunning(each.job),
-      )) {
+      for (const { job } of selectJobs(primary, [name!], options, user).filter(hasStarted)) {
         const step = runningSteps(job).find((each) => String(each.number) === number);
         if (step) signalStep(primary, job, step, signal);
         else if (number === 'batch') runs.signal(job, signal, 'script');
       }
     }
     if (signal === SIGKILL) await controlJobs(primary, selected, 'cancel', user);
-    else
-      for (const { job } of selected.filter((each) => isRunning(each.job))) runs.signal(job, signal, target);
+    else for (const { job } of selected.filter(hasStarted)) runs.signal(job, signal, target);
+    await primary.jobs.table.flush();
     return SUCCESS;
   });
 };

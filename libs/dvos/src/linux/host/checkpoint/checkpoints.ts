@@ -17,6 +17,7 @@ import {
 } from '@drvs/contracts';
 import { KeyedQueue } from '@drvs/drvmm-core/async';
 import type { z } from 'zod';
+import { peerAddresses } from '../../../host/network/external-peers.js';
 import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
 import { hasIdentityLibrary } from '../identity-library.js';
 import type { Task } from '../task.js';
@@ -36,7 +37,7 @@ import { dirtyBytesOf } from './dirty-memory.js';
 import { runInHome } from './home-commands.js';
 import { bytesOf, HostFileCopies, MAX_COPIED_BYTES } from './host-files.js';
 import { identityObstacle, olderTargetObstacle } from './identity-risks.js';
-import { explainRefusal, pinnedError } from './obstacles.js';
+import { explainRefusal, pinnedError, tcpTableOf } from './obstacles.js';
 import { holdsSharedLock, openFilesOf } from './open-files.js';
 import { privateLocksOf } from './private-locks.js';
 import { RestoredFiles } from './restored-files.js';
@@ -96,7 +97,7 @@ export class Checkpoints {
   constructor(private readonly host: CheckpointHost) {}
 
   /** CRIU can still refuse a task that passes, and the target is not asked. */
-  async check({ pid }: TaskIdentity): Promise<MoveCheck & { holdsLocks?: boolean }> {
+  async check({ pid }: TaskIdentity): Promise<MoveCheck & { holdsLocks?: boolean; tcpPeers?: string[] }> {
     const pids = this.host.processesOf(pid);
     if (pids.length === 0) throw new DrvsError('StateConflict', 'it has ended');
     try {
@@ -109,7 +110,8 @@ export class Checkpoints {
         this.host.siteFoldersOf(pid),
         this.host.homeOf(pid),
       );
-      return { obstacle: null, holdsLocks: holdsSharedLock(files) };
+      const tcpPeers = peerAddresses(await tcpTableOf(pids[0]!));
+      return { obstacle: null, holdsLocks: holdsSharedLock(files), tcpPeers };
     } catch (error) {
       if (!(error instanceof DrvsError)) throw error;
       return { obstacle: error.texts.message };

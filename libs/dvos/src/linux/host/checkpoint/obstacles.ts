@@ -147,12 +147,16 @@ export async function hiddenLockObstacle(
   );
 }
 
-/** Such a connection leaves through the node, and has the node's address. */
-export async function connectionObstacle(pid: number): Promise<Localizable | undefined> {
+export async function tcpTableOf(pid: number): Promise<string> {
   const tables = await Promise.all(
     ['tcp', 'tcp6'].map((name) => readFile(`/proc/${pid}/net/${name}`, 'utf8').catch(() => '')),
   );
-  const [peer] = externalPeers(tables.join('\n'));
+  return tables.join('\n');
+}
+
+/** Such a connection leaves through the node, and has the node's address. */
+export async function connectionObstacle(pid: number): Promise<Localizable | undefined> {
+  const [peer] = externalPeers(await tcpTableOf(pid));
   return peer && connectedOutside(peer);
 }
 
