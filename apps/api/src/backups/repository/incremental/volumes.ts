@@ -11,8 +11,8 @@ import { isLastPiece, type Piece, piecesOfTar, toTar } from '../tar.js';
 import type { IndexEntry } from './backup-index.js';
 
 export const VOLUME_TAG = 'volume:';
-/** Each volume costs a start of restic. */
-const MIN_VOLUME_BYTES = 256 * 1_048_576;
+/** Each volume costs a start of restic, whose key derivation takes as long as storing 100 MiB. */
+const MIN_VOLUME_BYTES = 1_024 * 1_048_576;
 /** Volumes grow with the DRVM, because the manifest lists them and has to fit into one argument of restic. */
 const VOLUMES_PER_TREE = 16;
 const HEADER_BYTES = 1_536;
