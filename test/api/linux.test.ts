@@ -461,6 +461,7 @@ describe('on a full cluster', () => {
     'a slice is parked, its DRVM works without the node, and an uncordon brings it back',
     async () => {
       const [id, first, second] = await fill();
+      await rest('PATCH', 'drvms/lab/network', { publish: [{ node: 'n1', port: 8080, target: 80 }] });
       await succeeds(rest('POST', 'nodes/n1/drain'));
       expect((await rest('GET', 'nodes/n1')).state).toBe('drained');
       expect(second.specs.get(id)).toMatchObject({
@@ -479,6 +480,8 @@ describe('on a full cluster', () => {
       for (let round = 0; round < 2; round++) await started.api.app.get(UnparkLoop, { strict: false }).now();
       await until('the slice is back', () => db.event.count({ where: { kind: 'slice.unparked' } }));
       expect(first.specs.get(id)).toMatchObject({ index: 0, peers: [{}, {}], limits: { memoryMiB: 3400 } });
+      for (const kind of ['port.closed', 'port.reopened'])
+        expect(await db.event.count({ where: { kind } })).toBe(1);
       expect(second.specs.get(id).linux.drained).toBeUndefined();
       expect(await cluster.ledgerAddsUp()).toBe(true);
     },
@@ -515,6 +518,22 @@ describe('on a full cluster', () => {
       expect(disturbed).toEqual([]);
       tasks.pop();
       expect([(await drain(requeue)).error, disturbed]).toEqual([null, [7]]);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'no job is saved while a slice of 0.4 could become its primary',
+    async () => {
+      const [id, , second] = await fill();
+      tasks = [
+        task(1, 'n1', { job: 7, memoryBytes: 3000 * MIB }),
+        task(2, 'n2', { job: 8, memoryBytes: 3000 * MIB }),
+      ];
+      second.containers.get(id).version = '0.4.0';
+      await until('it is reported', () => db.slice.count({ where: { containerVersion: '0.4.0' } }));
+      expect((await drain({ atLimit: 'save' })).error.message).toContain('n1 is not empty');
+      expect(disturbed).toEqual([]);
     },
     TEST_MS,
   );

@@ -61,6 +61,12 @@ export async function recordDeletedPorts(tx: Transaction, nodeId: string): Promi
     await recordOutages(tx, each, portOutages('port.deleted', each.drvm, each.node));
 }
 
+/** A parked slice keeps its devices. */
+export async function recordParkedPorts(tx: Transaction, drvmId: string, nodeId: string): Promise<void> {
+  for (const slice of await tx.slice.findMany({ where: { drvmId, nodeId }, select: SUBJECTS }))
+    await recordOutages(tx, slice, portOutages('port.closed', slice.drvm, slice.node));
+}
+
 export async function recordReopenedPorts(tx: Transaction, drvmId: string, nodeId: string): Promise<void> {
   for (const { port, drvm, node } of await tx.publishedPort.findMany({
     where: { drvmId, nodeId },

@@ -37,11 +37,11 @@ const slicesOf = ({ nodes }: LiveState, drvmId: string): (Slice & { node: LiveNo
     node.slices.flatMap((slice) => (slice.drvmId === drvmId ? { ...slice, node } : [])),
   );
 
-/** Its primary decides which tasks go where, since only it knows the jobs. */
+/** Its primary decides which tasks go where, since only it knows the jobs. Any slice may become the primary of saved jobs. */
 export const plansOwnDrain = (seen: LiveState, { id, dvos }: LiveDrvm): boolean =>
   capabilitiesOf(dvos).slurmJobs === true &&
   seen.processes.has(id) &&
-  slicesOf(seen, id).some((slice) => slice.isHome && hasDrainSupport(slice));
+  slicesOf(seen, id).every(hasDrainSupport);
 
 /** @returns the drain's steps, and the names of the DRVMs that its rejections no longer apply to */
 export function withParking(

@@ -1,6 +1,7 @@
 import { DrvsError, type ErrorBody, msg } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { recordParkedPorts, recordReopenedPorts } from '../../cluster/slices/outages.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
 import type { SliceChangeOptions } from '../../drvms/containers/container-work.js';
@@ -62,6 +63,7 @@ export class PlanParking {
       output,
       settle: async (tx) => {
         await recordEvent(tx, { kind, ...aboutDrvm(drvm), nodeId, node, text });
+        await (isReturn ? recordReopenedPorts : recordParkedPorts)(tx, drvm.id, nodeId);
       },
     };
   }
