@@ -33,6 +33,8 @@ export interface Stack {
   readonly data: string;
   /** Runs `./drvs …` to its end; in this process, where that makes no difference. */
   drvs(...args: string[]): Promise<CommandResult>;
+  /** As `drvs`, for the holder of that token. */
+  drvsAs(token: string, ...args: string[]): Promise<CommandResult>;
   /** As `drvs`, but always the built program in a process of its own. */
   drvsProcess(...args: string[]): Promise<CommandResult>;
   /** Runs `./drvs … --json`, fails the test unless it exits 0, and gives its value. */
@@ -99,10 +101,11 @@ export async function startStackFrom(checkout: string, args: string[], variables
   const start = (words: string[], env: Record<string, string> = {}): ChildProcess =>
     spawn(command, words, { cwd: folder, env: { ...environment, ...env }, stdio: ['pipe', 'pipe', 'pipe'] });
   const drvsProcess = (...words: string[]) => collect(start(words));
-  const drvs = (...words: string[]) =>
+  const run = (words: string[], env = {}) =>
     command === join(ROOT, 'drvs') && canRunInProcess(words, folder)
-      ? runInProcess(words, folder, environment)
-      : drvsProcess(...words);
+      ? runInProcess(words, folder, { ...environment, ...env })
+      : collect(start(words, env));
+  const drvs = (...words: string[]) => run(words);
   const down = async () => {
     await collect(start(['down', '--data', data, '--purge', '--yes']));
     await rm(folder, { recursive: true, force: true });
@@ -154,6 +157,7 @@ export async function startStackFrom(checkout: string, args: string[], variables
     token: config.token,
     data,
     drvs,
+    drvsAs: (token, ...words) => run(words, { DRVS_URL: config.url, DRVS_TOKEN: token }),
     drvsProcess,
     async json(...words) {
       // What follows the program of `run` is the program's own.

@@ -1,6 +1,4 @@
 // What the groups of people.test.ts share. Each test ends the tasks and jobs that it starts.
-import { once } from 'node:events';
-import { text } from 'node:stream/consumers';
 import { expect } from '@jest/globals';
 import { eventually, words } from '../../support/stack.js';
 import { rest, stack, tokens } from '../interactive/site.js';
@@ -9,16 +7,7 @@ export const until = (what, condition) => eventually(what, condition, 90_000);
 export const drvs = (line) => stack.json(...words(line));
 
 /** Runs the CLI as a person. */
-export async function cli(user, ...args) {
-  const child = stack.spawn(args, { DRVS_URL: stack.url, DRVS_TOKEN: tokens[user] });
-  child.stdin.end();
-  const [stdout, stderr, [code]] = await Promise.all([
-    text(child.stdout),
-    text(child.stderr),
-    once(child, 'close'),
-  ]);
-  return { code, stdout, stderr };
-}
+export const cli = (user, ...args) => stack.drvsAs(tokens[user], ...args);
 
 /** @returns the message and hint of a request that must be forbidden */
 export async function refusalOf(user, method, path, sent?) {
