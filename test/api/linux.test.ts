@@ -461,7 +461,7 @@ describe('on a full cluster', () => {
     'a slice is parked, its DRVM works without the node, and an uncordon brings it back',
     async () => {
       const [id, first, second] = await fill();
-      await rest('PATCH', 'drvms/lab/network', { publish: [{ node: 'n1', port: 8080, target: 80 }] });
+      await rest('PATCH', 'drvms/lab/network', { publish: [{ node: 'n1', port: 8080, to: 80 }] });
       await succeeds(rest('POST', 'nodes/n1/drain'));
       expect((await rest('GET', 'nodes/n1')).state).toBe('drained');
       expect(second.specs.get(id)).toMatchObject({
