@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { runCommand } from '../../apps/cli/src/testing/command-line.js';
 import { addBallast, BALLAST, BALLAST_SUM } from '../support/ballast.js';
+import { labTest } from '../support/lab.js';
 import { Site, soon } from '../support/site.js';
 
 const TIMEOUT_MS = 300_000;
@@ -19,7 +20,7 @@ async function createReplicated(name: string) {
   return drvm;
 }
 
-test(
+labTest(
   'nodes that restart with other addresses find each other again',
   async () => {
     const lab = await createReplicated('roaming');
@@ -97,7 +98,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+labTest(
   'a node that is enrolled again with an empty disk gets its slice back, and the replica has the files',
   async () => {
     const { nodes } = await createReplicated('kept');
@@ -113,7 +114,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+labTest(
   'a resize ends although a node is wiped while it runs',
   async () => {
     const drvm = await site.create('growing', ['a', 'b']);

@@ -18,7 +18,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { readTaskJournal } from '../../libs/dvos/src/supervisor/state/task-journal.js';
 import { operate, putFile } from '../support/drvm-files.js';
-import { scaled } from '../support/lab.js';
+import { labTest, scaled } from '../support/lab.js';
 import { scopeOf } from '../support/linux-host.js';
 import { startLinuxStack, startTask, supervisorPidOf } from '../support/linux-stack.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
@@ -179,46 +179,49 @@ describeAsRoot('The migration of linux tasks', () => {
       }
     }, SLOW_MS);
 
-    it('gives the same output as the host for NumPy, R, make with gcc and sqlite3, each moved between its stages', async () => {
-      const commands = [
-        [PYTHON, 'matrices.py'],
-        ['/usr/bin/Rscript', 'regression.R'],
-        ['/usr/bin/make', '-j3'],
-        ['/usr/bin/sqlite3', 'ledger.db', '.read ledger.sql'],
-      ];
-      const env = { LANG: 'C.UTF-8', PATH: '/usr/bin:/bin' };
-      const stages = [1, 2, 3, 4, 5];
-      const cwd = mkdtempSync(join(tmpdir(), 'drvs-guests-'));
-      cpSync(GUESTS, cwd, { recursive: true });
-      for (const stage of stages) writeFileSync(join(cwd, `gate-${stage}`), '');
-      const expected = commands.map(([program, ...args]) =>
-        String(execFileSync(program!, args, { cwd, env, stdio: 'pipe' })),
-      );
-      rmSync(cwd, { recursive: true });
-
-      const pids = await Promise.all(
-        commands.map((command, index) => start(NODES[index % 3]!, command, { env })),
-      );
-      for (const stage of stages) {
-        await Promise.all(
-          pids.map(async (pid, index) => {
-            await prints(pid, `stage ${stage}`);
-            if (stage <= scaled({ ci: 2, lab: 5 })) await move(pid, NODES[(index + stage) % 3]!);
-          }),
+    labTest(
+      'gives the same output as the host for NumPy, R, make with gcc and sqlite3, each moved between its stages',
+      async () => {
+        const commands = [
+          [PYTHON, 'matrices.py'],
+          ['/usr/bin/Rscript', 'regression.R'],
+          ['/usr/bin/make', '-j3'],
+          ['/usr/bin/sqlite3', 'ledger.db', '.read ledger.sql'],
+        ];
+        const env = { LANG: 'C.UTF-8', PATH: '/usr/bin:/bin' };
+        const stages = [1, 2, 3, 4, 5];
+        const cwd = mkdtempSync(join(tmpdir(), 'drvs-guests-'));
+        cpSync(GUESTS, cwd, { recursive: true });
+        for (const stage of stages) writeFileSync(join(cwd, `gate-${stage}`), '');
+        const expected = commands.map(([program, ...args]) =>
+          String(execFileSync(program!, args, { cwd, env, stdio: 'pipe' })),
         );
-        await touch(`gate-${stage}`);
-      }
+        rmSync(cwd, { recursive: true });
 
-      for (const [index, pid] of pids.entries()) {
-        expect(await ending(pid)).toMatchObject({ exitCode: 0 });
-        const lines = (await stack.rest<string>('GET', `drvms/lab/processes/${pid}/output`)).body
-          .trim()
-          .split('\n');
-        const pieces = lines.map((line) => JSON.parse(line)).filter(({ stream }) => stream === 'stdout');
-        expect(expected[index]).toMatch(/\d\d/);
-        expect(pieces.map(({ base64 }) => Buffer.from(base64, 'base64')).join('')).toBe(expected[index]);
-      }
-    });
+        const pids = await Promise.all(
+          commands.map((command, index) => start(NODES[index % 3]!, command, { env })),
+        );
+        for (const stage of stages) {
+          await Promise.all(
+            pids.map(async (pid, index) => {
+              await prints(pid, `stage ${stage}`);
+              if (stage <= scaled({ ci: 2, lab: 5 })) await move(pid, NODES[(index + stage) % 3]!);
+            }),
+          );
+          await touch(`gate-${stage}`);
+        }
+
+        for (const [index, pid] of pids.entries()) {
+          expect(await ending(pid)).toMatchObject({ exitCode: 0 });
+          const lines = (await stack.rest<string>('GET', `drvms/lab/processes/${pid}/output`)).body
+            .trim()
+            .split('\n');
+          const pieces = lines.map((line) => JSON.parse(line)).filter(({ stream }) => stream === 'stdout');
+          expect(expected[index]).toMatch(/\d\d/);
+          expect(pieces.map(({ base64 }) => Buffer.from(base64, 'base64')).join('')).toBe(expected[index]);
+        }
+      },
+    );
 
     it('keeps a TCP connection and /tmp while both ends move', async () => {
       const server = await start('node1', [PYTHON, 'stream.py']);
@@ -275,7 +278,7 @@ describeAsRoot('The migration of linux tasks', () => {
       await expectOneRun(counter, 'asleep');
     });
 
-    it('moves a console with bash, a stopped job and an open editor', async () => {
+    labTest('moves a console with bash, a stopped job and an open editor', async () => {
       const opened = (
         await stack.rest('POST', 'drvms/lab/consoles', { node: 'node1', env: { TERM: 'xterm' } })
       ).body;

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, cpSync, globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, jest, test } from '@jest/globals';
 import { environmentOf } from '../../support/installed-programs.js';
-import { labDescribe, scaled } from '../../support/lab.js';
+import { labDescribe, labTestWith, scaled } from '../../support/lab.js';
 import { testWith } from '../../support/requirements.js';
 import { ROOT } from '../../support/stack.js';
 import { stackSql } from '../../support/stack-sql.js';
@@ -104,7 +104,7 @@ export function drainTests() {
     for (let index = 1; index <= 9; index++) expect(outputOf(`${array}_${index}`)).toBe('once\n');
   });
 
-  testWith('submitit')(
+  labTestWith('submitit')(
     'submitit finishes through a drain',
     () => withEnvironment('submitit', (python) => sumSquares('submitit-run', `${python} with_submitit.py`)),
     SLOW_MS,

@@ -46,7 +46,7 @@ export function limitTests() {
     await completed(modest);
   });
 
-  test('running jobs move to make room for a wide one', async () => {
+  labTest('running jobs move to make room for a wide one', async () => {
     const kept = [];
     for (let node = 0; node < 3; node++) {
       kept.push(await submit('--mem=50', gate('kept')));

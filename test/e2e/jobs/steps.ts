@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, jest, test } from '@jest/globals';
-import { testWith } from '../../support/requirements.js';
+import { labTestWith } from '../../support/lab.js';
 import { ROOT } from '../../support/stack.js';
 import { SLOW_MS, stack, succeeded } from '../linux-cluster/lab.js';
 import { bash, completed, home, submit, untilEmpty } from './queue.js';
@@ -65,7 +65,7 @@ export function stepTests() {
     expect((await bash(script)).stdout).toMatch(/^srun: job \d+ queued and waiting for resources\n$/);
   });
 
-  testWith('openmpi')(
+  labTestWith('openmpi')(
     'an MPI program has all the job’s ranks, however it is started',
     async () => {
       execFileSync('/usr/bin/mpicc', ['-o', `${home}/squares`, `${ROOT}/test/support/mpi-squares.c`]);

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, jest, test } from '@jest/globals';
 import { putFile } from '../../support/drvm-files.js';
-import { testWith } from '../../support/requirements.js';
+import { labTestWith } from '../../support/lab.js';
 import { ROOT, words } from '../../support/stack.js';
 import {
   drvm,
@@ -25,7 +25,7 @@ import {
 jest.setTimeout(SLOW_MS);
 
 export function drainTests() {
-  testWith('cc', 'openmpi')(
+  labTestWith('cc', 'openmpi')(
     'an Open MPI job over three nodes finishes with the right result while one is drained and switched off',
     async () => {
       await untilNoTasks();

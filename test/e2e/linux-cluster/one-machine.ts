@@ -1,6 +1,6 @@
 // A linux DRVM over three nodes, used as one machine.
 import { expect, jest, test } from '@jest/globals';
-import { testWith } from '../../support/requirements.js';
+import { labTestWith } from '../../support/lab.js';
 import { SLOW_MS, sh, succeeded, untilNoTasks } from './lab.js';
 
 jest.setTimeout(SLOW_MS);
@@ -35,7 +35,7 @@ export function oneMachineTests() {
     expect(await sh('ls hung-up')).toEqual(succeeded('hung-up\n'));
   });
 
-  testWith('parallel')(
+  labTestWith('parallel')(
     'GNU parallel uses every node',
     async () => {
       // No job ends before all three run.

@@ -1,5 +1,6 @@
 // ana exhausts each resource that the people of a DRVM share, on both nodes. The full disk is in disks.ts.
 import { afterEach, beforeAll, expect, jest, test } from '@jest/globals';
+import { labTest } from '../../support/lab.js';
 import { supervisorPidOf } from '../../support/linux-stack.js';
 import { requirePidsLimit } from '../../support/pids-limit.mjs';
 import { begin, rest, run, SLOW_MS, stack, tokens } from '../interactive/site.js';
@@ -60,7 +61,7 @@ export function limitTests() {
     }
   });
 
-  test('while ana opens consoles', async () => {
+  labTest('while ana opens consoles', async () => {
     const openConsole = (user) => post(user, 'consoles', { command: ['cat'] });
     const responses = [];
     for (let round = 0; round < 9; round++)
@@ -71,7 +72,7 @@ export function limitTests() {
     await expectBetoWorks('consoles');
   });
 
-  test('while ana forwards connections', async () => {
+  labTest('while ana forwards connections', async () => {
     const ports = [8001, 8002, 8003, 8004, 8005, 8006, 8007];
     const serve = (port) =>
       `python3 -uc "import socket; s = socket.create_server(('', ${port})); print('up'); [(c, c.send(b'!')) for c, _ in iter(s.accept, 0)]"`;

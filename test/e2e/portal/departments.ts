@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { axeViolations, keepScreenshot, untilHydrated, visit } from '../../support/browser.js';
+import { labTest } from '../../support/lab.js';
 import { eventually } from '../../support/stack.js';
 import { create, createUser, deleteDrvms, member, open, stack, stranger, supra, withAula } from './site.js';
 
@@ -16,102 +17,114 @@ export function departmentTests() {
     expect(await page.content()).not.toContain('aula');
   }, 60_000);
 
-  it('adds a department and a person, whose password is shown once', async () => {
-    const page = await open(supra, '/departments');
-    await page.getByRole('button', { name: 'Create a department' }).click();
-    const dialog = page.getByRole('dialog');
-    await dialog.getByLabel('Name').fill('Not a name!');
-    await dialog.getByRole('button', { name: 'Create a department' }).click();
-    await dialog.getByRole('alert').waitFor();
-    await dialog.getByRole('textbox', { name: 'Name' }).fill('historia');
-    await dialog.getByLabel('vCPU').fill('2');
-    await dialog.getByRole('button', { name: 'Create a department' }).click();
-    await page.getByRole('row', { name: /^historia/ }).waitFor();
-    await page.getByRole('button', { name: 'Add a user' }).click();
-    await dialog.getByLabel(/^Name/).fill('hector');
-    await dialog.getByRole('combobox', { name: 'Department' }).click();
-    await page.getByRole('listbox').getByRole('option', { name: 'historia' }).click();
-    await dialog.getByRole('button', { name: 'Add a user' }).click();
-    const password = (await dialog.getByTestId('secret').textContent()) ?? '';
-    await keepScreenshot(page, 'departments-light-en');
-    await dialog.getByRole('button', { name: 'Done' }).click();
-    const his = await stack.rest<{ user: object }>('POST', 'auth/login', { name: 'hector', password });
-    expect(his.body.user).toMatchObject({ tenant: 'historia' });
-  }, 60_000);
+  labTest(
+    'adds a department and a person, whose password is shown once',
+    async () => {
+      const page = await open(supra, '/departments');
+      await page.getByRole('button', { name: 'Create a department' }).click();
+      const dialog = page.getByRole('dialog');
+      await dialog.getByLabel('Name').fill('Not a name!');
+      await dialog.getByRole('button', { name: 'Create a department' }).click();
+      await dialog.getByRole('alert').waitFor();
+      await dialog.getByRole('textbox', { name: 'Name' }).fill('historia');
+      await dialog.getByLabel('vCPU').fill('2');
+      await dialog.getByRole('button', { name: 'Create a department' }).click();
+      await page.getByRole('row', { name: /^historia/ }).waitFor();
+      await page.getByRole('button', { name: 'Add a user' }).click();
+      await dialog.getByLabel(/^Name/).fill('hector');
+      await dialog.getByRole('combobox', { name: 'Department' }).click();
+      await page.getByRole('listbox').getByRole('option', { name: 'historia' }).click();
+      await dialog.getByRole('button', { name: 'Add a user' }).click();
+      const password = (await dialog.getByTestId('secret').textContent()) ?? '';
+      await keepScreenshot(page, 'departments-light-en');
+      await dialog.getByRole('button', { name: 'Done' }).click();
+      const his = await stack.rest<{ user: object }>('POST', 'auth/login', { name: 'hector', password });
+      expect(his.body.user).toMatchObject({ tenant: 'historia' });
+    },
+    60_000,
+  );
 
-  it('changes what a department and its people may, and lets them go', async () => {
-    await create('tenants', { name: 'musica' });
-    await create('users', { name: 'clara', role: 'member', tenant: 'musica' });
-    const page = await open(supra, '/departments');
-    const dialog = page.getByRole('dialog');
-    const choose = async (name: string, action: string) => {
-      await page.getByRole('button', { name: `Actions for ${name}` }).click();
-      await page.getByRole('menuitem', { name: action }).click();
-    };
-    await choose('musica', 'Change quota');
-    await dialog.getByLabel('vCPU').fill('3');
-    await dialog.getByRole('button', { name: 'Change quota' }).click();
-    await page.getByRole('row', { name: /^musica.*0 \/ 3 vCPU/ }).waitFor();
-    await dialog.waitFor({ state: 'hidden' });
-    await choose('musica', 'Change quota');
-    await dialog.getByLabel('vCPU').fill('');
-    await dialog.getByLabel('Memory').fill('1,5 GiB');
-    await dialog.getByRole('button', { name: 'Change quota' }).click();
-    await dialog.waitFor({ state: 'hidden' });
-    expect((await stack.rest('GET', 'tenants/musica')).body).toHaveProperty('quota', { memoryMiB: 1536 });
+  labTest(
+    'changes what a department and its people may, and lets them go',
+    async () => {
+      await create('tenants', { name: 'musica' });
+      await create('users', { name: 'clara', role: 'member', tenant: 'musica' });
+      const page = await open(supra, '/departments');
+      const dialog = page.getByRole('dialog');
+      const choose = async (name: string, action: string) => {
+        await page.getByRole('button', { name: `Actions for ${name}` }).click();
+        await page.getByRole('menuitem', { name: action }).click();
+      };
+      await choose('musica', 'Change quota');
+      await dialog.getByLabel('vCPU').fill('3');
+      await dialog.getByRole('button', { name: 'Change quota' }).click();
+      await page.getByRole('row', { name: /^musica.*0 \/ 3 vCPU/ }).waitFor();
+      await dialog.waitFor({ state: 'hidden' });
+      await choose('musica', 'Change quota');
+      await dialog.getByLabel('vCPU').fill('');
+      await dialog.getByLabel('Memory').fill('1,5 GiB');
+      await dialog.getByRole('button', { name: 'Change quota' }).click();
+      await dialog.waitFor({ state: 'hidden' });
+      expect((await stack.rest('GET', 'tenants/musica')).body).toHaveProperty('quota', { memoryMiB: 1536 });
 
-    await choose('clara', 'Change role');
-    await dialog.getByRole('combobox', { name: 'Role' }).click();
-    await page.getByRole('listbox').getByRole('option', { name: 'Auditor' }).click();
-    await dialog.getByRole('button', { name: 'Change role' }).click();
-    await page.getByRole('row', { name: / clara musica Auditor/ }).waitFor();
+      await choose('clara', 'Change role');
+      await dialog.getByRole('combobox', { name: 'Role' }).click();
+      await page.getByRole('listbox').getByRole('option', { name: 'Auditor' }).click();
+      await dialog.getByRole('button', { name: 'Change role' }).click();
+      await page.getByRole('row', { name: / clara musica Auditor/ }).waitFor();
 
-    await choose('clara', 'Reset password');
-    await dialog.getByRole('button', { name: 'Reset password' }).click();
-    const password = (await dialog.getByTestId('secret').textContent()) ?? '';
-    await dialog.getByRole('button', { name: 'Done' }).click();
-    expect((await stack.rest('POST', 'auth/login', { name: 'clara', password })).status).toBe(200);
+      await choose('clara', 'Reset password');
+      await dialog.getByRole('button', { name: 'Reset password' }).click();
+      const password = (await dialog.getByTestId('secret').textContent()) ?? '';
+      await dialog.getByRole('button', { name: 'Done' }).click();
+      expect((await stack.rest('POST', 'auth/login', { name: 'clara', password })).status).toBe(200);
 
-    // Not while somebody is in it, which is told where it was asked.
-    await choose('musica', 'Remove');
-    await dialog.getByRole('button', { name: 'Remove' }).click();
-    await dialog.getByRole('alert').waitFor();
-    await dialog.getByRole('button', { name: 'Cancel' }).click();
-    for (const name of ['clara', 'musica']) {
-      await choose(name, 'Remove');
+      // Not while somebody is in it, which is told where it was asked.
+      await choose('musica', 'Remove');
       await dialog.getByRole('button', { name: 'Remove' }).click();
-      await page.getByRole('button', { name: `Actions for ${name}` }).waitFor({ state: 'detached' });
-    }
-  }, 90_000);
+      await dialog.getByRole('alert').waitFor();
+      await dialog.getByRole('button', { name: 'Cancel' }).click();
+      for (const name of ['clara', 'musica']) {
+        await choose(name, 'Remove');
+        await dialog.getByRole('button', { name: 'Remove' }).click();
+        await page.getByRole('button', { name: `Actions for ${name}` }).waitFor({ state: 'detached' });
+      }
+    },
+    90_000,
+  );
 
-  it('lets a department ask for more, also when the session ends meanwhile, and be answered', async () => {
-    const his = await open(stranger, '/departments');
-    await his.getByRole('button', { name: 'Request more quota' }).click();
-    const asking = his.getByRole('dialog', { name: 'Request more quota' });
-    await asking.getByLabel('vCPU').fill('2');
-    await asking.getByLabel('Reason').fill('Más alumnos · 更多学生 · طلاب');
-    await his.context().clearCookies();
-    // A poll may notice the end first, and cover the button with the next dialog.
-    await asking.getByRole('button', { name: 'Request more quota' }).dispatchEvent('click');
-    const ended = his.getByRole('dialog', { name: 'Your session has ended' });
-    await ended.getByLabel('Password for carlos').fill(stranger.password);
-    await ended.getByRole('button', { name: 'Sign in' }).click();
-    await ended.waitFor({ state: 'hidden' });
-    await asking.getByRole('button', { name: 'Request more quota' }).click();
-    await his.getByRole('row', { name: /Más alumnos · 更多学生 · طلاب/ }).waitFor();
+  labTest(
+    'lets a department ask for more, also when the session ends meanwhile, and be answered',
+    async () => {
+      const his = await open(stranger, '/departments');
+      await his.getByRole('button', { name: 'Request more quota' }).click();
+      const asking = his.getByRole('dialog', { name: 'Request more quota' });
+      await asking.getByLabel('vCPU').fill('2');
+      await asking.getByLabel('Reason').fill('Más alumnos · 更多学生 · طلاب');
+      await his.context().clearCookies();
+      // A poll may notice the end first, and cover the button with the next dialog.
+      await asking.getByRole('button', { name: 'Request more quota' }).dispatchEvent('click');
+      const ended = his.getByRole('dialog', { name: 'Your session has ended' });
+      await ended.getByLabel('Password for carlos').fill(stranger.password);
+      await ended.getByRole('button', { name: 'Sign in' }).click();
+      await ended.waitFor({ state: 'hidden' });
+      await asking.getByRole('button', { name: 'Request more quota' }).click();
+      await his.getByRole('row', { name: /Más alumnos · 更多学生 · طلاب/ }).waitFor();
 
-    const page = await open(supra, '/departments');
-    await page.getByRole('button', { name: 'Review request from quimica' }).click();
-    const dialog = page.getByRole('dialog');
-    await dialog.getByLabel('vCPU').fill('1');
-    await dialog.getByRole('textbox', { name: 'Response' }).fill('one until March');
-    await keepScreenshot(page, 'quota-request-light-en');
-    expect(await axeViolations(page)).toEqual([]);
-    await dialog.getByRole('button', { name: 'Approve' }).click();
-    await page.getByRole('row', { name: /^quimica .* \/ 5 vCPU/ }).waitFor();
-    await his.reload();
-    await his.getByRole('row', { name: /approved \+ 1 vCPU one until March/ }).waitFor();
-  }, 60_000);
+      const page = await open(supra, '/departments');
+      await page.getByRole('button', { name: 'Review request from quimica' }).click();
+      const dialog = page.getByRole('dialog');
+      await dialog.getByLabel('vCPU').fill('1');
+      await dialog.getByRole('textbox', { name: 'Response' }).fill('one until March');
+      await keepScreenshot(page, 'quota-request-light-en');
+      expect(await axeViolations(page)).toEqual([]);
+      await dialog.getByRole('button', { name: 'Approve' }).click();
+      await page.getByRole('row', { name: /^quimica .* \/ 5 vCPU/ }).waitFor();
+      await his.reload();
+      await his.getByRole('row', { name: /approved \+ 1 vCPU one until March/ }).waitFor();
+    },
+    60_000,
+  );
 
   it('says that rights have changed, and keeps what was being typed', async () => {
     const nadia = await stack.rest<{ id: string; password: string }>('POST', 'users', {

@@ -6,8 +6,7 @@ import { dataFolder } from '../../../apps/cli/src/stack/data-folder.js';
 import { readRunFile } from '../../../apps/cli/src/stack/run-file.js';
 import { axeViolations, keepScreenshot, untilHydrated } from '../../support/browser.js';
 import { cCompiler, compileC } from '../../support/c-program.js';
-import { labTest } from '../../support/lab.js';
-import { testWith } from '../../support/requirements.js';
+import { labTest, labTestWith } from '../../support/lab.js';
 import { eventually, ROOT, untilNodesReport } from '../../support/stack.js';
 import {
   create,
@@ -155,25 +154,29 @@ export function programTests() {
     await page.getByRole('button', { name: 'día 1', exact: true }).waitFor({ state: 'detached' });
   }, 90_000);
 
-  it('runs a program, and shows its output and its end, also after a reload', async () => {
-    const page = await open(member, '/drvms/aula');
-    await page.getByRole('button', { name: 'Run a program' }).click();
-    const dialog = page.getByRole('dialog');
-    await dialog.getByLabel('Program').fill('/bin/hello');
-    await dialog.getByRole('button', { name: 'Run a program' }).click();
-    // Until then, the page may show the end of an earlier program.
-    await dialog.waitFor({ state: 'detached' });
-    const expectItsEnd = async () => {
-      await page.getByText('exit code 0').waitFor();
-      await page.getByRole('group').getByRole('button', { name: /hello/, pressed: true }).waitFor();
-      expect((await page.getByTestId('output').textContent())!.match(/Hello/g)).toHaveLength(1);
-    };
-    await expectItsEnd();
-    await page.reload();
-    await expectItsEnd();
-  }, 90_000);
+  labTest(
+    'runs a program, and shows its output and its end, also after a reload',
+    async () => {
+      const page = await open(member, '/drvms/aula');
+      await page.getByRole('button', { name: 'Run a program' }).click();
+      const dialog = page.getByRole('dialog');
+      await dialog.getByLabel('Program').fill('/bin/hello');
+      await dialog.getByRole('button', { name: 'Run a program' }).click();
+      // Until then, the page may show the end of an earlier program.
+      await dialog.waitFor({ state: 'detached' });
+      const expectItsEnd = async () => {
+        await page.getByText('exit code 0').waitFor();
+        await page.getByRole('group').getByRole('button', { name: /hello/, pressed: true }).waitFor();
+        expect((await page.getByTestId('output').textContent())!.match(/Hello/g)).toHaveLength(1);
+      };
+      await expectItsEnd();
+      await page.reload();
+      await expectItsEnd();
+    },
+    90_000,
+  );
 
-  testWith('clang')(
+  labTestWith('clang')(
     'shows the output of a program that ended earlier, with colours and overwritten lines',
     async () => {
       const program = join(stack.data, '../colours.wasm');
@@ -191,39 +194,43 @@ export function programTests() {
     90_000,
   );
 
-  it('says that the API is away, keeps what was typed, and goes on when it is back', async () => {
-    await startPrimes();
-    const page = await open(member, '/drvms/aula');
-    await page.getByRole('button', { name: 'Run a program' }).click();
-    const dialog = page.getByRole('dialog');
-    await dialog.getByLabel('Program').fill('/bin/hello');
-    const lines = async () => (await page.getByTestId('output').textContent())!.split('\n');
-    await eventually('the program has printed', async () => (await lines()).length > 3);
-    const api = (await stack.parts()).find(({ name }) => name === 'api');
-    const run = dialog.getByRole('button', { name: 'Run a program' });
-    // The API stays away for as long as its supervisor is paused.
-    const { supervisor } = readRunFile(dataFolder(stack.data))!;
-    process.kill(supervisor.pid, 'SIGSTOP');
-    let before: number;
-    try {
-      process.kill(api!.pid!, 'SIGKILL');
+  labTest(
+    'says that the API is away, keeps what was typed, and goes on when it is back',
+    async () => {
+      await startPrimes();
+      const page = await open(member, '/drvms/aula');
+      await page.getByRole('button', { name: 'Run a program' }).click();
+      const dialog = page.getByRole('dialog');
+      await dialog.getByLabel('Program').fill('/bin/hello');
+      const lines = async () => (await page.getByTestId('output').textContent())!.split('\n');
+      await eventually('the program has printed', async () => (await lines()).length > 3);
+      const api = (await stack.parts()).find(({ name }) => name === 'api');
+      const run = dialog.getByRole('button', { name: 'Run a program' });
+      // The API stays away for as long as its supervisor is paused.
+      const { supervisor } = readRunFile(dataFolder(stack.data))!;
+      process.kill(supervisor.pid, 'SIGSTOP');
+      let before: number;
+      try {
+        process.kill(api!.pid!, 'SIGKILL');
+        await run.click();
+        await dialog.getByText('The API is not responding').waitFor();
+        before = (await lines()).length;
+      } finally {
+        process.kill(supervisor.pid, 'SIGCONT');
+      }
+      await untilNodesReport(stack);
+      expect(await dialog.getByLabel('Program').inputValue()).toBe('/bin/hello');
+      // Behind the dialog all goes on where it was, without a line lost or told twice.
+      const after = await eventually('more is printed', async () => {
+        const now = await lines();
+        return now.length > before + 1 && now;
+      });
+      expect(new Set(after).size).toBe(after.length);
       await run.click();
-      await dialog.getByText('The API is not responding').waitFor();
-      before = (await lines()).length;
-    } finally {
-      process.kill(supervisor.pid, 'SIGCONT');
-    }
-    await untilNodesReport(stack);
-    expect(await dialog.getByLabel('Program').inputValue()).toBe('/bin/hello');
-    // Behind the dialog all goes on where it was, without a line lost or told twice.
-    const after = await eventually('more is printed', async () => {
-      const now = await lines();
-      return now.length > before + 1 && now;
-    });
-    expect(new Set(after).size).toBe(after.length);
-    await run.click();
-    await page.getByText('exit code 0').waitFor();
-  }, 90_000);
+      await page.getByText('exit code 0').waitFor();
+    },
+    90_000,
+  );
 
   it('joins a console, which goes on as it was after the page was left', async () => {
     await stack.rest('POST', 'drvms/aula/consoles', { command: ['/bin/cat'] });
