@@ -200,7 +200,10 @@ export class RpcPeer {
           timer = setTimeout(
             () =>
               giveUp(
-                new DrvsError('Timeout', `${this.name} did not answer ${method} within ${timeoutMs} ms`),
+                new DrvsError(
+                  'Timeout',
+                  `${this.name} did not answer ${method} within ${Math.round(timeoutMs)} ms`,
+                ),
               ),
             timeoutMs,
           );

@@ -7,7 +7,7 @@ import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { NO_TIMEOUT } from '../../supervisor/slice/protocol.js';
 import { callPeer, type Method, type Params, type Result } from './peer-methods.js';
-import { POLL_MS, unlessStalled } from './stall-watch.js';
+import { STALL_MS, unlessStalled } from './stall-watch.js';
 
 /** An init closes its link at once, but its slice may have very little CPU. */
 const DETACH_TIMEOUT_MS = 60_000;
@@ -64,7 +64,7 @@ export class Attempt implements Disposable {
     const { peers } = this.deps;
     const nodes = indexes.map((index) => ({
       name: peers.nameOf(index),
-      progress: () => callPeer(peers, index, 'migration.progress', { id }, { timeoutMs: POLL_MS }),
+      progress: () => callPeer(peers, index, 'migration.progress', { id }, { timeoutMs: STALL_MS }),
     }));
     return unlessStalled(call, nodes);
   }

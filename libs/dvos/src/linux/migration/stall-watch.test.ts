@@ -14,6 +14,7 @@ test.each([
   ['CRIU on target hangs while restoring it', stuck('source', null), stuck('target', 'restore')],
   ['its checkpoint is not arriving on target', stuck('source', null), stuck('target', null)],
   ['target or its agent is not responding', stuck('source', 'dump'), node('target', () => null)],
+  ['source or its agent is not responding', { name: 'source', progress: () => never }, stuck('target', null)],
 ])('a step without progress is given up: %s', async (cause, source, target) => {
   await expect(unlessStalled(never, [source, target], 0)).rejects.toMatchObject({
     code: 'Timeout',
@@ -33,6 +34,24 @@ test('a slow step goes on as long as one node makes some progress', async () => 
     return { step: null, mark: String(Math.floor(poll / 15)) };
   });
   expect(await unlessStalled(work.promise, [stuck('source', null), slow], 0)).toBe('moved');
+});
+
+test('a node that responds only after several polls keeps its step going', async () => {
+  const work = Promise.withResolvers<string>();
+  let respond = (_: CheckpointProgress) => {};
+  const overloaded = {
+    name: 'target',
+    progress: () =>
+      new Promise<CheckpointProgress>((resolve) => {
+        respond = resolve;
+      }),
+  };
+  const source = node('source', (poll) => {
+    if (poll % 10 === 0) respond({ step: 'restore', mark: String(poll) });
+    if (poll === 60) work.resolve('moved');
+    return { step: null, mark: 'same' };
+  });
+  expect(await unlessStalled(work.promise, [source, overloaded], 0)).toBe('moved');
 });
 
 test('the error of a step is passed on', async () => {

@@ -2,17 +2,21 @@
 import { type CheckpointProgress, DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
 
-export const POLL_MS = 5_000;
+const POLL_MS = 5_000;
 /** Longer than an agent's restart and than CRIU's own limit on freezing, and half of the API's deadline for a move. */
-const STALL_MS = 90_000;
+export const STALL_MS = 90_000;
 
 export interface WatchedNode {
   readonly name: string;
-  /** Rejects unless the node responds within POLL_MS. */
+  /** Rejects unless the node responds within STALL_MS. */
   progress(): Promise<CheckpointProgress>;
 }
 
-/** Counts polls, not time, so a primary that was itself suspended blames nobody. @throws DrvsError Timeout; `work` then goes on */
+/**
+ * Counts polls, not time, so a primary that was itself suspended blames nobody. A late response counts too, because an
+ * overloaded node sends no other.
+ * @throws DrvsError Timeout; `work` then goes on
+ */
 export async function unlessStalled<T>(
   work: Promise<T>,
   nodes: readonly WatchedNode[],
@@ -20,21 +24,25 @@ export async function unlessStalled<T>(
 ): Promise<T> {
   const done = work.then((result) => ({ result }));
   const marks = new Map<WatchedNode, string>();
-  let polling: Promise<(CheckpointProgress | null)[]> = Promise.resolve([]);
-  for (let stalledPolls = 0; ; ) {
+  /** Null while a node has not responded to its latest poll. */
+  const reports: (CheckpointProgress | null)[] = nodes.map(() => null);
+  const polled = new Set<WatchedNode>();
+  let stalledPolls = 0;
+  const poll = async (node: WatchedNode, at: number): Promise<void> => {
+    polled.add(node);
+    reports[at] = null;
+    const report = await node.progress().catch(() => null);
+    polled.delete(node);
+    reports[at] = report;
+    if (report === null || report.mark === marks.get(node)) return;
+    marks.set(node, report.mark);
+    stalledPolls = 0;
+  };
+  for (;;) {
     const outcome = await within(pollMs, done);
     if (outcome) return outcome.result;
-    // The poll that began one period ago.
-    const reports = await Promise.race([polling, done]);
-    if ('result' in reports) return reports.result;
-    stalledPolls++;
-    for (const [at, report] of reports.entries()) {
-      if (report === null || report.mark === marks.get(nodes[at]!)) continue;
-      marks.set(nodes[at]!, report.mark);
-      stalledPolls = 0;
-    }
-    if (stalledPolls * POLL_MS >= STALL_MS) throw stalled(nodes, reports);
-    polling = Promise.all(nodes.map((node) => node.progress().catch(() => null)));
+    if (++stalledPolls * POLL_MS > STALL_MS) throw stalled(nodes, reports);
+    for (const [at, node] of nodes.entries()) if (!polled.has(node)) void poll(node, at);
   }
 }
 
