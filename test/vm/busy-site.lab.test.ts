@@ -4,6 +4,9 @@ import { setUpBusySite } from '../e2e/busy-site/site.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { startSite } from './site/site.js';
 
+/** Under emulation, backups without a break take two thirds of the nodes' CPU time. */
+const BACKUP_INTERVAL_MS = 150_000;
+
 let site: Awaited<ReturnType<typeof startSite>>;
 
 /** The part of a local stack's interface that the busy site uses. */
@@ -33,7 +36,7 @@ describeAsRoot('A full, busy site', () => {
     setUpBusySite({ start, mpi: 'PATH=/srv/software/openmpi/bin:$PATH' });
     test(
       'reboots each node during backups: each job starts once, and no session ends',
-      () => expectUnnoticedMaintenance(site.reboot),
+      () => expectUnnoticedMaintenance(site.reboot, BACKUP_INTERVAL_MS),
       20 * 60_000,
     );
   });

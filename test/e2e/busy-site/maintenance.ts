@@ -4,18 +4,19 @@ import { rest, run, stack } from '../interactive/site.js';
 import { expectResults, expectSameJobsRun, expectSessions, NODES } from './site.js';
 
 /** Maintains each node in turn, with the defaults, while one backup follows another. */
-export async function expectUnnoticedMaintenance(reboot) {
+export async function expectUnnoticedMaintenance(reboot, backupIntervalMs = 0) {
   expect(await stack.json('node', 'drain', 'node1', '--dry-run')).toMatchObject({ isComplete: false });
   const preview = await stack.json('node', 'drain', 'node1', '--dry-run', '--then', 'save');
   expect(preview).toEqual({ ...preview, isComplete: true });
 
-  let isOver = false;
+  const over = new AbortController();
   const backups = (async () => {
-    while (!isOver) await stack.json('backup', 'create', 'lab');
+    while (!over.signal.aborted) {
+      const interval = sleep(backupIntervalMs, undefined, over).catch(() => {});
+      await Promise.all([stack.json('backup', 'create', 'lab'), interval]);
+    }
   })();
-  const maintenance = maintain(reboot).finally(() => {
-    isOver = true;
-  });
+  const maintenance = maintain(reboot).finally(() => over.abort());
   const [{ error, result }] = await Promise.all([maintenance, backups]);
   expect(error).toBeNull();
   for (const { drained } of result.nodes) expect(drained.parked[0].savedJobs).not.toEqual([]);
