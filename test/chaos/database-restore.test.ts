@@ -2,7 +2,6 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
 import { newApiToken } from '../../apps/api/src/platform/access/secrets.js';
-import { labTest } from '../support/lab.js';
 import { Site, soon } from '../support/site.js';
 import { sql } from '../support/sql.js';
 
@@ -91,7 +90,7 @@ test(
   TIMEOUT_MS,
 );
 
-labTest(
+test(
   'a failover after the dump, and a deletion made while the node with the files is away, lose nothing',
   async () => {
     site = await Site.start('a', 'b', 'c');
