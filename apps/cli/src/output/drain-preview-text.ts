@@ -35,6 +35,8 @@ export function renderDrainPreview({ node, isComplete, seconds, drvms }: DrainPr
         `${drvm}: job ${job} (${name}, ${user}) would fit no slice, and wait until ${node} is back`,
     ),
   ]);
+  if (drvms.some(({ stays, parking }) => stays && parking === 'park'))
+    notes.push('with --then save, the jobs that fit nowhere are saved to the pool, and continue later');
   return [
     rows.length > 0 ? renderTable(['DRVM', 'OWNER', 'TASK', 'TO', 'PAUSE', 'OBSTACLE'], rows) : '',
     ...notes.map((note) => `${onOneLine(note)}\n`),
