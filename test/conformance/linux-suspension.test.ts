@@ -1,4 +1,5 @@
-import { rm, symlink } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, expect, jest, test } from '@jest/globals';
 import { poolHangs } from '../../libs/dvos/src/host/pool/pool-command.js';
@@ -38,6 +39,38 @@ describeAsRoot('a suspension of a linux DRVM that fails after its tasks have end
     await drvm.call('process.kill', { pid: holder, signal: 'KILL' });
     for (const pid of waiters)
       expect(await drvm.outputOf(pid)).toMatchObject({ stdout: 'free', exit: { exitCode: 0, reason: null } });
+  });
+});
+
+describeAsRoot('a suspended task whose programs in /home change', () => {
+  let drvm: AgentDrvm;
+  afterAll(() => drvm?.stop());
+
+  test('continues with the old ones, also after a second suspension', async () => {
+    drvm = await AgentDrvm.linux(1);
+    const names = ['rebuilt', 'overwritten', 'removed', 'kept'];
+    const script = `for name in ${names.join(' ')}; do cp /bin/sh $name; ./$name -c '
+      : >$0.runs; until [ -e go ]; do sleep 0.2; done; echo $0 $(readlink /proc/$$/exe | grep -c deleted)' $name & done; wait`;
+    const { pid } = await drvm.call('process.start', { program: 'sh', args: ['-c', script] });
+    const home = join(drvm.pool, 'drvms', drvm.id, 'home');
+    await drvm.until(async () => names.every((name) => existsSync(`${home}/${name}.runs`)));
+
+    await drvm.call('system.suspend', { timeoutMs: SLOW_MS });
+    await Promise.all([rm(`${home}/rebuilt`), rm(`${home}/removed`)]);
+    for (const name of ['rebuilt', 'overwritten']) await writeFile(`${home}/${name}`, 'new');
+    const resume = async () => {
+      await drvm.restart();
+      await drvm.until(async () => (await drvm.call('process.list', {}))[0].state === 'running');
+    };
+    await resume();
+    await drvm.call('system.suspend', { timeoutMs: SLOW_MS });
+    await resume();
+    await writeFile(`${home}/go`, '');
+
+    const { stdout } = await drvm.outputOf(pid);
+    expect(stdout.trim().split('\n').sort()).toEqual(['kept 0', 'overwritten 1', 'rebuilt 1', 'removed 1']);
+    expect(String(await drvm.read('/home/rebuilt'))).toBe('new');
+    expect((await readdir(home)).filter((name) => name.startsWith('.drvs'))).toEqual([]);
   });
 });
 

@@ -38,6 +38,8 @@ async function maintain(reboot) {
     rebooted.add(node);
     expect(await rest('GET', 'drvms/lab')).toMatchObject({ state: 'running' });
     await expectSessions();
+    // Ana removes the program that her job runs, as `make clean` does.
+    await run('ssh lab@drvs rm -f mpi-squares');
     // The queue accepts a job that needs the node.
     await run(`ssh lab@drvs 'scancel $(sbatch --parsable -N 2 --wrap true)'`, 'eva');
     expect(await run(`ssh lab@drvs sinfo -h -n ${node} -o %T`, 'eva')).toBe('drained\n');

@@ -70,8 +70,12 @@ export class CheckpointImages {
     );
   }
 
+  pathOf(name: string): string {
+    return join(this.folder, name);
+  }
+
   bytesOf(name: string): number {
-    return statSync(join(this.folder, name)).size;
+    return statSync(this.pathOf(name)).size;
   }
 
   isOverridden(name: string): boolean {

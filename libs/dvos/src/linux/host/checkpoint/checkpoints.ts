@@ -35,6 +35,7 @@ import { mib } from './checkpoint-store.js';
 import { requireSavableRegisters } from './cpu-profile.js';
 import { dirtyBytesOf } from './dirty-memory.js';
 import { runInHome } from './home-commands.js';
+import { HomeProgramCopies } from './home-programs.js';
 import { bytesOf, HostFileCopies, MAX_COPIED_BYTES } from './host-files.js';
 import { identityObstacle, olderTargetObstacle } from './identity-risks.js';
 import { explainRefusal, pinnedError, tcpTableOf } from './obstacles.js';
@@ -238,6 +239,11 @@ export class Checkpoints {
       if (freesLocks && isTargetOlder && folder.isStreamed)
         throw pinnedError('it is large and holds a file lock; it can move once the target is upgraded');
       const hasHostFiles = await this.#saveHostFiles(id, task.pid, purpose, wantedFiles);
+      if (purpose === 'suspension')
+        await new HomeProgramCopies(new SavedFiles(home, folder)).save(
+          await openFilesOf(this.host.processesOf(task.pid)),
+          (bytes) => this.host.store.claim(id, bytes, SUSPENSION_SPARE_BYTES),
+        );
       await this.#saveScratch(task.pid, folder, purpose);
       if (purpose === 'suspension') await this.host.tryRestore(folder, task.pid, runtime);
       if (keepsRunning || (freesLocks && isTargetOlder)) await folder.release('dump').catch(failed('save'));

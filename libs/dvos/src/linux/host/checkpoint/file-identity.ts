@@ -4,6 +4,7 @@ import { type Localizable, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { unlessHung } from '../../../host/pool/pool-command.js';
 import { execute } from '../../../host/programs.js';
+import { argumentOf, type Home, runInHome } from './home-commands.js';
 import type { OpenFile } from './open-files.js';
 
 export const FileStatus = z.object({
@@ -20,12 +21,25 @@ export type FileStatus = z.infer<typeof FileStatus>;
 export const SavedFile = FileStatus.extend({ path: z.string(), link: z.string(), isLocked: z.boolean() });
 export type SavedFile = z.infer<typeof SavedFile>;
 
-/** Reads paths from its input. One that is missing has no record. */
-const STAT = String.raw`xargs -0 stat -L --printf '%d\0%i\0%.9W\0%s@%.9Y\0%A\0%n\0' -- 2>/dev/null; exit 0`;
+/** A path that is missing has no record. */
+const STAT = String.raw`stat -L --printf '%d\0%i\0%.9W\0%s@%.9Y\0%A\0%n\0' -- 2>/dev/null`;
 
 /** By path, following links. Only a child process blocks if the pool hangs. */
 export async function statusesOf(pool: string, paths: readonly string[]): Promise<Map<string, FileStatus>> {
-  const output = await unlessHung(pool, execute('sh', ['-c', STAT], { input: paths.join('\0') }));
+  const script = `xargs -0 ${STAT}; exit 0`;
+  return parseStatuses(await unlessHung(pool, execute('sh', ['-c', script], { input: paths.join('\0') })));
+}
+
+/** As `statusesOf`, for a task's paths in `/home` and with its rights. */
+export async function statusesInHome(
+  home: Home,
+  paths: readonly string[],
+): Promise<Map<string, FileStatus | undefined>> {
+  const statuses = parseStatuses(await runInHome(home, `${STAT} "$@"; exit 0`, paths));
+  return new Map(paths.map((path) => [path, statuses.get(argumentOf(path))]));
+}
+
+function parseStatuses(output: string): Map<string, FileStatus> {
   const records = output.matchAll(/(.*?)\0(.*?)\0(.*?)\0(.*?)\0(.*?)\0(.*?)\0/gs);
   return new Map(
     [...records].map(([, device, inode, bornAt, version, mode, path]) => [

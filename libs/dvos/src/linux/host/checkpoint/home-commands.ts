@@ -8,6 +8,7 @@ import { HOME } from './shared-files.js';
 
 /** The parents of the pool may be closed to that user. */
 const AS_USER = `cd "$1/home" && shift && exec "$@"`;
+const COPY_TIMEOUT_MS = 60_000;
 
 export interface Home {
   readonly poolFolder: string;
@@ -40,22 +41,22 @@ export async function runInHome(
   zero = 'sh',
 ): Promise<string> {
   if (paths.length === 0) return '';
-  const input = paths.map((path) => `./${path.slice(HOME.length)}`).join('\0');
-  const args = [
-    '-c',
-    AS_USER,
-    'sh',
-    viewOf(home),
-    ...setprivOf(hostIdsOf(home)),
-    'xargs',
-    '-0',
-    'sh',
-    '-c',
-    script,
-    zero,
-  ];
+  const input = paths.map(argumentOf).join('\0');
+  const args = ['-c', AS_USER, 'sh', ...userOf(home), 'xargs', '-0', 'sh', '-c', script, zero];
   return unlessHung(home.poolFolder, execute('sh', args, { input }));
 }
+
+/** Appends as many of a file's first `bytes` as the user can read to a file of the host. */
+export async function appendFromHome(home: Home, path: string, bytes: number, target: string): Promise<void> {
+  const read = ['sh', '-c', 'head -c "$0" "$1" || true', String(bytes), argumentOf(path)];
+  const args = ['-c', `exec >>"$0" && ${AS_USER}`, target, ...userOf(home), ...read];
+  await unlessHung(home.poolFolder, execute('sh', args, { timeoutMs: COPY_TIMEOUT_MS }), COPY_TIMEOUT_MS);
+}
+
+const userOf = (home: Home): string[] => [viewOf(home), ...setprivOf(hostIdsOf(home))];
+
+/** How a script names a path of the task. */
+export const argumentOf = (path: string): string => `./${path.slice(HOME.length)}`;
 
 /** The task's paths for the arguments that a script has printed, each with a NUL after it. */
 export const printedPaths = (output: string): string[] =>

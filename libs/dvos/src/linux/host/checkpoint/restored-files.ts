@@ -11,6 +11,7 @@ import type { CheckpointFolder } from './checkpoint-folder.js';
 import { differenceOf, isSameFile, SavedFile, statusesOf } from './file-identity.js';
 import { replayEvents } from './file-watches.js';
 import { type Home, viewOf } from './home-commands.js';
+import { HomeProgramCopies } from './home-programs.js';
 import { HostFileCopies } from './host-files.js';
 import { identityRisk } from './identity-risks.js';
 import { pinnedError, watchObstacle } from './obstacles.js';
@@ -55,6 +56,7 @@ export class RestoredFiles {
           );
         await this.#dropCachedNames(path);
       }
+      await new HomeProgramCopies(this.saved).useChanged();
     }
     await new HostFileCopies(this.folder).useDiffering();
     await this.#editTables(this.saved.table);
@@ -126,7 +128,9 @@ export class RestoredFiles {
   ): Promise<void> {
     const findings = this.saved.findings;
     if (findings === undefined) return;
-    const { purpose, files, unwatchedSinceMs, listings } = findings;
+    const { purpose, unwatchedSinceMs, listings } = findings;
+    const copied = new HomeProgramCopies(this.saved).usedPaths;
+    const files = findings.files.filter(({ path }) => !copied.includes(path));
     if (files.length > 0) {
       const restored = await this.saved.identify((await openFilesOf(pids)).filter(isInHome));
       this.#noteNumbers(files, restored.files);
