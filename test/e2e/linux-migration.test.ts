@@ -30,6 +30,7 @@ const SLOW_MS = 900_000;
 const GUESTS = join(ROOT, 'test/e2e/programs/migration');
 const NODES = ['node1', 'node2', 'node3'];
 const PYTHON = '/usr/bin/python3';
+const KEEP_LOCK = join(import.meta.dirname, 'linux-migration/keep-lock.py');
 jest.setTimeout(SLOW_MS);
 
 describeAsRoot('The migration of linux tasks', () => {
@@ -107,32 +108,23 @@ describeAsRoot('The migration of linux tasks', () => {
         .filter((name) => name.endsWith(drvmId))
         .flatMap((name) => readdirSync(join('/dev/shm', name)).map((id) => join('/dev/shm', name, id)));
 
-    /**
-     * Starts a move from node2 to node3, and stops it while the target restores: the test takes the task's file lock as soon
-     * as the source lets go of it.
-     */
+    /** Starts a move from node2 to node3, and stops it while the target restores: the test keeps the task's file lock. */
     async function parkMove(name: string) {
       const pid = await startCounter('node2', name, ['lock']);
       const path = inPool('home', `${name}.lock`);
-      const holder = spawn('flock', [path, 'cat'], { stdio: ['pipe', 'ignore', 'inherit'] });
-      const waiters = () =>
-        readFileSync('/proc/locks', 'utf8')
-          .split('\n')
-          .filter((line) => line.includes('->') && line.includes(`:${statSync(path).ino} `));
-      const waitsAlone = (isHolder: boolean) =>
-        waiters().some((line) => line.includes(` ${holder.pid} `) === isHolder);
-      await soon('the test waits for the lock', () => waitsAlone(true));
+      const holder = spawn(PYTHON, [KEEP_LOCK, path], { stdio: ['pipe', 'pipe', 'inherit'] });
+      await once(holder.stdout, 'readable');
+      expect(String(holder.stdout.read())).toBe('held\n');
       const { body } = await stack.rest('POST', `drvms/lab/processes/${pid}/migrate`, { to: 'node3' });
-      await soon('the target waits for the lock', () => waitsAlone(false));
-      return {
-        pid,
-        unlock: () => holder.stdin.end(),
-        outcome: () =>
-          soon('the move ends', async () => {
-            const operation = (await stack.rest('GET', `operations/${body.id}`)).body;
-            return operation.endedAt && operation;
-          }),
+      expect(body).toEqual({ ...body, kind: 'process.migrate' });
+      const ended = async () => {
+        const operation = (await stack.rest('GET', `operations/${body.id}`)).body;
+        return operation.endedAt && operation;
       };
+      const waiter = new RegExp(`->.*:${statSync(path).ino} `);
+      const isWaiting = () => waiter.test(readFileSync('/proc/locks', 'utf8'));
+      expect(await soon('the target waits for the lock', () => isWaiting() || ended())).toBe(true);
+      return { pid, unlock: () => holder.stdin.end(), outcome: () => soon('the move ends', ended) };
     }
 
     /**
@@ -142,7 +134,9 @@ describeAsRoot('The migration of linux tasks', () => {
     async function pauseMove(pid: number, to: string) {
       const target = (await stack.parts()).find(({ name }) => name === to)!.pid!;
       const moving = tryMove(pid, to);
-      const has = (file: string) => checkpointFolders().some((path) => existsSync(join(path, file)));
+      // A node's first move begins with a probe of CRIU, which has a dump of its own.
+      const has = (file: string) =>
+        checkpointFolders().some((path) => !path.endsWith('/probe') && existsSync(join(path, file)));
       while (!has('dump.begun')) await sleep(1);
       process.kill(target, 'SIGSTOP');
       while (!has('images/state')) await sleep(1);
