@@ -7,6 +7,7 @@ import { within } from '@drvs/drvmm-core/async';
 
 /** A pool that takes longer for one small operation counts as hung. */
 export const POOL_TIMEOUT_MS = 10_000;
+const TICK_MS = 1_000;
 const MAX_OUTPUT_CHARACTERS = 16_384;
 export const SHELL_OPTIONS = {
   cwd: '/',
@@ -51,12 +52,15 @@ export const poolHangs = (pool: string): DrvsError =>
     hint: 'Check its servers and the network to them. Work resumes when it responds again.',
   });
 
-/** Stops waiting after `timeoutMs`. The work itself cannot be interrupted. */
+/**
+ * Stops waiting after `timeoutMs`. The work itself cannot be interrupted.
+ * It counts ticks, so that a process that was itself stopped or starved does not blame the pool.
+ */
 export async function unlessHung<T>(pool: string, work: Promise<T>, timeoutMs = POOL_TIMEOUT_MS): Promise<T> {
-  const done = await within(
-    timeoutMs,
-    work.then((value) => ({ value })),
-  );
-  if (done === undefined) throw poolHangs(pool);
-  return done.value;
+  const done = work.then((value) => ({ value }));
+  for (let leftMs = timeoutMs; leftMs > 0; leftMs -= TICK_MS) {
+    const outcome = await within(Math.min(TICK_MS, leftMs), done);
+    if (outcome) return outcome.value;
+  }
+  throw poolHangs(pool);
 }
