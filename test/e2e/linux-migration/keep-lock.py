@@ -16,5 +16,5 @@ link = next(link for link in glob.glob(f"/proc/{pid}/fd/*") if os.path.samestat(
 libc = ctypes.CDLL(None, use_errno=True)
 if libc.syscall(PIDFD_GETFD, os.pidfd_open(pid), int(os.path.basename(link)), 0) < 0:
     sys.exit(os.strerror(ctypes.get_errno()))
-print("held", flush=True)
+os.write(1, b"held\n")
 sys.stdin.read()
