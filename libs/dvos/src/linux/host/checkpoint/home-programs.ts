@@ -72,9 +72,10 @@ export class HomeProgramCopies {
 
   /** After `useChanged`: the paths that the task sees as deleted files. */
   get usedPaths(): string[] {
-    return this.#index.flatMap(({ path, fileIds }) =>
-      fileIds.some((id) => this.#remappedIds.has(id)) ? path : [],
-    );
+    const index = this.#index;
+    if (index.length === 0) return [];
+    const remapped = this.#remappedIds;
+    return index.flatMap(({ path, fileIds }) => (fileIds.some((id) => remapped.has(id)) ? path : []));
   }
 
   /** A file with a descriptor or a shared mapping is data, whose copy would hide later writes. */
