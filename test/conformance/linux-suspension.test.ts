@@ -42,22 +42,26 @@ describeAsRoot('a suspension of a linux DRVM that fails after its tasks have end
   });
 });
 
-describeAsRoot('a suspended task whose programs in /home change', () => {
+describeAsRoot('a suspended task whose programs and scripts in /home change', () => {
   let drvm: AgentDrvm;
   afterAll(() => drvm?.stop());
 
   test('continues with the old ones, also after a second suspension', async () => {
     drvm = await AgentDrvm.linux(1);
     const names = ['rebuilt', 'overwritten', 'removed', 'kept'];
+    const scripts = ['edited', 'appended.sh'];
     const script = `for name in ${names.join(' ')}; do cp /bin/sh $name; ./$name -c '
-      : >$0.runs; until [ -e go ]; do sleep 0.2; done; echo $0 $(readlink /proc/$$/exe | grep -c deleted)' $name & done; wait`;
+      : >$0.runs; until [ -e go ]; do sleep 0.2; done; echo $0 $(readlink /proc/$$/exe | grep -c deleted)' $name & done
+      for name in ${scripts.join(' ')}; do echo ': >$0.runs; until [ -e go ]; do sleep 0.2; done
+        echo $0 old' >$name; bash $name & done; wait`;
     const { pid } = await drvm.call('process.start', { program: 'sh', args: ['-c', script] });
     const home = join(drvm.pool, 'drvms', drvm.id, 'home');
-    await drvm.until(async () => names.every((name) => existsSync(`${home}/${name}.runs`)));
+    await drvm.until(async () => [...names, ...scripts].every((name) => existsSync(`${home}/${name}.runs`)));
 
     await drvm.call('system.suspend', { timeoutMs: SLOW_MS });
-    await Promise.all([rm(`${home}/rebuilt`), rm(`${home}/removed`)]);
-    for (const name of ['rebuilt', 'overwritten']) await writeFile(`${home}/${name}`, 'new');
+    for (const name of ['rebuilt', 'removed', 'edited']) await rm(`${home}/${name}`);
+    for (const name of ['rebuilt', 'overwritten', 'edited']) await writeFile(`${home}/${name}`, 'new');
+    await writeFile(`${home}/appended.sh`, 'echo $0 new\n', { flag: 'a' });
     const resume = async () => {
       await drvm.restart();
       await drvm.until(async () => (await drvm.call('process.list', {}))[0].state === 'running');
@@ -68,7 +72,15 @@ describeAsRoot('a suspended task whose programs in /home change', () => {
     await writeFile(`${home}/go`, '');
 
     const { stdout } = await drvm.outputOf(pid);
-    expect(stdout.trim().split('\n').sort()).toEqual(['kept 0', 'overwritten 1', 'rebuilt 1', 'removed 1']);
+    expect(stdout.trim().split('\n').sort()).toEqual([
+      'appended.sh new',
+      'appended.sh old',
+      'edited old',
+      'kept 0',
+      'overwritten 1',
+      'rebuilt 1',
+      'removed 1',
+    ]);
     expect(String(await drvm.read('/home/rebuilt'))).toBe('new');
     expect((await readdir(home)).filter((name) => name.startsWith('.drvs'))).toEqual([]);
   });

@@ -1,9 +1,11 @@
 /**
- * The programs and libraries that a stored task has mapped from `/home`. Their owner may rebuild them while the task waits, which
- * would not affect a running one. So the checkpoint has copies, as in host-files.ts, and a restore uses those whose file has changed.
+ * The programs, libraries and scripts that a stored task runs from `/home`. Their owner may rebuild or edit them while the task waits,
+ * which would not affect a running one. So the checkpoint has copies, as in host-files.ts, and a restore uses those whose file has changed.
+ * A script that was written in place is the exception: a running interpreter would read the new text too.
  */
 import { TASK_UID } from '@drvs/contracts';
 import { z } from 'zod';
+import type { CheckpointImages } from './checkpoint-images.js';
 import { differenceOf, type SavedFile, statusesInHome, statusesOf } from './file-identity.js';
 import { appendFromHome, runInHome } from './home-commands.js';
 import type { OpenFile } from './open-files.js';
@@ -18,7 +20,28 @@ const MAX_FILES = 64;
 /** Above the ids that CRIU and host-files.ts give out. */
 const FIRST_GHOST_ID = 1 << 24;
 
-const Index = z.array(z.object({ path: z.string(), ghostId: z.int(), fileIds: z.array(z.int()) }));
+/** These interpreters keep a script open while they run it. bash does so as descriptor 255, whatever its name. */
+const SCRIPT_NAME = /\.(sh|bash|[ckz]sh|r|pl)$/i;
+const BASH_SCRIPT = /\/fd\/255$/;
+
+const Index = z.array(
+  z.object({
+    path: z.string(),
+    ghostId: z.int(),
+    fileIds: z.array(z.int()),
+    isScript: z.boolean().optional(),
+  }),
+);
+type Index = z.infer<typeof Index>;
+
+const isScript = ({ path, link, isWritable, isLocked }: OpenFile): boolean =>
+  isLocked === false && !isWritable && (SCRIPT_NAME.test(path) || BASH_SCRIPT.test(link));
+
+const indexIn = (images: CheckpointImages): Index => Index.parse(images.readJson(INDEX) ?? []);
+
+/** The paths that a restored task may see as deleted files. */
+export const copiedHomePaths = (images: CheckpointImages): string[] =>
+  indexIn(images).map(({ path }) => path);
 
 const sizeOf = ({ version }: SavedFile): number => Number.parseInt(version, 10);
 const writtenAt = ({ version }: SavedFile): number => Number(version.split('@')[1]);
@@ -44,7 +67,8 @@ export class HomeProgramCopies {
       paths,
     );
     const { uid = TASK_UID, gid = TASK_UID } = home.account ?? {};
-    const index: z.infer<typeof Index> = [];
+    const index: Index = [];
+    const scripts = new Set(open.filter(isScript).map(({ path }) => path));
     for (const [nth, file] of files.entries()) {
       const ghostId = FIRST_GHOST_ID + nth;
       const name = ghostName(ghostId);
@@ -53,17 +77,18 @@ export class HomeProgramCopies {
       await appendFromHome(home, file.path, sizeOf(file), images.pathOf(name));
       const fileIds = names.flatMap(([id, path]) => (path === file.path ? id : []));
       if (images.bytesOf(name) === header.length + sizeOf(file))
-        index.push({ path: file.path, ghostId, fileIds });
+        index.push({ path: file.path, ghostId, fileIds, isScript: scripts.has(file.path) });
     }
-    const changed = await this.#changed(paths);
+    const changed = await this.#changed(paths, []);
     images.write(INDEX, JSON.stringify(index.filter(({ path }) => !changed.includes(path))));
   }
 
   /** At the target: makes CRIU restore the changed files from their copies. A repeated call changes nothing. */
   async useChanged(): Promise<void> {
     const { images } = this.saved;
-    const index = this.#index;
-    const changed = await this.#changed(index.map(({ path }) => path));
+    const index = indexIn(images);
+    const scripts = index.flatMap((each) => (each.isScript ? each.path : []));
+    const changed = await this.#changed(copiedHomePaths(images), scripts);
     const ghosts = index
       .filter(({ path }) => changed.includes(path))
       .flatMap(({ fileIds, ghostId }) => fileIds.map((id) => [id, ghostId] as const));
@@ -72,15 +97,17 @@ export class HomeProgramCopies {
 
   /** After `useChanged`: the paths that the task sees as deleted files. */
   get usedPaths(): string[] {
-    const index = this.#index;
+    const index = indexIn(this.saved.images);
     if (index.length === 0) return [];
     const remapped = this.#remappedIds;
     return index.flatMap(({ path, fileIds }) => (fileIds.some((id) => remapped.has(id)) ? path : []));
   }
 
-  /** A file with a descriptor or a shared mapping is data, whose copy would hide later writes. */
+  /** Any other file with a descriptor or a shared mapping is data, whose copy would hide later writes. */
   #choose(open: readonly OpenFile[]): SavedFile[] {
-    const data = new Set(open.flatMap((use) => (use.isSharedMapping === false ? [] : use.path)));
+    const data = new Set(
+      open.flatMap((use) => (use.isSharedMapping === false || isScript(use) ? [] : use.path)),
+    );
     let left = MAX_BYTES;
     return (this.saved.findings?.files ?? [])
       .filter(({ path, version }) => version !== '' && !data.has(path))
@@ -93,8 +120,8 @@ export class HomeProgramCopies {
       .slice(0, MAX_FILES);
   }
 
-  /** Those of the paths that no longer lead to the file as it was saved. */
-  async #changed(paths: readonly string[]): Promise<string[]> {
+  /** Those of the paths that no longer lead to the file as it was saved. @param scripts these count only if they were replaced */
+  async #changed(paths: readonly string[], scripts: readonly string[]): Promise<string[]> {
     if (paths.length === 0) return [];
     const { home, homeFolder, findings } = this.saved;
     const hasSameInodes =
@@ -103,14 +130,11 @@ export class HomeProgramCopies {
     return paths.filter((path) => {
       const [file, now] = [findings!.files.find((each) => each.path === path)!, statuses.get(path)];
       return (
-        now?.version !== file.version ||
+        now === undefined ||
+        (now.version !== file.version && !scripts.includes(path)) ||
         differenceOf([file], [{ ...now, path }], { hasSameInodes, hasLostLocks: false }) !== undefined
       );
     });
-  }
-
-  get #index(): z.infer<typeof Index> {
-    return Index.parse(this.saved.images.readJson(INDEX) ?? []);
   }
 
   get #remappedIds(): Set<number> {

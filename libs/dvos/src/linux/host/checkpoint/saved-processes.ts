@@ -8,6 +8,7 @@ import { clockVariables, saveClocks } from './boot-clock.js';
 import type { CheckpointFolder, RestorePlan } from './checkpoint-folder.js';
 import { CheckpointImages } from './checkpoint-images.js';
 import { type FileLock, savedLocks, withoutLocks } from './file-locks.js';
+import { copiedHomePaths } from './home-programs.js';
 import { HostFileCopies } from './host-files.js';
 import { pinnedError } from './obstacles.js';
 import {
@@ -93,9 +94,8 @@ export class SavedProcesses {
     const restored = await takeSnapshot(facts);
     if (this.folder.awaitsLocks) restored.locks = this.#plannedLocks;
     const differences = differencesOf(saved, restored, (pid) => timerSignalsOf(this.#images, pid));
-    const difference = differences.find(
-      (each) => !isOnlyDeleted(each, new HostFileCopies(this.folder).paths),
-    );
+    const copied = [...new HostFileCopies(this.folder).paths, ...copiedHomePaths(this.#images)];
+    const difference = differences.find((each) => !isOnlyDeleted(each, copied));
     if (difference === undefined) return;
     const [before, after] = [difference.saved, difference.restored].map((value) =>
       value.slice(0, MAX_VALUE_CHARACTERS),
