@@ -34,8 +34,8 @@ export interface RpcContext {
   readonly requestId?: string;
   /** Aborted when the caller cancels or the pipe closes. */
   readonly signal: AbortSignal;
-  /** Sends a chunk to the caller; resolves when the caller's window has room for the next. */
-  chunk(params: unknown, body?: Uint8Array): Promise<void>;
+  /** Sends a chunk to the caller; resolves when the caller's window, by default WINDOW_BYTES, has room for the next. */
+  chunk(params: unknown, body?: Uint8Array, windowBytes?: number): Promise<void>;
 }
 
 /** Returns the result, or `withBody(result, bytes)`. */
@@ -273,10 +273,8 @@ export class RpcPeer {
         const request = this.#requests.get(header.id);
         if (!request) return;
         request.unacknowledged -= Number(header.n) || 0;
-        if (request.unacknowledged < WINDOW_BYTES) {
-          request.wake?.();
-          request.wake = null;
-        }
+        request.wake?.();
+        request.wake = null;
         return;
       }
       case 'cancel':
@@ -338,11 +336,11 @@ export class RpcPeer {
         body,
         requestId,
         signal: request.abort.signal,
-        chunk: async (chunkParams, chunkBody = NO_BYTES) => {
+        chunk: async (chunkParams, chunkBody = NO_BYTES, windowBytes = WINDOW_BYTES) => {
           request.abort.signal.throwIfAborted();
           request.unacknowledged += chunkBody.length + 64;
           this.#send({ t: 'str', id, p: chunkParams }, chunkBody);
-          while (request.unacknowledged >= WINDOW_BYTES) {
+          while (request.unacknowledged >= windowBytes) {
             let wake = (): void => {};
             await new Promise<void>((resolve) => {
               wake = resolve;

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { ContainerSpec, DrvsError, LINK_METHODS, LinkTicket } from '@drvs/contracts';
+import { ContainerSpec, capabilitiesOf, DrvsError, LINK_METHODS, LinkTicket } from '@drvs/contracts';
 import { createTransport } from '@drvs/drvmm-core';
 import { createContainer } from '@drvs/dvos';
 import { openDirectLink } from '../channel/direct-link.js';
@@ -79,7 +79,8 @@ async function run(files: Files): Promise<void> {
     index: spec.index,
     incarnation,
     listen: files.listen,
-    prefersUnixSocket: true,
+    // A Unix socket has less latency, but its small buffer slows the transfer of a whole task.
+    prefersUnixSocket: capabilitiesOf(spec.dvos).migration?.unit !== 'task',
     ...files.identity,
   });
   let { identity } = files;

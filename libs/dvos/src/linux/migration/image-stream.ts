@@ -12,6 +12,8 @@ import { pollIntervalMs, within } from '@drvs/drvmm-core/async';
 import { z } from 'zod';
 
 const CHUNK_BYTES = 512 * 1024;
+/** With only two chunks in flight, source and target would take turns. The link's own window has room for four. */
+export const IMAGE_WINDOW_BYTES = 4 * CHUNK_BYTES;
 /** CRIU learns this often how much has been sent. */
 const NOTE_EVERY_BYTES = 4 * 1_048_576;
 const POLL_MS = 4;

@@ -15,7 +15,7 @@ import type { Agent } from '../../supervisor/slice/agent.js';
 import type { Peers } from '../../supervisor/slice/peers.js';
 import { NO_TIMEOUT } from '../../supervisor/slice/protocol.js';
 import type { Slice } from '../../supervisor/slice/slice.js';
-import { ImageReceiver, type SendChunk, sendImages } from './image-stream.js';
+import { IMAGE_WINDOW_BYTES, ImageReceiver, type SendChunk, sendImages } from './image-stream.js';
 import { callPeer, servePeers } from './peer-methods.js';
 import { SliceFreezes } from './slice-freezes.js';
 import { StoredCheckpoints } from './stored-checkpoints.js';
@@ -467,7 +467,7 @@ const chunksOf =
   ({ ended }: Attempt, context: RpcContext): SendChunk =>
   (header, body) => {
     ended.signal.throwIfAborted();
-    return context.chunk(header, body);
+    return context.chunk(header, body, IMAGE_WINDOW_BYTES);
   };
 
 async function untilAgentResponds<T>(request: () => Promise<T>): Promise<T> {
