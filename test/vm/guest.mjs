@@ -57,11 +57,11 @@ export async function installSystem(root, packages) {
   }
 }
 
-/** @type {(root: string, kernelOptions: string) => string[]} QEMU's arguments to boot that system from its first disk */
-export function bootArguments(root, kernelOptions) {
+/** @type {(root: string, kernelOptions: string, cpus?: number) => string[]} QEMU's arguments to boot that system from its first disk */
+export function bootArguments(root, kernelOptions, cpus = 2) {
   const boot = (name) => join(root, readlinkSync(join(root, name)));
   return [
-    ...['-cpu', 'Nehalem', '-smp', '2', '-m', '3072', '-no-reboot', '-display', 'none'],
+    ...['-cpu', 'Nehalem', '-smp', String(cpus), '-m', '3072', '-no-reboot', '-display', 'none'],
     ...['-kernel', boot('vmlinuz'), '-initrd', boot('initrd.img')],
     ...['-append', `root=/dev/vda rw console=ttyS0 quiet panic=-1 mitigations=off ${kernelOptions}`],
   ];

@@ -21,7 +21,7 @@ describeWith('qemu')('A guest on NFS', () => {
       const folder = resources.adopt(mkdtempSync(`${tmpdir()}/drvs-guest-`), (path) =>
         rmSync(path, { recursive: true }),
       );
-      site = await startSite(resources, GUEST_SYSTEM);
+      site = await startSite(resources, { system: GUEST_SYSTEM });
       await drvs('tenant create physics');
       await drvs(`image import counter ${writeCounterDisk(`${folder}/disk`)} --tenant physics`);
       await drvs(

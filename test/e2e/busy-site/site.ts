@@ -43,8 +43,12 @@ async function untilRunning(user, id) {
   ]);
 }
 
-/** @param start starts other nodes than local ones @param mpi shell commands that put `mpi-squares` on the path */
-export function setUpBusySite({ start, mpi = LOCAL_MPI } = {}) {
+/**
+ * @param start starts other nodes than local ones
+ * @param mpi shell commands that put `mpi-squares` on the path
+ * @param pollSeconds how often the container job starts programs to look for HOLD
+ */
+export function setUpBusySite({ start, mpi = LOCAL_MPI, pollSeconds = 1 } = {}) {
   setUpSite(
     `drvm create lab --tenant fisica --dvos linux --accounts personal --cpu 8 --memory ${2 * SLICE_MIB}Mi --disk 2Gi --nodes ${NODES}`,
     start,
@@ -62,7 +66,7 @@ export function setUpBusySite({ start, mpi = LOCAL_MPI } = {}) {
       );
     }
     await openSessions();
-    await fillQueue(mpi);
+    await fillQueue(mpi, pollSeconds);
   }, SLOW_MS);
 }
 
@@ -81,12 +85,12 @@ async function openSessions() {
   await expectSessions();
 }
 
-async function fillQueue(mpi) {
+async function fillQueue(mpi, pollSeconds) {
   const queue = (user, options, commands) =>
     submit(user, `--open-mode=append ${options}`, `echo started\n${commands}`);
   jobs.mpi = await queue('ana', '-N 2 --mem=250', `${mpi}; srun --mpi=pmix mpi-squares 1 1000 ${HOLD}`);
   await untilRunning('ana', jobs.mpi);
-  const inside = `seq 1000 >/tmp/inner; echo running; while ls /home/shared | grep -q hold; do sleep 1; done; wc -l </tmp/inner`;
+  const inside = `seq 1000 >/tmp/inner; echo running; while ls /home/shared | grep -q hold; do sleep ${pollSeconds}; done; wc -l </tmp/inner`;
   jobs.container = await queue(
     'beto',
     '--mem=600 --tmp=100',

@@ -25,12 +25,12 @@ export class Machine {
     readonly name: string,
     readonly number: number,
     networks: string[],
-    system = SYSTEM,
+    { system = SYSTEM, cpus }: { system?: string; cpus?: number } = {},
   ) {
     this.#socket = join(folder, `${name}.agent`);
     this.#console = join(folder, `${name}.log`);
     const args = [
-      ...bootArguments(system, `systemd.hostname=${name} net.ifnames=0`).filter(
+      ...bootArguments(system, `systemd.hostname=${name} net.ifnames=0`, cpus).filter(
         (arg) => arg !== '-no-reboot',
       ),
       ...['-drive', `file=${folder}/disk.img,format=raw,if=virtio,snapshot=on`],

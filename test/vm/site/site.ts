@@ -20,7 +20,7 @@ export const exportPool = (
   /export/software 10.0.2.0/24(ro,no_subtree_check,fsid=2)' >/etc/exports; exportfs -r`;
 
 /** @param resources gets all that is started */
-export async function startSite(resources: AsyncDisposableStack, system?: string, variables = {}) {
+export async function startSite(resources: AsyncDisposableStack, { system, cpus, variables } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'drvs-site-'));
   resources.defer(() => rmSync(folder, { recursive: true }));
   await buildDisk(join(folder, 'disk.img'), system);
@@ -49,7 +49,7 @@ export async function startSite(resources: AsyncDisposableStack, system?: string
   // Under emulation, a busy agent is silent for long enough to count as failed.
   await rest('PUT', 'failures/settings', { mode: 'off' });
 
-  const [server, ...nodes] = await boot(resources, folder, new URL(api.url).port, system);
+  const [server, ...nodes] = await boot(resources, folder, new URL(api.url).port, { system, cpus });
   resources.defer(() => keepLogs(nodes));
   await server.sh(`mkdir /export/pool; mkdir -m 1777 /export/scratch; nfsconf --set nfsd grace-time 20; nfsconf --set lockd grace-time 20
     ${exportPool('no_root_squash')}; systemctl start nfs-server`);
@@ -95,11 +95,11 @@ async function keepLogs(nodes) {
 }
 
 /** The server is also the switch, with a cable to each node and one to the API. */
-async function boot(resources, folder, apiPort, system) {
+async function boot(resources, folder, apiPort, hardware) {
   const cable = (node, listens) =>
     `stream,server=${listens},addr.type=unix,addr.path=${folder}/${node}.cable`;
   const start = (name, number, ...networks) =>
-    resources.use(new Machine(folder, name, number, networks, system));
+    resources.use(new Machine(folder, name, number, networks, hardware));
   const server = start('files', 20, networkToApi(apiPort), ...NODES.map((node) => cable(node, 'on')));
   await soon('the server listens', () => NODES.every((node) => existsSync(`${folder}/${node}.cable`)));
   const machines = [server, ...NODES.map((node, nth) => start(node, 21 + nth, cable(node, 'off')))];
