@@ -17,6 +17,7 @@ export function expectedWaits(state: QueueState): Map<number, number> {
       const job = waiting.get(id)!;
       if (!waits.has(id)) waits.set(id, nowMs);
       if (--job.count === 0) waiting.delete(id);
+      if (job.isDisplaced) running = running.filter(({ keptFor }) => keptFor !== id);
       running.push({ id, user: job.user, parts, leftMs: job.limitMs });
     }
     const stepMs = Math.min(...running.map(({ leftMs }) => leftMs));

@@ -25,6 +25,8 @@ export interface RunningJob {
   readonly parts: readonly RunningPart[];
   /** Until its time limit. */
   readonly leftMs: number;
+  /** It is no job, but the room that this saved job has left. Only jobs that a drain has saved may take it. */
+  readonly keptFor?: number;
 }
 
 /** The scheduler's input. */

@@ -52,6 +52,19 @@ test('a job that a drain has saved goes first, and backfill cannot delay it', ()
   expect(started({ usage, waiting, running: [running(9, 'n0', 2)] })).toEqual([2]);
 });
 
+test('the room that a saved job has left goes only to saved jobs', () => {
+  const kept = { ...running(0, 'n0', 1), keptFor: 1 };
+  const state = { nodes: nodesOf(2), running: [running(9, 'n0', 2), kept] };
+  const [first, short] = [saved(1, ['n0', 1], ['gone', 1]), job(2, 1, 0.5)];
+  expect(started({ ...state, waiting: [first, short] })).toEqual([]);
+  expect(started({ ...state, waiting: [short] })).toEqual([]);
+  expect(
+    started({ ...state, waiting: [first, short, { ...saved(3, ['gone', 1]), limitMs: HOUR_MS }] }),
+  ).toEqual([3]);
+  expect(started({ nodes: nodesOf(3), running: [kept], waiting: [first, short] })).toEqual([1, 2]);
+  expect(expectedWaits(stateOf({ ...state, waiting: [first, short] })).get(2)).toBe(HOUR_MS);
+});
+
 test('a saved job that needs an absent node holds up nobody', () => {
   expect(started({ waiting: [saved(1, ['n0', 3], ['gone', 3]), job(2, 4, 5)] })).toEqual([2]);
 });

@@ -2,7 +2,7 @@
  * Decides which jobs start now.
  *
  * 1. The person with the least usage starts their next job, until one does not fit: the first in line.
- *    Jobs that a drain has saved go before all others, here and in step 3.
+ *    Jobs that a drain has saved go before all others, here and in step 3, and no other job gets the room that they have left.
  * 2. If moving running jobs makes room for that one, nothing else starts.
  * 3. Otherwise it gets a reservation, and others start if they cannot delay it (EASY backfill; Lifka 1995), the shortest
  *    first (Tsafrir et al. 2007).
@@ -56,6 +56,8 @@ class Pass {
   readonly #empty: readonly Room[];
   readonly #free: Room[];
   readonly #running: RunningJob[] = [];
+  /** Free for the jobs that a drain has saved, and taken from the first other job on. */
+  #kept: RunningJob[];
   readonly #usage: Map<string, number>;
   readonly #started = new Map<WaitingJob, number>();
   /** By person, the parts with a scratch disk that this pass has started. */
@@ -65,7 +67,8 @@ class Pass {
     this.#empty = state.nodes.map((node) => ({ ...node, parts: 0 }));
     this.#free = copyOf(this.#empty);
     this.#usage = new Map(state.usage);
-    for (const job of state.running) this.#add(job);
+    this.#kept = state.running.filter(({ keptFor }) => keptFor !== undefined);
+    for (const job of state.running) if (job.keptFor === undefined) this.#add(job);
   }
 
   /** @returns the first in line */
@@ -76,6 +79,7 @@ class Pass {
         .values()
         .map((line) => line.at(-1)!)
         .reduce((a, b) => (this.#byPriority(a, b) <= 0 ? a : b));
+      this.#keepRoomFrom(job);
       const parts = placeJob(this.#requestOf(job), this.#free);
       if (parts) this.#start(job, parts);
       else if (placeJob(this.#reservableOf(job), this.#empty)) return job;
@@ -99,6 +103,7 @@ class Pass {
       (a, b) => displacedFirst(a, b) || ascending(a.limitMs, b.limitMs) || this.#byPriority(a, b),
     );
     for (const job of firstOfEach(candidates, MAX_BACKFILL_CANDIDATES)) {
+      this.#keepRoomFrom(job);
       const endsInTime = Number.isFinite(job.limitMs) && job.limitMs <= waitMs;
       while (this.#hasMore(job)) {
         const parts = placeJob(this.#requestOf(job), endsInTime ? this.#free : leastOf(this.#free, spare));
@@ -107,6 +112,11 @@ class Pass {
         if (!endsInTime) occupy(spare, parts);
       }
     }
+  }
+
+  /** The saved jobs have had their turn when any other job gets one. */
+  #keepRoomFrom(job: WaitingJob): void {
+    if (!job.isDisplaced) for (const room of this.#kept.splice(0)) this.#add(room);
   }
 
   #nodesAfterMoves(request: PlaceRequest): string[] {
@@ -160,6 +170,7 @@ class Pass {
     this.#started.set(job, (this.#started.get(job) ?? 0) + 1);
     if (job.request.scratchMiB)
       this.#scratchParts.set(job.user, [...(this.#scratchParts.get(job.user) ?? []), ...parts]);
+    if (job.isDisplaced) this.#kept = this.#kept.filter(({ keptFor }) => keptFor !== job.id);
     this.schedule.starts.push({ id: job.id, parts });
     this.#add({ id: job.id, user: job.user, parts, leftMs: job.limitMs });
   }

@@ -193,7 +193,7 @@ const failAt = (method, node, code = 'MigrationFailed') => {
   };
 };
 
-async function submit(request) {
+async function submit(request, limitSeconds = 600) {
   const { id } = await primary.jobs.submit({
     submission: {
       kind: 'batch',
@@ -202,7 +202,7 @@ async function submit(request) {
       mayRequeue: true,
       request: { ranks: 1, cpusPerRank: 2, minParts: 1, maxParts: 1, memoryMiB: 600, ...request },
     },
-    job: { name: 'job', limitSeconds: 600 },
+    job: { name: 'job', limitSeconds },
     payload: { argv: [], env: {}, cwd: '/home', stdin: false, script: btoa('#!/bin/sh\n') },
   });
   return id;
@@ -420,6 +420,18 @@ describe('a saved job', () => {
     await openPrimary(await primary.handOver(5_000));
     await expectRunsOn();
   });
+});
+
+test('a saved job that could fit without its node keeps its room from new jobs for an hour', async () => {
+  await reaches('RUNNING', await submit({}, 86_400));
+  close(['n1']);
+  await save();
+  const id = await submit({}, 60);
+  primary.scheduling.run();
+  expect([rowOf().reason, rowOf(id).state]).toEqual(['JobSaved', 'PENDING']);
+  jest.spyOn(Date, 'now').mockReturnValue(Date.now() + 3_600_000);
+  primary.jobs.wake();
+  await reaches('RUNNING', id);
 });
 
 test.each([['n3'], [undefined]])(

@@ -206,12 +206,16 @@ export class Scheduling {
     };
   }
 
-  /** A saved job that needs a drained node keeps its room on its other nodes, or it would wait for the jobs that took it. */
+  /**
+   * A saved job keeps its room, or it would wait for the jobs that took it when its node returns.
+   * Other saved jobs may take that room, unless it cannot fit without that node.
+   */
   #keptRoomOf(job: Job, prospects: Prospects): RunningJob | [] {
     const leftMs = (job.run!.pausedAt ?? 0) + KEEP_ROOM_MS - Date.now();
     if (!isSaved(job) || job.isHeld || leftMs <= 0) return [];
-    if (prospects.of(job, this.table.submissionOf(job)).obstacle?.reason !== 'ReqNodeNotAvail') return [];
-    return { id: 0, user: '', parts: heldPartsOf(this.deps, job), leftMs };
+    const needsNode = prospects.of(job, this.table.submissionOf(job)).obstacle?.reason === 'ReqNodeNotAvail';
+    const keptFor = needsNode ? undefined : job.id;
+    return { id: 0, user: '', parts: heldPartsOf(this.deps, job), leftMs, keptFor };
   }
 
   #isEligible(job: Job, dependencies: Dependencies): boolean {
