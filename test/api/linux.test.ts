@@ -545,6 +545,8 @@ describe('on a full cluster', () => {
       tasks = [task(1, 'n1', { job: 7, refusal: 'the pool is full' }), task(2, 'n2', { job: 8 })];
       expect(await rest('POST', 'nodes/n1/drain-preview', { saveJobs: true })).toMatchObject({
         isComplete: true,
+        // The parking, and the dump and trial restore of one small task.
+        seconds: expect.closeTo(5.3, 1),
         drvms: [{ parking: 'save', savedJobs: [{ job: 7 }], tasks: [{ isSaved: true }] }],
       });
       // It blocks only the first attempt.

@@ -15,6 +15,22 @@ import { type DrainMeasures, isParkingStep, type ParkingStep, plansOwnDrain } fr
 
 /** Written to the pool and read back, at 1 Gbit/s. */
 const SAVED_BYTES_PER_SECOND = 60_000_000;
+/** To move a DRVM's primary away, and to stop its slice. */
+const PARKING_SECONDS = 5;
+
+/** What the plan's own cost leaves out. A save dumps a task and tries a restore, which takes as long as a move, and then stores it. */
+function parkingSeconds(
+  moved: readonly number[],
+  saved: readonly number[],
+  model: PlannerPolicy['migration'],
+): number {
+  const savedBytes = saved.reduce((sum, bytes) => sum + bytes, 0);
+  return (
+    PARKING_SECONDS +
+    migrationCost([...moved, ...saved], 0, 0, model).seconds +
+    savedBytes / SAVED_BYTES_PER_SECOND
+  );
+}
 
 /** By DRVM id, the checks that its primary has made. */
 export type TaskChecks = ReadonlyMap<string, readonly (MoveCheck & { pid: number; user?: string })[]>;
@@ -67,6 +83,7 @@ export async function previewDrain(
   // As in the drain itself, a pinned task does not change what becomes of a slice without room.
   const parkings = clusterPlan(withoutPins(seen), policy, wish, true).steps.filter(isParkingStep);
   const here = new Set(slices.flatMap(({ drvmId, parking }) => (parking ? [] : drvmId)));
+  let { seconds } = cost;
   const describing = seen.drvms
     .filter(({ id }) => here.has(id))
     .map(async (drvm) => {
@@ -103,6 +120,16 @@ export async function previewDrain(
             obstacleText: check?.obstacle ?? obstacle,
           };
         });
+      if (parked) {
+        const bytesOf = (pids: readonly number[]): number[] =>
+          (seen.processes.get(id) ?? []).flatMap(({ pid, memoryBytes }) =>
+            pids.includes(pid) ? memoryBytes : [],
+          );
+        const saved = isSuspended
+          ? bytesOf(tasks.map(({ pid }) => pid))
+          : (queue?.saves ?? []).flatMap(({ pids, bytes }) => pids.map(() => bytes / pids.length));
+        seconds += parkingSeconds(bytesOf((queue?.moves ?? []).map(({ pid }) => pid)), saved, model);
+      }
       const isEmptied = parked && (queue || !asksQueue) && tasks.every(({ obstacle }) => obstacle === null);
       const stays = !whole && !isEmptied;
       const gains = moves.flatMap((move) =>
@@ -134,7 +161,5 @@ export async function previewDrain(
   const drvms = (await Promise.all(describing)).sort(
     (a, b) => Number(b.stays) - Number(a.stays) || a.name.localeCompare(b.name),
   );
-  const savedBytes = drvms.flatMap(({ savedJobs }) => savedJobs).reduce((sum, { bytes }) => sum + bytes, 0);
-  const seconds = cost.seconds + savedBytes / SAVED_BYTES_PER_SECOND;
   return { node, isComplete: drvms.every(({ stays }) => !stays), seconds, drvms };
 }

@@ -68,7 +68,7 @@ function DrvmRow({ drvm }: { drvm: Drvm }): ReactNode {
   );
   return (
     <tr>
-      <th scope="row">
+      <th scope="row" style={{ minWidth: '14ch' }}>
         {drvm.name}
         <Note>{[drvm.tenant, drvm.owner].filter(Boolean).join(' · ')}</Note>
       </th>
