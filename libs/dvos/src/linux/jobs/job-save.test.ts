@@ -434,6 +434,21 @@ test('a saved job that could fit without its node keeps its room from new jobs f
   await reaches('RUNNING', id);
 });
 
+test('a job with a node list may be moved for another only once a drain has taken it off those nodes', async () => {
+  await saveAndWait();
+  await control('cancel');
+  await reaches('CANCELLED');
+  const id = await submit({ nodes: ['n3'] });
+  const pauseMs = () => primary.scheduling.running()[0].parts[0].pauseMs;
+  await reaches('RUNNING', id);
+  expect(pauseMs()).toBeUndefined();
+  close(['n3']);
+  await call('job.save', { job: id, reason: 'the maintenance of n3' });
+  await reaches('RUNNING', id);
+  call('job.reserve', { key: 'drain', durationMs: 0, closed: [], arrivals: [] });
+  expect(pauseMs()).toBeGreaterThan(0);
+});
+
 test.each([['n3'], [undefined]])(
   'a lease with the target %s keeps room for a moving job until it ends',
   async (to) => {

@@ -267,11 +267,13 @@ export class Scheduling {
     const { table, peers } = this.deps;
     const { user, request } = this.table.submissionOf(job);
     const parts = heldPartsOf(this.deps, job);
+    // A job that a drain has taken off the nodes that it asked for may move again, as to make room for a saved one.
+    const isOnAskedNode = parts.some(({ node }) => request.nodes?.includes(node));
     const mayMove =
       job.state === 'RUNNING' &&
       !this.leases.isAnyHeld &&
       !request.isExclusive &&
-      !request.nodes &&
+      !isOnAskedNode &&
       !request.excludedNodes;
     const own = parts.map((part) => ({
       ...part,
