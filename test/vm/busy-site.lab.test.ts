@@ -40,7 +40,7 @@ describeAsRoot('A full, busy site', () => {
     test(
       'reboots each node during backups: each job starts once, and no session ends',
       () => expectUnnoticedMaintenance(site.reboot, BACKUP_INTERVAL_MS),
-      40 * 60_000,
+      20 * 60_000,
     );
   });
 });
