@@ -134,7 +134,7 @@ describeWith('restic')('An incremental backup', () => {
 
   labTest('spans several volumes and several pages of known files', async () => {
     const home = newHome(
-      `truncate -s 257M a; mkdir d; for i in {1..${MAX_KNOWN_FILES + 500}}; do echo >d/$i; done; ln d/1 z`,
+      `truncate -s 1025M a; mkdir d; for i in {1..${MAX_KNOWN_FILES + 500}}; do echo >d/$i; done; ln d/1 z`,
     );
     const first = await backUp(home);
     expect(first.incremental.volumes).toHaveLength(2);
