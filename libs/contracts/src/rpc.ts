@@ -7,7 +7,7 @@ import { parseRequestId } from './request-id.js';
  *
  * A frame is `u32 length of header | header (JSON) | body (bytes)`. Bodies carry what JSON should not: programs,
  * files, output, process images. A response may have chunks before its result; chunks are flow-controlled
- * (at most WINDOW_BYTES unacknowledged), so that a slow reader slows the writer and nobody's memory fills.
+ * (by default at most WINDOW_BYTES unacknowledged), so that a slow reader slows the writer and nobody's memory fills.
  */
 export interface FramePipe {
   /** Sends one whole frame; the bytes belong to the pipe from then on. */
@@ -56,7 +56,7 @@ export interface RpcCallOptions {
 export const MAX_FRAME_BYTES = 80 * 1024 * 1024;
 /** Header bytes at most; parameters are small, what is large travels in the body. */
 export const MAX_HEADER_BYTES = 4 * 1024 * 1024;
-/** Unacknowledged chunk bytes at most per call. */
+/** Unacknowledged chunk bytes at most per call, unless its handler names another window. */
 export const WINDOW_BYTES = 1024 * 1024;
 /** From this size on, a body is not joined with its header where the pipe can do without. */
 const APART_BYTES = 16_384;

@@ -34,6 +34,7 @@ const Index = z.array(
 );
 type Index = z.infer<typeof Index>;
 
+/** `isLocked` is undefined for a mapping, so only descriptors qualify. */
 const isScript = ({ path, link, isWritable, isLocked }: OpenFile): boolean =>
   isLocked === false && !isWritable && (SCRIPT_NAME.test(path) || BASH_SCRIPT.test(link));
 
@@ -88,7 +89,8 @@ export class HomeProgramCopies {
     const { images } = this.saved;
     const index = indexIn(images);
     const scripts = index.flatMap((each) => (each.isScript ? each.path : []));
-    const changed = await this.#changed(copiedHomePaths(images), scripts);
+    const paths = index.map(({ path }) => path);
+    const changed = await this.#changed(paths, scripts);
     const ghosts = index
       .filter(({ path }) => changed.includes(path))
       .flatMap(({ fileIds, ghostId }) => fileIds.map((id) => [id, ghostId] as const));

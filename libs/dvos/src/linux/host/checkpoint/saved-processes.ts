@@ -93,7 +93,8 @@ export class SavedProcesses {
     if (saved === undefined || facts === undefined) return;
     const restored = await takeSnapshot(facts);
     if (this.folder.awaitsLocks) restored.locks = this.#plannedLocks;
-    const differences = differencesOf(saved, restored, (pid) => timerSignalsOf(this.#images, pid));
+    const differences = [...differencesOf(saved, restored, (pid) => timerSignalsOf(this.#images, pid))];
+    if (differences.length === 0) return;
     const copied = [...new HostFileCopies(this.folder).paths, ...copiedHomePaths(this.#images)];
     const difference = differences.find((each) => !isOnlyDeleted(each, copied));
     if (difference === undefined) return;
