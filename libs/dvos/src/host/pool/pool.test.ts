@@ -92,6 +92,28 @@ describeAsRoot('the folder of a DRVM', () => {
     expect([...owners('home/link'), fs.statSync(root).uid]).toEqual([uid + 1, 0]);
   });
 
+  test.each(['drvms', 'drvms/id1'])(
+    'keeps the first `home` when nodes race to create it in %s',
+    async (parent) => {
+      initPool(path);
+      const pools = ['node1', 'node2', 'node3', 'node4'].map(node);
+      const home = join(path, 'drvms/id1/home');
+      for (let lineage = 1; lineage <= 5; lineage++) {
+        fs.rmSync(join(path, 'drvms/id1'), { recursive: true, force: true });
+        fs.mkdirSync(join(path, parent), { recursive: true });
+        // A mount holds the folder in the same way.
+        let first: number | undefined;
+        const hold = () => (first ??= fs.existsSync(home) ? fs.openSync(home, 'r') : undefined);
+        const timer = setInterval(hold, 1);
+        await Promise.all(pools.map((pool) => pool.folderOf(reset(lineage)))).finally(() =>
+          clearInterval(timer),
+        );
+        expect(fs.fstatSync(hold())).toMatchObject({ ino: fs.statSync(home).ino, uid: created.uid });
+        fs.closeSync(first);
+      }
+    },
+  );
+
   test('that is missing is replaced only once for each --fresh', async () => {
     initPool(path);
     const pool = node('node1');

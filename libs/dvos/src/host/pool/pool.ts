@@ -53,7 +53,8 @@ if [ "$former" != "$3" ] && [ -f state/accounts.json ]; then
 elif [ "$former" != "$3" ]; then chown -hR "$3:$3" home state || exit 1
 fi`;
 /**
- * $2: the DRVM; $3: its uid; $4: a unique name, if the folder may be created; $5: set for personal accounts. Of two nodes' renames one fails.
+ * $2: the DRVM; $3: its uid; $4: a unique name, if the folder may be created; $5: set for personal accounts.
+ * Of two nodes' renames one fails, because the folder is not empty. A rename of `home` alone would replace the empty one that a node has mounted.
  * CRIU reopens files as the task's root, whose capabilities a file server ignores. `noowner`, which new files inherit,
  * makes whoever reaches a file its owner; only the DRVM's group can pass the folder above.
  */
@@ -62,13 +63,13 @@ if [ ! -d "drvms/$2/home" ] && [ -n "$4" ]; then
   new="drvms/.new-$4"
   mkdir -m 711 "$new" && mkdir -m 700 "$new/home" "$new/state" && chown "$3:$3" "$new/home" "$new/state" ||
     { rm -rf "$new"; exit 1; }
-  [ -d "drvms/$2" ] && mv -T "$new/home" "drvms/$2/home" 2>/dev/null
-  [ -d "$new/home" ] && mv -T "$new" "drvms/$2" 2>/dev/null || rm -rf "$new"
+  mv -T "$new" "drvms/$2" 2>/dev/null || { rm -rf "$new"; mkdir -m 700 "drvms/$2/home" 2>/dev/null; }
   sync drvms
 fi
 ${REFRESH} || exit 1
 [ -d "drvms/$2/home" ] || exit ${MISSING}
 cd "drvms/$2" && mkdir -p -m 700 state && chgrp "$3" . && chmod 710 . || exit 1
+[ -z "$4" ] || chown --from=0 "$3:$3" home || exit 1
 if [ -n "$5" ] && ${IS_MOOSEFS}; then echo 'MooseFS cannot keep personal homes private' >&2; exit 1; fi
 ${CHANGE_OWNER}
 if ${IS_MOOSEFS}; then mfsseteattr -f noowner home >/dev/null || exit; fi
