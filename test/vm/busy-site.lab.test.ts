@@ -1,4 +1,3 @@
-import { availableParallelism } from 'node:os';
 import { test } from '@jest/globals';
 import { expectUnnoticedMaintenance } from '../e2e/busy-site/maintenance.js';
 import { setUpBusySite } from '../e2e/busy-site/site.js';
@@ -7,15 +6,13 @@ import { startSite } from './site/site.js';
 
 /** Under emulation, backups without a break take two thirds of the nodes' CPU time. */
 const BACKUP_INTERVAL_MS = 150_000;
-/** Of each guest. Emulated CPUs that share a real one spend their time waiting for each other. */
-const CPUS = availableParallelism() >= 6 ? 2 : 1;
 
 let site: Awaited<ReturnType<typeof startSite>>;
 
 /** The part of a local stack's interface that the busy site uses. */
 async function start() {
   await using starting = new AsyncDisposableStack();
-  site = await startSite(starting, { cpus: CPUS, variables: { DRVS_SSH_PORT: '0' } });
+  site = await startSite(starting, { variables: { DRVS_SSH_PORT: '0' } });
   await site.drvs('tenant', 'create', 'fisica');
   await site.drvs('folder', 'add', '/srv/software', '--tenant', 'fisica');
   const resources = starting.move();

@@ -1,7 +1,7 @@
 // An NFS server and two nodes, as QEMU guests on a network of their own. The API runs on this machine, because emulation is slow.
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ApiProcess } from '../../support/api-process.js';
@@ -12,6 +12,8 @@ import { buildDisk } from './disk.js';
 import { Machine } from './machine.js';
 
 const NODES = ['node1', 'node2'];
+/** Of each guest. Emulated CPUs that share a real one spend their time waiting for each other. */
+const CPUS = availableParallelism() >= 6 ? 2 : 1;
 export const soon = (what, condition) => eventually(what, condition, 600_000);
 export const exportPool = (
   squash,
@@ -20,7 +22,7 @@ export const exportPool = (
   /export/software 10.0.2.0/24(ro,no_subtree_check,fsid=2)' >/etc/exports; exportfs -r`;
 
 /** @param resources gets all that is started */
-export async function startSite(resources: AsyncDisposableStack, { system, cpus, variables } = {}) {
+export async function startSite(resources: AsyncDisposableStack, { system, cpus = CPUS, variables } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'drvs-site-'));
   resources.defer(() => rmSync(folder, { recursive: true }));
   await buildDisk(join(folder, 'disk.img'), system);
@@ -69,6 +71,7 @@ export async function startSite(resources: AsyncDisposableStack, { system, cpus,
     });
     // Emulation can fail the burn-in check's limit on the clock.
     if (probation === 'failed') await drvs('node', 'accept', node.name);
+    await drvs('node', 'inventory', node.name, 'set', `cpu.ratio=${2 / cpus}`);
   }
   const spawn = (args) => {
     const running = drvs(...args);
