@@ -298,6 +298,10 @@ test(
     const { steps } = await rest('POST', 'plans', { kind: 'drain', node: 'n1' });
     expect(steps.at(-1).pauseMs).toBeCloseTo(small.pauseMs + large.pauseMs, 0);
     expect(steps.at(-1).bytes).toBeLessThan(600 * MIB);
+    // A move copies what a job uses, however much it has reserved.
+    tasks[0].reservedBytes = 200 * MIB;
+    const { drvms } = await rest('POST', 'nodes/n1/drain-preview', {});
+    expect(drvms[0].tasks.map(({ pauseMs }) => pauseMs)).toEqual([small.pauseMs, large.pauseMs]);
 
     const migrate = (mode) => rest('POST', 'drvms/lab/processes/1/migrate', { to: 'n2', mode });
     await expect(migrate('pre-copy')).rejects.toMatchObject({ code: 'InvalidInput', field: 'mode' });
@@ -543,13 +547,12 @@ describe('on a full cluster', () => {
     async () => {
       await fill();
       tasks = [task(1, 'n1', { job: 7, refusal: 'the pool is full' }), task(2, 'n2', { job: 8 })];
-      const preview = await rest('POST', 'nodes/n1/drain-preview', { saveJobs: true });
-      expect(preview).toMatchObject({
+      expect(await rest('POST', 'nodes/n1/drain-preview', { saveJobs: true })).toMatchObject({
         isComplete: true,
+        // The parking, and the dump and trial restore of one small task.
+        seconds: expect.closeTo(5.3, 1),
         drvms: [{ parking: 'save', savedJobs: [{ job: 7 }], tasks: [{ isSaved: true }] }],
       });
-      // Parking takes time even with a small job.
-      expect(preview.seconds).toBeGreaterThan(5);
       // It blocks only the first attempt.
       tasks.push(task(3, 'n1', { isEnding: true }));
       const failed = await maintain({ nodes: ['n1', 'n2'], work: { kind: 'none' } });

@@ -1,6 +1,7 @@
 /** What a drain would do to each DRVM and task of a node.  */
 
 import {
+  type ClusterPlanStep,
   type DrainPreviewView,
   type JobDrainPlan,
   type Localizable,
@@ -18,7 +19,7 @@ const SAVED_BYTES_PER_SECOND = 60_000_000;
 /** To move a DRVM's primary away, and to stop its slice. */
 const PARKING_SECONDS = 5;
 
-/** What the plan's own cost leaves out. A save dumps a task and tries a restore, which takes as long as a move, and then stores it. */
+/** What the plan's steps leave out. A save dumps a task and tries a restore, which takes as long as a move, and then stores it. */
 function parkingSeconds(
   moved: readonly number[],
   saved: readonly number[],
@@ -79,27 +80,42 @@ export async function previewDrain(
   const seen = withChecks(observed, checks, without);
   const { name: node, slices } = seen.nodes.find(({ id }) => id === nodeId)!;
   const wish = { kind: 'drain', nodeId, remove: false, saveJobs, suspend } as const;
-  const { steps, rejected, cost } = clusterPlan(seen, policy, wish, true);
+  const { steps, rejected } = clusterPlan(seen, policy, wish, true);
   // As in the drain itself, a pinned task does not change what becomes of a slice without room.
   const parkings = clusterPlan(withoutPins(seen), policy, wish, true).steps.filter(isParkingStep);
   const here = new Set(slices.flatMap(({ drvmId, parking }) => (parking ? [] : drvmId)));
-  let { seconds } = cost;
+  const modelOf = (drvmId: string): PlannerPolicy['migration'] => {
+    const { dvos } = seen.drvms.find(({ id }) => id === drvmId)!;
+    return modelFor({ pauseCost: seen.pauseCosts?.get(dvos) }, policy.migration);
+  };
+  const bytesOf = (drvmId: string, pids: readonly number[]): number[] =>
+    (seen.processes.get(drvmId) ?? []).flatMap(({ pid, usedBytes }) => (pids.includes(pid) ? usedBytes : []));
+  const secondsOf = (step: ClusterPlanStep): number => {
+    if (step.action === 'migrate-process')
+      return migrationCost(bytesOf(step.drvmId, [step.pid]), 0, 0, modelOf(step.drvmId)).seconds;
+    return 'seconds' in step ? step.seconds : 0;
+  };
+  /** The planner's moves that a DRVM's queue replaces with its own. */
+  const replaced = new Set<ClusterPlanStep>();
+  let seconds = 0;
   const describing = seen.drvms
     .filter(({ id }) => here.has(id))
     .map(async (drvm) => {
-      const { id, name, state, dvos } = drvm;
+      const { id, name, state } = drvm;
       const parked = parkings.find(({ drvmId }) => drvmId === id);
       const isSuspended = parked?.parking === 'suspend';
       const asksQueue = parked !== undefined && !isSuspended && plansOwnDrain(seen, drvm);
       const queue = asksQueue ? await queuePlanOf(parked) : null;
-      const moves = steps.flatMap((step) =>
-        'to' in step && step.drvmId === id && step.from === node && !asksQueue ? step : [],
+      const planned = steps.flatMap((step) =>
+        'to' in step && step.drvmId === id && step.from === node ? step : [],
       );
+      const moves = asksQueue ? [] : planned;
+      if (asksQueue) for (const move of planned) replaced.add(move);
       const whole = moves.find((move) => 'isPart' in move && !move.isPart);
-      const model = modelFor({ pauseCost: seen.pauseCosts?.get(dvos) }, policy.migration);
+      const model = modelOf(id);
       const tasks = (seen.processes.get(id) ?? [])
         .filter((process) => process.node === node)
-        .map(({ pid, command, memoryBytes, pinned }) => {
+        .map(({ pid, command, usedBytes, pinned }) => {
           const move =
             queue?.moves.find((each) => each.pid === pid && !pinned) ??
             moves.find((each) => ('pid' in each ? each.pid === pid : each.pids.includes(pid))) ??
@@ -114,21 +130,27 @@ export async function previewDrain(
             isSaved:
               obstacle === null &&
               (isSuspended || (queue?.saves.some(({ pids }) => pids.includes(pid)) ?? false)),
-            pauseMs: move ? migrationCost([memoryBytes], 0, 0, model).pauseMs : null,
+            pauseMs: move ? migrationCost([usedBytes], 0, 0, model).pauseMs : null,
             isChecked: check !== undefined,
             obstacle,
             obstacleText: check?.obstacle ?? obstacle,
           };
         });
       if (parked) {
-        const bytesOf = (pids: readonly number[]): number[] =>
-          (seen.processes.get(id) ?? []).flatMap(({ pid, memoryBytes }) =>
-            pids.includes(pid) ? memoryBytes : [],
-          );
         const saved = isSuspended
-          ? bytesOf(tasks.map(({ pid }) => pid))
+          ? bytesOf(
+              id,
+              tasks.map(({ pid }) => pid),
+            )
           : (queue?.saves ?? []).flatMap(({ pids, bytes }) => pids.map(() => bytes / pids.length));
-        seconds += parkingSeconds(bytesOf((queue?.moves ?? []).map(({ pid }) => pid)), saved, model);
+        seconds += parkingSeconds(
+          bytesOf(
+            id,
+            (queue?.moves ?? []).map(({ pid }) => pid),
+          ),
+          saved,
+          model,
+        );
       }
       const isEmptied = parked && (queue || !asksQueue) && tasks.every(({ obstacle }) => obstacle === null);
       const stays = !whole && !isEmptied;
@@ -161,5 +183,6 @@ export async function previewDrain(
   const drvms = (await Promise.all(describing)).sort(
     (a, b) => Number(b.stays) - Number(a.stays) || a.name.localeCompare(b.name),
   );
+  for (const step of steps) if (!replaced.has(step)) seconds += secondsOf(step);
   return { node, isComplete: drvms.every(({ stays }) => !stays), seconds, drvms };
 }

@@ -6,7 +6,10 @@ export interface MeasuredProcess {
   node: string;
   /** CPU that it used, or waited for, between the two samples; thousandths of a vCPU. */
   cpuMilli: number;
+  /** The room that it needs: a job's reservation, or else its use. */
   memoryBytes: number;
+  /** What a move would copy. */
+  usedBytes: number;
   command: string;
   pinned?: string;
   replicaGroup?: string;
@@ -61,6 +64,7 @@ export function measuredLoad(
             node,
             cpuMilli: Math.round(wants.get(pid)!),
             memoryBytes: committedBytes(memory),
+            usedBytes: memory.memoryBytes,
             command,
             pinned,
             replicaGroup,
