@@ -116,6 +116,12 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
     test('the next cell has its variables after a drain', async () => {
       editor = await open('VS Code');
       await editor.getByRole('treeitem', { name: 'tp1' }).waitFor();
+      const index =
+        'drvms/redes-irene/files/content?path=/home/.local/share/code-server/extensions/extensions.json';
+      await eventually(
+        'it keeps extensions in her home',
+        async () => (await stack.rest('GET', index)).status === 200,
+      );
       const [{ node }] = (await hers()).nodes;
       await drvs(`node drain ${node}`);
       expect((await hers()).nodes[0].node).not.toBe(node);

@@ -68,6 +68,9 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
       '--bind-addr=127.0.0.1:61808',
       // By default it is in a folder that VS Code watches, which each move would then change.
       '--session-socket=/tmp/code-server.sock',
+      // code-server's own default. The build of conda-forge would use its installation, which is read-only.
+      '--extensions-dir',
+      '/home/.local/share/code-server/extensions',
       '--disable-telemetry',
       '--disable-update-check',
       '/home',

@@ -179,7 +179,7 @@ export class Applications {
         .join(':'),
       PATH: `${defaults.PATH}:${APPLICATIONS_FOLDER}/${name}/bin`,
     };
-    const argv = words.map((word) => (word === '/home' ? homeOf(account) : word));
+    const argv = words.map((word) => word.replace(/^\/home(?=\/|$)/, () => homeOf(account)));
     const launch = (): Promise<Task> =>
       deps.whileUnderWay(() =>
         deps.launcher.start({ argv, env, title: `${title} (${user})`, node: null, user, application: name }),
