@@ -115,7 +115,8 @@ export class ApplicationVisit {
     socket.on('data', (bytes: Buffer) => {
       if (!(bytes[0]! & CONTROL_FRAME) && !this.#traits.hasBusySockets) this.link.noteActivity();
     });
-    socket.setMaxListeners(0);
+    // Two pipelines add more listeners than Node.js expects.
+    for (const each of [socket, stream]) each.setMaxListeners(0);
     pipeline(socket, stream, () => {});
     pipeline(stream, socket, () => {});
     socket.once('end', () => setTimeout(() => socket.destroy(), KEEP_IDLE_MS).unref());
