@@ -204,8 +204,11 @@ test('marking idle slices waits for no locked slice, and keeps the time of an ea
   const [locked, idle, busy] = await slices();
   const earlier = new Date('2020-01-01Z');
   // In one transaction, because each report of an agent overwrites the use.
-  const markWith = (idleSince) =>
+  const markWith = (idleSince, lockRow?) =>
     database.system(async (tx) => {
+      // Otherwise a report could hold one of these rows while it waits for the locked one.
+      await tx.$executeRaw`LOCK TABLE slice IN SHARE ROW EXCLUSIVE MODE`;
+      await lockRow?.();
       await tx.slice.update({ where: { id: idle.id }, data: { usedCpuMilli: 0, idleSince } });
       await tx.slice.update({ where: { id: busy.id }, data: { usedCpuMilli: 1000, idleSince: earlier } });
       return mark(tx);
@@ -214,8 +217,8 @@ test('marking idle slices waits for no locked slice, and keeps the time of an ea
   try {
     await slice.update({ where: { id: locked.id }, data: { usedCpuMilli: 0, idleSince: null } });
     await locker.query('BEGIN');
-    await locker.query('SELECT FROM slice WHERE id = $1 FOR UPDATE', [locked.id]);
-    expect(await markWith(null)).toEqual([null, expect.any(Date), null]);
+    const lockRow = () => locker.query('SELECT FROM slice WHERE id = $1 FOR UPDATE', [locked.id]);
+    expect(await markWith(null, lockRow)).toEqual([null, expect.any(Date), null]);
   } finally {
     await locker.query('ROLLBACK');
     locker.release();
