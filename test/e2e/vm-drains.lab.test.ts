@@ -44,6 +44,7 @@ describeOnNodes('A guest', 3, () => {
   beforeAll(async () => {
     await installTinyImage();
     await create('--cpu 1 --memory 512Mi --nodes node1');
+    await untilRunning();
   });
 
   test('resumes after its node was drained while it was suspended', async () => {

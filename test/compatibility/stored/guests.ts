@@ -3,11 +3,13 @@ import { randomBytes } from 'node:crypto';
 import { beforeAll, expect, jest, test } from '@jest/globals';
 import { installTinyImage } from '../../e2e/vm/tiny-image.js';
 import { putFile } from '../../support/drvm-files.js';
+import { eventually } from '../../support/stack.js';
 import { breaksOf, shapeOf } from '../json-shape.js';
 import type { ReleaseStack } from '../release-stack.js';
 
 /** The first test that needs the guests' image builds it. */
 const IMAGE_TIMEOUT_MS = 1_200_000;
+const BOOT_TIMEOUT_MS = 600_000;
 jest.setTimeout(240_000);
 
 /**
@@ -21,9 +23,18 @@ export function guestTests(site: ReleaseStack) {
   let listed: object[];
   let storing: Promise<PromiseSettledResult<void>[]>;
 
+  /** A request waits four minutes for an emulated boot, which takes longer on a busy machine. */
+  const untilBooted = () =>
+    eventually(
+      'the guest has booted',
+      async () => (await site.stack.list('drvms/machine/guests'))[0].state === 'running',
+      BOOT_TIMEOUT_MS,
+    );
+
   async function store() {
     await drvs('tenant allow physics vm');
     await drvs('drvm create machine --tenant physics --dvos vm --cpu 2 --memory 512Mi --nodes node1');
+    await untilBooted();
     await putFile(site.stack, 'machine', '/home/data', monday);
     await drvs('drvm snapshot machine --name monday');
     await putFile(site.stack, 'machine', '/home/data', today);
@@ -58,7 +69,9 @@ export function guestTests(site: ReleaseStack) {
 
   return () => {
     beforeAll(async () => expect(await storing).toEqual([{ status: 'fulfilled' }]));
-    test('its guest boots from that snapshot, with the files of that time', () =>
-      site.expectFile('machine:/home/data', monday));
+    test('its guest boots from that snapshot, with the files of that time', async () => {
+      await untilBooted();
+      await site.expectFile('machine:/home/data', monday);
+    });
   };
 }
