@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from '@jest/globals';
 import { freeze, thaw } from './task-freezer.js';
@@ -24,7 +25,7 @@ const canFreeze = process.getuid?.() === 0 && process.arch === 'x64' && existsSy
       const folder = join(hierarchy, `drvs-freezer-test-${process.pid}`);
       mkdirSync(folder);
       const child = spawn('/usr/bin/python3', ['-c', WAIT_FOR_INPUT]);
-      const [closed, output] = [once(child, 'close'), child.stdout.toArray()];
+      const [closed, output] = [once(child, 'close'), text(child.stdout)];
       try {
         writeFileSync(join(folder, 'cgroup.procs'), String(child.pid));
         while (!readFileSync(`/proc/${child.pid}/syscall`, 'utf8').startsWith('232 ')) await sleep(10);
@@ -38,7 +39,7 @@ const canFreeze = process.getuid?.() === 0 && process.arch === 'x64' && existsSy
         await closed;
         rmdirSync(folder);
       }
-      expect(String(await output)).toBe('1\n');
+      expect(await output).toBe('1\n');
     },
     120_000,
   );
