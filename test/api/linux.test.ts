@@ -302,6 +302,8 @@ test(
     tasks[0].reservedBytes = 200 * MIB;
     const { drvms } = await rest('POST', 'nodes/n1/drain-preview', {});
     expect(drvms[0].tasks.map(({ pauseMs }) => pauseMs)).toEqual([small.pauseMs, large.pauseMs]);
+    const reserved = await rest('POST', 'plans', { kind: 'drain', node: 'n1' });
+    expect(reserved.steps.at(-1)).toMatchObject({ bytes: steps.at(-1).bytes, pauseMs: steps.at(-1).pauseMs });
 
     const migrate = (mode) => rest('POST', 'drvms/lab/processes/1/migrate', { to: 'n2', mode });
     await expect(migrate('pre-copy')).rejects.toMatchObject({ code: 'InvalidInput', field: 'mode' });

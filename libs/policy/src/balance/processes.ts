@@ -1,4 +1,4 @@
-import { migrationCost, modelFor } from '../plan/migration-cost.js';
+import { migrationCost, modelFor, sentBytesOf } from '../plan/migration-cost.js';
 import type { PlanStep } from '../plan/plan.js';
 import { CLASS_COUNT, CPU, MEMORY } from '../snapshot/amounts.js';
 import { hasCooled } from '../snapshot/freshness.js';
@@ -62,9 +62,9 @@ function best(balancing: Balancing, slices: readonly number[]): PlanStep | null 
   }
   if (chosen === null) return null;
   const { process, source, target, relief } = chosen;
-  const { drvmId, pid, cpuMilli, imageBytes } = snapshot.processes[process];
+  const { drvmId, pid, cpuMilli } = snapshot.processes[process];
   const cost = migrationCost(
-    [imageBytes],
+    [sentBytesOf(snapshot.processes[process])],
     0,
     cpuMilli,
     modelFor(ledger.drvms[ledger.sliceDrvm[source]], policy.migration),

@@ -1,5 +1,5 @@
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
-import { migrationCost, modelFor } from '../plan/migration-cost.js';
+import { migrationCost, modelFor, sentBytesOf } from '../plan/migration-cost.js';
 import type { Plan, PlanStep } from '../plan/plan.js';
 import { Rejections } from '../plan/rejections.js';
 import type { PlannerPolicy } from '../planner-policy.js';
@@ -42,7 +42,7 @@ export function moveToOtherSlices(
     (a, b) => snapshot.processes[b].imageBytes - snapshot.processes[a].imageBytes || a - b,
   );
   return largestFirst.flatMap((process): PlanStep[] => {
-    const { pid, nodeId, imageBytes, cpuMilli, isPinned, pinnedBecause } = snapshot.processes[process];
+    const { pid, nodeId, cpuMilli, isPinned, pinnedBecause } = snapshot.processes[process];
     const what = `${drvm.name}/${pid}`;
     if (isPinned) {
       rejections.add(what, ledger.whyPinned(source), pinnedBecause);
@@ -50,7 +50,8 @@ export function moveToOtherSlices(
     }
     const target = targetFor(ledger, process, source, rejections, what);
     if (target < 0) return [];
-    const cost = migrationCost([imageBytes], 0, cpuMilli, modelFor(drvm, policy.migration));
+    const sentBytes = sentBytesOf(snapshot.processes[process]);
+    const cost = migrationCost([sentBytes], 0, cpuMilli, modelFor(drvm, policy.migration));
     const to = ledger.nodes[ledger.sliceNode[target]];
     ledger.moveProcess(process, source, target);
     return [

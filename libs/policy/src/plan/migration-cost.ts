@@ -1,6 +1,6 @@
 import { NO_PRE_COPY } from '@drvs/contracts';
 import type { MigrationModel } from '../planner-policy.js';
-import { type DrvmRecord } from '../snapshot/cluster-snapshot.js';
+import type { DrvmRecord, ProcessRecord } from '../snapshot/cluster-snapshot.js';
 
 const MIB = 1 << 20;
 
@@ -17,6 +17,9 @@ export const modelFor = (
   drvm: Pick<DrvmRecord, 'pauseCost'> | undefined,
   model: MigrationModel,
 ): MigrationModel => (drvm?.pauseCost ? { ...model, ...drvm.pauseCost } : model);
+
+/** A job needs room for its reservation, but a move sends only the memory in use. */
+export const sentBytesOf = ({ imageBytes, usedBytes = imageBytes }: ProcessRecord): number => usedBytes;
 
 /**
  * What it costs to move images of these sizes one after another over one stream. A small image is sent while its

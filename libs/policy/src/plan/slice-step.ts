@@ -3,11 +3,11 @@ import type { MigrationModel } from '../planner-policy.js';
 import { addAmounts, CLASS_COUNT, CPU } from '../snapshot/amounts.js';
 import { SLICE_STATE_BYTES } from '../snapshot/cluster-snapshot.js';
 import { type Ledger, read } from '../snapshot/ledger.js';
-import { type MigrationCost, migrationCost, modelFor } from './migration-cost.js';
+import { type MigrationCost, migrationCost, modelFor, sentBytesOf } from './migration-cost.js';
 import type { PlanStep } from './plan.js';
 
 export function sliceMoveCost(ledger: Ledger, slice: number, model: MigrationModel): MigrationCost {
-  const images = ledger.processesIn[slice].map((process) => ledger.snapshot.processes[process].imageBytes);
+  const images = ledger.processesIn[slice].map((process) => sentBytesOf(ledger.snapshot.processes[process]));
   const stateBytes = ledger.snapshot.slices[slice]?.stateBytes ?? SLICE_STATE_BYTES;
   return migrationCost(
     images,

@@ -1,7 +1,7 @@
 import { capabilitiesOf, DrvsError, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import { MIN_SLICE } from '../placement/placement-request.js';
 import type { ClusterState } from '../plan/cluster-state.js';
-import { migrationCost, modelFor } from '../plan/migration-cost.js';
+import { migrationCost, modelFor, sentBytesOf } from '../plan/migration-cost.js';
 import type { PlanStep } from '../plan/plan.js';
 import type { RejectionRule } from '../plan/reasons.js';
 import type { MigrationModel } from '../planner-policy.js';
@@ -61,7 +61,7 @@ export function bringBack(
     return { rule: 'no-room', words: `${describeAmounts(min)} needed, ${describeAmounts(free)} free` };
   }
   const cost = migrationCost(
-    part.processes.map(({ imageBytes }) => imageBytes),
+    part.processes.map(sentBytesOf),
     isWhole ? (slice.stateBytes ?? SLICE_STATE_BYTES) : SLICE_STATE_BYTES,
     part.processes.reduce((sum, { cpuMilli }) => sum + cpuMilli, 0),
     modelFor(state.drvms.get(drvm), model),

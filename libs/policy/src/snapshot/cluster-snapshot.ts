@@ -129,8 +129,10 @@ export interface ProcessRecord {
   nodeId: string;
   /** CPU that it wants, in thousandths of a vCPU; part of what its slice wants. */
   cpuMilli: number;
-  /** What a migration sends; part of the memory that its slice uses. */
+  /** Its part of the memory that its slice uses; for a job, its reservation. */
   imageBytes: number;
+  /** What a migration sends; by default `imageBytes`. */
+  usedBytes?: number;
   /** Replicas of one group stay apart. */
   replicaGroup: string | null;
   /** It stays on its node: it holds a device there, or its DVOS has no migration. */

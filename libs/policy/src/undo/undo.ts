@@ -1,7 +1,7 @@
 import { DrvsError } from '@drvs/contracts';
 import { ClusterState } from '../plan/cluster-state.js';
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
-import { migrationCost, modelFor } from '../plan/migration-cost.js';
+import { migrationCost, modelFor, sentBytesOf } from '../plan/migration-cost.js';
 import type { Plan, PlanStep } from '../plan/plan.js';
 import { Rejections } from '../plan/rejections.js';
 import { bringBack } from '../restore/bring-back.js';
@@ -97,7 +97,7 @@ function reverse(
         return [];
       }
       const cost = migrationCost(
-        [process.imageBytes],
+        [sentBytesOf(process)],
         0,
         process.cpuMilli,
         modelFor(state.drvms.get(drvm), policy.migration),

@@ -12,12 +12,15 @@ import {
 import { migrationCost, modelFor, type PlannerPolicy } from '@drvs/policy';
 import { clusterPlan } from './cluster-plan.js';
 import { type Observation, withoutPins } from './live-state.service.js';
+import type { MeasuredProcess } from './measured-load.js';
 import { type DrainMeasures, isParkingStep, type ParkingStep, plansOwnDrain } from './parking-steps.js';
 
 /** Written to the pool and read back, at 1 Gbit/s. */
 const SAVED_BYTES_PER_SECOND = 60_000_000;
 /** To move a DRVM's primary away, and to stop its slice. */
 const PARKING_SECONDS = 5;
+
+const usedBytesOf = ({ usedBytes }: MeasuredProcess): number => usedBytes;
 
 /** What the plan's steps leave out. A save dumps a task and tries a restore, which takes as long as a move, and then stores it. */
 function parkingSeconds(
@@ -84,24 +87,13 @@ export async function previewDrain(
   // As in the drain itself, a pinned task does not change what becomes of a slice without room.
   const parkings = clusterPlan(withoutPins(seen), policy, wish, true).steps.filter(isParkingStep);
   const here = new Set(slices.flatMap(({ drvmId, parking }) => (parking ? [] : drvmId)));
-  const modelOf = (drvmId: string): PlannerPolicy['migration'] => {
-    const { dvos } = seen.drvms.find(({ id }) => id === drvmId)!;
-    return modelFor({ pauseCost: seen.pauseCosts?.get(dvos) }, policy.migration);
-  };
-  const bytesOf = (drvmId: string, pids: readonly number[]): number[] =>
-    (seen.processes.get(drvmId) ?? []).flatMap(({ pid, usedBytes }) => (pids.includes(pid) ? usedBytes : []));
-  const secondsOf = (step: ClusterPlanStep): number => {
-    if (step.action === 'migrate-process')
-      return migrationCost(bytesOf(step.drvmId, [step.pid]), 0, 0, modelOf(step.drvmId)).seconds;
-    return 'seconds' in step ? step.seconds : 0;
-  };
   /** The planner's moves that a DRVM's queue replaces with its own. */
   const replaced = new Set<ClusterPlanStep>();
   let seconds = 0;
   const describing = seen.drvms
     .filter(({ id }) => here.has(id))
     .map(async (drvm) => {
-      const { id, name, state } = drvm;
+      const { id, name, state, dvos } = drvm;
       const parked = parkings.find(({ drvmId }) => drvmId === id);
       const isSuspended = parked?.parking === 'suspend';
       const asksQueue = parked !== undefined && !isSuspended && plansOwnDrain(seen, drvm);
@@ -112,45 +104,35 @@ export async function previewDrain(
       const moves = asksQueue ? [] : planned;
       if (asksQueue) for (const move of planned) replaced.add(move);
       const whole = moves.find((move) => 'isPart' in move && !move.isPart);
-      const model = modelOf(id);
-      const tasks = (seen.processes.get(id) ?? [])
-        .filter((process) => process.node === node)
-        .map(({ pid, command, usedBytes, pinned }) => {
-          const move =
-            queue?.moves.find((each) => each.pid === pid && !pinned) ??
-            moves.find((each) => ('pid' in each ? each.pid === pid : each.pids.includes(pid))) ??
-            whole;
-          const check = checks.get(id)?.find((each) => each.pid === pid);
-          const obstacle = pinned ?? queue?.waits.find((each) => each.pid === pid)?.reason ?? null;
-          return {
-            pid,
-            command,
-            user: check?.user ?? null,
-            to: move?.to ?? null,
-            isSaved:
-              obstacle === null &&
-              (isSuspended || (queue?.saves.some(({ pids }) => pids.includes(pid)) ?? false)),
-            pauseMs: move ? migrationCost([usedBytes], 0, 0, model).pauseMs : null,
-            isChecked: check !== undefined,
-            obstacle,
-            obstacleText: check?.obstacle ?? obstacle,
-          };
-        });
+      const model = modelFor({ pauseCost: seen.pauseCosts?.get(dvos) }, policy.migration);
+      const processes = (seen.processes.get(id) ?? []).filter((process) => process.node === node);
+      const tasks = processes.map(({ pid, command, usedBytes, pinned }) => {
+        const move =
+          queue?.moves.find((each) => each.pid === pid && !pinned) ??
+          moves.find((each) => ('pid' in each ? each.pid === pid : each.pids.includes(pid))) ??
+          whole;
+        const check = checks.get(id)?.find((each) => each.pid === pid);
+        const obstacle = pinned ?? queue?.waits.find((each) => each.pid === pid)?.reason ?? null;
+        return {
+          pid,
+          command,
+          user: check?.user ?? null,
+          to: move?.to ?? null,
+          isSaved:
+            obstacle === null &&
+            (isSuspended || (queue?.saves.some(({ pids }) => pids.includes(pid)) ?? false)),
+          pauseMs: move ? migrationCost([usedBytes], 0, 0, model).pauseMs : null,
+          isChecked: check !== undefined,
+          obstacle,
+          obstacleText: check?.obstacle ?? obstacle,
+        };
+      });
       if (parked) {
+        const moved = processes.filter(({ pid }) => queue?.moves.some((move) => move.pid === pid));
         const saved = isSuspended
-          ? bytesOf(
-              id,
-              tasks.map(({ pid }) => pid),
-            )
+          ? processes.map(usedBytesOf)
           : (queue?.saves ?? []).flatMap(({ pids, bytes }) => pids.map(() => bytes / pids.length));
-        seconds += parkingSeconds(
-          bytesOf(
-            id,
-            (queue?.moves ?? []).map(({ pid }) => pid),
-          ),
-          saved,
-          model,
-        );
+        seconds += parkingSeconds(moved.map(usedBytesOf), saved, model);
       }
       const isEmptied = parked && (queue || !asksQueue) && tasks.every(({ obstacle }) => obstacle === null);
       const stays = !whole && !isEmptied;
@@ -183,6 +165,6 @@ export async function previewDrain(
   const drvms = (await Promise.all(describing)).sort(
     (a, b) => Number(b.stays) - Number(a.stays) || a.name.localeCompare(b.name),
   );
-  for (const step of steps) if (!replaced.has(step)) seconds += secondsOf(step);
+  for (const step of steps) if ('seconds' in step && !replaced.has(step)) seconds += step.seconds;
   return { node, isComplete: drvms.every(({ stays }) => !stays), seconds, drvms };
 }

@@ -109,7 +109,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
   );
   const records = drvms.flatMap(({ id: drvmId, dvos }) =>
     (processes.get(drvmId) ?? []).flatMap((process) => {
-      const { pid, node, cpuMilli, memoryBytes, command, pinned, replicaGroup = null } = process;
+      const { pid, node, cpuMilli, memoryBytes, usedBytes, command, pinned, replicaGroup = null } = process;
       const nodeId = idOf.get(node);
       if (nodeId === undefined || !places.has(`${drvmId}/${nodeId}`)) return [];
       return {
@@ -118,6 +118,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         nodeId,
         cpuMilli,
         imageBytes: memoryBytes,
+        usedBytes,
         replicaGroup,
         isPinned: capabilitiesOf(dvos).migration === null || pinned !== undefined,
         ...(pinned !== undefined && { pinnedBecause: `${command.slice(0, MAX_COMMAND_LENGTH)}: ${pinned}` }),
