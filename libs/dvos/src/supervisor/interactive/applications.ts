@@ -2,16 +2,9 @@
 
 import { createHash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import {
-  APPLICATIONS,
-  APPLICATIONS_FOLDER,
-  type ApplicationName,
-  DrvsError,
-  homeOf,
-  msg,
-} from '@drvs/contracts';
+import { APPLICATIONS, APPLICATIONS_FOLDER, type ApplicationName, DrvsError, msg } from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
-import { forAccount } from '../people/account-environment.js';
+import { forAccount, inHomeOf } from '../people/account-environment.js';
 import type { Parts } from '../primary/parts.js';
 import { jupyterPath } from '../primary/software-environment.js';
 import type { Task } from '../primary/task.js';
@@ -179,7 +172,7 @@ export class Applications {
         .join(':'),
       PATH: `${defaults.PATH}:${APPLICATIONS_FOLDER}/${name}/bin`,
     };
-    const argv = words.map((word) => word.replace(/^\/home(?=\/|$)/, () => homeOf(account)));
+    const argv = words.map((word) => inHomeOf(account, word));
     const launch = (): Promise<Task> =>
       deps.whileUnderWay(() =>
         deps.launcher.start({ argv, env, title: `${title} (${user})`, node: null, user, application: name }),

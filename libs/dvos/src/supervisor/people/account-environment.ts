@@ -9,6 +9,10 @@ const HOME_VARIABLES = [
   'JUPYTER_RUNTIME_DIR',
 ];
 
+/** Adapts a default that names the shared account's home, or a hidden file in it. */
+export const inHomeOf = (account: TaskAccount | undefined, value: string): string =>
+  value.replace(/^\/home(?=\/\.|$)/, () => homeOf(account));
+
 /** Adapts default variables to a personal account. */
 export function forAccount(
   env: Record<string, string>,
@@ -18,7 +22,7 @@ export function forAccount(
   const home = homeOf(account);
   const moved = HOME_VARIABLES.filter((name) => name in env).map((name) => [
     name,
-    env[name]!.replace(/^\/home(?=\/\.|$)/, home),
+    inHomeOf(account, env[name]!),
   ]);
   return {
     ...env,
