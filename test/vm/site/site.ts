@@ -22,7 +22,7 @@ export const exportPool = (
   /export/software 10.0.2.0/24(ro,no_subtree_check,fsid=2)' >/etc/exports; exportfs -r`;
 
 /** @param resources gets all that is started */
-export async function startSite(resources: AsyncDisposableStack, { system, cpus = CPUS, variables } = {}) {
+export async function startSite(resources: AsyncDisposableStack, { system, variables } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'drvs-site-'));
   resources.defer(() => rmSync(folder, { recursive: true }));
   await buildDisk(join(folder, 'disk.img'), system);
@@ -51,7 +51,7 @@ export async function startSite(resources: AsyncDisposableStack, { system, cpus 
   // Under emulation, a busy agent is silent for long enough to count as failed.
   await rest('PUT', 'failures/settings', { mode: 'off' });
 
-  const [server, ...nodes] = await boot(resources, folder, new URL(api.url).port, { system, cpus });
+  const [server, ...nodes] = await boot(resources, folder, new URL(api.url).port, { system, cpus: CPUS });
   resources.defer(() => keepLogs(nodes));
   await server.sh(`mkdir /export/pool; mkdir -m 1777 /export/scratch; nfsconf --set nfsd grace-time 20; nfsconf --set lockd grace-time 20
     ${exportPool('no_root_squash')}; systemctl start nfs-server`);
@@ -71,7 +71,7 @@ export async function startSite(resources: AsyncDisposableStack, { system, cpus 
     });
     // Emulation can fail the burn-in check's limit on the clock.
     if (probation === 'failed') await drvs('node', 'accept', node.name);
-    await drvs('node', 'inventory', node.name, 'set', `cpu.ratio=${2 / cpus}`);
+    await drvs('node', 'inventory', node.name, 'set', `cpu.ratio=${2 / CPUS}`);
   }
   const spawn = (args) => {
     const running = drvs(...args);
