@@ -131,14 +131,7 @@ describeWith(
       await expectApplicationMoves(name, {
         rest: async (method, path, body) =>
           JSON.parse((await (await as('beto', method, `drvms/lab/${path}`, body)).text()) || 'null'),
-        // Under emulation, the move can outlast its operation's deadline.
-        migrate: (pid, to) =>
-          drvs(`migrate lab ${pid} --to ${to} --mode stop-and-copy`).catch(async (error) => {
-            if (!error.message.includes('may still be under way')) throw error;
-            await soon('the move ends', async () =>
-              (await tasks()).every(({ state }) => state !== 'migrating'),
-            );
-          }),
+        migrate: (pid, to) => drvs(`migrate lab ${pid} --to ${to}`),
         timeoutMs: 600_000,
       });
     });

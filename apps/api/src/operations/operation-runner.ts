@@ -365,10 +365,8 @@ class OperationRun {
 
   async #step(step: PlannedStep, signal: AbortSignal, cancel: AbortSignal): Promise<void> {
     const { position } = step;
-    const limitMs = Math.min(
-      this.#executor.deadlineMs(step),
-      (this.row.deadlineAt?.getTime() ?? Number.POSITIVE_INFINITY) - Date.now(),
-    );
+    const leftMs = (this.row.deadlineAt?.getTime() ?? Number.POSITIVE_INFINITY) - Date.now();
+    const limitMs = Math.min(this.#executor.deadlineMs(step), leftMs);
     const ended = AbortSignal.any([signal, cancel]);
     ended.throwIfAborted();
     const context = { ...this.#context, log: (text: string) => this.note(position, 'info', text) };
@@ -381,7 +379,8 @@ class OperationRun {
         // Also between attempts, so that a step that waits for an unreachable node can be cancelled.
         if (this.#attempts[position]! > 1) await this.#throwIfOver();
         const key = `${this.row.id}.${position}.${this.#attempts[position]}`;
-        await this.#end(step, await this.#executor.perform(step, context, { key, signal, cancel, withinMs }));
+        const options = { key, signal, cancel, withinMs, overtimeMs: leftMs - limitMs };
+        await this.#end(step, await this.#executor.perform(step, context, options));
       });
     } catch (thrown) {
       if (this.isShuttingDown) throw thrown;

@@ -12,7 +12,7 @@ function refuse(code) {
 }
 
 /** A DRVM whose processes are all on node a. Time passes only while the mover sleeps. */
-function site(count = 1) {
+function site(count = 1, { dvos, ...more } = {}) {
   const stop = new AbortController();
   const slices = ['a', 'b'].map((name, index) => ({ index, nodeId: name, node: { name } }));
   const world = {
@@ -22,6 +22,7 @@ function site(count = 1) {
     requests: [],
     log: [],
     stop,
+    onList() {},
     onRequest(_row) {},
     onSleep() {},
     move: (move = MOVE) => mover.move('id', move, options),
@@ -34,10 +35,14 @@ function site(count = 1) {
     withinMs: 60_000,
     signal: stop.signal,
     log: (line) => world.log.push(line),
+    ...more,
   };
   const work = {
-    drvm: async (id) => ({ id, name: 'lab', homeIndex: world.homeIndex, slices }),
-    processes: async () => structuredClone(world.rows),
+    drvm: async (id) => ({ id, name: 'lab', dvos, homeIndex: world.homeIndex, slices }),
+    async processes() {
+      world.onList();
+      return structuredClone(world.rows);
+    },
   };
   const transport = {
     async callContainer(primary, _drvmId, _method, params, { timeoutMs }) {
@@ -124,6 +129,36 @@ describe.each(['move', 'moveIfNeeded', 'moveAll'])('%s', (method) => {
       code: 'Timeout',
       hint: expect.stringContaining('drvs ps lab'),
     });
+    expect(world.requests).toHaveLength(1);
+  });
+
+  it('waits for the slow move of a task, with the same key', async () => {
+    const world = site(1, { dvos: 'linux', overtimeMs: Infinity });
+    world.onRequest = () => world.requests.length < 4 && refuse('Timeout');
+    await world[method]();
+    expect(world.rows[0].node).toBe('b');
+    expect(new Set(world.requests.map(({ requestKey }) => requestKey)).size).toBe(1);
+  });
+
+  it.each([
+    ['at the deadline of its operation', { overtimeMs: 45_000 }, 105],
+    ['after an hour', {}, 3_660],
+    ['when it is cancelled', { cancel: AbortSignal.abort() }, 60],
+    ['of a guest at once', { dvos: 'vm' }, 60],
+  ])('stops waiting for a slow move %s', async (_, more, seconds) => {
+    const world = site(1, { dvos: 'linux', overtimeMs: Infinity, ...more });
+    world.onRequest = () => refuse('Timeout');
+    await expect(world[method]()).rejects.toMatchObject({ code: 'Timeout' });
+    expect(world.requests.reduce((sum, { timeoutMs }) => sum + timeoutMs, 0)).toBe(seconds * 1_000);
+  });
+
+  it('gives a move no more time if its primary does not respond', async () => {
+    const world = site(1, { dvos: 'linux', overtimeMs: Infinity });
+    world.onRequest = () => {
+      world.onList = () => refuse('Timeout');
+      refuse('Timeout');
+    };
+    await expect(world[method]()).rejects.toMatchObject({ hint: expect.stringContaining('drvs ps lab') });
     expect(world.requests).toHaveLength(1);
   });
 });

@@ -1,4 +1,5 @@
 import {
+  capabilitiesOf,
   DrvsError,
   type ErrorCode,
   type MigrationMode,
@@ -21,6 +22,10 @@ import { moveGroupsOf } from './move-groups.js';
 const MIGRATIONS_AT_ONCE = 4;
 /** A migration is also rolled back when a slow node runs out of time, or its target restarts. */
 const MAX_ATTEMPTS = 3;
+/** A primary gives up a task's move that has stalled, so one that goes on is only slow. This bounds the wait for it. */
+const MAX_OVERTIME_MS = 3_600_000;
+/** Between the checks that a slow move is still wanted, and that its primary responds. */
+const OVERTIME_CHECK_MS = 30_000;
 /** The process has ended or cannot move yet. A caller that needs an empty node lists its processes again. */
 const SKIPPED_IN_BATCH: readonly ErrorCode[] = ['NotFound', 'StateConflict'];
 
@@ -164,12 +169,28 @@ export class Mover {
     const { nodeId, node } = primarySliceOf(drvm);
     const primary = { id: nodeId, name: node.name };
     const params = { pid, to, mode, requestKey: options.key };
-    const limits = { signal: options.signal, timeoutMs: options.withinMs };
-    try {
-      return (await this.transport.callContainer(primary, drvm.id, 'process.migrate', params, limits)).result;
-    } catch (error) {
-      throw DrvsError.from(error).code === 'Timeout' ? stillMigrating(drvm.name, pid) : error;
+    const isTask = capabilitiesOf(drvm.dvos).migration?.unit === 'task';
+    let overtimeMs = isTask ? Math.min(options.overtimeMs ?? 0, MAX_OVERTIME_MS) : 0;
+    for (let timeoutMs = options.withinMs; ; ) {
+      const limits = { signal: options.signal, timeoutMs };
+      try {
+        return (await this.transport.callContainer(primary, drvm.id, 'process.migrate', params, limits))
+          .result;
+      } catch (error) {
+        if (DrvsError.from(error).code !== 'Timeout') throw error;
+      }
+      timeoutMs = Math.min(overtimeMs, OVERTIME_CHECK_MS);
+      overtimeMs -= timeoutMs;
+      if (timeoutMs <= 0 || options.cancel?.aborted || !(await this.#responds(drvm.id, options)))
+        throw stillMigrating(drvm.name, pid);
     }
+  }
+
+  #responds(drvmId: string, options: SliceChangeOptions): Promise<boolean> {
+    return this.work.processes(drvmId, { ...options, withinMs: OVERTIME_CHECK_MS }).then(
+      () => true,
+      () => false,
+    );
   }
 
   async #find(drvmId: string, { pid }: Move, options: SliceChangeOptions): Promise<ProcessRow | undefined> {
