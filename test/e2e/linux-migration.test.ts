@@ -346,6 +346,18 @@ describeAsRoot('The migration of linux tasks', () => {
       expect(numbersIn('killed.log')).toEqual(counted);
     });
 
+    labTest(
+      'fails a move that an outside lock holds up, and runs the task again once it is free',
+      async () => {
+        const { pid, unlock, outcome } = await parkMove('stalled');
+        expect((await outcome()).error.message).toMatch(/is paused in its migration.*one of its file locks/);
+        unlock();
+        await soon('it runs again', async () => (await row(pid)).state === 'running');
+        expect((await row(pid)).node).toBe('node2');
+        await expectOneRun(pid, 'stalled');
+      },
+    );
+
     it('restores a task at its source when the target dies', async () => {
       const { pid, unlock, outcome } = await parkMove('target');
       killSupervisor('node3');

@@ -205,6 +205,10 @@ export function capabilitiesOf(kind: string = DEFAULT_DVOS): DvosCapabilities {
 export const hasOfflineFiles = (kind?: string): boolean =>
   capabilitiesOf(kind).pooledFiles && !capabilitiesOf(kind).guests;
 
+/** Its programs are Linux processes, which CRIU moves and saves one by one. */
+export const hasNativeTasks = (drvm: { readonly dvos?: string } | undefined): boolean =>
+  capabilitiesOf(drvm?.dvos).migration?.unit === 'task';
+
 /** Undefined for a kind whose programs continue on any CPU. */
 export function cpuRuleOf(dvos?: string): CpuRule | undefined {
   const unit = capabilitiesOf(dvos).migration?.unit;

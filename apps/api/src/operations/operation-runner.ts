@@ -365,8 +365,9 @@ class OperationRun {
 
   async #step(step: PlannedStep, signal: AbortSignal, cancel: AbortSignal): Promise<void> {
     const { position } = step;
-    const leftMs = (this.row.deadlineAt?.getTime() ?? Number.POSITIVE_INFINITY) - Date.now();
-    const limitMs = Math.min(this.#executor.deadlineMs(step), leftMs);
+    const operationLeftMs = (): number =>
+      (this.row.deadlineAt?.getTime() ?? Number.POSITIVE_INFINITY) - Date.now();
+    const limitMs = Math.min(this.#executor.deadlineMs(step), operationLeftMs());
     const ended = AbortSignal.any([signal, cancel]);
     ended.throwIfAborted();
     const context = { ...this.#context, log: (text: string) => this.note(position, 'info', text) };
@@ -379,7 +380,7 @@ class OperationRun {
         // Also between attempts, so that a step that waits for an unreachable node can be cancelled.
         if (this.#attempts[position]! > 1) await this.#throwIfOver();
         const key = `${this.row.id}.${position}.${this.#attempts[position]}`;
-        const options = { key, signal, cancel, withinMs, overtimeMs: leftMs - limitMs };
+        const options = { key, signal, cancel, withinMs, operationLeftMs };
         await this.#end(step, await this.#executor.perform(step, context, options));
       });
     } catch (thrown) {

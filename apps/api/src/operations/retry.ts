@@ -10,7 +10,7 @@ export interface Clock {
   sleep(ms: number, signal: AbortSignal): Promise<void>;
 }
 
-const MONOTONIC_CLOCK: Clock = {
+export const MONOTONIC_CLOCK: Clock = {
   nowMs: () => performance.now(),
   sleep: (ms, signal) => delay(ms, undefined, { signal }),
 };

@@ -1,8 +1,7 @@
-import { RESOURCE_CLASSES } from '@drvs/contracts';
+import { hasNativeTasks, RESOURCE_CLASSES } from '@drvs/contracts';
 import type { PlanStep } from '../plan/plan.js';
 import { Rejections } from '../plan/rejections.js';
 import type { PlannerPolicy } from '../planner-policy.js';
-import { hasNativeTasks } from '../snapshot/cpu.js';
 import { type Ledger, read } from '../snapshot/ledger.js';
 import { partForTasks } from './divide-slice.js';
 import { moveToOtherSlices } from './drain-processes.js';

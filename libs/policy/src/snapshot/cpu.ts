@@ -1,8 +1,5 @@
-import { type CpuRule, capabilitiesOf } from '@drvs/contracts';
-import type { DrvmRecord, NodeRecord } from './cluster-snapshot.js';
-
-export const hasNativeTasks = (drvm: DrvmRecord | undefined): boolean =>
-  capabilitiesOf(drvm?.dvos).migration?.unit === 'task';
+import type { CpuRule } from '@drvs/contracts';
+import type { NodeRecord } from './cluster-snapshot.js';
 
 /** Why a native task or a guest cannot move between two nodes; null if it can. Where a CPU is unknown, the agents decide. */
 export const cpuObstacle = (

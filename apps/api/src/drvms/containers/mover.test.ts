@@ -12,7 +12,7 @@ function refuse(code) {
 }
 
 /** A DRVM whose processes are all on node a. Time passes only while the mover sleeps. */
-function site(count = 1, { dvos, ...more } = {}) {
+function site(count = 1, { dvos, deadlineMs = Infinity, ...more } = {}) {
   const stop = new AbortController();
   const slices = ['a', 'b'].map((name, index) => ({ index, nodeId: name, node: { name } }));
   const world = {
@@ -33,6 +33,7 @@ function site(count = 1, { dvos, ...more } = {}) {
     operationId: 'op',
     key: 'step',
     withinMs: 60_000,
+    operationLeftMs: () => deadlineMs - world.nowMs,
     signal: stop.signal,
     log: (line) => world.log.push(line),
     ...more,
@@ -63,6 +64,11 @@ function site(count = 1, { dvos, ...more } = {}) {
   };
   const mover = new Mover(work, transport, clock);
   return world;
+}
+
+function timeOut(world) {
+  world.nowMs += world.requests.at(-1).timeoutMs;
+  refuse('Timeout');
 }
 
 /** Another migration takes process 1 just before the first request, and leaves it on `node` after `durationMs`. */
@@ -133,27 +139,37 @@ describe.each(['move', 'moveIfNeeded', 'moveAll'])('%s', (method) => {
   });
 
   it('waits for the slow move of a task, with the same key', async () => {
-    const world = site(1, { dvos: 'linux', overtimeMs: Infinity });
+    const world = site(1, { dvos: 'linux' });
     world.onRequest = () => world.requests.length < 4 && refuse('Timeout');
     await world[method]();
     expect(world.rows[0].node).toBe('b');
     expect(new Set(world.requests.map(({ requestKey }) => requestKey)).size).toBe(1);
+    expect(world.log).toEqual(['the move of process 1 to b is slow; waiting for it']);
   });
 
   it.each([
-    ['at the deadline of its operation', { overtimeMs: 45_000 }, 105],
+    ['at the deadline of its operation', { deadlineMs: 105_000 }, 105],
     ['after an hour', {}, 3_660],
     ['when it is cancelled', { cancel: AbortSignal.abort() }, 60],
     ['of a guest at once', { dvos: 'vm' }, 60],
   ])('stops waiting for a slow move %s', async (_, more, seconds) => {
-    const world = site(1, { dvos: 'linux', overtimeMs: Infinity, ...more });
-    world.onRequest = () => refuse('Timeout');
+    const world = site(1, { dvos: 'linux', ...more });
+    world.onRequest = () => timeOut(world);
     await expect(world[method]()).rejects.toMatchObject({ code: 'Timeout' });
-    expect(world.requests.reduce((sum, { timeoutMs }) => sum + timeoutMs, 0)).toBe(seconds * 1_000);
+    expect(world.nowMs).toBe(seconds * 1_000);
+  });
+
+  it('fails with the reason of a primary that reports a stall', async () => {
+    const world = site(1, { dvos: 'linux' });
+    world.onRequest = () => {
+      throw new DrvsError('Timeout', 'b hangs', { details: { isStalled: true } });
+    };
+    await expect(world[method]()).rejects.toThrow('b hangs');
+    expect(world.requests).toHaveLength(1);
   });
 
   it('gives a move no more time if its primary does not respond', async () => {
-    const world = site(1, { dvos: 'linux', overtimeMs: Infinity });
+    const world = site(1, { dvos: 'linux' });
     world.onRequest = () => {
       world.onList = () => refuse('Timeout');
       refuse('Timeout');
@@ -161,6 +177,17 @@ describe.each(['move', 'moveIfNeeded', 'moveAll'])('%s', (method) => {
     await expect(world[method]()).rejects.toMatchObject({ hint: expect.stringContaining('drvs ps lab') });
     expect(world.requests).toHaveLength(1);
   });
+});
+
+it('a batch stops waiting for its slow moves once one has stalled', async () => {
+  const world = site(2, { dvos: 'linux' });
+  world.onRequest = async ({ pid }) => {
+    if (pid === 1) throw new DrvsError('Timeout', 'b hangs', { details: { isStalled: true } });
+    await nextTurn();
+    timeOut(world);
+  };
+  await expect(world.moveAll()).rejects.toThrow('b hangs');
+  expect(world.nowMs).toBe(60_000);
 });
 
 describe('a requested move', () => {

@@ -1,14 +1,14 @@
 import {
-  capabilitiesOf,
   DrvsError,
   type ErrorCode,
+  hasNativeTasks,
   type MigrationMode,
   type MigrationResult,
   msg,
   type ProcessRow,
 } from '@drvs/contracts';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
-import { type Clock, retry } from '../../operations/retry.js';
+import { type Clock, MONOTONIC_CLOCK, retry } from '../../operations/retry.js';
 import { reworded } from '../../operations/reworded.js';
 import { forEachConcurrently } from '../../platform/jobs/for-each-concurrently.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
@@ -22,7 +22,7 @@ import { moveGroupsOf } from './move-groups.js';
 const MIGRATIONS_AT_ONCE = 4;
 /** A migration is also rolled back when a slow node runs out of time, or its target restarts. */
 const MAX_ATTEMPTS = 3;
-/** A primary gives up a task's move that has stalled, so one that goes on is only slow. This bounds the wait for it. */
+/** A primary reports a task's move that has stalled, so one that goes on is only slow. This bounds the wait for it. */
 const MAX_OVERTIME_MS = 3_600_000;
 /** Between the checks that a slow move is still wanted, and that its primary responds. */
 const OVERTIME_CHECK_MS = 30_000;
@@ -49,7 +49,7 @@ export class Mover {
   constructor(
     private readonly work: Pick<ContainerWork, 'drvm' | 'processes'>,
     private readonly transport: Pick<AgentLinks, 'callContainer'>,
-    private readonly clock?: Clock,
+    private readonly clock: Clock = MONOTONIC_CLOCK,
   ) {}
 
   /** A move that a person requested. Its key is the operation's id, so a resumed operation joins its own migration. */
@@ -93,6 +93,9 @@ export class Mover {
   ): Promise<{ moved: SliceMove; stuck: StuckProcess[] }> {
     let moved = NOTHING_MOVED;
     const errors = new Map<number, DrvsError>();
+    // Other moves may be queued behind one that has timed out, so they get no more time either.
+    let hasTimedOut = false;
+    const operationLeftMs = (): number => (hasTimedOut ? 0 : (options.operationLeftMs?.() ?? 0));
     for (let attempt = 1; attempt === 1 || errors.size > 0; attempt++) {
       const processes = await this.work.processes(drvmId, options);
       const groups = new Map(moveGroupsOf(processes).map((group) => [group.pid, group]));
@@ -109,7 +112,7 @@ export class Mover {
       const drvm = await this.work.drvm(drvmId);
       await forEachConcurrently(MIGRATIONS_AT_ONCE, next, async ({ pid, pids, node: from, to, state }) => {
         // The primary remembers a failure by its key, so each attempt needs a new one.
-        const own = { ...options, key: `${options.key}.${attempt}.${pid}.${to}` };
+        const own = { ...options, operationLeftMs, key: `${options.key}.${attempt}.${pid}.${to}` };
         errors.delete(pid);
         try {
           const outcome = await this.#migrate(drvm, { pid, from, to }, own, {
@@ -118,6 +121,7 @@ export class Mover {
           if (!('skipped' in outcome))
             moved = addMoves(moved, { ...outcome, processes: pids.length, home: false });
         } catch (thrown) {
+          hasTimedOut ||= DrvsError.from(thrown).code === 'Timeout';
           const error = refusalOf(thrown, options);
           // The wait for another migration has used up the time.
           if (error.code === 'MigrationUnderWay') throw error;
@@ -169,20 +173,24 @@ export class Mover {
     const { nodeId, node } = primarySliceOf(drvm);
     const primary = { id: nodeId, name: node.name };
     const params = { pid, to, mode, requestKey: options.key };
-    const isTask = capabilitiesOf(drvm.dvos).migration?.unit === 'task';
-    let overtimeMs = isTask ? Math.min(options.overtimeMs ?? 0, MAX_OVERTIME_MS) : 0;
-    for (let timeoutMs = options.withinMs; ; ) {
+    const endMs = this.clock.nowMs() + options.withinMs + MAX_OVERTIME_MS;
+    const overtimeMs = (): number =>
+      hasNativeTasks(drvm) && !options.cancel?.aborted
+        ? Math.ceil(Math.min(options.operationLeftMs?.() ?? 0, endMs - this.clock.nowMs()))
+        : 0;
+    for (let timeoutMs = options.withinMs, checks = 0; ; checks++) {
       const limits = { signal: options.signal, timeoutMs };
       try {
         return (await this.transport.callContainer(primary, drvm.id, 'process.migrate', params, limits))
           .result;
       } catch (error) {
-        if (DrvsError.from(error).code !== 'Timeout') throw error;
+        const { code, details } = DrvsError.from(error);
+        if (code !== 'Timeout' || details?.isStalled) throw error;
       }
-      timeoutMs = Math.min(overtimeMs, OVERTIME_CHECK_MS);
-      overtimeMs -= timeoutMs;
-      if (timeoutMs <= 0 || options.cancel?.aborted || !(await this.#responds(drvm.id, options)))
-        throw stillMigrating(drvm.name, pid);
+      const mayWait = overtimeMs() > 0 && (await this.#responds(drvm.id, options));
+      timeoutMs = Math.min(overtimeMs(), OVERTIME_CHECK_MS);
+      if (!mayWait || timeoutMs <= 0) throw stillMigrating(drvm.name, pid);
+      if (checks === 0) options.log?.(`the move of process ${pid} to ${to} is slow; waiting for it`);
     }
   }
 

@@ -1,6 +1,6 @@
 /** Ends the suspended tasks that the user names, in place of resuming them. */
 
-import { capabilitiesOf, DrvsError, MAX_TASKS, msg } from '@drvs/contracts';
+import { DrvsError, hasNativeTasks, MAX_TASKS, msg } from '@drvs/contracts';
 import { z } from 'zod';
 import { retry } from '../../operations/retry.js';
 import type { OperationContext } from '../../operations/step-executor.js';
@@ -22,7 +22,7 @@ export type ResumeDrvm = z.infer<typeof ResumeDrvm>;
 /** @throws DrvsError InvalidInput for a kind that saves its programs in one image */
 export function withoutParams({ without = [] }: ResumeDrvm, { dvos }: { dvos: string }): ResumeDrvm {
   if (without.length === 0) return {};
-  if (capabilitiesOf(dvos).migration?.unit === 'task') return { without };
+  if (hasNativeTasks({ dvos })) return { without };
   throw new DrvsError('InvalidInput', msg`the programs of a ${dvos} DRVM resume together`, {
     field: 'without',
   });

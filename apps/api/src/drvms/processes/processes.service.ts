@@ -2,6 +2,7 @@ import {
   capabilitiesOf,
   DrvsError,
   type ExitStatus,
+  hasNativeTasks,
   type MigrationMode,
   type MigrationPreview,
   msg,
@@ -166,8 +167,9 @@ export class ProcessesService {
     const cost = (await learnedPauseCosts(this.database.unrestricted, [found.dvos])).get(found.dvos);
     const { migration } = capabilitiesOf(found.dvos);
     const tracking = await this.#preCopyNodes(found);
-    const fromMiB =
-      migration?.unit === 'task' ? TASK_PRE_COPY_FROM_MIB : (migration?.cost.preCopyFromMiB ?? NO_PRE_COPY);
+    const fromMiB = hasNativeTasks(found)
+      ? TASK_PRE_COPY_FROM_MIB
+      : (migration?.cost.preCopyFromMiB ?? NO_PRE_COPY);
     return previewMigration(
       processes,
       pids,
@@ -186,7 +188,7 @@ export class ProcessesService {
   /** The names of the nodes that a program can leave by pre-copy. */
   async #preCopyNodes({ dvos, slices }: DrvmRow): Promise<string[]> {
     const names = slices.map(({ node }) => node.name);
-    if (capabilitiesOf(dvos).migration?.unit !== 'task') return names;
+    if (!hasNativeTasks({ dvos })) return names;
     const where = { name: { in: names }, foundTraits: { has: PRE_COPY_TRAIT } };
     return (await this.database.unrestricted.node.findMany({ where, select: { name: true } })).map(
       ({ name }) => name,

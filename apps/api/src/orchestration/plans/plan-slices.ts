@@ -1,6 +1,7 @@
 import {
   type ClusterPlanStep,
   DrvsError,
+  hasNativeTasks,
   msg,
   RESOURCE_CLASSES,
   type ResourceAmounts,
@@ -26,7 +27,7 @@ import { eachClass, fromAmounts, toAmounts } from '../../platform/resources/amou
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { noteMove } from './departures.js';
 import { PlanWork } from './plan-work.js';
-import { hasNativeTasks, TaskMoves, tasksStay } from './task-moves.js';
+import { TaskMoves, tasksStay } from './task-moves.js';
 
 type SliceMove = Extract<ClusterPlanStep, { action: 'move-slice' | 'rebuild-slice' }>;
 type SliceResize = Extract<ClusterPlanStep, { action: 'resize-slice' }>;

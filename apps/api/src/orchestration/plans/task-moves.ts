@@ -5,6 +5,7 @@ import {
   capabilitiesOf,
   committedBytes,
   DrvsError,
+  hasNativeTasks,
   msg,
   type ProcessRow,
 } from '@drvs/contracts';
@@ -25,9 +26,6 @@ type Step = Extract<ClusterPlanStep, { action: 'move-slice' | 'rebuild-slice' }>
 
 const MAX_TASKS_NAMED = 10;
 const MAX_COMMAND_LENGTH = 60;
-
-export const hasNativeTasks = ({ dvos }: { dvos: string }): boolean =>
-  capabilitiesOf(dvos).migration?.unit === 'task';
 
 @Injectable()
 export class TaskMoves {

@@ -33,8 +33,8 @@ export interface NodeJobOptions {
   key: string;
   /** Milliseconds until the job must have ended; a job that nobody has begun by then is taken back. */
   withinMs: number;
-  /** How long the operation's own deadline lets work that still advances go on after `withinMs`. */
-  overtimeMs?: number;
+  /** The time until the operation's own deadline. Work that still advances may use it after `withinMs`. */
+  operationLeftMs?: () => number;
   signal: AbortSignal;
   /**
    * Aborts when what is done is no longer wanted, and what is half done is to be rolled back: that is still done under

@@ -7,7 +7,7 @@ import type { Parts } from '../../supervisor/primary/parts.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { NO_TIMEOUT } from '../../supervisor/slice/protocol.js';
 import { callPeer, type Method, type Params, type Result } from './peer-methods.js';
-import { STALL_MS, unlessStalled } from './stall-watch.js';
+import { reportingStall, STALL_MS, unlessStalled, type WatchedNode } from './stall-watch.js';
 
 /** An init closes its link at once, but its slice may have very little CPU. */
 const DETACH_TIMEOUT_MS = 60_000;
@@ -61,12 +61,23 @@ export class Attempt implements Disposable {
 
   /** For a call that saves or restores checkpoint `id`. @throws DrvsError Timeout when none of these nodes makes progress */
   watch<T>(indexes: readonly number[], call: Promise<T>, id: string = this.id): Promise<T> {
+    return unlessStalled(
+      call,
+      indexes.map((index) => this.#watched(index, id)),
+    );
+  }
+
+  /** For a call that has the task's only copy. It is awaited also after a stall. */
+  watchToEnd<T>(index: number, call: Promise<T>, onStall: (error: DrvsError) => void): Promise<T> {
+    return reportingStall(call, [this.#watched(index, this.id)], onStall);
+  }
+
+  #watched(index: number, id: string): WatchedNode {
     const { peers } = this.deps;
-    const nodes = indexes.map((index) => ({
+    return {
       name: peers.nameOf(index),
       progress: () => callPeer(peers, index, 'migration.progress', { id }, { timeoutMs: STALL_MS }),
-    }));
-    return unlessStalled(call, nodes);
+    };
   }
 
   /** Restores the task from a stored checkpoint and holds it. */

@@ -37,6 +37,13 @@ interface Move {
   readonly guard: MoveGuard;
   /** Unless the user has chosen, the first check decides. */
   mode: MigrationMode | undefined;
+  readonly onStall: MoveRequest['onStall'];
+}
+
+interface MoveRequest {
+  readonly mode: MigrationMode | undefined;
+  /** Fails the request early, while the move waits for a step that it cannot roll back. */
+  onStall(error: DrvsError): void;
 }
 
 type MigrationDeps = Parts<'table' | 'nodes' | 'announce' | 'isStopping'> & AttemptDeps & { freeze: Freeze };
@@ -66,7 +73,9 @@ export class Migrations {
     }
     const [task, target] = [this.deps.table.known(pid), this.deps.peers.indexOf(to)];
     const [from, startedMs] = [task.record.node, performance.now()];
-    const result = this.#moveGroup(task, target, mode).then((moves) => ({
+    const stall = Promise.withResolvers<never>();
+    const moving = this.#moveGroup(task, target, { mode, onStall: stall.reject });
+    const result = Promise.race([moving, stall.promise]).then((moves) => ({
       pid,
       from,
       to,
@@ -81,7 +90,7 @@ export class Migrations {
   }
 
   /** A caller may name each task of a group. The first request moves them all, and the others wait for it and move nothing. */
-  #moveGroup(task: Task, target: number, mode: MigrationMode | undefined): Promise<MigrationResult[]> {
+  #moveGroup(task: Task, target: number, request: MoveRequest): Promise<MigrationResult[]> {
     if (task.record.ending) throw alreadyExited(task);
     const group = groupOf(this.deps, task);
     const leader = group[0]!;
@@ -97,7 +106,7 @@ export class Migrations {
       this.#requireUnreserved(leader, target);
     }
     const moveOne = (each: Task, index: number): Promise<MigrationResult> =>
-      this.turns.take(each, () => this.#move(each, index, mode));
+      this.turns.take(each, () => this.#move(each, index, request));
     const moves = new GroupMove(this.deps, leader, moveOne)
       .run(target)
       .finally(() => this.#underWay.delete(leader));
@@ -141,10 +150,19 @@ export class Migrations {
     );
   }
 
-  async #move(task: Task, target: number, mode: MigrationMode | undefined): Promise<MigrationResult> {
+  async #move(task: Task, target: number, request: MoveRequest): Promise<MigrationResult> {
     const startedMs = performance.now();
     const guard = new MoveGuard(this.deps, this.turns, task);
-    const move: Move = { task, guard, source: task.index, target, bytes: 0, rounds: 1, pauseMs: 0, mode };
+    const move: Move = {
+      ...request,
+      task,
+      guard,
+      source: task.index,
+      target,
+      bytes: 0,
+      rounds: 1,
+      pauseMs: 0,
+    };
     const [from, to] = [task.record.node, this.deps.peers.nameOf(target)];
     let formerFailure: string | undefined;
     for (let rounds = 1; ; rounds++) {
@@ -194,6 +212,7 @@ export class Migrations {
       // Its containers still use its reservation on the source.
       if (groupOf({ table }, task).length > 1) task.destination = task.record.target;
     };
+    const onStall = (error: DrvsError): void => move.onStall(this.#report(task, staysPaused(task, error)));
     return {
       async check() {
         const profile = await attempt.call(source, 'migration.prepare', {
@@ -255,7 +274,7 @@ export class Migrations {
       async release() {
         const thawing = guard.end();
         try {
-          await attempt.call(target, 'migration.release', {});
+          await attempt.watchToEnd(target, attempt.call(target, 'migration.release', {}), onStall);
           move.pauseMs = performance.now() - pausedAtMs;
           await attempt.connect();
         } finally {
@@ -263,7 +282,8 @@ export class Migrations {
         }
       },
       async revert() {
-        if ((await attempt.call(source, 'migration.revert', {})).isRestored) task.settleUsage();
+        const reverting = attempt.call(source, 'migration.revert', {});
+        if ((await attempt.watchToEnd(source, reverting, onStall)).isRestored) task.settleUsage();
         await attempt.connect();
       },
       discard: (node) =>
@@ -313,7 +333,7 @@ export class Migrations {
     );
   }
 
-  #report(task: Task, failure: DrvsError, pinned: string | undefined): DrvsError {
+  #report(task: Task, failure: DrvsError, pinned?: string): DrvsError {
     if (pinned !== undefined && task.state === 'running') {
       task.record.pinned = pinned;
       this.deps.table.saveLater(task);
@@ -333,6 +353,12 @@ const mayBeDueToPreCopy = ({ kind, error }: Exclude<MoveOutcome, { kind: 'moved'
   (kind === 'stayed' &&
     (!pinnedBy(error) || DrvsError.from(error).details?.stage === 'restore') &&
     ['MigrationFailed', 'InsufficientResources'].includes(DrvsError.from(error).code));
+
+const staysPaused = ({ pid }: Task, { texts }: DrvsError): DrvsError =>
+  new DrvsError('Timeout', msg`process ${pid} is paused in its migration: ${texts.message}`, {
+    hint: 'It continues when the cause is removed. `drvs kill` ends it.',
+    details: { isStalled: true },
+  });
 
 const alreadyExited = ({ pid, record }: Task): DrvsError =>
   new DrvsError('NotFound', msg`process ${pid} has already exited (exit code ${record.ending?.exitCode})`);

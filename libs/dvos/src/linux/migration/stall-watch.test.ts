@@ -1,6 +1,6 @@
-import type { CheckpointProgress } from '@drvs/contracts';
+import { type CheckpointProgress, DrvsError } from '@drvs/contracts';
 import { expect, test } from '@jest/globals';
-import { unlessStalled } from './stall-watch.js';
+import { reportingStall, unlessStalled } from './stall-watch.js';
 
 const never = new Promise<never>(() => {});
 const node = (name: string, report: (poll: number) => CheckpointProgress | null) => {
@@ -56,4 +56,18 @@ test('a node that responds only after several polls keeps its step going', async
 
 test('the error of a step is passed on', async () => {
   await expect(unlessStalled(Promise.reject(new Error('refused')), [], 0)).rejects.toThrow('refused');
+});
+
+test('a step that cannot be given up reports its stall, and is still awaited', async () => {
+  const stall = Promise.withResolvers();
+  const work = stall.promise.then(() => 'running again');
+  expect(await reportingStall(work, [stuck('source', 'restore')], stall.resolve, 0)).toBe('running again');
+  expect((await stall.promise).message).toContain('waits for one of its file locks');
+});
+
+test('the timeout of such a step is not reported as a stall', async () => {
+  const stalls = [];
+  const work = Promise.reject(new DrvsError('Timeout', 'its own'));
+  await expect(reportingStall(work, [], (error) => stalls.push(error), 0)).rejects.toThrow('its own');
+  expect(stalls).toEqual([]);
 });

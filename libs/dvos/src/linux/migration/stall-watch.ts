@@ -46,6 +46,17 @@ export async function unlessStalled<T>(
   }
 }
 
+/** For a step that cannot be given up: `onStall` gets the error, and the step is still awaited. */
+export async function reportingStall<T>(
+  work: Promise<T>,
+  nodes: readonly WatchedNode[],
+  onStall: (error: DrvsError) => void,
+  pollMs = POLL_MS,
+): Promise<T> {
+  await unlessStalled(Promise.allSettled([work]), nodes, pollMs).catch(onStall);
+  return work;
+}
+
 function stalled(nodes: readonly WatchedNode[], reports: readonly (CheckpointProgress | null)[]): DrvsError {
   const where = (step: string | undefined) => nodes.find((_, at) => reports[at]?.step === step)?.name;
   const [silent, restoring, saving] = [where(undefined), where('restore'), where('dump')];
