@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -37,6 +37,17 @@ jest.setTimeout(60_000);
   afterEach(() => {
     folder.kill('dump');
     rmSync(folder.path, { recursive: true, force: true, maxRetries: 5 });
+  });
+
+  test('frees the pages of a round only if that was streamed, and keeps its other files', () => {
+    const [pages, pagemap] = ['pages-2.img', 'pagemap-7.img'].map((name) => join(folder.images, name));
+    for (const path of [pages, pagemap]) writeFileSync(path, 'x'.repeat(65_536));
+    folder.freeSentPages();
+    expect(readFileSync(pages, 'utf8')).toBe('x'.repeat(65_536));
+    folder.markStreamed(process.getuid());
+    folder.freeSentPages();
+    expect(statSync(pages)).toMatchObject({ size: 65_536, blocks: 0 });
+    expect(readFileSync(pagemap, 'utf8')).toBe('x'.repeat(65_536));
   });
 
   test('is killed with its children, also by the next agent', async () => {

@@ -34,6 +34,7 @@ import {
   rmSync,
   type Stats,
   statSync,
+  truncateSync,
   unlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -236,6 +237,17 @@ export class CheckpointFolder {
   preDump(runtime: Runtime, container: string, parent?: CheckpointFolder): Promise<void> {
     writeFileSync(join(this.path, 'dump.container'), container);
     return this.#run('dump', runtime, ['checkpoint', PRE_DUMP, ...this.#since(parent)], container);
+  }
+
+  /** For a streamed round of a pre-copy that the target has received. CRIU frees pages only while it writes, which leaves the last ones. */
+  freeSentPages(): void {
+    if (!this.isStreamed) return;
+    for (const name of readdirSync(this.images).filter((each) => /^pages-\d+\.img$/.test(each))) {
+      const path = join(this.images, name);
+      const { size } = statSync(path);
+      truncateSync(path, 0);
+      truncateSync(path, size);
+    }
   }
 
   #since(parent?: CheckpointFolder): string[] {

@@ -143,8 +143,11 @@ export class Checkpoints {
       profile.holdsLocks = holdsSharedLock(await openFilesOf(pids));
       const { store } = this.host;
       const bytes = plansStore ? await stateBytesOf(pids) : (expectedBytes ?? profile.bytes);
+      // A later round may stream only in a move that streams, and nothing would read its pages here.
+      const isLaterRound = expectedBytes !== undefined;
       profile.isStreamed =
-        mayStream && (profile.memoryBytes >= STREAMED_FROM_BYTES || bytes > store.roomFor(id));
+        mayStream &&
+        (isLaterRound || profile.memoryBytes >= STREAMED_FROM_BYTES || bytes > store.roomFor(id));
       const streamedBytes = profile.isStreamed
         ? profile.largeProcessBytes.reduce((sum, each) => sum + each, 0)
         : 0;
@@ -187,6 +190,7 @@ export class Checkpoints {
         await this.host.runtimeFor(this.host.homeOf(task.pid)),
       ];
       const parent = parentId === undefined ? undefined : this.host.store.existing(parentId);
+      parent?.freeSentPages();
       this.host.hideFreezer(task.pid);
       await this.#withinRoom(id, folder, () =>
         folder.preDump(runtime, this.host.containerOf(task.pid), parent),
@@ -217,6 +221,7 @@ export class Checkpoints {
       const isTargetOlder = purpose === 'move' && !defersLocks;
       const variables = isTargetOlder ? { DRVS_OLDER_TARGET: 'yes' } : undefined;
       const parent = parentId === undefined ? undefined : this.host.store.existing(parentId);
+      parent?.freeSentPages();
       const siteFolders = this.host.siteFoldersOf(task.pid);
       if (!folder.hasBegun('dump')) {
         await requireSavableFiles(this.host.processesOf(task.pid), purpose, siteFolders, home);
