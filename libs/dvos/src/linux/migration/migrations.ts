@@ -356,7 +356,7 @@ const mayBeDueToPreCopy = ({ kind, error }: Exclude<MoveOutcome, { kind: 'moved'
 
 const staysPaused = ({ pid }: Task, { texts }: DrvsError): DrvsError =>
   new DrvsError('Timeout', msg`process ${pid} is paused in its migration: ${texts.message}`, {
-    hint: 'It continues when the cause is removed. `drvs kill` ends it.',
+    hint: 'Remove the cause, and see its state with `drvs ps`. `drvs kill` ends it.',
     details: { isStalled: true },
   });
 

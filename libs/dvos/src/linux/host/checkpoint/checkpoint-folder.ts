@@ -44,6 +44,7 @@ import { SENT_FILE } from '@drvs/contracts';
 import { poll, within } from '@drvs/drvmm-core/async';
 import { execute } from '../../../host/programs.js';
 import type { CriuEnvironment } from './criu-programs.js';
+import { PAGES_FILE } from './state-archive.js';
 
 export const STEPS = ['dump', 'restore'] as const;
 export type Step = (typeof STEPS)[number];
@@ -242,7 +243,7 @@ export class CheckpointFolder {
   /** For a streamed round of a pre-copy that the target has received. CRIU frees pages only while it writes, which leaves the last ones. */
   freeSentPages(): void {
     if (!this.isStreamed) return;
-    for (const name of readdirSync(this.images).filter((each) => /^pages-\d+\.img$/.test(each))) {
+    for (const name of readdirSync(this.images).filter((each) => PAGES_FILE.test(each))) {
       const path = join(this.images, name);
       const { size } = statSync(path);
       truncateSync(path, 0);

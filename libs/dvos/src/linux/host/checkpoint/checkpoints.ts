@@ -183,14 +183,20 @@ export class Checkpoints {
     return { bytes: await dirtyBytesOf(this.host.processesOf(pid)) };
   }
 
+  /** The previous round of a pre-copy, which the target has received. */
+  #sentParent(id?: string): CheckpointFolder | undefined {
+    const parent = id === undefined ? undefined : this.host.store.existing(id);
+    parent?.freeSentPages();
+    return parent;
+  }
+
   preDump(id: string, task: TaskIdentity, parentId?: string): Promise<{ files: CheckpointFile[] }> {
     return this.#queue.run(id, async () => {
       const [folder, runtime] = [
         this.host.store.existing(id),
         await this.host.runtimeFor(this.host.homeOf(task.pid)),
       ];
-      const parent = parentId === undefined ? undefined : this.host.store.existing(parentId);
-      parent?.freeSentPages();
+      const parent = this.#sentParent(parentId);
       this.host.hideFreezer(task.pid);
       await this.#withinRoom(id, folder, () =>
         folder.preDump(runtime, this.host.containerOf(task.pid), parent),
@@ -220,8 +226,7 @@ export class Checkpoints {
       const purpose: Purpose = keepsRunning ? 'checkpoint' : keepsLocks ? 'suspension' : 'move';
       const isTargetOlder = purpose === 'move' && !defersLocks;
       const variables = isTargetOlder ? { DRVS_OLDER_TARGET: 'yes' } : undefined;
-      const parent = parentId === undefined ? undefined : this.host.store.existing(parentId);
-      parent?.freeSentPages();
+      const parent = this.#sentParent(parentId);
       const siteFolders = this.host.siteFoldersOf(task.pid);
       if (!folder.hasBegun('dump')) {
         await requireSavableFiles(this.host.processesOf(task.pid), purpose, siteFolders, home);

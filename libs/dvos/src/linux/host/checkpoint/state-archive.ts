@@ -25,7 +25,7 @@ const CHUNK_BYTES = 1_048_576;
 const MAC_BYTES = 32;
 const TRAILER_BYTES = MAC_BYTES + 4;
 const MAX_MANIFEST_BYTES = 16 * 1_048_576;
-const PAGES = /^pages-\d+\.img$/;
+export const PAGES_FILE = /^pages-\d+\.img$/;
 const PACKED = /^(?!pages-)\w[\w.-]*\.(img|json)$/;
 
 const Manifest = z.object({
@@ -46,7 +46,7 @@ const damaged = (why: string): DrvsError =>
 export async function packState(folder: string, key: string, task: TaskIdentity): Promise<CheckpointFile[]> {
   const sized = (name: string): CheckpointFile => ({ name, bytes: statSync(join(folder, name)).size });
   const names = readdirSync(folder);
-  const pages = names.filter((name) => PAGES.test(name)).map(sized);
+  const pages = names.filter((name) => PAGES_FILE.test(name)).map(sized);
   if (existsSync(join(folder, STATE_FILE))) return [...pages, sized(STATE_FILE)];
   const draft = join(folder, `${STATE_FILE}.part`);
   using archive = open(draft, 'w');
