@@ -28,7 +28,9 @@ import { Trials } from './trials.js';
 import { vforkObstacle } from './vfork.js';
 
 const MIB = 1_048_576;
-const PROBE_TIMEOUT_MS = 120_000;
+/** On a busy node the probe may take longer than this, so only a silence of CRIU's logs ends it. */
+const PROBE_SILENCE_MS = 120_000;
+const PROBE_CHECK_MS = 5_000;
 
 export class CheckpointHost {
   readonly store: CheckpointStore;
@@ -298,7 +300,11 @@ export class CheckpointHost {
       rmSync(bundle, { recursive: true, force: true });
     };
     await clean();
-    const timer = setTimeout(kill, PROBE_TIMEOUT_MS);
+    const beganAtMs = Date.now();
+    const timer = setInterval(() => {
+      const writtenAtMs = this.store.ids.includes(id) ? this.store.folder(id).writtenAtMs : 0;
+      if (Date.now() - Math.max(beganAtMs, writtenAtMs) >= PROBE_SILENCE_MS) kill();
+    }, PROBE_CHECK_MS);
     try {
       this.#writeProbe(bundle, node.hierarchies.pathOf(...group), (await this.slice.ensure()).binds);
       const files = { root: folder.runc, log: join(bundle, 'runc.log') };
@@ -311,7 +317,7 @@ export class CheckpointHost {
       await checkpoint.restore(runtime, 'probe', { bundle, pidFile: join(bundle, 'init.pid') });
       await checkpoint.release('restore');
     } finally {
-      clearTimeout(timer);
+      clearInterval(timer);
       await clean();
     }
   }
