@@ -2,11 +2,11 @@
 
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { PROVE_LIMIT, SET_LIMIT } from '../../libs/dvos/src/host/pool/quotas.js';
+import { expectApplicationMoves } from '../support/applications.js';
 import { startDirectory } from '../support/directory-server.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { busyboxSif } from '../support/sif.js';
 import { words } from '../support/stack.js';
-import { expectApplicationMoves } from './site/applications.js';
 import { addApplications } from './site/disk.js';
 import { expectDatabaseJobUnharmed } from './site/open-database.js';
 import { soon, startSite } from './site/site.js';
@@ -126,9 +126,10 @@ describeWith(
         touch: (path) => site.server.sh(`touch /export/homes/ana/${path}`),
       }));
 
-    test.each(['jupyterlab', 'vscode'])('%s moves while its person works in an NFS home', async (name) => {
-      await site.server.sh(`mv /export/applications/${name} /export/pool/applications/`);
-      await expectApplicationMoves(name, {
+    // An emulated node is too slow for VS Code, so test/e2e/people/site-accounts.ts moves that.
+    test('JupyterLab moves while its person works in an NFS home', async () => {
+      await site.server.sh('mv /export/applications/jupyterlab /export/pool/applications/');
+      await expectApplicationMoves('jupyterlab', {
         rest: async (method, path, body) =>
           JSON.parse((await (await as('beto', method, `drvms/lab/${path}`, body)).text()) || 'null'),
         migrate: (pid, to) => drvs(`migrate lab ${pid} --to ${to}`),

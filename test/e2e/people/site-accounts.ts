@@ -1,7 +1,10 @@
 // The accounts are real ones of this machine, which the tests add and remove. test/vm/campus.lab.test.ts has their homes on NFS.
+
 import { execFileSync } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync } from 'node:fs';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { expectApplicationMoves } from '../../support/applications.js';
+import { labTestWith } from '../../support/lab.js';
 import { rest, run, SLOW_MS, stack, tokens } from '../interactive/site.js';
 import { remappingTests } from './identity-changes.js';
 import {
@@ -161,6 +164,14 @@ socket.socket(socket.AF_UNIX).connect('run/socket'); print(os.read(fifo, 99).dec
     await ended(task.pid);
     expect(await printed('ana', task.pid)).toBe('ready\nunread\n');
   });
+
+  labTestWith('chromium', 'conda')('VS Code watches the home through two moves', () =>
+    expectApplicationMoves('vscode', {
+      rest: (method, path, body) => rest(method, `drvms/lab/${path}`, body, 'beto'),
+      migrate: (pid, to) => drvs(`migrate lab ${pid} --to ${to}`),
+      timeoutMs: 180_000,
+    }),
+  );
 
   remappingTests(ANA, BETO);
 

@@ -43,10 +43,7 @@ export async function addApplications() {
   await installWithSoftware();
   const applications = join(SYSTEM, 'export/applications');
   mkdirSync(applications, { recursive: true });
-  for (const name of ['jupyterlab', 'vscode']) await installApplication(applications, name);
-  // code-server exits unless its child process starts within 10 s, which an emulated node cannot do.
-  const wrapper = join(applications, 'vscode/share/code-server/out/node/wrapper.js');
-  run('sed', '-i', 's/timeoutInterval = 10000;/timeoutInterval = 600000;/', wrapper);
+  await installApplication(applications, 'jupyterlab');
 }
 
 export async function buildDisk(image: string, system = SYSTEM) {

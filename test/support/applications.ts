@@ -1,7 +1,7 @@
 // JupyterLab and VS Code, used in a browser while their tasks move to the other of two nodes and back.
 import { expect } from '@jest/globals';
-import { launchBrowser } from '../../support/browser.js';
-import { eventually } from '../../support/stack.js';
+import { launchBrowser } from './browser.js';
+import { eventually } from './stack.js';
 
 const PROBE_EVERY_MS = 3_000;
 
