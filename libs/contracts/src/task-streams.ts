@@ -77,6 +77,13 @@ export const StreamMethods = {
     params: z.object({ name: ApplicationName, user: Person }),
     result: z.object({ state: z.enum(['installing', 'launching', 'ready']) }),
   },
+  /** How many processes of the person's instance were killed for lack of memory since it started or moved. */
+  'application.memoryKills': {
+    policy: { rights: 'person', retry: 'safe', route: 'link', feature: 'logins' },
+    tags: ['gateway', 'routine'],
+    params: z.object({ name: ApplicationName, user: Person }),
+    result: z.object({ count: z.int() }),
+  },
   /** Stops the person's instance. With `orAll`, a person who has none stops everybody's. */
   'application.stop': {
     policy: { rights: 'person', retry: 'unsafe', route: 'primary', feature: 'logins' },

@@ -13,7 +13,13 @@ import { isNavigation } from '../../platform/http/browser-requests.js';
 import { suspendedError } from '../../platform/resources/suspended-error.js';
 import { DrvmLink } from '../drvm-link.js';
 import { DrvmStream } from '../drvm-stream.js';
-import { PRESENCE_PATH, PRESENCE_TAG, sendPresenceScript } from './presence.js';
+import {
+  MEMORY_KILLS_PATH,
+  PRESENCE_PATH,
+  PRESENCE_TAG,
+  sendMemoryKills,
+  sendPresenceScript,
+} from './presence.js';
 import { requestHeaders, responseHeaders } from './proxy-headers.js';
 
 /** Of one browser. Further requests wait. */
@@ -68,6 +74,10 @@ export class ApplicationVisit {
       await this.link.refresh();
       if (this.link.drvm.isSuspended) await this.link.wake();
       return sendPresenceScript(response);
+    }
+    if (typeof this.name === 'string' && request.url === MEMORY_KILLS_PATH) {
+      const instance = { name: this.name, user: this.link.user };
+      return sendMemoryKills(response, (await this.link.call('application.memoryKills', instance)).result);
     }
     const isPage = request.method === 'GET' && pages?.test(request.url!);
     const sent = this.#send(request, {

@@ -1,19 +1,57 @@
-/** A script for an application's page, which requests its own URL again when a person types, clicks or scrolls. */
+/**
+ * A script for an application's page. It requests its own URL again when a person types, clicks or scrolls, and then
+ * tells them if a process of theirs was killed for lack of memory: the application only says that its kernel has died.
+ */
 
 import type { ServerResponse } from 'node:http';
 
 export const PRESENCE_PATH = '/.drvs/presence.js';
+export const MEMORY_KILLS_PATH = '/.drvs/memory-kills';
 export const PRESENCE_TAG = `<script src="${PRESENCE_PATH}"></script>`;
+const NOTICES = {
+  en: 'DRVS: a process of yours, such as a kernel, was killed because the memory ran out. Close other notebooks, use less data at a time, or ask for a larger DRVM.',
+  es: 'DRVS: se terminó un proceso suyo, por ejemplo un kernel, porque se agotó la memoria. Cierre otros cuadernos, use menos datos a la vez o pida una DRVM más grande.',
+};
 const SCRIPT = `{
-  let next = 0;
+  let next = 0, kills, timer;
+  const tell = () => {
+    document.getElementById('drvs-notice')?.remove();
+    const notice = document.body.appendChild(document.createElement('div'));
+    notice.id = 'drvs-notice';
+    notice.role = 'alert';
+    notice.style.cssText = 'position:fixed;z-index:99999;inset:0 0 auto;padding:12px 16px;font:15px sans-serif;color:#000;background:#ffe08a';
+    const isSpanish = navigator.language.startsWith('es');
+    const close = document.createElement('button');
+    close.textContent = isSpanish ? 'Cerrar' : 'Close';
+    close.onclick = () => notice.remove();
+    notice.append(${JSON.stringify(NOTICES)}[isSpanish ? 'es' : 'en'], ' ', close);
+  };
+  const check = async () => {
+    timer = undefined;
+    const response = await fetch('${MEMORY_KILLS_PATH}');
+    if (!response.ok) return;
+    const { count } = await response.json();
+    if (count > kills) tell();
+    kills = count;
+  };
   const report = () => {
+    timer ??= setTimeout(check, 3000);
     if (Date.now() < next) return;
     next = Date.now() + 5000;
     fetch('${PRESENCE_PATH}');
   };
   for (const type of ['keydown', 'pointerdown', 'wheel']) addEventListener(type, report, { capture: true, passive: true });
+  check();
 }`;
 
-export function sendPresenceScript(response: ServerResponse): void {
-  response.writeHead(200, { 'content-type': 'text/javascript', 'cache-control': 'no-store' }).end(SCRIPT);
+function send(response: ServerResponse, type: string, text: string): void {
+  response
+    .writeHead(200, { 'content-type': `${type}; charset=utf-8`, 'cache-control': 'no-store' })
+    .end(text);
 }
+
+export const sendPresenceScript = (response: ServerResponse): void =>
+  send(response, 'text/javascript', SCRIPT);
+
+export const sendMemoryKills = (response: ServerResponse, kills: { count: number }): void =>
+  send(response, 'application/json', JSON.stringify(kills));

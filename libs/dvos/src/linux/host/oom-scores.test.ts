@@ -26,16 +26,23 @@ function task(...sizes: number[]) {
     mkdirSync(join(proc, String(pid)));
     writeFileSync(join(proc, `${pid}/oom_score_adj`), at === 0 ? '0' : '1000');
   }
-  return { sizes: [1, ...sizes], temporaryMiB: 0, pids, group: { pids: () => pids }, wasStarted: true };
+  return {
+    sizes: [1, ...sizes],
+    temporaryMiB: 0,
+    isChain: false,
+    pids,
+    group: { pids: () => pids },
+    wasStarted: true,
+  };
 }
 type FakeTask = ReturnType<typeof task>;
 
 function measure(seconds: number, ...tasks: FakeTask[]): void {
-  for (const { pids, sizes } of tasks) {
+  for (const { pids, sizes, isChain } of tasks) {
     for (const [at, pid] of pids.entries())
       writeFileSync(
         join(proc, `${pid}/status`),
-        `NSpid:\t${pid}\t${at + 1}\nVmRSS:\t${sizes[at]! * 1_024} kB\n`,
+        `PPid:\t${isChain ? pid - 1 : pids[0]}\nNSpid:\t${pid}\t${at + 1}\nVmRSS:\t${sizes[at]! * 1_024} kB\n`,
       );
   }
   const bytesOf = ({ sizes, temporaryMiB }: FakeTask) =>
@@ -98,4 +105,14 @@ test('an init keeps its score, and so does a task that is being restored', () =>
     [0, 600],
     [0, 1_000],
   ]);
+});
+
+test("a notebook's kernel comes before its server, even if the server has just grown too", () => {
+  const notebook = { ...task(120, 300), isChain: true };
+  measure(1, notebook);
+  notebook.sizes[2] = 860;
+  measure(1, notebook);
+  notebook.sizes[1] += 15;
+  const [, server, kernel] = adjustments(notebook).map((adjustment, at) => adjustment + notebook.sizes[at]);
+  expect(kernel).toBeGreaterThan(server);
 });

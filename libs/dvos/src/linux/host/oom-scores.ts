@@ -5,6 +5,7 @@
  * and v2 alike (mm/oom_kill.c). Commands start at 1000 and an init stays at 0. Each measurement lowers the adjustment of a
  * process by what it holds, so the kernel compares only what they have taken since. The task that has grown most of late
  * gets a head start, which catches slow growth and growth in `/tmp`. The tasks of jobs have limits of their own, so they come last.
+ * A process with a sizeable child comes after that child, so that a notebook loses its kernel and not its server.
  */
 import { writeFileSync } from 'node:fs';
 import type { TaskUsage } from '@drvs/contracts';
@@ -22,6 +23,8 @@ const MIN_HEAD_START_BYTES = 8 * 1_048_576;
 const GROWTH_HALF_LIFE_MS = 2_000;
 /** So that a large allocation that has finished does not outweigh one in progress. */
 const MAX_REMEMBERED_BYTES = 8 * 1_048_576;
+/** Less than a notebook's kernel, and more than a shell or a small tool. */
+const SIZEABLE_BYTES = 16 * 1_048_576;
 /** Less is noise. */
 const MIN_GROWTH_BYTES = 65_536;
 
@@ -31,6 +34,12 @@ interface History {
   growthBytes: number;
   /** Its new processes inherit an adjustment, so it stays in the ranking. */
   isRanked: boolean;
+}
+
+interface Measured {
+  pid: number;
+  parent: number;
+  bytes: number;
 }
 
 type Ranked = Pick<Task, 'group' | 'wasStarted'> & Partial<Pick<Task, 'identity'>>;
@@ -60,20 +69,30 @@ export class OomScores {
     }
     const headStartBytes = Math.max(MIN_HEAD_START_BYTES, limitBytes * HEAD_START_SHARE);
     for (const task of ranked) {
-      for (const pid of task.group.pids().slice(0, MAX_PROCESSES))
-        this.#adjust(
-          pid,
-          task.identity?.reservation ? -limitBytes : task === grower ? headStartBytes : 0,
-          limitBytes,
-        );
+      const processes = task.group
+        .pids()
+        .slice(0, MAX_PROCESSES)
+        .flatMap((pid) => this.#read(pid) ?? []);
+      const parents = new Set(
+        processes.flatMap(({ bytes, parent }) => (bytes >= SIZEABLE_BYTES ? parent : [])),
+      );
+      for (const each of processes) {
+        const leadBytes = parents.has(each.pid) ? -headStartBytes : task === grower ? headStartBytes : 0;
+        this.#adjust(each, task.identity?.reservation ? -limitBytes : leadBytes, limitBytes);
+      }
     }
   }
 
-  #adjust(pid: number, headStartBytes: number, limitBytes: number): void {
+  /** Undefined for an init, and for a process that has exited. */
+  #read(pid: number): Measured | undefined {
     const status = readText(`${this.proc}/${pid}/status`) ?? '';
     const innerPid = Number(/^NSpid:.*\d\s+(\d+)$/m.exec(status)?.[1]);
-    if (!(innerPid > 1)) return;
+    if (!(innerPid > 1)) return undefined;
     const bytes = kibibytes(status, 'VmRSS') + kibibytes(status, 'VmPTE') + kibibytes(status, 'VmSwap');
+    return { pid, bytes, parent: Number(/^PPid:\s+(\d+)$/m.exec(status)?.[1]) };
+  }
+
+  #adjust({ pid, bytes }: Measured, headStartBytes: number, limitBytes: number): void {
     const adjustment = Math.floor(MAX_ADJUSTMENT * (1 - Math.max(0, bytes - headStartBytes) / limitBytes));
     try {
       writeFileSync(`${this.proc}/${pid}/oom_score_adj`, String(Math.max(1, adjustment)));

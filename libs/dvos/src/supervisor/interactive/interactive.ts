@@ -68,6 +68,9 @@ export class Interactive {
       return {};
     },
     'application.start': ({ name, user }) => this.#applications.start(name, user),
+    'application.memoryKills': ({ name, user }) => ({
+      count: this.#applications.find(name, user)?.usage?.memoryKills ?? 0,
+    }),
     'application.stop': ({ name, user, orAll }) =>
       this.#applications.stop(name, user, orAll).then(() => ({})),
   };
