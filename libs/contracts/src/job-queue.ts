@@ -1,8 +1,12 @@
 /** The job queue of a DRVM, as its primary serves it. (jobs.ts is about the work that the API gives to agents.) */
 import { z } from 'zod';
+import { JobReport, JobScript } from './job-report.js';
 import type { ContainerContracts } from './method-contract.js';
+import { ProjectCharge } from './projects.js';
 
 export const MAX_JOB_SCRIPT_BYTES = 512 * 1024;
+/** Of each slice, so that a shell and `squeue` can run beside a full queue. Tasks outside jobs use half of it before they count. */
+export const KEPT_FROM_JOBS_MIB = 32;
 
 /** Slurm's names. */
 export const JobState = z.enum([
@@ -105,6 +109,13 @@ export const SubmitJob = z.object({
     .describe("sbatch's options, which override the script's directives")
     .meta({ example: ['--mem=1G'] }),
   args: Words.default([]).describe('For the script'),
+  like: z
+    .string()
+    .max(100)
+    .optional()
+    .describe(
+      'One of your earlier jobs, whose script, arguments, options, directory and environment are the defaults',
+    ),
   requestKey: z.string().max(200).optional().describe('The same key twice submits one job'),
 });
 export type SubmitJob = z.infer<typeof SubmitJob>;
@@ -117,16 +128,27 @@ export type JobFilter = z.infer<typeof JobFilter>;
 
 export const JobUsage = z
   .object({
-    month: z.string().describe('In UTC, in which the runs ended').meta({ example: '2026-03' }),
+    month: z.string().describe('In UTC').meta({ example: '2026-03' }),
     user: z.string(),
-    runs: z.int(),
-    cpuHours: z.number().describe('Reserved'),
+    runs: z.int().describe('Those that ended in it'),
+    cpuHours: z.number().describe('Reserved, including running jobs'),
     usedCpuHours: z.number(),
     memoryGiBHours: z.number().describe('Reserved'),
     gpuHours: z.number(),
   })
   .describe("What one person's jobs took of a DRVM in a month");
 export type JobUsage = z.infer<typeof JobUsage>;
+
+/** What one person's work took on one day for one project. The figures only grow. */
+export const DailyUsage = JobUsage.omit({ month: true }).extend({
+  /** In UTC. */
+  day: z.iso.date(),
+  /** Empty for work outside the queue, and for jobs without `--account`. */
+  project: z.string(),
+  usedMemoryGiBHours: z.number(),
+});
+export type DailyUsage = z.infer<typeof DailyUsage>;
+export const DAILY_USAGE_PAGE = 1_000;
 
 export const JobOutput = z.object({
   text: z.string().describe('The last 256 KiB; bytes that are not UTF-8 become U+FFFD'),
@@ -140,6 +162,8 @@ export const JobCounts = z.object({
   active: z.int32().min(0),
   /** Those that lack only resources. */
   waiting: z.int32().min(0),
+  /** When `job.dailyUsage` last changed, in ms since 1970. */
+  usageAt: z.number().optional(),
 });
 export type JobCounts = z.infer<typeof JobCounts>;
 
@@ -177,12 +201,19 @@ export const SavedJob = z.object({
 });
 export type SavedJob = z.infer<typeof SavedJob>;
 
+const Submitted = SubmitJob.extend({ user: z.string(), personId: z.string().optional() });
 const OfJob = z.object({ job: z.string().max(4_096) });
 
 export const JobMethods = {
   'job.submit': {
     policy: { rights: 'account', retry: 'with-key', route: 'primary', feature: 'slurmJobs' },
-    params: SubmitJob.extend({ user: z.string(), personId: z.string().optional() }),
+    params: Submitted.omit({ like: true }),
+    result: JobRow,
+  },
+  /** A method of its own, because an earlier release would ignore `like`. */
+  'job.submitLike': {
+    policy: { rights: 'account', retry: 'with-key', route: 'primary', feature: 'slurmJobs' },
+    params: Submitted.required({ like: true }),
     result: JobRow,
   },
   /** Newest first, below the number `before`. */
@@ -215,6 +246,18 @@ export const JobMethods = {
     params: OfJob,
     result: JobRow,
   },
+  'job.report': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['routine'],
+    params: OfJob,
+    result: JobReport,
+  },
+  'job.script': {
+    policy: { rights: 'person', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['routine'],
+    params: OfJob.extend({ user: z.string() }),
+    result: JobScript,
+  },
   'job.output': {
     policy: { rights: 'person', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
     tags: ['routine'],
@@ -232,6 +275,19 @@ export const JobMethods = {
     tags: ['routine'],
     params: z.object({}),
     result: z.array(JobUsage),
+  },
+  /** A page of the rows from the day `from` on. A shorter one is the last. */
+  'job.dailyUsage': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['routine'],
+    params: z.object({ from: z.iso.date(), offset: z.int().min(0) }),
+    result: z.array(DailyUsage),
+  },
+  'job.projectCharges': {
+    policy: { rights: 'api', retry: 'safe', route: 'primary', feature: 'slurmJobs' },
+    tags: ['routine'],
+    params: z.object({}),
+    result: z.array(ProjectCharge),
   },
   /** The waiting jobs that fit the DRVM now, and would not once `node` has left it and the others have grown by `gains`. */
   'job.listUnfit': {

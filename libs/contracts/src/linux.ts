@@ -6,6 +6,7 @@ import { AddressServices } from './campus-address.js';
 import { EnvironmentSpec } from './environments.js';
 import { AccountName, MAX_ACCOUNTS, StoredAccount, TaskAccount } from './people.js';
 import { DiskBrakes, DiskLimitMiB, MAX_QUOTA_STEPS } from './personal-disk.js';
+import { Project } from './projects.js';
 import { MAX_SCRATCH_MIB, QueuePolicy } from './queue-policy.js';
 
 /** Each DRVM has this many host uids and gids, mapped to 0 and up in its tasks. */
@@ -48,6 +49,7 @@ export const LinuxSpec = z.object({
   /** The department's images, for `apptainer`. */
   images: z.array(z.object({ name: z.string(), digest: z.string() })).optional(),
   queue: z.object(QueuePolicy.shape).optional(),
+  projects: z.array(Project).optional(),
   /** The slices that drains have taken from their nodes, and that a restore brings back. `nowOn` is empty for a parked one. */
   drained: z
     .array(

@@ -18,8 +18,10 @@ test('each method has the expected rights', () => {
     task: names(`process.acknowledge process.authorize process.awaitInputRoom process.detach process.input
       process.kill process.output`),
     console: names('console.attach console.close console.input console.resize'),
-    person: names('application.stop console.list job.control job.output'),
-    account: names('application.start console.open job.submit port.connect process.start stream.open'),
+    person: names('application.memoryKills application.stop console.list job.control job.output job.script'),
+    account: names(
+      'application.start console.open job.submit job.submitLike port.connect process.start stream.open',
+    ),
     file: names(`file.list file.makeDirectory file.read file.readTree file.remove file.rename file.stat
       file.write file.writeTree`),
     api: names(`account.limitDisk account.list account.reassign
@@ -29,7 +31,7 @@ test('each method has the expected rights', () => {
       device.move home.move memory.answer pool.usage system.suspend task.checkMoves
       guest.connectScreen guest.control guest.copyDisk guest.growDisks guest.list guest.listSnapshots
       guest.skipShutdown guest.snapshot
-      job.export job.import
+      job.dailyUsage job.export job.import job.projectCharges job.report
       job.list job.listUnfit job.pause job.planDrain job.requeueOn job.reserve job.save job.saved
       job.previewRequeue job.show job.usage
       port.write stream.close stream.read stream.write
@@ -43,7 +45,9 @@ test('a manager can only end, move or control the work of a site account', () =>
 
 test('a gateway may call only streams and applications, which it can retry and send on a direct link', () => {
   const methods = methodsTagged('gateway');
-  expect(methods).toEqual(names('application.start stream.close stream.open stream.read stream.write'));
+  expect(methods).toEqual(
+    names('application.memoryKills application.start stream.close stream.open stream.read stream.write'),
+  );
   expect(methods.filter((method) => isRepeatable(method, {}) && LINK_METHODS.includes(method))).toEqual(
     methods,
   );

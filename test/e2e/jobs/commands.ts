@@ -71,7 +71,7 @@ export function commandTests() {
     expect(await bash('sbatch -W latin.sh >/dev/null')).toEqual({
       code: 0,
       stdout: '',
-      stderr: 'sbatch: notice: no effect here: --partition, --account\n',
+      stderr: 'sbatch: notice: no effect here: --partition\n',
     });
     expect(readFileSync(`${home}/latin.out`, 'latin1')).toBe('año\n');
   });

@@ -9,6 +9,19 @@ export const SettingView = z.object({
 });
 export type SettingView = z.infer<typeof SettingView>;
 
+export const SiteView = z
+  .object({
+    announcement: z.string().nullable(),
+    supportUrl: z.string().nullable(),
+    maintenanceAt: Timestamp.nullable().describe(
+      'The next scheduled drain of a node, if it is within a week',
+    ),
+    teaches: z.boolean().describe('The caller is staff of a course, or may create one within a course quota'),
+    usesJobs: z.boolean().describe("The caller reaches a linux DRVM, other than a restricted member's own"),
+  })
+  .describe('What the site tells everybody, and which screens concern the caller');
+export type SiteView = z.infer<typeof SiteView>;
+
 export const AuditView = z.object({
   id: z.string(),
   at: Timestamp,

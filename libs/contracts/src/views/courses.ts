@@ -181,6 +181,7 @@ export type CourseQuotaView = z.infer<typeof CourseQuotaView>;
 export const SubmissionView = z.object({
   folder: z.string().describe('In the archive'),
   users: z.array(z.string()),
+  names: z.array(z.string()).describe('The full name of each of `users`, or else the username'),
   dueAt: Timestamp.describe('With any extension'),
   isPending: z.boolean().describe('The copy for this deadline is still to be taken'),
   copy: CollectionView.nullable(),

@@ -110,6 +110,8 @@ export const SHARE_ACCESS = ['view', 'use', 'manage'] as const;
 export type ShareAccess = (typeof SHARE_ACCESS)[number];
 
 /** What someone may do with a DRVM, in ascending order. */
+export const USAGE_BY = ['tenant', 'drvm', 'day', 'person', 'course', 'project'] as const;
+
 export const DRVM_ACCESS = ['none', ...SHARE_ACCESS, 'owner', 'admin'] as const;
 export type DrvmAccess = (typeof DRVM_ACCESS)[number];
 

@@ -22,6 +22,10 @@ export const PlanView = z.object({
   localMemoryMiB: z.int().optional().describe('Of the creation of a vm DRVM: the RAM of its guests'),
   remoteMemoryMiB: z.int().optional().describe('What its other slices would lend to its guest'),
   usableDiskGiB: z.number().optional().describe('Of a creation: what the files of the DRVM could occupy'),
+  largestJob: z
+    .object({ cpus: z.int(), memoryMiB: z.int() })
+    .optional()
+    .describe('Of the creation of a linux DRVM: the most that a job could get on one node'),
   gain: z.record(z.string(), z.number()),
   cost: z.record(z.string(), z.number()),
   rejected: z.array(z.object({ what: z.string(), rule: z.string(), reason: z.string() })),

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { Timestamp } from './common.js';
-import { TELEMETRY_METRICS } from './enumerations.js';
+import { TELEMETRY_METRICS, USAGE_BY } from './enumerations.js';
 
 export const TelemetrySeries = z.object({
   node: z.string(),
@@ -34,12 +34,17 @@ const UsageSums = z.object({
   receivedBytes: z.number(),
   sentBytes: z.number(),
   energyKWh: z.number().nullable().describe('Null when it is neither measured nor estimated'),
+  gpuHours: z.number().describe('Reserved by jobs'),
+  jobs: z.number().describe('Runs that ended'),
 });
 
 export const UsageRow = UsageSums.extend({
   tenant: z.string(),
   drvm: z.string().nullable().describe('Null when summed over DRVMs'),
   day: z.string().nullable().describe('Such as 2026-11-24, in UTC; null when summed over days'),
+  person: z.string().nullable().describe("Null when summed over people, and for what was nobody's"),
+  course: z.string().nullable().describe('Null when summed over courses, and for DRVMs of no course'),
+  project: z.string().nullable().describe('Null when summed over projects, and for what no project took'),
 });
 export type UsageRow = z.infer<typeof UsageRow>;
 
@@ -47,7 +52,7 @@ export const UsageView = z
   .object({
     from: Timestamp,
     to: Timestamp,
-    by: z.enum(['tenant', 'drvm', 'day']),
+    by: z.enum(USAGE_BY),
     items: z.array(UsageRow),
     total: UsageSums,
   })

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { Timestamp } from './common.js';
-import { ROLES } from './enumerations.js';
+import { ROLES, SHARE_ACCESS } from './enumerations.js';
 
 export const UserView = z.object({
   id: z.string(),
@@ -93,6 +93,8 @@ export const TokenView = z.object({
   name: z.string(),
   tenant: z.string().nullable(),
   role: z.enum(ROLES),
+  drvm: z.string().nullable().describe('The only DRVM that it reaches; its id if the caller cannot see it'),
+  access: z.enum(SHARE_ACCESS).nullable().describe('Its highest access to that DRVM'),
   createdAt: Timestamp,
   expiresAt: Timestamp.nullable(),
   lastUsedAt: Timestamp.nullable(),

@@ -6,6 +6,7 @@ import { decodeLinkFrame, LinkFrame } from '../supervisor/slice/protocol.js';
 import { Supervisor, type SupervisorKind, type SupervisorParts } from '../supervisor/supervisor.js';
 import { writeEnvironmentSettings } from './environment-settings.js';
 import { JobTable } from './jobs/job-table.js';
+import { lastUsageAt } from './jobs/usage-meter.js';
 import { SliceMigration } from './migration/slice-migration.js';
 import { LinuxPrimary } from './primary.js';
 
@@ -34,7 +35,9 @@ function linuxKind({
       resumeRefusal: role.primary?.suspension.refusal ?? undefined,
       resumeLoss: role.primary?.suspension.loss,
       failingCheckpoints: role.primary?.checkpoints.failing,
-      jobs: role.primary?.scheduling.counts,
+      jobs: role.primary
+        ? { ...role.primary.scheduling.counts, usageAt: lastUsageAt(role.primary.jobs.table) }
+        : undefined,
     }),
     receive(from, frame) {
       const message = decodeLinkFrame(frame);

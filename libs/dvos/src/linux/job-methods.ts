@@ -1,28 +1,29 @@
-/** The job queue for the API. A submission goes through `sbatch`'s own code, as if from the person's home in a new task. */
+/** The job queue for the API. */
 
-import { randomUUID } from 'node:crypto';
-import { resolve } from 'node:path/posix';
-import { DrvsError, homeOf, MAX_JOB_SCRIPT_BYTES } from '@drvs/contracts';
 import type { OptionalMethods, Params } from '../driver/methods.js';
 import type { Parts } from '../supervisor/primary/parts.js';
 import { containersOf } from './apptainer/container-tasks.js';
+import { scriptOf, submitJob, submitLike } from './job-submission.js';
+import { totalChargeOf } from './jobs/budgets.js';
 import { unfitAfterDrain } from './jobs/capacity.js';
 import { type DrainDeps, planDrain } from './jobs/drain-plan.js';
 import { changeJobs, controlJobs } from './jobs/job-control.js';
-import { JobError, unknownJob } from './jobs/job-error.js';
+import { unknownJob } from './jobs/job-error.js';
 import { outputOf } from './jobs/job-output.js';
 import { hasEnded, holdForOwner, type Job } from './jobs/job-record.js';
+import { jobReport } from './jobs/job-report.js';
 import { requireOwnJobs } from './jobs/job-rights.js';
 import { jobRow } from './jobs/job-row.js';
 import type { Selection } from './jobs/job-table.js';
 import { tasksOf } from './jobs/job-tasks.js';
+import { projectsOf } from './jobs/projects.js';
+import { dailyUsageOf, type UsageMeter } from './jobs/usage-meter.js';
 import { isRestored, type QueueBackupMethods } from './queue-backup.js';
-import type { Invocation, SlurmDeps } from './slurm/invocation.js';
-import { batchJobOf, requireOnlyOptions } from './slurm/sbatch.js';
+import type { SlurmDeps } from './slurm/invocation.js';
 
 const MAX_UNFIT_JOBS = 100;
 
-type JobMethodDeps = Parts<'files'> & SlurmDeps & DrainDeps;
+type JobMethodDeps = Parts<'files'> & SlurmDeps & DrainDeps & { meter: UsageMeter };
 
 export function jobMethods(
   deps: JobMethodDeps,
@@ -38,16 +39,9 @@ export function jobMethods(
     );
   };
   return {
-    async 'job.submit'(params) {
-      requireOnlyOptions(params.options);
-      const { options, request } = await jobs.pacer.run(params.user, () =>
-        batchJobOf(deps, invocationOf(deps, params)),
-      );
-      const local = ['wait', 'test-only'].find((name) => options.has(name));
-      if (local) throw new JobError(`--${local} works only with sbatch in a task`);
-      if (params.script !== undefined) request.submission.command = undefined;
-      return jobRow(deps, { job: await jobs.submit(request) });
-    },
+    'job.submit': async (params) => jobRow(deps, { job: await submitJob(deps, params) }),
+    'job.submitLike': async ({ like, ...params }) =>
+      jobRow(deps, { job: await submitLike(deps, one(like).job, params) }),
     'job.list': ({ phase, user, before, limit }) =>
       (phase === 'active' ? table.active() : table.all())
         .filter(
@@ -58,6 +52,11 @@ export function jobMethods(
         .slice(0, limit)
         .map((job) => jobRow(deps, { job })),
     'job.show': ({ job }) => jobRow(deps, one(job)),
+    'job.report': ({ job }) => jobReport(deps, one(job).job),
+    'job.script'({ job, user }) {
+      requireOwnJobs(deps, user, 'job.script', [one(job)]);
+      return scriptOf(deps, one(job).job, user);
+    },
     'job.output'({ job, stream, user = '' }: Params<'job.output'> & { user?: string }) {
       requireOwnJobs(deps, user, 'job.output', [one(job)]);
       return outputOf(deps, one(job).job, stream);
@@ -67,10 +66,17 @@ export function jobMethods(
       await controlJobs(deps, table.select(job), action, user);
       return jobRow(deps, one(job));
     },
-    'job.usage': () =>
-      [...table.accounts.values()]
+    'job.usage'() {
+      deps.meter.countRunning();
+      return [...table.accounts.values()]
         .flatMap(({ user, months }) => months.map((month) => ({ ...month, user })))
-        .sort((a, b) => b.month.localeCompare(a.month) || b.cpuHours - a.cpuHours),
+        .sort((a, b) => b.month.localeCompare(a.month) || b.cpuHours - a.cpuHours);
+    },
+    'job.dailyUsage': ({ from, offset }) => dailyUsageOf(table, from, offset),
+    'job.projectCharges'() {
+      deps.meter.countRunning();
+      return projectsOf(deps).map((project) => totalChargeOf(deps, project));
+    },
     'job.listUnfit'(drain) {
       const stopsFitting = unfitAfterDrain(deps, drain);
       return table
@@ -126,44 +132,4 @@ export function holdJobsForRestore(deps: JobMethodDeps): Promise<void> {
     .filter((job) => !isRestored(job))
     .map((job) => ({ job }));
   return changeJobs(deps, all, (job) => holdForOwner(job, 'held because /home was restored from a backup'));
-}
-
-function invocationOf(
-  { launcher, files, people }: JobMethodDeps,
-  {
-    script,
-    path: name = script === undefined ? undefined : 'sbatch',
-    options,
-    args,
-    user,
-    personId,
-    requestKey,
-  }: Params<'job.submit'>,
-): Invocation {
-  const account = people.accountOf(user);
-  const home = homeOf(account);
-  const unlessMissing = (error: unknown): null => {
-    if (DrvsError.from(error).code === 'NotFound') return null;
-    throw error;
-  };
-  return {
-    args: [...options, '--', ...(name === undefined ? [] : [name]), ...args],
-    user,
-    personId,
-    env: launcher.defaultEnvironment(user),
-    cwd: home,
-    umask: 0o022,
-    token: `${user} ${requestKey ?? randomUUID()}`,
-    async read(path) {
-      if (script !== undefined || path === '') return Buffer.from(script ?? '');
-      const file = await files
-        .readEnd(resolve(home, path), MAX_JOB_SCRIPT_BYTES + 1, account?.uid)
-        .catch(unlessMissing);
-      return file && Buffer.from(file.contents);
-    },
-    // The file API does not reach the site's folders.
-    isFolder: async (path) =>
-      !path.startsWith('/home/') ||
-      ((await files.stat(path, account?.uid).catch(unlessMissing))?.kind ?? 'file') !== 'file',
-  };
 }

@@ -19,14 +19,14 @@ import { chargeCaller, enforceSharedMemory, startContainer } from './apptainer/c
 import { DiskGuard } from './disk-guard.js';
 import { holdJobsForRestore, jobMethods } from './job-methods.js';
 import { Callers } from './jobs/callers.js';
-import { isDisplaced } from './jobs/job-record.js';
+import { isDisplaced, isRunning } from './jobs/job-record.js';
 import { JobSaves } from './jobs/job-save.js';
 import type { JobTable } from './jobs/job-table.js';
 import { Jobs } from './jobs/jobs.js';
-import { outsideCharges } from './jobs/outside-charges.js';
 import { queueRun } from './jobs/queued-run.js';
 import { Runs } from './jobs/runs.js';
 import { Scheduling } from './jobs/scheduling.js';
+import { UsageMeter } from './jobs/usage-meter.js';
 import { Checkpoints } from './migration/checkpoints.js';
 import { Freeze } from './migration/freeze.js';
 import { Migrations } from './migration/migrations.js';
@@ -90,6 +90,8 @@ export class LinuxPrimary implements Primary {
       // The time until the next primary starts does not count for suspended jobs.
       flush: () => {
         this.runs.measureAll();
+        meter.save();
+        jobTable.saveLater(...jobTable.active().filter(isRunning));
         return jobTable.flush();
       },
     });
@@ -107,7 +109,7 @@ export class LinuxPrimary implements Primary {
       this.runs.superviseAll();
       callers.check();
       enforceSharedMemory(parts);
-      chargeOutside();
+      meter.onPass();
       this.scheduling.run();
       jobTable.prune();
     });
@@ -121,9 +123,9 @@ export class LinuxPrimary implements Primary {
     };
     this.runs = new Runs(jobDeps, jobTable);
     this.scheduling = new Scheduling({ ...jobDeps, runs: this.runs }, jobTable);
-    const chargeOutside = outsideCharges(jobDeps);
+    const meter = new UsageMeter(jobDeps);
     const callers = new Callers(jobDeps, this.runs);
-    const withJobs = { ...jobDeps, runs: this.runs, scheduling: this.scheduling, callers };
+    const withJobs = { ...jobDeps, runs: this.runs, scheduling: this.scheduling, callers, meter };
     const slurm = new SlurmRequests(withJobs);
     const { archives, restoredAccountOf } = archivesWithAccounts(people, files.methods);
     const hasJobs = (uid: number): boolean =>

@@ -1,6 +1,6 @@
 /** What the slices have for jobs. */
 
-import { capabilitiesOf, type JobRequest, personalShare } from '@drvs/contracts';
+import { capabilitiesOf, type JobRequest, KEPT_FROM_JOBS_MIB, personalShare } from '@drvs/contracts';
 import { type NodeAmounts, placeJob } from '@drvs/policy';
 import { type Params } from '../../driver/methods.js';
 import { slotsOf } from '../../supervisor/init/settings.js';
@@ -9,10 +9,8 @@ import { JobError } from './job-error.js';
 import type { ScratchSpace } from './scratch-space.js';
 
 const MIB = 1_048_576;
-/** Of each slice, so that a shell and `squeue` can run beside a full queue. Tasks outside jobs use half of it before they count. */
-const KEPT_MIB = 32;
 /** What jobs get of a slice without memory. */
-const EMPTY_MIB = -capabilitiesOf('linux').memoryOverheadMiB - KEPT_MIB;
+const EMPTY_MIB = -capabilitiesOf('linux').memoryOverheadMiB - KEPT_FROM_JOBS_MIB;
 /** Tasks outside jobs take a CPU from the queue when they use this much of it. */
 const BUSY_CPU = 0.75;
 
@@ -20,6 +18,8 @@ export interface JobSlice {
   readonly index: number;
   readonly isOpen: boolean;
   readonly size: NodeAmounts;
+  /** What each of those CPUs is of a real one, since a slice's share is rounded up. */
+  readonly cpuShare: number;
   /** With all that it may borrow. */
   readonly ceiling: NodeAmounts;
   /** Its size less what tasks outside jobs and the primary use. */
@@ -44,7 +44,7 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
     const amounts = (milli: number, bytes: number): NodeAmounts => ({
       node,
       cpus: slotsOf({ cpuMilli: Math.max(cpuMilli, milli) }),
-      memoryMiB: Math.max(0, Math.floor(Math.max(memoryLimitBytes, bytes) / MIB) - KEPT_MIB),
+      memoryMiB: Math.max(0, Math.floor(Math.max(memoryLimitBytes, bytes) / MIB) - KEPT_FROM_JOBS_MIB),
       gpus: terms.gpus.length,
     });
     // What an idle slice has lent comes back as soon as it is used.
@@ -63,22 +63,33 @@ export function jobSlices({ nodes, table }: CapacityDeps): JobSlice[] {
       index,
       isOpen,
       size,
+      cpuShare: Math.min(1, Math.max(cpuMilli, terms.guaranteedCpuMilli) / 1_000 / size.cpus),
       ceiling: amounts(terms.ceilingCpuMilli, terms.ceilingMemoryBytes),
       offered: {
         ...size,
         cpus: size.cpus - Math.min(maxTakenCpus, Math.floor(usedCpus + 1 - BUSY_CPU)),
-        memoryMiB: size.memoryMiB - Math.max(0, usedMiB - KEPT_MIB / 2),
+        memoryMiB: size.memoryMiB - Math.max(0, usedMiB - KEPT_FROM_JOBS_MIB / 2),
       },
-      keptMiB: Math.max(0, KEPT_MIB / 2 - usedMiB),
+      keptMiB: Math.max(0, KEPT_FROM_JOBS_MIB / 2 - usedMiB),
       freeGpus: terms.gpus.filter((key) => !takenGpus.includes(key)),
     };
   });
 }
 
+/** In real CPUs. */
+export const reservedCpusOf = (
+  parts: readonly { node: string; cpus: number }[],
+  slices: readonly JobSlice[],
+): number =>
+  parts.reduce(
+    (sum, { node, cpus }) => sum + cpus * (slices.find(({ size }) => size.node === node)?.cpuShare ?? 1),
+    0,
+  );
+
 /** Half of a CPU's share, which leaves room for the tasks outside jobs. */
 export function defaultMemoryPerCpuMiB(deps: CapacityDeps): number {
   const shares = jobSlices(deps).map(({ size }) => Math.floor(size.memoryMiB / size.cpus / 2));
-  return Math.max(KEPT_MIB, shares.length > 0 ? Math.min(...shares) : 0);
+  return Math.max(KEPT_FROM_JOBS_MIB, shares.length > 0 ? Math.min(...shares) : 0);
 }
 
 type Ceiling = NodeAmounts & { parts: number };

@@ -4,17 +4,17 @@ import { within } from '@drvs/drvmm-core/async';
 import { shareOf } from '@drvs/policy';
 import { logFailure } from '../../driver/log-failure.js';
 import { SIGTERM } from '../../processes/signals.js';
-import { type CapacityDeps, jobSlices } from './capacity.js';
+import { jobSlices } from './capacity.js';
 import type { JobDeps } from './job-deps.js';
 import { filesOf } from './job-environment.js';
 import { type MailDeps, mailAbout } from './job-mail.js';
 import { taskOutputOf } from './job-output.js';
-import { elapsedMsOf, hostOf, type Job, sizeOf } from './job-record.js';
+import { elapsedMsOf, hostOf, type Job } from './job-record.js';
 import { measure, tasksOf } from './job-tasks.js';
-import { addUsage } from './job-usage.js';
+import { addCharge } from './job-usage.js';
 import { formatInstant } from './times.js';
+import { countRun, type MeterDeps } from './usage-meter.js';
 
-const HOUR_MS = 3_600_000;
 /** Only the removal of a task reveals its last usage, and a process that was killed for lack of memory. */
 const REMOVAL_WAIT_MS = 10_000;
 const MAX_DETAIL_CHARACTERS = 500;
@@ -25,7 +25,7 @@ const CAUSES: Partial<Record<JobState, string>> = {
   PENDING: ' DUE TO JOB REQUEUE',
 };
 
-export type EndDeps = MailDeps & CapacityDeps & JobDeps<'files' | 'signal'>;
+export type EndDeps = MailDeps & MeterDeps & JobDeps<'files' | 'signal'>;
 
 /** For a job whose tasks have all ended. */
 export async function finishRun(deps: EndDeps, job: Job): Promise<void> {
@@ -95,32 +95,12 @@ export function requeue(deps: MailDeps, job: Job): void {
   mailAbout(deps, job, 'REQUEUE');
 }
 
-/** Adds the time since the last charge of this run to its person's account. */
+/** Counts a run that has ended or was saved at its limit, and adds its time since the last charge to fair share. */
 export function charge(deps: EndDeps, job: Job, { isLast }: { isLast: boolean }): void {
-  const { table } = deps.jobs;
-  const [run, submission] = [job.run!, table.submissionOf(job)];
-  const { user } = submission;
+  const [run, slices] = [job.run!, jobSlices(deps)];
+  const account = countRun(deps, job, isLast, slices);
   const durationMs = Math.max(0, elapsedMsOf(job) - (run.savedAtMs ?? 0));
-  const hours = durationMs / HOUR_MS;
-  const { cpus, memoryMiB, gpus } = sizeOf(job, submission);
-  const account = table.accounts.get(user) ?? { user, charge: 0, at: 0, months: [] };
-  const usage = {
-    runs: Number(isLast),
-    cpuHours: cpus * hours,
-    usedCpuHours: isLast ? run.cpuMs / HOUR_MS : 0,
-    memoryGiBHours: (memoryMiB / 1_024) * hours,
-    gpuHours: gpus * hours,
-  };
-  addUsage(
-    account,
-    durationMs *
-      shareOf(
-        run.parts,
-        jobSlices(deps).map(({ size }) => size),
-      ),
-    usage,
-    Date.now(),
-  );
-  table.accounts.set(user, account);
-  table.saveLater(account);
+  const sizes = slices.map(({ size }) => size);
+  addCharge(account, durationMs * shareOf(run.parts, sizes), Date.now());
+  deps.jobs.table.saveLater(account);
 }

@@ -7,7 +7,12 @@ import type { StateFolder } from '../../processes/state-folder.js';
 import { StoredCommand } from '../../supervisor/state/task-record.js';
 
 /** With `script`, which is in base64, `argv` has only its arguments. */
-export const Payload = StoredCommand.extend({ script: z.string().optional(), umask: z.int().optional() });
+export const Payload = StoredCommand.extend({
+  script: z.string().optional(),
+  umask: z.int().optional(),
+  /** Those of `sbatch`'s command line, by their long names. Absent in releases before 0.5. */
+  options: z.record(z.string(), z.string()).optional(),
+});
 export type Payload = z.infer<typeof Payload>;
 
 export class JobPayloads {

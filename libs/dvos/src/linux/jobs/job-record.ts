@@ -23,6 +23,8 @@ export const Submission = z.object({
   /** Only shown. */
   partition: z.string().optional(),
   account: z.string().optional(),
+  /** `account` was one of the DRVM's projects at the submission, and its budget applies. */
+  hasProject: z.boolean().optional(),
   /** Patterns of file names. */
   stdin: z.string().optional(),
   stdout: z.string().optional(),
@@ -141,6 +143,11 @@ const Run = z.object({
   servesSteps: z.boolean().optional(),
   cpuMs: z.number(),
   peakBytes: z.number(),
+  usedMiBSeconds: z.number().optional(),
+  /** Its use over its elapsed time, packed by `job-profile.ts`. */
+  profile: z.object({ stepMs: z.int(), points: z.string() }).optional(),
+  /** The latest, by elapsed time. Without `to`, it was saved. */
+  moves: z.array(z.object({ atMs: z.number(), from: z.string(), to: z.string().optional() })).optional(),
 });
 export type Run = z.infer<typeof Run>;
 

@@ -1,4 +1,5 @@
 /** Saves running jobs, for a drain or at their time limit. job-resume.ts continues them. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, msg, type SavedJob } from '@drvs/contracts';
 import { Deadline, poll } from '@drvs/drvmm-core/async';
@@ -14,6 +15,7 @@ import {
 import type { Turns } from '../migration/turns.js';
 import type { JobDeps } from './job-deps.js';
 import { charge, type EndDeps } from './job-end.js';
+import { recordMove } from './job-profile.js';
 import { elapsedMsOf, holdForOwner, isDisplaced, isSaved, type Job } from './job-record.js';
 import { allTasksOf, measure } from './job-tasks.js';
 
@@ -203,6 +205,7 @@ export function queueSaved(deps: EndDeps, job: Job): void {
   const run = job.run!;
   const reason = run.save?.reason;
   measure(deps, job);
+  recordMove(run, elapsedMsOf(job), run.parts[0]!.node);
   Object.assign(job, { state: 'PENDING', pid: run.parts[0]!.pid });
   if (reason === undefined) {
     charge(deps, job, { isLast: false });

@@ -83,6 +83,12 @@ export class JobTable {
     return [...this.#ended.values().map(({ job }) => job), ...this.#active.values()];
   }
 
+  /** The caller saves it. */
+  accountOf(user: string): Account {
+    if (!this.accounts.has(user)) this.accounts.set(user, { user, charge: 0, at: 0, months: [] });
+    return this.accounts.get(user)!;
+  }
+
   find(id: number): Job | undefined {
     return this.#active.get(id) ?? this.#ended.get(id)?.job;
   }
@@ -193,7 +199,9 @@ export class JobTable {
       Object.assign(submission, { user: to, requestKey: undefined });
     }
     const usage = this.accounts.get(from);
-    const accounts = usage ? [{ ...usage, user: to }, Object.assign(usage, { charge: 0, months: [] })] : [];
+    // The API has the daily rows under the former name, and would count them again under the new one.
+    const cleared = { charge: 0, months: [], projects: undefined, counted: undefined };
+    const accounts = usage ? [{ ...usage, user: to, days: undefined }, Object.assign(usage, cleared)] : [];
     for (const account of accounts) this.accounts.set(account.user, account);
     return this.save(...accounts, ...own.map(({ submission }) => submission));
   }

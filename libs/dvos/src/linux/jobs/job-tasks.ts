@@ -3,7 +3,8 @@ import type { Task } from '../../supervisor/primary/task.js';
 import type { TaskTable } from '../../supervisor/primary/task-table.js';
 import { containersOf } from '../apptainer/container-tasks.js';
 import type { JobDeps } from './job-deps.js';
-import type { Job } from './job-record.js';
+import { recordMove, recordUse } from './job-profile.js';
+import { elapsedMsOf, type Job, sizeOf } from './job-record.js';
 
 /** By part. A failover may have lost a task that had not started. */
 export const tasksOf = (table: TaskTable, { id, run }: Job): (Task | undefined)[] =>
@@ -41,8 +42,19 @@ export function measure({ jobs, table, files }: JobDeps<'table' | 'files'>, job:
   const tasks = tasksOf(table, job).filter((task) => task !== undefined);
   const charged = tasks.flatMap((task) => [task, ...containersOf({ table }, task)]);
   const sum = (of: (task: Task) => number): number => charged.reduce((all, task) => all + of(task), 0);
-  for (const part of run.parts)
-    part.node = tasks.find(({ pid }) => pid === part.pid)?.record.node ?? part.node;
+  for (const part of run.parts) {
+    const node = tasks.find(({ pid }) => pid === part.pid)?.record.node ?? part.node;
+    if (node !== part.node) recordMove(run, elapsedMsOf(job), part.node, node);
+    part.node = node;
+  }
+  if (job.state === 'RUNNING' && tasks.some(({ usage }) => usage)) {
+    const used = {
+      cpus: sum(({ cpus }) => cpus ?? 0),
+      memoryMiB: sum(({ memoryBytes }) => memoryBytes) / 2 ** 20,
+    };
+    if (recordUse(run, elapsedMsOf(job), used, sizeOf(job, jobs.table.submissionOf(job))))
+      jobs.table.saveLater(job);
+  }
   run.cpuMs = Math.max(run.cpuMs, Math.round(sum(({ record, usage }) => record.cpuMs + (usage?.cpuMs ?? 0))));
   run.peakBytes = Math.max(
     run.peakBytes,

@@ -5,9 +5,11 @@ import { poll } from '@drvs/drvmm-core/async';
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { AccountTable } from '../../supervisor/people/account-table.js';
 import { readTable } from '../../supervisor/primary/task-table.js';
+import { jobMethods } from '../job-methods.js';
 import { Attempt } from '../migration/attempt.js';
 import { LinuxPrimary } from '../primary.js';
 import { sacct } from '../slurm/sacct.js';
+import { sacctmgr } from '../slurm/sacctmgr.js';
 import { scancel } from '../slurm/scancel.js';
 import { scontrol } from '../slurm/scontrol.js';
 import { squeue } from '../slurm/squeue.js';
@@ -34,7 +36,7 @@ let nodes: string[];
 /** Stands for a slice's response to `slice.measure`. */
 let measure: () => unknown;
 /** The DRVM's accounts and policy. */
-let linux: { accounts?: string; siteAccounts?: string[]; queue?: object };
+let linux: { accounts?: string; siteAccounts?: string[]; queue?: object; projects?: object[] };
 let scratch: { offeredMiB: number; maxMiB: number };
 /** Whether a node's directory lacks an account. */
 let lacks: (account: string, node: string) => boolean;
@@ -276,7 +278,7 @@ async function slurm(user: string, line: string): Promise<string> {
   const [name, ...args] = line.split(' ');
   const { jobs, runs, scheduling, system } = primary;
   const deps = { ...system.parts, jobs, runs, scheduling };
-  const reply = await { sacct, scancel, scontrol, squeue }[name](deps, { args, user, env: {} });
+  const reply = await { sacct, sacctmgr, scancel, scontrol, squeue }[name](deps, { args, user, env: {} });
   return [...(reply.lines ?? [])].join('\n');
 }
 const rowOf = ({ id }) => primary.methods['job.show']({ job: String(id) });
@@ -446,6 +448,129 @@ describe('one person leaves the others', () => {
     const mails = events.filter(({ kind }) => kind === 'job.mail');
     expect(mails).toHaveLength(201);
     expect(mails.at(-1)!.data).toMatchObject({ personId: 'id-beto' });
+  });
+});
+
+describe('usage', () => {
+  const daily = () => primary.methods['job.dailyUsage']({ from: '2000-01-01', offset: 0 });
+  const total = (name) => daily().reduce((sum, row) => sum + row[name], 0);
+
+  test('counts a running job once, also across a new primary, under any name that it gives', async () => {
+    const job = await running({ account: 'Free' });
+    await skipMinutes(30);
+    expect(primary.methods['job.usage']({})).toMatchObject([{ runs: 0, cpuHours: expect.closeTo(0.5, 2) }]);
+    await reopen();
+    await skipMinutes(30);
+    exit(job, 0);
+    await reaches(primary.jobs.table.find(job.id), 'COMPLETED');
+    expect(daily()[0]).toMatchObject({ user: 'ana', project: 'free' });
+    expect([total('runs'), total('cpuHours')]).toEqual([1, expect.closeTo(1, 2)]);
+    expect(primary.jobs.table.accountOf('ana').counted).toEqual({});
+  });
+
+  test('charges a CPU of a small slice as the share that it is', async () => {
+    const small = { ...REPORT, cpuMilli: 250, jobs: { ...REPORT.jobs, guaranteedCpuMilli: 250 } };
+    const { nodes } = primary.system.parts;
+    const usable = nodes.usable();
+    jest.spyOn(nodes, 'usable').mockReturnValue(usable.map((node) => ({ ...node, cpuMilli: 250 })));
+    jest.spyOn(nodes, 'reportOf').mockReturnValue(small);
+    await running({});
+    await skipMinutes(60);
+    expect(primary.methods['job.usage']({})[0].cpuHours).toBeCloseTo(0.25, 2);
+  });
+});
+
+describe('a project', () => {
+  const optics = { name: 'optics', since: 1, cpuHours: 1, members: [{ id: 'id-ana', name: 'ana' }] };
+  const charged = () => primary.methods['job.projectCharges']({})[0].cpuHours;
+  beforeEach(() => {
+    linux.projects = [optics, { name: 'lasers', since: 1, members: [] }];
+  });
+
+  test("is its members' default, and refuses others and their namesakes", async () => {
+    expect(primary.jobs.table.submissionOf(await submit(1)).account).toBe('optics');
+    expect(primary.jobs.table.submissionOf(await submit(1, { user: 'beto' })).account).toBeUndefined();
+    for (const other of [
+      { account: 'lasers' },
+      { account: 'nowhere' },
+      { account: 'optics', personId: 'id-namesake' },
+    ])
+      await expect(submit(1, other)).rejects.toThrow('Invalid account');
+    expect(await slurm('ana', 'sacctmgr -nP show assoc user=ana format=account')).toBe('optics');
+  });
+
+  test('past its budget holds new jobs until that is raised, and ends none', async () => {
+    const first = await running({ account: 'OPTICS' });
+    await skipMinutes(90);
+    expect(charged()).toBeCloseTo(1.5, 2);
+    await reopen();
+    const second = await submit(1);
+    await waits(second, 'AssocGrpCPUMinutesLimit');
+    expect([rowOf(first).state, rowOf(second).detail]).toEqual([
+      'RUNNING',
+      expect.stringContaining('optics has used'),
+    ]);
+    linux.projects = [{ ...optics, members: [] }];
+    primary.jobs.wake();
+    await waits(second, 'AccountNotAllowed');
+    linux.projects = [{ ...optics, since: 2 }];
+    primary.jobs.wake();
+    await reaches(second, 'RUNNING');
+    expect(charged()).toBeCloseTo(0, 2);
+  });
+});
+
+describe('a job that is submitted again', () => {
+  const methods = () => {
+    const { jobs, runs, scheduling, system } = primary;
+    return jobMethods({ ...system.parts, jobs, runs, scheduling } as never);
+  };
+  const again = (user, options = []) => methods()['job.submitLike']({ like: '1', user, options, args: [] });
+
+  beforeEach(async () => {
+    await reopen({ accounts: 'personal' });
+    primary.system.parts.files.stat = async () => ({ kind: 'directory' });
+    const env = { TOKEN: 'secret', SLURM_SUBMIT_DIR: '/home/ana/work', SLURM_NTASKS: '2' };
+    const options = { 'mem-per-cpu': '500', time: '7', hold: '' };
+    const payload = {
+      argv: ['-x'],
+      env,
+      cwd: '/home/ana/work',
+      stdin: false,
+      script: btoa('#!/bin/sh\n#\xe9\n'),
+      options,
+    };
+    await primary.jobs.submit({
+      submission: { kind: 'batch', cwd: payload.cwd, ...asking({}) },
+      job: { name: 'fit' },
+      payload,
+    });
+  });
+
+  test('keeps its bytes, arguments, environment and options, less those that are overridden', async () => {
+    expect(await again('ana', ['--mem=80'])).toMatchObject({
+      name: 'fit',
+      memoryMiB: 80,
+      timeLimitSeconds: 420,
+    });
+    const [before, now] = await Promise.all([1, 2].map((id) => primary.jobs.table.payloads.read(id)));
+    expect(now).toMatchObject({
+      script: before.script,
+      argv: ['-x'],
+      cwd: before.cwd,
+      env: { TOKEN: 'secret' },
+    });
+    expect([now.options, now.env.SLURM_NTASKS]).toEqual([{ time: '7', mem: '80' }, undefined]);
+  });
+
+  test("is its owner's alone, and only a manager may read its script too", async () => {
+    for (const user of ['beto', 'carla']) await expect(again(user)).rejects.toThrow('only its owner');
+    const script = async (user) => methods()['job.script']({ job: '1', user });
+    await expect(script('beto')).rejects.toThrow('belongs to ana');
+    expect([(await script('carla')).maySubmitAgain, (await script('ana')).maySubmitAgain]).toEqual([
+      false,
+      true,
+    ]);
   });
 });
 

@@ -14,6 +14,7 @@ import type { Payload } from './job-payloads.js';
 import { countOf, type Job, type Submission } from './job-record.js';
 import type { JobTable } from './job-table.js';
 import { MailRate } from './mail-rate.js';
+import { assignProject } from './projects.js';
 import { demandOf, limitSecondsOf, requireQueuedWithin, requireWithinPolicy } from './queue-limits.js';
 import { requireRoom } from './queue-room.js';
 import { ScratchSpace } from './scratch-space.js';
@@ -72,6 +73,7 @@ export class Jobs {
   async admit({ submission, job }: NewJob): Promise<void> {
     const { table, deps } = this;
     const policy = deps.spec().linux?.queue ?? {};
+    assignProject(deps, submission);
     submission.request.scratchMiB ??= policy.defaultScratchMiB;
     job.limitSeconds = limitSecondsOf(policy, job.limitSeconds);
     if (submission.request.scratchMiB) await this.scratch.refresh();

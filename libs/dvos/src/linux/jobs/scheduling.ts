@@ -13,6 +13,7 @@ import {
 import { logFailure } from '../../driver/log-failure.js';
 import type { Task } from '../../supervisor/primary/task.js';
 import { containersOf } from '../apptainer/container-tasks.js';
+import { Budgets } from './budgets.js';
 import { largestSliceCpus } from './capacity.js';
 import { Dependencies } from './dependencies.js';
 import type { JobDeps } from './job-deps.js';
@@ -41,6 +42,9 @@ const STUCK = [
   'BadConstraints',
   'InvalidAccount',
   'DiskLimit',
+  'AccountNotAllowed',
+  'AssocGrpCPUMinutesLimit',
+  'AssocGrpGRESMinutes',
 ];
 /** Enough for a reboot. After a longer maintenance, idle nodes cost more than the saved job's wait. */
 const KEEP_ROOM_MS = 3_600_000;
@@ -95,9 +99,14 @@ export class Scheduling {
   expectedStartOf(job: Job): number | undefined {
     if (job.state !== 'PENDING' || job.isHeld) return undefined;
     if (ownReasonOf(job)) return job.notBefore;
-    this.#forecast ??= { at: Date.now(), waits: expectedWaits(this.#stateOf(this.table.active())) };
+    this.#forecast ??= { at: Date.now(), waits: expectedWaits(this.state()) };
     const waitMs = this.#forecast.waits.get(job.id);
     return waitMs === undefined ? undefined : this.#forecast.at + waitMs;
+  }
+
+  /** The scheduler's input as it is now. */
+  state(): QueueState {
+    return this.#stateOf(this.table.active());
   }
 
   run(): void {
@@ -163,6 +172,7 @@ export class Scheduling {
     const byArray = Map.groupBy(admitted, ({ submission }) => submission);
     const started = new Map(byArray.entries().map(([id, jobs]) => [id, jobs.length]));
     const dependencies = new Dependencies(this.table);
+    const budgets = new Budgets(this.deps);
     const policy = this.deps.spec().linux?.queue;
     const allowances = new Allowances(policy ?? {});
     const sliceCpus = largestSliceCpus(this.deps);
@@ -178,7 +188,9 @@ export class Scheduling {
     const waiting = active
       .filter(
         (job) =>
-          job.state === 'PENDING' && !this.deps.jobs.isBusy(job) && this.#isEligible(job, dependencies),
+          job.state === 'PENDING' &&
+          !this.deps.jobs.isBusy(job) &&
+          this.#isEligible(job, dependencies, budgets),
       )
       .sort(
         (a, b) =>
@@ -218,17 +230,22 @@ export class Scheduling {
     return { id: 0, user: '', parts: heldPartsOf(this.deps, job), leftMs, keptFor };
   }
 
-  #isEligible(job: Job, dependencies: Dependencies): boolean {
+  #isEligible(job: Job, dependencies: Dependencies, budgets: Budgets): boolean {
     const isMet = isDisplaced(job) || dependencies.isMet(job);
     if (isMet === false && this.table.submissionOf(job).endsOnFailedDependency)
       this.deps.runs.stop(job, 'CANCELLED', 'its dependency cannot be met');
-    if (!isMet)
-      this.#obstacles.set(job.id, { reason: isMet === false ? 'DependencyNeverSatisfied' : 'Dependency' });
-    else if (this.deps.files.usage.isOverLimit(this.table.submissionOf(job).owner?.uid)) {
-      this.#obstacles.set(job.id, { reason: 'DiskLimit' });
-      return false;
-    }
-    return isMet === true && ownReasonOf(job) === undefined;
+    const obstacle = !isMet
+      ? { reason: isMet === false ? 'DependencyNeverSatisfied' : 'Dependency' }
+      : this.#limitOn(job, budgets);
+    if (obstacle) this.#obstacles.set(job.id, obstacle);
+    return obstacle === undefined && ownReasonOf(job) === undefined;
+  }
+
+  /** A job that a drain has saved was running, and no budget ends a running job. */
+  #limitOn(job: Job, budgets: Budgets): Obstacle | undefined {
+    if (this.deps.files.usage.isOverLimit(this.table.submissionOf(job).owner?.uid))
+      return { reason: 'DiskLimit' };
+    return isDisplaced(job) ? undefined : budgets.obstacleOf(job);
   }
 
   /** @param started by array, its jobs that run or may start */

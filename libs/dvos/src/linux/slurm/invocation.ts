@@ -12,6 +12,8 @@ export type SlurmDeps = Parts<
 /** One run of a command, in a task or for the API. */
 export interface Invocation {
   readonly args: readonly string[];
+  /** Of an earlier submission. `args` override them. */
+  readonly earlierOptions?: Readonly<Record<string, string>>;
   readonly env: Readonly<Record<string, string>>;
   readonly cwd: string;
   readonly umask: number;

@@ -13,13 +13,13 @@ import { REQUEST_OPTIONS, requestOf } from './job-request.js';
 import { type Options, optionsOf, parsed, parseInteger } from './options.js';
 
 /** They describe another site, or hardware that a slice does not choose. */
-const WITHOUT_EFFECT = `partition|p= account|A= qos|q= constraint|C= prefer= reservation= clusters|cluster|M= cluster-constraint= licenses|L=
+const WITHOUT_EFFECT = `partition|p= qos|q= constraint|C= prefer= reservation= clusters|cluster|M= cluster-constraint= licenses|L=
   wckey= mcs-label= network= switches= contiguous spread-job use-min-nodes hint= threads-per-core= cores-per-socket= sockets-per-node=
   ntasks-per-core= ntasks-per-socket= extra-node-info|B= core-spec|S= thread-spec= cpu-freq= gpu-freq= mem-bind= gres-flags= acctg-freq=
   profile= oversubscribe|s time-min= wait-all-nodes= delay-boot= power= no-kill|k? propagate? get-user-env?`;
 
 export const JOB_OPTIONS = `${REQUEST_OPTIONS} job-name|J= time|t= chdir|workdir|D= comment= dependency|d= begin|b= hold|H nice? signal=
-  mail-type= mail-user= distribution|m= quiet|Q help|h ${WITHOUT_EFFECT}`;
+  account|A= mail-type= mail-user= distribution|m= quiet|Q help|h ${WITHOUT_EFFECT}`;
 export const STREAM_OPTIONS = 'output|o= error|e= input|i= open-mode= export=';
 export const REFUSED_JOB_OPTIONS = `bb= bbf= container= deadline= gid= uid= gpu-bind= gpus-per-socket= nodefile|F= priority= reboot x11?`;
 

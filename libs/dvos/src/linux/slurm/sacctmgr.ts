@@ -1,8 +1,10 @@
-/** A read-only `sacctmgr`. The queue's policy appears as the limits of the QOS `normal`, and of each person's association. */
+/** A read-only `sacctmgr`. The queue's policy appears as the limits of the QOS `normal`, and of each person's association, and its projects as accounts. */
 
+import type { Project } from '@drvs/contracts';
 import { variablePairs } from '../../supervisor/primary/image-environment.js';
 import { TASK_USER } from '../jobs/job-environment.js';
 import { JobError } from '../jobs/job-error.js';
+import { isMember, projectsOf } from '../jobs/projects.js';
 import { formatDuration } from '../jobs/times.js';
 import { ACCOUNT, peopleOf } from './fair-share.js';
 import { SlurmCommand, SlurmDeps } from './invocation.js';
@@ -64,8 +66,10 @@ export const sacctmgr: SlurmCommand = (deps, { args, user: asker }) => {
   const people = peopleOf(deps, asker).filter(
     (name) => wanted?.some((each) => each === name || (each === TASK_USER && name === asker)) ?? true,
   );
-  const rows =
-    entity === 'users' ? people : entity === 'associations' ? [...(wanted ? [] : ['']), ...people] : [''];
+  const named = (settings.get('account') ?? settings.get('accounts'))?.toLowerCase().split(',');
+  const rows = rowsOf(deps, entity, entity === 'associations' && !wanted ? ['', ...people] : people).filter(
+    ({ project }) => project === undefined || (named?.includes(project.name) ?? true),
+  );
   const values = valuesOf(deps);
   const format = (settings.get('format') ?? 'ALL').replace(/[a-z]+/gi, (name) =>
     Object.hasOwn(ALIASES, name.toLowerCase()) ? ALIASES[name.toLowerCase()]! : name,
@@ -78,7 +82,33 @@ export const sacctmgr: SlurmCommand = (deps, { args, user: asker }) => {
   return { lines: tableLines(fields, rows, options) };
 };
 
-function valuesOf({ spec, people }: SlurmDeps): Map<string, (user: string) => string | number> {
+/** Without a user, it stands for the account itself. */
+interface Row {
+  readonly user: string;
+  readonly project?: Project;
+}
+
+function rowsOf(deps: SlurmDeps, entity: keyof typeof ENTITIES, users: readonly string[]): Row[] {
+  const associationsOf = (user: string): Row[] => {
+    const own = projectsOf(deps).filter((project) => user === '' || isMember(deps, project, { user }));
+    return [
+      ...(user === '' || own.length === 0 ? [{ user }] : []),
+      ...own.map((project) => ({ user, project })),
+    ];
+  };
+  if (entity === 'users') return users.map((user) => associationsOf(user)[0]!);
+  if (entity === 'associations') return users.flatMap(associationsOf);
+  return entity === 'accounts' ? associationsOf('') : [{ user: '' }];
+}
+
+function budgetOf({ user, project }: Row): string {
+  const hours = { cpu: project?.cpuHours, 'gres/gpu': project?.gpuHours };
+  return Object.entries(user === '' ? hours : {})
+    .flatMap(([name, budget]) => (budget === undefined ? [] : `${name}=${Math.round(budget * 60)}`))
+    .join(',');
+}
+
+function valuesOf({ spec, people }: SlurmDeps): Map<string, (row: Row) => string | number> {
   const { maxMinutes, maxRunningJobs = '', maxQueuedJobs = '', maxCpus, maxGpus } = spec().linux?.queue ?? {};
   const constants = {
     Name: 'normal',
@@ -88,8 +118,6 @@ function valuesOf({ spec, people }: SlurmDeps): Map<string, (user: string) => st
     PreemptMode: 'cluster',
     UsageFactor: '1.000000',
     Cluster: spec().drvmName,
-    Account: ACCOUNT,
-    'Def Acct': ACCOUNT,
     Share: 1,
     MaxWall: maxMinutes ? formatDuration(maxMinutes * 60) : '',
     MaxJobs: maxRunningJobs,
@@ -98,9 +126,12 @@ function valuesOf({ spec, people }: SlurmDeps): Map<string, (user: string) => st
     MaxSubmitPU: maxQueuedJobs,
     MaxTRESPU: [maxCpus && `cpu=${maxCpus}`, maxGpus && `gres/gpu=${maxGpus}`].filter(Boolean).join(','),
   };
-  return new Map<string, (user: string) => string | number>([
+  return new Map<string, (row: Row) => string | number>([
     ...Object.entries(constants).map(([name, value]): [string, () => string | number] => [name, () => value]),
-    ['User', (user) => user],
-    ['Admin', (user) => (people.rights.manages(user) ? 'Operator' : 'None')],
+    ['Account', ({ project }) => project?.name ?? ACCOUNT],
+    ['Def Acct', ({ project }) => project?.name ?? ACCOUNT],
+    ['GrpTRESMins', budgetOf],
+    ['User', ({ user }) => user],
+    ['Admin', ({ user }) => (people.rights.manages(user) ? 'Operator' : 'None')],
   ]);
 }

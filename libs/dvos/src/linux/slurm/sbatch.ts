@@ -36,6 +36,8 @@ const VARIABLES =
   timelimit:time mem-per-node:mem array-inx:array`).map((word) => word.split(':'));
 /** With the largest script, they fit into one command. */
 const MAX_ENVIRONMENT_BYTES = 512 * 1024;
+/** A job that is submitted again does not inherit these. */
+const ONCE = wordsOf('begin dependency hold parsable quiet wait');
 const FAILED = 'Batch job submission failed: ';
 
 export const sbatch: SlurmCommand = async (deps, invocation) => {
@@ -83,9 +85,11 @@ export async function batchJobOf(
   invocation: Invocation,
 ): Promise<{ options: Options; request: NewJob }> {
   const {
-    options: given,
+    options: typed,
     operands: [path, ...argv],
   } = READER.read(invocation.args);
+  const earlier = Object.entries(invocation.earlierOptions ?? {}).filter(([name]) => !ONCE.includes(name));
+  const given = override(new Map(earlier), typed);
   const script = await scriptOf(invocation, given.get('wrap'), path);
   const own = merged(directivesOf(script), invocation.env, given);
   const pbsWords = own.has('ignore-pbs') ? [] : directivesOf(script, /^#PBS\s/);
@@ -141,6 +145,7 @@ export async function batchJobOf(
     stdin: false,
     umask: invocation.umask,
     script: script.toString('base64'),
+    options: Object.fromEntries([...given].filter(([name]) => name !== 'wrap')),
   };
   return { options, request };
 }

@@ -38,6 +38,8 @@ const NO_JOBS: Omit<
 > = {
   'job.list': () => [],
   'job.usage': () => [],
+  'job.dailyUsage': () => [],
+  'job.projectCharges': () => [],
   'job.pause': () => ({}),
   'job.reserve': () => ({}),
   'job.saved': () => [],
@@ -46,6 +48,9 @@ const NO_JOBS: Omit<
   'job.requeueOn': () => [],
   'job.previewRequeue': () => [],
   'job.show': unknownJob,
+  'job.report': unknownJob,
+  'job.script': unknownJob,
+  'job.submitLike': unknownJob,
   'job.output': unknownJob,
   'job.control': unknownJob,
 };
