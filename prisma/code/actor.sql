@@ -1,5 +1,5 @@
 -- The acting user, as the row-level security policies in policies/ see them. The API takes the role `drvs_app` and sets
--- `app.role`, `app.tenant` and `app.user` (apps/api/src/platform/database/row-security.ts).
+-- `app.role`, `app.tenant`, `app.user` and `app.token` (apps/api/src/platform/database/row-security.ts).
 
 -- The actor's department, or null.
 CREATE FUNCTION app_tenant() RETURNS UUID LANGUAGE sql STABLE AS $$
@@ -22,11 +22,17 @@ CREATE FUNCTION app_is_member() RETURNS BOOLEAN LANGUAGE sql STABLE AS $$
   SELECT current_setting('app.role', true) = 'member'
 $$;
 
--- Whether the actor is a restricted member, who reaches only what they own or are granted.
+-- The id of the acting token if it is limited to one DRVM, or null. Such a token acts as a member without a user.
+CREATE FUNCTION app_limited_token() RETURNS TEXT LANGUAGE sql STABLE AS $$
+  SELECT nullif(current_setting('app.token', true), '')
+$$;
+
+-- Whether the actor is a restricted member or a limited token, which reach only what they own or are granted.
 CREATE FUNCTION app_is_restricted() RETURNS BOOLEAN
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path FROM CURRENT AS $$
 BEGIN
   IF app_is_member() IS NOT TRUE THEN RETURN false; END IF;
+  IF app_limited_token() IS NOT NULL THEN RETURN true; END IF;
   RETURN EXISTS (SELECT FROM "app_user"
     WHERE "id" = nullif(current_setting('app.user', true), '')::uuid AND "role" = 'member' AND "restricted");
 END $$;
@@ -39,20 +45,47 @@ BEGIN
     AND "role" = current_setting('app.role', true) AND "tenant_id" = app_tenant());
 END $$;
 
--- The DRVMs that the acting person reaches as owner, through a share or as course staff. One may be listed several
--- times.
+-- The DRVMs that a person reaches as owner, through a share or as course staff. One may be listed several times.
+CREATE FUNCTION grants_of(person UUID) RETURNS TABLE ("id" UUID, "access" TEXT) LANGUAGE sql STABLE AS $$
+  SELECT p."drvm_id", 'owner' FROM "private_drvm" p WHERE p."owner_id" = person
+  UNION ALL SELECT s."drvm_id", s."access" FROM "drvm_share" s WHERE s."user_id" = person
+  UNION ALL SELECT s."drvm_id", s."access" FROM "group_member" m JOIN "drvm_share" s USING ("group_id")
+    WHERE m."user_id" = person
+  UNION ALL SELECT s."drvm_id", CASE t."role" WHEN 'teacher' THEN 'use' ELSE 'view' END
+    FROM "course_staff" t JOIN "course_seat" s USING ("course_id") WHERE t."user_id" = person AND s."drvm_id" IS NOT NULL
+$$;
+
+-- The DRVM of a limited token, with the lower of its limit and the access that it would have without one.
+CREATE FUNCTION limited_token_grant(token TEXT) RETURNS TABLE ("id" UUID, "access" TEXT) LANGUAGE sql STABLE AS $$
+  SELECT d."id", levels[least(held."rank", array_position(levels, t."access"))]
+  FROM "api_token" t
+    JOIN "drvm" d ON d."id" = t."drvm_id" AND d."tenant_id" = coalesce(t."tenant_id", d."tenant_id")
+    LEFT JOIN "app_user" u ON u."id" = t."created_by_id" AND u."role" = 'member' AND u."tenant_id" = t."tenant_id"
+    CROSS JOIN (VALUES (ARRAY['view', 'use', 'manage', 'owner'])) AS known (levels)
+    CROSS JOIN LATERAL (
+      SELECT max(array_position(levels, g."access")) AS "rank" FROM grants_of(u."id") g WHERE g."id" = d."id"
+    ) granted
+    CROSS JOIN LATERAL (
+      SELECT CASE
+        WHEN t."role" IN ('supra-admin', 'tenant-admin') THEN array_position(levels, 'manage')
+        WHEN d."is_private" THEN granted."rank"
+        WHEN u."restricted" IS NOT TRUE OR granted."rank" > array_position(levels, 'use') THEN array_position(levels, 'use')
+        ELSE granted."rank"
+      END AS "rank"
+    ) held
+  WHERE t."id" = token AND t."role" <> 'auditor' AND held."rank" IS NOT NULL
+$$;
+
+-- The actor's grants.
 CREATE FUNCTION app_grants() RETURNS TABLE ("id" UUID, "access" TEXT)
 LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 10 SET search_path FROM CURRENT AS $$
 DECLARE
   person UUID := app_person();
+  token TEXT := app_limited_token();
 BEGIN
-  RETURN QUERY
-    SELECT p."drvm_id", 'owner' FROM "private_drvm" p WHERE p."owner_id" = person
-    UNION ALL SELECT s."drvm_id", s."access" FROM "drvm_share" s WHERE s."user_id" = person
-    UNION ALL SELECT s."drvm_id", s."access" FROM "group_member" m JOIN "drvm_share" s USING ("group_id")
-      WHERE m."user_id" = person
-    UNION ALL SELECT s."drvm_id", CASE t."role" WHEN 'teacher' THEN 'use' ELSE 'view' END
-      FROM "course_staff" t JOIN "course_seat" s USING ("course_id") WHERE t."user_id" = person AND s."drvm_id" IS NOT NULL;
+  IF token IS NULL THEN RETURN QUERY SELECT * FROM grants_of(person);
+  ELSE RETURN QUERY SELECT * FROM limited_token_grant(token);
+  END IF;
 END $$;
 
 -- The acting person's groups, and those of the courses in which the person teaches.

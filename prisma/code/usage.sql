@@ -30,6 +30,18 @@ CREATE TRIGGER "slice_usage_amounts"
   AFTER UPDATE OF "node_id", "cpu_milli", "memory_mib", "disk_gib", "network_mbps", "is_released" ON "slice"
   FOR EACH ROW EXECUTE FUNCTION usage_slice_changed();
 
+-- Records the course of a DRVM, because its seat forgets the DRVM when that is deleted.
+CREATE FUNCTION usage_record_course() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path FROM CURRENT AS $$
+BEGIN
+  INSERT INTO "usage_course" SELECT NEW."drvm_id", c."tenant_id", c."name" FROM "course" c WHERE c."id" = NEW."course_id"
+    ON CONFLICT ("drvm_id") DO UPDATE SET "course" = EXCLUDED."course";
+  RETURN NULL;
+END $$;
+
+CREATE TRIGGER "course_seat_usage" AFTER INSERT OR UPDATE OF "drvm_id" ON "course_seat"
+  FOR EACH ROW WHEN (NEW."drvm_id" IS NOT NULL) EXECUTE FUNCTION usage_record_course();
+
 -- Creates the partitions of `parent` from the one before `moment` to `ahead` after it, and drops those that ended by
 -- `keep_from`.
 CREATE FUNCTION telemetry_cut(parent TEXT, moment TIMESTAMPTZ, width INTERVAL, ahead INTEGER, keep_from TIMESTAMPTZ, logged BOOLEAN)

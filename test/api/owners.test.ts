@@ -52,6 +52,11 @@ async function tokenFor(name, role, tenantId, userId) {
   actors[name] = { userId, tokenId: id, name, role, tenantId };
 }
 
+async function addLimitedToken(name, creator, drvm, access) {
+  const { token } = (await creator.post('/tokens', { name, drvm, access })).expect(201);
+  as[name] = new ApiClient(site.api.url, token);
+}
+
 async function addPerson(name, role = 'member', tenantId = site.tenantId) {
   const { id } = await site.database.unrestricted.user.create({
     data: { name, role, tenantId, passwordHash: '' },
@@ -187,7 +192,8 @@ describe('the permission matrix', () => {
         runs.list runs.show runs.output runs run runOutput fileTree.archive files.readText textFile
         jobQueue.list jobQueue.show jobQueue.output jobQueue.usage jobs job jobOutput jobUsage guests.list guests
         consoles endedProcesses file files migrationPreview output snapshots processes processPage
-        people.list people.showPolicy drvmAccounts jobPolicy people.showDiskPolicy diskPolicy`,
+        people.list people.showPolicy drvmAccounts jobPolicy people.showDiskPolicy diskPolicy
+        jobQueue.report jobQueue.script jobReport jobScript projects.list projects`,
       use: `consoles.open consoles.close consoles.ticket files.remove files.write files.makeDirectory files.rename
         files.saveText saveTextFile jobQueue.submit jobQueue.control submitJob controlJob guests.control controlGuest
         guestExports.prepare guestExports.download
@@ -198,7 +204,8 @@ describe('the permission matrix', () => {
       manage: `drvms.start drvms.stop drvms.suspend drvms.resume sharing.share sharing.unshare
         startDrvm stopDrvm suspendDrvm resumeDrvm shareDrvm unshareDrvm guests.configure configureGuests
         people.limitDisk people.replaceDiskPolicy setAccountDiskLimit setDiskPolicy
-        people.convert people.reassign people.replacePolicy convertDrvmAccounts reassignDrvmAccount setJobPolicy`,
+        people.convert people.reassign people.replacePolicy convertDrvmAccounts reassignDrvmAccount setJobPolicy
+        projects.set projects.remove setProject removeProject`,
       admin: `drvms.remove resize.resize devices.attach devices.detach devices.move leases.set leases.remove leases.extend
         drvmContainers.changeLimits drvmContainers.rotateKeys drvmNetwork.change drvmRules.change mending.mend
         environments.assign setDrvmEnvironment
@@ -255,6 +262,8 @@ describe('the permission matrix', () => {
     }
     await share('commons', 'visitor', 'view', as.teacher);
     await share('commons', 'group:tutors', 'use', as.teacher);
+    await addLimitedToken('viewing-token', as.ana, 'matrix', 'view');
+    await addLimitedToken('using-token', site.api.admin, 'commons', 'use');
     // The account behind `ana`, in its own department.
     await addPerson('abroad', 'member', actors.outsider.tenantId);
     await db.user.update({ where: { name: 'ana' }, data: { accountId: actors.abroad.userId } });
@@ -277,6 +286,8 @@ describe('the permission matrix', () => {
       },
       ...{ grantee: 'nobody', access: 'view', bySeconds: 3_600, owner: 'ana', action: 'cancel' },
       JobPolicyInput: {},
+      project: 'optics',
+      ProjectInput: { members: [] },
       LeaseInput: { forSeconds: 3_600 },
       ResizeDrvmInput: { cpu: 0.2 },
       DrvmRulesInput: { require: [] },
@@ -294,6 +305,9 @@ describe('the permission matrix', () => {
     ['student', 'commons', 'hidden'],
     ['visitor', 'commons', 'view'],
     ['tutor', 'commons', 'use'],
+    ['viewing-token', 'matrix', 'view'],
+    ['using-token', 'commons', 'use'],
+    ['using-token', 'matrix', 'hidden'],
   ])(
     'holds for %s, whose access to %s is %s',
     async (who, drvm, access) => {
@@ -335,6 +349,40 @@ describe('the permission matrix', () => {
     },
     120_000,
   );
+
+  test('gives a limited token no more than its creator has now', async () => {
+    const accessOf = async (who, drvm) => (await as[who].get(`/drvms/${drvm}/shares`)).body.access;
+    const tooMuch = { name: 'too-much', drvm: 'matrix', access: 'manage' };
+    (await as.partner.post('/tokens', tooMuch)).expect(403);
+    (await as.robot.post('/tokens', tooMuch)).expect(404);
+    (await as.teacher.post('/tokens', { ...tooMuch, role: 'member' })).expect(400);
+    (await as.teacher.post('/tokens', { name: 'no-drvm', role: 'member', access: 'view' })).expect(400);
+    await addLimitedToken('head-token', as.teacher, 'commons', 'manage');
+    expect(await accessOf('head-token', 'commons')).toBe('manage');
+    await share('matrix', 'newcomer', 'manage');
+    await addLimitedToken('script-token', as.newcomer, 'matrix', 'manage');
+    expect([await names(as['script-token']), await accessOf('script-token', 'matrix')]).toEqual([
+      ['matrix'],
+      'manage',
+    ]);
+    expect((await as.newcomer.get('/tokens')).expect(200).items).toContainEqual(
+      expect.objectContaining({ drvm: 'matrix', access: 'manage' }),
+    );
+    await share('matrix', 'newcomer', 'view');
+    expect(await accessOf('script-token', 'matrix')).toBe('view');
+    await as.ana.delete('/drvms/matrix/shares/newcomer');
+    expect(await names(as['script-token'])).toEqual([]);
+  });
+
+  test("keeps a limited token from its owner's account, and from all that names no DRVM", async () => {
+    const token = as['viewing-token'];
+    (await token.post('/tokens', { name: 'child', role: 'member' })).expect(403);
+    (await token.post('/drvms', { name: 'by-token', ...SMALL })).expect(403);
+    (await token.get('/users/ana')).expect(403);
+    expect((await token.get('/ssh-keys')).status).not.toBe(200);
+    expect((await token.get('/tokens')).expect(200).items).toMatchObject([{ name: 'viewing-token' }]);
+    expect(JSON.stringify((await token.get('/events')).expect(200))).not.toContain('commons');
+  });
 
   test('closes a quarantined DRVM, open or shared, to all but administrators', async () => {
     const db = site.database.unrestricted;

@@ -1,9 +1,11 @@
 import type { TelemetryView, UsageView } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { AgentsService } from '../../apps/api/src/drvms/agent-channel/agents.service.js';
 import { EnergySampler } from '../../apps/api/src/monitoring/energy/energy-sampler.js';
 import { RESOLUTIONS } from '../../apps/api/src/monitoring/telemetry/resolutions.js';
 import { TelemetryIngest } from '../../apps/api/src/monitoring/telemetry/telemetry-ingest.js';
 import { TelemetryRollup } from '../../apps/api/src/monitoring/telemetry/telemetry-rollup.js';
+import { UsageCollector } from '../../apps/api/src/monitoring/usage/usage-collector.js';
 import { UsageMeter } from '../../apps/api/src/monitoring/usage/usage-meter.js';
 import { Database } from '../../apps/api/src/platform/database/database.js';
 import { containerState } from '../support/agent-peer.js';
@@ -42,7 +44,7 @@ beforeAll(async () => {
   });
   member = await api.clientFor('member', 'physics');
   // Their tables are written only when a test says so.
-  for (const service of [UsageMeter, TelemetryIngest, TelemetryRollup, EnergySampler])
+  for (const service of [UsageCollector, UsageMeter, TelemetryIngest, TelemetryRollup, EnergySampler])
     await api.app.get(service, { strict: false }).stop();
 });
 afterAll(async () => {
@@ -375,6 +377,79 @@ describe('usage', () => {
     expect((await other.get<UsageView>('/usage')).expect(200).items).toEqual([]);
     expect((await other.get('/usage?tenant=physics')).status).toBe(404);
     expect((await api.admin.get('/usage?from=2026-01-02&to=2026-01-01')).status).toBe(400);
+  });
+
+  test('is divided among people, projects and courses, whose parts add up', async () => {
+    const db = database.unrestricted;
+    const owner = await db.user.create({
+      data: { name: 'irene', role: 'member', tenantId, passwordHash: '' },
+    });
+    const own = await db.drvm.create({
+      data: { name: 'redes-irene', tenantId, isPrivate: true, ownerId: owner.id },
+    });
+    const terms = { tenantId, template: 'none', request: {}, perTeam: false, keepSeconds: 1 };
+    await db.course.create({
+      data: {
+        ...terms,
+        name: 'redes',
+        seats: { create: { id: own.id, drvmName: own.name, drvmId: own.id } },
+      },
+    });
+    await sql(
+      `INSERT INTO usage_span (slice_id, tenant_id, tenant, drvm_id, drvm, node_id, node, cpu_milli, memory_mib, disk_gib, network_mbps, from_at, to_at)
+       SELECT id, tenant_id, 'physics', id, name, $1, 'node1', 1000, 1024, 1, 0, '2026-03-01Z', '2026-03-03Z' FROM drvm`,
+      [nodeId],
+    );
+    await db.drvm.delete({ where: { id: own.id } });
+    const row = (user, project, cpuHours, day = '2026-03-01') => ({
+      ...{ day, user, project, cpuHours, runs: 1, gpuHours: 0 },
+      ...{ usedCpuHours: 0, memoryGiBHours: 0, usedMemoryGiBHours: 0 },
+    });
+    const collector = api.app.get(UsageCollector, { strict: false });
+    const call = jest.spyOn(api.app.get(AgentsService, { strict: false }), 'containerCall');
+    // The second report is that of a new primary, which lacks the last half minute.
+    for (const [usageAt, hours] of [
+      [1, 10],
+      [2, 9],
+      [2, 99],
+    ]) {
+      call.mockResolvedValue({
+        result: [row('ana', 'optics', hours), row('ana', '', 4), row('beto', '=x', 20, '2026-03-02')],
+      } as never);
+      collector.take([{ drvmId, jobs: { active: 0, waiting: 0, usageAt } }]);
+      await collector.collect();
+    }
+    call.mockRestore();
+    const march = '/usage?from=2026-03-01&to=2026-04-01';
+    const hoursBy = async (by, filter = '', client = api.admin) =>
+      (await client.get(`${march}&by=${by}${filter}`))
+        .expect(200)
+        .items.map((item) => [item[by], item.coreHours]);
+    expect(await hoursBy('tenant')).toEqual([['physics', 96]]);
+    expect(await hoursBy('person')).toEqual([
+      ['irene', 48],
+      ['beto', 20],
+      ['ana', 14],
+      [null, 14],
+    ]);
+    expect(await hoursBy('project')).toEqual([
+      ['=x', 20],
+      ['optics', 10],
+      [null, 66],
+    ]);
+    expect(await hoursBy('course')).toEqual([
+      ['redes', 48],
+      [null, 48],
+    ]);
+    expect(await hoursBy('project', '&person=ana')).toEqual([
+      ['optics', 10],
+      [null, 4],
+    ]);
+    expect(await hoursBy('day', '&person=beto')).toEqual([['2026-03-02', 20]]);
+    expect(await hoursBy('person', '', await api.clientFor('auditor', 'chemistry'))).toEqual([]);
+    const headers = { authorization: `Bearer ${api.bootstrap.token}` };
+    const csv = await (await fetch(`${api.url}/api/v1${march}&by=project&format=csv`, { headers })).text();
+    expect(csv).toMatch(/^tenant,project,coreHours.*\r\nphysics,'=x,20,/);
   });
 
   test('goes on with the slice that is gone', async () => {

@@ -34,7 +34,10 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'user restrict': ['drvs user restrict ana bruno', 'drvs user restrict --course-accounts --dry-run'],
   'user recover': ['drvs user recover admin'],
   'session end': ['drvs session end --all --user ana'],
-  'token create': ['drvs token create nightly --tenant fisica --role member --expires 30d'],
+  'token create': [
+    'drvs token create nightly --tenant fisica --role member --expires 30d',
+    'drvs token create ci --drvm lab --access use',
+  ],
   'drvm create': [
     'drvs drvm create aula --tenant fisica --cpu 2 --memory 1Gi --disk 8Gi --nodes 2',
     'drvs drvm create aula --tenant fisica --cpu 2 --memory 1Gi --nodes node1,node2 --dry-run',
@@ -176,6 +179,11 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'account retire': ['drvs account retire lab ana'],
   'account transfer': ['drvs account transfer lab ana'],
   'job submit': ['drvs job submit lab job.sh', 'drvs job submit lab job.sh --mem=2G --array=1-30 --wait'],
+  'job again': ['drvs job again lab 12', 'drvs job again lab 12 --mem=200M'],
+  'project set': [
+    'drvs project set lab optics --members ana,beto --cpu-hours 5000',
+    'drvs project set lab optics --add carla',
+  ],
   runs: ['drvs runs aula --limit 5'],
   output: ['drvs output aula', 'drvs output aula 3'],
   cp: [
@@ -201,6 +209,7 @@ const VALUES: Readonly<Record<string, string>> = {
   user: 'ana',
   pid: '12',
   job: '12',
+  project: 'optics',
   guest: 'guest1',
   id: ID,
   to: 'node2',

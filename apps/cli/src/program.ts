@@ -34,6 +34,7 @@ import { registerPolicy } from './commands/policy.js';
 import { registerPool } from './commands/pool.js';
 import { registerPortForward } from './commands/port-forward.js';
 import { registerProcess } from './commands/process.js';
+import { registerProject } from './commands/project.js';
 import { registerProtocols } from './commands/protocols.js';
 import { registerQuarantine } from './commands/quarantine.js';
 import { registerQuota } from './commands/quota.js';
@@ -103,6 +104,7 @@ export function buildProgram(shell: Shell): Command {
   registerProcess(program, shell);
   registerRuns(program, shell);
   registerJob(program, shell);
+  registerProject(program, shell);
   registerGuest(program, shell);
   registerBatch(program, shell);
   registerConsole(program, shell);

@@ -46,6 +46,12 @@ CREATE POLICY "hide_closed" ON "usage_measured" AS RESTRICTIVE TO drvs_app
 CREATE POLICY "only_granted" ON "usage_measured" AS RESTRICTIVE TO drvs_app
   USING ((SELECT NOT app_is_restricted()) OR "drvm_id" IN (SELECT g."id" FROM app_grants() g));
 
+-- Members do not read usage reports.
+CREATE POLICY "read_own" ON "usage_daily" FOR SELECT TO drvs_app
+  USING ((SELECT app_sees_all()) OR ("tenant_id" = (SELECT app_tenant()) AND (SELECT NOT app_is_member())));
+CREATE POLICY "read_own" ON "usage_course" FOR SELECT TO drvs_app
+  USING ((SELECT app_sees_all()) OR ("tenant_id" = (SELECT app_tenant()) AND (SELECT NOT app_is_member())));
+
 CREATE POLICY "read_all" ON "energy_hour" FOR SELECT TO drvs_app
   USING ((SELECT app_sees_all()));
 

@@ -157,6 +157,7 @@ export class AssignmentsService {
         view: {
           folder: seat.folder,
           users,
+          names: seat.people.map(({ user, displayName }) => displayName || user),
           dueAt: dueAt.toISOString(),
           isPending,
           copy: result as CollectionView | null,

@@ -8,7 +8,7 @@ import { type JobAction, type JobRow, MAX_JOB_SCRIPT_BYTES } from '@drvs/contrac
 import type { Command } from 'commander';
 import { isLocalFile } from '../api/upload.js';
 import { Exit, Failure } from '../failure.js';
-import { JOB_COLUMNS, renderJob, USAGE_COLUMNS } from '../output/job-text.js';
+import { JOB_COLUMNS, renderJob, renderReport, USAGE_COLUMNS } from '../output/job-text.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { registerJobPolicy } from './job-policy.js';
@@ -100,6 +100,25 @@ export function registerJob(program: Command, shell: Shell): void {
       shell.result(await shell.api.get('/drvms/{drvm}/jobs/{job}', { drvm, job }), renderJob),
   );
 
+  about('report', 'show why a job waits, or how well it has used its request').action(
+    async (drvm: string, job: string) =>
+      shell.result(await shell.api.get('/drvms/{drvm}/jobs/{job}/report', { drvm, job }), renderReport),
+  );
+
+  about('script', 'print the script of a job as it was submitted').action(async (drvm: string, job: string) =>
+    shell.result(await shell.api.get('/drvms/{drvm}/jobs/{job}/script', { drvm, job }), ({ text }) => text),
+  );
+
+  about('again', 'submit one of your jobs again, with its script, options, directory and environment')
+    .argument('[sbatch-options...]', 'these override its options')
+    .allowUnknownOption()
+    .action(async (drvm: string, like: string, options: string[]) => {
+      const requestKey = randomUUID();
+      const body = { like, options, args: [], requestKey };
+      const job = await shell.api.post('/drvms/{drvm}/jobs', { drvm, body, idempotencyKey: requestKey });
+      shell.result(job, () => `Submitted batch job ${job.id.split('_')[0]}\n`);
+    });
+
   about('output', 'print the last 256 KiB of the output of a job')
     .option('--stderr', 'its standard error, if that has a file of its own')
     .action(async (drvm: string, job: string, { stderr }: { stderr?: boolean }) => {
@@ -125,7 +144,7 @@ export function registerJob(program: Command, shell: Shell): void {
       shell.table(
         (await shell.api.get('/drvms/{drvm}/job-usage', { drvm })).items,
         USAGE_COLUMNS,
-        'no job has ended',
+        'no job has run',
       ),
     );
   registerJobPolicy(jobs, shell);

@@ -1,11 +1,26 @@
 import type { SettingView } from '@drvs/contracts';
 import type { Command } from 'commander';
+import { renderFacts } from '../output/table.js';
+import { formatInstant } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { jsonOrText } from './json-or-text.js';
 
 export function registerSetting(program: Command, shell: Shell): void {
   const setting = program.command('setting').description('manage cluster-wide limits and server settings');
   const line = ({ key, value }: SettingView): string => `${key} = ${JSON.stringify(value)}\n`;
+
+  program
+    .command('site')
+    .description("show the site's announcement, support link and next maintenance")
+    .action(async () =>
+      shell.result(await shell.api.get('/site'), ({ announcement, supportUrl, maintenanceAt }) =>
+        renderFacts([
+          ['Announcement', announcement ?? 'none'],
+          ['Support', supportUrl],
+          ['Next maintenance', maintenanceAt && formatInstant(maintenanceAt)],
+        ]),
+      ),
+    );
 
   setting
     .command('list')

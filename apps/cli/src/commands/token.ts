@@ -1,9 +1,17 @@
-import { ROLES, type Role } from '@drvs/contracts';
+import { ROLES, type Role, SHARE_ACCESS } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { formatAgo, formatInstant, parseExpiry } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 const DAY_MS = 86_400_000;
+
+interface CreateOptions {
+  tenant?: string;
+  role?: Role;
+  drvm?: string;
+  access?: (typeof SHARE_ACCESS)[number];
+  expires?: Date;
+}
 
 export function registerToken(program: Command, shell: Shell): void {
   const token = program.command('token').description('manage API tokens');
@@ -13,18 +21,24 @@ export function registerToken(program: Command, shell: Shell): void {
     .description('create a token; it is shown only once')
     .argument('<name>')
     .option('--tenant <tenant>', 'restrict the token to this department')
-    .addOption(new Option('--role <role>', "the token's role").choices(ROLES).makeOptionMandatory())
+    .addOption(new Option('--role <role>', "the token's role").choices(ROLES))
+    .option('--drvm <drvm>', 'in place of a role: the token reaches only this DRVM')
+    .addOption(
+      new Option('--access <level>', 'its highest access to that DRVM; by default use').choices(SHARE_ACCESS),
+    )
     .option(
       '--expires <duration>',
       'how long the token is valid, such as 30d or 12h, or the date on which it expires',
       parseExpiry,
     )
-    .action(async (name: string, options: { tenant?: string; role: Role; expires?: Date }) => {
+    .action(async (name: string, options: CreateOptions) => {
       const made = await shell.api.post('/tokens', {
         body: {
           name,
           tenant: options.tenant ?? null,
           role: options.role,
+          drvm: options.drvm,
+          access: options.access,
           expiresInDays:
             options.expires === undefined ? undefined : (options.expires.getTime() - Date.now()) / DAY_MS,
         },
@@ -52,6 +66,7 @@ export function registerToken(program: Command, shell: Shell): void {
           EXPIRES: ({ expiresAt }) => expiresAt ?? 'never',
           USED: ({ lastUsedAt }) => formatAgo(lastUsedAt, Date.now()),
           PARENT: ({ parentId }) => parentId ?? '-',
+          LIMIT: ({ drvm, access }) => (drvm ? `${drvm} (${access})` : '-'),
         },
         'no tokens',
       );

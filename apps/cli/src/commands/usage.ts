@@ -1,6 +1,6 @@
 import { text } from 'node:stream/consumers';
 import type { RouteQuery } from '@drvs/client';
-import type { UsageView } from '@drvs/contracts';
+import { USAGE_BY, type UsageView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { renderTable } from '../output/table.js';
 import { noteRange, parseTime } from '../quantities.js';
@@ -9,13 +9,16 @@ import type { Shell } from '../shell.js';
 export function registerUsage(program: Command, shell: Shell): void {
   program
     .command('usage')
-    .description('show allocated and used resources by department or DRVM, by default for this month')
+    .description(
+      'show allocated and used resources by department, DRVM, person, course or project, by default for this month',
+    )
     .option('--tenant <tenant>', 'only this department')
+    .option('--person <name>', "only this person's part")
+    .option('--course <course>', "only this course's DRVMs")
+    .option('--project <project>', "only this project's jobs")
     .option('--from <time>', 'start time, such as 2026-11-01', parseTime)
     .option('--to <time>', 'end time (exclusive)', parseTime)
-    .addOption(
-      new Option('--by <what>', 'group rows by this').choices(['tenant', 'drvm', 'day']).default('tenant'),
-    )
+    .addOption(new Option('--by <what>', 'group rows by this').choices(USAGE_BY).default('tenant'))
     .option('--csv', 'print CSV')
     .action(async ({ csv, ...query }: RouteQuery<'get', '/usage'> & { csv?: boolean }) => {
       const { api } = shell;
@@ -33,7 +36,10 @@ const gib = (bytes: number): string => (bytes / 2 ** 30).toFixed(2);
 
 function render({ items, total, by }: UsageView): string {
   const rows = [
-    ...items.map((item) => ({ ...item, name: by === 'drvm' ? `${item.tenant}/${item.drvm}` : item.tenant })),
+    ...items.map((item) => ({
+      ...item,
+      name: by === 'tenant' || by === 'day' ? item.tenant : `${item.tenant}/${item[by] ?? '(other)'}`,
+    })),
     { ...total, name: 'total', day: null },
   ];
   return renderTable(
@@ -51,6 +57,8 @@ function render({ items, total, by }: UsageView): string {
       'RECEIVED GiB',
       'SENT GiB',
       'kWh',
+      'GPU-H',
+      'JOBS',
     ],
     rows.map((row) => [
       row.name,
@@ -66,6 +74,8 @@ function render({ items, total, by }: UsageView): string {
       gib(row.receivedBytes),
       gib(row.sentBytes),
       row.energyKWh === null ? '-' : row.energyKWh.toFixed(3),
+      two(row.gpuHours),
+      String(row.jobs),
     ]),
   );
 }

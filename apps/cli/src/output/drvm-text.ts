@@ -108,6 +108,9 @@ export function renderDrvmPlan(plan: Schema<'Plan'>): string {
     ) +
     renderOutages(plan.steps) +
     (plan.usableDiskGiB === undefined ? '' : `\nUsable disk: ${plan.usableDiskGiB} GiB\n`) +
+    (plan.largestJob
+      ? `Largest job on one node: ${plan.largestJob.cpus} CPUs, ${plan.largestJob.memoryMiB}M\n`
+      : '') +
     (plan.localMemoryMiB === undefined
       ? ''
       : `Guest memory: ${formatMiB(plan.localMemoryMiB)} local, ${formatMiB(plan.remoteMemoryMiB ?? 0)} remote\n`) +

@@ -1,4 +1,4 @@
-import type { JobRow, JobUsage } from '@drvs/contracts';
+import type { JobReport, JobRow, JobUsage } from '@drvs/contracts';
 import { formatAgo, formatInstant, formatMiB, formatMs } from '../quantities.js';
 import { renderFacts } from './table.js';
 
@@ -62,5 +62,39 @@ export function renderJob(job: JobRow): string {
     ['Output', job.stdout],
     ['Errors', job.stderr === job.stdout ? null : job.stderr],
     ['Notices', job.notices.join('; ')],
+  ]);
+}
+
+export function renderReport({ wait, suggestion, moves, ...report }: JobReport): string {
+  const percent = (share: number | null): string | null =>
+    share === null ? null : `${Math.round(100 * share)} %`;
+  const { cpus, memoryMiB, timeLimitSeconds } = suggestion;
+  const better = [
+    cpus && `--cpus-per-task=${cpus}`,
+    memoryMiB && `--mem=${memoryMiB}M`,
+    timeLimitSeconds && `--time=${timeLimitSeconds / 60}`,
+  ];
+  const free = wait?.free.map(
+    (room) => `${room.node}: ${room.cpus} CPUs, ${formatMiB(room.memoryMiB)}, ${room.gpus} GPUs`,
+  );
+  return renderFacts([
+    ['Directory', report.directory],
+    ['Project', report.project],
+    ['Jobs ahead', wait?.jobsAhead.toString()],
+    ['Free now', free?.join('; ')],
+    ['Depends on', wait?.dependsOn.join(', ')],
+    ['Not before', instantOf(wait?.notBefore ?? null)],
+    ['CPU efficiency', percent(report.cpuEfficiency)],
+    ['Memory efficiency', percent(report.memoryEfficiency)],
+    [
+      'Moves',
+      moves
+        .map(
+          ({ elapsedSeconds, from, to }) =>
+            `${from} to ${to ?? 'the pool'} after ${formatMs(elapsedSeconds * 1_000)}`,
+        )
+        .join('; '),
+    ],
+    ['Suggested', better.filter(Boolean).join(' ')],
   ]);
 }

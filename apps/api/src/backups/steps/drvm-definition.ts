@@ -110,6 +110,7 @@ export async function relatedSettingsOf(
     'job policy': Object.entries(peopleSettingsOf(request).queue ?? {}).map(
       ([name, value]) => `${name} ${JSON.stringify(value)}`,
     ),
+    projects: (peopleSettingsOf(request).projects ?? []).map(({ name }) => name),
     'disk limit per person': personalDiskMiB ? [`${personalDiskMiB} MiB`] : [],
     'pinned CPUs': pinnedCpus.map(String),
   };

@@ -91,8 +91,8 @@ export class ConsolesService {
   }
 
   /** Who has made a token finds the same home directory by it as in the portal. */
-  async #personOf({ userId, name }: Actor): Promise<string> {
-    if (userId === null) return name;
+  async #personOf({ userId, owner, name }: Actor): Promise<string> {
+    if (userId === null) return owner ?? name;
     const { user } = this.database.unrestricted;
     return (await user.findUnique({ where: { id: userId }, select: { name: true } }))?.name ?? name;
   }

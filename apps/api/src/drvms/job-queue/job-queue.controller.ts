@@ -1,4 +1,13 @@
-import { JobAction, JobOutput, JobRow, JobUsage, type Page, SubmitJob } from '@drvs/contracts';
+import {
+  JobAction,
+  JobOutput,
+  JobReport,
+  JobRow,
+  JobScript,
+  JobUsage,
+  type Page,
+  SubmitJob,
+} from '@drvs/contracts';
 import { Get, Param, Post } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -57,6 +66,35 @@ export class JobQueueController {
     @Param('job') job: string,
   ): Promise<JobRow> {
     return this.jobs.show(actor, drvm, job);
+  }
+
+  @Get('jobs/:job/report')
+  @Endpoint({
+    summary: 'Show why a job waits, its CPU and memory over time, and a better request',
+    response: JobReport,
+    problems: ['InvalidInput', 'StateConflict', 'ContainerUnreachable'],
+  })
+  report(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('job') job: string,
+  ): Promise<JobReport> {
+    return this.jobs.report(actor, drvm, job);
+  }
+
+  @Get('jobs/:job/script')
+  @Endpoint({
+    summary: "Show a job's script as it was submitted",
+    description: 'Those who may read its output may read it.',
+    response: JobScript,
+    problems: ['InvalidInput', 'StateConflict', 'ContainerUnreachable'],
+  })
+  script(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('job') job: string,
+  ): Promise<JobScript> {
+    return this.jobs.script(actor, drvm, job);
   }
 
   @Get('jobs/:job/output')

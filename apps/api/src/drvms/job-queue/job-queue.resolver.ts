@@ -1,4 +1,14 @@
-import { JobAction, JobFilter, JobOutput, JobQueueView, JobRow, JobUsage, SubmitJob } from '@drvs/contracts';
+import {
+  JobAction,
+  JobFilter,
+  JobOutput,
+  JobQueueView,
+  JobReport,
+  JobRow,
+  JobScript,
+  JobUsage,
+  SubmitJob,
+} from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
@@ -19,6 +29,14 @@ const Job = objectType('Job', JobRow);
 const JobConnection = connectionOf(Job);
 const JobQueueConnection = connectionOf(objectType('JobQueue', JobQueueView, { error: 'ErrorSummary' }));
 const JobOutputObject = objectType('JobOutput', JobOutput);
+const JobReportObject = objectType('JobReport', JobReport, {
+  wait: 'JobWait',
+  free: 'JobFreeRoom',
+  samples: 'JobSample',
+  moves: 'JobMove',
+  suggestion: 'JobSuggestion',
+});
+const JobScriptObject = objectType('JobScript', JobScript);
 const JobUsageObject = objectType('JobUsage', JobUsage);
 const JobFilterInput = inputType('JobFilter', JobFilter);
 const SubmitJobInput = inputType('SubmitJobInput', SubmitJob);
@@ -52,6 +70,24 @@ export class JobQueueResolver {
   @Query(() => Job)
   job(@Reader() actor: Actor, @IdArg('drvm') drvm: string, @IdArg('job') job: string): Promise<JobRow> {
     return this.service.show(actor, drvm, job);
+  }
+
+  @Query(() => JobReportObject)
+  jobReport(
+    @Reader() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @IdArg('job') job: string,
+  ): Promise<JobReport> {
+    return this.service.report(actor, drvm, job);
+  }
+
+  @Query(() => JobScriptObject, { description: "A job's script as it was submitted" })
+  jobScript(
+    @Reader() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @IdArg('job') job: string,
+  ): Promise<JobScript> {
+    return this.service.script(actor, drvm, job);
   }
 
   @Query(() => JobOutputObject)

@@ -3,7 +3,9 @@ import {
   type JobAction,
   JobFilter,
   type JobOutput,
+  type JobReport,
   type JobRow,
+  type JobScript,
   JobStream,
   type JobUsage,
   type Page,
@@ -48,6 +50,16 @@ export class JobQueueService {
     return (await this.primary.call(await this.#toRead(actor, drvm), 'job.show', { job })).result;
   }
 
+  async report(actor: Actor, drvm: string, job: string): Promise<JobReport> {
+    return (await this.primary.call(await this.#toRead(actor, drvm), 'job.report', { job })).result;
+  }
+
+  async script(actor: Actor, drvm: string, job: string): Promise<JobScript> {
+    requirePermission(actor, 'file:read');
+    const found = await this.#toRead(actor, drvm);
+    return (await this.primary.call(found, 'job.script', { job, user: personOf(actor) })).result;
+  }
+
   async output(actor: Actor, drvm: string, job: string, { stream }: JobOutputQuery): Promise<JobOutput> {
     requirePermission(actor, 'file:read');
     return (await this.primary.call(await this.#toRead(actor, drvm), 'job.output', { job, stream })).result;
@@ -60,11 +72,17 @@ export class JobQueueService {
   async submit(
     actor: Actor,
     drvm: string,
-    { requestKey = randomUUID(), ...request }: SubmitJob,
+    { requestKey = randomUUID(), like, ...request }: SubmitJob,
   ): Promise<JobRow> {
     const found = await this.#toChange(actor, drvm);
     const params = { ...request, requestKey, user: personOf(actor), personId: submitterIdOf(actor) };
-    const submit = async (): Promise<JobRow> => (await this.primary.call(found, 'job.submit', params)).result;
+    const submit = async (): Promise<JobRow> => {
+      const reply =
+        like === undefined
+          ? this.primary.call(found, 'job.submit', params)
+          : this.primary.call(found, 'job.submitLike', { ...params, like });
+      return (await reply).result;
+    };
     return this.audit.around(
       actor,
       'job.submit',

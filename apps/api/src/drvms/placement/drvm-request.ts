@@ -7,6 +7,7 @@ import {
   DrvsError,
   DvosKind,
   GuestOptions,
+  KEPT_FROM_JOBS_MIB,
   MAX_GUESTS,
   MIN_SLICE_CPU_MILLI,
   MIN_SLICE_MEMORY_MIB,
@@ -190,6 +191,7 @@ export function planViewOf(
       asked,
       plan.slices.map(({ index, amounts }) => ({ diskGiB: amounts.diskGiB, isHome: index === 0 })),
     ),
+    largestJob: largestJobOf(asked.dvos, plan),
     gain: { slices: plan.slices.length },
     cost: isForWholeCluster
       ? {
@@ -206,6 +208,16 @@ export function planViewOf(
           reason: rule,
         })),
   };
+}
+
+/** On the slice with the most memory. */
+function largestJobOf(dvos: string, { slices }: PlacementPlan): PlanView['largestJob'] {
+  const { slurmJobs, memoryOverheadMiB } = capabilitiesOf(dvos);
+  if (!slurmJobs) return undefined;
+  const { cpuMilli, memoryMiB } = slices
+    .map(({ amounts }) => amounts)
+    .sort((a, b) => b.memoryMiB - a.memoryMiB)[0]!;
+  return { cpus: Math.ceil(cpuMilli / 1_000), memoryMiB: memoryMiB - memoryOverheadMiB - KEPT_FROM_JOBS_MIB };
 }
 
 function countByRule(rejected: readonly RejectedNode[]): [RejectionRule, number][] {

@@ -1,6 +1,14 @@
 /** How a `linux` DRVM treats its people. The settings are kept in its request. */
 
-import { AccountMode, capabilitiesOf, DrvsError, LinuxSpec, msg, QueuePolicy } from '@drvs/contracts';
+import {
+  AccountMode,
+  capabilitiesOf,
+  DrvsError,
+  LinuxSpec,
+  msg,
+  type Project,
+  QueuePolicy,
+} from '@drvs/contracts';
 import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Prisma } from '../../gen/client.js';
@@ -11,15 +19,17 @@ import { drvmRepository } from './drvm.repository.js';
 
 export function peopleSettingsOf(
   request: Prisma.JsonValue,
-): Pick<LinuxSpec, 'accounts' | 'queue' | 'personalDiskMiB'> {
-  const { accounts, jobPolicy, personalDiskMiB } = request as {
+): Pick<LinuxSpec, 'accounts' | 'queue' | 'projects' | 'personalDiskMiB'> {
+  const { accounts, jobPolicy, projects, personalDiskMiB } = request as {
     accounts?: AccountMode;
     jobPolicy?: QueuePolicy;
+    projects?: Project[];
     personalDiskMiB?: number;
   };
   return {
     ...(accounts && accounts !== 'shared' && { accounts }),
     ...(jobPolicy && { queue: jobPolicy }),
+    ...(projects && { projects }),
     ...(personalDiskMiB && { personalDiskMiB }),
   };
 }
@@ -28,7 +38,7 @@ export function peopleSettingsOf(
 export async function setPeopleSetting(
   tx: Transaction,
   id: string,
-  name: 'accounts' | 'jobPolicy' | 'personalDiskMiB',
+  name: 'accounts' | 'jobPolicy' | 'projects' | 'personalDiskMiB',
   value: unknown,
 ): Promise<void> {
   await drvmRepository.reviseRequest(tx, id, name, value);

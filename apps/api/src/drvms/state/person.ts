@@ -1,5 +1,5 @@
 import { Asker, includesAccess, isGoverned } from '@drvs/contracts';
-import type { Actor } from '../../platform/access/actor.js';
+import { type Actor, ownerIdOf } from '../../platform/access/actor.js';
 import { Transaction } from '../../platform/database/database.js';
 import { accessTo, requireAccess, personOf as userOf } from '../../platform/grants/drvm-access.js';
 import { relyOnSiteAccount } from '../../platform/grants/site-identity.js';
@@ -40,9 +40,10 @@ export async function askerFor(tx: Transaction, actor: Actor, drvm: DrvmRow): Pr
 export const TOKEN_PREFIX = 'token:';
 
 /** The id of whom `personOf` names. A token without an owner must not pass for a user of its name. */
-export const submitterIdOf = ({ userId, tokenId }: Actor): string => userId ?? `${TOKEN_PREFIX}${tokenId}`;
+export const submitterIdOf = (actor: Actor): string => ownerIdOf(actor) ?? `${TOKEN_PREFIX}${actor.tokenId}`;
 
 /** @param tx bound to the actor */
-export async function personIdOf(tx: Transaction, { tokenId, userId }: Actor): Promise<string> {
+export async function personIdOf(tx: Transaction, { tokenId, userId, limited }: Actor): Promise<string> {
+  if (limited?.isPerson) return limited.ownerId!;
   return (tokenId === null ? userId : await userOf(tx)) ?? `${TOKEN_PREFIX}${tokenId}`;
 }

@@ -5,7 +5,14 @@ import type pg from 'pg';
 import type { User } from '../../gen/client.js';
 import type { Actor, Authenticated } from '../../platform/access/actor.js';
 import { mayDo, requirePermission } from '../../platform/access/permissions.js';
-import { isSecretOf, newSecret, parseApiToken, sameSecret, sha256 } from '../../platform/access/secrets.js';
+import {
+  hashedTextOf,
+  isSecretOf,
+  newSecret,
+  parseApiToken,
+  sameSecret,
+  sha256,
+} from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import type { Statement } from '../../platform/database/actor-statements.js';
 import { BatchLoader } from '../../platform/database/batch-loader.js';
@@ -84,6 +91,9 @@ interface TokenRow {
   expiresAt: Date | null;
   revokedAt: Date | null;
   lastUsedAt: Date | null;
+  /** Of the DRVM to which it is limited. */
+  drvmTenantId: string | null;
+  hasOwnersRole: boolean | null;
 }
 interface SessionRow {
   hash: string;
@@ -110,7 +120,9 @@ export const TOKENS = {
   name: 'auth-tokens',
   text: `SELECT t.id, t.hash, t.name, t.tenant_id AS "tenantId", t.role, t.created_by_id AS "createdById",
       t.expires_at AS "expiresAt", t.revoked_at AS "revokedAt", t.last_used_at AS "lastUsedAt",
-      u.name AS owner, u.disabled AS "ownerDisabled", u.expires_at AS "ownerExpiresAt"
+      u.name AS owner, u.disabled AS "ownerDisabled", u.expires_at AS "ownerExpiresAt",
+      (SELECT tenant_id FROM drvm WHERE id = t.drvm_id) AS "drvmTenantId",
+      u.role = t.role AND u.tenant_id = t.tenant_id AS "hasOwnersRole"
     FROM api_token t LEFT JOIN app_user u ON u.id = t.created_by_id WHERE t.id = ANY($1)`,
 };
 type LinkedRow = Pick<
@@ -372,7 +384,8 @@ export class AuthService {
   async #byToken(authorization: string): Promise<Authenticated> {
     const token = parseApiToken(/^Bearer +(\S+)$/i.exec(authorization)?.[1] ?? '');
     const row = token && (await this.#tokens.load('', null, token.id));
-    if (!token || !row || !isSecretOf(row.hash, token.secret)) throw staleToken('is unknown');
+    if (!token || !row || !isSecretOf(row.hash, hashedTextOf(token.secret, row.drvmTenantId !== null)))
+      throw staleToken('is unknown');
     return this.#byTokenRow(row);
   }
 
@@ -391,9 +404,8 @@ export class AuthService {
     if (row.lastUsedAt === null || Date.now() - row.lastUsedAt.getTime() > TOUCH_EVERY_MS) {
       await credentialRepository.markTokenUsed(this.database.unrestricted, row.id);
     }
-    const { createdById: userId, tenantId, name } = row;
     return {
-      actor: { userId, tokenId: row.id, name, owner: row.owner, role: roleOf(row.role), tenantId },
+      actor: actorOfToken(row),
       csrfToken: null,
       sessionHash: null,
       viewUntil: null,
@@ -460,6 +472,14 @@ export function actorOf({
   tenantId,
 }: Pick<User, 'id' | 'name' | 'role' | 'tenantId'>): Actor {
   return { userId: id, tokenId: null, name, role: roleOf(role), tenantId };
+}
+
+function actorOfToken(row: TokenRow): Actor {
+  const { id: tokenId, createdById, name, owner, drvmTenantId } = row;
+  if (drvmTenantId === null)
+    return { userId: createdById, tokenId, name, owner, role: roleOf(row.role), tenantId: row.tenantId };
+  const limited = { ownerId: createdById, isPerson: row.hasOwnersRole === true };
+  return { userId: null, tokenId, name, owner, role: 'member', tenantId: drvmTenantId, limited };
 }
 
 /** The database's check holds roles to the same list. */

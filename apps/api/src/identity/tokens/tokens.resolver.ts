@@ -22,7 +22,10 @@ const TokenConnection = connectionOf(Token);
 @ArgsType()
 class NewTokenArgs {
   @Field() name!: string;
-  @Field() role!: string;
+  @Field(() => String, { nullable: true, description: 'Required, except with drvm' }) role?: string;
+  @Field(() => ID, { nullable: true, description: 'The only DRVM that the token reaches' }) drvm?: string;
+  @Field(() => String, { nullable: true, description: 'With drvm: view, use (the default) or manage' })
+  access?: string;
   @Field(() => String, { nullable: true }) tenant?: string;
   @Field(() => Float, { nullable: true, description: 'Without it the token does not expire' })
   expiresInDays?: number;

@@ -1,4 +1,13 @@
-import { DrvsError, msg, type NewTokenView, type Page, ROLES, type TokenView } from '@drvs/contracts';
+import {
+  DrvsError,
+  msg,
+  type NewTokenView,
+  type Page,
+  ROLES,
+  type Role,
+  SHARE_ACCESS,
+  type TokenView,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { ApiToken, Prisma, Tenant } from '../../gen/client.js';
@@ -7,7 +16,9 @@ import { mayDo, requireGrantable, requirePermission } from '../../platform/acces
 import { newApiToken } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { requireAccess } from '../../platform/grants/drvm-access.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
+import { byTenantReference } from '../../platform/http/reference.js';
 import { roleOf } from '../auth/auth.service.js';
 import { credentialRepository } from '../auth/credential.repository.js';
 import { earliest, lineageOf, lockCredentials, lockIssuer, revokeLineage } from '../auth/token-lineage.js';
@@ -21,10 +32,13 @@ export const NewToken = z.strictObject({
   name: z.string().min(1).max(100),
   /** By name or id; without it the actor's own. */
   tenant: z.string().max(100).nullable().optional(),
-  role: z.enum(ROLES),
+  role: z.enum(ROLES).optional().describe('Required, except for a token that is limited to a DRVM'),
+  drvm: z.string().max(200).optional().describe('The only DRVM that the token reaches'),
+  access: z.enum(SHARE_ACCESS).optional().describe('With `drvm`: its highest access there; by default `use`'),
   /** Without it the token does not expire. It never outlives the token that creates it. */
   expiresInDays: z.number().positive().max(MAX_TOKEN_DAYS).nullable().optional(),
 });
+type NewToken = z.infer<typeof NewToken>;
 
 /** API tokens. Only the response to its creation ever holds one. */
 @Injectable()
@@ -44,15 +58,16 @@ export class TokensService {
           AND: await visibleTo(tx, actor),
           ...page.where,
         },
-        include: { tenant: true },
+        include: { tenant: true, drvm: { select: { name: true } } },
       }),
     );
     return page.of(rows, viewOf);
   }
 
   /** Administrators make tokens for their tenant; everybody may make one with the own role for the own use. */
-  async create(actor: Actor, input: z.infer<typeof NewToken>): Promise<NewTokenView> {
-    const { id, token, hash } = newApiToken();
+  async create(actor: Actor, asked: NewToken): Promise<NewTokenView> {
+    const input = withRights(actor, asked);
+    const { id, token, hash } = newApiToken(input.drvm !== undefined);
     const wanted = input.expiresInDays ? new Date(Date.now() + input.expiresInDays * DAY_MS) : null;
     return this.database.as(actor, async (tx) => {
       const tenantId = await tenantOf(tx, actor, input);
@@ -61,6 +76,7 @@ export class TokensService {
       }
       if (mayDo(actor, 'token:write')) requireGrantable(actor, input.role, tenantId);
       else if (actor.role === 'auditor') requirePermission(actor, 'token:write');
+      const limit = await limitOf(tx, actor, input);
       const expiresAt = earliest(wanted, await lockIssuer(tx, actor));
       // Per role and department: a token that was handed out cannot use up its owner's allowance.
       const made = await tx.apiToken.count({
@@ -80,10 +96,12 @@ export class TokensService {
         expiresAt,
         createdById: actor.userId,
         parentId: actor.tokenId,
+        ...limit,
       });
       await this.audit.append(tx, actor, 'token.create', `token/${id}`, tenantId, {
         name: input.name,
         role: input.role,
+        ...limit,
         expiresAt: expiresAt?.toISOString() ?? null,
       });
       return { token, id, expiresAt: expiresAt?.toISOString() ?? null };
@@ -115,22 +133,57 @@ async function visibleTo(tx: Transaction, actor: Actor): Promise<Prisma.ApiToken
   return { id: { in: await lineageOf(tx, actor.tokenId) } };
 }
 
-async function tenantOf(
+/** A limited token has its creator's role and department, which the limit narrows. @throws DrvsError */
+function withRights(actor: Actor, input: NewToken): NewToken & { role: Role } {
+  const { drvm, access, role, tenant } = input;
+  if (actor.limited)
+    throw new DrvsError('NotAllowed', 'a token that is limited to a DRVM cannot create tokens');
+  if (drvm !== undefined) {
+    if (role === undefined && !tenant) return { ...input, role: actor.role, tenant: undefined };
+    throw new DrvsError('InvalidInput', 'a token that is limited to a DRVM takes no role or department', {
+      field: 'role',
+      hint: 'Choose its level of access instead.',
+    });
+  }
+  if (role !== undefined && access === undefined) return { ...input, role };
+  throw new DrvsError('InvalidInput', 'a token needs either a role, or a DRVM and a level of access', {
+    field: access === undefined ? 'role' : 'drvm',
+  });
+}
+
+/** @throws DrvsError NotFound; NotAllowed if the actor lacks that access */
+async function limitOf(
   tx: Transaction,
   actor: Actor,
-  input: z.infer<typeof NewToken>,
-): Promise<string | null> {
+  { drvm: reference, access = 'use' }: NewToken,
+): Promise<{ drvmId: string; access: string } | undefined> {
+  if (reference === undefined) return undefined;
+  const [drvm, namesake] = await tx.drvm.findMany({ where: byTenantReference(reference), take: 2 });
+  const field = 'drvm';
+  if (!drvm) throw new DrvsError('NotFound', msg`there is no DRVM ${reference}`, { field });
+  if (namesake)
+    throw new DrvsError('InvalidInput', msg`several tenants have a DRVM named ${reference}`, {
+      field,
+      hint: 'Name it as DEPARTMENT~NAME.',
+    });
+  await requireAccess(tx, actor, drvm, access);
+  return { drvmId: drvm.id, access };
+}
+
+async function tenantOf(tx: Transaction, actor: Actor, input: NewToken): Promise<string | null> {
   if (input.tenant) return (await findTenant(tx, input.tenant)).id;
   return input.tenant === null || input.role === 'supra-admin' ? null : actor.tenantId;
 }
 
-function viewOf(row: ApiToken & { tenant: Tenant | null }): TokenView {
+function viewOf(row: ApiToken & { tenant: Tenant | null; drvm: { name: string } | null }): TokenView {
   return {
     id: row.id,
     parentId: row.parentId,
     name: row.name,
     tenant: row.tenant?.name ?? null,
     role: roleOf(row.role),
+    drvm: row.drvm?.name ?? row.drvmId,
+    access: SHARE_ACCESS.find((level) => level === row.access) ?? null,
     createdAt: row.createdAt.toISOString(),
     expiresAt: row.expiresAt?.toISOString() ?? null,
     lastUsedAt: row.lastUsedAt?.toISOString() ?? null,

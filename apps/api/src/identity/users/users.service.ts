@@ -39,7 +39,8 @@ export class UsersService {
 
   async show(actor: Actor, reference: string): Promise<UserView> {
     const ownName = actor.tokenId === null ? actor.name : actor.owner;
-    if (reference !== actor.userId && reference !== ownName) requirePermission(actor, 'user:read');
+    if (actor.limited || (reference !== actor.userId && reference !== ownName))
+      requirePermission(actor, 'user:read');
     return this.database.as(actor, async (tx) => viewOf(await findUser(tx, reference)));
   }
 

@@ -1,10 +1,7 @@
 import type { UsageRow, UsageView } from '@drvs/contracts';
 import { stringify } from 'csv-stringify/sync';
 
-const COLUMNS: readonly (keyof UsageRow)[] = [
-  'tenant',
-  'drvm',
-  'day',
+const FIGURES: readonly (keyof UsageRow)[] = [
   'coreHours',
   'memoryGiBHours',
   'diskGiBHours',
@@ -17,12 +14,15 @@ const COLUMNS: readonly (keyof UsageRow)[] = [
   'receivedBytes',
   'sentBytes',
   'energyKWh',
+  'gpuHours',
+  'jobs',
 ];
 
 /** RFC 4180. A cell that a spreadsheet would take for a formula is made text. */
-export function usageCsv({ items }: UsageView): string {
+export function usageCsv({ items, by }: UsageView): string {
+  const labels = ['tenant', 'drvm', 'day'];
   return stringify(items, {
-    columns: [...COLUMNS],
+    columns: [...(labels.includes(by) ? labels : ['tenant', by]), ...FIGURES],
     header: true,
     record_delimiter: 'windows',
     escape_formulas: true,

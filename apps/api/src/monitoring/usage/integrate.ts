@@ -7,16 +7,17 @@ import type { ResourceAmounts } from '@drvs/contracts';
 export interface HeldSpan extends ResourceAmounts {
   tenant: string;
   drvm: string;
+  drvmId: string;
   /** Milliseconds since 1970; null: it is held still. */
   from: number;
   to: number | null;
 }
 
-export type UsageBy = 'tenant' | 'drvm' | 'day';
-
+/** One DRVM, on one day or over the whole window. */
 export interface UsageKey {
   tenant: string;
-  drvm: string | null;
+  drvm: string;
+  drvmId: string;
   /** `2026-11-24`, in UTC. */
   day: string | null;
 }
@@ -40,10 +41,7 @@ const DAY_MS = 86_400_000;
 const HOUR_MS = 3_600_000;
 
 export const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
-export const keyText = ({ tenant, drvm, day }: UsageKey): string => JSON.stringify([tenant, drvm, day]);
-export function keyOf(by: UsageBy, tenant: string, drvm: string, day: string): UsageKey {
-  return { tenant, drvm: by === 'drvm' ? drvm : null, day: by === 'day' ? day : null };
-}
+export const keyText = ({ drvmId, day }: Pick<UsageKey, 'drvmId' | 'day'>): string => `${drvmId} ${day}`;
 
 /** Takes spans in any order and any number of parts. */
 export class HeldIntegral {
@@ -56,14 +54,14 @@ export class HeldIntegral {
    */
   constructor(
     readonly window: { from: number; to: number },
-    readonly by: UsageBy,
+    readonly isByDay: boolean,
     readonly now: number,
   ) {}
 
   add(span: HeldSpan): void {
     const begin = Math.max(span.from, this.window.from);
     const end = Math.min(span.to ?? this.now, this.window.to);
-    if (this.by !== 'day') {
+    if (!this.isByDay) {
       this.#count(span, begin, end);
       return;
     }
@@ -77,7 +75,8 @@ export class HeldIntegral {
 
   #count(span: HeldSpan, from: number, to: number): void {
     if (!(to > from)) return;
-    const key = keyOf(this.by, span.tenant, span.drvm, dayOf(from));
+    const { tenant, drvm, drvmId } = span;
+    const key = { tenant, drvm, drvmId, day: this.isByDay ? dayOf(from) : null };
     const name = keyText(key);
     let sums = this.#sums.get(name);
     if (!sums) {

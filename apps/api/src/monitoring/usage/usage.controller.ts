@@ -15,7 +15,7 @@ export class UsageController {
 
   @Get()
   @Endpoint({
-    summary: 'Show the allocated and used resources of tenants or DRVMs',
+    summary: 'Show the allocated and used resources of tenants, DRVMs, people, courses or projects',
     description: '`from` defaults to the first of this month. `format=csv` returns text/csv.',
     response: UsageView,
     media: { type: 'text/csv' },

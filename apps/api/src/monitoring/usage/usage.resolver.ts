@@ -13,7 +13,11 @@ class UsageArgs {
   @Field(() => String, { nullable: true }) tenant?: string;
   @Field(() => String, { nullable: true }) from?: string;
   @Field(() => String, { nullable: true }) to?: string;
-  @Field(() => String, { nullable: true, description: 'tenant, drvm or day' }) by?: string;
+  @Field(() => String, { nullable: true, description: 'tenant, drvm, day, person, course or project' })
+  by?: string;
+  @Field(() => String, { nullable: true }) person?: string;
+  @Field(() => String, { nullable: true }) course?: string;
+  @Field(() => String, { nullable: true }) project?: string;
 }
 
 @Resolver()

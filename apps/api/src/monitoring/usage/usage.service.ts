@@ -1,23 +1,24 @@
-import { DrvsError, msg, type UsageRow, type UsageView } from '@drvs/contracts';
+import { DrvsError, msg, USAGE_BY, type UsageRow, type UsageView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { Gauge, Registry } from 'prom-client';
 import { z } from 'zod';
-import { JOULES_PER_KWH } from '../../cluster/power/energy-account.js';
 import { findTenant } from '../../identity/tenants/tenants.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { Instant } from '../../platform/http/instant.js';
-import { dayOf, HeldIntegral, type HeldSpan, keyOf, keyText, type UsageKey } from './integrate.js';
+import { addSums, apportion, type Labels, NOTHING } from './apportion.js';
+import { partsOf, totalsOf, type Window } from './usage-records.js';
 
 const MAX_DAYS = 800;
 const DAY_MS = 86_400_000;
-/** Spans read at once: however many there are, only so many are in memory. */
-const SPANS_AT_ONCE = 5_000;
-const MS_PER_HOUR = 3_600_000;
+const FILTERS = ['person', 'course', 'project'] as const;
 
-export const USAGE_BY = ['tenant', 'drvm', 'day'] as const;
+const Only = z.string().min(1).max(255).optional();
 export const UsageQuery = z.object({
+  person: Only.describe("Only this person's part"),
+  course: Only.describe("Only this course's DRVMs"),
+  project: Only.describe("Only this project's jobs"),
   tenant: z.string().max(100).optional(),
   /** Without it the first of this month, in UTC. */
   from: Instant.optional(),
@@ -26,37 +27,7 @@ export const UsageQuery = z.object({
   by: z.enum(USAGE_BY).default('tenant'),
   format: z.enum(['json', 'csv']).default('json'),
 });
-export type UsageQuery = Pick<z.infer<typeof UsageQuery>, 'tenant' | 'from' | 'to' | 'by'>;
-
-interface SpanRow extends Omit<HeldSpan, 'from' | 'to'> {
-  id: bigint;
-  from_at: Date;
-  to_at: Date | null;
-}
-interface MeasuredRow {
-  tenant: string;
-  drvm: string;
-  day: Date;
-  cpu_ms: number;
-  memory_mib_ms: number;
-  read_bytes: number;
-  written_bytes: number;
-  io_operations: number;
-  received_bytes: number;
-  sent_bytes: number;
-}
-interface EnergyRow {
-  tenant: string;
-  drvm: string;
-  day: Date;
-  joules: number;
-}
-interface Window {
-  from: Date;
-  to: Date;
-  now: Date;
-  tenantId: string | null;
-}
+export type UsageQuery = Omit<z.infer<typeof UsageQuery>, 'format'>;
 
 /**
  * What departments held and used. What was held is exact to the millisecond; what was measured is summed by the hour,
@@ -70,37 +41,22 @@ export class UsageService {
     requirePermission(actor, 'usage:read');
     return this.database.as(actor, async (tx) => {
       const window = await windowOf(tx, query);
-      const rows = new Map<string, UsageRow>();
-      const rowOf = (key: UsageKey): UsageRow => {
-        const name = keyText(key);
-        const row = rows.get(name) ?? { ...key, ...NOTHING };
-        rows.set(name, row);
-        return row;
-      };
-      const integral = new HeldIntegral(
-        { from: window.from.getTime(), to: window.to.getTime() },
-        query.by,
-        window.now.getTime(),
-      );
-      for await (const span of spansOf(tx, window)) integral.add(span);
-      for (const { key, held } of integral.rows()) Object.assign(rowOf(key), held);
-      for (const measured of await measuredOf(tx, window)) {
-        addMeasured(
-          rowOf(keyOf(query.by, measured.tenant, measured.drvm, dayOf(measured.day.getTime()))),
-          measured,
-        );
-      }
-      for (const { tenant, drvm, day, joules } of await energyOf(tx, window)) {
-        const row = rowOf(keyOf(query.by, tenant, drvm, dayOf(day.getTime())));
-        row.energyKWh = (row.energyKWh ?? 0) + joules / JOULES_PER_KWH;
-      }
-      const items = [...rows.values()].sort(byKey).map(rounded);
+      const names = (label: 'person' | 'project'): true | string | undefined =>
+        query.by === label || query[label];
+      const parts = await partsOf(tx, window, names('person'), names('project'));
+      const rows = (await totalsOf(tx, window))
+        .entries()
+        .flatMap(([key, total]) => apportion(total, parts.get(key) ?? []))
+        .filter((row) => FILTERS.every((label) => query[label] === undefined || row[label] === query[label]));
+      const items = summedBy(query.by, rows).map(rounded);
+      const total = { ...NOTHING };
+      for (const item of items) addSums(total, item);
       return {
         from: window.from.toISOString(),
         to: window.to.toISOString(),
         by: query.by,
         items,
-        total: totalOf(items),
+        total: rounded(total),
       };
     });
   }
@@ -166,23 +122,12 @@ export class UsageService {
   }
 }
 
-const NOTHING: Omit<UsageRow, keyof UsageKey> = {
-  coreHours: 0,
-  memoryGiBHours: 0,
-  diskGiBHours: 0,
-  networkMbpsHours: 0,
-  usedCoreHours: 0,
-  usedMemoryGiBHours: 0,
-  readBytes: 0,
-  writtenBytes: 0,
-  ioOperations: 0,
-  receivedBytes: 0,
-  sentBytes: 0,
-  energyKWh: null,
-};
-
-/** By the database's clock, which the spans are written with. */
-async function windowOf(tx: Transaction, { from, to, tenant }: UsageQuery): Promise<Window> {
+/**
+ * By the database's clock, which the spans are written with. People's parts are known by the day, so a report that
+ * shows them covers whole days.
+ */
+async function windowOf(tx: Transaction, query: UsageQuery): Promise<Window> {
+  const { from, to, tenant, by } = query;
   const [clock] = await tx.$queryRaw<
     { now: Date }[]
   >`SELECT date_trunc('milliseconds', clock_timestamp()) AS now`;
@@ -197,60 +142,34 @@ async function windowOf(tx: Transaction, { from, to, tenant }: UsageQuery): Prom
     });
   }
   const tenantId = tenant === undefined ? null : (await findTenant(tx, tenant)).id;
-  return { from: begin, to: end, now, tenantId };
+  const showsParts = (['person', 'project'] as const).some(
+    (label) => by === label || query[label] !== undefined,
+  );
+  const toDay = (at: Date, round: (days: number) => number): Date =>
+    showsParts ? new Date(round(at.getTime() / DAY_MS) * DAY_MS) : at;
+  return {
+    from: toDay(begin, Math.floor),
+    to: to ? toDay(to, Math.ceil) : now,
+    now,
+    tenantId,
+    isByDay: by === 'day',
+  };
 }
 
-async function* spansOf(tx: Transaction, { from, to, tenantId }: Window): AsyncGenerator<HeldSpan> {
-  for (let last = 0n; ; ) {
-    const rows = await tx.$queryRaw<SpanRow[]>`
-      SELECT id, tenant, drvm, cpu_milli AS "cpuMilli", memory_mib AS "memoryMiB", disk_gib AS "diskGiB",
-        network_mbps AS "networkMbps", from_at, to_at FROM usage_span
-      WHERE id > ${last} AND from_at < ${to} AND (to_at IS NULL OR to_at > ${from})
-        AND (${tenantId}::uuid IS NULL OR tenant_id = ${tenantId}::uuid)
-      ORDER BY id LIMIT ${SPANS_AT_ONCE}`;
-    for (const row of rows) yield { ...row, from: row.from_at.getTime(), to: row.to_at?.getTime() ?? null };
-    if (rows.length < SPANS_AT_ONCE) return;
-    last = rows.at(-1)!.id;
+/** People, courses and projects are sorted with the largest first, and the unattributed rest last. */
+function summedBy(by: UsageQuery['by'], rows: Iterable<UsageRow>): UsageRow[] {
+  const none: Omit<Labels, 'tenant'> = { drvm: null, day: null, person: null, course: null, project: null };
+  const sums = new Map<string, UsageRow>();
+  for (const row of rows) {
+    const key = JSON.stringify([row.tenant, row[by]]);
+    if (!sums.has(key)) sums.set(key, { tenant: row.tenant, ...none, [by]: row[by], ...NOTHING });
+    addSums(sums.get(key)!, row);
   }
-}
-
-const measuredOf = (tx: Transaction, { from, to, tenantId }: Window): Promise<MeasuredRow[]> =>
-  tx.$queryRaw<MeasuredRow[]>`
-    SELECT tenant, drvm, date_trunc('day', hour, 'UTC') AS day, sum(cpu_ms) AS cpu_ms, sum(memory_mib_ms) AS memory_mib_ms,
-      sum(read_bytes) AS read_bytes, sum(written_bytes) AS written_bytes, sum(io_operations) AS io_operations,
-      sum(received_bytes) AS received_bytes, sum(sent_bytes) AS sent_bytes
-    FROM usage_measured WHERE hour >= date_trunc('hour', ${from}::timestamptz, 'UTC') AND hour < ${to}
-      AND (${tenantId}::uuid IS NULL OR tenant_id = ${tenantId}::uuid)
-    GROUP BY 1, 2, 3`;
-
-/** What the nodes drew is divided over the DRVMs by the hour. */
-const energyOf = (tx: Transaction, { from, to, tenantId }: Window): Promise<EnergyRow[]> =>
-  tx.$queryRaw<EnergyRow[]>`
-    SELECT t.name AS tenant, e.drvm, date_trunc('day', e.hour, 'UTC') AS day, sum(e.joules) AS joules
-    FROM energy_share e JOIN tenant t ON t.id = e.tenant_id
-    WHERE e.hour >= date_trunc('hour', ${from}::timestamptz, 'UTC') AND e.hour < ${to}
-      AND (${tenantId}::uuid IS NULL OR e.tenant_id = ${tenantId}::uuid)
-    GROUP BY 1, 2, 3`;
-
-function addMeasured(row: UsageRow, measured: MeasuredRow): void {
-  row.usedCoreHours += measured.cpu_ms / MS_PER_HOUR;
-  row.usedMemoryGiBHours += measured.memory_mib_ms / 1_024 / MS_PER_HOUR;
-  row.readBytes += measured.read_bytes;
-  row.writtenBytes += measured.written_bytes;
-  row.ioOperations += measured.io_operations;
-  row.receivedBytes += measured.received_bytes;
-  row.sentBytes += measured.sent_bytes;
-}
-
-function totalOf(items: readonly UsageRow[]): UsageView['total'] {
-  const total: UsageView['total'] = { ...NOTHING };
-  for (const item of items) {
-    for (const name of Object.keys(NOTHING) as (keyof UsageView['total'])[]) {
-      const value = item[name];
-      if (value !== null) total[name] = (total[name] ?? 0) + value;
-    }
-  }
-  return rounded(total);
+  const byName = (a: UsageRow, b: UsageRow): number =>
+    a.tenant.localeCompare(b.tenant) || (a[by] ?? '').localeCompare(b[by] ?? '');
+  const bySize = (a: UsageRow, b: UsageRow): number =>
+    Number(a[by] === null) - Number(b[by] === null) || b.coreHours - a.coreHours || byName(a, b);
+  return [...sums.values()].sort(FILTERS.some((label) => label === by) ? bySize : byName);
 }
 
 /** To a billionth: what is left beyond it is the noise of binary fractions. */
@@ -261,8 +180,3 @@ function rounded<T extends object>(row: T): T {
   ]);
   return Object.fromEntries(entries) as T;
 }
-
-const byKey = (a: UsageKey, b: UsageKey): number =>
-  a.tenant.localeCompare(b.tenant) ||
-  (a.day ?? '').localeCompare(b.day ?? '') ||
-  (a.drvm ?? '').localeCompare(b.drvm ?? '');

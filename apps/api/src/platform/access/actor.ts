@@ -14,6 +14,11 @@ export interface Actor {
   readonly viewedUserId?: string | null;
   /** The account that has signed in, while it acts as its linked user in another department. */
   readonly accountId?: string;
+  /**
+   * Set for a token that is limited to one DRVM. It acts as a restricted member without `userId`, so that nothing of its
+   * owner's account is within its reach. `isPerson`: inside the DRVM it is its owner, and no person of its own.
+   */
+  readonly limited?: { readonly ownerId: string | null; readonly isPerson: boolean };
   readonly role: Role;
   /** Null: the whole cluster. */
   readonly tenantId: string | null;
@@ -36,6 +41,9 @@ export function actorLabel(actor: Actor): string {
 
 /** Identifies an actor in records that grant something. Labels do not: tokens share names, and a user's name can be reused. */
 export const actorId = ({ tokenId, userId, name }: Actor): string => tokenId ?? userId ?? name;
+
+/** The user on whose behalf an actor works, also through a limited token. It grants nothing. */
+export const ownerIdOf = ({ userId, limited }: Actor): string | null => userId ?? limited?.ownerId ?? null;
 
 export interface Authenticated {
   actor: Actor;

@@ -24,11 +24,15 @@ export function isSecretOf(kept: string, secret: string): boolean {
 const API_TOKEN = /^drvs_([0-9a-f]{16})_([A-Za-z0-9_-]{43})$/;
 
 /** `drvs_<id>_<secret>`: the id finds the row, the secret proves it. */
-export function newApiToken(): { id: string; token: string; hash: string } {
+export function newApiToken(isLimited = false): { id: string; token: string; hash: string } {
   const id = randomBytes(8).toString('hex');
   const secret = newSecret();
-  return { id, token: `drvs_${id}_${secret}`, hash: sha256(secret) };
+  return { id, token: `drvs_${id}_${secret}`, hash: sha256(hashedTextOf(secret, isLimited)) };
 }
+
+/** A release before 0.5 ignores a token's limit, so it must not recognize a limited token. */
+export const hashedTextOf = (secret: string, isLimited: boolean): string =>
+  isLimited ? `limited:${secret}` : secret;
 
 export function parseApiToken(token: string): { id: string; secret: string } | null {
   const match = API_TOKEN.exec(token);

@@ -68,7 +68,7 @@ export async function repairAccess(client: pg.Client, migrations: readonly strin
   if (!state.hasSchema) await client.query('GRANT USAGE ON SCHEMA public TO drvs_app');
   // Statements that are sent together are one transaction.
   if (!state.hasRules) await client.query((await rulesOf(client, migrations)).join(';\n'));
-  requireBound((await client.query(BIND_ACTOR, ['', '', true, ''])).rows);
+  requireBound((await client.query(BIND_ACTOR, ['', '', true, '', ''])).rows);
 }
 
 async function createRole(client: pg.Client, { user, hasRole }: AccessState): Promise<void> {

@@ -1,7 +1,7 @@
 import type pg from 'pg';
 import type { Actor } from '../access/actor.js';
 import { openPool } from './pool.js';
-import { BIND_ACTOR, bindingOf, requireBound } from './row-security.js';
+import { BIND_ACTOR, bindingOf, limitedTokenOf, requireBound } from './row-security.js';
 import { isDirect } from './session-settings.js';
 
 /** Connections at most: statements are short, and reads come gathered. */
@@ -22,8 +22,10 @@ export interface Statement {
 }
 
 /** What of an actor row-level security judges by: readers of the same scope see the same. */
-export const scopeOf = ({ role, tenantId, userId, viewedUserId }: Actor): string =>
-  `${role}/${tenantId ?? ''}/${role === 'member' ? (viewedUserId ?? userId ?? '') : ''}`;
+export function scopeOf(actor: Actor): string {
+  const { role, tenantId, userId, viewedUserId } = actor;
+  return `${role}/${tenantId ?? ''}/${role === 'member' ? (viewedUserId ?? userId ?? limitedTokenOf(actor)) : ''}`;
+}
 
 /**
  * Single statements bound by row-level security to what an actor may see and change. A direct connection keeps its

@@ -21,7 +21,7 @@ export async function accessTo(
   const rows = await tx.$queryRaw<{ id: string; access: DrvmAccess | null }[]>`
     SELECT d.id::text, CASE
         WHEN d.id = ANY ((SELECT closed_drvms())::uuid[]) THEN NULL
-        WHEN p.drvm_id IS NOT NULL THEN g.access
+        WHEN p.drvm_id IS NOT NULL OR (SELECT app_limited_token()) IS NOT NULL THEN g.access
         WHEN (SELECT NOT app_is_restricted()) OR g.access = 'manage' THEN 'use'
         ELSE g.access
       END AS access

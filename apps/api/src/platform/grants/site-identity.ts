@@ -1,6 +1,6 @@
 /** The site account under which each open request or connection works, so that CredentialWatch can end it after a new mapping. */
 import { DrvsError } from '@drvs/contracts';
-import type { Actor } from '../access/actor.js';
+import { type Actor, ownerIdOf } from '../access/actor.js';
 import type { Database } from '../database/database.js';
 
 /** Each request or connection has an Actor object of its own. */
@@ -19,11 +19,11 @@ export async function withFormerSiteAccount(
   const relying = actors.filter((actor) => siteAccounts.has(actor));
   if (relying.length === 0) return new Set();
   const users = await database.unrestricted.user.findMany({
-    where: { id: { in: [...new Set(relying.map(({ userId }) => userId!))] } },
+    where: { id: { in: [...new Set(relying.map((actor) => ownerIdOf(actor)!))] } },
     select: { id: true, siteAccount: true },
   });
   const current = new Map(users.map(({ id, siteAccount }) => [id, siteAccount]));
-  return new Set(relying.filter((actor) => current.get(actor.userId!) !== siteAccounts.get(actor)));
+  return new Set(relying.filter((actor) => current.get(ownerIdOf(actor)!) !== siteAccounts.get(actor)));
 }
 
 export const siteAccountChanged = (): DrvsError =>

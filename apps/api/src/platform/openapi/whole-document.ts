@@ -91,7 +91,7 @@ const TAGS: Readonly<Record<string, string>> = {
   settings: 'Cluster settings',
   telemetry: 'Telemetry history',
   templates: 'Templates for DRVMs',
-  usage: 'Usage accounting by tenant',
+  usage: 'Usage accounting by tenant, DRVM, person, course and project',
   environments: 'Software from conda-forge that linux DRVMs share',
   webhooks: 'Events sent to other systems',
 };
@@ -108,6 +108,7 @@ const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: s
   tenant: { description: 'Name or id', example: 'fisica' },
   user: { description: 'Name or id', example: 'ana' },
   job: { description: 'The id of a job or an array, or of its elements: 12, 12_3, 12_[4-9]', example: '12' },
+  project: { description: 'The name of a project', example: 'optics' },
   guest: { description: 'The name of a guest', example: 'guest1' },
   run: { description: 'The number of the run within the DRVM', example: 3 },
   pid: { description: 'The process id within the DRVM', example: 12 },

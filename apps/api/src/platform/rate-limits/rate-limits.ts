@@ -1,7 +1,7 @@
 import { DrvsError, msg, personalShare } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
-import type { Actor } from '../access/actor.js';
+import { type Actor, ownerIdOf } from '../access/actor.js';
 import { clientNetwork } from '../http/client-network.js';
 import type { Rate } from '../settings/settings.js';
 import { SettingsService } from '../settings/settings.service.js';
@@ -106,8 +106,8 @@ function limitsOf(actor: Actor, { token, tenant, person, cluster }: Rates): Limi
   if (own) limits.push({ kind: 'token', key: `t/${actor.tokenId ?? actor.userId ?? actor.name}`, rate: own });
   if (actor.tenantId !== null && tenant)
     limits.push({ kind: 'tenant', key: `d/${actor.tenantId}`, rate: tenant });
-  if (actor.tenantId !== null && actor.userId !== null && person)
-    limits.push({ kind: 'person', key: `p/${actor.tenantId}/${actor.userId}`, rate: person });
+  if (actor.tenantId !== null && ownerIdOf(actor) !== null && person)
+    limits.push({ kind: 'person', key: `p/${actor.tenantId}/${ownerIdOf(actor)}`, rate: person });
   return limits;
 }
 

@@ -1,17 +1,27 @@
-import { SettingView } from '@drvs/contracts';
+import { SettingView, SiteView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../access/actor.js';
 import { Changer, Reader } from '../graphql/current-actor.js';
 import { jsonText, objectType } from '../graphql/derived-types.js';
 import { parseJson } from '../http/valid-input.js';
 import { SettingsService } from './settings.service.js';
+import { SiteService } from './site.service.js';
 
+const Site = objectType('Site', SiteView);
 const Setting = objectType('Setting', SettingView.extend({ value: jsonText('The value without secrets') }));
 type Setting = InstanceType<typeof Setting>;
 
 @Resolver()
 export class SettingsResolver {
-  constructor(private readonly settings: SettingsService) {}
+  constructor(
+    private readonly settings: SettingsService,
+    private readonly notices: SiteService,
+  ) {}
+
+  @Query(() => Site)
+  site(@Reader() actor: Actor): Promise<SiteView> {
+    return this.notices.show(actor);
+  }
 
   @Query(() => [Setting], { name: 'settings' })
   async settingList(@Reader() actor: Actor): Promise<Setting[]> {

@@ -98,6 +98,19 @@ const setting = <S extends z.ZodType>(shape: SettingShape<S>): SettingShape<S> =
 
 /** What a supra-administrator may set, with what holds until then. */
 export const SETTINGS = {
+  'site.announcement': setting({
+    schema: z.string().trim().min(1).max(1_000).nullable(),
+    default: null,
+    about: 'a text that the portal shows to everybody on every screen; null: none',
+  }),
+  'site.supportUrl': setting({
+    schema: z
+      .url({ protocol: /^(https?|mailto)$/, error: 'expected an https: or mailto: URL' })
+      .max(500)
+      .nullable(),
+    default: null,
+    about: "where the portal's Support link leads; null: no link",
+  }),
   'operations.atOnce': setting({
     schema: places,
     default: 128,

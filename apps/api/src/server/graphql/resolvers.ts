@@ -22,6 +22,7 @@ import { DrvmBatchResolver } from '../../drvms/lifecycle/drvm-batch.resolver.js'
 import { DrvmsResolver } from '../../drvms/lifecycle/drvms.resolver.js';
 import { DvosKindsResolver } from '../../drvms/lifecycle/dvos-kinds.resolver.js';
 import { PeopleResolver } from '../../drvms/people/people.resolver.js';
+import { ProjectsResolver } from '../../drvms/people/projects.resolver.js';
 import { ProcessesResolver } from '../../drvms/processes/processes.resolver.js';
 import { QuarantineResolver } from '../../drvms/quarantine/quarantine.resolver.js';
 import { RecoveryResolver } from '../../drvms/quarantine/recovery.resolver.js';
@@ -120,6 +121,7 @@ export const RESOLVERS = [
   RunsResolver,
   JobQueueResolver,
   PeopleResolver,
+  ProjectsResolver,
   GuestsResolver,
   RefreshResolver,
   DrvmNetworkResolver,

@@ -233,7 +233,10 @@ const COUNTERPARTS = {
     output: 'jobOutput',
     control: 'controlJob',
     usage: 'jobUsage',
+    report: 'jobReport',
+    script: 'jobScript',
   },
+  projects: { list: 'projects', set: 'setProject', remove: 'removeProject' },
   runs: { list: 'runs', show: 'run', output: 'runOutput' },
   schedules: {
     list: 'schedules',
@@ -246,6 +249,7 @@ const COUNTERPARTS = {
   sessions: { list: 'sessions', end: 'endSession', endOthers: 'endSessions' },
   selfService: { home: 'home', show: 'selfService', enable: 'setSelfService', disable: 'setSelfService' },
   settings: { list: 'settings', set: 'setSetting', unset: 'unsetSetting' },
+  site: { show: 'site' },
   sharing: { show: 'sharing', setOwner: 'setDrvmOwner', share: 'shareDrvm', unshare: 'unshareDrvm' },
   snapshots: {
     list: 'snapshots',

@@ -1,0 +1,35 @@
+import type { SiteView } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import type { Actor } from '../access/actor.js';
+import { Database } from '../database/database.js';
+import { SettingsService } from './settings.service.js';
+
+const NEXT_MAINTENANCE = {
+  name: 'site-maintenance',
+  text: `SELECT min(maintenance_at) AS at FROM node WHERE maintenance_at BETWEEN now() AND now() + interval '7 days'`,
+};
+/** Row-level security leaves a member only their own posts, quota and DRVMs. */
+const CONCERNS = {
+  name: 'site-concerns',
+  text: `SELECT EXISTS (SELECT FROM course_staff) OR EXISTS (SELECT FROM course_quota) AS teaches,
+    EXISTS (SELECT FROM drvm WHERE dvos = 'linux' AND NOT (is_private AND (SELECT app_is_restricted()))) AS "usesJobs"`,
+};
+
+@Injectable()
+export class SiteService {
+  constructor(
+    private readonly database: Database,
+    private readonly settings: SettingsService,
+  ) {}
+
+  async show(actor: Actor): Promise<SiteView> {
+    const [maintenance] = await this.database.readSystem<{ at: Date | null }>(NEXT_MAINTENANCE, []);
+    const [concerns] = await this.database.read<Pick<SiteView, 'teaches' | 'usesJobs'>>(actor, CONCERNS, []);
+    return {
+      announcement: await this.settings.get('site.announcement'),
+      supportUrl: await this.settings.get('site.supportUrl'),
+      maintenanceAt: maintenance!.at?.toISOString() ?? null,
+      ...concerns!,
+    };
+  }
+}
