@@ -36,8 +36,7 @@ describeAsRoot('A linux DRVM in the portal', () => {
     it(
       'is created once the department is allowed the kind',
       async () => {
-        const chooseLinux = () =>
-          page.getByRole('combobox', { name: 'Operating system' }).selectOption('linux');
+        const chooseLinux = () => page.getByRole('radio').first().check();
         await chooseLinux();
         await page.getByText('Your department may not create linux DRVMs').waitFor();
         await keepScreenshot(page, 'linux-not-allowed');
@@ -53,6 +52,7 @@ describeAsRoot('A linux DRVM in the portal', () => {
 
         await visit(page, page.url());
         await chooseLinux();
+        await page.getByText('Advanced settings').click();
         await page.getByText('Choose linux for native software').waitFor();
         await page.getByRole('textbox', { name: 'Name' }).fill('lab');
         await page.getByLabel('Number of nodes').fill('2');
@@ -102,11 +102,15 @@ describeAsRoot('A linux DRVM in the portal', () => {
         await dialog.getByRole('textbox', { name: 'Memory' }).fill('64M');
         await dialog.getByRole('button', { name: 'Submit' }).click();
         await page.getByRole('row', { name: /1_\[3-9\].*not enough is free.*expected/ }).waitFor();
-        await page.getByRole('row', { name: '1_2' }).getByRole('button', { name: '<i>sweep</i>' }).click();
+        await page.getByRole('row', { name: '1_[3-9]' }).getByRole('link').click();
+        await page.getByText('No waiting job has a higher priority.').waitFor();
+        await keepScreenshot(page, 'linux-job-waits');
+        await page.goBack();
+        await page.getByRole('row', { name: '1_2' }).getByRole('link', { name: '<i>sweep</i>' }).click();
         await page.getByText('<b>2</b>').waitFor();
         await page.getByRole('button', { name: 'Cancel the job' }).click();
         await dialog.getByRole('button', { name: 'Cancel the job' }).click();
-        await page.getByRole('row', { name: /1_2.*cancelled/ }).waitFor();
+        await page.getByText('cancelled by rosa').first().waitFor();
         await dialog.waitFor({ state: 'detached' });
         await keepScreenshot(page, 'linux-jobs');
         expect(await axeViolations(page)).toEqual([]);
@@ -115,6 +119,58 @@ describeAsRoot('A linux DRVM in the portal', () => {
           'they have ended',
           async () => (await stack.list('drvms/lab/processes')).length === 0,
         );
+      },
+      SLOW_MS,
+    );
+
+    it(
+      'charges a job to a project, shows that it asked for too much, and finds both in the usage',
+      async () => {
+        const dialog = page.getByRole('dialog');
+        const inspect = async (name) => {
+          await keepScreenshot(page, name);
+          expect(await axeViolations(page)).toEqual([]);
+        };
+        await visit(page, `${stack.url}/drvms/lab/jobs`);
+        await page.getByRole('button', { name: 'New project' }).click();
+        await dialog.getByRole('textbox', { name: 'Name' }).fill('optics');
+        await dialog.getByLabel('Members').fill('rosa');
+        await dialog.getByLabel('Budget of CPU hours').fill('0.001');
+        await dialog.getByRole('button', { name: 'Save' }).click();
+        await page.getByRole('button', { name: 'Submit a job' }).click();
+        const buffer = Buffer.from(
+          '#!/bin/sh\r\n#SBATCH --mem=180 -t 60\r\nsleep 11; echo $SLURM_JOB_ACCOUNT\r\n',
+        );
+        await dialog
+          .getByLabel('Load a file')
+          .setInputFiles({ name: 'fit.sh', mimeType: 'text/plain', buffer });
+        await dialog.getByText('sleep 11').waitFor();
+        await dialog.getByRole('button', { name: 'Submit' }).click();
+        await page.getByRole('link', { name: 'fit.sh' }).click();
+        await page.getByText('of 180 MiB: 64 MiB is enough').waitFor();
+        await page.getByTestId('output').getByText('optics').waitFor();
+        await inspect('linux-job');
+        await page.getByRole('button', { name: 'Submit with the suggestion' }).click();
+        await dialog.getByRole('button', { name: 'Submit' }).click();
+        await page.getByText('its project has used its CPU hours').waitFor();
+        await page.getByRole('row', { name: 'Memory 64 MiB' }).waitFor();
+        await page.getByRole('button', { name: 'Cancel the job' }).click();
+        await dialog.getByRole('button', { name: 'Cancel the job' }).click();
+        await visit(page, `${stack.url}/drvms/lab/jobs`);
+        await page.getByRole('row', { name: /^optics rosa .*used up/ }).waitFor();
+        await inspect('linux-projects');
+        await eventually(
+          'its usage is collected',
+          async () => (await stack.rest('GET', 'usage?project=optics')).body.total.jobs === 1,
+        );
+        await visit(page, `${stack.url}/usage?by=person`);
+        await page.getByRole('img', { name: /^Core-hours per day/ }).waitFor();
+        await inspect('linux-usage');
+        await page.getByRole('button', { name: 'rosa' }).last().click();
+        await page.getByRole('button', { name: 'Remove the filter rosa' }).waitFor();
+        await page.getByRole('combobox', { name: 'Group by' }).selectOption('project');
+        await page.getByRole('row', { name: /^optics fisica/ }).waitFor();
+        await stack.json(...words('project remove lab optics'));
       },
       SLOW_MS,
     );
@@ -164,6 +220,7 @@ describeAsRoot('A linux DRVM in the portal', () => {
         expect((await stack.rest('GET', 'users/rosa')).body.siteAccount).toBe('rgil');
 
         await visit(supra, `${stack.url}/drvms/new`);
+        await supra.getByText('Advanced settings').click();
         await supra.getByRole('combobox', { name: 'Operating system' }).selectOption('linux');
         await supra.getByLabel('Use the site’s accounts').check();
         await supra.getByRole('textbox', { name: 'Name' }).fill('hpc');
@@ -183,7 +240,6 @@ describeAsRoot('A linux DRVM in the portal', () => {
         expect(await once(upload, 'exit')).toEqual([0, null]);
         const other = await page.context().newPage();
         await visit(other, `${stack.url}/drvms/new`);
-        await other.getByRole('combobox', { name: 'Operating system' }).selectOption('linux');
         await other.getByRole('combobox', { name: 'Image' }).selectOption('tools');
         await visit(other, `${stack.url}/images`);
         await other.getByRole('row', { name: 'tools' }).getByText('Imported').waitFor();

@@ -194,6 +194,7 @@ describeWith('chromium', 'conda')('In the portal', () => {
       await page
         .getByRole('textbox', { name: say('newDrvm.cpu'), exact: true })
         .fill(String(capacity.cpu * 3 - 0.2));
+      await page.getByText(say('newDrvm.advanced')).click();
       await page.getByLabel('Number of nodes').fill('3');
       await press('Create');
       await press(say('newDrvm.queue'));

@@ -135,9 +135,8 @@ describeWith('chromium', 'conda')('The portal', () => {
 
       test('create a DRVM for jobs, grant it a range, and find that it fills the pool', async () => {
         await go(admin, '/drvms/new');
-        await admin.getByText('Choose linux for native software').waitFor();
+        await admin.getByText('The largest job on one node').waitFor();
         await admin.getByRole('textbox', { name: 'Name' }).fill('lab');
-        await admin.getByLabel('Number of nodes').fill('1');
         await inspect(admin, 'purpose');
         await press(admin, 'Create');
         await eventually('lab runs', async () => (await get('drvms/lab')).state === 'running', 600_000);
@@ -297,7 +296,7 @@ describeWith('chromium', 'conda')('The portal', () => {
 
       test('collect, and return feedback to a stopped DRVM, which the student reads', async () => {
         await drvs('drvm stop datos-irene');
-        await press(teacher, 'Nuevo trabajo');
+        await press(teacher, 'Nueva tarea');
         await teacher.getByRole('dialog').getByLabel('Nombre').fill('tp1');
         await teacher.locator('input[name=path]').fill('/home');
         await teacher
@@ -310,7 +309,7 @@ describeWith('chromium', 'conda')('The portal', () => {
           );
         await teacher.getByRole('dialog').getByRole('checkbox').uncheck();
         await save(teacher);
-        await teacher.getByText('Descargar copias').waitFor({ timeout: 180_000 });
+        await teacher.getByText('Descargar entregas').waitFor({ timeout: 180_000 });
         await press(teacher, 'tp1');
         await press(teacher, 'Devolver: irene@u.example');
         await teacher.getByLabel('Comentario').fill('=Muy bien <b>Irene</b>');

@@ -86,7 +86,7 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
       ).toBe(0);
       await admin.locator('form button[type=submit]').click();
       await admin.locator('main a[href*=redes]').click();
-      await press(admin, 'Nuevo trabajo');
+      await press(admin, 'Nueva tarea');
       await admin.getByRole('dialog').getByLabel('Nombre').fill('tp1');
       await admin
         .getByRole('dialog')
@@ -111,6 +111,19 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
       await notebook.getByText('| Idle').waitFor();
       await compute('x = 6 * 7; x', '42');
       await compute('import sys\npip = !pip --version\nprint("same", sys.prefix in pip[0])', 'same True');
+    });
+
+    test('a cell that takes too much memory ends its kernel alone, and she is told why', async () => {
+      await notebook
+        .locator('.jp-Cell .cm-content')
+        .last()
+        .fill('held = [b"x" * 2**24 for _ in range(1000)]');
+      await notebook.keyboard.press('Shift+Enter');
+      await notebook.getByRole('button', { name: 'Ok' }).click();
+      await notebook.getByRole('alert').getByText('se agotó la memoria').waitFor();
+      await keepScreenshot(notebook, 'course-kernel-killed');
+      await press(notebook, 'Cerrar');
+      await compute('x = 6 * 7; f"again {x}"', 'again 42');
     });
 
     test('the next cell has its variables after a drain', async () => {
@@ -151,7 +164,7 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
       await inspect(assistant, 'course-assistant');
       const [download] = await Promise.all([
         assistant.waitForEvent('download'),
-        assistant.getByText('Descargar copias').click(),
+        assistant.getByText('Descargar entregas').click(),
       ]);
       expect(strFromU8(unzipSync(readFileSync(await download.path()))['redes-tp1/irene/respuesta'])).toBe(
         '42\n',
@@ -176,7 +189,7 @@ describeWith('chromium', 'conda')('A course with notebooks', () => {
       await press(student, 'Nuevo archivo');
       await student.getByRole('dialog').getByLabel('Nombre').fill('a_b.py');
       await student.keyboard.press('Enter');
-      await student.locator('.cm-content').fill('print("x_y", 2 * 21)  # uno');
+      await student.locator('.cm-content').fill('print("x_y", 2 * 21)  # uno\n');
       await student.keyboard.press('Control+s');
       await student.getByRole('dialog').getByText('Guardado').waitFor();
       await inspect(student, 'course-editor');

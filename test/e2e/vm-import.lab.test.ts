@@ -63,6 +63,7 @@ function importedServerTests() {
     await page.getByText('UEFI disk of').waitFor();
     await visit(page, `${stack.url}/drvms/new?cpu=1&memory=800`);
     await page.locator('input[name=name]').fill('lab');
+    await page.locator('summary').first().click();
     await page.locator('select:has(option[value=vm])').selectOption('vm');
     await page.locator('[name=image]').selectOption('server');
     await inspect('new');

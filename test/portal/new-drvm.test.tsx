@@ -7,14 +7,16 @@ import { fill, screen, show, user, waitFor, within } from './support/show.js';
 const field = (name: string) => screen.getByLabelText<HTMLInputElement>(new RegExp(`^${name}( \\*)?$`));
 const createButton = () => screen.getByRole<HTMLButtonElement>('button', { name: 'Create' });
 
-const showForm = (address = '/drvms/new') =>
+const showForm = (address = '/drvms/new', allowedDvos = []) =>
   show(<NewDrvmScreen />, {
     role: 'tenant-admin',
     address,
     api: {
       dvosKinds,
-      tenants: pageOf([aDepartment({ quota: { cpu: 5 } })]),
+      tenants: pageOf([aDepartment({ quota: { cpu: 5 }, allowedDvos })]),
       planDrvm: PENDING,
+      images: pageOf([]),
+      environments: pageOf([]),
       createDrvm: ({ input }) => ({ drvm: aDrvm({ name: input.name }), operation: { id: 'creation' } }),
     },
   });
@@ -41,6 +43,17 @@ describe('the form for a new DRVM', () => {
     await within(await screen.findByLabelText('Department quota')).findByText(/0\.1 \/ 5 vCPU/);
     await user.click(screen.getByText('Equivalent CLI, REST and GraphQL requests'));
     await screen.findByText(/^drvs drvm create lab --tenant quimica --cpu 0\.1 --memory 192Mi --disk 1Gi/);
+  });
+
+  it('puts a DRVM for jobs on one node when only its name is typed', async () => {
+    const api = await showForm('/drvms/new', ['linux']);
+    await screen.findByText(/^Choose linux/);
+    await fill(field('Name'), 'lab');
+    await user.click(createButton());
+    await waitFor(() => expect(location.pathname).toBe('/drvms/lab'));
+    expect(api.callsOf('createDrvm')).toMatchObject([
+      { input: { dvos: 'linux', policy: 'pack', nodeCount: null } },
+    ]);
   });
 
   it('offers only what the chosen kind of DVOS supports', async () => {

@@ -233,6 +233,7 @@ export function departmentTests() {
     await page.getByRole('textbox', { name: 'CPU' }).fill('100m');
     await page.getByRole('textbox', { name: 'Memory' }).fill('192');
     await page.getByRole('textbox', { name: 'Disk' }).fill('500 MB');
+    await page.getByText('Advanced settings').click();
     await page.getByRole('textbox', { name: 'Number of nodes' }).fill('1');
     const quota = page.getByRole('region', { name: 'Department quota' });
     await quota.getByText(/0.1 \/ 5 vCPU/).waitFor();

@@ -8,9 +8,23 @@ export const TokensQuery = graphql(`
         name
         role
         tenant
+        drvm
+        access
         createdAt
         expiresAt
         lastUsedAt
+      }
+    }
+  }
+`);
+
+export const TokenDrvmsQuery = graphql(`
+  query TokenDrvms {
+    drvms(first: 500) {
+      nodes {
+        id
+        name
+        tenant
       }
     }
   }
@@ -25,8 +39,8 @@ export const FingerprintQuery = graphql(`
 `);
 
 export const CreateTokenMutation = graphql(`
-  mutation CreateToken($name: String!, $role: String!, $tenant: String, $expiresInDays: Float) {
-    createToken(name: $name, role: $role, tenant: $tenant, expiresInDays: $expiresInDays) {
+  mutation CreateToken($name: String!, $role: String, $tenant: String, $drvm: ID, $access: String, $expiresInDays: Float) {
+    createToken(name: $name, role: $role, tenant: $tenant, drvm: $drvm, access: $access, expiresInDays: $expiresInDays) {
       id
       token
     }

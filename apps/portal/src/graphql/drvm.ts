@@ -169,6 +169,10 @@ export const PlanDrvmMutation = graphql(`
   mutation PlanDrvm($input: CreateDrvmInput!) {
     planDrvm(input: $input) {
       id
+      largestJob {
+        cpus
+        memoryMiB
+      }
       usableDiskGiB
       localMemoryMiB
       remoteMemoryMiB

@@ -8,26 +8,16 @@ export const JobsQuery = graphql(`
         number
         name
         user
-        comment
         state
         reason
-        detail
-        notices
         expectedStartAt
         startedAt
-        endedAt
         elapsedSeconds
         timeLimitSeconds
         cpus
         memoryMiB
         usedCpuSeconds
         peakMemoryMiB
-        nodes
-        restarts
-        exitCode
-        signal
-        stdout
-        stderr
       }
       pageInfo {
         hasNextPage
@@ -45,6 +35,112 @@ export const JobsQuery = graphql(`
   }
 `);
 
+export const JobQuery = graphql(`
+  query JobDetail($drvm: ID!, $job: ID!) {
+    job(drvm: $drvm, job: $job) {
+      id
+      name
+      user
+      comment
+      state
+      reason
+      detail
+      notices
+      submittedAt
+      expectedStartAt
+      startedAt
+      endedAt
+      elapsedSeconds
+      timeLimitSeconds
+      cpus
+      memoryMiB
+      gpus
+      peakMemoryMiB
+      nodes
+      restarts
+      exitCode
+      signal
+      stdout
+      stderr
+    }
+    jobReport(drvm: $drvm, job: $job) {
+      directory
+      project
+      ranks
+      nodeCount
+      scratchMiB
+      hasScript
+      wait {
+        jobsAhead
+        free {
+          node
+          cpus
+          memoryMiB
+          gpus
+        }
+        dependsOn
+        notBefore
+      }
+      stepSeconds
+      samples {
+        cpus
+        memoryMiB
+      }
+      moves {
+        elapsedSeconds
+        from
+        to
+      }
+      cpuEfficiency
+      memoryEfficiency
+      suggestion {
+        cpus
+        memoryMiB
+        timeLimitSeconds
+      }
+    }
+  }
+`);
+
+export const JobScriptQuery = graphql(`
+  query JobScript($drvm: ID!, $job: ID!) {
+    jobScript(drvm: $drvm, job: $job) {
+      text
+      args
+      options
+      maySubmitAgain
+    }
+  }
+`);
+
+export const ProjectsQuery = graphql(`
+  query Projects($drvm: ID!) {
+    projects(drvm: $drvm) {
+      name
+      members
+      since
+      cpuHours
+      gpuHours
+      chargedCpuHours
+      chargedGpuHours
+    }
+  }
+`);
+
+export const SetProjectMutation = graphql(`
+  mutation SetProject($drvm: ID!, $project: String!, $input: ProjectInput!) {
+    setProject(drvm: $drvm, project: $project, input: $input) {
+      name
+    }
+  }
+`);
+
+export const RemoveProjectMutation = graphql(`
+  mutation RemoveProject($drvm: ID!, $project: String!) {
+    removeProject(drvm: $drvm, project: $project)
+  }
+`);
+
 export const JobOutputQuery = graphql(`
   query JobOutput($drvm: ID!, $job: ID!, $stream: String) {
     jobOutput(drvm: $drvm, job: $job, stream: $stream) {
@@ -56,7 +152,7 @@ export const JobOutputQuery = graphql(`
 export const SubmitJobMutation = graphql(`
   mutation SubmitJob($drvm: ID!, $input: SubmitJobInput!) {
     submitJob(drvm: $drvm, input: $input) {
-      number
+      id
     }
   }
 `);

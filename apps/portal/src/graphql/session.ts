@@ -14,6 +14,18 @@ export const MeQuery = graphql(`
   }
 `);
 
+export const SiteQuery = graphql(`
+  query Site {
+    site {
+      announcement
+      supportUrl
+      maintenanceAt
+      teaches
+      usesJobs
+    }
+  }
+`);
+
 export const ViewAsMutation = graphql(`
   mutation ViewAs($tenant: String, $user: String) {
     viewAs(tenant: $tenant, user: $user) {

@@ -18,6 +18,7 @@ export const SubmissionsQuery = graphql(`
     submissions(course: $course, assignment: $assignment) {
       folder
       users
+      names
       dueAt
       isPending
       feedback {

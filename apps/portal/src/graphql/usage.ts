@@ -1,14 +1,17 @@
 import { graphql } from './document';
 
 export const UsageQuery = graphql(`
-  query UsageOf($by: String!, $from: String, $to: String) {
-    usage(by: $by, from: $from, to: $to) {
+  query UsageOf($by: String!, $from: String, $to: String, $tenant: String, $person: String, $course: String, $project: String) {
+    usage(by: $by, from: $from, to: $to, tenant: $tenant, person: $person, course: $course, project: $project) {
       from
       to
       items {
         tenant
         drvm
         day
+        person
+        course
+        project
         coreHours
         usedCoreHours
         memoryGiBHours
@@ -20,6 +23,8 @@ export const UsageQuery = graphql(`
         receivedBytes
         sentBytes
         energyKWh
+        gpuHours
+        jobs
       }
       total {
         coreHours
@@ -33,6 +38,8 @@ export const UsageQuery = graphql(`
         receivedBytes
         sentBytes
         energyKWh
+        gpuHours
+        jobs
       }
     }
   }

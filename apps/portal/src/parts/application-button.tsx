@@ -7,22 +7,10 @@ export const APPLICATION_TITLES: Record<string, string> = { jupyterlab: 'Jupyter
 export const applicationHref = (drvm: string, application: string): string =>
   `${BASE_PATH}/open?${new URLSearchParams({ drvm, application })}`;
 
-export const sshCommand = (port: number, drvm: string): string =>
-  `ssh -p ${port} ${drvm}@${location.hostname}`;
-
-export function ApplicationButton({
-  drvm,
-  application,
-  isMain = true,
-}: {
-  drvm: string;
-  application: string;
-  isMain?: boolean;
-}) {
+export function ApplicationButton({ drvm, application }: { drvm: string; application: string }) {
   const Icon = application === 'vscode' ? IconCode : IconNotebook;
   return (
     <Button
-      variant={isMain ? 'filled' : 'light'}
       component="a"
       href={applicationHref(drvm, application)}
       target="_blank"

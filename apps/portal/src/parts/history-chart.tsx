@@ -1,7 +1,7 @@
 'use client';
 import 'uplot/dist/uPlot.min.css';
-import { useComputedColorScheme } from '@mantine/core';
-import { useEffect, useRef } from 'react';
+import { Group, Text, useComputedColorScheme } from '@mantine/core';
+import { type ReactNode, useEffect, useRef } from 'react';
 import UPlot from 'uplot';
 
 /** Something that was done, in seconds since 1970. */
@@ -11,9 +11,12 @@ export interface Mark {
 }
 
 const HEIGHT = 190;
+/** A line of one or two points would be invisible, or nearly. */
+const MAX_POINTS_SHOWN = 3;
 const MIN_WIDTH_PX = 200;
 /** Between two times on the axis, so that `12:30 PM` does not touch the next one. */
 const TIME_WIDTH = 76;
+const DAY_TICKS = [1, 2, 7, 14, 30, 61, 91, 182, 365].map((days) => days * 86_400);
 /** Colours that stay apart for every kind of colour vision, each with a dash of its own. */
 const LINES = [
   { stroke: '#0f8a9d', dash: [] },
@@ -23,9 +26,27 @@ const LINES = [
 ] as const;
 
 /** How the line of the series at this position is drawn, in the words of SVG. */
-export function lineOf(position: number): { stroke: string; strokeDasharray?: string } {
+function lineOf(position: number): { stroke: string; strokeDasharray?: string } {
   const { stroke, dash } = LINES[position % LINES.length]!;
   return dash.length === 0 ? { stroke } : { stroke, strokeDasharray: dash.join(' ') };
+}
+
+/** Names the lines of a `HistoryChart`, in the order of its rows. */
+export function ChartLegend({ labels }: { labels: readonly string[] }): ReactNode {
+  return (
+    <Group gap="md" mb={4}>
+      {labels.map((label, position) => (
+        <Group key={label} gap={6} wrap="nowrap">
+          <svg width="22" height="8" aria-hidden="true">
+            <line x1="0" y1="4" x2="22" y2="4" strokeWidth="2.5" {...lineOf(position)} />
+          </svg>
+          <Text size="xs" className="numeric">
+            {label}
+          </Text>
+        </Group>
+      ))}
+    </Group>
+  );
 }
 
 /** Lines over time on a canvas; for screen readers, its label gives the current values. */
@@ -36,6 +57,7 @@ export function HistoryChart({
   marks,
   span,
   least,
+  isDaily = false,
   words,
   time,
 }: {
@@ -44,6 +66,8 @@ export function HistoryChart({
   span: readonly [number, number];
   /** The scale goes up to this at least. */
   least: number;
+  /** The times are days in UTC, and so are the ticks. */
+  isDaily?: boolean;
   times: number[];
   rows: (number | null)[][];
   marks: Mark[];
@@ -86,13 +110,14 @@ export function HistoryChart({
         legend: { show: false },
         cursor: { drag: { x: false, y: false } },
         scales: {
-          x: { range: () => [...latest.current.span] },
+          x: { time: !isDaily, range: () => [...latest.current.span] },
           y: { range: (_chart, _least, most) => [0, Math.max(most ?? 0, least) * 1.1] },
         },
         axes: [
           {
             ...axis,
             space: TIME_WIDTH,
+            ...(isDaily && { incrs: DAY_TICKS }),
             values: (_chart, splits) => splits.map((at) => latest.current.time(at)),
           },
           {
@@ -105,7 +130,13 @@ export function HistoryChart({
           {},
           ...Array.from({ length: count }, (_, position) => {
             const { stroke, dash } = LINES[position % LINES.length]!;
-            return { stroke, dash: [...dash], width: 2, spanGaps: false, points: { show: false } };
+            return {
+              stroke,
+              dash: [...dash],
+              width: 2,
+              spanGaps: false,
+              points: { show: (drawn: UPlot) => drawn.data[0].length <= MAX_POINTS_SHOWN },
+            };
           }),
         ],
         hooks: { draw: [drawMarks] },
@@ -123,7 +154,7 @@ export function HistoryChart({
       made.destroy();
       chart.current = null;
     };
-  }, [scheme, count, least]);
+  }, [scheme, count, least, isDaily]);
 
   // biome-ignore lint/correctness/useExhaustiveDependencies: marks are drawn with the data
   useEffect(() => {

@@ -1,13 +1,13 @@
 'use client';
-import { Alert, Group, SimpleGrid, Stack, Text } from '@mantine/core';
+import { Alert, NativeSelect, SimpleGrid, Stack, Text } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
-import { useMemo } from 'react';
+import { useMemo, useState } from 'react';
 import type { HistoryQuery as History } from '@/gen/graphql';
 import { HistoryQuery } from '@/graphql/history';
 import { useAmounts } from './amounts';
 import { Awaited } from './awaited';
 import { errorCode } from './errors';
-import { HistoryChart, lineOf, type Mark } from './history-chart';
+import { ChartLegend, HistoryChart, type Mark } from './history-chart';
 import { Section } from './section';
 import { Table } from './table';
 import { usePolledQuery } from './use-polled-query';
@@ -16,15 +16,23 @@ type Series = History['telemetryHistory']['series'];
 const METRICS = ['cpu', 'memoryMiB'] as const;
 /** What little is used does not fill the chart. */
 const MIN_SCALE = { cpu: 0.1, memoryMiB: 64 };
-/** The API gives 240 steps: an hour. */
-const STEP_SECONDS = 15;
-const REFRESH_MS = 15_000;
+/** The API gives 240 steps. */
+const STEP_SECONDS = { hour: 15, day: 360, week: 2_700, month: 10_800, year: 133_200 };
+type Period = keyof typeof STEP_SECONDS;
+const TIMES = {
+  hour: { timeStyle: 'short' },
+  day: { timeStyle: 'short' },
+  week: { weekday: 'short', hour: 'numeric' },
+  month: { month: 'short', day: 'numeric' },
+  year: { month: 'short', day: 'numeric' },
+} as const;
+const MAX_REFRESH_MS = 600_000;
 /** The table for who cannot see the chart has a row of every so many steps. */
 const ROW_STEPS = 10;
 /** What changes how a DRVM runs, and so how its curves go. */
 const MARKED = /^(process\.migrate|drvm\.|plan\.apply|node\.)/;
 
-/** CPU and memory of a DRVM on each of its nodes, or of a node, over the last hour, with marks for what was done meanwhile. */
+/** CPU and memory of a DRVM on each of its nodes, or of a node, over a period of up to a year, with marks for what was done meanwhile. */
 export function HistoryPanel({
   subject,
   operations,
@@ -35,9 +43,11 @@ export function HistoryPanel({
   const t = useTranslations('history');
   const tOperation = useTranslations('operation');
   const format = useFormatter();
+  const [period, setPeriod] = useState<Period>('hour');
+  const step = STEP_SECONDS[period];
   const { data, error, refresh } = usePolledQuery(
-    { query: HistoryQuery, variables: { ...subject, metric: METRICS.join(','), step: STEP_SECONDS } },
-    REFRESH_MS,
+    { query: HistoryQuery, variables: { ...subject, metric: METRICS.join(','), step } },
+    Math.min(MAX_REFRESH_MS, step * 1_000),
   );
   const history = data?.telemetryHistory;
   // A value of its own, so that the chart is drawn anew only for another mark.
@@ -54,10 +64,25 @@ export function HistoryPanel({
     () => (JSON.parse(marked) as Mark[]).filter(({ at }) => at >= from).reverse(),
     [marked, from],
   );
-  const time = (seconds: number) => format.dateTime(new Date(seconds * 1_000), { timeStyle: 'medium' });
+  const time = (seconds: number) =>
+    format.dateTime(
+      new Date(seconds * 1_000),
+      period === 'hour' ? { timeStyle: 'medium' } : { dateStyle: 'short', timeStyle: 'short' },
+    );
 
   return (
-    <Section title={t('title')}>
+    <Section
+      title={t('title')}
+      aside={
+        <NativeSelect
+          size="xs"
+          aria-label={t('period')}
+          data={Object.keys(STEP_SECONDS).map((value) => ({ value, label: t(`periods.${value}`) }))}
+          value={period}
+          onChange={(event) => setPeriod(event.currentTarget.value as Period)}
+        />
+      }
+    >
       {!history ? (
         error && errorCode(error) === 'NotFound' ? (
           <Alert color="gray">{t('none')}</Alert>
@@ -71,6 +96,7 @@ export function HistoryPanel({
               <OneMetric
                 key={metric}
                 metric={metric}
+                period={period}
                 series={history.series.filter((each) => each.metric === metric)}
                 marks={marks}
                 span={[from, new Date(history.to).getTime() / 1_000]}
@@ -90,11 +116,13 @@ export function HistoryPanel({
 
 function OneMetric({
   metric,
+  period,
   series,
   marks,
   span,
 }: {
   metric: (typeof METRICS)[number];
+  period: Period;
   series: Series;
   marks: Mark[];
   span: readonly [number, number];
@@ -111,27 +139,16 @@ function OneMetric({
       <Text fw={600} size="sm">
         {t(`metrics.${metric}`)}
       </Text>
-      <Group gap="md" mb={4}>
-        {series.map(({ node, points }, position) => (
-          <Group key={node} gap={6} wrap="nowrap">
-            <svg width="22" height="8" aria-hidden="true">
-              <line x1="0" y1="4" x2="22" y2="4" strokeWidth="2.5" {...lineOf(position)} />
-            </svg>
-            <Text size="xs" className="numeric">
-              {node} {amount(metric, last(points))}
-            </Text>
-          </Group>
-        ))}
-      </Group>
+      <ChartLegend labels={series.map(({ node, points }) => `${node} ${amount(metric, last(points))}`)} />
       <HistoryChart
-        label={t('chart', { metric: t(`metrics.${metric}`), words })}
+        label={t('chart', { metric: t(`metrics.${metric}`), period, words })}
         times={times}
         rows={rows}
         marks={marks}
         span={span}
         least={MIN_SCALE[metric]}
         words={(value) => format.number(value, { maximumFractionDigits: 2 })}
-        time={(seconds) => format.dateTime(new Date(seconds * 1_000), { timeStyle: 'short' })}
+        time={(seconds) => format.dateTime(new Date(seconds * 1_000), TIMES[period])}
       />
       <details>
         <summary>
@@ -144,7 +161,7 @@ function OneMetric({
             {inTable.map((position) => (
               <tr key={times[position]}>
                 <th scope="row" className="numeric">
-                  {format.dateTime(new Date((times[position] ?? 0) * 1_000), { timeStyle: 'short' })}
+                  {format.dateTime(new Date((times[position] ?? 0) * 1_000), TIMES[period])}
                 </th>
                 {series.map(({ node }, column) => {
                   const value = rows[column]?.[position];

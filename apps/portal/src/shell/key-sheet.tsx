@@ -3,14 +3,13 @@ import { Kbd } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { Dialog } from '@/parts/dialog';
 import { Table } from '@/parts/table';
-import { useViewer } from '@/session/session';
-import { placesFor } from './places';
+import { usePlaces } from './places';
 
 /** All that is reached by keys alone. Loaded when it is asked for. */
 export function KeySheet({ onClose }: { onClose: () => void }) {
   const t = useTranslations('palette');
   const tShell = useTranslations('shell');
-  const viewer = useViewer();
+  const places = usePlaces();
   return (
     <Dialog onClose={onClose} title={t('keys')}>
       <Table>
@@ -21,7 +20,7 @@ export function KeySheet({ onClose }: { onClose: () => void }) {
             </td>
             <td>{t('open')}</td>
           </tr>
-          {placesFor(viewer).map(({ key, letter }) => (
+          {places.map(({ key, letter }) => (
             <tr key={key}>
               <td>
                 <Kbd>g</Kbd> <Kbd>{letter}</Kbd>

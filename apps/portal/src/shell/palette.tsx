@@ -8,7 +8,7 @@ import { useQuery } from 'urql';
 import { PaletteQuery } from '@/graphql/palette';
 import { drvmHref, nodeHref } from '@/parts/links';
 import { mayManageDrvms, useViewer } from '@/session/session';
-import { placesFor } from './places';
+import { usePlaces } from './places';
 
 /** Goes anywhere and finds nodes and DRVMs by name: Ctrl or Cmd with K. Loaded when it is first wanted. */
 export function Palette({ store }: { store: Parameters<typeof Spotlight>[0]['store'] }) {
@@ -20,7 +20,7 @@ export function Palette({ store }: { store: Parameters<typeof Spotlight>[0]['sto
   const [{ data }] = useQuery({ query: PaletteQuery, requestPolicy: 'cache-and-network' });
   const state = (word: string) => (tStates.has(word) ? tStates(word) : word);
 
-  const places: SpotlightActionData[] = placesFor(viewer).map(({ href, key, icon: Icon }) => ({
+  const places: SpotlightActionData[] = usePlaces().map(({ href, key, icon: Icon }) => ({
     id: `place-${key}`,
     label: tShell(key),
     leftSection: <Icon size={18} aria-hidden />,

@@ -21,7 +21,11 @@ import {
   IconUsers,
   IconUsersGroup,
 } from '@tabler/icons-react';
-import { type Rights, seesPower, seesUsage } from '@/session/session';
+import { useQuery } from 'urql';
+import { SiteQuery } from '@/graphql/session';
+import { type Rights, seesPower, seesUsage, useViewer } from '@/session/session';
+
+type Person = Rights & { teaches?: boolean; usesJobs?: boolean };
 
 const isMember = ({ role }: Rights): boolean => role === 'member';
 const isStaff = (viewer: Rights): boolean => !isMember(viewer);
@@ -31,8 +35,22 @@ const PLACES = [
   { group: null, href: '/', key: 'home', letter: 'h', icon: IconHome, isFor: isMember },
   { group: null, href: '/', key: 'cluster', letter: 'c', icon: IconLayoutGrid, isFor: isStaff },
   { group: 'compute', href: '/drvms', key: 'drvms', letter: 'd', icon: IconServer2 },
-  { group: 'compute', href: '/jobs', key: 'jobs', letter: 'j', icon: IconStack2, isFor: isStaff },
-  { group: 'compute', href: '/courses', key: 'courses', letter: 'k', icon: IconSchool, isFor: isStaff },
+  {
+    group: 'compute',
+    href: '/jobs',
+    key: 'jobs',
+    letter: 'j',
+    icon: IconStack2,
+    isFor: (person: Person) => isStaff(person) || person.usesJobs,
+  },
+  {
+    group: 'compute',
+    href: '/courses',
+    key: 'courses',
+    letter: 'k',
+    icon: IconSchool,
+    isFor: (person: Person) => isStaff(person) || person.teaches,
+  },
   { group: 'compute', href: '/templates', key: 'templates', letter: 'm', icon: IconTemplate, isFor: isStaff },
   { group: 'compute', href: '/images', key: 'images', letter: 'i', icon: IconPackage },
   { group: 'compute', href: '/software', key: 'software', letter: 'w', icon: IconBox, isFor: isStaff },
@@ -86,6 +104,9 @@ const PLACES = [
   },
 ] as const;
 
-/** Those of a role: what would only be refused is not offered. */
-export const placesFor = (viewer: Rights): (typeof PLACES)[number][] =>
-  PLACES.filter((place) => !('isFor' in place) || place.isFor(viewer));
+/** The viewer's: what would only be refused, or be empty, is not offered. */
+export function usePlaces(): (typeof PLACES)[number][] {
+  const viewer = useViewer();
+  const [{ data }] = useQuery({ query: SiteQuery });
+  return PLACES.filter((place) => !('isFor' in place) || place.isFor({ ...viewer, ...data?.site }));
+}

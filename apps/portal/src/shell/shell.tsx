@@ -15,9 +15,10 @@ import { AlertBell } from './alert-bell';
 import { Kiosk, useKiosk } from './kiosk';
 import { Logo } from './logo';
 import { OperationsDrawer } from './operations-drawer';
-import { placesFor } from './places';
+import { usePlaces } from './places';
 import { Preferences } from './preferences';
 import { Shortcuts } from './shortcuts';
+import { SiteNotices, SupportLink } from './site-notices';
 import { ViewAsBanner } from './view-as-banner';
 import { WaitingRequests } from './waiting-requests';
 
@@ -33,6 +34,7 @@ export function Shell({ children }: { children: ReactNode }) {
   const path = usePathname();
   const router = useRouter();
   const viewer = useViewer();
+  const places = usePlaces();
   const [isOpen, { toggle, close }] = useDisclosure();
   const [, logout] = useMutation(LogoutMutation);
   const signOut = async () => {
@@ -109,7 +111,7 @@ export function Shell({ children }: { children: ReactNode }) {
         </Group>
       </AppShell.Header>
       <AppShell.Navbar p="xs" aria-label={t('navigation')} style={{ overflowY: 'auto' }}>
-        {placesFor(viewer).map(({ href, key, icon: Icon, group }, at, places) => (
+        {places.map(({ href, key, icon: Icon, group }, at) => (
           <Fragment key={href}>
             {group && group !== places[at - 1]?.group && (
               <Text size="xs" fw={600} c="dimmed" px="sm" pt="xs" pb={2}>
@@ -130,9 +132,11 @@ export function Shell({ children }: { children: ReactNode }) {
             />
           </Fragment>
         ))}
+        <SupportLink />
       </AppShell.Navbar>
       <AppShell.Main id="content">
         <ViewAsBanner />
+        <SiteNotices />
         {children}
       </AppShell.Main>
     </AppShell>

@@ -6,8 +6,7 @@ import dynamic from 'next/dynamic';
 import { useRouter } from 'next/navigation';
 import { useTranslations } from 'next-intl';
 import { useEffect, useRef, useState } from 'react';
-import { useViewer } from '@/session/session';
-import { placesFor } from './places';
+import { usePlaces } from './places';
 
 const LazyPalette = dynamic(() => import('./lazy-palette').then((loaded) => loaded.LazyPalette), {
   ssr: false,
@@ -28,7 +27,7 @@ function isWriting(target: EventTarget | null): boolean {
 export function Shortcuts() {
   const t = useTranslations('palette');
   const router = useRouter();
-  const viewer = useViewer();
+  const places = usePlaces();
   const [wanted, setWanted] = useState(0);
   const [isSheetOpen, sheet] = useDisclosure();
   const goneSince = useRef(0);
@@ -46,13 +45,13 @@ export function Shortcuts() {
         goneSince.current = event.timeStamp;
         return;
       }
-      const place = placesFor(viewer).find(({ letter }) => letter === event.key);
+      const place = places.find(({ letter }) => letter === event.key);
       if (place && event.timeStamp - goneSince.current < SEQUENCE_MS) router.push(place.href);
       goneSince.current = 0;
     };
     window.addEventListener('keydown', onKey);
     return () => window.removeEventListener('keydown', onKey);
-  }, [viewer, router, sheet]);
+  }, [places, router, sheet]);
 
   return (
     <>

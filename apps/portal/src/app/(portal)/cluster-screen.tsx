@@ -68,7 +68,6 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
       {t('addNode')}
     </Button>
   );
-  const setup = addNode && map && <SetupSteps nodes={map.all} />;
   const enrolling = isEnrolling && <EnrolDialog onClose={() => setEnrolling(false)} />;
 
   if (!map) return <Awaited error={error} onRetry={live.refresh} height={320} />;
@@ -77,7 +76,7 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
       <Stack gap="lg">
         <ScreenHead title={t('title')}>{addNode}</ScreenHead>
         {enrolling}
-        {setup}
+        {addNode && <SetupSteps nodes={0} />}
         {viewer.role === 'supra-admin' ? (
           <Empty title={t('noNodes')} hint={t('noNodesHint')} />
         ) : (
@@ -108,8 +107,12 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
         </Group>
       </ScreenHead>
       {enrolling}
-      {past === null && map.drvms === 0 && setup}
-      {past === null && <FirstSteps nodes={map.nodes} areAside={areStepsAside} />}
+      {past === null &&
+        (addNode && map.drvms === 0 ? (
+          <SetupSteps nodes={map.all} />
+        ) : (
+          <FirstSteps nodes={map.nodes} areAside={areStepsAside} />
+        ))}
       {viewer.tenant && past === null ? (
         <DepartmentHome used={map.used} />
       ) : (

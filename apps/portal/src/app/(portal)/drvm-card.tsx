@@ -1,14 +1,6 @@
 'use client';
-import { Button, Code, Group, Paper, Stack, Text, Title } from '@mantine/core';
-import {
-  IconFolder,
-  IconListCheck,
-  IconPlayerPlay,
-  IconPlayerStop,
-  IconPower,
-  IconStack2,
-  IconTerminal2,
-} from '@tabler/icons-react';
+import { Anchor, Button, Group, Paper, Stack, Text, Title } from '@mantine/core';
+import { IconPower } from '@tabler/icons-react';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -16,19 +8,19 @@ import type { HomeQuery as QueryData } from '@/gen/graphql';
 import { StartDrvmMutation, StopDrvmMutation } from '@/graphql/drvm';
 import { SshQuery } from '@/graphql/interactive';
 import { useAmounts } from '@/parts/amounts';
-import { sshCommand } from '@/parts/application-button';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import Link from '@/parts/link';
 import { DrvmLink } from '@/parts/links';
 import { OperationProgress } from '@/parts/operation-progress';
 import { Refusal } from '@/parts/refusal';
 import { Note } from '@/parts/small';
+import { SshCommand } from '@/parts/ssh-command';
 import { StateBadge } from '@/parts/state-badge';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { useWords } from '@/parts/use-words';
 import { allows } from '@/session/drvm-access';
-import { ApplicationButton } from '../../parts/application-button';
+import { APPLICATION_TITLES, ApplicationButton, applicationHref } from '../../parts/application-button';
 import { Waking } from '../../parts/start-progress';
 
 /** With less, the kernel ends VS Code as it starts. */
@@ -54,16 +46,23 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
   const isUsable = isUp || startsOnUse;
   const mayStart = allows(access, 'manage') && !hasExpired;
   const date = (at: string) => format.dateTime(new Date(at), { dateStyle: 'long', timeStyle: 'short' });
-  const link = (label: string, Icon: typeof IconFolder, path: string, query = '') => (
-    <Button
-      variant="light"
-      component={Link}
-      href={`/drvms/${encodeURIComponent(name)}${path}?id=${id}${query}`}
-      leftSection={<Icon size={16} aria-hidden />}
-    >
-      {label}
-    </Button>
+  const mayUse = allows(access, 'use');
+  const [application, ...otherApplications] = (isUsable || mayStart) && mayUse ? drvm.applications : [];
+  const offersStart = (state === 'stopped' || state === 'failed') && mayStart;
+  const links = [
+    { label: t('console'), path: '/console', isOffered: isUsable && mayUse && kind?.consoles !== false },
+    { label: t('files'), path: '/files', query: '&path=/home', isOffered: isUsable || kind?.pooledFiles },
+    { label: t('run'), path: '', query: '&run=1', isOffered: isUsable && mayUse },
+    { label: t('jobs'), path: '/jobs', isOffered: kind?.slurmJobs && isUsable },
+    { label: t('runs'), path: '/runs', isOffered: kind?.runHistory },
+  ].flatMap(({ label, path, query = '', isOffered }) =>
+    isOffered ? { label, href: `/drvms/${encodeURIComponent(name)}${path}?id=${id}${query}` } : [],
   );
+  // One button is the main action: an application, or else the start, or else the first screen.
+  const mainLink = application || offersStart ? undefined : links.shift();
+  const startLabel = t(drvm.suspended ? 'resume' : 'start');
+  const begin = async (): Promise<void> =>
+    startsOnUse ? setAsked('wake') : setOperation((await start({ id })).data?.startDrvm.id ?? null);
   return (
     <Paper className="card" p="md" radius="md" component="section" aria-label={name}>
       <Stack gap="xs" h="100%">
@@ -107,9 +106,7 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
             <Text size="sm">{t(hasExpired ? 'askToExtend' : 'askToStart')}</Text>
           )}
         </div>
-        {sshPort && allows(access, 'use') && !hasExpired && (
-          <Code w="fit-content">{sshCommand(sshPort, name)}</Code>
-        )}
+        {sshPort && allows(access, 'use') && !hasExpired && <SshCommand port={sshPort} drvm={name} />}
         {drvm.applications.includes('vscode') && drvm.memoryMiB < VSCODE_MIB && (
           <Note>
             {t('tooSmall', {
@@ -131,42 +128,48 @@ export function DrvmCard({ drvm }: { drvm: Drvm }) {
             onClose={() => setAsked(null)}
           />
         )}
-        <Group gap="xs" mt="auto">
-          {(isUsable || mayStart) &&
-            allows(access, 'use') &&
-            drvm.applications.map((application, at) => (
-              <ApplicationButton key={application} drvm={id} application={application} isMain={at === 0} />
-            ))}
-          {isUsable &&
-            allows(access, 'use') &&
-            kind?.consoles !== false &&
-            link(t('console'), IconTerminal2, '/console')}
-          {(isUsable || kind?.pooledFiles) && link(t('files'), IconFolder, '/files', '&path=/home')}
-          {isUsable && allows(access, 'use') && link(t('run'), IconPlayerPlay, '', '&run=1')}
-          {kind?.slurmJobs && isUsable && link(t('jobs'), IconStack2, '/jobs')}
-          {kind?.runHistory && link(t('runs'), IconListCheck, '/runs')}
-          {(isUp || drvm.suspended) && allows(access, 'manage') && (
+        <Group gap="xs" mt="auto" style={{ columnGap: 'var(--mantine-spacing-md)' }}>
+          {application && <ApplicationButton drvm={id} application={application} />}
+          {offersStart && !application && (
             <Button
-              variant="default"
-              leftSection={<IconPlayerStop size={16} aria-hidden />}
-              onClick={() => setAsked('stop')}
-            >
-              {t('stop')}
-            </Button>
-          )}
-          {(state === 'stopped' || state === 'failed') && mayStart && (
-            <Button
-              variant={drvm.applications.length > 0 ? 'default' : 'filled'}
               leftSection={<IconPower size={16} aria-hidden />}
               loading={started.fetching}
-              onClick={async () =>
-                startsOnUse
-                  ? setAsked('wake')
-                  : setOperation((await start({ id })).data?.startDrvm.id ?? null)
-              }
+              onClick={begin}
             >
-              {t(drvm.suspended ? 'resume' : 'start')}
+              {startLabel}
             </Button>
+          )}
+          {mainLink && (
+            <Button component={Link} href={mainLink.href}>
+              {mainLink.label}
+            </Button>
+          )}
+          {otherApplications.map((other) => (
+            <Anchor
+              key={other}
+              href={applicationHref(id, other)}
+              target="_blank"
+              rel="noopener"
+              size="sm"
+              py={4}
+            >
+              {APPLICATION_TITLES[other] ?? other}
+            </Anchor>
+          ))}
+          {links.map(({ label, href }) => (
+            <Anchor key={href} component={Link} href={href} size="sm" py={4}>
+              {label}
+            </Anchor>
+          ))}
+          {offersStart && application && (
+            <Anchor component="button" type="button" size="sm" py={4} onClick={begin}>
+              {startLabel}
+            </Anchor>
+          )}
+          {(isUp || drvm.suspended) && allows(access, 'manage') && (
+            <Anchor component="button" type="button" size="sm" py={4} onClick={() => setAsked('stop')}>
+              {t('stop')}
+            </Anchor>
           )}
         </Group>
       </Stack>

@@ -10,7 +10,7 @@ import { Section } from '@/parts/section';
 import { SmallButton } from '@/parts/small';
 import { usePolledQuery } from '@/parts/use-polled-query';
 
-/** What a new cluster still lacks, until all is done or the list is dismissed. */
+/** What a new cluster still lacks, until it has a DRVM or the list is dismissed. */
 export function SetupSteps({ nodes }: { nodes: number }): ReactNode {
   const t = useTranslations('setup');
   const [isDismissed, setDismissed] = useState(() => document.cookie.includes(`${SETUP_COOKIE}=`));
@@ -26,8 +26,8 @@ export function SetupSteps({ nodes }: { nodes: number }): ReactNode {
       isDone: data.tenants.nodes.some(({ allowedDvos }) => allowedDvos.length > 0),
     },
     { key: 'backups', href: '/backups', isDone: !!data.backupRepository.nextRunAt },
+    { key: 'drvm', href: '/drvms/new', isDone: false },
   ].filter(({ isDone }) => !isDone);
-  if (steps.length === 0) return null;
   const dismiss = (): void => {
     setDismissed(true);
     remember(SETUP_COOKIE, 'dismissed');

@@ -51,7 +51,11 @@ export function AccountScreen() {
           </Section>
         </>
       )}
-      {!viewer.viewUntil && <SshKeysPanel />}
+      {!viewer.viewUntil && (
+        <div id="ssh-keys">
+          <SshKeysPanel />
+        </div>
+      )}
       <CommandLinePanel />
       <TokensPanel />
     </Stack>

@@ -24,6 +24,7 @@ const SHOWN = 200;
 export function TokensPanel() {
   const t = useTranslations('account');
   const tShell = useTranslations('shell');
+  const tSharing = useTranslations('sharing');
   const moment = useMoment();
   const viewer = useViewer();
   const { data, error, refresh } = usePolledQuery({ query: TokensQuery, variables: { first: SHOWN } });
@@ -56,7 +57,11 @@ export function TokensPanel() {
             {tokens.map((token) => (
               <tr key={token.id}>
                 <th scope="row">{token.name}</th>
-                <td>{[tShell(`roles.${token.role}`), token.tenant].filter((word) => word).join(' · ')}</td>
+                <td>
+                  {token.drvm
+                    ? `${token.drvm} · ${tSharing(`access.${token.access}`)}`
+                    : [tShell(`roles.${token.role}`), token.tenant].filter((word) => word).join(' · ')}
+                </td>
                 <td className="numeric">{token.lastUsedAt ? moment(token.lastUsedAt) : t('never')}</td>
                 <td className="numeric">{token.expiresAt ? moment(token.expiresAt) : t('noEnd')}</td>
                 {mayMake && (

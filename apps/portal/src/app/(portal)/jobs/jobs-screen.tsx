@@ -7,6 +7,7 @@ import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
 import Link from '@/parts/link';
+import { jobHref } from '@/parts/links';
 import { useCursorPages } from '@/parts/lists/use-cursor-pages';
 import { ScreenHead } from '@/parts/screen-head';
 import { Section } from '@/parts/section';
@@ -52,7 +53,7 @@ export function JobsScreen(): ReactNode {
                   {jobs.map((job) => (
                     <tr key={job.id}>
                       <th scope="row" style={{ overflowWrap: 'anywhere' }}>
-                        <Anchor component={Link} href={`${href}&job=${job.number}`} inherit>
+                        <Anchor component={Link} href={jobHref({ name: drvm, id: drvmId }, job.id)} inherit>
                           {job.id} {job.name}
                         </Anchor>
                       </th>

@@ -48,6 +48,7 @@ export interface AddressRange {
 export type Setting =
   | { kind: 'number'; value: number }
   | { kind: 'url'; value: string | null }
+  | { kind: 'text'; value: string | null }
   | { kind: 'switch'; value: boolean }
   | { kind: 'rate'; value: Rate | null }
   /** The secrets that are kept are known to the API alone. */
@@ -75,6 +76,7 @@ export function settingOf(key: string, json: string): Setting {
     return { kind: 'directory', value: directory && { ...directory, bindPassword: undefined } };
   }
   if (key === 'network.addresses') return { kind: 'addresses', value: value as AddressRange | null };
+  if (key.startsWith('site.')) return { kind: 'text', value: value as string | null };
   if (key === 'signIn.portalUrl') return { kind: 'url', value: value as string | null };
   if (key.startsWith('rateLimits.')) return { kind: 'rate', value: value as Rate | null };
   if (typeof value === 'number') return { kind: 'number', value };

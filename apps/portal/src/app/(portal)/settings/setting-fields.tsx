@@ -1,4 +1,13 @@
-import { JsonInput, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TextInput } from '@mantine/core';
+import {
+  JsonInput,
+  NativeSelect,
+  PasswordInput,
+  SimpleGrid,
+  Stack,
+  Switch,
+  Textarea,
+  TextInput,
+} from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { BASE_PATH } from '@/graphql/addresses';
@@ -43,6 +52,16 @@ export function SettingFields({
           placeholder={`${location.origin}${BASE_PATH}`}
           value={setting.value ?? ''}
           onChange={(event) => onChange({ kind: 'url', value: event.currentTarget.value || null })}
+          data-autofocus
+        />
+      );
+    case 'text':
+      return (
+        <Textarea
+          label={t('value')}
+          rows={3}
+          value={setting.value ?? ''}
+          onChange={(event) => onChange({ kind: 'text', value: event.currentTarget.value || null })}
           data-autofocus
         />
       );

@@ -118,7 +118,7 @@ function useValueWords(): (setting: Setting) => string {
     if (kind === 'number') return format.number(value);
     if (kind === 'switch') return t(value ? 'yes' : 'no');
     if (value === null) return t('none');
-    if (kind === 'url') return value;
+    if (kind === 'url' || kind === 'text') return value;
     if (kind === 'rate') return t('rate', { ...value });
     if (kind === 'smtp') return `${value.host}:${value.port}`;
     if (kind === 'provider') return `${value.label} (${value.issuer})`;

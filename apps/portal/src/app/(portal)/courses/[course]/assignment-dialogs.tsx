@@ -94,8 +94,8 @@ export function SubmissionsDialog({
   const exportList = (): void =>
     saveCsv(
       toCsv(
-        submissions.flatMap(({ users, dueAt, copy, feedback }) =>
-          users.map((name) => ({
+        submissions.flatMap(({ users, names, dueAt, copy, feedback }) =>
+          users.map((name, at) => ({
             user: name,
             due: dueAt,
             collected: copy?.at,
@@ -104,6 +104,7 @@ export function SubmissionsDialog({
             changed: copy?.changed?.toString(),
             returned: feedback?.at,
             comment: feedback?.comment,
+            name: names[at],
           })),
         ),
       ),
@@ -140,10 +141,15 @@ export function SubmissionsDialog({
         <Refusal error={extended.error ?? error} />
         <Table heads={[t('who'), t('due'), t('copy'), tFeedback('column')]}>
           <tbody>
-            {submissions.map(({ folder, users, dueAt, isPending, copy, feedback }, at) => (
+            {submissions.map(({ folder, users, names, dueAt, isPending, copy, feedback }, at) => (
               <tr key={folder}>
                 <th scope="row" style={{ overflowWrap: 'anywhere' }}>
-                  {users.join(', ') || folder}
+                  {names.join(', ') || folder}
+                  {names.join() !== users.join() && (
+                    <Text size="xs" c="dimmed">
+                      {users.join(', ')}
+                    </Text>
+                  )}
                 </th>
                 <td>{format.dateTime(new Date(dueAt), { dateStyle: 'short', timeStyle: 'short' })}</td>
                 <td>

@@ -1,20 +1,16 @@
 'use client';
 
-import { Button, Code, Group, Text, TextInput } from '@mantine/core';
+import { Button, Group, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
+import { SshCommand } from '@/parts/ssh-command';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { SshQuery, StopApplicationMutation } from '../../../../graphql/interactive';
-import {
-  APPLICATION_TITLES,
-  ApplicationButton,
-  applicationHref,
-  sshCommand,
-} from '../../../../parts/application-button';
+import { APPLICATION_TITLES, ApplicationButton, applicationHref } from '../../../../parts/application-button';
 
 /** The ways into a DRVM besides the portal: its applications, any port, and SSH. */
 export function ApplicationsDialog({
@@ -78,7 +74,7 @@ export function ApplicationsDialog({
         {sshPort && (
           <div>
             <Text size="sm">{t('ssh')}</Text>
-            <Code>{sshCommand(sshPort, name)}</Code>
+            <SshCommand port={sshPort} drvm={name} />
           </div>
         )}
       </Form>

@@ -75,6 +75,7 @@ export function NewDrvmScreen() {
   const [guests, setGuests] = useState<Quantity>(1);
   const [guestValues, setGuestValues] = useState<GuestValues>({});
   const [chosenOnDemand, setOnDemand] = useState<boolean>();
+  const [isUnfolded, setUnfolded] = useState(false);
   const [created, create] = useMutation(CreateDrvmMutation);
   const [queued, queue] = useMutation(QueueDrvmMutation);
 
@@ -94,8 +95,8 @@ export function NewDrvmScreen() {
   };
   const kinds = useDvosKinds();
   const kind = kinds.find((each) => each.name === dvos);
-  // A guest that is spread would have most of its memory as swap.
-  const policy = chosenPolicy ?? (kind?.guests && nodeCount === '' ? 'pack' : 'spread');
+  // A job gets no more than one slice has, and a guest that is spread would have most of its memory as swap.
+  const policy = chosenPolicy ?? (kind?.nativePrograms && nodeCount === '' ? 'pack' : 'spread');
   const features = FEATURES.filter((feature) => kind?.[feature]).map((feature) =>
     t(`dvosFeatures.${feature}`),
   );
@@ -197,58 +198,6 @@ export function NewDrvmScreen() {
               onChange={setDisk}
               min={0}
             />
-            <QuantityInput
-              kind="whole"
-              label={t('nodes')}
-              description={t('nodesHint')}
-              value={nodeCount}
-              onChange={setNodeCount}
-              min={1}
-              placeholder={t('nodesAny')}
-            />
-            <NativeSelect
-              label={t('replicas')}
-              description={t(
-                kind?.guests ? 'replicasMemory' : kind?.pooledFiles ? 'replicasPooled' : 'replicasHint',
-              )}
-              data={REPLICAS}
-              value={input.replicas}
-              disabled={!canReplicate}
-              onChange={(event) => setReplicas(event.currentTarget.value)}
-            />
-            <NativeSelect
-              label={t('policy')}
-              description={t('policyHint')}
-              data={[
-                { value: 'spread', label: t('spread') },
-                { value: 'pack', label: t('pack') },
-              ]}
-              value={policy}
-              onChange={(event) => setPolicy(event.currentTarget.value)}
-            />
-            <NativeSelect
-              label={t('dvos')}
-              description={t('dvosSupports', { features: features.join(', ') || '–' })}
-              data={kind ? kinds.map((each) => each.name) : [dvos]}
-              value={dvos}
-              error={isAllowed ? null : t('dvosNotAllowed', { dvos })}
-              onChange={(event) => setDvos(event.currentTarget.value)}
-            />
-            {kind?.guests && (
-              <QuantityInput
-                kind="whole"
-                label={t('guests')}
-                description={t('guestsHint')}
-                value={guests}
-                onChange={setGuests}
-                min={1}
-              />
-            )}
-            {t.has(`dvosUses.${dvos}`) && (
-              <Text size="sm" style={{ alignSelf: 'end' }}>
-                {t(`dvosUses.${dvos}`)}
-              </Text>
-            )}
             {hasImages && (
               <NativeSelect
                 label={t('image')}
@@ -256,13 +205,6 @@ export function NewDrvmScreen() {
                 data={[{ value: '', label: kind?.guests ? 'Debian' : t('hostImage') }, ...images]}
                 value={image}
                 onChange={(event) => setImage(event.currentTarget.value)}
-              />
-            )}
-            {kind?.guests && (
-              <GuestFields
-                values={guestValues}
-                hasImage={image !== ''}
-                onChange={(change) => setGuestValues({ ...guestValues, ...change })}
               />
             )}
             {dvos === 'linux' && tenant && (
@@ -273,39 +215,107 @@ export function NewDrvmScreen() {
                 onChange={(chosen) => setEnvironment({ tenant, name: chosen })}
               />
             )}
-            <TextInput
-              label={t('owner')}
-              name="owner"
-              description={t('ownerHint')}
-              value={owner}
-              onChange={(event) => setOwner(event.currentTarget.value)}
-            />
-            {dvos === 'linux' && (
-              <Checkbox
-                label={t('personalAccounts')}
-                description={t('personalAccountsHint')}
-                style={{ alignSelf: 'end' }}
-                checked={input.accounts !== undefined}
-                onChange={(event) => setPersonal(event.currentTarget.checked)}
-              />
-            )}
-            {input.accounts !== undefined && viewer.role === 'supra-admin' && (
-              <Checkbox
-                label={t('siteAccounts')}
-                description={t('siteAccountsHint')}
-                style={{ alignSelf: 'end' }}
-                checked={isSite}
-                onChange={(event) => setSite(event.currentTarget.checked)}
-              />
-            )}
-            <Checkbox
-              label={tTemplates('onDemand')}
-              description={tTemplates('onDemandHint')}
-              style={{ alignSelf: 'end' }}
-              checked={onDemand}
-              onChange={(event) => setOnDemand(event.currentTarget.checked)}
-            />
           </SimpleGrid>
+          <details
+            open={isUnfolded || !isAllowed}
+            onToggle={(event) => setUnfolded(event.currentTarget.open)}
+            style={{ marginTop: 'var(--mantine-spacing-md)' }}
+          >
+            <summary>{t('advanced')}</summary>
+            <SimpleGrid cols={{ base: 1, sm: 2 }} mt="sm">
+              <QuantityInput
+                kind="whole"
+                label={t('nodes')}
+                description={t('nodesHint')}
+                value={nodeCount}
+                onChange={setNodeCount}
+                min={1}
+                placeholder={t('nodesAny')}
+              />
+              <NativeSelect
+                label={t('replicas')}
+                description={t(
+                  kind?.guests ? 'replicasMemory' : kind?.pooledFiles ? 'replicasPooled' : 'replicasHint',
+                )}
+                data={REPLICAS}
+                value={input.replicas}
+                disabled={!canReplicate}
+                onChange={(event) => setReplicas(event.currentTarget.value)}
+              />
+              <NativeSelect
+                label={t('policy')}
+                description={t('policyHint')}
+                data={[
+                  { value: 'spread', label: t('spread') },
+                  { value: 'pack', label: t('pack') },
+                ]}
+                value={policy}
+                onChange={(event) => setPolicy(event.currentTarget.value)}
+              />
+              <NativeSelect
+                label={t('dvos')}
+                description={t('dvosSupports', { features: features.join(', ') || '–' })}
+                data={kind ? kinds.map((each) => each.name) : [dvos]}
+                value={dvos}
+                error={isAllowed ? null : t('dvosNotAllowed', { dvos })}
+                onChange={(event) => setDvos(event.currentTarget.value)}
+              />
+              {kind?.guests && (
+                <QuantityInput
+                  kind="whole"
+                  label={t('guests')}
+                  description={t('guestsHint')}
+                  value={guests}
+                  onChange={setGuests}
+                  min={1}
+                />
+              )}
+              {t.has(`dvosUses.${dvos}`) && (
+                <Text size="sm" style={{ alignSelf: 'end' }}>
+                  {t(`dvosUses.${dvos}`)}
+                </Text>
+              )}
+              {kind?.guests && (
+                <GuestFields
+                  values={guestValues}
+                  hasImage={image !== ''}
+                  onChange={(change) => setGuestValues({ ...guestValues, ...change })}
+                />
+              )}
+              <TextInput
+                label={t('owner')}
+                name="owner"
+                description={t('ownerHint')}
+                value={owner}
+                onChange={(event) => setOwner(event.currentTarget.value)}
+              />
+              {dvos === 'linux' && (
+                <Checkbox
+                  label={t('personalAccounts')}
+                  description={t('personalAccountsHint')}
+                  style={{ alignSelf: 'end' }}
+                  checked={input.accounts !== undefined}
+                  onChange={(event) => setPersonal(event.currentTarget.checked)}
+                />
+              )}
+              {input.accounts !== undefined && viewer.role === 'supra-admin' && (
+                <Checkbox
+                  label={t('siteAccounts')}
+                  description={t('siteAccountsHint')}
+                  style={{ alignSelf: 'end' }}
+                  checked={isSite}
+                  onChange={(event) => setSite(event.currentTarget.checked)}
+                />
+              )}
+              <Checkbox
+                label={tTemplates('onDemand')}
+                description={tTemplates('onDemandHint')}
+                style={{ alignSelf: 'end' }}
+                checked={onDemand}
+                onChange={(event) => setOnDemand(event.currentTarget.checked)}
+              />
+            </SimpleGrid>
+          </details>
         </Paper>
         {isAllowed && (
           <Preview

@@ -36,7 +36,7 @@ export function Preview({
   const [showsWords, setShowsWords] = useState(false);
   const [planned, plan] = useMutation(PlanDrvmMutation);
   const usableGiB = planned.data?.planDrvm.usableDiskGiB;
-  const { localMemoryMiB: local, remoteMemoryMiB: remote } = planned.data?.planDrvm ?? {};
+  const { localMemoryMiB: local, remoteMemoryMiB: remote, largestJob } = planned.data?.planDrvm ?? {};
   const tGuests = useTranslations('guests');
   const [wished] = useDebouncedValue(JSON.stringify(input), PLAN_AFTER_MS);
   useEffect(() => {
@@ -95,6 +95,11 @@ export function Preview({
               remote: amount('memoryMiB', remote ?? 0),
             })}{' '}
             {remote ? tGuests('remoteUse') : null}
+          </Text>
+        )}
+        {!planned.error && largestJob && (
+          <Text size="sm" mt="xs">
+            {t('largestJob', { cpus: largestJob.cpus, memory: amount('memoryMiB', largestJob.memoryMiB) })}
           </Text>
         )}
         {!planned.error && typeof usableGiB === 'number' && (

@@ -4,11 +4,13 @@ import { useFormatter, useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import type { JobsQuery } from '@/gen/graphql';
 import { useAmounts } from '@/parts/amounts';
+import Link from '@/parts/link';
+import { jobHref } from '@/parts/links';
 import { ListTable } from '@/parts/list-table';
 import { Tag } from '@/parts/tag';
 import { useMoment } from '@/parts/use-moment';
 
-export type Job = JobsQuery['jobs']['nodes'][number];
+type Job = JobsQuery['jobs']['nodes'][number];
 
 const COLORS: Record<string, string> = {
   PENDING: 'yellow',
@@ -19,15 +21,12 @@ const COLORS: Record<string, string> = {
   CANCELLED: 'gray',
 };
 
-export function JobTable({
-  jobs,
-  chosen,
-  onChoose,
-}: {
-  jobs: Job[];
-  chosen: Job | undefined;
-  onChoose: (number: number) => void;
-}): ReactNode {
+export function JobState({ state }: { state: string }): ReactNode {
+  const t = useTranslations('jobs');
+  return <Tag color={COLORS[state] ?? 'red'}>{t(`states.${state}`)}</Tag>;
+}
+
+export function JobTable({ drvm, jobs }: { drvm: { name: string; id: string }; jobs: Job[] }): ReactNode {
   const t = useTranslations('jobs');
   const { amounts, duration } = useAmounts();
   const moment = useMoment();
@@ -53,22 +52,19 @@ export function JobTable({
             </td>
             <td>
               <Anchor
-                component="button"
-                type="button"
+                component={Link}
+                href={jobHref(drvm, job.id)}
                 size="sm"
                 display="block"
                 maw="min(260px, 35vw)"
                 truncate
                 title={job.name}
-                fw={job === chosen ? 700 : undefined}
-                aria-pressed={job === chosen}
-                onClick={() => onChoose(number)}
               >
                 {job.name || job.id}
               </Anchor>
             </td>
             <td>
-              <Tag color={COLORS[state] ?? 'red'}>{t(`states.${state}`)}</Tag>
+              <JobState state={state} />
               {reason && t.has(`reasons.${reason}`) && (
                 <Text size="xs" c="dimmed">
                   {t(`reasons.${reason}`)}

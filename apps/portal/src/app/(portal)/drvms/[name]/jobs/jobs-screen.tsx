@@ -8,13 +8,14 @@ import { JobsQuery } from '@/graphql/jobs';
 import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
 import { ScreenHead } from '@/parts/screen-head';
-import { useAddress } from '@/parts/use-address';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { FoundDrvm } from '../found-drvm';
 import { JobTable, UsageTable } from './job-tables';
 
-const JobPanel = dynamic(() => import('./job-panel').then((loaded) => loaded.JobPanel), { ssr: false });
+const ProjectsSection = dynamic(() => import('./projects-section').then((loaded) => loaded.ProjectsSection), {
+  ssr: false,
+});
 const SubmitDialog = dynamic(() => import('./submit-dialog').then((loaded) => loaded.SubmitDialog), {
   ssr: false,
 });
@@ -35,7 +36,6 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
   const t = useTranslations('jobs');
   const access = useDrvmAccess(drvm);
   const mayUse = allows(access, 'use');
-  const { written, choose } = useAddress();
   const [first, setFirst] = useState(PAGE);
   const [isActiveOnly, setActiveOnly] = useState(false);
   const [isSubmitting, setSubmitting] = useState(false);
@@ -45,12 +45,6 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
     { query: JobsQuery, variables: { drvm, first, filter } },
     REFRESH_MS,
   );
-  const chosen = data?.jobs.nodes.find(({ number }) => String(number) === written('job'));
-  const show = (number: number): void => {
-    choose({ job: String(number) });
-    scrollTo({ top: 0 });
-    refresh();
-  };
   return (
     <Stack gap="md">
       <ScreenHead isTab title={t('title', { name })} what={t('what')} />
@@ -74,30 +68,23 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
           </Button>
         )}
       </Group>
-      {chosen && (
-        <JobPanel
-          key={chosen.number}
-          drvm={drvm}
-          job={chosen}
-          mayUse={mayUse}
-          mayManage={allows(access, 'manage')}
-          onChanged={refresh}
-        />
-      )}
       {data === undefined ? (
         <Awaited error={error} onRetry={refresh} height={300} />
       ) : data.jobs.nodes.length === 0 ? (
         <Empty title={t('none')} hint={t('noneHint')} />
       ) : (
-        <JobTable jobs={data.jobs.nodes} chosen={chosen} onChoose={show} />
+        <JobTable drvm={{ name, id: drvm }} jobs={data.jobs.nodes} />
       )}
       {data?.jobs.pageInfo.hasNextPage && first < MAX_SHOWN && (
         <Button variant="default" mx="auto" onClick={() => setFirst(first * 4)}>
           {t('older')}
         </Button>
       )}
+      <ProjectsSection drvm={drvm} mayManage={allows(access, 'manage')} />
       {data && data.jobUsage.length > 0 && <UsageTable usage={data.jobUsage} />}
-      {isSubmitting && <SubmitDialog drvm={drvm} onSubmitted={show} onClose={() => setSubmitting(false)} />}
+      {isSubmitting && (
+        <SubmitDialog drvm={drvm} onSubmitted={refresh} onClose={() => setSubmitting(false)} />
+      )}
     </Stack>
   );
 }

@@ -1,39 +1,62 @@
 'use client';
-import { Button, SimpleGrid, Textarea, TextInput } from '@mantine/core';
+import { Button, Input, NativeSelect, SimpleGrid, Text, Textarea, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useRef, useState } from 'react';
-import { useMutation } from 'urql';
+import { useMutation, useQuery } from 'urql';
 import { randomId } from '@/graphql/connection';
-import { SubmitJobMutation } from '@/graphql/jobs';
+import { ProjectsQuery, SubmitJobMutation } from '@/graphql/jobs';
 import { Dialog } from '@/parts/dialog';
+import { FileField } from '@/parts/file-field';
 import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
+import { useViewer } from '@/session/session';
 
 /** Options of sbatch, each with an example. */
 const FIELDS = {
   'job-name': '',
-  chdir: '/home',
+  chdir: '',
   'cpus-per-task': '1',
-  mem: '2G',
+  mem: '200M',
   time: '1:30:00',
   array: '1-30',
 };
 
+const MAX_SCRIPT_KIB = 512;
+
 export function SubmitDialog({
   drvm,
+  like,
   onSubmitted,
   onClose,
 }: {
   drvm: string;
-  onSubmitted: (number: number) => void;
+  /** An earlier job, whose options and environment the new one inherits. */
+  like?: { job: string; script: string; values: Record<string, string> };
+  onSubmitted: (id: string) => void;
   onClose: () => void;
 }): ReactNode {
   const t = useTranslations('jobs');
-  const [script, setScript] = useState('#!/bin/bash\n');
-  const [values, setValues] = useState<Record<string, string>>({});
+  const [script, setScript] = useState(like?.script ?? '#!/bin/bash\n');
+  const [file, setFile] = useState<{ name?: string; problem?: string }>({});
+  const viewer = useViewer();
+  const [{ data: listed }] = useQuery({ query: ProjectsQuery, variables: { drvm } });
+  const projects = (listed?.projects ?? []).flatMap(({ name, members }) =>
+    members.includes(viewer.name) ? name : [],
+  );
+  const [values, setValues] = useState<Record<string, string>>(like?.values ?? {});
   const [{ error, fetching }, submitJob] = useMutation(SubmitJobMutation);
   const last = useRef({ text: '', requestKey: '' });
 
+  const load = async (chosen: File | undefined): Promise<void> => {
+    if (!chosen) return;
+    if (chosen.size > MAX_SCRIPT_KIB * 1_024)
+      return setFile({ problem: t('fileTooLarge', { kib: MAX_SCRIPT_KIB }) });
+    const text = await chosen.text();
+    if (text.includes('\0') || text.includes('\ufffd')) return setFile({ problem: t('fileNotText') });
+    // The field shows no carriage returns, and sbatch refuses them.
+    setScript(text.replace(/\r\n?/g, '\n'));
+    setFile({ name: chosen.name });
+  };
   const submit = async (): Promise<void> => {
     const options = Object.entries(values).flatMap(([name, value]) =>
       value.trim() ? `--${name}=${value.trim()}` : [],
@@ -43,15 +66,24 @@ export function SubmitDialog({
     if (last.current.text !== text) last.current = { text, requestKey: randomId() };
     const { data } = await submitJob({
       drvm,
-      input: { script, options, requestKey: last.current.requestKey },
+      input: {
+        // An unchanged script is not sent, so that bytes which are not UTF-8 stay as they were.
+        ...(script !== like?.script && { script, path: file.name }),
+        like: like?.job,
+        options,
+        requestKey: last.current.requestKey,
+      },
     });
     if (!data) return;
-    onSubmitted(data.submitJob.number);
+    onSubmitted(data.submitJob.id);
     onClose();
   };
   return (
-    <Dialog title={t('submitJob')} onClose={onClose}>
+    <Dialog title={t(like ? 'page.again' : 'submitJob')} onClose={onClose}>
       <Form onSubmit={submit}>
+        {like && <Text size="sm">{t('page.againWhat', { id: like.job })}</Text>}
+        <FileField label={t('file')} onChange={(event) => load(event.currentTarget.files?.[0])} />
+        {file.problem && <Input.Error role="alert">{file.problem}</Input.Error>}
         <Textarea
           label={t('script')}
           description={t('scriptHint')}
@@ -73,6 +105,14 @@ export function SubmitDialog({
               onChange={(event) => setValues({ ...values, [name]: event.currentTarget.value })}
             />
           ))}
+          {projects.length > 0 && (
+            <NativeSelect
+              label={t('fields.account')}
+              data={[{ value: '', label: t('defaultProject') }, ...projects]}
+              value={values.account ?? ''}
+              onChange={(event) => setValues({ ...values, account: event.currentTarget.value })}
+            />
+          )}
         </SimpleGrid>
         <Refusal error={error} />
         <Button type="submit" loading={fetching}>

@@ -1,0 +1,79 @@
+'use client';
+import { Group, SimpleGrid, Stack, Text } from '@mantine/core';
+import dynamic from 'next/dynamic';
+import { useTranslations } from 'next-intl';
+import { type ReactNode, useState } from 'react';
+import { JobQuery, JobScriptQuery } from '@/graphql/jobs';
+import { Awaited } from '@/parts/awaited';
+import { errorCode } from '@/parts/errors';
+import { ScreenHead } from '@/parts/screen-head';
+import { Note } from '@/parts/small';
+import { usePolledQuery } from '@/parts/use-polled-query';
+import { FoundDrvm } from '../../found-drvm';
+import { JobState } from '../job-tables';
+import { JobActions } from './job-actions';
+import { JobFacts, JobWait } from './job-facts';
+import { JobOutput, JobScript } from './job-texts';
+
+const JobUse = dynamic(() => import('./job-use').then((loaded) => loaded.JobUse), { ssr: false });
+
+const REFRESH_MS = 2_000;
+/** It may still be requeued, and the rest of its array may end. */
+const ENDED_REFRESH_MS = 30_000;
+
+export function JobScreen({ name, id, job }: { name: string; id: string | null; job: string }): ReactNode {
+  return (
+    <FoundDrvm name={name} id={id} tab="jobs">
+      {(drvm) => <Job key={job} drvm={drvm} id={job} />}
+    </FoundDrvm>
+  );
+}
+
+function Job({ drvm, id }: { drvm: { name: string; id: string }; id: string }): ReactNode {
+  const t = useTranslations('jobs');
+  const variables = { drvm: drvm.id, job: id };
+  const [hasEnded, setEnded] = useState(false);
+  const { data, error, refresh } = usePolledQuery(
+    { query: JobQuery, variables, requestPolicy: 'cache-and-network' },
+    hasEnded ? ENDED_REFRESH_MS : REFRESH_MS,
+  );
+  if (hasEnded !== Boolean(data?.job.endedAt)) setEnded(!hasEnded);
+  const submitted = usePolledQuery({ query: JobScriptQuery, variables });
+  if (!data) return <Awaited error={error} onRetry={refresh} height={300} />;
+  const { job, jobReport: report } = data;
+  const script = submitted.data?.jobScript;
+  const isPrivate = submitted.error !== undefined && errorCode(submitted.error) === 'NotAllowed';
+  return (
+    <Stack gap="md" style={{ overflowWrap: 'anywhere' }}>
+      <ScreenHead isTab title={t('jobTitle', { id: job.id, name: job.name })}>
+        <JobActions
+          drvm={drvm}
+          job={job}
+          report={report}
+          script={script}
+          isPrivate={isPrivate}
+          onChanged={refresh}
+        />
+      </ScreenHead>
+      <Group gap="xs">
+        <JobState state={job.state} />
+        <Text size="sm">{[job.detail, job.comment, ...job.notices].filter(Boolean).join(' · ')}</Text>
+      </Group>
+      {report.wait && <JobWait job={job} wait={report.wait} />}
+      {job.startedAt && <JobUse job={job} report={report} />}
+      <SimpleGrid cols={{ base: 1, md: 2 }}>
+        <JobFacts job={job} report={report} />
+        {script && <JobScript script={script} />}
+        {isPrivate && <Note>{t('page.private', { user: job.user })}</Note>}
+      </SimpleGrid>
+      {job.startedAt &&
+        !isPrivate &&
+        (job.stderr === job.stdout ? (['stdout'] as const) : (['stdout', 'stderr'] as const)).map(
+          (stream) => (
+            // The key makes it read once more when the job has ended.
+            <JobOutput key={`${stream} ${job.endedAt}`} drvm={drvm.id} job={job} stream={stream} />
+          ),
+        )}
+    </Stack>
+  );
+}
