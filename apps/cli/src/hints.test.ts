@@ -18,8 +18,8 @@ const SOURCES = [
 ];
 /** Run by the script `./drvs` itself. */
 const OF_THE_SCRIPT = ['test'];
-/** What follows their operands belongs to the guest program. */
-const RUN_A_PROGRAM = ['run', 'console', 'submit'];
+/** What follows their operands belongs to the guest program, or to sbatch. */
+const RUN_A_PROGRAM = ['run', 'console', 'submit', 'again'];
 /** Sentences in which `drvs` is a noun, and a line of /proc/mounts. */
 const PROSE = /^(command|could|from|works|rw) /;
 const OTHER_PROGRAM = /\b(useradd|adduser|clang|cloud-init|pg_restore|prisma|restic) [^`]*/g;
