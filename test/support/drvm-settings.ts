@@ -39,8 +39,8 @@ export const NOT_SETTINGS = {
     retiring host port certificate containerState containerDetail containerVersion isStorageLost reportedAt isolation usedCpuMilli
     usedMemoryMiB processes failingCheckpoints activeJobs waitingJobs idleSince`),
   NewDrvm: list('candidate whenFull dryRun'),
-  // A seat and its deliveries belong to a course, and stay with the original.
+  // A seat and its deliveries belong to a course, and stay with the original. A token belongs to its owner.
   tables:
     list(`Slice CourseSeat HandOutDelivery PrivateDrvm DrvmTombstone QuarantinedCopy Operation SliceChange Departure Event Backup
-    EnergyShare WaitingRequest Run RunOutput Alert ApplicationSession DrvmDiskUse EnvironmentDeparture`),
+    EnergyShare WaitingRequest Run RunOutput Alert ApplicationSession ApiToken DrvmDiskUse EnvironmentDeparture`),
 };

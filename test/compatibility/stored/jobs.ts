@@ -55,7 +55,14 @@ export function jobTests(site: ReleaseStack) {
 
   test('its queue has its history, its usage and its held job', async () => {
     expect(stored).toMatchObject({ failed: { exitCode: 3 }, held: { reason: 'JobHeldUser' }, usage: [{}] });
-    expect(await records()).toMatchObject(stored);
+    const { usage, ...jobs } = await records();
+    expect(jobs).toMatchObject({ failed: stored.failed, held: stored.held });
+    // The release counted only the job that has ended. The hours of the running one, with its one CPU, are added to that.
+    const [{ month, user, runs, ...hours }] = stored.usage;
+    expect(usage).toMatchObject([{ month, user, runs }]);
+    for (const name of Object.keys(hours)) expect(usage[0][name]).toBeGreaterThanOrEqual(hours[name]);
+    const { elapsedSeconds } = await show(ids.running);
+    expect(usage[0].cpuHours).toBeLessThanOrEqual(hours.cpuHours + (elapsedSeconds + 1) / 3_600);
     expect(await output(ids.failed)).toBe('wrong\n');
   });
 
