@@ -58,6 +58,7 @@ export function addToDay(account: Account, name: string, usage: Amounts, now: nu
   const sums = today.find((each) => each.project === project);
   if (sums === undefined) account.days = [{ day, project, ...usage }, ...days].slice(0, MAX_DAILY_ROWS);
   else addTo(sums, usage);
+  // Moves `at`, from which the API learns that the rows have changed.
   addCharge(account, 0, now);
 }
 
