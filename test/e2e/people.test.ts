@@ -2,6 +2,7 @@ import { beforeAll, describe } from '@jest/globals';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { addPerson, rest, SLOW_MS, setUpSite } from './interactive/site.js';
 import { accountTests, conversionTests } from './people/accounts.js';
+import { applicationJobTests } from './people/application-jobs.js';
 import { containerTests } from './people/containers.js';
 import { diskTests } from './people/disks.js';
 import { convertedFileTests, fileTests, refusedConversionTests } from './people/files.js';
@@ -38,6 +39,7 @@ describeAsRoot('A linux DRVM that ana and beto use, and carla manages', () => {
     describe('a move with a file lock', lockTests);
     describe('its jobs', queueTests);
     describe('its queue', policyTests);
+    describe('an application as a job', applicationJobTests);
     describe('its disks', diskTests);
     describe('apptainer', containerTests);
     describe('beto logs in, saves a file and finishes a job', limitTests);

@@ -84,3 +84,46 @@ export const APPLICATIONS: Record<ApplicationName, Application> = {
 
 /** In every task. It has a folder for each application that the storage pool has fetched. */
 export const APPLICATIONS_FOLDER = '/.drvs/apps';
+
+/** The built-in application of that name, if there is one. */
+export const builtInApplication = (name: string): Application | undefined =>
+  Object.hasOwn(APPLICATIONS, name) ? APPLICATIONS[name as ApplicationName] : undefined;
+
+/** Names a built-in application or one of the site. It becomes part of a host name. */
+export const ApplicationId = z
+  .string()
+  .regex(/^[a-z][a-z0-9]{0,19}$/, 'expected up to 20 small letters and digits, beginning with a letter');
+
+export const DEFAULT_START_SECONDS = 300;
+
+/** An application that the site's administrator has added. */
+export const SiteApplication = z.strictObject({
+  name: ApplicationId.refine(
+    (name) => !builtInApplication(name),
+    'this name belongs to a built-in application',
+  ),
+  title: z.string().trim().min(1).max(60),
+  /** For `/bin/sh`. It must stay in the foreground. */
+  command: z
+    .string()
+    .trim()
+    .min(1)
+    .max(4_096)
+    .regex(/^[^\0]*$/, 'a command cannot contain a NUL character'),
+  port: z.int().min(1_024).max(65_535),
+  /** How long it may take to listen. */
+  startSeconds: z.int().min(1).max(3_600).optional(),
+});
+export type SiteApplication = z.infer<typeof SiteApplication>;
+
+export const ApplicationJob = z
+  .strictObject({
+    cpus: z.int().min(1).max(65_536).describe('The default is 1'),
+    memoryMiB: z.int32().min(16).describe("The default is the queue's, or what a built-in application needs"),
+    gpus: z.int().min(0).max(64),
+    minutes: z.int().min(1).max(525_600).describe("Its time limit. The default is the queue's"),
+    project: z.string().min(1).max(100).describe("The project to charge. The default is the person's first"),
+  })
+  .partial()
+  .describe('What an application asks of the job queue');
+export type ApplicationJob = z.infer<typeof ApplicationJob>;

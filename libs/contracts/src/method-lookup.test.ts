@@ -18,9 +18,11 @@ test('each method has the expected rights', () => {
     task: names(`process.acknowledge process.authorize process.awaitInputRoom process.detach process.input
       process.kill process.output`),
     console: names('console.attach console.close console.input console.resize'),
-    person: names('application.memoryKills application.stop console.list job.control job.output job.script'),
+    person: names(
+      'application.list application.memoryKills application.stop console.list job.control job.output job.script',
+    ),
     account: names(
-      'application.start console.open job.submit job.submitLike port.connect process.start stream.open',
+      'application.launch application.start console.open job.submit job.submitLike port.connect process.start stream.open',
     ),
     file: names(`file.list file.makeDirectory file.read file.readTree file.remove file.rename file.stat
       file.write file.writeTree`),

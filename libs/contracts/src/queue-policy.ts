@@ -35,6 +35,7 @@ export const QueuePolicy = z
       .int32()
       .min(64)
       .describe("Memory of one person's tasks outside the queue, on each node"),
+    gpusOnlyInJobs: z.boolean().describe('Tasks that start outside the queue get no GPUs'),
     licenses: z.array(License).max(100).describe('What jobs may ask for with `--licenses`'),
   })
   .partial()

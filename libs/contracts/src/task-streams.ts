@@ -3,7 +3,7 @@
  * a migration, a move of the primary, a suspension and a restart of an agent. It ends when its task or the primary is lost.
  */
 import { z } from 'zod';
-import { ApplicationName } from './applications.js';
+import { ApplicationId, ApplicationJob, ApplicationName, SiteApplication } from './applications.js';
 import type { ContainerContracts } from './method-contract.js';
 
 const Stream = z.object({ stream: z.uuid() });
@@ -11,7 +11,13 @@ const Position = Stream.extend({ offset: z.int().min(0) });
 const Port = z.int().min(1).max(65_535);
 const Person = z.string().min(1).max(255);
 /** A person's instance of an application. An API of 0.3.0 names no person, and means the first instance. */
-const Instance = z.object({ name: ApplicationName, user: Person.optional() });
+const Instance = z.object({ name: ApplicationId, user: Person.optional() });
+const StartState = z.object({
+  state: z.enum(['installing', 'launching', 'ready']),
+  /** Its job, while that waits in the queue. */
+  queued: z.object({ job: z.string(), reason: z.string().nullable() }).optional(),
+});
+export type ApplicationStartState = z.infer<typeof StartState>;
 
 export const StreamTarget = z.discriminatedUnion('kind', [
   /** The task that listens on the port; the person's login task is tried first. */
@@ -74,8 +80,31 @@ export const StreamMethods = {
   'application.start': {
     policy: { rights: 'account', retry: 'safe', route: 'link', feature: 'logins' },
     tags: ['entersGuest', 'gateway', 'waits'],
-    params: z.object({ name: ApplicationName, user: Person }),
-    result: z.object({ state: z.enum(['installing', 'launching', 'ready']) }),
+    /** With `isReload`, an instance whose job has ended is not replaced by one outside the queue. */
+    params: z.object({ name: ApplicationId, user: Person, isReload: z.boolean().optional() }),
+    result: StartState,
+  },
+  /** As `application.start`, as a job or for an application of the site. An earlier release would ignore those fields there. */
+  'application.launch': {
+    policy: { rights: 'account', retry: 'safe', route: 'primary', feature: 'logins' },
+    tags: ['entersGuest', 'waits'],
+    params: z.object({
+      name: ApplicationId,
+      user: Person,
+      personId: z.string().optional(),
+      definition: SiteApplication.optional(),
+      job: ApplicationJob.optional(),
+    }),
+    result: StartState,
+  },
+  /** The person's instances that run or wait in the queue. */
+  'application.list': {
+    policy: { rights: 'person', retry: 'safe', route: 'primary', feature: 'logins' },
+    tags: ['routine'],
+    params: z.object({ user: Person }),
+    result: z.array(
+      z.object({ name: z.string(), title: z.string(), isQueued: z.boolean(), job: z.string().optional() }),
+    ),
   },
   /** How many processes of the person's instance were killed for lack of memory since it started or moved. */
   'application.memoryKills': {

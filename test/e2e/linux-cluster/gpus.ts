@@ -22,7 +22,7 @@ const create = (more) =>
 /** They need nodes without a DRVM, and leave them so. */
 export function gpuTests() {
   testWith('cc')(
-    'an attached GPU is at its usual paths and pins new tasks, and a detach closes it',
+    'an attached GPU is at its usual paths and pins new tasks, a policy keeps it for jobs, and a detach closes it',
     async () => {
       await create({ nodes: ['node1', 'node2'] });
       await stack.json('drvm', 'attach', 'lab', GPU);
@@ -36,6 +36,14 @@ export function gpuTests() {
         to: 'node2',
       });
       expect(error.message).toContain('has the device /dev/nvidia');
+      await stack.json(...words('job policy lab --gpus-only-in-jobs yes'));
+      const ask = "srun --gpus=1 --mem=50 sh -c 'echo /dev/nvidia*'";
+      const outside = await start(`echo /dev/nvidia*; ${ask}`, { node: 'node1' });
+      await exitOf(outside.pid);
+      expect(await stack.printed('lab', outside.pid)).toMatch(
+        /^\/dev\/nvidia\*\n(.*\n)*\/dev\/nvidia0 \/dev\/nvidiactl\n$/,
+      );
+      await stack.json(...words('job policy lab --gpus-only-in-jobs no'));
       await stack.json('drvm', 'detach', 'lab', GPU);
       expect(await exitOf(user.pid)).toMatchObject({ exitCode: 137 });
       expect(await sh('touch go; echo /dev/nvidia* /opt/*')).toEqual(succeeded('/dev/nvidia* /opt/*\n'));

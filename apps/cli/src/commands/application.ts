@@ -1,7 +1,10 @@
-import { StartProgressView } from '@drvs/contracts';
+import { type ApplicationJob, StartProgressView } from '@drvs/contracts';
+import { parseDurationSeconds, parseMemoryMiB } from '@drvs/input';
 import { Command } from 'commander';
 import { sleep } from '../api/client.js';
 import { Shell } from '../shell.js';
+import { parseCount } from './runs.js';
+import { registerSiteApplications } from './site-applications.js';
 
 const POLL_MS = 1_000;
 const WORDS = {
@@ -11,16 +14,57 @@ const WORDS = {
   launching: 'starting the application',
 };
 
+interface JobOptions {
+  job?: boolean;
+  cpu?: number;
+  memory?: number;
+  gpus?: number;
+  time?: number;
+  project?: string;
+}
+
+function jobOf({ job, cpu, memory, gpus, time, project }: JobOptions): ApplicationJob | undefined {
+  const request = { cpus: cpu, memoryMiB: memory, gpus, minutes: time && Math.ceil(time / 60), project };
+  return job || Object.values(request).some((value) => value !== undefined) ? request : undefined;
+}
+
 export function registerApplication(program: Command, shell: Shell): void {
-  const app = program.command('app').description('open JupyterLab, VS Code or a port of a DRVM in a browser');
+  const app = program
+    .command('app')
+    .description('open JupyterLab, VS Code, other applications or a port of a DRVM in a browser');
+  app
+    .command('list')
+    .alias('ls')
+    .description('list the applications, with your instances')
+    .argument('<drvm>')
+    .action(async (drvm: string) => {
+      const { items } = await shell.api.get('/drvms/{drvm}/applications', { drvm });
+      shell.table(
+        items,
+        {
+          NAME: ({ name }) => name,
+          TITLE: ({ title }) => title,
+          STATE: ({ state }) => state,
+          JOB: ({ job }) => job ?? '-',
+        },
+        'no applications',
+      );
+    });
   app
     .command('open')
     .description('start what is needed, and print a link that works once, within a minute')
     .argument('<drvm>')
-    .argument('<application>', 'jupyterlab, vscode or a port')
-    .action(async (drvm: string, application: string) => {
+    .argument('<application>', 'a name from `drvs app list`, or a port')
+    .option('--job', 'run it through the job queue; each of the following options implies this')
+    .option('--cpu <cpus>', 'CPUs of its job', parseCount)
+    .option('--memory <size>', 'memory of its job', (text) => parseMemoryMiB(text))
+    .option('--gpus <gpus>', 'GPUs of its job', parseCount)
+    .option('--time <duration>', 'time limit of its job, such as 4h', parseDurationSeconds)
+    .option('--project <name>', 'the project to charge')
+    .action(async (drvm: string, application: string, options: JobOptions) => {
+      const body = { job: jobOf(options) };
       const ready = await untilReady(shell, () =>
-        shell.api.post('/drvms/{drvm}/applications/{application}', { drvm, application }),
+        shell.api.post('/drvms/{drvm}/applications/{application}', { drvm, application, body }),
       );
       shell.result(ready, ({ url }) => `${url}\n`);
     });
@@ -28,11 +72,12 @@ export function registerApplication(program: Command, shell: Shell): void {
     .command('stop')
     .description('stop your instance of an application, with its kernels and terminals')
     .argument('<drvm>')
-    .argument('<application>', 'jupyterlab or vscode')
+    .argument('<application>', 'a name from `drvs app list`')
     .action(async (drvm: string, application: string) => {
       await shell.api.delete('/drvms/{drvm}/applications/{application}', { drvm, application });
       shell.result({ drvm, application }, () => `${application} stopped\n`);
     });
+  registerSiteApplications(app, shell);
 }
 
 export function registerWake(drvms: Command, shell: Shell): void {
@@ -55,7 +100,9 @@ async function untilReady(shell: Shell, step: () => Promise<StartProgressView>):
       const view = await step();
       if (view.state === 'ready') return view;
       progress.show(
-        `${WORDS[view.state]}${view.position === null ? '' : `, at place ${view.position} in the line`}`,
+        view.job
+          ? `waiting in the queue as job ${view.job} (${view.reason}); the job stays if you interrupt this`
+          : `${WORDS[view.state]}${view.position === null ? '' : `, at place ${view.position} in the line`}`,
       );
     }
   } finally {

@@ -1,6 +1,6 @@
 import { QueuePolicy } from '@drvs/contracts';
 import { parseCpu, parseDurationSeconds, parseMemoryMiB } from '@drvs/input';
-import { Command, Option } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { renderFacts } from '../output/table.js';
 import { formatMiB } from '../quantities.js';
 import { Shell } from '../shell.js';
@@ -28,6 +28,7 @@ const SETTINGS = {
     parseCpu,
   ],
   outsideMemoryMiB: ['--outside-memory <size>', 'the same for memory', parseMemoryMiB],
+  gpusOnlyInJobs: ['--gpus-only-in-jobs <yes|no>', 'give no GPUs to tasks outside the queue', parseYesOrNo],
   licenses: ['--licenses <list>', 'what jobs may ask for with -L, such as matlab:5,ansys:2', parseLicenses],
 } as const satisfies Record<keyof QueuePolicy, readonly [string, string, (text: string) => unknown]>;
 
@@ -54,6 +55,11 @@ export function registerJobPolicy(jobs: Command, shell: Shell): void {
   });
 }
 
+function parseYesOrNo(text: string): boolean {
+  if (text === 'yes' || text === 'no') return text === 'yes';
+  throw new InvalidArgumentError('Give yes or no.');
+}
+
 function parseLicenses(text: string): QueuePolicy['licenses'] {
   return text.split(',').map((word) => {
     const [name = '', count = '1'] = word.split(':');
@@ -75,6 +81,7 @@ function renderPolicy(policy: QueuePolicy): string {
     ['GPUs per person', text(policy.maxGpus)],
     ['CPUs outside the queue', text(policy.outsideCpu)],
     ['Memory outside the queue', text(policy.outsideMemoryMiB, formatMiB)],
+    ['GPUs only in jobs', policy.gpusOnlyInJobs ? 'yes' : 'no'],
     ['Licenses', text(policy.licenses, (all) => all.map(({ name, count }) => `${name}:${count}`).join(','))],
   ]);
 }

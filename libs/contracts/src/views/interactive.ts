@@ -26,8 +26,20 @@ export const StartProgressView = z.object({
     ),
   position: z.int().nullable().describe('While it waits for room: its place in the line, from 1'),
   url: z.string().nullable().describe('Of an application that is ready. It works once, within a minute'),
+  job: z.string().nullable().describe('While an application is `waiting` in the job queue: its job'),
+  reason: z.string().nullable().describe("Why that job waits, in Slurm's terms"),
 });
 export type StartProgressView = z.infer<typeof StartProgressView>;
+
+export const ApplicationView = z.object({
+  name: z.string().meta({ example: 'jupyterlab' }),
+  title: z.string(),
+  state: z
+    .enum(['stopped', 'queued', 'running', 'unknown'])
+    .describe("Of the caller's instance. It is `unknown` while the DRVM is suspended or does not respond"),
+  job: z.string().nullable().describe('If that instance is a job'),
+});
+export type ApplicationView = z.infer<typeof ApplicationView>;
 
 export const DepartmentView = z.object({
   tenant: z.string().nullable(),

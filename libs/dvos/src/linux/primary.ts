@@ -20,6 +20,7 @@ import { DiskGuard } from './disk-guard.js';
 import { holdJobsForRestore, jobMethods } from './job-methods.js';
 import { Callers } from './jobs/callers.js';
 import { isDisplaced, isRunning } from './jobs/job-record.js';
+import { jobRow } from './jobs/job-row.js';
 import { JobSaves } from './jobs/job-save.js';
 import type { JobTable } from './jobs/job-table.js';
 import { Jobs } from './jobs/jobs.js';
@@ -63,6 +64,14 @@ export class LinuxPrimary implements Primary {
         await slice.agent('application.install', { name }, call);
       },
       queueRun: (task, request, command) => queueRun(withJobs, task, request, command),
+      jobOf: ({ record }) => {
+        const job = jobTable.find(record.job ?? 0);
+        return job && jobRow(withJobs, { job });
+      },
+      cancelJobOf: ({ record }, detail) => {
+        const job = jobTable.find(record.job ?? 0);
+        if (job) this.runs.stop(job, 'CANCELLED', detail);
+      },
       resume: (task) => this.checkpoints.resume(task),
       serveCommand: (task, fields, signal) =>
         fields[0]?.startsWith('slurm') ? slurm.serve(task, fields, signal) : undefined,
@@ -167,15 +176,19 @@ export class LinuxPrimary implements Primary {
   }
 
   async prepareMove(index: number): Promise<void> {
-    const { nodes, peers } = this.system.parts;
+    const { nodes, peers, spec } = this.system.parts;
     const active = this.jobs.table.active();
     if (active.length > 0) nodes.requireJobs(index);
-    if (active.some(isDisplaced) && !nodes.reportOf(index)?.jobs?.canSave)
-      throw new DrvsError(
-        'StateConflict',
-        msg`${peers.nameOf(index)} runs a release that cannot resume saved jobs`,
-        { hint: 'Finish the upgrade: drvs upgrade' },
-      );
+    // Saved jobs and projects came with the same release.
+    if (nodes.reportOf(index)?.jobs?.canSave) return;
+    const [node, hint] = [peers.nameOf(index), 'Finish the upgrade: drvs upgrade'];
+    if (active.some(isDisplaced))
+      throw new DrvsError('StateConflict', msg`${node} runs a release that cannot resume saved jobs`, {
+        hint,
+      });
+    // It would drop the hours that projects were charged.
+    if (spec().linux?.projects && nodes.reportOf(index))
+      throw new DrvsError('StateConflict', msg`${node} runs a release without projects`, { hint });
   }
 
   open(): Promise<void> {

@@ -61,6 +61,8 @@ export class FirstUse {
       state,
       position,
       url: null,
+      job: null,
+      reason: null,
     });
     if (isUp(drvm)) return progress('ready');
     try {

@@ -31,12 +31,22 @@ export class JobPolicyService {
     requirePermission(actor, 'process:write');
     const { id, name, dvos, tenantId, slices } = await this.primary.find(actor, reference, 'manage');
     requireFeature(dvos, 'slurmJobs');
-    const { licenses = [], ...limits } = given;
-    const policy = { ...limits, ...(licenses.length > 0 && { licenses }) };
+    const { licenses = [], gpusOnlyInJobs, ...limits } = given;
+    const policy = {
+      ...limits,
+      ...(gpusOnlyInJobs && { gpusOnlyInJobs }),
+      ...(licenses.length > 0 && { licenses }),
+    };
     requireConsistent(policy);
     await this.database.system(async (tx) => {
       await requireNotQuarantined(tx, id);
       await requireLinuxRelease(tx, '0.4.0', (old) => msg`${old} runs a release without queue policies`);
+      if (gpusOnlyInJobs)
+        await requireLinuxRelease(
+          tx,
+          '0.5.0',
+          (old) => msg`${old} runs a release that gives GPUs to all tasks`,
+        );
       await setPeopleSetting(tx, id, 'jobPolicy', Object.keys(policy).length > 0 ? policy : undefined);
       await this.audit.append(tx, actor, 'job.policy', `drvm/${name}`, tenantId, policy);
     });

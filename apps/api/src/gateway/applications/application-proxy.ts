@@ -1,6 +1,6 @@
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { type ApplicationName, DrvsError, msg } from '@drvs/contracts';
+import { DrvsError, msg } from '@drvs/contracts';
 import { refuseUpgrade } from '../../cluster/agents/upgrade-router.js';
 import type { ApplicationsUrl } from '../../platform/config/applications-url.js';
 import { cookiePairs, isFromOtherPage } from '../../platform/http/browser-requests.js';
@@ -100,10 +100,7 @@ export class ApplicationProxy {
       end.signal.addEventListener('abort', () => {
         for (const each of open) each.destroy();
       });
-      return new ApplicationVisit(
-        new DrvmLink(session, end.signal),
-        session.application as ApplicationName | number,
-      );
+      return new ApplicationVisit(new DrvmLink(session, end.signal), session.application!);
     };
     const admitted = {
       visit: begin(),

@@ -7,7 +7,7 @@ import {
   type ServerResponse,
 } from 'node:http';
 import { type Duplex, pipeline } from 'node:stream';
-import { APPLICATIONS, type Application, ApplicationName, DrvsError } from '@drvs/contracts';
+import { type Application, ApplicationName, builtInApplication, DrvsError, msg } from '@drvs/contracts';
 import { refuseUpgrade } from '../../cluster/agents/upgrade-router.js';
 import { isNavigation } from '../../platform/http/browser-requests.js';
 import { suspendedError } from '../../platform/resources/suspended-error.js';
@@ -60,9 +60,9 @@ export class ApplicationVisit {
 
   constructor(
     private readonly link: DrvmLink,
-    private readonly name: ApplicationName | number,
+    private readonly name: string | number,
   ) {
-    this.#traits = typeof name === 'number' ? {} : APPLICATIONS[name];
+    this.#traits = builtInApplication(String(name)) ?? {};
   }
 
   /** Resolves when the response has begun. */
@@ -75,8 +75,8 @@ export class ApplicationVisit {
       if (this.link.drvm.isSuspended) await this.link.wake();
       return sendPresenceScript(response);
     }
-    if (typeof this.name === 'string' && request.url === MEMORY_KILLS_PATH) {
-      const instance = { name: this.name, user: this.link.user };
+    if (pages && request.url === MEMORY_KILLS_PATH) {
+      const instance = { name: ApplicationName.parse(this.name), user: this.link.user };
       return sendMemoryKills(response, (await this.link.call('application.memoryKills', instance)).result);
     }
     const isPage = request.method === 'GET' && pages?.test(request.url!);
@@ -143,9 +143,25 @@ export class ApplicationVisit {
     } else link.noteActivity();
     if (isNavigation(request) && typeof name === 'string') {
       await link.wake();
-      while ((await link.call('application.start', { name, user: link.user })).result.state !== 'ready');
+      await this.#start(name);
     }
     return isPoll;
+  }
+
+  async #start(name: string): Promise<void> {
+    const { link } = this;
+    for (;;) {
+      const { result } = await link.call('application.start', { name, user: link.user, isReload: true });
+      if (result.state === 'ready') return;
+      if (result.queued)
+        throw new DrvsError(
+          'StateConflict',
+          msg`the application waits in the queue as job ${result.queued.job}`,
+          {
+            hint: 'Open it again from the portal.',
+          },
+        );
+    }
   }
 
   #send({ method, url: path }: IncomingMessage, headers: OutgoingHttpHeaders): ClientRequest {

@@ -1,37 +1,45 @@
-import { StartProgressView } from '@drvs/contracts';
-import { Args, Context, Mutation, Resolver } from '@nestjs/graphql';
+import { ApplicationJob, ApplicationView, StartProgressView } from '@drvs/contracts';
+import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { Changer } from '../../platform/graphql/current-actor.js';
-import { objectType } from '../../platform/graphql/derived-types.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { portalUrlOf } from '../../platform/http/base-path.js';
 import { ApplicationsService } from './applications.service.js';
 
 const StartProgress = objectType('StartProgress', StartProgressView);
+const Application = objectType('Application', ApplicationView);
+const ApplicationJobInput = inputType('ApplicationJobInput', ApplicationJob);
 
 @Resolver()
 export class ApplicationsResolver {
-  constructor(private readonly applications: ApplicationsService) {}
+  constructor(private readonly service: ApplicationsService) {}
+
+  @Query(() => [Application], { description: "The applications, with the caller's instances in a DRVM" })
+  applications(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<ApplicationView[]> {
+    return this.service.list(actor, drvm);
+  }
 
   @Mutation(() => StartProgress, { description: 'Starts or resumes a DRVM, in line if there is no room' })
   wakeDrvm(@Changer() actor: Actor, @Args('drvm') drvm: string): Promise<StartProgressView> {
-    return this.applications.wake(actor, drvm);
+    return this.service.wake(actor, drvm);
   }
 
-  @Mutation(() => StartProgress, { description: 'A link to jupyterlab, vscode or a port' })
+  @Mutation(() => StartProgress, { description: 'A link to an application or a port' })
   openApplication(
     @Changer() actor: Actor,
     @Args('drvm') drvm: string,
     @Args('application') application: string,
     @Context() { session }: GraphqlContext,
+    @Args('job', { type: () => ApplicationJobInput, nullable: true }) job?: object | null,
   ): Promise<StartProgressView> {
-    return this.applications.open(
-      actor,
-      session.requireAuthenticated().sessionHash,
-      drvm,
+    return this.service.open(actor, session.requireAuthenticated().sessionHash, drvm, {
       application,
-      portalUrlOf(session.request),
-    );
+      job: job ? ApplicationJob.parse(withoutNulls(job)) : undefined,
+      portalUrl: portalUrlOf(session.request),
+    });
   }
 
   @Mutation(() => Boolean)
@@ -40,7 +48,7 @@ export class ApplicationsResolver {
     @Args('drvm') drvm: string,
     @Args('application') application: string,
   ): Promise<boolean> {
-    await this.applications.stop(actor, drvm, application);
+    await this.service.stop(actor, drvm, application);
     return true;
   }
 }

@@ -1,6 +1,21 @@
-import { ApplicationName, DrvsError, msg, StartProgressView } from '@drvs/contracts';
+import {
+  APPLICATIONS,
+  ApplicationId,
+  type ApplicationJob,
+  ApplicationName,
+  type ApplicationStartState,
+  type ApplicationView,
+  builtInApplication,
+  DrvsError,
+  msg,
+  requireFeature,
+  type SiteApplication,
+  StartProgressView,
+} from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { requireLinuxRelease } from '../../cluster/nodes/mixed-releases.js';
+import { submitterIdOf } from '../../drvms/state/person.js';
 import { TICKET_PATH } from '../../gateway/applications/hosts.js';
 import { DrvmLink } from '../../gateway/drvm-link.js';
 import { DrvmStream } from '../../gateway/drvm-stream.js';
@@ -14,20 +29,25 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
 import { administersDrvms } from '../../platform/grants/drvm-access.js';
+import { SettingsService } from '../../platform/settings/settings.service.js';
 import { type DrvmUse, DrvmUses } from '../streams/drvm-use.js';
 import { originOf } from './origins.js';
 
 const TICKET_MS = 60_000;
 const SESSION_MS = 7 * 86_400_000;
+const LIST_TIMEOUT_MS = 5_000;
+/** The call waits for a guest that is booting. */
+const LAUNCH_TIMEOUT_MS = 160_000;
 
-/** A name of the catalogue, or a port. @throws DrvsError NotFound */
-function applicationNamed(text: string): ApplicationName | number {
-  if (/^[1-9]\d{0,4}$/.test(text) && Number(text) < 65_536) return Number(text);
-  const { data } = ApplicationName.safeParse(text);
-  if (data) return data;
-  throw new DrvsError('NotFound', msg`there is no application ${text.slice(0, 64)}`, {
-    hint: msg`Give one of ${ApplicationName.options.join(', ')}, or a port.`,
-  });
+const portOrName = (text: string): string | number =>
+  /^[1-9]\d{0,4}$/.test(text) && Number(text) < 65_536 ? Number(text) : text;
+
+export interface OpenRequest {
+  application: string;
+  /** With it, the application runs through the job queue. */
+  job?: ApplicationJob;
+  /** As the caller reached it. */
+  portalUrl: string;
 }
 
 /** Starts applications, and lets browsers in: a ticket in a URL becomes a cookie of the application's origin. */
@@ -40,6 +60,7 @@ export class ApplicationsService {
     private readonly uses: DrvmUses,
     private readonly credentials: CredentialWatch,
     private readonly audit: AuditService,
+    private readonly settings: SettingsService,
   ) {}
 
   async wake(actor: Actor, reference: string): Promise<StartProgressView> {
@@ -47,17 +68,38 @@ export class ApplicationsService {
     return this.uses.firstUse.advance(actor, await this.uses.primary.find(actor, reference, 'use'));
   }
 
-  /** One step towards a URL. @param portalUrl as the caller reached it */
+  /** The site's applications, with the caller's instances. An instance outlives the removal of its application. */
+  async list(actor: Actor, reference: string): Promise<ApplicationView[]> {
+    const { row, user, drvm } = await this.uses.open(actor, reference);
+    const instances = drvm.isUp
+      ? await this.uses.primary.call(row, 'application.list', { user }, { timeoutMs: LIST_TIMEOUT_MS }).then(
+          ({ result }) => result,
+          (error: unknown) => (error instanceof DrvsError ? null : Promise.reject(error)),
+        )
+      : drvm.isSuspended
+        ? null
+        : [];
+    const builtIn = ApplicationName.options.map((name) => ({ name, title: APPLICATIONS[name].title }));
+    const all = [...builtIn, ...(await this.settings.get('site.applications')), ...(instances ?? [])];
+    return [...new Map(all.map(({ name, title }) => [name, title]))].map(([name, title]) => {
+      const own = instances?.find((each) => each.name === name);
+      const state = own ? (own.isQueued ? 'queued' : 'running') : instances ? 'stopped' : 'unknown';
+      return { name, title, state, job: own?.job ?? null };
+    });
+  }
+
+  /** One step towards a URL. */
   async open(
     actor: Actor,
     sessionHash: string | null,
     reference: string,
-    application: string,
-    portalUrl: string,
+    { application, job, portalUrl }: OpenRequest,
   ): Promise<StartProgressView> {
     const use = await this.uses.open(actor, reference);
     const link = new DrvmLink(use, new AbortController().signal);
-    const name = applicationNamed(application);
+    const name = portOrName(application);
+    const definition = typeof name === 'string' ? await this.#definitionOf(use, name) : undefined;
+    if (job) await this.#requireQueue(use, name);
     const { id: drvmId, tenantId } = use.row;
     const { origin, host } = await this.database.system((tx) =>
       originOf(tx, this.config.applicationsUrl, this.#entranceFor(portalUrl), drvmId, application),
@@ -67,7 +109,11 @@ export class ApplicationsService {
     link.noteActivity();
     if (typeof name === 'number')
       (await DrvmStream.open(link, { kind: 'port', port: name, user: link.user })).destroy();
-    else progress.state = (await link.call('application.start', { name, user: link.user })).result.state;
+    else {
+      const { state, queued } = await this.#start(use, link, { name, definition, job });
+      if (queued) return { ...progress, state: 'waiting', ...queued };
+      progress.state = state;
+    }
     if (progress.state !== 'ready') return progress;
     const ticket = newSecret();
     const { userId, tokenId } = actor;
@@ -79,9 +125,48 @@ export class ApplicationsService {
       });
       await this.audit.append(tx, actor, 'application.open', `drvm/${link.drvm.name}`, tenantId, {
         application,
+        job,
       });
     });
     return { ...progress, url: `${origin}${TICKET_PATH}?ticket=${ticket}` };
+  }
+
+  /** Undefined for a built-in application, and for a removed one that still runs. @throws DrvsError NotFound */
+  async #definitionOf({ actor, row }: DrvmUse, name: string): Promise<SiteApplication | undefined> {
+    if (builtInApplication(name)) return undefined;
+    const definition = (await this.settings.get('site.applications')).find((each) => each.name === name);
+    if (definition) return definition;
+    const names = (await this.list(actor, row.id)).map((each) => each.name);
+    if (names.includes(name)) return undefined;
+    throw new DrvsError('NotFound', msg`there is no application ${name.slice(0, 64)}`, {
+      hint: msg`Give one of ${names.join(', ')}, or a port.`,
+    });
+  }
+
+  async #requireQueue({ row }: DrvmUse, name: string | number): Promise<void> {
+    requireFeature(row.dvos, 'slurmJobs');
+    if (typeof name === 'number')
+      throw new DrvsError('InvalidInput', 'a port cannot be started as a job', {
+        hint: 'Submit your server with sbatch, and then open its port.',
+      });
+    await requireLinuxRelease(
+      this.database.unrestricted,
+      '0.5.0',
+      (old) => msg`${old} runs a release without applications as jobs`,
+    );
+  }
+
+  async #start(
+    use: DrvmUse,
+    link: DrvmLink,
+    request: { name: string; definition?: SiteApplication; job?: ApplicationJob },
+  ): Promise<ApplicationStartState> {
+    const { name, definition, job } = request;
+    if (!definition && !job) return (await link.call('application.start', { name, user: use.user })).result;
+    const params = { ...request, user: use.user, personId: submitterIdOf(use.actor) };
+    return (
+      await this.uses.primary.call(use.row, 'application.launch', params, { timeoutMs: LAUNCH_TIMEOUT_MS })
+    ).result;
   }
 
   /** Without DRVS_APPLICATIONS_URL, a browser that has reached this process directly is sent to the gateway's port. */
@@ -93,7 +178,7 @@ export class ApplicationsService {
 
   async stop(actor: Actor, reference: string, application: string): Promise<void> {
     const { row: drvm, user } = await this.uses.open(actor, reference);
-    const { name } = z.object({ name: ApplicationName }).parse({ name: application });
+    const { name } = z.object({ name: ApplicationId }).parse({ name: application });
     await this.audit.around(
       actor,
       'application.stop',
@@ -122,7 +207,7 @@ export class ApplicationsService {
     cookie: string,
     host: string,
     end: AbortController,
-  ): Promise<{ use: DrvmUse; application: ApplicationName | number }> {
+  ): Promise<{ use: DrvmUse; application: string | number }> {
     const { drvmId, application, authenticate } = await this.#sessionOf(cookie, host);
     const authenticated = await authenticate();
     const use = await this.uses.open(authenticated.actor, drvmId);
@@ -132,7 +217,7 @@ export class ApplicationsService {
       'abort',
       this.credentials.watch({ other }, authenticated, (reason) => end.abort(reason)),
     );
-    return { use, application: applicationNamed(application) };
+    return { use, application: portOrName(application) };
   }
 
   /** @throws DrvsError NotAuthenticated, now or from `authenticate` */

@@ -1,4 +1,4 @@
-import { ROLES } from '@drvs/contracts';
+import { ROLES, SiteApplication } from '@drvs/contracts';
 import { z } from 'zod';
 import { AddressRange } from './address-range.js';
 import { BackupSchedule, RepositorySetting, withoutCredentials } from './backup-settings.js';
@@ -110,6 +110,14 @@ export const SETTINGS = {
       .nullable(),
     default: null,
     about: "where the portal's Support link leads; null: no link",
+  }),
+  'site.applications': setting({
+    schema: z
+      .array(SiteApplication)
+      .max(50)
+      .refine((all) => new Set(all.map(({ name }) => name)).size === all.length, 'a name is listed twice'),
+    default: [],
+    about: 'web applications besides JupyterLab and VS Code, each with a name, a title, a command and a port',
   }),
   'operations.atOnce': setting({
     schema: places,

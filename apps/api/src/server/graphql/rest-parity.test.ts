@@ -211,7 +211,7 @@ const COUNTERPARTS = {
     withdraw: 'withdrawQuotaRequest',
   },
   resize: { resize: 'resizeDrvm' },
-  applications: { wake: 'wakeDrvm', open: 'openApplication', stop: 'stopApplication' },
+  applications: { list: 'applications', wake: 'wakeDrvm', open: 'openApplication', stop: 'stopApplication' },
   departments: { list: 'myDepartments', join: 'joinDepartment', switch: 'switchDepartment' },
   ssh: { show: 'sshServer', list: 'sshKeys', add: 'addSshKey', remove: 'removeSshKey' },
   teaching: {

@@ -172,7 +172,8 @@ export class SliceTasks {
     const earlier = this.#tasks.get(identity.pid);
     if (earlier) await this.#destroy(earlier);
     const image = identity.container && (await this.images.rootOf(identity.container));
-    const gpus = isNew ? (identity.reservation?.gpus ?? 'all') : [];
+    const outsideGpus = slice.spec.linux!.queue?.gpusOnlyInJobs ? [] : 'all';
+    const gpus = isNew ? (identity.reservation?.gpus ?? outsideGpus) : [];
     const common = image === undefined ? await slice.ensure(folders, gpus, { site }) : undefined;
     this.#requireRoom(identity);
     const parentGroups = parentGroupsOf(identity);

@@ -148,6 +148,7 @@ export class JobSaves {
     const tasks = allTasksOf(this.deps, job);
     const pids = new Set(tasks.map(({ pid }) => pid));
     if (parts.some(({ gpus }) => gpus > 0)) return 'it has a GPU';
+    if (tasks.some(({ record }) => record.application)) return 'it is an application that a person works in';
     if (isBraked) return 'a full disk has stopped it';
     if (
       jobs.table.submissionOf(job).kind === 'interactive' ||

@@ -1,49 +1,71 @@
 /** Each person has their own task of an application, so that what they do in it is done in their name. */
 
-import { createHash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { APPLICATIONS, APPLICATIONS_FOLDER, type ApplicationName, DrvsError, msg } from '@drvs/contracts';
+import {
+  APPLICATIONS,
+  ApplicationName,
+  type ApplicationStartState,
+  builtInApplication,
+  DEFAULT_START_SECONDS,
+  DrvsError,
+  type JobRow,
+  msg,
+} from '@drvs/contracts';
 import { within } from '@drvs/drvmm-core/async';
-import { forAccount, inHomeOf } from '../people/account-environment.js';
+import type { Params } from '../../driver/methods.js';
 import type { Parts } from '../primary/parts.js';
-import { jupyterPath } from '../primary/software-environment.js';
-import type { Task } from '../primary/task.js';
+import type { Task, TaskRequest } from '../primary/task.js';
+import { builtInCommand, withoutUserPackages } from './application-command.js';
 import { isListening } from './listening.js';
 
 const RESPOND_WITHIN_MS = 3_000;
-const LISTEN_TIMEOUT_SECONDS = 300;
 const RETRY_MS = 50;
 /** A failure that nobody has asked for within this time is dropped. */
 const KEEP_FAILURE_MS = 30_000;
 const STOP_GRACE_MS = 10_000;
 const STOPPED = 'it was stopped';
+/** A shell's exit code for a command that it cannot find. */
+const COMMAND_NOT_FOUND = 127;
+
+type Request = Params<'application.launch'>;
 
 interface Start {
-  state: 'installing' | 'launching' | 'ready';
+  state: ApplicationStartState['state'];
+  task?: Task;
   done?: Promise<void>;
+  /** Set once it has failed. A request for other resources does not get that failure. */
+  hasFailedFor?(request: Request): boolean;
 }
 
 export type ApplicationDeps = Parts<
-  'table' | 'tasks' | 'launcher' | 'signal' | 'spec' | 'whileUnderWay' | 'installApplication' | 'people'
+  | 'table'
+  | 'tasks'
+  | 'launcher'
+  | 'signal'
+  | 'spec'
+  | 'whileUnderWay'
+  | 'installApplication'
+  | 'people'
+  | 'jobOf'
+  | 'cancelJobOf'
 >;
 
+/** Undefined for a task that is no application. */
+export const applicationOf = ({ record }: Task): Task['record']['siteApplication'] =>
+  record.siteApplication ?? builtInApplication(record.application ?? '');
+
+const titleOf = (task: Task): string => applicationOf(task)!.title;
+
 /** Whether the port is that of an application which acts as another person. */
-export function servesAnotherPerson({ record }: Task, port: number, user: string): boolean {
-  return record.user !== user && APPLICATIONS[record.application as ApplicationName]?.port === port;
+export function servesAnotherPerson(task: Task, port: number, user: string): boolean {
+  return task.record.user !== user && applicationOf(task)?.port === port;
 }
 
-function personalEnvironment(name: ApplicationName, user: string): Record<string, string> {
-  // A token without an owner acts under its own name, which can be any text.
-  const folder = /^\w[\w.+@-]*$/.test(user) ? user : createHash('sha256').update(user).digest('hex');
-  const parents = Object.entries(APPLICATIONS[name].personalFolders ?? {});
-  return Object.fromEntries(parents.map(([variable, parent]) => [variable, `${parent}/${folder}`]));
-}
-
-function withoutUserPackages(name: ApplicationName): string[] {
-  const [program, ...args] = APPLICATIONS[name].argv;
-  const folder = `${APPLICATIONS_FOLDER}/${name}/bin`;
-  return [`${folder}/python`, '-s', `${folder}/${program}`, ...args];
-}
+export const notRunning = (name: string): DrvsError =>
+  new DrvsError('NotFound', msg`${builtInApplication(name)?.title ?? name} is not running`, {
+    hint: 'Open it again from the portal.',
+    details: { reason: 'refused' },
+  });
 
 export class Applications {
   /** By application and person. */
@@ -52,35 +74,71 @@ export class Applications {
   constructor(private readonly deps: ApplicationDeps) {}
 
   /** Without `user`, this finds anybody's instance. */
-  find(name: ApplicationName, user?: string): Task | undefined {
+  find(name: string, user?: string): Task | undefined {
     return this.deps.table
       .alive()
-      .find(
-        ({ record, isTerminating, isPostponed }) =>
-          record.application === name &&
-          !isTerminating &&
-          !isPostponed &&
-          (user === undefined || record.user === user),
-      );
+      .find((task) => task.record.application === name && this.#isInstanceOf(task, user));
   }
 
-  async start(name: ApplicationName, user: string): Promise<Pick<Start, 'state'>> {
+  list(user: string): { name: string; title: string; isQueued: boolean; job?: string }[] {
+    return this.deps.table
+      .alive()
+      .filter((task) => applicationOf(task) && this.#isInstanceOf(task, user))
+      .map((task) => {
+        const job = this.#jobOf(task);
+        return {
+          name: task.record.application!,
+          title: titleOf(task),
+          isQueued: job?.state === 'PENDING',
+          job: job?.id,
+        };
+      });
+  }
+
+  #isInstanceOf(task: Task, user: string | undefined): boolean {
+    if (task.isTerminating || task.isPostponed || (user !== undefined && task.record.user !== user))
+      return false;
+    return !['COMPLETING', 'CANCELLED'].includes(this.#jobOf(task)?.state ?? '');
+  }
+
+  #jobOf(task: Task | undefined): JobRow | undefined {
+    return task?.record.applicationJob && this.deps.jobOf?.(task);
+  }
+
+  #lastOf(name: string, user: string | undefined): Task | undefined {
+    return this.deps.table
+      .all()
+      .findLast(({ record }) => record.application === name && record.user === user);
+  }
+
+  async start(request: Request, isReload = false): Promise<ApplicationStartState> {
+    const { name, user } = request;
+    if (isReload && !this.find(name, user)) this.#requireNoEndedJob(this.#lastOf(name, user));
     const key = `${name} ${user}`;
+    if (this.#starts.get(key)?.hasFailedFor?.(request) === false) this.#starts.delete(key);
     const start = this.#starts.get(key) ?? { state: 'launching' };
     const forget = (): boolean => this.#starts.get(key) === start && this.#starts.delete(key);
     if (start.done === undefined) {
       this.#starts.set(key, start);
-      start.done = this.#run(name, user, start);
-      start.done.then(forget, () => setTimeout(forget, KEEP_FAILURE_MS).unref());
+      start.done = this.#run(request, start);
+      start.done.then(forget, () => {
+        start.hasFailedFor = ({ job }) => isSameJob(job, request.job);
+        setTimeout(forget, KEEP_FAILURE_MS).unref();
+      });
     }
     await within(RESPOND_WITHIN_MS, start.done).catch((error: unknown) => {
       forget();
       throw error;
     });
-    return { state: start.state };
+    if (start.task) requireSameJob(start.task, request);
+    const job = this.#jobOf(start.task);
+    return {
+      state: start.state,
+      queued: job?.state === 'PENDING' ? { job: job.id, reason: job.reason } : undefined,
+    };
   }
 
-  async stop(name: ApplicationName, user?: string, orAll = false): Promise<void> {
+  async stop(name: string, user?: string, orAll = false): Promise<void> {
     const own = this.find(name, user);
     if (own !== undefined) return this.#end(own);
     if (this.deps.people.table) return;
@@ -91,93 +149,143 @@ export class Applications {
 
   async #end(task: Task): Promise<void> {
     const { tasks, signal } = this.deps;
-    tasks.terminate(task, STOPPED);
+    if (this.#jobOf(task)) this.deps.cancelJobOf!(task, STOPPED);
+    else tasks.terminate(task, STOPPED);
     await within(STOP_GRACE_MS, tasks.wait(task.pid, signal));
     tasks.abort(task, STOPPED);
   }
 
   /** Somebody who means to stop another person's instance must not be told that it has stopped. */
-  #requireNoInstance(name: ApplicationName): void {
+  #requireNoInstance(name: string): void {
     const other = this.find(name);
     if (other === undefined) return;
     throw new DrvsError(
       'StateConflict',
-      msg`you have no ${APPLICATIONS[name].title} running, and that of ${other.record.user} was not stopped`,
+      msg`you have no ${titleOf(other)} running, and that of ${other.record.user} was not stopped`,
       { hint: msg`To stop it, end its task: \`drvs kill ${this.deps.spec().drvmName} ${other.pid}\`.` },
     );
   }
 
   /** Says why a person's instance is gone, unless it has exited or was stopped. @throws DrvsError NotFound */
-  requireNotKilled(name: ApplicationName, user: string | undefined): void {
-    const last = this.deps.table
-      .all()
-      .findLast(({ record }) => record.application === name && record.user === user);
+  requireNotKilled(name: string, user: string | undefined): void {
+    const last = this.#lastOf(name, user);
+    if (last?.record.ending) this.#requireNoEndedJob(last);
     const reason = last?.record.ending?.reason;
     if (!reason || reason === STOPPED) return;
-    const { title, memoryMiB } = APPLICATIONS[name];
-    throw new DrvsError('NotFound', msg`${title} has ended: ${reason}`, {
-      hint: msg`Open it again from the portal. It needs a DRVM with at least ${memoryMiB} MiB of memory.`,
+    const memoryMiB = builtInApplication(name)?.memoryMiB;
+    throw new DrvsError('NotFound', msg`${titleOf(last)} has ended: ${reason}`, {
+      hint: memoryMiB
+        ? msg`Open it again from the portal. It needs a DRVM with at least ${memoryMiB} MiB of memory.`
+        : 'Open it again from the portal.',
       details: { reason: 'refused' },
     });
   }
 
-  async #run(name: ApplicationName, user: string, start: Start): Promise<void> {
-    const task = this.find(name, user) ?? (await this.#launch(name, user, start, APPLICATIONS[name].argv));
+  /** @param last the person's latest instance, which is ending or has ended */
+  #requireNoEndedJob(last: Task | undefined): void {
+    const job = this.#jobOf(last);
+    if (job === undefined) return;
+    const title = titleOf(last!);
+    throw new DrvsError(
+      'NotFound',
+      job.state === 'TIMEOUT'
+        ? msg`${title} has ended, because its job ${job.id} reached its time limit`
+        : msg`${title} has ended with its job ${job.id} (${job.state})`,
+      { hint: 'Open it again from the portal.', details: { reason: 'refused' } },
+    );
+  }
+
+  async #run(request: Request, start: Start): Promise<void> {
+    const builtIn = ApplicationName.safeParse(request.name).data;
+    const task =
+      this.find(request.name, request.user) ??
+      (await (builtIn ? this.#launchBuiltIn(builtIn, request, start) : this.#launchForSite(request)));
+    start.task = task;
     try {
-      await this.#awaitListening(name, task);
+      await this.#awaitListening(task);
     } catch (error) {
-      const { ending } = task.record;
-      if (!APPLICATIONS[name].isPython || !ending || ending.reason) throw error;
+      const { ending, applicationJob: job } = task.record;
+      const hasExited = ending && !ending.reason && !this.#wasCancelled(task);
+      if (!builtIn || !APPLICATIONS[builtIn].isPython || !hasExited) throw error;
       // A broken package in ~/.local must not lock its user out. The pool's copy runs without those; its kernels keep them.
-      const isolated = await this.#launch(name, user, start, withoutUserPackages(name)).catch(() =>
-        Promise.reject(error),
-      );
-      await this.#awaitListening(name, isolated);
+      const isolated = await this.#launchBuiltIn(
+        builtIn,
+        { ...request, job },
+        start,
+        withoutUserPackages(builtIn),
+      ).catch(() => Promise.reject(error));
+      start.task = isolated;
+      await this.#awaitListening(isolated);
     }
     start.state = 'ready';
   }
 
-  async #awaitListening(name: ApplicationName, task: Task): Promise<void> {
-    const { title, port } = APPLICATIONS[name];
-    const hint = msg`See its output: \`drvs logs ${this.deps.spec().drvmName} ${task.pid}\`.`;
+  /** A job is COMPLETING for a moment after its task has ended, and only a signal then shows that it did not exit. */
+  #wasCancelled(task: Task): boolean {
+    const state = this.#jobOf(task)?.state;
+    return (
+      state === 'CANCELLED' ||
+      state === 'TIMEOUT' ||
+      (state !== undefined && Boolean(task.record.ending?.signal))
+    );
+  }
+
+  async #awaitListening(task: Task): Promise<void> {
+    const { title, port, startSeconds = DEFAULT_START_SECONDS } = applicationOf(task)!;
+    const { signal, spec } = this.deps;
+    const hint = msg`See its output: \`drvs logs ${spec().drvmName} ${task.pid}\`.`;
+    await task.changes.until(() => !task.record.queued || task.state === 'ended', signal);
     for (let waitedMs = 0; !(await isListening(task, port)); waitedMs += RETRY_MS) {
-      this.deps.signal.throwIfAborted();
+      signal.throwIfAborted();
       const { ending } = task.record;
       if (ending) {
-        const cause = ending.reason ?? msg`exit code ${ending.exitCode}`;
-        throw new DrvsError('StateConflict', msg`${title} ended before it accepted a connection: ${cause}`, {
-          hint,
-        });
-      }
-      if (waitedMs > LISTEN_TIMEOUT_SECONDS * 1_000)
+        if (this.#wasCancelled(task)) this.#requireNoEndedJob(task);
+        const exit =
+          ending.exitCode === COMMAND_NOT_FOUND
+            ? msg`the DRVM lacks its program`
+            : msg`exit code ${ending.exitCode}`;
         throw new DrvsError(
           'StateConflict',
-          msg`${title} has not accepted a connection in ${LISTEN_TIMEOUT_SECONDS} s`,
+          msg`${title} ended before it accepted a connection: ${ending.reason ?? exit}`,
+          {
+            hint,
+          },
+        );
+      }
+      if (waitedMs > startSeconds * 1_000) {
+        // It would keep its CPUs and GPUs from other jobs until its time limit.
+        if (this.#jobOf(task))
+          this.deps.cancelJobOf!(task, `it did not listen on port ${port} within ${startSeconds} s`);
+        throw new DrvsError(
+          'StateConflict',
+          msg`${title} has not accepted a connection in ${startSeconds} s`,
           { hint },
         );
+      }
       await delay(RETRY_MS);
     }
   }
 
-  /** The user's or the image's own program comes first in the PATH. */
-  async #launch(name: ApplicationName, user: string, start: Start, words: readonly string[]): Promise<Task> {
+  async #launchForSite(request: Request): Promise<Task> {
+    if (request.definition === undefined) throw notRunning(request.name);
+    const { title, port, startSeconds, command } = request.definition;
+    return this.#launch(request, title, {
+      argv: ['/bin/sh', '-c', command],
+      siteApplication: { title, port, startSeconds },
+    });
+  }
+
+  async #launchBuiltIn(
+    name: ApplicationName,
+    request: Request,
+    start: Start,
+    words = APPLICATIONS[name].argv,
+  ): Promise<Task> {
     const { deps } = this;
-    const { title } = APPLICATIONS[name];
-    const account = deps.people.accountOf(user);
-    const defaults = deps.launcher.defaultEnvironment(user);
-    const env = {
-      ...forAccount(personalEnvironment(name, user), account),
-      JUPYTER_PATH: [jupyterPath(deps.spec().linux?.environment), defaults.JUPYTER_PATH]
-        .filter(Boolean)
-        .join(':'),
-      PATH: `${defaults.PATH}:${APPLICATIONS_FOLDER}/${name}/bin`,
-    };
-    const argv = words.map((word) => inHomeOf(account, word));
-    const launch = (): Promise<Task> =>
-      deps.whileUnderWay(() =>
-        deps.launcher.start({ argv, env, title: `${title} (${user})`, node: null, user, application: name }),
-      );
+    const command = builtInCommand(deps, name, request.user, words);
+    const launch = (): Promise<Task> => this.#launch(request, APPLICATIONS[name].title, command);
     try {
+      if (request.job) await this.#requireProgram(request.user, command);
       return await launch();
     } catch (error) {
       if (DrvsError.from(error).code !== 'NotFound') throw error;
@@ -187,4 +295,31 @@ export class Applications {
     start.state = 'launching';
     return launch();
   }
+
+  /** A job would find its program missing only after its wait in the queue. @throws DrvsError NotFound */
+  async #requireProgram(user: string, { argv, env }: Pick<TaskRequest, 'argv' | 'env'>): Promise<void> {
+    const { launcher, tasks, whileUnderWay } = this.deps;
+    const probe = { argv: [argv[0]!, '--version'], env, node: null, user };
+    tasks.abort(await whileUnderWay(() => launcher.start(probe)), 'it only checked that the program exists');
+  }
+
+  #launch(
+    { name, user, personId, job }: Request,
+    title: string,
+    command: Pick<TaskRequest, 'argv' | 'env' | 'siteApplication'>,
+  ): Promise<Task> {
+    const { launcher, whileUnderWay } = this.deps;
+    const instance = { title: `${title} (${user})`, user, personId, application: name, applicationJob: job };
+    return whileUnderWay(() => launcher.start({ ...command, ...instance, node: null }));
+  }
+}
+
+const isSameJob = (a: Request['job'], b: Request['job']): boolean => JSON.stringify(a) === JSON.stringify(b);
+
+/** A person who asks for a GPU must not get their earlier instance without one. @throws DrvsError StateConflict */
+function requireSameJob(task: Task, { job }: Request): void {
+  if (job === undefined || isSameJob(job, task.record.applicationJob)) return;
+  throw new DrvsError('StateConflict', msg`you have already started ${titleOf(task)} with other resources`, {
+    hint: 'Stop that instance first, or open it as it is.',
+  });
 }

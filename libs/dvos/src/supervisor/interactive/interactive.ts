@@ -1,6 +1,5 @@
 /** The primary's end of SSH sessions, applications and forwarded ports: resumable streams into tasks. */
 import {
-  APPLICATIONS,
   APPLICATIONS_FOLDER,
   DrvsError,
   homeOf,
@@ -16,7 +15,13 @@ import { type ResumableChannel, streamEnded } from '../init/resumable-channel.js
 import type { TaskPorts } from '../network/task-ports.js';
 import type { Parts } from '../primary/parts.js';
 import type { Task } from '../primary/task.js';
-import { type ApplicationDeps, Applications, servesAnotherPerson } from './applications.js';
+import {
+  type ApplicationDeps,
+  Applications,
+  applicationOf,
+  notRunning,
+  servesAnotherPerson,
+} from './applications.js';
 import { isReachable } from './listening.js';
 import { LOGIN_PORT, type LoginDeps, Logins, sessionCommand, sessionGreeting } from './logins.js';
 
@@ -67,7 +72,9 @@ export class Interactive {
       if (channel) this.deps.connections.close(channel);
       return {};
     },
-    'application.start': ({ name, user }) => this.#applications.start(name, user),
+    'application.start': ({ name, user, isReload }) => this.#applications.start({ name, user }, isReload),
+    'application.launch': (request) => this.#applications.start(request),
+    'application.list': ({ user }) => this.#applications.list(user),
     'application.memoryKills': ({ name, user }) => ({
       count: this.#applications.find(name, user)?.usage?.memoryKills ?? 0,
     }),
@@ -184,7 +191,9 @@ export class Interactive {
     const { table, places } = this.deps;
     if (target.kind === 'application') {
       const task = this.#applications.find(target.name, target.user);
-      return task ? [{ task, addresses: LOOPBACK, port: APPLICATIONS[target.name].port }] : [];
+      return task && !task.record.queued
+        ? [{ task, addresses: LOOPBACK, port: applicationOf(task)!.port }]
+        : [];
     }
     const routeTo = (task: Task, port: number): Route => ({
       task,
@@ -219,11 +228,7 @@ export class Interactive {
 function refusalOf(target: StreamTarget): DrvsError {
   const details = { reason: 'refused' };
   if (target.kind === 'session') return streamEnded();
-  if (target.kind === 'application')
-    return new DrvsError('NotFound', msg`${APPLICATIONS[target.name].title} is not running`, {
-      hint: 'Open it again from the portal.',
-      details,
-    });
+  if (target.kind === 'application') return notRunning(target.name);
   return new DrvsError('NotFound', msg`nothing accepts connections on port ${target.port}`, {
     hint: 'Start the server first, and check its port.',
     details,

@@ -1,4 +1,4 @@
-import type { ApplicationName, Braking, ProcessRow } from '@drvs/contracts';
+import type { ApplicationName, Braking, JobRow, ProcessRow } from '@drvs/contracts';
 import type { PoolFiles } from '../files/pool-files.js';
 import { type GuestStart } from '../guest-commands.js';
 import type { Command } from '../init/command.js';
@@ -28,6 +28,10 @@ export interface TaskKind {
   copySftpServer?(folder: string): Promise<void>;
   /** Makes a new task wait in the job queue. */
   queueRun(task: Task, request: TaskRequest, command: Command): Promise<void>;
+  /** The job of a task that has one. */
+  jobOf?(task: Task): JobRow | undefined;
+  /** Cancels that job, which ends the task. */
+  cancelJobOf?(task: Task, detail: string): void;
   /** Continues a lost task from its checkpoint. */
   resume?(task: Task): void;
   /** Serves a command of a task. @returns undefined for a command that is not the kind's own */

@@ -161,6 +161,8 @@ export class Launcher {
       account,
       loginKey: request.loginKey,
       application: request.application,
+      siteApplication: request.siteApplication,
+      applicationJob: request.applicationJob,
       container: request.container,
       reservation: request.reservation,
       index: node.index,
@@ -269,7 +271,8 @@ export class Launcher {
   }
 }
 
-const isQueued = ({ cpus, memoryMiB }: TaskRequest): boolean => cpus !== undefined || memoryMiB !== undefined;
+const isQueued = ({ cpus, memoryMiB, applicationJob }: TaskRequest): boolean =>
+  (cpus ?? memoryMiB ?? applicationJob) !== undefined;
 
 function execError(program: string, errno: number): DrvsError {
   if (errno === constants.errno.ENOENT) {

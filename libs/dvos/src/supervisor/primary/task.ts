@@ -54,6 +54,8 @@ export interface TaskRequest
       | 'personId'
       | 'loginKey'
       | 'application'
+      | 'siteApplication'
+      | 'applicationJob'
       | 'container'
       | 'reservation'
     > {

@@ -1,4 +1,4 @@
-import { Reservation, TaskAccount, TaskContainer } from '@drvs/contracts';
+import { ApplicationJob, Reservation, TaskAccount, TaskContainer } from '@drvs/contracts';
 import { z } from 'zod';
 import { EndingShape } from '../../processes/ending.js';
 
@@ -78,6 +78,12 @@ export const TaskRecord = z.object({
   loginKey: z.string().optional(),
   /** The application that it serves. */
   application: z.string().optional(),
+  /** Of an application of the site, as it was defined when this instance started. */
+  siteApplication: z
+    .object({ title: z.string(), port: z.int(), startSeconds: z.int().optional() })
+    .optional(),
+  /** What its application asked of the job queue. */
+  applicationJob: z.object(ApplicationJob.shape).optional(),
   job: z.int().optional(),
   reservation: Reservation.optional(),
   container: TaskContainer.optional(),
