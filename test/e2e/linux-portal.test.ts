@@ -194,6 +194,47 @@ describeAsRoot('A linux DRVM in the portal', () => {
     );
 
     it(
+      'starts an application of the site as a job, with the defaults of its form',
+      async () => {
+        const supra = await pageOf('saul', 'supra-admin', '/settings');
+        const form = supra.getByRole('dialog');
+        await supra.getByRole('button', { name: /^Edit: Applications besides/ }).click();
+        await form.getByRole('button', { name: 'Add an application' }).click();
+        await form.getByLabel('Title').fill('<i>Files</i>');
+        await form.getByLabel('Short name').fill('files');
+        await form.getByLabel('Port').fill('8000');
+        await form.getByLabel('Command').fill('python3 -m http.server --bind 127.0.0.1');
+        await keepScreenshot(supra, 'linux-site-applications');
+        expect(await axeViolations(supra)).toEqual([]);
+        await form.getByRole('button', { name: 'Save' }).click();
+        await form.waitFor({ state: 'detached' });
+        await supra.context().close();
+
+        const dialog = page.getByRole('dialog');
+        await visit(page, `${stack.url}/drvms/lab`);
+        await page.getByRole('button', { name: 'Applications' }).click();
+        await dialog.getByRole('button', { name: 'Start <i>Files</i> as a job' }).click();
+        await dialog.getByLabel('Time limit').waitFor();
+        await keepScreenshot(page, 'linux-application-job');
+        expect(await axeViolations(page)).toEqual([]);
+        const opened = page.context().waitForEvent('page');
+        await dialog.getByRole('button', { name: 'Start', exact: true }).click();
+        const tab = await opened;
+        await tab.getByRole('link', { name: 'where.txt' }).waitFor();
+        await tab.close();
+        expect(await stack.list('drvms/lab/jobs?phase=active')).toMatchObject([
+          { name: '<i>Files</i> (rosa)', state: 'RUNNING', cpus: 1, timeLimitSeconds: 7_200 },
+        ]);
+        await dialog.getByRole('link', { name: /^Runs as job/ }).waitFor();
+        await keepScreenshot(page, 'linux-applications');
+        await dialog.getByRole('button', { name: 'Stop <i>Files</i>' }).click();
+        await dialog.getByRole('button', { name: 'Stop', exact: true }).click();
+        await dialog.getByRole('button', { name: 'Start <i>Files</i> as a job' }).waitFor();
+      },
+      SLOW_MS,
+    );
+
+    it(
       'leaves the directory and the site’s accounts to a supra-administrator',
       async () => {
         const supra = await pageOf('sonia', 'supra-admin', '/settings');

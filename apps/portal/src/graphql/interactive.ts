@@ -1,11 +1,24 @@
 import { graphql } from './document';
 
 export const OpenApplicationMutation = graphql(`
-  mutation OpenApplication($drvm: String!, $application: String!) {
-    openApplication(drvm: $drvm, application: $application) {
+  mutation OpenApplication($drvm: String!, $application: String!, $job: ApplicationJobInput) {
+    openApplication(drvm: $drvm, application: $application, job: $job) {
       state
       position
       url
+      job
+      reason
+    }
+  }
+`);
+
+export const ApplicationsQuery = graphql(`
+  query Applications($drvm: ID!) {
+    applications(drvm: $drvm) {
+      name
+      title
+      state
+      job
     }
   }
 `);

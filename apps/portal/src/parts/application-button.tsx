@@ -1,14 +1,29 @@
 import { Button } from '@mantine/core';
-import { IconCode, IconNotebook } from '@tabler/icons-react';
+import { IconAppWindow, IconCode, IconNotebook } from '@tabler/icons-react';
+import type { ApplicationJobInput } from '@/gen/graphql';
 import { BASE_PATH } from '@/graphql/addresses';
 
 export const APPLICATION_TITLES: Record<string, string> = { jupyterlab: 'JupyterLab', vscode: 'VS Code' };
 
-export const applicationHref = (drvm: string, application: string): string =>
-  `${BASE_PATH}/open?${new URLSearchParams({ drvm, application })}`;
+const ICONS = new Map([
+  ['jupyterlab', IconNotebook],
+  ['vscode', IconCode],
+]);
 
-export function ApplicationButton({ drvm, application }: { drvm: string; application: string }) {
-  const Icon = application === 'vscode' ? IconCode : IconNotebook;
+/** @param job what it asks of the job queue, if it runs there */
+export const applicationHref = (drvm: string, application: string, job?: ApplicationJobInput): string =>
+  `${BASE_PATH}/open?${new URLSearchParams({ drvm, application, ...(job && { job: JSON.stringify(job) }) })}`;
+
+export function ApplicationButton({
+  drvm,
+  application,
+  title,
+}: {
+  drvm: string;
+  application: string;
+  title?: string;
+}) {
+  const Icon = ICONS.get(application) ?? IconAppWindow;
   return (
     <Button
       component="a"
@@ -17,7 +32,7 @@ export function ApplicationButton({ drvm, application }: { drvm: string; applica
       rel="noopener"
       leftSection={<Icon size={16} aria-hidden />}
     >
-      {APPLICATION_TITLES[application] ?? application}
+      {title ?? APPLICATION_TITLES[application] ?? application}
     </Button>
   );
 }

@@ -13,6 +13,8 @@ interface Progress {
   state: string;
   position?: number | null;
   url?: string | null;
+  job?: string | null;
+  reason?: string | null;
 }
 
 /** Repeats `step` while it is shown, until that is ready or refused. Asking is what keeps a place in the line. */
@@ -24,6 +26,7 @@ export function StartProgress({
   onReady: (progress: Progress) => void;
 }) {
   const t = useTranslations('applications');
+  const tReasons = useTranslations('jobs.reasons');
   const [{ progress, error }, setLatest] = useState<Awaited<ReturnType<typeof step>>>({});
   const advance = useEffectEvent(step);
   const finish = useEffectEvent(onReady);
@@ -50,7 +53,14 @@ export function StartProgress({
     <Group gap="sm" wrap="nowrap" role="status">
       <Loader size="sm" />
       <Text size="sm">
-        {t(`progress.${progress?.state ?? 'ready'}`, { position: progress?.position ?? 0 })}
+        {progress?.job
+          ? t('progress.queued', { job: progress.job })
+          : t(`progress.${progress?.state ?? 'ready'}`, { position: progress?.position ?? 0 })}
+        {progress?.reason && tReasons.has(progress.reason) && (
+          <Text span display="block" inherit c="dimmed">
+            {tReasons(progress.reason)}
+          </Text>
+        )}
       </Text>
     </Group>
   );

@@ -2,17 +2,31 @@
 
 import { useTranslations } from 'next-intl';
 import { useClient } from 'urql';
+import type { ApplicationJobInput } from '@/gen/graphql';
 import { EntryCard } from '@/session/entry-card';
 import { OpenApplicationMutation } from '../../graphql/interactive';
 import { APPLICATION_TITLES } from '../../parts/application-button';
 import { StartProgress } from '../../parts/start-progress';
 
+/** Text that is no JSON is passed on as it is, and the API refuses it. */
+function parseJob(text: string | undefined): ApplicationJobInput | undefined {
+  try {
+    return text === undefined ? undefined : JSON.parse(text);
+  } catch {
+    return text as ApplicationJobInput;
+  }
+}
+
 /** The tab of an application until that is ready. */
-export function OpenScreen({ drvm, application }: { drvm: string; application: string }) {
+export function OpenScreen({ drvm, application, job }: { drvm: string; application: string; job?: string }) {
   const t = useTranslations('applications');
   const client = useClient();
   const step = async () => {
-    const { data, error } = await client.mutation(OpenApplicationMutation, { drvm, application });
+    const { data, error } = await client.mutation(OpenApplicationMutation, {
+      drvm,
+      application,
+      job: parseJob(job),
+    });
     return { progress: data?.openApplication, error };
   };
   return (

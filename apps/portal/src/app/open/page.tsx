@@ -10,10 +10,10 @@ export default async function OpenPage({
 }: {
   searchParams: Promise<Record<string, string | undefined>>;
 }): Promise<ReactNode> {
-  const { drvm = '', application = '' } = await searchParams;
+  const { drvm = '', application = '', job } = await searchParams;
   return (
     <SessionGate>
-      <OpenScreen drvm={drvm} application={application} />
+      <OpenScreen drvm={drvm} application={application} job={job} />
     </SessionGate>
   );
 }

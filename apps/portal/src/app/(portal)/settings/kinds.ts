@@ -45,7 +45,15 @@ export interface AddressRange {
   prefixLength: number;
   router: string;
 }
+export interface SiteApplication {
+  name: string;
+  title: string;
+  command: string;
+  port: number;
+  startSeconds?: number;
+}
 export type Setting =
+  | { kind: 'applications'; value: SiteApplication[] }
   | { kind: 'number'; value: number }
   | { kind: 'url'; value: string | null }
   | { kind: 'text'; value: string | null }
@@ -76,6 +84,7 @@ export function settingOf(key: string, json: string): Setting {
     return { kind: 'directory', value: directory && { ...directory, bindPassword: undefined } };
   }
   if (key === 'network.addresses') return { kind: 'addresses', value: value as AddressRange | null };
+  if (key === 'site.applications') return { kind: 'applications', value: value as SiteApplication[] };
   if (key.startsWith('site.')) return { kind: 'text', value: value as string | null };
   if (key === 'signIn.portalUrl') return { kind: 'url', value: value as string | null };
   if (key.startsWith('rateLimits.')) return { kind: 'rate', value: value as Rate | null };

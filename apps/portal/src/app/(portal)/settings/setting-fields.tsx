@@ -13,6 +13,7 @@ import { useState } from 'react';
 import { BASE_PATH } from '@/graphql/addresses';
 import { QuantityInput } from '@/parts/quantity-input';
 import { AddressFields } from './address-fields';
+import { ApplicationFields } from './application-fields';
 import { DirectoryFields } from './directory-fields';
 import { GroupRules } from './group-rules';
 import type { Provider, Rate, Setting, Smtp } from './kinds';
@@ -95,6 +96,13 @@ export function SettingFields({
     case 'directory':
       return (
         <DirectoryFields directory={setting.value} onChange={(value) => onChange({ ...setting, value })} />
+      );
+    case 'applications':
+      return (
+        <ApplicationFields
+          applications={setting.value}
+          onChange={(value) => onChange({ ...setting, value })}
+        />
       );
     case 'addresses':
       return <AddressFields range={setting.value} onChange={(value) => onChange({ ...setting, value })} />;

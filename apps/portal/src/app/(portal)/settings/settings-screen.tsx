@@ -119,6 +119,7 @@ function useValueWords(): (setting: Setting) => string {
     if (kind === 'switch') return t(value ? 'yes' : 'no');
     if (value === null) return t('none');
     if (kind === 'url' || kind === 'text') return value;
+    if (kind === 'applications') return value.map(({ title }) => title).join(', ') || t('none');
     if (kind === 'rate') return t('rate', { ...value });
     if (kind === 'smtp') return `${value.host}:${value.port}`;
     if (kind === 'provider') return `${value.label} (${value.issuer})`;

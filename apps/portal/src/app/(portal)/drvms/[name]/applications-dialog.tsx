@@ -1,61 +1,97 @@
 'use client';
 
-import { Button, Group, Text, TextInput } from '@mantine/core';
+import { Anchor, Button, Group, Text, TextInput } from '@mantine/core';
+import Link from 'next/link';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
+import type { ApplicationsQuery as QueryData } from '@/gen/graphql';
+import { Awaited } from '@/parts/awaited';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
+import { jobHref } from '@/parts/links';
 import { SshCommand } from '@/parts/ssh-command';
 import { usePolledQuery } from '@/parts/use-polled-query';
-import { SshQuery, StopApplicationMutation } from '../../../../graphql/interactive';
-import { APPLICATION_TITLES, ApplicationButton, applicationHref } from '../../../../parts/application-button';
+import { ApplicationsQuery, SshQuery, StopApplicationMutation } from '../../../../graphql/interactive';
+import { ApplicationButton, applicationHref } from '../../../../parts/application-button';
+import { ApplicationJobDialog } from './application-job-dialog';
+
+type Application = QueryData['applications'][number];
 
 /** The ways into a DRVM besides the portal: its applications, any port, and SSH. */
 export function ApplicationsDialog({
   drvm,
   name,
-  isRunning,
+  hasQueue,
   onClose,
 }: {
   drvm: string;
   name: string;
-  isRunning: boolean;
+  hasQueue: boolean;
   onClose: () => void;
 }) {
   const t = useTranslations('applications');
   const [port, setPort] = useState('');
-  const [stopping, setStopping] = useState<string | null>(null);
+  const [stopping, setStopping] = useState<Application | null>(null);
+  const [queueing, setQueueing] = useState<Application | null>(null);
+  const { data, error, refresh } = usePolledQuery({ query: ApplicationsQuery, variables: { drvm } });
   const [, stop] = useMutation(StopApplicationMutation);
   const sshPort = usePolledQuery({ query: SshQuery }).data?.sshServer.port;
   if (stopping)
     return (
       <ConfirmDialog
-        title={t('stopThis', { name: APPLICATION_TITLES[stopping]! })}
+        title={t('stopThis', { name: stopping.title })}
         what={t('stopWhat')}
         does={t('stop')}
-        act={() => stop({ drvm, application: stopping })}
-        onClose={() => setStopping(null)}
+        act={() => stop({ drvm, application: stopping.name })}
+        onClose={() => {
+          setStopping(null);
+          refresh();
+        }}
       />
     );
+  if (queueing)
+    return <ApplicationJobDialog drvm={drvm} application={queueing} onClose={() => setQueueing(null)} />;
   return (
     <Dialog title={t('title')} onClose={onClose}>
       <Form onSubmit={() => window.open(applicationHref(drvm, port), '_blank', 'noopener')}>
-        {Object.entries(APPLICATION_TITLES).map(([application, title]) => (
-          <Group key={application} justify="space-between">
-            <ApplicationButton drvm={drvm} application={application} />
-            {isRunning && (
-              <Button
-                variant="subtle"
-                aria-label={t('stopThis', { name: title })}
-                onClick={() => setStopping(application)}
-              >
-                {t('stop')}
-              </Button>
-            )}
-          </Group>
-        ))}
+        {!data && <Awaited error={error} onRetry={refresh} height={88} />}
+        {data?.applications.map((application) => {
+          const { title, state, job } = application;
+          return (
+            <Group key={application.name} gap="xs">
+              <ApplicationButton drvm={drvm} application={application.name} title={title} />
+              <Text size="sm" c="dimmed" flex={1}>
+                {job ? (
+                  <Anchor component={Link} href={jobHref({ id: drvm, name }, job)} inherit>
+                    {t(state === 'queued' ? 'job.waits' : 'job.runs', { job })}
+                  </Anchor>
+                ) : (
+                  state === 'running' && t('running')
+                )}
+              </Text>
+              {hasQueue && (state === 'stopped' || state === 'unknown') && (
+                <Button
+                  variant="subtle"
+                  aria-label={t('job.title', { name: title })}
+                  onClick={() => setQueueing(application)}
+                >
+                  {t('job.open')}
+                </Button>
+              )}
+              {state !== 'stopped' && (
+                <Button
+                  variant="subtle"
+                  aria-label={t('stopThis', { name: title })}
+                  onClick={() => setStopping(application)}
+                >
+                  {t('stop')}
+                </Button>
+              )}
+            </Group>
+          );
+        })}
         <Group align="flex-end">
           <TextInput
             label={t('port')}

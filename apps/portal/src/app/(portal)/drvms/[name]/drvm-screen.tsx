@@ -125,7 +125,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
         <ApplicationsDialog
           drvm={drvm.id}
           name={drvm.name}
-          isRunning={drvm.state !== 'stopped'}
+          hasQueue={kind?.slurmJobs === true}
           onClose={() => setOpeningApplication(false)}
         />
       )}

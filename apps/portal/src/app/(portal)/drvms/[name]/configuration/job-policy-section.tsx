@@ -1,5 +1,5 @@
 'use client';
-import { SimpleGrid, TextInput } from '@mantine/core';
+import { Checkbox, SimpleGrid, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { useState } from 'react';
@@ -35,11 +35,12 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
   const [isEditing, setEditing] = useState(false);
   const policy = data?.jobPolicy;
   const licenses = policy?.licenses?.map(({ name, count }) => `${name}:${count}`).join(', ');
-  const save = ({ number, words }: FormValues): ReturnType<typeof setPolicy> =>
+  const save = ({ number, words, isChecked }: FormValues): ReturnType<typeof setPolicy> =>
     setPolicy({
       drvm,
       policy: {
         ...Object.fromEntries(LIMITS.map((name) => [name, number(name)])),
+        gpusOnlyInJobs: isChecked('gpusOnlyInJobs'),
         licenses: words('licenses')
           .map((word) => word.split(':'))
           .map(([name = '', count = 1]) => ({ name, count: Number(count) })),
@@ -58,7 +59,7 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
     <Section title={t('title')} aside={mayManage && policy && edit}>
       {policy === undefined ? (
         <Awaited error={error} onRetry={refresh} height={60} />
-      ) : !licenses && LIMITS.every((name) => !policy[name]) ? (
+      ) : !licenses && !policy.gpusOnlyInJobs && LIMITS.every((name) => !policy[name]) ? (
         <Note>{t('none')}</Note>
       ) : (
         <Table isFacts>
@@ -66,6 +67,7 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
             {LIMITS.filter((name) => policy[name]).map((name) => (
               <Fact key={name} name={t(name)} value={policy[name]} />
             ))}
+            {policy.gpusOnlyInJobs && <Fact name={t('gpusOnlyInJobs')} value={t('yes')} />}
             {licenses && <Fact name={t('licenses')} value={licenses} />}
           </tbody>
         </Table>
@@ -92,6 +94,12 @@ export function JobPolicySection({ drvm }: { drvm: string }): ReactNode {
             placeholder="matlab:5, ansys:2"
             pattern="([\w.@\-]+(:\d+)?[ ,]*)*"
             defaultValue={licenses}
+          />
+          <Checkbox
+            name="gpusOnlyInJobs"
+            label={t('gpusOnlyInJobs')}
+            description={t('gpusOnlyInJobsHint')}
+            defaultChecked={policy?.gpusOnlyInJobs ?? false}
           />
         </FormDialog>
       )}
