@@ -230,6 +230,14 @@ async function buildPortal() {
   }
 }
 
+/** The portal renders these pages on request, so a change to one does not build the portal again. */
+const MANUAL = 'apps/portal/.next/standalone/docs';
+
+async function copyManual() {
+  await rm(join(root, MANUAL), { recursive: true, force: true });
+  await cp(join(root, 'docs'), join(root, MANUAL), { recursive: true });
+}
+
 async function buildAll() {
   if (await exists('prisma/schema.prisma')) {
     const reads = [
@@ -280,6 +288,7 @@ async function buildAll() {
     const makes = 'apps/portal/.next/standalone/apps/portal/server.js';
     // Below which path of its host it stands is written into its pages.
     await step('portal', { reads, makes, options: process.env.DRVS_BASE_PATH }, buildPortal);
+    await step('manual', { reads: ['docs'], makes: `${MANUAL}/README.md` }, copyManual);
   }
 }
 

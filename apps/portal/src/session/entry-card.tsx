@@ -1,5 +1,6 @@
 import { Center, Group, Paper, Stack, Text, Title } from '@mantine/core';
 import type { ReactNode } from 'react';
+import { HelpLink } from '@/shell/help-link';
 import { Logo } from '@/shell/logo';
 import { Preferences } from '@/shell/preferences';
 
@@ -11,7 +12,10 @@ export function EntryCard({ title, what, children }: { title: string; what?: str
         <Stack gap="md">
           <Group justify="space-between">
             <Logo />
-            <Preferences />
+            <Group gap={4}>
+              <HelpLink />
+              <Preferences />
+            </Group>
           </Group>
           <div>
             <Title order={1} fz={24}>

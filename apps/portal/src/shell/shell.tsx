@@ -12,6 +12,7 @@ import Link from '@/parts/link';
 import { Menu, MenuItem, MenuLabel } from '@/parts/menu';
 import { useViewer } from '@/session/session';
 import { AlertBell } from './alert-bell';
+import { HelpLink } from './help-link';
 import { Kiosk, useKiosk } from './kiosk';
 import { Logo } from './logo';
 import { OperationsDrawer } from './operations-drawer';
@@ -73,6 +74,7 @@ export function Shell({ children }: { children: ReactNode }) {
             <Shortcuts />
             <OperationsDrawer />
             <AlertBell />
+            <HelpLink />
             <Preferences />
             <Menu
               label={viewer.name}

@@ -1,0 +1,50 @@
+/** The manual's page for each route of the portal. Of two routes that match a path, the first counts. */
+export const HELP_PAGES: Readonly<Record<string, string>> = {
+  '/': 'using/portal.md',
+  '/account': 'using/portal.md#departments-and-accounts',
+  '/activity': 'operating/security.md#audit',
+  '/alerts': 'operating/alerts.md',
+  '/alerts/rules': 'operating/alerts.md#default-rules',
+  '/backups': 'operating/backups.md',
+  '/courses': 'using/courses.md',
+  '/courses/new': 'using/portal.md#courses',
+  '/courses/[course]': 'using/courses.md#people',
+  '/departments': 'using/portal.md#departments-and-accounts',
+  '/drvms': 'using/portal.md#many-at-once',
+  '/drvms/new': 'using/portal.md#drvms',
+  '/drvms/[name]': 'using/portal.md#drvms',
+  '/drvms/[name]/backups': 'operating/backups.md#restoring-a-drvm',
+  '/drvms/[name]/configuration': 'using/portal.md#drvms',
+  '/drvms/[name]/console': 'using/portal.md#drvms',
+  '/drvms/[name]/files': 'using/results.md#folders',
+  '/drvms/[name]/jobs': 'using/jobs.md',
+  '/drvms/[name]/jobs/[job]': 'using/jobs.md#a-jobs-page',
+  '/drvms/[name]/runs': 'using/results.md#run-history',
+  '/drvms/[name]/screen': 'using/vm.md#the-screen',
+  '/energy': 'operating/energy.md',
+  '/forgot-password': 'operating/accounts.md#invitation-and-reset-links',
+  '/groups': 'using/sharing.md#groups',
+  '/images': 'using/images.md',
+  '/jobs': 'using/jobs.md',
+  '/login': 'operating/accounts.md',
+  '/network': 'using/linux-network.md#external-hosts',
+  '/nodes': 'operating/inventory.md',
+  '/nodes/[name]': 'using/portal.md#the-cluster',
+  '/open': 'using/applications.md',
+  '/operations': 'operating/operations.md',
+  '/plans': 'operating/plans.md',
+  '/set-password': 'operating/accounts.md#invitation-and-reset-links',
+  '/settings': 'cli-reference.md#setting',
+  '/software': 'using/software.md',
+  '/storage': 'operating/linux-nodes.md#storage-pools',
+  '/templates': 'using/leases.md#templates',
+  '/usage': 'operating/usage.md',
+  '/what-if': 'operating/plans.md#what-if',
+};
+
+const matches = (route: string, path: string): boolean =>
+  new RegExp(`^${route.replace(/\[\w+]/g, '[^/]+')}/?$`).test(path);
+
+/** The page for a path of the portal; the manual's contents for a path without one. */
+export const helpPageOf = (path: string): string =>
+  Object.entries(HELP_PAGES).find(([route]) => matches(route, path))?.[1] ?? 'README.md';
