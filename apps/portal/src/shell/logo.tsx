@@ -1,7 +1,7 @@
 import { Group, Text } from '@mantine/core';
 
-/** Four nodes, and one machine laid over three of them. */
-export function Logo() {
+/** Four nodes, and one machine laid over three of them. `isCompact` leaves the name out on a phone. */
+export function Logo({ isCompact = false }: { isCompact?: boolean }) {
   return (
     <Group gap={8} wrap="nowrap" component="span">
       <svg width="28" height="28" viewBox="0 0 28 28" aria-hidden="true">
@@ -17,7 +17,7 @@ export function Logo() {
           fillOpacity=".9"
         />
       </svg>
-      <Text component="span" fw={700} fz="lg" lts="0.04em">
+      <Text component="span" fw={700} fz="lg" lts="0.04em" visibleFrom={isCompact ? 'xs' : undefined}>
         DRVS
       </Text>
     </Group>

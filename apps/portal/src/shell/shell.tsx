@@ -59,7 +59,7 @@ export function Shell({ children }: { children: ReactNode }) {
         {t('skip')}
       </a>
       <AppShell.Header>
-        <Group h="100%" px="md" justify="space-between" wrap="nowrap">
+        <Group h="100%" px={{ base: 'xs', xs: 'md' }} gap={0} justify="space-between" wrap="nowrap">
           <Group gap="sm" wrap="nowrap">
             <Burger opened={isOpen} onClick={toggle} hiddenFrom="sm" size="sm" aria-label={t('menu')} />
             <Link
@@ -67,10 +67,10 @@ export function Shell({ children }: { children: ReactNode }) {
               aria-label="DRVS"
               style={{ display: 'flex', color: 'inherit', textDecoration: 'none' }}
             >
-              <Logo />
+              <Logo isCompact />
             </Link>
           </Group>
-          <Group gap={4} wrap="nowrap">
+          <Group gap={2} wrap="nowrap">
             <Shortcuts />
             <OperationsDrawer />
             <AlertBell />
