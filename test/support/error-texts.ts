@@ -14,6 +14,44 @@ const NOT_SOURCE = /\.test\.ts$|\/gen\/|\/testing\//;
 const NOT_IN_THE_PORTAL =
   /node-agent|drvmm-core|src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|dvos\/src\/((linux|supervisor)\/)?host\/(?!pool\/pool-command)|policy\/src\/(simulation\/trace|snapshot)\//;
 
+/**
+ * Texts that reach the portal as plain English, where `Catalog` matches them. By file: the variables, properties and
+ * functions in which they stand.
+ */
+const PLAIN_TEXTS: Readonly<Record<string, readonly string[]>> = {
+  'apps/api/src/cluster/agents/burn-in.ts': ['detail'],
+  'apps/api/src/drvms/lifecycle/queue.service.ts': ['createOrWait'],
+  'apps/api/src/monitoring/diagnosis/move-check.ts': ['warning'],
+  'apps/api/src/orchestration/maintenance/upgrade.service.ts': ['reasons.set', 'staying'],
+  'apps/node-agent/src/inventory/check.ts': ['detail'],
+  'libs/dvos/src/host/pool/pool-health.ts': ['DrvsError'],
+  'libs/dvos/src/linux/host/checkpoint/cpu-profile.ts': ['refuse'],
+  'libs/dvos/src/linux/host/checkpoint/criu-support.ts': ['notes', 'DrvsError'],
+  'libs/dvos/src/linux/host/checkpoint/obstacles.ts': ['CRIU_REFUSALS', 'explainRefusal'],
+  'libs/dvos/src/linux/jobs/budgets.ts': ['detail'],
+  'libs/dvos/src/linux/jobs/job-control.ts': ['job.detail'],
+  'libs/dvos/src/linux/jobs/job-end.ts': ['job.detail'],
+  'libs/dvos/src/linux/jobs/prospects.ts': ['detail'],
+  'libs/dvos/src/supervisor/host/support.ts': ['missingSupport'],
+  'libs/policy/src/plan/reasons.ts': ['ADVICE'],
+};
+
+/** What a node declares, assigns to or calls. */
+function nameOf(node: ts.Node): string | undefined {
+  if (ts.isCallExpression(node) || ts.isNewExpression(node)) return node.expression.getText();
+  if (ts.isBinaryExpression(node)) return node.left.getText();
+  return ts.getNameOfDeclaration(node as ts.Declaration)?.getText();
+}
+
+/** Whether a node is a literal of several words inside one of these names. */
+const isPlainText = (
+  node: ts.Node,
+  names: readonly string[],
+): node is ts.StringLiteralLike | ts.TemplateExpression =>
+  (ts.isStringLiteralLike(node) || ts.isTemplateExpression(node)) &&
+  /[a-z] [a-z]/i.test(idOf(node)) &&
+  ts.findAncestor(node, (above) => names.includes(nameOf(above) ?? '')) !== undefined;
+
 /** The literals that an argument can evaluate to. Tagged ones are found on their own. */
 function literalsOf(node: ts.Node | undefined): (ts.StringLiteralLike | ts.TemplateExpression)[] {
   if (node === undefined) return [];
@@ -54,10 +92,13 @@ export function errorTexts(): Record<'ids' | 'untagged', Map<string, string>> {
     if (NOT_SOURCE.test(path)) continue;
     const source = readFileSync(join(ROOT, path), 'utf8');
     const isInPortal = !NOT_IN_THE_PORTAL.test(path);
-    if (!source.includes('msg`') && !(isInPortal && /Error\(|\.(refine|regex)\(/.test(source))) continue;
+    const names = PLAIN_TEXTS[path];
+    if (!names && !source.includes('msg`') && !(isInPortal && /Error\(|\.(refine|regex)\(/.test(source)))
+      continue;
     const visit = (node: ts.Node): void => {
       if (ts.isTaggedTemplateExpression(node) && node.tag.getText() === 'msg')
         found.ids.set(idOf(node.template), path);
+      if (names && isPlainText(node, names)) found.ids.set(idOf(node), path);
       for (const literal of isInPortal ? argumentsOf(node) : [])
         found[ts.isTemplateExpression(literal) ? 'untagged' : 'ids'].set(idOf(literal), path);
       ts.forEachChild(node, visit);

@@ -4,6 +4,7 @@ import { IconCircleCheck, IconCircleDashed, IconCircleX, IconLoader2 } from '@ta
 import { useTranslations } from 'next-intl';
 import { useSubscription } from 'urql';
 import { OperationSubscription } from '@/graphql/operations';
+import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from './amounts';
 import { ErrorText } from './error-text';
 import { toApiError } from './errors';
@@ -39,6 +40,7 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
   const t = useTranslations('operation');
   const { bytes, duration } = useAmounts();
   const { phrase } = useWords();
+  const translate = useErrorText();
   const [{ data, error }] = useSubscription({ query: OperationSubscription, variables: { id } });
   const operation = data?.operation;
   if (!operation) {
@@ -85,7 +87,7 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
                 <Icon size={16} aria-hidden style={{ flex: 'none', marginTop: 2 }} />
                 <Text size="xs">
                   {phrase(step.name)}
-                  {step.error && step.error !== operation.error?.message && ` – ${step.error}`}
+                  {step.error && step.error !== operation.error?.message && ` – ${translate(step.error)}`}
                 </Text>
               </Group>
             );

@@ -23,6 +23,10 @@ interface Details {
   reason?: string;
   faults?: { text: Localizable }[];
   short?: Short[];
+  shortDevices?: { type: string; requested: number; available: number }[];
+  nodes?: { wanted: number | null; qualify: number; total: number };
+  /** How many nodes each placement rule excluded. */
+  rules?: { rule: string; nodes: number }[];
   over?: Over[];
   nearest?: { cpuMilli: number; memoryMiB: number; diskGiB: number; nodes: number } | null;
 }
@@ -57,7 +61,21 @@ export function useErrorWords(): (error: CombinedError | ApiError) => ErrorWords
   const amountOf = (name: string, value: number): string =>
     name === 'cpuMilli' ? amount('cpu', value / 1000) : amount(name as Metric, value);
 
-  const lines = ({ short = [], over = [], nearest }: Details): string[] => [
+  const lines = ({
+    nodes,
+    rules = [],
+    short = [],
+    shortDevices = [],
+    over = [],
+    nearest,
+  }: Details): string[] => [
+    ...(nodes?.wanted && nodes.qualify < nodes.wanted
+      ? [t('refusals.nodes', { ...nodes, wanted: nodes.wanted })]
+      : []),
+    ...rules.map((each) => t('refusals.rule', { nodes: each.nodes, reason: t(`reasons.${each.rule}`) })),
+    ...shortDevices.map(({ type, requested, available }) =>
+      t('refusals.devices', { type, requested, available }),
+    ),
     ...short.map((each) =>
       t('refusals.short', {
         requested: amountOf(each.class, each.requested),

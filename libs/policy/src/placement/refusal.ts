@@ -146,10 +146,10 @@ function messageOf(
 ): Localizable {
   const parts: Localizable[] = [];
   if (nodes.wanted !== null && nodes.qualify < nodes.wanted) {
-    parts.push(`${nodes.wanted} nodes were requested and ${nodes.qualify} of ${nodes.total} qualify`);
+    parts.push(msg`${nodes.wanted} nodes were requested and ${nodes.qualify} of ${nodes.total} qualify`);
   } else if (nodes.qualify === 0) {
     parts.push(
-      nodes.total === 0 ? 'no node has joined the cluster' : `none of ${nodes.total} nodes qualifies`,
+      nodes.total === 0 ? msg`no node has joined the cluster` : msg`none of ${nodes.total} nodes qualifies`,
     );
   }
   for (const { class: name, requested, available, missing } of short) {
@@ -164,12 +164,12 @@ function messageOf(
   const domains = domainsOf(request, eligible);
   if (domains !== null && domains.size < (nodes.wanted ?? 1)) {
     parts.push(
-      `at most one slice per ${request.spreadOver}: ${nodes.wanted} requested, ${domains.size} ${request.spreadOver}s qualify`,
+      msg`at most one slice per ${request.spreadOver}: ${nodes.wanted} requested, ${domains.size} ${request.spreadOver}s qualify`,
     );
   }
   for (const { nodes: count, words } of rules)
     parts.push(`${count} node${count === 1 ? ' is' : 's are'} ${words}`);
-  return joinMessages(parts, '; ') || 'no set of nodes was found that satisfies all the constraints';
+  return joinMessages(parts, '; ') || msg`no set of nodes was found that satisfies all the constraints`;
 }
 
 function hintOf({ nearest, verdict, rules }: PlacementRefusal): Localizable {

@@ -3,6 +3,7 @@ import { useTranslations } from 'next-intl';
 import type { ReactNode } from 'react';
 import { useMutation } from 'urql';
 import { CancelQueuedMutation, QueueQuery } from '@/graphql/drvm';
+import { useErrorText } from '@/i18n/use-error-text';
 import { Refusal } from '@/parts/refusal';
 import { Section } from '@/parts/section';
 import { Note, SmallButton } from '@/parts/small';
@@ -14,6 +15,7 @@ const REFRESH_MS = 5_000;
 /** The DRVMs that will be created when they fit. */
 export function QueuePanel(): ReactNode {
   const t = useTranslations('drvms.queue');
+  const translate = useErrorText();
   const { data, refresh } = usePolledQuery({ query: QueueQuery }, REFRESH_MS);
   const [{ error }, cancel] = useMutation(CancelQueuedMutation);
   const waiting = data?.queue.filter(({ position }) => position) ?? [];
@@ -32,7 +34,7 @@ export function QueuePanel(): ReactNode {
                   {tenant} · {requestedBy}
                 </Note>
               </th>
-              <td>{reason}</td>
+              <td>{translate(reason)}</td>
               <td>
                 <SmallButton onClick={() => cancel({ id }).then(refresh)}>{t('withdraw')}</SmallButton>
               </td>

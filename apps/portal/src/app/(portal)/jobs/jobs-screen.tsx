@@ -6,6 +6,7 @@ import { JobQueuesQuery } from '@/graphql/jobs';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
+import { ErrorText } from '@/parts/error-text';
 import Link from '@/parts/link';
 import { jobHref } from '@/parts/links';
 import { useCursorPages } from '@/parts/lists/use-cursor-pages';
@@ -46,7 +47,9 @@ export function JobsScreen(): ReactNode {
             }
           >
             {failure ? (
-              <Note>{failure.message}</Note>
+              <Note>
+                <ErrorText error={failure} />
+              </Note>
             ) : (
               <Table heads={[t('job'), t('user'), t('state'), t('elapsed'), 'CPU', t('nodes')]}>
                 <tbody>

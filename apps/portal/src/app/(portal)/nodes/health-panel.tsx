@@ -13,6 +13,7 @@ import { Note, SmallButton } from '@/parts/small';
 import { Table } from '@/parts/table';
 import { Tag } from '@/parts/tag';
 import { usePolledQuery } from '@/parts/use-polled-query';
+import { useWords } from '@/parts/use-words';
 
 const STATUSES = { failed: 'red', warning: 'orange', ok: 'teal' } as const;
 const FAILURE_MODES = ['off', 'manual', 'automatic'];
@@ -22,6 +23,7 @@ export function HealthPanel(): ReactNode {
   const t = useTranslations('nodes.health');
   const [{ data, error, fetching }, diagnose] = useMutation(DiagnoseMutation);
   const translate = useErrorText();
+  const { named } = useWords();
   const [asksMove, setAsksMove] = useState(false);
   const [showsAll, setShowsAll] = useState(false);
   useEffect(() => void diagnose({}), [diagnose]);
@@ -68,8 +70,8 @@ export function HealthPanel(): ReactNode {
                     <Tag color={color}>{t(`statuses.${status}`)}</Tag>
                   </td>
                   <th scope="row">
-                    {subject}
-                    <Note>{check}</Note>
+                    {subject === 'cluster' ? t('cluster') : subject}
+                    <Note>{named(`checks.${check}`, check)}</Note>
                   </th>
                   <td style={{ overflowWrap: 'anywhere' }}>{translate(detailText ?? detail)}</td>
                   <td style={{ overflowWrap: 'anywhere' }}>{translate(remedyText ?? remedy ?? '')}</td>

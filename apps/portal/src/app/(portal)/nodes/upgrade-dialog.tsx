@@ -5,6 +5,7 @@ import type { ReactNode } from 'react';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { UpgradeNodesMutation, UpgradePlanQuery } from '@/graphql/node-settings';
+import { useErrorText } from '@/i18n/use-error-text';
 import { Awaited } from '@/parts/awaited';
 import { Dialog } from '@/parts/dialog';
 import { useDrainLimit } from '@/parts/drain-limit';
@@ -14,6 +15,7 @@ import { usePolledQuery } from '@/parts/use-polled-query';
 
 export function UpgradeDialog({ onClose }: { onClose: () => void }): ReactNode {
   const t = useTranslations('nodes.upgrade');
+  const translate = useErrorText();
   const [allowUnprotected, setAllowUnprotected] = useState(false);
   const { limit, fields } = useDrainLimit();
   const { data, error } = usePolledQuery({
@@ -58,7 +60,7 @@ export function UpgradeDialog({ onClose }: { onClose: () => void }): ReactNode {
           key={drvmId}
           name={drvmId}
           label={t('restart', { drvm, tenant, processes })}
-          description={reason}
+          description={translate(reason)}
         />
       ))}
       {fields}

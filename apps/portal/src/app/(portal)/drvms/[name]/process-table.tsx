@@ -6,6 +6,7 @@ import { memo, type ReactNode } from 'react';
 import { useMutation } from 'urql';
 import type { ProcessFieldsFragment as Process } from '@/gen/graphql';
 import { KillProcessMutation } from '@/graphql/drvm';
+import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { notifyOutcome } from '@/parts/notify';
 import { StateBadge } from '@/parts/state-badge';
@@ -214,7 +215,8 @@ const Row = memo(function Row({
 
 function PinnedNote({ english }: { english: string }): ReactNode {
   const t = useTranslations('processes');
-  const reason = useWords().phrase(english);
+  const translate = useErrorText();
+  const reason = translate(useWords().phrase(english));
   return (
     <Text size="xs" c="dimmed" miw={100} maw={260} title={reason} style={{ overflowWrap: 'anywhere' }}>
       {t('pinned', { reason })}
@@ -223,6 +225,7 @@ function PinnedNote({ english }: { english: string }): ReactNode {
 }
 
 function CheckpointNote({ lastAt, failure }: NonNullable<Process['checkpoints']>) {
+  const translate = useErrorText();
   const t = useTranslations('processes');
   const format = useFormatter();
   const last = lastAt
@@ -231,8 +234,14 @@ function CheckpointNote({ lastAt, failure }: NonNullable<Process['checkpoints']>
       })
     : t('noCheckpoint');
   return (
-    <Text size="xs" c={failure ? 'red' : 'dimmed'} maw={220} lineClamp={3} title={failure ?? undefined}>
-      {last} {failure && t('checkpointFailed', { reason: failure })}
+    <Text
+      size="xs"
+      c={failure ? 'red' : 'dimmed'}
+      maw={220}
+      lineClamp={3}
+      title={failure ? translate(failure) : undefined}
+    >
+      {last} {failure && t('checkpointFailed', { reason: translate(failure) })}
     </Text>
   );
 }

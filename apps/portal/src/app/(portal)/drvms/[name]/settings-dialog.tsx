@@ -19,6 +19,7 @@ import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Refusal } from '@/parts/refusal';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
+import { useWords } from '@/parts/use-words';
 
 const DAY_S = 86_400;
 const RULES = ['affinity', 'antiAffinity', 'require', 'forbid'] as const;
@@ -63,6 +64,7 @@ function RulesForm({
   onMending: (operation: string) => void;
 }) {
   const t = useTranslations('drvmSettings');
+  const { reason: reasonOf } = useWords();
   // What somebody else changes meanwhile shows in the fields that were not touched here.
   const [typed, setTyped] = useState<Partial<Rules>>({});
   const shown = { ...inWords(rules), ...typed };
@@ -96,7 +98,7 @@ function RulesForm({
               <Stack gap="xs" align="flex-start">
                 <List size="sm">
                   {rules.broken.map(({ node, rule, reason }) => (
-                    <List.Item key={`${node}/${rule}`}>{`${node}: ${reason}`}</List.Item>
+                    <List.Item key={`${node}/${rule}`}>{`${node}: ${reasonOf(reason, rule)}`}</List.Item>
                   ))}
                 </List>
                 <Button

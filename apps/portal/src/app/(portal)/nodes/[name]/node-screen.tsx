@@ -5,6 +5,7 @@ import { useFormatter, useTranslations } from 'next-intl';
 import { NodeQuery } from '@/graphql/cluster';
 import { NodePowerQuery, NodeRulesQuery } from '@/graphql/node';
 import { OperationsQuery } from '@/graphql/operations';
+import { useErrorText } from '@/i18n/use-error-text';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
@@ -44,6 +45,7 @@ export function NodeScreen({ name }: { name: string }) {
   const { amount } = useAmounts();
   const moment = useMoment();
   const { phrase } = useWords();
+  const translate = useErrorText();
   const { data, error, refresh } = usePolledQuery({ query: NodeQuery, variables: { name } });
   const { map, updatedAt } = useClusterMap({ words: name });
   const viewer = useViewer();
@@ -214,7 +216,8 @@ export function NodeScreen({ name }: { name: string }) {
                         <List size="sm" mt={4}>
                           {rules.checks.map((check) => (
                             <List.Item key={check.name}>
-                              <b>{check.name}</b>: {t(check.passed ? 'passed' : 'notPassed')} · {check.detail}
+                              <b>{check.name}</b>: {t(check.passed ? 'passed' : 'notPassed')} ·{' '}
+                              {translate(check.detail)}
                             </List.Item>
                           ))}
                         </List>

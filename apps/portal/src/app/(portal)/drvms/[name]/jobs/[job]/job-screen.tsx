@@ -4,6 +4,7 @@ import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { type ReactNode, useState } from 'react';
 import { JobQuery, JobScriptQuery } from '@/graphql/jobs';
+import { useErrorText } from '@/i18n/use-error-text';
 import { Awaited } from '@/parts/awaited';
 import { errorCode } from '@/parts/errors';
 import { ScreenHead } from '@/parts/screen-head';
@@ -31,6 +32,7 @@ export function JobScreen({ name, id, job }: { name: string; id: string | null; 
 
 function Job({ drvm, id }: { drvm: { name: string; id: string }; id: string }): ReactNode {
   const t = useTranslations('jobs');
+  const translate = useErrorText();
   const variables = { drvm: drvm.id, job: id };
   const [hasEnded, setEnded] = useState(false);
   const { data, error, refresh } = usePolledQuery(
@@ -57,7 +59,9 @@ function Job({ drvm, id }: { drvm: { name: string; id: string }; id: string }): 
       </ScreenHead>
       <Group gap="xs">
         <JobState state={job.state} />
-        <Text size="sm">{[job.detail, job.comment, ...job.notices].filter(Boolean).join(' · ')}</Text>
+        <Text size="sm">
+          {[job.detail && translate(job.detail), job.comment, ...job.notices].filter(Boolean).join(' · ')}
+        </Text>
       </Group>
       {report.wait && <JobWait job={job} wait={report.wait} />}
       {job.startedAt && <JobUse job={job} report={report} />}
