@@ -92,7 +92,7 @@ function sharingTests() {
     const context = await browser.newContext({ locale: 'es-AR' });
     const page = await signIn(context, stack.url, 'ana', passwords.ana, '/drvms');
     await visit(page, `${stack.url}/drvms/lab`);
-    await page.getByRole('button', { name: 'Migrar el proceso 1' }).waitFor();
+    await page.locator('tr[data-pid="1"]').waitFor();
     expect(await page.getByRole('button', { name: 'Terminar el proceso 1' }).count()).toBe(0);
     await drvs('guest set lab --firmware bios');
     const [disk] = globSync(`${stack.data}/pool/drvms/*/home/*.qcow2`);

@@ -64,3 +64,24 @@ describe('the screen of a DRVM', () => {
     expect(screen.getByText('Files').closest('a')!.pathname).toBe('/drvms/aula/files');
   });
 });
+
+describe('the actions of a DRVM', () => {
+  it.each([
+    ['running', false, ['Suspend', 'Stop']],
+    ['degraded', false, ['Start', 'Suspend', 'Stop']],
+    ['failed', false, ['Start', 'Stop']],
+    ['stopped', false, ['Start']],
+    ['stopped', true, ['Resume', 'Stop']],
+  ])('are those that the state %s allows (suspended: %s)', async (state, suspended, offered) => {
+    await show(aula, { api: ofDrvmScreen(aDrvm({ state, suspended })) });
+    // This DOM has no popovers.
+    const menu = await screen.findByRole('menu', { hidden: true });
+    menu.dispatchEvent(Object.assign(new Event('toggle'), { newState: 'open' }));
+    await screen.findByText(/^Owner and sharing/);
+    const labels = screen.getAllByRole('menuitem', { hidden: true }).map(({ textContent }) => textContent);
+    const verbs = new Set(
+      labels.map((label) => /^(Start|Resume|Suspend|Stop)[^…]*$/.exec(label)?.[1]).filter(Boolean),
+    );
+    expect([...verbs]).toEqual(offered);
+  });
+});

@@ -2,6 +2,7 @@ import { Button } from '@mantine/core';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
+import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import type { DrvmAction } from './drvm-bulk-dialog';
 
 const DrvmBulkDialog = dynamic(() => import('./drvm-bulk-dialog').then((loaded) => loaded.DrvmBulkDialog), {
@@ -12,6 +13,7 @@ interface Drvm {
   id: string;
   name: string;
   state: string;
+  dvos?: string;
 }
 
 const APPLIES: Record<DrvmAction, (drvm: Drvm) => boolean> = {
@@ -25,8 +27,13 @@ const APPLIES: Record<DrvmAction, (drvm: Drvm) => boolean> = {
 export function useDrvmActions(selected: readonly Drvm[], onDone: (failed: { id: string }[]) => void) {
   const t = useTranslations('drvms.bulk');
   const [asked, setAsked] = useState<{ action: DrvmAction; drvms: Drvm[] } | null>(null);
+  const kinds = useDvosKinds();
+  const canSuspend = ({ dvos }: Drvm): boolean =>
+    kinds.find(({ name }) => name === dvos)?.suspension !== false;
   const buttons = (Object.keys(APPLIES) as DrvmAction[]).map((action) => {
-    const drvms = selected.filter(APPLIES[action]);
+    const drvms = selected.filter(
+      (drvm) => APPLIES[action](drvm) && (action !== 'suspend' || canSuspend(drvm)),
+    );
     return (
       <Button
         key={action}

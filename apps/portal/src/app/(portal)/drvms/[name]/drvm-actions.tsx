@@ -98,22 +98,26 @@ export function DrvmActions({
           </Button>
         )}
       >
-        <MenuItem icon={IconPlayerPlay} onClick={startDrvm}>
-          {t(drvm.suspended ? 'resume' : 'start')}
-        </MenuItem>
+        {drvm.state !== 'running' && drvm.state !== 'creating' && (
+          <MenuItem icon={IconPlayerPlay} onClick={startDrvm}>
+            {t(drvm.suspended ? 'resume' : 'start')}
+          </MenuItem>
+        )}
         {kind && drvm.suspended && (
           <MenuItem icon={IconPlayerPlay} onClick={() => setResumingPart(true)}>
             {t(kind.pooledFiles ? 'withoutTasks.title' : 'withoutPrograms.title')}…
           </MenuItem>
         )}
-        {kind?.suspension && drvm.state !== 'stopped' && (
+        {kind?.suspension && (drvm.state === 'running' || drvm.state === 'degraded') && (
           <MenuItem icon={IconPlayerPause} onClick={suspendDrvm}>
             {t('suspend')}
           </MenuItem>
         )}
-        <MenuItem icon={IconPlayerStop} onClick={stopDrvm}>
-          {t(drvm.suspended ? 'discard' : 'stop')}
-        </MenuItem>
+        {(drvm.state !== 'stopped' || drvm.suspended) && (
+          <MenuItem icon={IconPlayerStop} onClick={stopDrvm}>
+            {t(drvm.suspended ? 'discard' : 'stop')}
+          </MenuItem>
+        )}
         <MenuItem icon={IconShare} onClick={() => setSharing(true)}>
           {tSharing('menu')}
         </MenuItem>

@@ -115,7 +115,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
     });
   const mayManage = allows(access, 'manage');
   const mayRun = allows(access, 'use');
-  const isUsable = drvm.state !== 'stopped' || (drvm.onDemand && mayRun);
+  const isUsable = isUp || (drvm.onDemand && mayRun);
   const kind = useDvosKind(drvm.dvos);
 
   return (
@@ -141,7 +141,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           />
         ))}
       </SimpleGrid>
-      {kind?.guests && isUsable && drvm.state !== 'stopped' && (
+      {kind?.guests && drvm.state !== 'stopped' && (
         <GuestsPanel drvm={drvm.id} mayUse={mayRun}>
           {mayManage && drvm.shutdownSeconds && (
             <GuestShutdown drvm={drvm.id} seconds={drvm.shutdownSeconds} onStop={setOperation} />
@@ -166,7 +166,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
                 {t('migrateMarked', { count: marked.length })}
               </Button>
             )}
-            {kind?.logins && mayRun && (
+            {kind?.logins && mayRun && (isUsable || mayManage) && (
               <Button
                 variant="light"
                 leftSection={<IconApps size={16} aria-hidden />}
@@ -195,7 +195,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           onSearch={setSearch}
           chosenPid={shownPid}
           mayChange={mayRun}
-          mayMigrate={mayRun && kind?.migration !== false}
+          mayMigrate={mayRun && kind?.migration !== false && drvm.slices.length > 1}
           marked={marked}
           onChoose={choose}
           onMark={mark}

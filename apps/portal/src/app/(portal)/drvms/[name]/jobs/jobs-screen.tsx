@@ -62,7 +62,7 @@ function Jobs({ drvm, name }: { drvm: string; name: string }): ReactNode {
           value={user}
           onChange={(event) => setUser(event.currentTarget.value)}
         />
-        {mayUse && (
+        {mayUse && data && (
           <Button leftSection={<IconPlus size={16} aria-hidden />} onClick={() => setSubmitting(true)}>
             {t('submitJob')}
           </Button>
