@@ -286,7 +286,7 @@ describeWith('chromium', 'conda')('In the portal', () => {
         viewport: { width: 390, height: 844 },
       });
       await go('/nodes?view=health');
-      await page.getByText('sin copia en los últimos 2 días: el plano de control').waitFor();
+      await page.getByText('sin respaldo en los últimos 2 días: el plano de control').waitFor();
       for (const path of [
         'nodes?view=health',
         'nodes',
