@@ -342,5 +342,34 @@ describeAsRoot('A linux DRVM in the portal', () => {
       },
       SLOW_MS,
     );
+
+    it(
+      'is created with only a name, and runs a job that is filled in with the examples of its form',
+      async () => {
+        await stack.json(...words('node inventory node1 set cpu.ratio=2'));
+        await visit(page, `${stack.url}/drvms/new`);
+        await page.getByRole('radio', { name: 'Jobs and SSH' }).check();
+        await page.getByRole('textbox', { name: 'Name' }).fill('plain');
+        await page.getByText('The largest job on one node').waitFor();
+        await page.locator('form button[type=submit]').click();
+        await page.getByRole('button', { name: 'Run a program' }).waitFor();
+        await visit(page, `${stack.url}/drvms/plain/jobs`);
+        await page.getByRole('button', { name: 'Submit a job' }).click();
+        const dialog = page.getByRole('dialog');
+        await dialog.getByRole('textbox', { name: 'Script' }).fill('#!/bin/bash\nsleep 1');
+        const fields = await dialog.getByPlaceholder(/^such as /).all();
+        expect(fields.length).toBeGreaterThanOrEqual(4);
+        for (const field of fields)
+          await field.fill((await field.getAttribute('placeholder'))!.replace('such as ', ''));
+        await dialog.getByRole('button', { name: 'Submit' }).click();
+        const first = await eventually(
+          'an element has ended',
+          async () => (await stack.list('drvms/plain/jobs?phase=ended'))[0],
+        );
+        expect(first).toMatchObject({ id: expect.stringMatching(/^1_\d+$/), state: 'COMPLETED' });
+        await stack.json(...words('job cancel plain 1'));
+      },
+      SLOW_MS,
+    );
   });
 });
