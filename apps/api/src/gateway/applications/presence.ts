@@ -9,8 +9,8 @@ export const PRESENCE_PATH = '/.drvs/presence.js';
 export const MEMORY_KILLS_PATH = '/.drvs/memory-kills';
 export const PRESENCE_TAG = `<script src="${PRESENCE_PATH}"></script>`;
 const NOTICES = {
-  en: 'DRVS: a process of yours, such as a kernel, was killed because the memory ran out. Close other notebooks, use less data at a time, or ask for a larger DRVM.',
-  es: 'DRVS: se terminó un proceso suyo, por ejemplo un kernel, porque se agotó la memoria. Cierre otros cuadernos, use menos datos a la vez o pida una DRVM más grande.',
+  en: 'DRVS: a process of yours, such as a kernel, was killed because the memory ran out. Close other notebooks, use less data at a time, or get more memory: a larger job if this runs as one, or else a larger DRVM.',
+  es: 'DRVS: se terminó un proceso suyo, por ejemplo un kernel, porque se agotó la memoria. Cierre otros cuadernos, use menos datos a la vez o consiga más memoria: un trabajo más grande si esto se ejecuta como trabajo o, si no, una DRVM más grande.',
 };
 const SCRIPT = `{
   let next = 0, kills, timer;
