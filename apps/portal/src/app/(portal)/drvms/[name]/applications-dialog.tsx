@@ -17,6 +17,9 @@ import { ApplicationsQuery, SshQuery, StopApplicationMutation } from '../../../.
 import { ApplicationButton, applicationHref } from '../../../../parts/application-button';
 import { ApplicationJobDialog } from './application-job-dialog';
 
+/** An application starts in another tab, and its job may start or end at any time. */
+const REFRESH_MS = 3_000;
+
 type Application = QueryData['applications'][number];
 
 /** The ways into a DRVM besides the portal: its applications, any port, and SSH. */
@@ -35,7 +38,10 @@ export function ApplicationsDialog({
   const [port, setPort] = useState('');
   const [stopping, setStopping] = useState<Application | null>(null);
   const [queueing, setQueueing] = useState<Application | null>(null);
-  const { data, error, refresh } = usePolledQuery({ query: ApplicationsQuery, variables: { drvm } });
+  const { data, error, refresh } = usePolledQuery(
+    { query: ApplicationsQuery, variables: { drvm } },
+    REFRESH_MS,
+  );
   const [, stop] = useMutation(StopApplicationMutation);
   const sshPort = usePolledQuery({ query: SshQuery }).data?.sshServer.port;
   if (stopping)
@@ -62,7 +68,7 @@ export function ApplicationsDialog({
           return (
             <Group key={application.name} gap="xs">
               <ApplicationButton drvm={drvm} application={application.name} title={title} />
-              <Text size="sm" c="dimmed" flex={1}>
+              <Text size="sm" c="dimmed" flex="1 0 auto">
                 {job ? (
                   <Anchor component={Link} href={jobHref({ id: drvm, name }, job)} inherit>
                     {t(state === 'queued' ? 'job.waits' : 'job.runs', { job })}
