@@ -101,9 +101,9 @@ export function UsageTable({
       ]}
       foot={
         <tr style={{ fontWeight: 600 }}>
-          <th scope="row" colSpan={by === 'tenant' ? 1 : 2}>
-            {t('total')}
-          </th>
+          <th scope="row">{t('total')}</th>
+          {/* On a phone, a cell gets its label by its position, so no cell may span two columns. */}
+          {by !== 'tenant' && <td />}
           {cells(usage.total)}
         </tr>
       }
