@@ -58,7 +58,7 @@ export function StartProgress({
           : t(`progress.${progress?.state ?? 'ready'}`, { position: progress?.position ?? 0 })}
         {progress?.reason && tReasons.has(progress.reason) && (
           <Text span display="block" inherit c="dimmed">
-            {tReasons(progress.reason)}
+            {t('progress.reason', { reason: tReasons(progress.reason) })}
           </Text>
         )}
       </Text>

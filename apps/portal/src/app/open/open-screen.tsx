@@ -3,8 +3,9 @@
 import { useTranslations } from 'next-intl';
 import { useClient } from 'urql';
 import type { ApplicationJobInput } from '@/gen/graphql';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { EntryCard } from '@/session/entry-card';
-import { OpenApplicationMutation } from '../../graphql/interactive';
+import { ApplicationsQuery, OpenApplicationMutation } from '../../graphql/interactive';
 import { APPLICATION_TITLES } from '../../parts/application-button';
 import { StartProgress } from '../../parts/start-progress';
 
@@ -21,6 +22,15 @@ function parseJob(text: string | undefined): ApplicationJobInput | undefined {
 export function OpenScreen({ drvm, application, job }: { drvm: string; application: string; job?: string }) {
   const t = useTranslations('applications');
   const client = useClient();
+  const isBuiltIn = Object.hasOwn(APPLICATION_TITLES, application);
+  const { data: offered } = usePolledQuery({
+    query: ApplicationsQuery,
+    variables: { drvm },
+    pause: isBuiltIn,
+  });
+  const title = isBuiltIn
+    ? APPLICATION_TITLES[application]
+    : offered?.applications.find(({ name }) => name === application)?.title;
   const step = async () => {
     const { data, error } = await client.mutation(OpenApplicationMutation, {
       drvm,
@@ -30,9 +40,7 @@ export function OpenScreen({ drvm, application, job }: { drvm: string; applicati
     return { progress: data?.openApplication, error };
   };
   return (
-    <EntryCard
-      title={Object.hasOwn(APPLICATION_TITLES, application) ? APPLICATION_TITLES[application]! : t('title')}
-    >
+    <EntryCard title={title ?? t('title')}>
       <StartProgress step={step} onReady={({ url }) => location.replace(url!)} />
     </EntryCard>
   );
